@@ -51,6 +51,8 @@ struct http_reply {
 
 /* Returns a CGI variable, NULL when absent or empty. */
 const char *http_param(const struct http_request *request, const char *name);
+/* Returns a CGI variable, "" when absent. */
+const char *http_param_or_empty(const struct http_request *request, const char *name);
 
 /* Returns a header by the name that senders write ("Stripe-Signature"), NULL when absent or
  * empty. */

@@ -12,6 +12,13 @@ const char *http_param(const struct http_request *request, const char *name)
     return value == NULL || value[0] == '\0' ? NULL : value;
 }
 
+const char *http_param_or_empty(const struct http_request *request, const char *name)
+{
+    const char *value = http_param(request, name);
+
+    return value == NULL ? "" : value;
+}
+
 const char *http_header(const struct http_request *request, const char *name)
 {
     char variable[80] = "HTTP_";

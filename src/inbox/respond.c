@@ -5,12 +5,10 @@
 #include "conf/conf.h"
 #include "delivery.h"
 #include "inbox/sites.h"
-#include "misrouted.h"
+#include "intake.h"
 #include "observe.h"
 #include "postgres/db.h"
 #include "provider/challenge.h"
-#include "provider/request_context.h"
-#include "provider/test_mark.h"
 #include "spool_store.h"
 #include "store.h"
 #include "store_together.h"
@@ -85,133 +83,32 @@ static enum status find_site(struct responder *rx, const struct http_request *re
     return status;
 }
 
-static const char *param_or_empty(const struct http_request *request, const char *name)
-{
-    const char *value = http_param(request, name);
-
-    return value == NULL ? "" : value;
-}
-
-/* Returns the endpoint of the whole path, else that of PATH_INFO alone, else the endpoint that
- * takes any path. Servers cut the path in different places, but the whole path is the same behind
- * each. REQUEST_URI is not used: a rewrite leaves the old path there. */
-static const struct conf_endpoint *route(const struct conf *conf,
-                                         const struct http_request *request)
-{
-    const char *script = param_or_empty(request, "SCRIPT_NAME");
-    const char *info = param_or_empty(request, "PATH_INFO");
-    const struct conf_endpoint *endpoint = NULL, *inner;
-    struct buf whole;
-
-    buf_init(&whole, CONF_PATH_MAX);
-    buf_text(&whole, script);
-    buf_text(&whole, info);
-    if (!buf_failed(&whole))
-        endpoint = conf_route(conf, whole.data);
-    buf_release(&whole);
-    inner = info[0] == '\0' || conf_has_path(endpoint) ? NULL : conf_route(conf, info);
-    return endpoint == NULL || conf_has_path(inner) ? inner : endpoint;
-}
-
-static enum status check_encoding(const struct http_request *request)
-{
-    const char *encoding = http_param(request, "HTTP_CONTENT_ENCODING");
-
-    return encoding == NULL || strcasecmp(encoding, "identity") == 0 ? ST_OK : ST_ENCODING;
-}
-
-/* Reads the whole raw body, after the checks that need no body. */
-static enum status read_body(const struct http_request *request, struct delivery *d)
-{
-    enum status status;
-    uint64_t length;
-
-    status = http_length(request, &length);
-    if (status == ST_OK && length != HTTP_LENGTH_UNKNOWN && length > d->endpoint->max_body)
-        status = ST_TOO_LARGE;
-    if (status == ST_OK)
-        status = check_encoding(request);
-    if (status == ST_OK)
-        status = http_body(request, length, d->endpoint->max_body, &d->body);
-    return status;
-}
-
-static const struct scheme *delivery_scheme(const struct delivery *d)
-{
-    return d->endpoint->policy.scheme;
-}
-
-/* Takes a delivery from the path to the event. *stores: whether the event is to be stored. */
+/* Takes a delivery from its site to the event. *stores: whether the event is to be stored. */
 static enum status deliver(struct responder *rx, const struct http_request *request,
                            struct delivery *d, bool *stores)
 {
     enum status status = find_site(rx, request, d);
 
-    if (status != ST_OK)
-        return status;
-    d->endpoint = route(rx->site->conf, request);
-    d->hides_path = conf_hides_paths(rx->site->conf);
-    if (d->endpoint == NULL) {
-        misrouted_identify(rx->site->conf, d);
-        return ST_PATH;
-    }
-    if (d->endpoint->wrong != NULL) {
-        d->conf_error = d->endpoint->wrong;
-        return ST_CONF;
-    }
-    status = read_body(request, d);
-    d->test = status == ST_OK && test_mark_valid(&d->endpoint->policy, request, &d->body);
-    if (status == ST_OK && scheme_ping(delivery_scheme(d), request, &d->body))
-        d->asked = "ping";
-    else if (status == ST_OK && challenge_asked(delivery_scheme(d), request))
-        d->asked = "challenge";
-    if (d->asked != NULL)
-        return ST_OK;
-    if (status == ST_OK && rx->recovering)
-        status = scheme_trust(&d->endpoint->policy, request, &d->body, &d->verified);
-    else if (status == ST_OK)
-        status = scheme_verify(&d->endpoint->policy, request, &d->body, clock_wall(), &d->signature,
-                               &d->verified);
-    if (status == ST_OK)
-        status = request_context(&d->endpoint->policy, d->endpoint->context, request, &d->context);
-    if (status == ST_OK)
-        status = event_parse(d->verified, &d->event);
-    if (challenge_signed(delivery_scheme(d), request, d->event.doc,
-                         d->event.type)) /* a challenge may lack an id or a type */
-        d->asked = d->event.type == NULL || d->event.lacks_type ? "challenge" : d->event.type;
-    else if (status == ST_OK)
-        status = delivery_split(d);
-    if (status == ST_OK)
-        status = delivery_follow_up(d);
-    if (status == ST_OK)
-        status = delivery_annotate(d);
-    *stores = status == ST_OK && d->asked == NULL;
-    return d->asked != NULL ? ST_OK : status;
+    return status == ST_OK ? intake_delivery(rx->site->conf, d, rx->recovering, stores) : status;
 }
 
 /* Answers GET or HEAD, with which some providers ask whether the address is ours. */
 static enum status answer_get(struct responder *rx, const struct http_request *request,
                               struct delivery *d)
 {
-    if (find_site(rx, request, d) == ST_OK)
-        d->endpoint = route(rx->site->conf, request);
-    if (d->endpoint == NULL || d->endpoint->wrong != NULL ||
-        !challenge_asked(delivery_scheme(d), request))
-        return ST_METHOD;
-    d->asked = "challenge";
-    return ST_OK;
+    return find_site(rx, request, d) == ST_OK ? intake_challenge(rx->site->conf, d) : ST_METHOD;
 }
 
 /* Returns whether a GET or HEAD is for a path that ends with /healthz. The web server's files pass
  * on only paths below /webhooks, and cut the path in different places. */
 static bool asks_for_health(const struct http_request *request, const char *method)
 {
-    const char *path = param_or_empty(request, "PATH_INFO"), *last;
+    const char *path = http_param_or_empty(request, "PATH_INFO"), *last;
 
     if (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0)
         return false;
     if (path[0] == '\0')
-        path = param_or_empty(request, "SCRIPT_NAME");
+        path = http_param_or_empty(request, "SCRIPT_NAME");
     last = strrchr(path, '/');
     return last != NULL && strcmp(last, "/healthz") == 0;
 }
@@ -263,7 +160,7 @@ static void fill_reply(const struct delivery *d, struct http_reply *reply)
 static void answer_other(struct responder *rx, struct http_request *request,
                          struct http_reply *reply)
 {
-    const char *method = param_or_empty(request, "REQUEST_METHOD");
+    const char *method = http_param_or_empty(request, "REQUEST_METHOD");
     bool asks = strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0, healthy = false;
     struct delivery d;
 
@@ -305,7 +202,7 @@ void *responder_take(void *self, struct http_request *request, struct http_reply
     int room;
 
     buf_init(&reply->answer, ANSWER_MAX);
-    if (strcmp(param_or_empty(request, "REQUEST_METHOD"), "POST") != 0) {
+    if (strcmp(http_param_or_empty(request, "REQUEST_METHOD"), "POST") != 0) {
         answer_other(rx, request, reply);
         return NULL;
     }
@@ -372,7 +269,7 @@ bool responder_joins(void *self, const struct http_request *request)
     const struct conf_lookup lookup = {request->param, request->io, CONF_ALL_SECRETS};
     const struct responder *rx = self;
 
-    return strcmp(param_or_empty(request, "REQUEST_METHOD"), "POST") == 0 &&
+    return strcmp(http_param_or_empty(request, "REQUEST_METHOD"), "POST") == 0 &&
            sites_is(rx->sites, &lookup, rx->site);
 }
 

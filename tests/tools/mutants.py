@@ -381,7 +381,7 @@ MUTANTS = {
          ["receive/test_health_signals.py::Failures::test_open_until_stored"]),
         ("anybody can mark test traffic", [("src/provider/test_mark.c", "digest_equal(mac, given, MAC_LEN)", "true")],
          ["receive/test_health_signals.py::Traffic::test_mark_is_bound_to_secret_body_and_time"]),
-        ("a misrouted delivery is a stranger's", [("src/inbox/respond.c", "misrouted_identify(rx->site->conf, d);", "")],
+        ("a misrouted delivery is a stranger's", [("src/inbox/intake.c", "misrouted_identify(conf, d);", "")],
          ["receive/test_health_signals.py::Traffic::test_misrouted"]),
         ("samples keep unknown headers", [("src/provider/request_summary.c", "return known && ", "return ")],
          ["receive/test_rejected_requests.py::Samples::test_no_secrets"]),
