@@ -1,7 +1,7 @@
 /* sites.h: the configurations that a process serves, each with its own database session. A request
  * names its site by the variable HOOKONCE_CONF or, without a file, by DATABASE_URL and
  * STRIPE_WEBHOOK_SECRET, and by the variables that the file reads as env:NAME. The last SITES_MAX
- * sites are kept side by side, so two virtual hosts can share the processes. Once a second at most,
+ * sites stay cached, and only their connections are limited. Once a second at most,
  * a request looks whether a file of the configuration has changed, and then reads the configuration
  * again; a bad configuration does not replace a good one, nor does one whose new database has not
  * accepted a login. A site without a good configuration is read at each request. */
@@ -16,19 +16,20 @@
 #include "inbox/store_state.h"
 #include "postgres/queue.h"
 
-#define SITES_MAX 8 /* the most database sessions that a process holds */
+#define SITES_MAX 4096
 
 struct site {
     struct conf *conf;          /* NULL: error says why */
     char error[CONF_ERROR_MAX]; /* last message about the configuration or its change; "": none */
-    struct db *db;              /* connects at the first use */
+    struct db *db;              /* connects at the first use, after site_reserve_connection */
+    struct site_connections *connections;
+    uint64_t reserved; /* orders the holders of connections by their last use; 0: holds none */
     struct store_state store;
     struct spool_replay replay;
     int64_t next_spool_warning; /* clock_ms */
     bool persistent;        /* the process waits for further requests, and replays in sites_idle */
     bool quiet;             /* the log gets no lines of successes, unless the file names it */
-    bool asked;             /* a request came since the last work after an answer */
-    bool alerts_asked;      /* one was for healthz, with via_healthz on */
+    bool alerts_asked;      /* a request was for healthz, with via_healthz on */
     enum status drained;    /* how that work ended */
     int64_t sweep_receipts; /* clock_ms, when work after an answer sweeps again (queue.h) */
     int64_t sweep_messages;
@@ -36,6 +37,9 @@ struct site {
     struct answers answers; /* counted, but not written yet */
     bool own; /* the process's environment names the site, and somebody keeps the process running */
 };
+
+/* Makes room for the site's database connection, which may cost another site its own. */
+void site_reserve_connection(struct site *site);
 
 struct sites;
 

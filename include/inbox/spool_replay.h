@@ -20,10 +20,12 @@ struct spool_replay {
 
 /* For commands: tries each file once, and begins nothing after until_ms (clock.h). */
 void spool_replay_all(const struct conf *conf, struct db *db, int64_t until_ms);
-/* Returns whether spool_replay_once has work. Does not query the database. */
-bool spool_replay_wanted(const struct conf *conf, const struct db *db);
+/* Returns whether a replay has work now. Does not query the database. */
+bool spool_replay_pending(const struct conf *conf);
 /* For plain CGI, after the response: replays what is due, for a few seconds. */
 void spool_replay_once(const struct conf *conf, struct db *db);
+/* Returns whether it is time for spool_replay_step. */
+bool spool_replay_is_due(const struct spool_replay *state, const struct db *db);
 /* For long-running processes: replays briefly if a step is due. Returns the milliseconds until the
  * next step. */
 int spool_replay_step(struct spool_replay *state, const struct conf *conf, struct db *db);

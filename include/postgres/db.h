@@ -87,6 +87,10 @@ enum status db_ready(struct db *db) MUST_CHECK;
  * be so; INT_MAX: there is no session now. */
 int db_close_idle(struct db *db, int idle_ms);
 
+/* Moves an idle connection to a db without one. Both must have the same connection string; each
+ * keeps its schema. */
+void db_take_connection(struct db *db, struct db *from);
+
 /* Returns whether there is a session, which may be dead all the same. */
 bool db_connected(const struct db *db);
 /* Returns the pid that the server named at login; a pooler makes one up. Needs a session. */

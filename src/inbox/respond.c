@@ -76,8 +76,6 @@ static enum status find_site(struct responder *rx, const struct http_request *re
     if (rx->taken > 0) /* responder_joins has checked the site */
         return ST_OK;
     status = sites_find(rx->sites, &lookup, &rx->site);
-    if (rx->site != NULL)
-        rx->site->asked = true;
     if (rx->site != NULL && rx->site->conf == NULL)
         d->conf_error = rx->site->error;
     return status;
@@ -127,6 +125,7 @@ static enum status health(struct responder *rx, const struct http_request *reque
         return ST_METHOD;
     rx->site->alerts_asked = rx->site->conf->alerts.via_healthz;
     spools = spool_accepts(rx->site->conf, request);
+    site_reserve_connection(rx->site);
     db_until(rx->site->db, clock_ms() + (spools ? HEALTH_SPOOL_MS : HEALTH_MS));
     status = db_ready(rx->site->db);
     if (status == ST_OK)
@@ -228,6 +227,7 @@ void responder_store(void *self, void *const *taken, int count)
 {
     struct responder *rx = self;
 
+    site_reserve_connection(rx->site);
     if (!store_together_helps(&rx->site->store, count) || spool_in_outage(rx->site->conf))
         return;
     if (!store_together(rx->site->db, &rx->site->store, (struct delivery *const *)taken, count)) {

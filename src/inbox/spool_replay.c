@@ -318,12 +318,12 @@ static void note_due(void *any, const struct spool_entry *entry)
     *(bool *)any |= is_due(entry);
 }
 
-bool spool_replay_wanted(const struct conf *conf, const struct db *db)
+bool spool_replay_pending(const struct conf *conf)
 {
     struct pass p = {.conf = conf};
     bool any = false;
 
-    if (conf->spool.path == NULL || db_denied(db))
+    if (conf->spool.path == NULL)
         return false;
     if (spool_open(&p.spool, &conf->spool, SPOOL_REPLAY) &&
         spool_marker_age(&p.spool, SPOOL_OUTAGE) >= SPOOL_OUTAGE_MS) {
@@ -351,6 +351,11 @@ static int backoff_ms(unsigned failures, enum status status)
     return POLL_MS << (failures < most ? failures : most);
 }
 
+bool spool_replay_is_due(const struct spool_replay *state, const struct db *db)
+{
+    return clock_left(state->next) == 0 || (state->disconnected && db_connected(db));
+}
+
 int spool_replay_step(struct spool_replay *state, const struct conf *conf, struct db *db)
 {
     struct pass p = {conf, db, state, STEP_MS, CONNECT_MS, .forced = false};
@@ -359,7 +364,7 @@ int spool_replay_step(struct spool_replay *state, const struct conf *conf, struc
 
     if (conf->spool.path == NULL)
         return INT_MAX;
-    if (began < state->next && !(state->disconnected && db_connected(db)))
+    if (!spool_replay_is_due(state, db))
         return clock_left(state->next);
     if (state->failures % PATIENT_EACH == PATIENT_EACH - 1)
         p.connect_ms = PATIENT_CONNECT_MS;

@@ -59,7 +59,7 @@ static bool works_queues(const struct site *site)
 
 static bool replays_spool(const struct site *site)
 {
-    return !site->persistent && spool_replay_wanted(site->conf, site->db);
+    return !site->persistent && !db_denied(site->db) && spool_replay_pending(site->conf);
 }
 
 bool drain_wanted(const struct site *site)
@@ -82,6 +82,7 @@ void drain_site(struct site *site)
         spool_replay_once(site->conf, site->db);
     if (!works_queues(site))
         return;
+    site_reserve_connection(site);
     db_until(site->db, clock_ms() + CONNECT_MS);
     status = db_ready(site->db);
     until = clock_ms() + site->conf->drain_ms;

@@ -191,6 +191,18 @@ static void receive_notice(void *session, const PGresult *notice)
         db->unreplicated = true;
 }
 
+void db_take_connection(struct db *db, struct db *from)
+{
+    struct db moved = *from;
+
+    moved.conninfo = db->conninfo;
+    memcpy(moved.schema, db->schema, sizeof(moved.schema));
+    *db = moved;
+    db->pq->PQsetNoticeReceiver(db->conn, receive_notice, db);
+    from->conn = NULL;
+    session_hang_up(from);
+}
+
 static int64_t new_marker(void)
 {
     uint64_t bits;

@@ -88,7 +88,7 @@ MUTANTS = {
          ["receive/test_spool.py::Replay::test_bad_files_block_nobody"]),
         ("a spool that others can write is trusted", [("src/inbox/spool.c", "(st.st_mode & 077) != 0", "false")],
          ["receive/test_spool.py::Write::test_unsafe_directories"]),
-        ("a reload gives up the working database", [("src/inbox/sites.c", "status = try_login(", "(void)try_login(")],
+        ("a reload gives up the working database", [("src/inbox/site_conf.c", "status = try_login(", "(void)try_login(")],
          ["receive/test_spool.py::Reload::test_waits_for_a_login"]),
         ("the responder's unit forbids what it calls", [("httpd-conf/systemd/hookonce-fcgi@.service", "@system-service seccomp", "@system-service")],
          ["deploy/test_systemd_units.py::Units::test_responder"]),
