@@ -19,6 +19,7 @@
 #define DB_ERROR_MAX    512
 #define DB_WHY_MAX      480
 #define DB_TOGETHER_MAX 16
+#define DB_STALL_MS     250
 
 struct db;
 struct db_rows; /* a result's rows; freed by the caller with db_rows_free */
@@ -78,6 +79,10 @@ int64_t db_deadline(const struct db *db);
 /* Shortens the deadline to at most ms from now, and returns the previous one for db_until. Unlike
  * statement_ms, the deadline also holds against a function that traps query_canceled. */
 int64_t db_within(struct db *db, int ms) MUST_CHECK;
+
+/* Once the server has been silent for DB_STALL_MS, asks keep_waiting repeatedly. false ends the
+ * wait as the deadline would. NULL: only the deadline ends a wait. */
+void db_on_stall(struct db *db, bool (*keep_waiting)(void *self, int waited_ms), void *self);
 
 /* Connects if there is no session, or if the idle session is found dead. ST_DB_DOWN, ST_DB_DENIED,
  * ST_DB_LOST, ST_DB_TIMEOUT, ST_DB_CHARSET, ST_DB_OLD, ST_NOMEM. */
@@ -151,6 +156,9 @@ enum status db_script(struct db *db, const char *sql) MUST_CHECK;
 bool db_denied(const struct db *db);
 /* Like db_denied, but only for a login as the role root. */
 bool db_denied_root(const struct db *db);
+/* Returns whether the last attempt to connect got no byte from any host. A pooler responds even if
+ * the server behind it does not. */
+bool db_server_is_silent(const struct db *db);
 /* Returns whether the connection string names a search_path. */
 bool db_names_path(const struct db *db);
 

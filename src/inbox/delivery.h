@@ -53,6 +53,8 @@ struct delivery {
     int tries;              /* tries to store */
     int losses;             /* tries that lost the database session */
 
+    struct breaker *breaker; /* of the current attempt to store; NULL: none */
+
     char api_error[PROTOCOL_ERROR_MAX]; /* why the provider's API failed, or "" */
 };
 

@@ -1,6 +1,7 @@
 #include "plan.h"
 
 #include "common/clock.h"
+#include "inbox/breaker.h"
 #include "inbox/event_filter.h"
 
 enum {
@@ -15,7 +16,9 @@ int plan_effect_ms(const struct delivery *d, int64_t deadline)
 
     if (limit > d->endpoint->deadline_ms)
         limit = d->endpoint->deadline_ms;
-    return limit < EFFECT_MS || d->losses > 1 || d->endpoint->mode == MODE_ASYNC ? 0 : limit;
+    if ((d->breaker != NULL && d->breaker->defers) || d->losses > 1 || d->endpoint->mode == MODE_ASYNC)
+        return 0;
+    return limit < EFFECT_MS ? 0 : limit;
 }
 
 struct plan plan_event(const struct delivery *d, const struct event *event, int64_t deadline)

@@ -4,6 +4,7 @@
 #include "common/log.h"
 #include "conf/conf.h"
 #include "delivery.h"
+#include "inbox/breaker.h"
 #include "inbox/sites.h"
 #include "intake.h"
 #include "observe.h"
@@ -111,11 +112,27 @@ static bool asks_for_health(const struct http_request *request, const char *meth
     return last != NULL && strcmp(last, "/healthz") == 0;
 }
 
+static enum status ping_database(struct site *site, int ms)
+{
+    struct db_rows *rows = NULL;
+    struct breaker b;
+    enum status status;
+
+    if (!breaker_enter(&b, site, BREAKER_CHECK))
+        return ST_DB_DOWN;
+    db_until(site->db, clock_ms() + ms);
+    status = db_ready(site->db);
+    if (status == ST_OK)
+        status = db_query(site->db, "SELECT 1", NULL, &rows);
+    db_rows_free(rows);
+    breaker_cancel(&b);
+    return status;
+}
+
 /* Returns ST_OK when the database or the spool takes deliveries, ST_METHOD when healthz is off. */
 static enum status health(struct responder *rx, const struct http_request *request,
                           struct delivery *d)
 {
-    struct db_rows *rows = NULL;
     bool spools;
     enum status status = find_site(rx, request, d);
 
@@ -125,12 +142,7 @@ static enum status health(struct responder *rx, const struct http_request *reque
         return ST_METHOD;
     rx->site->alerts_asked = rx->site->conf->alerts.via_healthz;
     spools = spool_accepts(rx->site->conf, request);
-    site_reserve_connection(rx->site);
-    db_until(rx->site->db, clock_ms() + (spools ? HEALTH_SPOOL_MS : HEALTH_MS));
-    status = db_ready(rx->site->db);
-    if (status == ST_OK)
-        status = db_query(rx->site->db, "SELECT 1", NULL, &rows);
-    db_rows_free(rows);
+    status = ping_database(rx->site, spools ? HEALTH_SPOOL_MS : HEALTH_MS);
     d->db_error = db_error(rx->site->db);
     d->reply->outcome = status == ST_OK ? "healthy" : "spooling";
     return status == ST_OK || spools ? ST_OK : ST_DB_DOWN;
@@ -223,19 +235,31 @@ void *responder_take(void *self, struct http_request *request, struct http_reply
     return d;
 }
 
-void responder_store(void *self, void *const *taken, int count)
+static void store_batch(struct responder *rx, struct delivery *const *all, int count)
 {
-    struct responder *rx = self;
-
-    site_reserve_connection(rx->site);
-    if (!store_together_helps(&rx->site->store, count) || spool_in_outage(rx->site->conf))
-        return;
-    if (!store_together(rx->site->db, &rx->site->store, (struct delivery *const *)taken, count)) {
+    if (!store_together(rx->site->db, &rx->site->store, all, count)) {
         rx->together = TOGETHER_FIRST;
         rx->alone = clock_ms() + ALONE_MS;
     } else if (count == rx->together && count < HTTP_TOGETHER_MAX) {
         rx->together *= 2;
     }
+}
+
+/* A batch's failure is not recorded, because each delivery is then tried alone. */
+void responder_store(void *self, void *const *taken, int count)
+{
+    struct delivery *const *all = (struct delivery *const *)taken;
+    struct responder *rx = self;
+    struct breaker b;
+
+    if (!store_together_helps(&rx->site->store, count) || spool_in_outage(rx->site->conf) ||
+        !breaker_enter(&b, rx->site, BREAKER_BATCH))
+        return;
+    store_batch(rx, all, count);
+    if (all[0]->stored && !b.stalled)
+        breaker_leave(&b, ST_OK, 0, "");
+    else
+        breaker_cancel(&b);
 }
 
 bool responder_answer(void *self, void *taken, bool waits)

@@ -1,6 +1,7 @@
 /* site_cache.h: the cache behind sites.h, for the files site*.c alone. site_conf.c loads and
- * reloads one site's configuration, sites.c finds and evicts sites, and sites_idle.c does their
- * work between requests. A slot keeps its address until sites_free, and may be reused. */
+ * reloads one site's configuration, site_counts.c writes its counts, sites.c finds and evicts
+ * sites, and sites_idle.c does their work between requests. A slot keeps its address until
+ * sites_free, and may be reused. */
 #ifndef HOOKONCE_SITE_CACHE_H
 #define HOOKONCE_SITE_CACHE_H
 
@@ -46,6 +47,8 @@ enum status site_load(struct sites *sites, const struct conf_lookup *lookup,
 void site_refresh(struct sites *sites, const struct conf_lookup *lookup, struct slot *kept);
 /* Frees a site's configuration and session; its error stays. */
 void site_close(struct site *site);
+/* Writes a site's counted responses. Returns false if its circuit breaker puts that off. */
+bool site_write_counts(struct site *site, enum answers_life life) MUST_CHECK;
 /* Writes and releases the responses that a site has counted, before it is closed. in_time: false
  * skips the database. */
 void site_flush(const struct sites *sites, struct site *site, bool in_time);

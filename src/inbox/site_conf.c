@@ -27,19 +27,6 @@ void site_close(struct site *site)
     site->sweep_receipts = site->sweep_messages = 0;
 }
 
-/* Failed events that the database does not take now outlive the process in the shared file. */
-void site_flush(const struct sites *sites, struct site *site, bool in_time)
-{
-    if (site->db != NULL && sites->waits && in_time && (site->own || site->answers.count > 0)) {
-        site_reserve_connection(site);
-        (void)!answers_write(&site->answers, site->db,
-                             site->own ? ANSWERS_ENDING : ANSWERS_PASSING);
-    }
-    if (site->db != NULL && (!sites->waits || site->answers.events.count > 0))
-        answers_share(&site->answers, site->conf, in_time ? site->db : NULL);
-    answers_release(&site->answers);
-}
-
 /* Returns whether a command runs after the answers. A command like sendmail may need all
  * rights. */
 static bool runs_programs(const struct conf *conf)

@@ -2,6 +2,8 @@
 #include "site_cache.h"
 
 #include "common/clock.h"
+#include "inbox/breaker.h"
+#include "pool.h"
 
 #include <limits.h>
 #include <string.h>
@@ -12,6 +14,7 @@ enum {
     IDLE_LOOK_MS = 2000, /* further delay without a request, which has more variables */
     UNUSED_MS = 3000,    /* with idle_poll, until an unused session is closed */
     GATHER_MS = 5000,    /* after a first answer, to write several together */
+    DENIED_MS = 1000,    /* until work that a circuit breaker denied is tried again */
     TURN_US = 1000,      /* of work, after which waiting requests go first */
 };
 
@@ -58,13 +61,13 @@ static int heartbeat_pause_ms(const struct conf *conf)
 }
 
 /* Writes the counts if they are due. Returns the milliseconds until they next are. */
-static int write_counts(struct site *site)
+static int write_due_counts(struct site *site)
 {
     if (time_left(site) > 0)
         return time_left(site);
-    site_reserve_connection(site);
     site->answers.pause_ms = heartbeat_pause_ms(site->conf);
-    (void)!answers_write(&site->answers, site->db, site->own ? ANSWERS_STAYING : ANSWERS_PASSING);
+    if (!site_write_counts(site, site->own ? ANSWERS_STAYING : ANSWERS_PASSING))
+        return DENIED_MS;
     return time_left(site);
 }
 
@@ -84,6 +87,19 @@ static void reload_for_replay(struct sites *sites, struct slot *kept)
         site_refresh(sites, &lookup, kept);
 }
 
+static int replay_step(struct site *site)
+{
+    unsigned failures = site->replay.failures;
+    struct breaker b;
+    int left;
+
+    if (!breaker_enter(&b, site, BREAKER_BACKGROUND))
+        return DENIED_MS;
+    left = spool_replay_step(&site->replay, site->conf, site->db);
+    breaker_leave(&b, site->replay.failures > failures ? ST_DB_DOWN : ST_OK, 0, "");
+    return left;
+}
+
 /* Replays a site's spool, and returns the milliseconds until the next step. */
 static int replay_spool(const struct sites *sites, struct site *site)
 {
@@ -91,15 +107,13 @@ static int replay_spool(const struct sites *sites, struct site *site)
 
     if (site->conf->spool.path == NULL)
         return INT_MAX;
-    if (spool_replay_is_due(replay, site->db)) {
-        /* the first step reports a spool that cannot be opened */
-        if (replay->next != 0 && !spool_replay_pending(site->conf)) {
-            replay->next = clock_ms() + SPOOL_POLL_MS;
-            return SPOOL_POLL_MS + sites->count * SPOOL_SHARE_MS;
-        }
-        site_reserve_connection(site);
-    }
-    return smaller(spool_replay_step(replay, site->conf, site->db), SPOOL_POLL_MS);
+    if (!spool_replay_is_due(replay, site->db))
+        return smaller(clock_left(replay->next), SPOOL_POLL_MS);
+    /* the first step reports a spool that cannot be opened */
+    if (replay->next == 0 || spool_replay_pending(site->conf))
+        return smaller(replay_step(site), SPOOL_POLL_MS);
+    replay->next = clock_ms() + SPOOL_POLL_MS;
+    return SPOOL_POLL_MS + sites->count * SPOOL_SHARE_MS;
 }
 
 /* Does a site's work that is due. Returns the milliseconds until there is more. */
@@ -115,7 +129,7 @@ static int work_site(struct sites *sites, struct slot *kept)
     if (site->conf == NULL)
         return INT_MAX;
     left = replay_spool(sites, site);
-    left = smaller(left, write_counts(site));
+    left = smaller(left, write_due_counts(site));
     return site->conf->idle_poll_ms > 0 ? smaller(left, db_close_idle(site->db, UNUSED_MS)) : left;
 }
 
@@ -144,8 +158,10 @@ static int64_t work_due(struct sites *sites)
 
 int sites_idle(struct sites *sites, bool kept)
 {
-    if (!sites->waits)
+    if (!sites->waits) {
         sites->look = kept ? clock_ms() + GATHER_MS : INT64_MAX;
+        pool_join();
+    }
     sites->waits = true;
     if (clock_left(sites->look) == 0)
         find_own(sites);

@@ -1,7 +1,9 @@
 #include "spool_store.h"
 
 #include "common/clock.h"
+#include "common/digest.h"
 #include "common/log.h"
+#include "inbox/breaker.h"
 #include "inbox/spool.h"
 #include "spool_record.h"
 #include "store.h"
@@ -58,21 +60,56 @@ static bool write_delivery(struct spool *s, struct delivery *d)
     return written;
 }
 
+static enum breaker_use use_of(const struct delivery *d)
+{
+    if (store_is_last_chance(d))
+        return BREAKER_LAST_CHANCE;
+    return d->endpoint->mode == MODE_SYNC ? BREAKER_DELIVERY : BREAKER_DEFERRABLE;
+}
+
+static enum status deny(const struct breaker *b, struct delivery *d)
+{
+    static char error[DB_ERROR_MAX]; /* read before the next delivery is stored */
+
+    snprintf(error, sizeof(error), "%s (circuit breaker open)", b->last.error);
+    d->db_error = error;
+    return b->last.status;
+}
+
+/* Stores the delivery, unless the circuit breaker or the spool's marker knows of an outage: then
+ * d->tries stays 0. s is used only if d->spoolable. */
+static enum status store_guarded(const struct spool *s, struct site *site, struct delivery *d)
+{
+    struct breaker b;
+    enum status status = ST_DB_DOWN;
+
+    if (!breaker_enter(&b, site, use_of(d)))
+        return deny(&b, d);
+    if (!d->spoolable || !still_down(s, site->db, d)) {
+        d->breaker = &b;
+        status = store(site->db, &site->store, d);
+        d->breaker = NULL;
+    }
+    if (d->tries > 0 || b.stalled)
+        breaker_leave(&b, status, d->event.id != NULL ? digest_quick(d->event.id) : 0,
+                      d->result.failure);
+    else
+        breaker_cancel(&b);
+    return status;
+}
+
 static enum status store_beside(struct spool *s, struct site *site, struct delivery *d)
 {
-    enum status status;
+    enum status status = store_guarded(s, site, d);
 
-    if (d->spoolable && still_down(s, site->db, d)) {
-        if (write_delivery(s, d))
-            return ST_OK;
-        d->spoolable = false;
-    }
-    status = store(site->db, &site->store, d);
     if (!d->spoolable || !status_of_database(status))
         return status;
-    if (!db_connected(site->db))
+    if (d->tries > 0 && !db_connected(site->db))
         spool_mark(s, SPOOL_OUTAGE);
-    return write_delivery(s, d) ? ST_OK : status;
+    if (write_delivery(s, d))
+        return ST_OK;
+    d->spoolable = false;
+    return d->tries == 0 ? store_guarded(s, site, d) : status;
 }
 
 enum status store_or_spool(struct site *site, struct delivery *d)
@@ -81,7 +118,7 @@ enum status store_or_spool(struct site *site, struct delivery *d)
     struct spool s;
 
     if (site->conf->spool.path == NULL || !d->endpoint->spools)
-        return store(site->db, &site->store, d);
+        return store_guarded(NULL, site, d);
     d->spoolable = open_for(&s, site->conf, d->request, d->body.len);
     status = store_beside(&s, site, d);
     if (s.error[0] != '\0' && (status != ST_OK || clock_left(site->next_spool_warning) == 0)) {

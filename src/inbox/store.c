@@ -1,6 +1,7 @@
 #include "store.h"
 
 #include "common/clock.h"
+#include "inbox/breaker.h"
 #include "plan.h"
 #include "receipt_key.h"
 #include "signature_reuse.h"
@@ -107,12 +108,17 @@ static int64_t deadline_of(const struct delivery *d)
     return deadline < least ? least : deadline;
 }
 
+bool store_is_last_chance(const struct delivery *d)
+{
+    return d->endpoint->sends_once && !d->spoolable && !d->replayed;
+}
+
 /* Returns whether to run the whole transaction again. A delivery that the provider never repeats is
  * tried until the deadline, so that a restart of the database or a locked table loses nothing. */
 static bool try_again(const struct store_state *state, const struct delivery *d, enum status status,
                       int64_t deadline)
 {
-    bool last_chance = d->endpoint->sends_once && !d->spoolable && !d->replayed;
+    bool last_chance = store_is_last_chance(d);
     bool helps = status_retry(status) || (status == ST_DB_TIMEOUT && last_chance);
 
     if (last_chance && state->down_since != 0 &&
@@ -147,11 +153,15 @@ enum status store(struct db *db, struct store_state *state, struct delivery *d)
     }
     db_until(db, deadline);
     for (;;) {
+        bool pause = true;
+
         d->tries++;
         status = try_store(db, state, d);
-        if (!try_again(state, d, status, deadline))
+        if (!try_again(state, d, status, deadline) ||
+            (d->breaker != NULL && !breaker_allows_retry(d->breaker, &pause)))
             break;
-        clock_jitter(JITTER_LOW_MS, JITTER_HIGH_MS, deadline);
+        if (pause)
+            clock_jitter(JITTER_LOW_MS, JITTER_HIGH_MS, deadline);
     }
     d->db_error = status == ST_OK || status == ST_SIG_REUSED ? "" : db_error(db);
     return status;

@@ -8,6 +8,9 @@
 #include "inbox/store_state.h"
 #include "postgres/db.h"
 
+/* Returns whether the event is lost unless the database takes it now. */
+bool store_is_last_chance(const struct delivery *d) MUST_CHECK;
+
 /* Commits the delivery, and repeats the whole transaction when that may help: twice at most, or
  * until the deadline where the provider never repeats a delivery. */
 enum status store(struct db *db, struct store_state *state, struct delivery *d) MUST_CHECK;

@@ -4,6 +4,7 @@
 #include "common/clock.h"
 #include "common/confine.h"
 #include "common/log.h"
+#include "inbox/breaker.h"
 #include "inbox/worker.h"
 #include "outbox/dispatch.h"
 
@@ -54,7 +55,7 @@ static enum status send_messages(struct site *site, int64_t until)
 
 static bool works_queues(const struct site *site)
 {
-    return site->conf->drain_ms > 0 && !db_denied(site->db);
+    return site->conf->drain_ms > 0 && !db_denied(site->db) && !breaker_is_wary(site);
 }
 
 static bool replays_spool(const struct site *site)

@@ -53,6 +53,7 @@ static void end_backend(void *session)
     char sql[sizeof(terminate_sql) + 20];
 
     snprintf(sql, sizeof(sql), terminate_sql, db->marker);
+    db_on_stall(db, NULL, NULL); /* it belongs to the parent */
     cancel_statement(db);
     db->pq->PQfinish(db->abandoned);
     db_until(db, clock_ms() + LIFETIME_SECONDS * 1000);

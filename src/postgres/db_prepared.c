@@ -13,7 +13,8 @@ enum {
     /* A name that so many answers in a row had is taken to be in every session: processes that take
      * turns may meet the same few sessions for long. */
     SURE = 64,
-    QUIET_MS = 1000 /* behind a pooler, a transaction after a longer pause goes without names */
+    QUIET_MS = 1000, /* behind a pooler, a transaction after a longer pause asks for the names */
+    IDLE_MS = 60000  /* and after this pause goes without them */
 };
 
 /* Uses no operator: the search_path may still be another program's. */
@@ -58,13 +59,13 @@ static void doubt(struct db *db, int seen)
 bool prepared_worth(struct db *db)
 {
     int64_t now = clock_ms();
-    bool quiet = now - db->begun > QUIET_MS;
+    int64_t pause = now - db->begun;
 
     db->begun = now;
     db->asked = false;
-    if (quiet)
+    if (pause > QUIET_MS)
         doubt(db, SURE - 1);
-    return !db->unprepared && !(db->shared && quiet);
+    return !db->unprepared && !(db->shared && pause > IDLE_MS);
 }
 
 bool prepared_unsure(struct db *db, const char *sql)

@@ -16,7 +16,7 @@
 
 #define ADDRESS_MS "1500" /* milliseconds until TCP gives up a silent address */
 
-enum { OLDEST_SERVER = 13 };
+enum { OLDEST_SERVER = 13, STALL_STEP_MS = 25 };
 
 bool db_readable(const char *conninfo, char why[DB_WHY_MAX])
 {
@@ -134,6 +134,12 @@ int64_t db_within(struct db *db, int ms)
     return previous;
 }
 
+void db_on_stall(struct db *db, bool (*keep_waiting)(void *self, int waited_ms), void *self)
+{
+    db->keep_waiting = keep_waiting;
+    db->waiter = self;
+}
+
 const char *db_error(const struct db *db)
 {
     return db->error;
@@ -149,6 +155,11 @@ bool db_denied_root(const struct db *db)
     return db->denied && db->as_root;
 }
 
+bool db_server_is_silent(const struct db *db)
+{
+    return db->silent;
+}
+
 bool db_names_path(const struct db *db)
 {
     return db->path[0] != '\0';
@@ -161,19 +172,37 @@ enum status session_lost(struct db *db)
     return ST_DB_LOST;
 }
 
-enum status session_wait(struct db *db, short events, short *got)
+/* Returns false at the deadline, or after most_ms. */
+static bool poll_within(const struct db *db, struct pollfd *p, int most_ms)
 {
-    struct pollfd p = {db->pq->PQsocket(db->conn), events, 0};
     int left, ready;
 
     do {
         left = clock_left(db->deadline);
-        ready = left == 0 ? 0 : poll(&p, 1, left);
+        ready = left == 0 ? 0 : poll(p, 1, left < most_ms ? left : most_ms);
     } while (ready < 0 && errno == EINTR);
+    return ready > 0;
+}
+
+enum status session_wait(struct db *db, short events, short *got)
+{
+    struct pollfd p = {db->pq->PQsocket(db->conn), events, 0};
+    bool ready = poll_within(db, &p, db->keep_waiting != NULL ? DB_STALL_MS : INT_MAX);
+    int waited_ms = DB_STALL_MS;
+
+    for (; !ready && db->keep_waiting != NULL && clock_left(db->deadline) > 0 &&
+           db->keep_waiting(db->waiter, waited_ms);
+         waited_ms += STALL_STEP_MS)
+        ready = poll_within(db, &p, STALL_STEP_MS);
     *got = p.revents;
-    if (ready > 0)
+    if (ready)
         return ST_OK;
-    snprintf(db->error, sizeof(db->error), "----- no response within the time limit");
+    if (db->keep_waiting != NULL && clock_left(db->deadline) > 0)
+        snprintf(db->error, sizeof(db->error),
+                 "----- no response within %d ms, while other deliveries are stalled too",
+                 waited_ms);
+    else
+        snprintf(db->error, sizeof(db->error), "----- no response within the time limit");
     session_hang_up(db);
     return ST_DB_TIMEOUT;
 }
@@ -252,6 +281,8 @@ static enum status connect_wait(struct db *db)
         status = session_wait(db, next == PGRES_POLLING_READING ? POLLIN : POLLOUT, &got);
         if (status != ST_OK)
             return status;
+        if ((got & (POLLIN | POLLERR)) == POLLIN)
+            db->silent = false;
         next = db->pq->PQconnectPoll(db->conn);
         if (next == PGRES_POLLING_FAILED || (next != PGRES_POLLING_OK && refused_meanwhile(db)))
             return refused(db);
@@ -367,6 +398,7 @@ static enum status connect_db(struct db *db)
         snprintf(db->error, sizeof(db->error), "----- libpq cannot be loaded: %s", why);
         return ST_DB_DOWN;
     }
+    db->silent = true;
     if (db_string_read(db->pq, db->conninfo, &string))
         status = connect_hosts(db, &string);
     else

@@ -34,12 +34,15 @@ struct db {
     bool asked;         /* the last transaction first asked for the prepared names */
     int64_t begun;      /* when the last transaction began (clock.h, milliseconds) */
     bool denied;        /* the last connection was refused for good */
+    bool silent;        /* see db_server_is_silent */
     bool as_root;       /* the last refused login was for the role root */
     int prepared_count; /* statements of this session's transactions so far */
     struct prepared prepared[SESSION_STATEMENTS];
     char path[DB_PATH_MAX];     /* the search_path that the connection string gives, or "" */
     char schema[DB_SCHEMA_MAX]; /* put before the search_path; "": none */
     char error[DB_ERROR_MAX];
+    bool (*keep_waiting)(void *self, int waited_ms); /* see db_on_stall */
+    void *waiter;
 };
 
 /* Ends the session without waiting. A connection in flight is left to abandon_backend. */

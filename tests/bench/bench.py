@@ -40,10 +40,10 @@ def sh(*command, **more):
 
 
 class Cluster:
-    def __init__(self):
+    def __init__(self, connections=100):
         self.dir = os.path.join(OUT, "pg")
         os.makedirs(OUT, 0o755, exist_ok=True)
-        self.info = sh(ROOT + "/tests/tools/cluster.sh", "start", self.dir, "max_connections = 100").strip().rsplit("dbname=", 1)[0]
+        self.info = sh(ROOT + "/tests/tools/cluster.sh", "start", self.dir, "max_connections = %d" % connections).strip().rsplit("dbname=", 1)[0]
 
     def url(self, name):
         return self.info + "dbname=" + name

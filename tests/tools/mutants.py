@@ -76,7 +76,7 @@ MUTANTS = {
          ["receive/test_failure_responses.py::Answers::test_handler_fails"]),
         ("a restart of the database loses what is never sent again", [("src/inbox/store.c", "(d->tries < TRIES || last_chance)", "d->tries < TRIES")],
          ["receive/test_failure_responses.py::Answers::test_database_away"]),
-        ("an outage loses a delivery despite the spool", [("src/inbox/spool_store.c", "return write_delivery(s, d) ? ST_OK : status;", "return status;")],
+        ("an outage loses a delivery despite the spool", [("src/inbox/spool_store.c", "if (!d->spoolable || !status_of_database(status))", "if (true)")],
          ["receive/test_spool.py::Write::test_which_endpoints"]),
         ("a spool file is not flushed", [("src/inbox/spool_file.c", "return fsync(fd) == 0 ||", "return true ||")],
          ["receive/test_spool.py::Write::test_flushed_before_the_response"]),

@@ -1,0 +1,184 @@
+#include "pool.h"
+
+#include "common/clock.h"
+#include "common/shared_map.h"
+
+#include <poll.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum {
+    MEMBERS = 512,
+    SEVERAL = 1,         /* in place of a site */
+    STALL_MAX_MS = 60000 /* an older stall is that of a killed process whose pid was reused */
+};
+
+struct member {
+    _Atomic pid_t pid;       /* 0: free */
+    _Atomic uint64_t pool;   /* identifies the listening socket; 0: plain CGI */
+    _Atomic uint64_t serves; /* its only site, SEVERAL, or 0 before the first */
+    _Atomic uint64_t stalled_on;
+    _Atomic int64_t stalled_at; /* 0: not stalled */
+};
+
+struct board {
+    _Atomic int64_t marks[POOL_MARKS];
+    struct member members[MEMBERS];
+};
+
+static struct member *self; /* NULL: not listed */
+static uint64_t own_pool;
+
+static struct board *board(void)
+{
+    static struct board *mapped, fallback;
+
+    if (mapped == NULL)
+        mapped = shared_map("pool", sizeof(*mapped));
+    if (mapped == NULL)
+        mapped = &fallback;
+    return mapped;
+}
+
+int64_t pool_now(void)
+{
+    return clock_wall_us() / 1000;
+}
+
+bool pool_is_recent(int64_t time, int ms)
+{
+    int64_t now = pool_now();
+
+    return time <= now && time > now - ms;
+}
+
+static bool is_alive(pid_t pid)
+{
+    return pid > 0 && kill(pid, 0) == 0;
+}
+
+/* Takes the first place that is free or whose process has ended. */
+static void enlist(void)
+{
+    struct member *members = board()->members;
+
+    for (struct member *m = members; self == NULL && m < members + MEMBERS; m++) {
+        pid_t pid = m->pid;
+
+        if ((pid != getpid() && is_alive(pid)) ||
+            !atomic_compare_exchange_strong(&m->pid, &pid, getpid()))
+            continue;
+        m->stalled_at = 0;
+        m->serves = 0;
+        m->pool = own_pool;
+        self = m;
+    }
+}
+
+void pool_join(void)
+{
+    struct stat st;
+
+    if (fstat(0, &st) == 0)
+        own_pool = st.st_ino;
+    enlist();
+}
+
+void pool_serve(uint64_t site)
+{
+    if (self != NULL && self->serves != site && self->serves != SEVERAL)
+        self->serves = self->serves == 0 ? site : SEVERAL;
+}
+
+bool pool_is_shared(void)
+{
+    const struct member *members;
+
+    if (own_pool == 0 || self == NULL)
+        return false;
+    members = board()->members;
+    for (const struct member *m = members;
+         self->serves != SEVERAL && m < members + MEMBERS && m->pid != 0; m++) {
+        uint64_t site = m->serves;
+
+        if (m->pool == own_pool && site != 0 && is_alive(m->pid))
+            pool_serve(site);
+    }
+    return self->serves == SEVERAL;
+}
+
+bool pool_has_queue(void)
+{
+    struct pollfd listener = {0, POLLIN, 0};
+
+    return poll(&listener, 1, 0) > 0;
+}
+
+void pool_stall(uint64_t site)
+{
+    enlist();
+    if (self == NULL)
+        return;
+    self->stalled_on = site;
+    self->stalled_at = pool_now();
+}
+
+void pool_resume(void)
+{
+    if (self != NULL)
+        self->stalled_at = 0;
+}
+
+static bool is_ahead(const struct member *m, int64_t since)
+{
+    int64_t own = self != NULL ? self->stalled_at : 0;
+
+    return pool_is_recent(since, STALL_MAX_MS) &&
+           (own == 0 || since < own || (since == own && m < self));
+}
+
+struct pool_survey pool_survey(uint64_t site)
+{
+    const struct member *members = board()->members;
+    struct pool_survey found = {.processes = 1};
+
+    for (const struct member *m = members; m < members + MEMBERS && m->pid != 0; m++) {
+        int64_t since = m->stalled_at;
+
+        if (m == self || m->pool != own_pool || !is_alive(m->pid))
+            continue;
+        found.processes++;
+        if (!is_ahead(m, since))
+            continue;
+        found.ahead++;
+        found.same_site += m->stalled_on == site;
+        if (pool_now() - since > found.longest_ms)
+            found.longest_ms = (int)(pool_now() - since);
+    }
+    return found;
+}
+
+void pool_mark(enum pool_mark mark)
+{
+    board()->marks[mark] = pool_now();
+}
+
+void pool_unmark(enum pool_mark mark)
+{
+    board()->marks[mark] = 0;
+}
+
+bool pool_marked_within(enum pool_mark mark, int ms)
+{
+    return pool_is_recent(board()->marks[mark], ms);
+}
+
+bool pool_claim(enum pool_mark mark, int ms)
+{
+    int64_t last = board()->marks[mark];
+
+    return !pool_is_recent(last, ms) &&
+           atomic_compare_exchange_strong(&board()->marks[mark], &last, pool_now());
+}

@@ -1,0 +1,50 @@
+/* pool.h: what the responders of one user know about each other: which processes share a listening
+ * socket (a pool), whether they serve several sites, and which of them wait for a database. Plain
+ * CGI processes count as one pool that is never shared. Races only misjudge a single wait. */
+#ifndef HOOKONCE_POOL_H
+#define HOOKONCE_POOL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Counts this FastCGI process as a member of the pool on descriptor 0. */
+void pool_join(void);
+/* Notes a site that this process serves. */
+void pool_serve(uint64_t site);
+/* Returns whether the pool has served more than one site. */
+bool pool_is_shared(void);
+/* Returns whether a connection waits to be accepted. */
+bool pool_has_queue(void);
+
+/* Mark this process as waiting for a site's database, and as no longer waiting. */
+void pool_stall(uint64_t site);
+void pool_resume(void);
+
+struct pool_survey {
+    int processes;
+    int ahead;      /* processes that stalled before this one; all stalled ones if it has not */
+    int same_site;  /* those of them that wait for the given site */
+    int longest_ms; /* since the first of them stalled */
+};
+struct pool_survey pool_survey(uint64_t site);
+
+/* Moments that all processes of the user share. */
+enum pool_mark {
+    POOL_FAILURE,    /* a circuit recorded a failure */
+    POOL_TIMEOUT,    /* a delivery used up its time */
+    POOL_PROBE,      /* a delivery began to probe an open circuit */
+    POOL_BACKGROUND, /* work between requests did */
+    POOL_MARKS
+};
+void pool_mark(enum pool_mark mark);
+void pool_unmark(enum pool_mark mark);
+bool pool_marked_within(enum pool_mark mark, int ms);
+/* Sets the mark unless it was set within ms. Of concurrent callers only one gets true. */
+bool pool_claim(enum pool_mark mark, int ms);
+
+/* Times in shared memory are wall-clock milliseconds, because the file may survive a reboot. A time
+ * in the future is not recent. */
+int64_t pool_now(void);
+bool pool_is_recent(int64_t time, int ms);
+
+#endif
