@@ -11,8 +11,9 @@
 enum {
     COOL_DOWN_MS = 2000, /* after a failed delivery, before the next probes the same circuit */
     PROBE_MS = 2000,     /* between two probes of any circuits, divided by the pool's processes */
-    STUCK_MS = 750,      /* of another process's stall, from which the database counts as hung */
-    TIMEOUT_MS = 30000,  /* for which a timeout is evidence of that */
+    HANG_MS = 1000,      /* a failure after so long is evidence of a hang */
+    EVIDENCE_MS = 30000, /* for which that counts */
+    YIELD_MS = 50,       /* between two stalled processes that make way for queued requests */
 };
 
 static uint64_t site_key(const struct conf *conf)
@@ -35,24 +36,20 @@ static bool is_hung(const struct breaker *b)
     return b->last.fault == CIRCUIT_HANDLER || b->last.fault == CIRCUIT_HANG;
 }
 
-/* Returns how many other processes may be stalled before this attempt has to stop waiting. */
-static int room_ahead(const struct breaker *b, int processes)
-{
-    int room = b->use == BREAKER_LAST_CHANCE ? processes - 1 : is_hung(b) ? 1 : processes / 2;
-
-    return room > 1 ? room : 1;
-}
-
-/* A database that is merely slow must not cause failures, so the pool needs evidence of a hang. */
-static bool pool_needs_process(const struct breaker *b)
+/* At most half of a pool stays stalled, and less while requests are queued. The longest wait ends
+ * first, because it is the likeliest to be a hang. A database that is merely slow must not cause
+ * failures, so nothing ends without evidence of a hang. */
+static bool pool_needs_process(const struct breaker *b, int waited_ms)
 {
     const struct pool_survey pool = pool_survey(b->key);
-    bool timed_out = pool_marked_within(POOL_TIMEOUT, TIMEOUT_MS);
+    bool evidence = pool_marked_within(POOL_HANG, EVIDENCE_MS);
+    bool crowded = pool.behind > 0 && pool.behind >= pool.processes / 2;
 
-    if (pool.processes == 1)
-        return timed_out && b->use != BREAKER_LAST_CHANCE && pool_has_queue();
-    return pool.ahead >= room_ahead(b, pool.processes) &&
-           (timed_out || is_hung(b) || pool.longest_ms >= STUCK_MS);
+    if (b->use == BREAKER_LAST_CHANCE)
+        return evidence && pool.ahead > 0 && pool.ahead == pool.processes - 1;
+    if ((is_hung(b) && pool.ahead > 0) || (crowded && (evidence || waited_ms >= HANG_MS)))
+        return true;
+    return evidence && waited_ms >= DB_STALL_MS + pool.ahead * YIELD_MS && pool_has_queue();
 }
 
 static bool must_stop_waiting(const struct breaker *b, int waited_ms)
@@ -60,7 +57,7 @@ static bool must_stop_waiting(const struct breaker *b, int waited_ms)
     if (waited_ms < 2 * circuit_slow_ms(b->key))
         return false;
     if (pool_is_shared())
-        return (b->use == BREAKER_BACKGROUND && is_hung(b)) || pool_needs_process(b);
+        return (b->use == BREAKER_BACKGROUND && is_hung(b)) || pool_needs_process(b, waited_ms);
     return is_hung(b) && b->use != BREAKER_LAST_CHANCE && pool_survey(b->key).same_site > 0;
 }
 
@@ -150,8 +147,9 @@ static void record_failure(const struct breaker *b, struct circuit_failure *f)
 {
     const struct conf *conf = b->site->conf;
 
-    if (f->fault != CIRCUIT_QUICK && !b->ended_early) {
-        pool_mark(POOL_TIMEOUT);
+    if (f->fault != CIRCUIT_QUICK) {
+        if (!b->ended_early || clock_ms() - b->began >= HANG_MS)
+            pool_mark(POOL_HANG);
         circuit_note_slow(b->key, 0);
     }
     if (circuit_fail(b->key, f) && f->fault != CIRCUIT_QUICK)

@@ -135,8 +135,7 @@ static bool is_ahead(const struct member *m, int64_t since)
 {
     int64_t own = self != NULL ? self->stalled_at : 0;
 
-    return pool_is_recent(since, STALL_MAX_MS) &&
-           (own == 0 || since < own || (since == own && m < self));
+    return own == 0 || since < own || (since == own && m < self);
 }
 
 struct pool_survey pool_survey(uint64_t site)
@@ -150,12 +149,14 @@ struct pool_survey pool_survey(uint64_t site)
         if (m == self || m->pool != own_pool || !is_alive(m->pid))
             continue;
         found.processes++;
-        if (!is_ahead(m, since))
+        if (!pool_is_recent(since, STALL_MAX_MS))
             continue;
-        found.ahead++;
-        found.same_site += m->stalled_on == site;
-        if (pool_now() - since > found.longest_ms)
-            found.longest_ms = (int)(pool_now() - since);
+        if (is_ahead(m, since)) {
+            found.ahead++;
+            found.same_site += m->stalled_on == site;
+        } else {
+            found.behind++;
+        }
     }
     return found;
 }

@@ -22,16 +22,16 @@ void pool_resume(void);
 
 struct pool_survey {
     int processes;
-    int ahead;      /* processes that stalled before this one; all stalled ones if it has not */
-    int same_site;  /* those of them that wait for the given site */
-    int longest_ms; /* since the first of them stalled */
+    int ahead;     /* processes that stalled before this one; all stalled ones if it has not */
+    int same_site; /* those of them that wait for the given site */
+    int behind;    /* processes that stalled after this one */
 };
 struct pool_survey pool_survey(uint64_t site);
 
 /* Moments that all processes of the user share. */
 enum pool_mark {
     POOL_FAILURE,    /* a circuit recorded a failure */
-    POOL_TIMEOUT,    /* a delivery used up its time */
+    POOL_HANG,       /* an attempt failed after a long wait */
     POOL_PROBE,      /* a delivery began to probe an open circuit */
     POOL_BACKGROUND, /* work between requests did */
     POOL_MARKS

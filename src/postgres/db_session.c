@@ -199,7 +199,7 @@ enum status session_wait(struct db *db, short events, short *got)
         return ST_OK;
     if (db->keep_waiting != NULL && clock_left(db->deadline) > 0)
         snprintf(db->error, sizeof(db->error),
-                 "----- no response within %d ms, while other deliveries are stalled too",
+                 "----- no response within %d ms, and the process is needed for other requests",
                  waited_ms);
     else
         snprintf(db->error, sizeof(db->error), "----- no response within the time limit");

@@ -141,11 +141,12 @@ def isolation(host, build, fault, count, more, options):
     """A tenth of the deliveries goes to the hung sites, however many they are."""
     confs = host.configure("databases", more)
     healthy = confs[20:]
+    share = max(1, len(healthy) // 9 // count)
     with host.pool(build, host.count) as pool, contextlib.ExitStack() as stack:
         saturate(pool, random.choices(confs, k=8 * host.count))
         normal = statistics.median(seconds for _, _, seconds in paced(pool, healthy, options.rate, options.seconds / 2))
         hung = silent_server(host, stack, count, more) if fault == "silent" else FAULTS[fault](host, stack, count, more) or confs[:count]
-        got = paced(pool, healthy + hung * (20 // count), options.rate, options.seconds)
+        got = paced(pool, healthy + hung * share, options.rate, options.seconds)
     times = sorted(seconds for conf, _, seconds in got if conf not in hung)
     return "healthy: median %.1f ms (%.2f x), p95 %.0f ms, %d of %d failed; hung: median %.0f ms, %s" % (
         statistics.median(times) * 1000, statistics.median(times) / normal, times[len(times) * 95 // 100] * 1000,

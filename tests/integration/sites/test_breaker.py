@@ -9,7 +9,7 @@ import servers
 from pooler import Pooler
 
 DENIED = "(circuit breaker open)"
-ENDED_EARLY = "while other deliveries are stalled too"
+ENDED_EARLY = "the process is needed for other requests"
 BRIEF = "patience = 2s"
 
 
