@@ -11,6 +11,8 @@
 /* Appends all metrics. After a failure of health, db is unused and may be NULL: only the verdict,
  * the findings and the local spool are known. */
 enum status metrics_add(struct db *db, const struct health *health, struct buf *out) MUST_CHECK;
+/* Appends name="value", escaped, after a brace or a comma. */
+void metrics_add_label(struct buf *out, bool first, const char *name, const char *value);
 /* Tells whether a scrape counts as successful: the database or the spool was measured. */
 bool metrics_have_figures(const struct health *health);
 

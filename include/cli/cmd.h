@@ -8,6 +8,7 @@
 
 #include "admin/audit.h"
 #include "admin/states.h"
+#include "cli/sites.h"
 #include "common/buf.h"
 #include "common/compiler.h"
 #include "common/status.h"
@@ -73,8 +74,11 @@ struct cmd {
     /* Judges the command line before anything is opened; may be NULL. */
     enum status (*check)(struct command *c);
     enum status (*run)(struct command *c);
+    /* Runs instead, with nothing opened, if the configuration is a directory of sites. NULL: the
+     * command needs one site's file. */
+    enum status (*run_sites)(struct command *c);
     /* Reads the command line and opens what the command needs, where a failure to do so is an
-     * answer too; the functions above are NULL then. */
+     * answer too; check and run are NULL then. */
     enum status (*run_alone)(const struct cmd *cmd, int argc, char **argv);
 };
 
@@ -85,13 +89,16 @@ struct command {
     int64_t number[CMD_ALL];    /* the value as the option's kind says, or the default */
     int count;                  /* arguments behind the options */
     char **args;
-    bool aliased; /* called by a name in cmd->also */
-    bool helped;  /* --help was printed: nothing is left to do */
+    bool aliased;             /* called by a name in cmd->also */
+    bool helped;              /* --help was printed: nothing is left to do */
+    const char *directory;    /* of sites, if the configuration is one; else NULL */
+    struct site_result *site; /* in the process for one of those sites (sites.h); else NULL */
 
     /* Read and opened because cmd->needs asks for it. */
-    const char *config; /* --config, may be NULL */
-    struct conf *conf;  /* NULL with --database, unless CMD_CONF is needed */
-    const char *url;    /* --database, may be NULL */
+    const char *config;            /* --config, may be NULL */
+    struct conf *conf;             /* NULL with --database, unless CMD_CONF is needed */
+    const char *url;               /* --database, may be NULL */
+    const struct conf *url_source; /* from which url was read */
     struct db *db;
     int limit, offset; /* rows of a page, and rows before the page */
     bool json, yes, dry_run;
@@ -105,6 +112,16 @@ struct command {
 
 /* Runs a command from its command line to its end. */
 enum status cmd_main(const struct cmd *cmd, int argc, char **argv) MUST_CHECK;
+
+/* Opens what a parsed command needs, runs it, and closes everything. */
+enum status cmd_execute(struct command *c) MUST_CHECK;
+/* Calls cmd_execute for each site of c->directory, then print. Returns the directory's failure, or
+ * print's status. */
+enum status cmd_each_site(struct command *c,
+                          enum status (*print)(const struct command *c,
+                                               const struct site_list *list)) MUST_CHECK;
+/* The usual run_sites: cmd_each_site with sites_print_table. */
+enum status cmd_sites_table(struct command *c) MUST_CHECK;
 
 /* Reads argv by the command's table. Mistakes are reported on stderr (ST_USAGE). */
 enum status cmd_parse(const struct cmd *cmd, int argc, char **argv, struct command *c) MUST_CHECK;

@@ -52,6 +52,18 @@ struct queue_heartbeat {
     bool running; /* the process counts as running until queue_run returns */
     int64_t next; /* clock_ms */
     int backend;  /* of the last heartbeat: a new session sends one at once */
+    /* For a drain that is one turn of a daemon: the daemon's pid, and the longest time until the
+     * next turn. 0 otherwise. */
+    int daemon_pid, pause_ms;
+};
+
+/* Lets the caller follow the loop. */
+struct queue_observer {
+    /* Called between pieces of work, and twice a second in a pause. Once it has returned true it
+     * must do so until the loop has ended, as after a request to stop. */
+    bool (*interrupts)(void *self);
+    void (*claimed)(void *self); /* before work begins; may be NULL */
+    void *self;
 };
 
 struct queue {
@@ -65,7 +77,8 @@ struct queue {
     int idle_poll_ms; /* without work, disconnect and back off up to this pause; 0: never */
     bool drain;       /* end when nothing is due */
     int64_t until_ms; /* begin nothing after this time (clock.h); INT64_MAX: no end */
-    struct queue_heartbeat *heartbeat; /* NULL: none are sent */
+    struct queue_heartbeat *heartbeat;     /* NULL: none are sent */
+    const struct queue_observer *observer; /* may be NULL */
 };
 
 /* Claims once and works the claim. *count is the number of pieces worked. */
@@ -74,6 +87,13 @@ enum status process_next(const struct queue *q, int *count) MUST_CHECK;
 /* Works until nothing is due, the time is up, a stop is asked for, or the database fails. Sweeps
  * from the clock_ms *next_sweep on, and then sets the next time; 0: sweeps at once. */
 enum status queue_drain(const struct queue *q, int64_t *next_sweep) MUST_CHECK;
+
+/* Shortens a pause so that it ends when the next known row is due; 0 if that cannot be told. */
+int queue_until_due(const struct queue *q, int ms);
+
+/* Records that the process no longer works the queue, if there is a session. queue_run does so
+ * itself. */
+void queue_leave(const struct queue *q);
 
 /* Works until a stop is asked for or until_ms. With drain also ends when nothing is due, or with
  * the first failure, which is returned. Without drain waits for a database that is away. */

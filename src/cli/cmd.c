@@ -26,6 +26,18 @@ static enum conf_need secrets_of(unsigned needs)
     return CONF_ALL_SECRETS;
 }
 
+/* One site among many does not get the whole time of a long command to connect. */
+static enum status open_site_db(struct command *c)
+{
+    enum status status = cmd_db(c->conf, NULL, SITE_CONNECT_MS / 1000, &c->db);
+
+    if (status != ST_OK)
+        return status;
+    db_until(c->db, clock_ms() + (int64_t)c->cmd->seconds * 1000);
+    site_progress(SITE_CONNECTED, 0);
+    return ST_OK;
+}
+
 /* Reads the configuration and opens the database, as far as the command needs them. */
 static enum status open_needs(struct command *c)
 {
@@ -35,7 +47,8 @@ static enum status open_needs(struct command *c)
     if ((needs & CMD_CONF) != 0 || ((needs & (CMD_URL | CMD_DB)) != 0 && c->url == NULL))
         status = cmd_conf(c->config, secrets_of(needs), &c->conf);
     if (status == ST_OK && (needs & CMD_DB) != 0)
-        status = cmd_db(c->conf, c->url, c->cmd->seconds, &c->db);
+        status =
+            c->site != NULL ? open_site_db(c) : cmd_db(c->conf, c->url, c->cmd->seconds, &c->db);
     return status;
 }
 
@@ -45,6 +58,21 @@ static bool is_databases(const struct command *c, enum status status)
 {
     return c->db != NULL && !cmd_told() && status != ST_OK && status != ST_REFUSED &&
            status < ST_CHECK_WARNING;
+}
+
+enum status cmd_execute(struct command *c)
+{
+    enum status status = open_needs(c);
+
+    if (status == ST_OK)
+        status = c->cmd->run(c);
+    if (is_databases(c, status))
+        (void)cmd_db_fail(c->db, status);
+    if (c->actor.unlogged)
+        (void)cmd_fail(ST_OK, "could not write the audit log: run db/roles.sql again");
+    db_free(c->db);
+    conf_free(c->conf);
+    return status;
 }
 
 enum status cmd_main(const struct cmd *cmd, int argc, char **argv)
@@ -59,17 +87,9 @@ enum status cmd_main(const struct cmd *cmd, int argc, char **argv)
         return status;
     if (c.cmd->check != NULL)
         status = c.cmd->check(&c);
-    if (status == ST_OK)
-        status = open_needs(&c);
-    if (status == ST_OK)
-        status = c.cmd->run(&c);
-    if (is_databases(&c, status))
-        (void)cmd_db_fail(c.db, status);
-    if (c.actor.unlogged)
-        (void)cmd_fail(ST_OK, "could not write the audit log: run db/roles.sql again");
-    db_free(c.db);
-    conf_free(c.conf);
-    return status;
+    if (status != ST_OK)
+        return status;
+    return c.directory != NULL ? c.cmd->run_sites(&c) : cmd_execute(&c);
 }
 
 enum status cmd_conf(const char *path, enum conf_need need, struct conf **out)

@@ -18,16 +18,21 @@ static const struct combination {
     {"retry", "config", .with = "database", .without = "ignored"},
 };
 
-static bool is_given(const struct command *c, const char *name)
+const char *options_value(const struct command *c, const char *name)
 {
     const struct cmd_option *options[CMD_ALL];
 
     cmd_options(c->cmd, options);
     for (int i = 0; i < CMD_ALL; i++) {
         if (c->value[i] != NULL && strcmp(options[i]->name, name) == 0)
-            return true;
+            return c->value[i];
     }
-    return false;
+    return NULL;
+}
+
+static bool is_given(const struct command *c, const char *name)
+{
+    return options_value(c, name) != NULL;
 }
 
 void cmd_ignored(const struct command *c, const char *names, const char *when)

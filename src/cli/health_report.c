@@ -30,6 +30,8 @@ static void load_from_database(struct command *c, struct health *health, int sec
     }
     db_until(c->db, clock_ms() + (int64_t)seconds * 1000);
     status = db_ready(c->db);
+    if (status == ST_OK && c->site != NULL)
+        site_progress(SITE_CONNECTED, (seconds + 1) * 1000);
     if (status == ST_OK)
         status = health_load(health, c->db, c->conf);
     else

@@ -51,7 +51,7 @@ static void collect_options(const struct cmd *cmd, struct line *line)
 
 /* Reads the value of --database as the configuration does: env:NAME and file:PATH too. The text
  * lives until the next call. */
-static enum status take_database(const char **value)
+static enum status take_database(struct command *c, const char **value)
 {
     static struct conf *conf;
     const struct conf_lookup lookup = {.need = CONF_ALL_SECRETS};
@@ -63,6 +63,7 @@ static enum status take_database(const char **value)
     if (status != ST_OK)
         return cmd_fail(status, "%s", error);
     *value = conf->database;
+    c->url_source = conf;
     return ST_OK;
 }
 
@@ -201,7 +202,7 @@ static enum status assign_values(const struct line *line, struct command *c)
         c->value[place] = line->values[i];
         if (strcmp(name, "config") == 0)
             as_user_config(c->value[place]);
-        if (strcmp(name, "database") == 0 && take_database(&c->value[place]) != ST_OK)
+        if (strcmp(name, "database") == 0 && take_database(c, &c->value[place]) != ST_OK)
             return ST_CONF;
     }
     return options_read(c, options);
@@ -251,6 +252,8 @@ enum status cmd_parse(const struct cmd *cmd, int argc, char **argv, struct comma
     if (c->count > 0 && c->cmd->args == NULL)
         return reject_argument(c->cmd, c->args[0]);
     status = assign_values(&line, c);
+    if (status == ST_OK)
+        status = options_find_directory(c);
     if (status == ST_OK)
         options_warn_combinations(c);
     return status;

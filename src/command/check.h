@@ -4,7 +4,8 @@
 
 #include "admin/health.h"
 
-/* Returns ST_OK or one of ST_CHECK_*. */
+/* Both return ST_OK or one of ST_CHECK_*. */
+enum status check_state(const struct health *health) MUST_CHECK;
 enum status check_print(const struct health *health) MUST_CHECK;
 
 #endif

@@ -11,7 +11,10 @@ static const struct cmd_option options[] = {
 
 static enum status migrate_run(struct command *c)
 {
-    return migrate_tables(c->db, c->cmd, c->value[SECOND] != NULL);
+    /* the sites of a directory may share a database, each with the schema that it names */
+    bool shares = c->site != NULL && db_schema(c->db) != NULL;
+
+    return migrate_tables(c->db, c->cmd, c->value[SECOND] != NULL || shares);
 }
 
 const struct cmd cmd_migrate = {
@@ -23,4 +26,5 @@ const struct cmd cmd_migrate = {
     .needs = CMD_URL | CMD_DB,
     .seconds = MIGRATE_SECONDS,
     .run = migrate_run,
+    .run_sites = cmd_sites_table,
 };

@@ -48,7 +48,7 @@ static enum status purge_check(struct command *c)
 
 struct progress {
     int64_t began, shown; /* clock_ms */
-    bool bar;
+    bool bar, hidden;
 };
 
 /* "[#########           ]  45 %  12000 blanked, 300 deleted, 1m 3s left" */
@@ -61,7 +61,7 @@ static void show_progress(const struct purge *p, void *context)
     bool bar = progress->bar, last = bar && (done == p->blocks || stop_asked());
     char age[TEXT_AGE_MAX];
 
-    if (!last && now - progress->shown < (bar ? BAR_MS : LINE_MS))
+    if (progress->hidden || (!last && now - progress->shown < (bar ? BAR_MS : LINE_MS)))
         return;
     progress->shown = now;
     if (bar)
@@ -94,7 +94,8 @@ static void print_counts(const struct purge *p, const char *would)
 
 static enum status purge(struct command *c)
 {
-    struct progress progress = {clock_ms(), clock_ms(), isatty(STDOUT_FILENO) != 0};
+    struct progress progress = {clock_ms(), clock_ms(), isatty(STDOUT_FILENO) != 0,
+                                c->site != NULL};
     struct purge p = {.batch_blocks = (int)c->number[BLOCKS],
                       .logs_options = c->value[PURGE_PAYLOADS] != NULL, /* doctor reads it there */
                       .progress = show_progress,
@@ -129,4 +130,5 @@ const struct cmd cmd_purge = {
     .seconds = PURGE_STEP_MS / 1000,
     .check = purge_check,
     .run = purge,
+    .run_sites = cmd_sites_table,
 };

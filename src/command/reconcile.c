@@ -27,6 +27,7 @@ struct report {
     struct json_object *json; /* with --json: the output, and its array of events */
     struct json_object *events;
     int64_t shown;
+    int64_t found, missing, done, failed; /* of all endpoints */
 };
 
 /* Clears the progress line. */
@@ -87,30 +88,30 @@ static void progress(void *to, const struct reconcile *r)
         fprintf(stderr, ", waiting for %" PRId64 " s", r->waits_until - clock_wall());
 }
 
-static void print_json(const struct reconcile *r, const struct report *t)
+static void print_json(const struct report *t)
 {
     const char *text;
 
     json_object_object_add(t->json, "events", json_object_get(t->events));
-    json_object_object_add(t->json, "found", json_object_new_int64(r->found));
-    json_object_object_add(t->json, "missing", json_object_new_int64(r->missing));
-    json_object_object_add(t->json, "done", json_object_new_int64(r->done));
-    json_object_object_add(t->json, "failed", json_object_new_int64(r->failed));
+    json_object_object_add(t->json, "found", json_object_new_int64(t->found));
+    json_object_object_add(t->json, "missing", json_object_new_int64(t->missing));
+    json_object_object_add(t->json, "done", json_object_new_int64(t->done));
+    json_object_object_add(t->json, "failed", json_object_new_int64(t->failed));
     text = json_object_to_json_string_ext(t->json,
                                           JSON_C_TO_STRING_SPACED | JSON_C_TO_STRING_NOSLASHESCAPE);
     if (text != NULL)
         puts(text);
 }
 
-static void sum_up(const struct reconcile *r, const struct report *t)
+static void sum_up(const struct report *t)
 {
     clear_line(t);
     if (t->json != NULL)
-        print_json(r, t);
+        print_json(t);
     else
         printf("%" PRId64 " events found, %" PRId64 " missing, %" PRId64 " done, %" PRId64
                " failed\n",
-               r->found, r->missing, r->done, r->failed);
+               t->found, t->missing, t->done, t->failed);
 }
 
 /* Says why reconcile ended early, and how to go on. */
@@ -124,37 +125,28 @@ static enum status end_early(const struct reconcile *r, enum status status)
                     again ? "; run it again to continue" : "");
 }
 
-static enum status reconcile_run(struct command *c, struct reconcile *r)
+static enum status conclude(struct command *c, const struct reconcile *r, enum status status)
 {
-    const struct report *report = r->to;
-    enum status status;
-
-    r->tell = report_event;
-    r->say = say_sentence;
-    r->progress = progress;
-    stop_install();
-    status = reconcile(r);
-    sum_up(r, report);
     if (!r->dry_run && r->done > 0 && audit_record(c->db, cmd_actor(c, NULL), r->done) != ST_OK)
         (void)cmd_fail(ST_OK, "could not write the audit log: %s", db_error(c->db));
     if (stop_asked())
         return cmd_fail(ST_REFUSED, "interrupted: run it again to continue");
     if (status != ST_OK)
         return end_early(r, status);
-    return r->failed > 0 || (r->dry_run && r->missing > 0) ? ST_REFUSED : ST_OK;
+    if (r->failed == 0 && (!r->dry_run || r->missing == 0))
+        return ST_OK;
+    return c->site == NULL ? ST_REFUSED
+                           : cmd_fail(ST_REFUSED, "%s: %" PRId64 " missing, %" PRId64 " failed",
+                                      r->endpoint->name, r->missing, r->failed);
 }
 
-static enum status reconcile_check(struct command *c)
+/* Prints the totals after the last endpoint. */
+static enum status reconcile_endpoint(struct command *c, const struct conf_endpoint *endpoint,
+                                      struct report *report, bool last)
 {
-    return c->count == 1 ? ST_OK : cmd_fail(ST_USAGE, "reconcile needs one endpoint name");
-}
-
-static enum status reconcile_start(struct command *c)
-{
-    struct report report = {.bar = isatty(STDERR_FILENO) != 0};
     struct reconcile r = {
         .conf = c->conf,
-        .endpoint = conf_endpoint(c->conf, c->args[0]),
+        .endpoint = endpoint,
         .file = c->config,
         .db = c->db,
         .since = c->since != 0 ? c->since : clock_wall() - SINCE_SECONDS,
@@ -163,17 +155,92 @@ static enum status reconcile_start(struct command *c)
         .type = c->value[TYPE],
         .all = c->value[ALL] != NULL,
         .dry_run = c->value[DRY_RUN] != NULL,
-        .to = &report,
+        .tell = report_event,
+        .say = say_sentence,
+        .progress = progress,
+        .to = report,
     };
+    enum status status = reconcile(&r);
+
+    report->found += r.found;
+    report->missing += r.missing;
+    report->done += r.done;
+    report->failed += r.failed;
+    if (last || stop_asked())
+        sum_up(report);
+    return conclude(c, &r, status);
+}
+
+/* Sites differ, so in a directory an endpoint that is not set up for reconcile is no error. */
+static bool is_selected(const struct command *c, const struct conf_endpoint *e)
+{
+    if (c->count > 0 && strcmp(e->name, c->args[0]) != 0)
+        return false;
+    return c->site == NULL || e->wrong != NULL || (e->api_key != NULL && reconcile_asks(e));
+}
+
+/* Lists the usable endpoints that are selected, and reports the others. */
+static enum status select_endpoints(const struct command *c, const struct conf_endpoint **selected,
+                                    int *count)
+{
     enum status status = ST_OK;
 
-    if (r.endpoint == NULL)
+    for (const struct conf_endpoint *e = c->conf->endpoints;
+         e < c->conf->endpoints + c->conf->count; e++) {
+        if (is_selected(c, e) && e->wrong == NULL)
+            selected[(*count)++] = e;
+        else if (is_selected(c, e))
+            status = cmd_fail(ST_CONF,
+                              ADVICE("endpoint %s is misconfigured: see hookonce config",
+                                     "endpoint %s is misconfigured: see the Setup page"),
+                              e->name);
+    }
+    return status;
+}
+
+static enum status select_nothing(const struct command *c)
+{
+    if (c->site == NULL)
         return cmd_fail(ST_USAGE, "the configuration has no endpoint %s", c->args[0]);
-    if (r.endpoint->wrong != NULL)
-        return cmd_fail(ST_CONF,
-                        ADVICE("endpoint %s is misconfigured: see hookonce config",
-                               "endpoint %s is misconfigured: see the Setup page"),
-                        c->args[0]);
+    c->site->skipped = true;
+    if (c->value[JSON] != NULL)
+        puts("{\"skipped\": true}");
+    else
+        printf("no endpoint%s%s with an api_key\n", c->count > 0 ? " " : "",
+               c->count > 0 ? c->args[0] : "");
+    return ST_OK;
+}
+
+static enum status reconcile_selected(struct command *c, struct report *report)
+{
+    const struct conf_endpoint *selected[CONF_ENDPOINTS_MAX];
+    int count = 0;
+    enum status worst = select_endpoints(c, selected, &count);
+
+    if (count == 0)
+        return worst != ST_OK ? worst : select_nothing(c);
+    stop_install();
+    for (int i = 0; i < count && (i == 0 || !stop_asked()); i++) {
+        enum status status = reconcile_endpoint(c, selected[i], report, i == count - 1);
+
+        if (status_exit(status) > status_exit(worst))
+            worst = status;
+    }
+    return worst;
+}
+
+static enum status reconcile_check(struct command *c)
+{
+    return c->count == 1 || (c->count == 0 && c->directory != NULL)
+               ? ST_OK
+               : cmd_fail(ST_USAGE, "reconcile needs one endpoint name");
+}
+
+static enum status reconcile_start(struct command *c)
+{
+    struct report report = {.bar = isatty(STDERR_FILENO) != 0};
+    enum status status = ST_OK;
+
     if (c->value[JSON] != NULL) {
         report.json = json_object_new_object();
         report.events = json_object_new_array();
@@ -181,10 +248,28 @@ static enum status reconcile_start(struct command *c)
             status = cmd_fail(ST_NOMEM, "out of memory");
     }
     if (status == ST_OK)
-        status = reconcile_run(c, &r);
+        status = reconcile_selected(c, &report);
     json_object_put(report.events);
     json_object_put(report.json);
     return status;
+}
+
+static enum status print_sites(const struct command *c, const struct site_list *list)
+{
+    enum status status =
+        c->value[JSON] != NULL ? sites_print_json(list, NULL, NULL) : sites_print_table(list);
+    int skipped = 0;
+
+    for (int i = 0; i < list->count; i++)
+        skipped += list->of[i]->result.skipped;
+    if (skipped == list->count && c->count > 0)
+        return cmd_fail(ST_CONF, "no site has an endpoint %s with an api_key", c->args[0]);
+    return status;
+}
+
+static enum status reconcile_sites(struct command *c)
+{
+    return cmd_each_site(c, print_sites);
 }
 
 const struct cmd cmd_reconcile = {
@@ -195,10 +280,12 @@ const struct cmd cmd_reconcile = {
             "missing ones, oldest first. Safe under live traffic and to interrupt. Without\n"
             "--since, goes back 3 days or to the start of a longer gap, but not before the\n"
             "endpoint's first receipt.\n"
+            "For a directory of sites, ENDPOINT defaults to all that have an api_key.\n"
             "Supports " RECONCILE_PROVIDERS ".",
     .options = options,
     .needs = CMD_CONF | CMD_DB | CMD_PERIOD,
     .seconds = 30,
     .check = reconcile_check,
     .run = reconcile_start,
+    .run_sites = reconcile_sites,
 };

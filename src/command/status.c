@@ -4,6 +4,7 @@
 #include "check.h"
 #include "cli/health_report.h"
 #include "common/text.h"
+#include "status_sites.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -274,26 +275,81 @@ static enum status print_table(struct db *db, const struct health *health)
     return status;
 }
 
+static enum status_format format_of(const struct command *c)
+{
+    if (c->value[CHECK] != NULL)
+        return STATUS_CHECK;
+    if (c->value[PROMETHEUS] != NULL)
+        return STATUS_PROMETHEUS;
+    return c->value[JSON] != NULL ? STATUS_JSON : STATUS_TABLE;
+}
+
 static enum status print_status(struct command *c, const struct health *health)
 {
+    enum status_format format = format_of(c);
     struct buf out;
 
-    if (c->value[CHECK] != NULL)
+    if (c->site != NULL && (format == STATUS_CHECK || format == STATUS_TABLE))
+        return status_print_row(health, format);
+    if (format == STATUS_CHECK)
         return check_print(health);
-    if (c->value[PROMETHEUS] != NULL)
+    if (format == STATUS_PROMETHEUS)
         return print_metrics(c->db, health);
-    if (c->value[JSON] == NULL)
+    if (format == STATUS_TABLE)
         return print_table(c->db, health);
     buf_init(&out, HEALTH_REPORT_MAX);
     health_json(health, &out);
     return health_report_write(&out, health->failure);
 }
 
-static enum status cmd_status_run(const struct cmd *cmd, int argc, char **argv)
+static int seconds_of(const struct command *c)
+{
+    bool timed = c->value[CHECK] != NULL || c->value[TIMEOUT] != NULL;
+
+    return timed ? (int)c->number[TIMEOUT] : STATUS_SECONDS;
+}
+
+static enum status report_status(struct command *c)
 {
     struct health health;
+
+    health_init(&health);
+    read_thresholds(c, &health.thresholds);
+    return health_report(c, &health, seconds_of(c), print_status);
+}
+
+static enum status report_site(void *command, const struct site_turn *turn,
+                               struct site_result *result)
+{
+    struct command *c = command;
+
+    c->config = turn->path;
+    c->site = result;
+    return report_status(c);
+}
+
+static enum status report_sites(struct command *c)
+{
+    const struct site_plan plan = {.directory = c->directory,
+                                   .jobs = SITES_JOBS,
+                                   .until_ms = INT64_MAX,
+                                   .start_ms = (seconds_of(c) + 1) * 1000,
+                                   .run = report_site,
+                                   .self = c};
+    struct site_list list = {0};
+    enum status status = sites_run(&plan, &list);
+
+    if (status == ST_OK)
+        status = status_print_sites(&list, format_of(c));
+    else if (format_of(c) == STATUS_CHECK)
+        status = status_unknown(status);
+    sites_release(&list);
+    return status;
+}
+
+static enum status cmd_status_run(const struct cmd *cmd, int argc, char **argv)
+{
     struct command c;
-    bool timed;
     enum status status = cmd_parse(cmd, argc, argv, &c);
 
     if (status != ST_OK)
@@ -306,16 +362,13 @@ static enum status cmd_status_run(const struct cmd *cmd, int argc, char **argv)
         cmd_ignored(&c, "json", "with --check or --prometheus");
     c.config = c.value[CONFIG];
     c.url = c.value[DATABASE];
-    timed = c.value[CHECK] != NULL || c.value[TIMEOUT] != NULL;
-    health_init(&health);
-    read_thresholds(&c, &health.thresholds);
-    return health_report(&c, &health, timed ? (int)c.number[TIMEOUT] : STATUS_SECONDS,
-                         print_status);
+    return c.directory != NULL ? report_sites(&c) : report_status(&c);
 }
 
 const struct cmd cmd_status = {
     .name = "status",
     .summary = "show backlog, failures and worker status",
     .options = options,
+    .run_sites = report_sites,
     .run_alone = cmd_status_run,
 };

@@ -3,14 +3,14 @@
 #include "cli/supervise.h"
 #include "common/clock.h"
 #include "common/stop.h"
-#include "conf/session.h"
-#include "outbox/dispatch.h"
+#include "worker_job.h"
+#include "worker_reload.h"
+#include "worker_sites.h"
 #include "worker_spool.h"
 
-#include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <unistd.h>
+
+#define SITES_HELP "If --config names a directory, its sites take turns, 4 at a time unless --jobs."
 
 enum { JOBS, DRAIN, MAX_TIME, IDLE_POLL, BATCH, LEASE, MAX_ATTEMPTS, TIMEOUT };
 static const struct cmd_option worker_options[] = {
@@ -40,89 +40,21 @@ static const struct cmd_option dispatch_options[] = {
     {0},
 };
 
-struct job {
-    struct conf *conf; /* NULL with --database alone */
-    const char *url;
-    struct claim_policy receipts;
-    struct outbox_policy messages;
-    bool works;      /* receipts */
-    bool dispatches; /* messages */
-    bool drain;
-    int64_t until_ms;
-    int idle_poll_ms;
-    int lock_fd;
-};
-
-/* Opens the lock anew for each process: flock belongs to the open file, not to the process. */
-static int own_lock(int fd)
-{
-    char path[64];
-
-    snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-    return fd < 0 ? -1 : open(path, O_RDWR | O_CLOEXEC);
-}
-
-static enum status run_queue(const struct job *job, struct queue queue, int64_t until_ms)
-{
-    struct queue_heartbeat heartbeat = {.running = true};
-    enum status status;
-
-    queue.heartbeat = &heartbeat;
-    queue.turn_fd = own_lock(job->lock_fd);
-    queue.drain = job->drain;
-    queue.idle_poll_ms = job->idle_poll_ms;
-    queue.until_ms = until_ms;
-    status = queue_run(&queue);
-    if (status != ST_OK)
-        (void)cmd_db_fail(queue.db, status);
-    if (queue.turn_fd >= 0)
-        close(queue.turn_fd);
-    return status;
-}
-
-static enum status work_receipts(const struct job *job, struct db *db, int64_t until_ms)
-{
-    struct worker_spool worker;
-    struct queue queue =
-        worker_spool_queue(&worker, &job->receipts, job->drain ? NULL : job->conf, db);
-    enum status status;
-
-    if (job->drain && job->conf != NULL)
-        spool_replay_all(job->conf, db, clock_half(until_ms));
-    status = run_queue(job, queue, until_ms);
-    conf_free(worker.reloaded);
-    return status;
-}
-
-static enum status send_messages(const struct job *job, struct db *db)
-{
-    struct sink_pool *pool = sink_pool_new();
-    struct dispatcher *dispatcher = dispatch_new(&job->messages, job->conf, pool, db);
-    enum status status =
-        dispatcher == NULL ? ST_NOMEM : run_queue(job, dispatch_queue(dispatcher), job->until_ms);
-
-    dispatch_free(dispatcher);
-    sink_pool_free(pool);
-    return status;
-}
-
+/* Runs until the job ends, with a new session whenever the credentials change. */
 static enum status run_job(void *self, int number UNUSED)
 {
-    const struct job *job = self;
-    struct db *db = conf_session(job->conf, job->url);
-    /* a backlog of receipts must not keep messages waiting */
-    bool shared = job->works && job->dispatches && job->until_ms != INT64_MAX;
-    enum status status = db == NULL ? ST_NOMEM : ST_OK;
+    struct job job = *(const struct job *)self;
+    struct worker_reload reload;
+    enum status status;
 
-    if (status == ST_OK)
-        db_set_name(db, job->works ? "hookonce worker" : "hookonce dispatch");
-    if (status == ST_OK && job->works)
-        status = work_receipts(job, db, shared ? clock_half(job->until_ms) : job->until_ms);
-    if (status == ST_OK && job->dispatches)
-        status = send_messages(job, db);
-    if (status == ST_OK && shared) /* the time that messages left over */
-        status = work_receipts(job, db, job->until_ms);
-    db_free(db);
+    worker_reload_init(&reload, &job);
+    do {
+        struct db *db = job_session(&job);
+
+        status = db == NULL ? ST_NOMEM : job_run(&job, db);
+        db_free(db);
+    } while (status == ST_OK && worker_reload_apply(&reload));
+    worker_reload_release(&reload);
     return status;
 }
 
@@ -152,8 +84,9 @@ static enum status read_policy(const struct command *c, struct job *job)
         job->messages.batch = (int)n[BATCH];
     }
     job->drain = c->value[DRAIN] != NULL;
-    job->idle_poll_ms =
-        c->value[IDLE_POLL] != NULL || c->conf == NULL ? (int)n[IDLE_POLL] : c->conf->idle_poll_ms;
+    job->replays_all = job->drain;
+    job->idle_poll_ms = c->value[IDLE_POLL] != NULL ? (int)n[IDLE_POLL] : -1;
+    job->lock_fd = -1;
     job->until_ms = c->value[MAX_TIME] != NULL ? clock_ms() + n[MAX_TIME] : INT64_MAX;
     return ST_OK;
 }
@@ -165,7 +98,7 @@ static enum status run_jobs(struct job *job, int64_t jobs)
                                    .self = job,
                                    .restart = !job->drain && job->until_ms == INT64_MAX};
     /* processes that sleep do not take turns: each wakes for the retries that it knows */
-    FILE *lock = jobs > 1 && !job->drain && job->idle_poll_ms == 0 ? tmpfile() : NULL;
+    FILE *lock = jobs > 1 && !job->drain && job_idle_poll(job) == 0 ? tmpfile() : NULL;
     enum status status;
 
     if (lock != NULL)
@@ -185,18 +118,26 @@ static enum status start_job(const struct command *c, struct job *job)
 
     job->conf = c->conf;
     job->url = c->url;
-    job->lock_fd = -1;
+    job->url_source = c->url_source;
     if (status == ST_OK && job->dispatches && job->conf->sink_count == 0)
         status = cmd_fail(ST_CONF, "%s has no sink: add a section [sink NAME]", job->conf->source);
     if (job->dispatches && conf_wrong_sink(job->conf) != NULL)
         status = ST_CONF; /* cmd_conf has said why */
-    if (job->works && job->drain && job->conf != NULL && job->conf->sink_count > 0 &&
-        conf_wrong_sink(job->conf) == NULL)
+    if (job->works && job->drain && job_can_dispatch(job->conf))
         job->dispatches = true;
     if (status == ST_OK && job->dispatches && jobs > 1 && conf_has_sink(job->conf, SINK_STDOUT))
         status =
             cmd_fail(ST_USAGE, "a sink of type stdout needs --jobs 1, to avoid interleaved output");
     return status == ST_OK ? run_jobs(job, jobs) : status;
+}
+
+static enum status start_sites(struct command *c)
+{
+    struct job job = {.works = c->cmd == &cmd_worker, .dispatches = c->cmd == &cmd_dispatch};
+    int jobs = c->value[JOBS] != NULL ? (int)c->number[JOBS] : SITES_JOBS;
+    enum status status = read_policy(c, &job);
+
+    return status == ST_OK ? worker_sites_run(&job, c->directory, jobs) : status;
 }
 
 static enum status worker_run(struct command *c)
@@ -218,18 +159,20 @@ const struct cmd cmd_worker = {
     .name = "worker",
     .summary = "process queued events (modes async and auto)",
     .text = "Runs until stopped, or with --drain until nothing is due. On SIGTERM, finishes\n"
-            "the current event first. Workers can run concurrently on several hosts.",
+            "the current event first. Workers can run concurrently on several hosts.\n" SITES_HELP,
     .options = worker_options,
     .needs = CMD_URL,
     .run = worker_run,
+    .run_sites = start_sites,
 };
 
 const struct cmd cmd_dispatch = {
     .name = "dispatch",
     .summary = "send outbox messages to the sinks",
     .text = "Sends each message to every matching [sink NAME], in order within its\n"
-            "aggregate. Runs until stopped, or with --drain until nothing is due.",
+            "aggregate. Runs until stopped, or with --drain until nothing is due.\n" SITES_HELP,
     .options = dispatch_options,
     .needs = CMD_CONF | CMD_URL,
     .run = dispatch_run,
+    .run_sites = start_sites,
 };

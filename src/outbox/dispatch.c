@@ -29,7 +29,6 @@ struct dispatcher {
     struct routing_cursor routing;
     bool advanced; /* a round has moved the cursors */
     bool more_to_route;
-    bool outdated;                          /* the configuration has changed since it was read */
     int64_t started, next_route, next_tidy; /* clock_ms */
 };
 
@@ -69,19 +68,8 @@ static enum status route(struct dispatcher *d, bool *again)
     return status;
 }
 
-/* A drain needs no warning: the next one reads the new configuration. */
-static bool is_outdated(struct dispatcher *d, bool drain)
-{
-    if (!d->outdated && conf_changed(d->flight.conf)) {
-        d->outdated = true;
-        if (!drain)
-            log_say("the configuration or a secret has changed: restart the dispatcher to use it");
-    }
-    return d->outdated;
-}
-
 /* Looks after the deliveries that no claim takes. */
-static enum status tidy(struct dispatcher *d, bool drain, bool *again)
+static enum status tidy(struct dispatcher *d, bool *again)
 {
     const struct flight *f = &d->flight;
     int64_t began = clock_ms();
@@ -89,7 +77,7 @@ static enum status tidy(struct dispatcher *d, bool drain, bool *again)
     enum status status = ST_OK;
 
     db_until(f->db, began + SINK_QUEUE_MS);
-    if (!is_outdated(d, drain))
+    if (!conf_changed(f->conf))
         status = routing_drop_orphans(f->db, f->conf, began - d->started, &dropped);
     if (dropped > 0)
         log_say("dropped %d deliveries to sinks that are no longer configured", dropped);
@@ -132,7 +120,7 @@ static enum status next_round(struct dispatcher *d, int batch, bool drain, bool 
         d->advanced = true;
     }
     if (status == ST_OK && (clock_ms() >= d->next_tidy || (drain && d->refreshed && !*again)))
-        status = tidy(d, drain, again);
+        status = tidy(d, again);
     return status;
 }
 

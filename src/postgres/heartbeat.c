@@ -27,15 +27,16 @@ static void write_beat(const struct queue *q, int64_t alive_ms)
     struct db_params params = {0};
     struct db_rows *rows = NULL;
     char host[64] = "", process[96];
+    int daemon_pid = q->drain ? q->heartbeat->daemon_pid : (int)getpid();
 
     gethostname(host, sizeof(host) - 1);
-    if (q->drain)
+    if (daemon_pid == 0)
         snprintf(process, sizeof(process), "%s drain", host);
     else
-        snprintf(process, sizeof(process), "%s %d", host, (int)getpid());
+        snprintf(process, sizeof(process), "%s %d", host, daemon_pid);
     db_text(&params, q->kind->name);
     db_text(&params, process);
-    db_bool(&params, !q->drain && q->until_ms == INT64_MAX);
+    db_bool(&params, daemon_pid != 0 && q->until_ms == INT64_MAX);
     db_int(&params, alive_ms);
     db_until(q->db, clock_ms() + WRITE_MS);
     if (prepare(q->db))
@@ -53,7 +54,7 @@ bool heartbeat_send(const struct queue *q)
         return false;
     beat->next = clock_ms() + EACH_MS;
     beat->backend = db_backend_pid(q->db);
-    write_beat(q, beat->running ? (int64_t)q->work_ms + EACH_MS + EACH_MS : 0);
+    write_beat(q, beat->running ? (int64_t)q->work_ms + beat->pause_ms + EACH_MS + EACH_MS : 0);
     return true;
 }
 

@@ -16,11 +16,13 @@ enum {
     AWAKE_MS = 2000,        /* of polling before a sleep: a worker may be writing messages */
     BACKOFF_MAX_MS = 5000,
     DENIED_MS = 60000, /* pause after a refused login: hosts shut out clients that go on asking */
+    OBSERVE_MS = 500,
 };
 
 static bool time_is_up(const struct queue *q)
 {
-    return stop_asked() || clock_left(q->until_ms) == 0;
+    return stop_asked() || clock_left(q->until_ms) == 0 ||
+           (q->observer != NULL && q->observer->interrupts(q->observer->self));
 }
 
 /* Returns whether this process may poll. Of several idle processes only the holder of the lock
@@ -39,10 +41,17 @@ static void pass_turn(const struct queue *q)
 
 static void queue_wait(const struct queue *q, int ms)
 {
-    if (q->kind->wait != NULL)
-        q->kind->wait(q, ms);
-    else
-        (void)!stop_wait(-1, ms);
+    int64_t until = clock_ms() + ms;
+
+    do {
+        int step = q->observer != NULL && ms > OBSERVE_MS ? OBSERVE_MS : ms;
+
+        if (q->kind->wait != NULL)
+            q->kind->wait(q, step);
+        else
+            (void)!stop_wait(-1, step);
+        ms = clock_left(until);
+    } while (ms > 0 && !time_is_up(q));
 }
 
 static void queue_finish(const struct queue *q)
@@ -101,6 +110,8 @@ enum status process_next(const struct queue *q, int *count)
         return status;
     if (claims > 0)
         pass_turn(q);
+    if (claims > 0 && q->observer != NULL && q->observer->claimed != NULL)
+        q->observer->claimed(q->observer->self);
     while (status == ST_OK && i < claims && may_begin(q, i, claimed)) {
         status = ready(q, q->work_ms + CLAIM_MS); /* begin nothing while the database is away */
         if (status == ST_OK)
@@ -191,8 +202,7 @@ enum status queue_drain(const struct queue *q, int64_t *next_sweep)
     return status;
 }
 
-/* Shortens a pause so that it ends when the next known row is due; 0 if that cannot be told. */
-static int until_due(const struct queue *q, int ms)
+int queue_until_due(const struct queue *q, int ms)
 {
     struct db_rows *rows = NULL;
     int64_t due = 0;
@@ -214,7 +224,7 @@ static bool queue_sleep(const struct queue *q, int64_t idle_ms)
         ms = (int)(4 * idle_ms);
     if (clock_left(q->until_ms) < ms)
         ms = clock_left(q->until_ms);
-    ms = until_due(q, ms);
+    ms = queue_until_due(q, ms);
     if (ms <= QUEUE_POLL_MS)
         return false;
     heartbeat_pause(q, ms);
@@ -258,6 +268,11 @@ static enum status queue_poll(const struct queue *q)
     }
     queue_finish(q);
     return ST_OK;
+}
+
+void queue_leave(const struct queue *q)
+{
+    heartbeat_end(q);
 }
 
 enum status queue_run(const struct queue *q)

@@ -63,8 +63,7 @@ static void add_head(struct buf *out, const char *name, const char *type, const 
     buf_format(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
-/* Adds name="value" behind a comma or a brace. */
-static void add_label(struct buf *out, bool first, const char *name, const char *value)
+void metrics_add_label(struct buf *out, bool first, const char *name, const char *value)
 {
     buf_format(out, "%s%s=\"", first ? "{" : ",", name);
     for (; value != NULL && *value != '\0'; value++) {
@@ -82,7 +81,7 @@ static void add_rows(struct buf *out, const struct family *f, const struct db_ro
     for (int row = 0; row < db_rows_count(rows); row++) {
         buf_text(out, f->name);
         for (int i = 0; f->labels[i] != NULL; i++)
-            add_label(out, i == 0, f->labels[i], db_value(rows, row, i + 1));
+            metrics_add_label(out, i == 0, f->labels[i], db_value(rows, row, i + 1));
         buf_format(out, "} %s\n", db_value(rows, row, 0));
     }
 }
@@ -161,7 +160,7 @@ static void add_endpoints(struct buf *out, const struct health *health, const ch
         if (column == HEALTH_SILENT)
             value = value[0] == 't' && !conf_lacks(health->conf, endpoint) ? "1" : "0";
         buf_text(out, name);
-        add_label(out, true, "endpoint", endpoint);
+        metrics_add_label(out, true, "endpoint", endpoint);
         buf_format(out, "} %s\n", value);
     }
 }
@@ -172,7 +171,7 @@ static void add_endpoints(struct buf *out, const struct health *health, const ch
 static void begin_series(struct buf *out, const char *name, const char *endpoint)
 {
     buf_text(out, name);
-    add_label(out, true, "endpoint", endpoint);
+    metrics_add_label(out, true, "endpoint", endpoint);
 }
 
 static void add_histogram(struct buf *out, const char *endpoint, const char *pairs, const char *sum)
@@ -300,9 +299,9 @@ static void add_finding(struct buf *out, const struct findings *list, const stru
         count++;
     }
     buf_text(out, "hookonce_findings");
-    add_label(out, true, "code", finding_kinds[f->code].code);
-    add_label(out, false, "severity", severity_name(f->severity));
-    add_label(out, false, "subject", f->subject);
+    metrics_add_label(out, true, "code", finding_kinds[f->code].code);
+    metrics_add_label(out, false, "severity", severity_name(f->severity));
+    metrics_add_label(out, false, "subject", f->subject);
     buf_format(out, "} %d\n", count);
 }
 

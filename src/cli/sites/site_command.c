@@ -1,0 +1,42 @@
+/* Runs an ordinary command once for each site. */
+#include "cli/cmd.h"
+#include "common/stop.h"
+
+static enum status run_site(void *command, const struct site_turn *turn, struct site_result *result)
+{
+    struct command *c = command;
+
+    c->config = turn->path;
+    c->site = result;
+    return cmd_execute(c);
+}
+
+enum status cmd_each_site(struct command *c, enum status (*print)(const struct command *c,
+                                                                  const struct site_list *list))
+{
+    const struct site_plan plan = {.directory = c->directory,
+                                   .jobs = SITES_JOBS,
+                                   .until_ms = INT64_MAX,
+                                   .start_ms = SITE_START_MS,
+                                   .run = run_site,
+                                   .self = c};
+    struct site_list list = {0};
+    enum status status = sites_run(&plan, &list);
+
+    if (status == ST_OK)
+        status = print(c, &list);
+    if (status == ST_OK && stop_asked())
+        status = cmd_fail(ST_REFUSED, "interrupted: run it again to continue");
+    sites_release(&list);
+    return status;
+}
+
+static enum status print_table(const struct command *c UNUSED, const struct site_list *list)
+{
+    return sites_print_table(list);
+}
+
+enum status cmd_sites_table(struct command *c)
+{
+    return cmd_each_site(c, print_table);
+}

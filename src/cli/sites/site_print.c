@@ -1,0 +1,114 @@
+/* Prints the results of a directory's sites. Everything that a site wrote is untrusted. */
+#include "cli/health_report.h"
+#include "cli/sites.h"
+#include "common/jsonbuild.h"
+#include "common/text.h"
+
+#include <json-c/json_tokener.h>
+#include <stdio.h>
+#include <string.h>
+
+enum { SITE, RESULT, DETAIL };
+
+enum status sites_worst(const struct site_list *list)
+{
+    enum status worst = ST_OK;
+
+    for (int i = 0; i < list->count; i++) {
+        if (status_exit(list->of[i]->result.status) > status_exit(worst))
+            worst = list->of[i]->result.status;
+    }
+    return worst;
+}
+
+static const char *result_word(const struct site_entry *site)
+{
+    if (site->result.status != ST_OK)
+        return "failed";
+    if (!site->finished)
+        return "unfinished";
+    return site->result.skipped ? "skipped" : "ok";
+}
+
+static const char *last_line(const char *text)
+{
+    const char *newline = strrchr(text, '\n');
+
+    return newline != NULL ? newline + 1 : text;
+}
+
+static const char *table_cell(const void *list, int row, int column)
+{
+    const struct site_entry *site = ((const struct site_list *)list)->of[row];
+
+    if (column != DETAIL)
+        return column == SITE ? site->name : result_word(site);
+    return site->result.status != ST_OK ? site_error(site) : last_line(site_stdout(site));
+}
+
+/* Also removes the final newline. */
+static void print_earlier_lines(const struct site_entry *site)
+{
+    char *line = site_stdout(site), *end, clean[SITE_LINE_MAX];
+
+    while ((end = strchr(line, '\n')) != NULL) {
+        *end = '\0';
+        if (end[1] == '\0')
+            return;
+        text_clean(clean, sizeof(clean), line, sizeof(clean), 0);
+        printf("%s: %s\n", site->name, clean);
+        *end = '\n';
+        line = end + 1;
+    }
+}
+
+enum status sites_print_table(const struct site_list *list)
+{
+    static const struct text_column columns[] = {
+        [SITE] = {.title = "site"},
+        [RESULT] = {.title = "result"},
+        [DETAIL] = {.title = "detail", .shrinks = 1, .own_line = 1},
+    };
+    const struct text_rows rows = {table_cell, list, list->count};
+
+    for (int i = 0; i < list->count; i++)
+        print_earlier_lines(list->of[i]);
+    text_table(stdout, columns, (int)ARRAY_LEN(columns), &rows, text_width(stdout));
+    return sites_worst(list);
+}
+
+static void add_site(struct jsonbuild sites, const struct site_entry *site, const char *failed)
+{
+    struct json_object *own = json_tokener_parse(site_stdout(site));
+    struct jsonbuild item;
+
+    if (!json_object_is_type(own, json_type_object)) {
+        json_object_put(own);
+        own = json_object_new_object();
+    }
+    item = jsonbuild_add(sites, NULL, own);
+    jsonbuild_text(item, "site", site->name);
+    jsonbuild_number(item, "exit_code", status_exit(site->result.status));
+    if (site->result.status != ST_OK) {
+        jsonbuild_text(item, "error", status_word(site->result.status));
+        jsonbuild_text(item, "message", site_error(site));
+    }
+    if (failed != NULL && !json_object_object_get_ex(item.node, "status", NULL))
+        jsonbuild_text(item, "status", failed);
+}
+
+enum status sites_print_json(const struct site_list *list, const char *status, const char *failed)
+{
+    struct buf out;
+    const struct jsonbuild root = {json_object_new_object(), &out};
+    struct jsonbuild sites;
+
+    buf_init(&out, INT32_MAX);
+    if (status != NULL)
+        jsonbuild_text(root, "status", status);
+    sites = jsonbuild_add(root, "sites", json_object_new_array());
+    for (int i = 0; i < list->count; i++)
+        add_site(sites, list->of[i], failed);
+    jsonbuild_finish(root);
+    return health_report_write(&out, sites_worst(list));
+}

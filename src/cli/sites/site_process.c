@@ -1,0 +1,238 @@
+#include "site_process.h"
+
+#include "cli/as_user.h"
+#include "cli/cmd.h"
+#include "common/clock.h"
+#include "common/log.h"
+#include "site_output.h"
+#include "site_user.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <pwd.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { REPORT_FD = SITE_REPORTS + 1, LAST_READS_MAX = 1024 };
+
+/* Smaller than PIPE_BUF, so it arrives whole. It has only integers, because any bytes may come. */
+struct report {
+    int phase, limit_ms;
+    int status, skipped, worked, more, next_ms;
+};
+
+static void send_report(const struct report *report)
+{
+    (void)!write(REPORT_FD, report, sizeof(*report));
+}
+
+void site_progress(enum site_phase phase, int limit_ms)
+{
+    send_report(&(struct report){.phase = (int)phase, .limit_ms = limit_ms});
+}
+
+static void close_from(int first)
+{
+#ifdef SYS_close_range
+    if (syscall(SYS_close_range, first, ~0U, 0) == 0)
+        return;
+#endif
+    for (long fd = sysconf(_SC_OPEN_MAX) - 1; fd >= first; fd--)
+        close((int)fd);
+}
+
+/* Has log_mark put the level before each line of stderr. */
+static bool mark_levels(void)
+{
+    char stream[48];
+    struct stat st;
+
+    if (fstat(STDERR_FILENO, &st) != 0)
+        return false;
+    snprintf(stream, sizeof(stream), "%lu:%lu", (unsigned long)st.st_dev, (unsigned long)st.st_ino);
+    return setenv("JOURNAL_STREAM", stream, 1) == 0;
+}
+
+/* Leaves the child none of the operator's descriptors, and no controlling terminal. */
+static bool isolate(const int ends[SITE_PIPES])
+{
+    sigset_t none;
+
+    for (int i = 0; i < SITE_PIPES; i++) {
+        if (dup2(ends[i], i + 1) < 0)
+            return false;
+    }
+    close_from(REPORT_FD + 1);
+    signal(SIGTERM, SIG_DFL);
+    sigemptyset(&none);
+    return freopen("/dev/null", "r", stdin) != NULL && setsid() >= 0 && mark_levels() &&
+           fcntl(REPORT_FD, F_SETFD, FD_CLOEXEC) == 0 && sigprocmask(SIG_SETMASK, &none, NULL) == 0;
+}
+
+static _Noreturn void run_child(const int ends[SITE_PIPES], pid_t parent,
+                                const struct site_plan *plan, const struct site_turn *turn)
+{
+    struct site_result r = {0};
+
+    if (!isolate(ends))
+        _exit(EXIT_FAILURE);
+    as_user_init(NULL); /* it would run the whole directory again */
+    r.status = site_user_become(turn->path);
+    prctl(PR_SET_PDEATHSIG, SIGTERM); /* setuid clears it */
+    if (r.status == ST_OK && getppid() == parent)
+        r.status = plan->run(plan->self, turn, &r);
+    fflush(stdout);
+    send_report(&(struct report){SITE_DONE, SITE_CONNECT_MS, (int)r.status, r.skipped, r.worked,
+                                 r.more, r.next_ms});
+    _exit(EXIT_SUCCESS);
+}
+
+void site_process_prepare(void)
+{
+    char why[DB_WHY_MAX];
+    gid_t group;
+    int count = 1;
+
+    (void)!db_readable("dbname=postgres", why);
+    (void)getpwuid((uid_t)-2); /* a miss loads every module of the name service */
+    (void)getgrouplist("root", 0, &group, &count);
+}
+
+static void close_all(int fds[SITE_PIPES])
+{
+    for (int i = 0; i < SITE_PIPES; i++) {
+        if (fds[i] >= 0)
+            close(fds[i]);
+        fds[i] = -1;
+    }
+}
+
+static bool open_pipes(int ours[SITE_PIPES], int theirs[SITE_PIPES])
+{
+    bool good = true;
+
+    for (int i = 0; i < SITE_PIPES; i++) {
+        int ends[2] = {-1, -1};
+
+        good = good && pipe(ends) == 0 && fcntl(ends[0], F_SETFL, O_NONBLOCK) == 0;
+        ours[i] = ends[0];
+        theirs[i] = ends[1];
+    }
+    return good;
+}
+
+bool site_process_start(struct site_process *p, const struct site_plan *plan,
+                        const struct site_turn *turn)
+{
+    pid_t parent = getpid();
+    int ends[SITE_PIPES], error;
+
+    site_output_free(p->site->output);
+    p->site->output = site_output_new();
+    if (p->site->output == NULL)
+        return false;
+    p->pid = open_pipes(p->pipes, ends) ? fork() : -1;
+    if (p->pid == 0)
+        run_child(ends, parent, plan, turn);
+    error = errno;
+    close_all(ends);
+    if (p->pid < 0)
+        close_all(p->pipes);
+    p->started = p->phase_since = clock_ms();
+    p->kill_at = p->started + plan->start_ms;
+    errno = error;
+    return p->pid > 0;
+}
+
+static long read_report(struct site_process *p)
+{
+    struct report r;
+    ssize_t got = read(p->pipes[SITE_REPORTS], &r, sizeof(r));
+
+    if (got != (ssize_t)sizeof(r) || r.phase < 0 || r.phase > SITE_DONE || r.status < 0 ||
+        r.status >= ST_COUNT)
+        return got;
+    if (r.phase != (int)p->phase)
+        p->phase_since = clock_ms();
+    p->phase = (enum site_phase)r.phase;
+    p->kill_at = r.limit_ms > 0 ? clock_ms() + r.limit_ms : INT64_MAX;
+    p->result = (struct site_result){(enum status)r.status, r.skipped != 0, r.worked != 0,
+                                     r.more != 0, r.next_ms};
+    return got;
+}
+
+bool site_process_read(struct site_process *p, int pipe)
+{
+    int fd = p->pipes[pipe];
+    long got;
+
+    if (fd < 0)
+        return false;
+    if (pipe == SITE_REPORTS)
+        got = read_report(p);
+    else
+        got = pipe == SITE_STDOUT ? site_read_stdout(p->site, fd) : site_read_stderr(p->site, fd);
+    if (got == 0) {
+        close(fd);
+        p->pipes[pipe] = -1;
+    }
+    return got > 0;
+}
+
+void site_process_stop(struct site_process *p)
+{
+    if (p->stopped_at != 0)
+        return;
+    p->stopped_at = clock_ms();
+    kill(p->pid, SIGTERM);
+}
+
+void site_process_kill(struct site_process *p)
+{
+    p->killed = true;
+    p->kill_at = INT64_MAX;
+    kill(p->pid, SIGKILL);
+}
+
+/* For a process that ended without a result. */
+static void explain_end(struct site_process *p, int code)
+{
+    int sig = WIFSIGNALED(code) ? WTERMSIG(code) : 0;
+    char text[128];
+
+    p->result = (struct site_result){.more = sig == SIGTERM && p->stopped_at != 0};
+    if (p->result.more)
+        return;
+    p->result.status = ST_INTERNAL;
+    if (p->killed)
+        snprintf(text, sizeof(text), "the site's process stopped responding and was killed");
+    else if (sig != 0)
+        snprintf(text, sizeof(text), "the site's process was terminated by signal %d", sig);
+    else
+        snprintf(text, sizeof(text), "the site's process exited with code %d", WEXITSTATUS(code));
+    site_log(p->site, LOG_ERR, text);
+}
+
+void site_process_ended(struct site_process *p, int code)
+{
+    for (int pipe = 0; pipe < SITE_PIPES; pipe++) {
+        for (int n = 0; n < LAST_READS_MAX && site_process_read(p, pipe); n++)
+            continue; /* bounded: a descendant may still be writing */
+    }
+    close_all(p->pipes);
+    if (p->phase != SITE_DONE) {
+        explain_end(p, code);
+    } else if (site_output_truncated(p->site->output)) {
+        p->result.status = ST_IO;
+        site_log(p->site, LOG_ERR, "the output is too large: run the command for this site alone");
+    }
+    site_output_trim(p->site->output);
+}

@@ -1,0 +1,105 @@
+#include "worker_job.h"
+
+#include "cli/cmd.h"
+#include "common/clock.h"
+#include "conf/session.h"
+#include "worker_spool.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <unistd.h>
+
+bool job_can_dispatch(const struct conf *conf)
+{
+    return conf != NULL && conf->sink_count > 0 && conf_wrong_sink(conf) == NULL;
+}
+
+int job_idle_poll(const struct job *job)
+{
+    if (job->idle_poll_ms >= 0)
+        return job->idle_poll_ms;
+    return job->conf != NULL ? job->conf->idle_poll_ms : 0;
+}
+
+struct db *job_session(const struct job *job)
+{
+    struct db *db = conf_session(job->conf, job->url);
+
+    if (db != NULL)
+        db_set_name(db, job->works ? "hookonce worker" : "hookonce dispatch");
+    return db;
+}
+
+/* Opens the lock anew for each process: flock belongs to the open file, not to the process. */
+static int own_lock(int fd)
+{
+    char path[64];
+
+    snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+    return fd < 0 ? -1 : open(path, O_RDWR | O_CLOEXEC);
+}
+
+static enum status run_queue(const struct job *job, struct queue queue, int64_t until_ms)
+{
+    struct queue_heartbeat heartbeat = {.running = true};
+    enum status status;
+
+    queue.heartbeat = &heartbeat;
+    queue.turn_fd = own_lock(job->lock_fd);
+    queue.drain = job->drain;
+    queue.idle_poll_ms = job_idle_poll(job);
+    queue.until_ms = until_ms;
+    queue.observer = job->observer;
+    status = queue_run(&queue);
+    if (status != ST_OK)
+        (void)cmd_db_fail(queue.db, status);
+    if (queue.turn_fd >= 0)
+        close(queue.turn_fd);
+    return status;
+}
+
+static enum status work_receipts(const struct job *job, struct db *db, int64_t until_ms)
+{
+    struct worker_spool worker;
+    struct queue queue =
+        worker_spool_queue(&worker, &job->receipts, job->drain ? NULL : job->conf, db);
+    enum status status;
+
+    status = run_queue(job, queue, until_ms);
+    conf_free(worker.reloaded);
+    return status;
+}
+
+enum status job_send_messages(const struct job *job, struct db *db)
+{
+    struct sink_pool *pool = sink_pool_new();
+    struct dispatcher *dispatcher = dispatch_new(&job->messages, job->conf, pool, db);
+    enum status status =
+        dispatcher == NULL ? ST_NOMEM : run_queue(job, dispatch_queue(dispatcher), job->until_ms);
+
+    dispatch_free(dispatcher);
+    sink_pool_free(pool);
+    return status;
+}
+
+static enum status replay_and_work(const struct job *job, struct db *db, int64_t until_ms)
+{
+    if (job->replays_all && job->conf != NULL)
+        spool_replay_all(job->conf, db, clock_half(until_ms));
+    return work_receipts(job, db, until_ms);
+}
+
+enum status job_run(const struct job *job, struct db *db)
+{
+    /* a backlog of receipts must not keep messages waiting */
+    bool shared = job->works && job->dispatches && job->until_ms != INT64_MAX;
+    enum status status = ST_OK;
+
+    if (job->works)
+        status = replay_and_work(job, db, shared ? clock_half(job->until_ms) : job->until_ms);
+    if (status == ST_OK && job->dispatches)
+        status = job_send_messages(job, db);
+    if (status == ST_OK && shared) /* the time that messages left over */
+        status = replay_and_work(job, db, job->until_ms);
+    return status;
+}

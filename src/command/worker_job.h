@@ -1,0 +1,35 @@
+/* worker_job.h: what hookonce worker or dispatch does for one configuration, in one process. */
+#ifndef HOOKONCE_WORKER_JOB_H
+#define HOOKONCE_WORKER_JOB_H
+
+#include "inbox/claim.h"
+#include "outbox/dispatch.h"
+
+struct job {
+    const struct conf *conf; /* NULL with --database alone */
+    const char *url;
+    const struct conf *url_source;
+    struct claim_policy receipts;
+    struct outbox_policy messages;
+    bool works;      /* receipts */
+    bool dispatches; /* messages */
+    bool drain;
+    bool replays_all; /* tries each spooled file first */
+    int64_t until_ms;
+    int idle_poll_ms; /* -1: as configured */
+    int lock_fd;
+    const struct queue_observer *observer; /* may be NULL */
+};
+
+/* Returns whether a configuration, which may be NULL, has sinks and all are valid. */
+bool job_can_dispatch(const struct conf *conf) MUST_CHECK;
+/* Returns the longest pause of an idle process in milliseconds; 0: none is set. */
+int job_idle_poll(const struct job *job);
+/* Returns a session that is not connected yet; NULL without memory. */
+struct db *job_session(const struct job *job) MUST_CHECK;
+
+/* Work the job's queues, or only its messages, as queue_run does. Database errors are reported. */
+enum status job_run(const struct job *job, struct db *db) MUST_CHECK;
+enum status job_send_messages(const struct job *job, struct db *db) MUST_CHECK;
+
+#endif

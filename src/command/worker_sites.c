@@ -1,0 +1,262 @@
+#include "worker_sites.h"
+
+#include "cli/cmd.h"
+#include "common/clock.h"
+#include "common/stop.h"
+#include "worker_spool.h"
+
+#include <poll.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum {
+    CONNECT_MS = 5000,
+    LINGER_MS = 5000,  /* of polling after work, which spares a busy site new connections */
+    CHECK_MS = 1000,   /* between two checks of the site's files */
+    SETTLE_MS = 300,   /* for which a file must be unchanged: it may be half written */
+    SLACK_MS = 120000, /* for the steps around a piece of work */
+};
+
+struct turn {
+    struct job job;
+    const struct site_turn *given;
+    struct site_result *result;
+    struct db *db;
+    struct queue_observer observer;
+    struct queue_heartbeat heartbeat;
+    enum site_phase phase;
+    bool outdated;
+    int64_t next_check, next_sweep, worked_at; /* clock_ms */
+};
+
+/* Returns a time that no step between two calls of the observer can take. */
+static int longest_step(const struct job *job)
+{
+    int64_t sink = 0, ms;
+
+    for (int i = 0; i < job->conf->sink_count; i++) {
+        if (job->conf->sinks[i].timeout_ms > sink)
+            sink = job->conf->sinks[i].timeout_ms;
+    }
+    ms = SLACK_MS + sink + job->receipts.limits.statement_ms +
+         job->messages.lease_seconds * INT64_C(1000);
+    return ms < INT32_MAX ? (int)ms : 0;
+}
+
+static void enter(struct turn *t, enum site_phase phase)
+{
+    t->phase = phase;
+    site_progress(phase, longest_step(&t->job));
+}
+
+static bool is_outdated(void *self)
+{
+    struct turn *t = self;
+
+    if (!t->outdated && clock_left(t->next_check) == 0) {
+        t->outdated = conf_changed(t->job.conf);
+        t->next_check = clock_ms() + CHECK_MS;
+        enter(t, t->phase);
+    }
+    return t->outdated;
+}
+
+static void note_work(void *self)
+{
+    struct turn *t = self;
+
+    t->result->worked = true;
+    t->worked_at = clock_ms();
+    if (t->phase != SITE_WORKING)
+        enter(t, SITE_WORKING);
+}
+
+static bool must_end(struct turn *t)
+{
+    return stop_asked() || clock_left(t->job.until_ms) == 0 || is_outdated(t);
+}
+
+/* Turns may be cut short, so receipts and messages go first in alternation. */
+static enum status drain_site(struct turn *t)
+{
+    enum status status = ST_OK;
+
+    t->job.replays_all = false;
+    if (t->job.works && t->given->number == 0) {
+        site_progress(SITE_CONNECTED, 0);
+        spool_replay_all(t->job.conf, t->db, clock_half(t->job.until_ms));
+        enter(t, SITE_CONNECTED);
+    }
+    if (t->job.works && t->job.dispatches && t->given->number % 2 == 1)
+        status = job_send_messages(&t->job, t->db);
+    if (status == ST_OK)
+        status = job_run(&t->job, t->db);
+    t->result->more = must_end(t);
+    return status;
+}
+
+/* Drains the queue once. Sets *over, and when to come back, if the turn ends with that. */
+static enum status poll_queue(struct turn *t, struct queue queue, bool *over)
+{
+    enum status status;
+
+    queue.heartbeat = &t->heartbeat;
+    queue.observer = &t->observer;
+    queue.until_ms = t->job.until_ms;
+    *over = true;
+    if (t->given->last) {
+        queue_leave(&queue);
+        return ST_OK;
+    }
+    status = queue_drain(&queue, &t->next_sweep);
+    if (status != ST_OK)
+        return cmd_db_fail(t->db, status);
+    if (must_end(t))
+        t->result->more = t->phase == SITE_WORKING || t->outdated;
+    else if (t->result->worked && clock_ms() - t->worked_at < LINGER_MS)
+        *over = false;
+    else
+        t->result->next_ms = queue_until_due(&queue, t->result->next_ms);
+    return ST_OK;
+}
+
+static void linger(struct turn *t)
+{
+    if (t->phase != SITE_LINGERING)
+        enter(t, SITE_LINGERING);
+    (void)!stop_wait(-1, QUEUE_POLL_MS);
+}
+
+static enum status poll_receipts(struct turn *t)
+{
+    struct worker_spool worker;
+    struct queue queue = worker_spool_queue(&worker, &t->job.receipts, t->job.conf, t->db);
+    enum status status;
+
+    for (bool over;; linger(t)) {
+        if (spool_replay_wanted(t->job.conf, t->db))
+            note_work(t);
+        status = poll_queue(t, queue, &over);
+        if (over)
+            break;
+    }
+    conf_free(worker.reloaded);
+    return status;
+}
+
+/* A dispatcher lasts for one drain; the pool keeps its connections to the sinks. */
+static enum status poll_messages(struct turn *t)
+{
+    struct sink_pool *pool = sink_pool_new();
+    enum status status;
+
+    for (bool over = true;; linger(t)) {
+        struct dispatcher *d = dispatch_new(&t->job.messages, t->job.conf, pool, t->db);
+
+        status = d == NULL ? ST_NOMEM : poll_queue(t, dispatch_queue(d), &over);
+        dispatch_free(d);
+        if (over || status != ST_OK)
+            break;
+    }
+    sink_pool_free(pool);
+    return status;
+}
+
+static enum status connect_and_work(struct turn *t)
+{
+    enum status status;
+
+    db_until(t->db, clock_ms() + CONNECT_MS);
+    status = db_ready(t->db);
+    if (status != ST_OK)
+        return cmd_db_fail(t->db, status);
+    stop_install();
+    t->next_check = clock_ms() + CHECK_MS;
+    if (!t->given->last)
+        enter(t, SITE_CONNECTED);
+    if (t->job.drain)
+        return drain_site(t);
+    return t->job.works ? poll_receipts(t) : poll_messages(t);
+}
+
+/* Decides whether messages are sent. After a failure a worker still processes events. */
+static enum status choose_queues(struct job *job)
+{
+    if (job->works && !job->drain)
+        return ST_OK;
+    job->dispatches = job_can_dispatch(job->conf) && !conf_has_sink(job->conf, SINK_STDOUT);
+    if (conf_wrong_sink(job->conf) != NULL)
+        return job->works ? ST_OK : cmd_fail(ST_CONF, "no messages are sent: a sink is invalid");
+    if (conf_has_sink(job->conf, SINK_STDOUT))
+        return cmd_fail(ST_CONF, "no messages are sent: a sink of type stdout needs "
+                                 "hookonce dispatch with this site's file");
+    return ST_OK;
+}
+
+static enum status work_site(struct turn *t)
+{
+    enum status chosen = choose_queues(&t->job), status;
+    int idle_ms = job_idle_poll(&t->job);
+
+    t->result->next_ms = idle_ms > 0 ? idle_ms : t->given->idle_poll_ms;
+    t->result->skipped = !t->job.works && !t->job.dispatches;
+    if (t->result->skipped)
+        return chosen;
+    t->heartbeat = (struct queue_heartbeat){
+        .running = true, .daemon_pid = (int)getppid(), .pause_ms = t->result->next_ms};
+    t->db = job_session(&t->job);
+    status = t->db == NULL ? ST_NOMEM : connect_and_work(t);
+    db_free(t->db);
+    return status != ST_OK || (t->job.works && t->result->more) ? status : chosen;
+}
+
+static void wait_until_settled(const char *path)
+{
+    struct stat st;
+    int64_t age_ms;
+
+    if (stat(path, &st) != 0)
+        return;
+    age_ms = clock_wall_us() / 1000 - (st.st_ctim.tv_sec * 1000 + st.st_ctim.tv_nsec / 1000000);
+    if (age_ms >= 0 && age_ms < SETTLE_MS)
+        poll(NULL, 0, SETTLE_MS - (int)age_ms);
+}
+
+static enum status run_turn(void *job, const struct site_turn *given, struct site_result *result)
+{
+    struct turn t = {.job = *(const struct job *)job, .given = given, .result = result};
+    struct conf *conf;
+    enum status status;
+
+    if (!t.job.drain)
+        wait_until_settled(given->path);
+    status = cmd_conf(given->path, CONF_SINKS_SECRETS, &conf);
+    if (status != ST_OK)
+        return status;
+    t.observer = (struct queue_observer){is_outdated, note_work, &t};
+    t.job.observer = &t.observer;
+    t.job.conf = conf;
+    status = work_site(&t);
+    conf_free(conf);
+    return status;
+}
+
+enum status worker_sites_run(const struct job *job, const char *directory, int jobs)
+{
+    struct job shared = *job;
+    const struct site_plan plan = {.directory = directory,
+                                   .jobs = jobs,
+                                   .repeat = !job->drain,
+                                   .until_ms = job->until_ms,
+                                   .start_ms = SITE_START_MS,
+                                   .run = run_turn,
+                                   .self = &shared};
+    struct site_list list = {0};
+    enum status status = sites_run(&plan, &list);
+
+    /* cron mails any output */
+    if (status == ST_OK && job->drain && (sites_worst(&list) != ST_OK || isatty(STDOUT_FILENO)))
+        status = sites_print_table(&list);
+    sites_release(&list);
+    return status;
+}
