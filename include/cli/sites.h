@@ -11,7 +11,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define SITES_JOBS      4     /* sites served at once, by default */
+#define SITES_JOBS      4 /* sites served at once, by default */
+#define SITES_SPARE     48
 #define SITE_CONNECT_MS 10000 /* for a child's connection to its database */
 #define SITE_START_MS   15000 /* for that and reading the configuration */
 #define SITE_LINE_MAX   1024
@@ -44,6 +45,7 @@ struct site_turn {
 struct site_plan {
     const char *directory;
     int jobs;
+    int spare;   /* connected turns beyond jobs, while others are slow */
     bool repeat; /* polls the sites and the directory until stopped; else each site ends once */
     int64_t until_ms; /* no turn starts after this time (clock.h); INT64_MAX: no limit */
     int start_ms;     /* a child that has not called site_progress by then is killed */

@@ -332,6 +332,7 @@ static enum status report_sites(struct command *c)
 {
     const struct site_plan plan = {.directory = c->directory,
                                    .jobs = SITES_JOBS,
+                                   .spare = SITES_SPARE,
                                    .until_ms = INT64_MAX,
                                    .start_ms = (seconds_of(c) + 1) * 1000,
                                    .run = report_site,

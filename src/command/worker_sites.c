@@ -246,6 +246,7 @@ enum status worker_sites_run(const struct job *job, const char *directory, int j
     struct job shared = *job;
     const struct site_plan plan = {.directory = directory,
                                    .jobs = jobs,
+                                   .spare = SITES_SPARE,
                                    .repeat = !job->drain,
                                    .until_ms = job->until_ms,
                                    .start_ms = SITE_START_MS,

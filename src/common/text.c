@@ -1,5 +1,7 @@
 #include "common/text.h"
 
+#include "common/jsontext.h"
+
 #include <inttypes.h>
 #include <limits.h>
 #include <stdbool.h>
@@ -56,19 +58,15 @@ static unsigned long next_char(const char *text, size_t *len)
     const unsigned char *s = (const unsigned char *)text;
     unsigned long c;
 
-    *len = s[0] < 0x80 ? 1 : s[0] >= 0xf0 ? 4 : s[0] >= 0xe0 ? 3 : s[0] >= 0xc2 ? 2 : 0;
-    if (*len == 0)
-        goto broken;
-    c = *len == 1 ? s[0] : s[0] & (0xffu >> (*len + 1));
-    for (size_t i = 1; i < *len; i++) {
-        if ((s[i] & 0xc0) != 0x80)
-            goto broken;
-        c = c << 6 | (s[i] & 0x3f);
+    *len = jsontext_utf8(text, strnlen(text, 4));
+    if (*len == 0) {
+        *len = 1;
+        return 0;
     }
+    c = *len == 1 ? s[0] : s[0] & (0xffu >> (*len + 1));
+    for (size_t i = 1; i < *len; i++)
+        c = c << 6 | (s[i] & 0x3f);
     return c;
-broken:
-    *len = 1;
-    return 0;
 }
 
 /* Returns whether a character drives the terminal (C0, DEL, C1), is invisible, ends a line or turns

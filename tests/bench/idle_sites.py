@@ -89,8 +89,17 @@ def measure(directory, db, sites, servers, args):
 
 def timed(directory, *command):
     began = time.monotonic()
-    subprocess.run([hook.OPERATOR, *command, "--config", directory], env=hook.environment(), check=True, stdout=subprocess.DEVNULL)
-    print("%s: %.1f s" % (" ".join(command), time.monotonic() - began), flush=True)
+    run = subprocess.run([hook.OPERATOR, *command, "--config", directory], env=hook.environment(), capture_output=True)
+    print("%s: %.1f s, exit code %d" % (" ".join(command), time.monotonic() - began, run.returncode), flush=True)
+
+
+def create_schemas(db, sites):
+    """Copies one schema, which is quicker than migrating each."""
+    subprocess.run([hook.OPERATOR, "migrate", "--database", "postgresql:///postgres?user=postgres&schema=hookonce_model&" + db.url.split()[0]], check=True, stdout=subprocess.DEVNULL)
+    dump = subprocess.check_output(["pg_dump", "--schema=hookonce_model", "--no-comments", db.url], text=True)
+    with subprocess.Popen(["psql", "-Xq", "-v", "ON_ERROR_STOP=1", db.url], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True) as psql:
+        for site in sites:
+            psql.stdin.write("BEGIN;\n%sCOMMIT;\n" % dump.replace("hookonce_model", site))
 
 
 def main():
@@ -116,15 +125,15 @@ def main():
             with open(os.open("%s/%s.conf" % (directory, site), os.O_WRONLY | os.O_CREAT, 0o600), "w") as f:
                 f.write("database = %s user=postgres\nschema = %s\n[endpoint billing]\npath = /hook\nprovider = stripe\nsecret = %s\nmode = async\n%s"
                         % (pool.url("postgres"), site, hook.SECRET, SINK))
-        timed(directory, "migrate")
+        create_schemas(db, sites)
         db.run("ANALYZE pg_class, pg_namespace, pg_attribute, pg_proc, pg_index")
-        timed(directory, "status", "--check")
-        timed(directory, "worker", "--drain")
         for owners in args.owners:
             for n, site in enumerate(sites):
                 os.chown("%s/%s.conf" % (directory, site), FIRST_UID + n % owners, -1)
             print("%d sites, %d owners" % (len(sites), min(owners, len(sites))), flush=True)
             met = measure(directory, db, sites, servers, args) and met
+        for command in (["worker", "--drain"], ["migrate"], ["status", "--check"]):
+            timed(directory, *command)
     return 0 if met else 1
 
 

@@ -2,6 +2,8 @@
 #include "cli/cmd.h"
 #include "common/stop.h"
 
+enum { SPARE = 16 }; /* fewer than usual: these commands can load a server for minutes */
+
 static enum status run_site(void *command, const struct site_turn *turn, struct site_result *result)
 {
     struct command *c = command;
@@ -16,6 +18,7 @@ enum status cmd_each_site(struct command *c, enum status (*print)(const struct c
 {
     const struct site_plan plan = {.directory = c->directory,
                                    .jobs = SITES_JOBS,
+                                   .spare = SPARE,
                                    .until_ms = INT64_MAX,
                                    .start_ms = SITE_START_MS,
                                    .run = run_site,

@@ -12,12 +12,11 @@
 enum {
     SLICE_MS = 500,    /* of work, before a turn must yield to a waiting site */
     STALL_MS = 100,    /* to connect or to yield, before a turn no longer occupies a job */
-    SLOW_MS = 1000,    /* the same for a turn that is connected */
-    SPARE_MAX = 48,    /* connected turns beyond the jobs */
+    SLOW_MS = 1000,    /* the same for a turn that is connected, at least */
     RETRYING_MAX = 32, /* turns of failed sites, which occupy no job until they find work */
 };
 
-bool site_pool_init(struct site_pool *pool, int jobs)
+bool site_pool_init(struct site_pool *pool, const struct site_plan *plan)
 {
     sigset_t set;
 
@@ -29,8 +28,11 @@ bool site_pool_init(struct site_pool *pool, int jobs)
     sigemptyset(&set);
     sigaddset(&set, SIGCHLD);
     sigprocmask(SIG_BLOCK, &set, NULL);
-    pool->jobs = jobs;
+    pool->jobs = plan->jobs;
+    pool->spare = plan->spare;
     pool->count = 0;
+    pool->succeeded = 0;
+    pool->recent_ms[0] = 0;
     pool->signal_fd = signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
     return pool->signal_fd >= 0;
 }
@@ -50,13 +52,24 @@ static bool is_retrying(const struct site_process *p)
     return p->retry && !can_yield(p);
 }
 
-static bool occupies_job(const struct site_process *p, int64_t now)
+/* If all sites are slow, their server is busy, and more turns at once would only time out. */
+static int64_t slow_after(const struct site_pool *pool)
+{
+    int64_t quickest = pool->recent_ms[0];
+
+    for (unsigned i = 1; i < pool->succeeded && i < ARRAY_LEN(pool->recent_ms); i++)
+        quickest = pool->recent_ms[i] < quickest ? pool->recent_ms[i] : quickest;
+    return SLOW_MS + 2 * quickest;
+}
+
+static bool occupies_job(const struct site_pool *pool, const struct site_process *p, int64_t now)
 {
     if (p->stopped_at != 0)
         return now - p->stopped_at < STALL_MS;
     if (can_yield(p))
         return true;
-    return !p->retry && now - p->phase_since < (p->phase == SITE_STARTING ? STALL_MS : SLOW_MS);
+    return !p->retry &&
+           now - p->phase_since < (p->phase == SITE_STARTING ? STALL_MS : slow_after(pool));
 }
 
 bool site_pool_has_room(const struct site_pool *pool, bool retry)
@@ -65,14 +78,14 @@ bool site_pool_has_room(const struct site_pool *pool, bool retry)
     int jobs = 0, connected = 0, retrying = 0;
 
     for (const struct site_process *p = pool->of; p < pool->of + pool->count; p++) {
-        jobs += occupies_job(p, now);
+        jobs += occupies_job(pool, p, now);
         connected += p->phase != SITE_STARTING && !is_retrying(p);
         retrying += is_retrying(p);
     }
     if (pool->count == SITE_POOL_MAX)
         return false;
     return retry ? retrying < RETRYING_MAX
-                 : jobs < pool->jobs && connected < pool->jobs + SPARE_MAX;
+                 : jobs < pool->jobs && connected < pool->jobs + pool->spare;
 }
 
 /* A lingering turn yields at once; a working one after its slice, however its phases alternate. */
@@ -87,7 +100,7 @@ void site_pool_make_room(struct site_pool *pool)
     int64_t now = clock_ms();
 
     for (struct site_process *p = pool->of; p < pool->of + pool->count; p++) {
-        if (p->stopped_at != 0 && occupies_job(p, now))
+        if (p->stopped_at != 0 && occupies_job(pool, p, now))
             return;
         if (p->stopped_at == 0 && can_yield(p) &&
             (first == NULL || yields_at(p) < yields_at(first)))
@@ -120,6 +133,11 @@ void site_pool_wait(struct site_pool *pool, int ms)
     }
 }
 
+static bool was_served(enum status status)
+{
+    return !status_of_database(status) && status != ST_CHECK_UNKNOWN;
+}
+
 /* A site's user can suspend its process, which would then never end. */
 bool site_pool_reap(struct site_pool *pool, struct site_process *ended)
 {
@@ -138,6 +156,8 @@ bool site_pool_reap(struct site_pool *pool, struct site_process *ended)
             continue;
         }
         site_process_ended(p, code);
+        if (p->connected_ms > 0 && p->phase == SITE_DONE && was_served(p->result.status))
+            pool->recent_ms[pool->succeeded++ % ARRAY_LEN(pool->recent_ms)] = p->connected_ms;
         *ended = *p;
         *p = pool->of[--pool->count];
         return true;

@@ -9,14 +9,16 @@
 #define SITE_POOL_MAX 300 /* their pipes fit into the usual limit of 1024 descriptors */
 
 struct site_pool {
-    int jobs;
+    int jobs, spare;
     int count;
     int signal_fd;
+    int64_t recent_ms[8]; /* connected_ms of the last turns that succeeded */
+    unsigned succeeded;
     struct site_process of[SITE_POOL_MAX];
 };
 
 /* Returns false, with errno, on failure. Blocks SIGCHLD. */
-bool site_pool_init(struct site_pool *pool, int jobs) MUST_CHECK;
+bool site_pool_init(struct site_pool *pool, const struct site_plan *plan) MUST_CHECK;
 void site_pool_release(struct site_pool *pool);
 
 /* Returns whether a turn may start. retry: for a site whose previous turn failed. */

@@ -160,6 +160,8 @@ static long read_report(struct site_process *p)
     if (got != (ssize_t)sizeof(r) || r.phase < 0 || r.phase > SITE_DONE || r.status < 0 ||
         r.status >= ST_COUNT)
         return got;
+    if (p->phase == SITE_CONNECTED)
+        p->connected_ms = clock_ms() - p->phase_since;
     if (r.phase != (int)p->phase)
         p->phase_since = clock_ms();
     p->phase = (enum site_phase)r.phase;

@@ -268,7 +268,7 @@ enum status sites_run(const struct site_plan *plan, struct site_list *list)
                        plan->directory);
     if (list->count == 0 && !plan->repeat)
         return ST_CONF;
-    if (!site_pool_init(&t.pool, plan->jobs))
+    if (!site_pool_init(&t.pool, plan))
         return cmd_fail(ST_IO, "cannot start processes: %s", strerror(errno));
     fflush(stdout);
     stop_install();
