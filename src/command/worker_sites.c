@@ -199,6 +199,8 @@ static enum status work_site(struct turn *t)
     int idle_ms = job_idle_poll(&t->job);
 
     t->result->next_ms = idle_ms > 0 ? idle_ms : t->given->idle_poll_ms;
+    if (idle_ms > 0 && t->job.idle_poll_ms < 0) /* wakes together with the site's other processes */
+        t->result->next_ms = clock_until_multiple(idle_ms);
     t->result->skipped = !t->job.works && !t->job.dispatches;
     if (t->result->skipped)
         return chosen;

@@ -121,7 +121,7 @@ void site_log(struct site_entry *site, int level, const char *text)
     char clean[SITE_LINE_MAX];
 
     text_clean(clean, sizeof(clean), text, sizeof(clean), 0);
-    if (level <= LOG_ERR && site->output != NULL && site->output->error[0] == '\0')
+    if (level <= LOG_ERR && site->output != NULL)
         memcpy(site->output->error, clean, strlen(clean) + 1);
     if (!is_repeated(site->schedule, clean))
         write_line(site->name, level, clean);

@@ -18,7 +18,7 @@ bool site_output_truncated(const struct site_output *output);
 long site_read_stdout(struct site_entry *site, int fd);
 long site_read_stderr(struct site_entry *site, int fd);
 
-/* Logs a line under the site's name, unless it repeats a recent one. The first line of LOG_ERR in a
+/* Logs a line under the site's name, unless it repeats a recent one. The last line of LOG_ERR in a
  * turn becomes site_error. */
 void site_log(struct site_entry *site, int level, const char *text);
 

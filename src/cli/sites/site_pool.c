@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <string.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -13,6 +14,7 @@ enum {
     SLICE_MS = 500,    /* of work, before a turn must yield to a waiting site */
     STALL_MS = 100,    /* to connect or to yield, before a turn no longer occupies a job */
     SLOW_MS = 1000,    /* the same for a turn that is connected, at least */
+    SAMPLES_MIN = 3,   /* one slow site says nothing about its server */
     RETRYING_MAX = 32, /* turns of failed sites, which occupy no job until they find work */
 };
 
@@ -31,8 +33,7 @@ bool site_pool_init(struct site_pool *pool, const struct site_plan *plan)
     pool->jobs = plan->jobs;
     pool->spare = plan->spare;
     pool->count = 0;
-    pool->succeeded = 0;
-    pool->recent_ms[0] = 0;
+    pool->served = 0;
     pool->signal_fd = signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
     return pool->signal_fd >= 0;
 }
@@ -53,23 +54,24 @@ static bool is_retrying(const struct site_process *p)
 }
 
 /* If all sites are slow, their server is busy, and more turns at once would only time out. */
-static int64_t slow_after(const struct site_pool *pool)
+static int64_t slow_after(const struct site_pool *pool, enum site_phase phase)
 {
-    int64_t quickest = pool->recent_ms[0];
+    int64_t quickest = pool->served >= SAMPLES_MIN ? INT64_MAX : 0;
 
-    for (unsigned i = 1; i < pool->succeeded && i < ARRAY_LEN(pool->recent_ms); i++)
-        quickest = pool->recent_ms[i] < quickest ? pool->recent_ms[i] : quickest;
-    return SLOW_MS + 2 * quickest;
+    for (unsigned i = 0; i < pool->served && i < ARRAY_LEN(pool->recent_ms); i++) {
+        if (pool->recent_ms[i][phase] < quickest)
+            quickest = pool->recent_ms[i][phase];
+    }
+    return (phase == SITE_STARTING ? STALL_MS : SLOW_MS) + 2 * quickest;
 }
 
 static bool occupies_job(const struct site_pool *pool, const struct site_process *p, int64_t now)
 {
     if (p->stopped_at != 0)
         return now - p->stopped_at < STALL_MS;
-    if (can_yield(p))
-        return true;
-    return !p->retry &&
-           now - p->phase_since < (p->phase == SITE_STARTING ? STALL_MS : slow_after(pool));
+    if (p->phase > SITE_CONNECTED)
+        return can_yield(p);
+    return !p->retry && now - p->phase_since < slow_after(pool, p->phase);
 }
 
 bool site_pool_has_room(const struct site_pool *pool, bool retry)
@@ -133,9 +135,14 @@ void site_pool_wait(struct site_pool *pool, int ms)
     }
 }
 
-static bool was_served(enum status status)
+static void note_duration(struct site_pool *pool, const struct site_process *p)
 {
-    return !status_of_database(status) && status != ST_CHECK_UNKNOWN;
+    enum status status = p->result.status;
+
+    if (p->phase == SITE_DONE && p->lasted_ms[SITE_CONNECTED] > 0 && !status_of_database(status) &&
+        status != ST_CHECK_UNKNOWN)
+        memcpy(pool->recent_ms[pool->served++ % ARRAY_LEN(pool->recent_ms)], p->lasted_ms,
+               sizeof(pool->recent_ms[0]));
 }
 
 /* A site's user can suspend its process, which would then never end. */
@@ -156,8 +163,7 @@ bool site_pool_reap(struct site_pool *pool, struct site_process *ended)
             continue;
         }
         site_process_ended(p, code);
-        if (p->connected_ms > 0 && p->phase == SITE_DONE && was_served(p->result.status))
-            pool->recent_ms[pool->succeeded++ % ARRAY_LEN(pool->recent_ms)] = p->connected_ms;
+        note_duration(pool, p);
         *ended = *p;
         *p = pool->of[--pool->count];
         return true;

@@ -12,8 +12,8 @@ struct site_pool {
     int jobs, spare;
     int count;
     int signal_fd;
-    int64_t recent_ms[8]; /* connected_ms of the last turns that succeeded */
-    unsigned succeeded;
+    int64_t recent_ms[8][SITE_CONNECTED + 1]; /* lasted_ms of the last turns that were served */
+    unsigned served;
     struct site_process of[SITE_POOL_MAX];
 };
 

@@ -160,10 +160,10 @@ static long read_report(struct site_process *p)
     if (got != (ssize_t)sizeof(r) || r.phase < 0 || r.phase > SITE_DONE || r.status < 0 ||
         r.status >= ST_COUNT)
         return got;
-    if (p->phase == SITE_CONNECTED)
-        p->connected_ms = clock_ms() - p->phase_since;
-    if (r.phase != (int)p->phase)
+    if (r.phase != (int)p->phase) {
+        p->lasted_ms[p->phase] = clock_ms() - p->phase_since;
         p->phase_since = clock_ms();
+    }
     p->phase = (enum site_phase)r.phase;
     p->kill_at = r.limit_ms > 0 ? clock_ms() + r.limit_ms : INT64_MAX;
     p->result = (struct site_result){(enum status)r.status, r.skipped != 0, r.worked != 0,

@@ -16,7 +16,7 @@ struct site_process {
     int64_t started, phase_since;
     int64_t stopped_at; /* when SIGTERM was sent; 0: not yet */
     int64_t kill_at;
-    int64_t connected_ms; /* how long SITE_CONNECTED lasted */
+    int64_t lasted_ms[SITE_DONE + 1]; /* by phase, once it is over */
     bool killed;
     bool retry; /* the site's previous turn failed */
     struct site_result result;
