@@ -50,7 +50,8 @@ void sites_free(struct sites *sites);
 /* Has the process confined (confine.h) once a configuration is read that allows it. */
 void sites_confine(struct sites *sites);
 
-/* Finds the site that a request names, and reads the configuration if necessary. ST_CONF:
+/* Finds the site that a request names, and reads the configuration if necessary. ST_CONF, and
+ * ST_PATH for an unknown site:
  * (*site)->error says why. ST_NOMEM: *site may be NULL. *site is valid until the next call. */
 enum status sites_find(struct sites *sites, const struct conf_lookup *lookup,
                        struct site **site) MUST_CHECK;

@@ -79,6 +79,7 @@ static enum status find_site(struct responder *rx, const struct http_request *re
     status = sites_find(rx->sites, &lookup, &rx->site);
     if (rx->site != NULL && rx->site->conf == NULL)
         d->conf_error = rx->site->error;
+    d->hides_path = status == ST_PATH; /* an unknown site's path may hold its secret */
     return status;
 }
 

@@ -43,7 +43,8 @@ void site_open_log(const struct site *site);
 /* Loads a site's configuration. ST_CONF: site.error says why. */
 enum status site_load(struct sites *sites, const struct conf_lookup *lookup,
                       struct slot *kept) MUST_CHECK;
-/* Reloads the configuration if a file has changed; checks once a second at most. */
+/* Reloads the configuration if a file has changed; checks once a second at most. Closes a site
+ * that was removed from HOOKONCE_SITES. */
 void site_refresh(struct sites *sites, const struct conf_lookup *lookup, struct slot *kept);
 /* Frees a site's configuration and session; its error stays. */
 void site_close(struct site *site);

@@ -5,6 +5,7 @@
 #include "common/confine.h"
 #include "common/log.h"
 #include "conf/session.h"
+#include "site_directory.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -96,19 +97,33 @@ static enum status use_conf(struct sites *sites, struct site *site, struct conf 
     return ST_NOMEM;
 }
 
+/* *conf may be NULL after a failure. */
+static enum status read_conf(const struct conf_lookup *lookup, struct conf **conf,
+                             char error[CONF_ERROR_MAX])
+{
+    char path[CONF_PATH_MAX];
+    enum status status;
+
+    *conf = NULL;
+    conf_find(lookup, path);
+    status = site_directory_admit(path, error);
+    return status == ST_OK ? conf_load(path, lookup, conf, error) : status;
+}
+
 enum status site_load(struct sites *sites, const struct conf_lookup *lookup, struct slot *kept)
 {
     struct site *site = &kept->site;
-    char path[CONF_PATH_MAX], error[CONF_ERROR_MAX];
+    char error[CONF_ERROR_MAX];
     struct conf *conf;
     const char *wrong;
     enum status status;
 
     kept->next_look = clock_ms() + LOOK_MS;
-    conf_find(lookup, path);
-    status = conf_load(path, lookup, &conf, error);
+    status = read_conf(lookup, &conf, error);
     if (conf != NULL)
         open_log(site, conf);
+    if (status == ST_PATH) /* anybody can cause this, so only the request's line reports it */
+        memcpy(site->error, error, sizeof(error));
     if (status != ST_OK || conf == NULL) {
         say_once(site, error, "");
         conf_free(conf);
@@ -170,7 +185,7 @@ static enum status try_login(struct slot *kept, const struct conf *conf, struct 
 void site_refresh(struct sites *sites, const struct conf_lookup *lookup, struct slot *kept)
 {
     struct site *site = &kept->site;
-    char path[CONF_PATH_MAX], error[CONF_ERROR_MAX];
+    char error[CONF_ERROR_MAX];
     const char *mistake;
     struct db *db = NULL;
     struct conf *conf;
@@ -181,8 +196,13 @@ void site_refresh(struct sites *sites, const struct conf_lookup *lookup, struct 
     kept->next_look = clock_ms() + LOOK_MS;
     if (!conf_changed(site->conf))
         return;
-    conf_find(lookup, path);
-    status = conf_load(path, lookup, &conf, error);
+    status = read_conf(lookup, &conf, error);
+    if (status == ST_PATH) {
+        log_say("%s was removed", site->conf->source);
+        site_flush(sites, site, true);
+        site_close(site);
+        return;
+    }
     mistake = status == ST_OK ? new_mistake(site->conf, conf) : NULL;
     if (mistake != NULL) {
         snprintf(error, sizeof(error), "%s", mistake);

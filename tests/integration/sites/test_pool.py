@@ -1,5 +1,6 @@
 """One responder pool for many sites: configurations stay cached, and only connections are limited."""
 import os
+import unittest
 
 import hook
 import pool_case
@@ -81,3 +82,48 @@ class Cache(pool_case.Case):
         self.assertEqual(self.db.one("SELECT sum(answers) FROM webhook_answers"), "1")
         hook.wait_for(lambda: self.sessions() == 0, what="its connection to close")
         self.assertAnswer(self.pay(pool, first), 200, "processed")
+
+
+class Directory(pool_case.Case):
+    def setUp(self):
+        super().setUp()
+        self.pool = self.responder(HOOKONCE_SITES=self.dir + "/")
+
+    def test_sites_come_and_go(self):
+        conf = self.dir + "/shop.conf"
+        self.assertAnswer(self.pay(self.pool, conf), 404, "no_such_endpoint")
+        self.assertAnswer(self.pay(self.pool, self.site("shop", self.db.url)), 200, "processed")
+        os.remove(conf)
+        hook.wait_for(lambda: self.pay(self.pool, conf).status == 404, what="the site to be gone")
+        self.assertEqual(self.db.one("SELECT sum(answers) FROM webhook_answers WHERE status = 200"), str(self.db.count("webhook_inbox")))
+        hook.wait_for(lambda: self.sessions() == 0, what="its connection to close")
+
+    def test_only_sites_of_the_directory(self):
+        os.mkdir(self.dir + "/below")
+        os.link(self.site("shop", self.db.url), self.dir + "/shop.conf~")
+        for conf in (self.site(".hidden", self.db.url), self.site("below/shop", self.db.url), self.dir + "/below/../shop.conf",
+                     self.dir + "/shop.conf~", self.dir + "x/shop.conf", self.dir, "%s/%s.conf" % (self.dir, "x" * 300), None):
+            with self.subTest(conf):
+                response = self.pay(self.pool, conf)
+                self.assertAnswer(response, 404, "no_such_endpoint")
+                self.assertIn("HOOKONCE_CONF=", response.log)
+                self.assertNotIn(hook.PATH, response.log)
+        self.assertEqual(self.db.count("webhook_inbox"), 0)
+
+    def test_a_missing_directory_is_no_404(self):
+        """Providers retry a 500."""
+        response = self.pay(self.responder(HOOKONCE_SITES=hook.NOWHERE), hook.NOWHERE + "/shop.conf")
+        self.assertAnswer(response, 500, "not_configured")
+        self.assertIn("HOOKONCE_SITES=", response.log)
+
+    @unittest.skipIf(os.geteuid() != 0, "this takes root")
+    def test_another_users_file_is_not_read(self):
+        """It would use the pool's privileges."""
+        conf = self.site("shop", self.db.url, "log = %s/log" % self.dir)
+        os.chown(conf, 65534, 65534)
+        response = self.pay(self.pool, conf)
+        self.assertAnswer(response, 500, "not_configured")
+        self.assertIn("belongs to uid 65534", response.log)
+        self.assertFalse(os.path.exists(self.dir + "/log"))
+        os.chown(conf, 0, 0)
+        self.assertAnswer(self.pay(self.pool, conf), 200, "processed")
