@@ -91,6 +91,11 @@ enum status queue_drain(const struct queue *q, int64_t *next_sweep) MUST_CHECK;
 /* Shortens a pause so that it ends when the next known row is due; 0 if that cannot be told. */
 int queue_until_due(const struct queue *q, int ms);
 
+/* Sends a heartbeat if one is due, without working. */
+void queue_beat(const struct queue *q);
+/* Undoes db_set_unprepared, for a session that has found work. */
+void queue_prepare_again(struct db *db);
+
 /* Records that the process no longer works the queue, if there is a session. queue_run does so
  * itself. */
 void queue_leave(const struct queue *q);

@@ -65,6 +65,8 @@ static void note_work(void *self)
 {
     struct turn *t = self;
 
+    if (!t->result->worked && t->job.conf->prepare)
+        queue_prepare_again(t->db);
     t->result->worked = true;
     t->worked_at = clock_ms();
     if (t->phase != SITE_WORKING)
@@ -95,6 +97,27 @@ static enum status drain_site(struct turn *t)
     return status;
 }
 
+/* Milliseconds until a receipt is due; no row if none ever is. */
+static const char first_due_sql[] =
+    "SELECT ceil(1000 * extract(epoch FROM greatest(min(available_at), now()) - now()))::bigint\n"
+    "  FROM webhook_inbox WHERE processed_at IS NULL AND available_at < 'infinity'\n"
+    "HAVING min(available_at) IS NOT NULL";
+
+/* Spares an idle site the sweep and the claim. After a failure they run, and report it. */
+static bool has_no_receipts(struct turn *t)
+{
+    struct db_rows *rows = NULL;
+    int64_t due = 0;
+
+    db_until(t->db, clock_ms() + CONNECT_MS);
+    if (db_query(t->db, first_due_sql, NULL, &rows) == ST_OK)
+        due = db_rows_count(rows) > 0 ? db_number(rows, 0, 0) : INT64_MAX;
+    db_rows_free(rows);
+    if (due > 0 && due < t->result->next_ms)
+        t->result->next_ms = (int)due;
+    return due > 0;
+}
+
 /* Drains the queue once. Sets *over, and when to come back, if the turn ends with that. */
 static enum status poll_queue(struct turn *t, struct queue queue, bool *over)
 {
@@ -106,6 +129,10 @@ static enum status poll_queue(struct turn *t, struct queue queue, bool *over)
     *over = true;
     if (t->given->last) {
         queue_leave(&queue);
+        return ST_OK;
+    }
+    if (t->job.works && !t->result->worked && has_no_receipts(t)) {
+        queue_beat(&queue);
         return ST_OK;
     }
     status = queue_drain(&queue, &t->next_sweep);
@@ -166,6 +193,7 @@ static enum status connect_and_work(struct turn *t)
 {
     enum status status;
 
+    db_set_unprepared(t->db); /* until there is work: most turns end after a few statements */
     db_until(t->db, clock_ms() + CONNECT_MS);
     status = db_ready(t->db);
     if (status != ST_OK)

@@ -142,7 +142,8 @@ static bool set_ids(uid_t uid)
     char name[LOGIN_NAME_MAX];
 
     if (user == NULL)
-        return setgroups(0, NULL) == 0 && setgid(NO_GROUP) == 0 && setuid(uid) == 0;
+        return setenv("HOME", "/nonexistent", 1) == 0 && setgroups(0, NULL) == 0 &&
+               setgid(NO_GROUP) == 0 && setuid(uid) == 0;
     snprintf(name, sizeof(name), "%s", user->pw_name);
     return user_become(name);
 }
