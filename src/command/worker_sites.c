@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 enum {
-    CONNECT_MS = 5000,
     LINGER_MS = 5000,  /* of polling after work, which spares a busy site new connections */
     CHECK_MS = 1000,   /* between two checks of the site's files */
     SETTLE_MS = 300,   /* for which a file must be unchanged: it may be half written */
@@ -109,7 +108,7 @@ static bool has_no_receipts(struct turn *t)
     struct db_rows *rows = NULL;
     int64_t due = 0;
 
-    db_until(t->db, clock_ms() + CONNECT_MS);
+    db_until(t->db, clock_ms() + SITE_CONNECT_MS);
     if (db_query(t->db, first_due_sql, NULL, &rows) == ST_OK)
         due = db_rows_count(rows) > 0 ? db_number(rows, 0, 0) : INT64_MAX;
     db_rows_free(rows);
@@ -194,7 +193,7 @@ static enum status connect_and_work(struct turn *t)
     enum status status;
 
     db_set_unprepared(t->db); /* until there is work: most turns end after a few statements */
-    db_until(t->db, clock_ms() + CONNECT_MS);
+    db_until(t->db, clock_ms() + SITE_CONNECT_MS);
     status = db_ready(t->db);
     if (status != ST_OK)
         return cmd_db_fail(t->db, status);

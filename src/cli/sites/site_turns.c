@@ -26,7 +26,7 @@ enum {
     RETRY_MAX_MS = 5000,   /* or the idle interval */
     DENIED_MAX_MS = 60000, /* hosts ban clients that keep failing to log in */
     FAREWELL_MS = 5000,    /* for the last turns of all sites */
-    FAREWELL_TURN_MS = 2000,
+    FAREWELL_TURN_MS = 5000,
 };
 
 struct turns {

@@ -142,6 +142,6 @@ class Status(Directory):
         self.site("blocked", "file:%s/secret" % self.top)
         self.site("silent", self.hung_url())
         self.site("working")
-        rows = self.table("status", "--timeout", "5", code=4)
+        rows = self.table("status", "--timeout", "8", code=4)
         self.assertIn("stopped responding", rows["blocked"])
         self.assertEqual((rows["silent"].split()[0], rows["working"].split()[0]), ("critical", "ok"))

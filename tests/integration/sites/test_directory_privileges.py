@@ -1,4 +1,5 @@
 """A site's configuration gets no command run, and no file read, with privileges that its owner lacks."""
+import contextlib
 import json
 import os
 import pwd
@@ -12,6 +13,11 @@ from directory_case import Directory, read, write
 from worker_case import HELD, WAITING, add_receipts, fail_with
 
 ALICE, BOB = pwd.getpwnam("daemon"), pwd.getpwnam("bin")
+
+
+def runs_as(pid, user):
+    with contextlib.suppress(OSError):  # it has ended
+        return "Uid:\t%d\t" % user.pw_uid in read("/proc/%s/status" % pid)
 
 
 @unittest.skipIf(os.geteuid() != 0, "only root can give files to other users")
@@ -100,19 +106,18 @@ class Privileges(Directory):
 
     @unittest.skipIf(hook.SANITIZED, "the sanitizer's mappings are too large to read")
     def test_memory_holds_nothing_of_others(self):
-        self.site("a", "env:NAMED_BY_ROOT", owner=BOB.pw_uid)
+        self.site("a", "env:NAMED_BY_BOB", owner=BOB.pw_uid)
+        for n in range(5):  # their turns come between
+            self.site("a%d" % n, self.hung_url())
         self.site("b", owner=ALICE.pw_uid)
         fail_with(self.db, HELD)
         add_receipts(self.db, 1)
         lock = hook.postgres.Connection(self.db.url)
         lock.run("SELECT pg_advisory_lock(1)")
-        os.rename(self.sites + "/b.conf", self.top + "/b")
-        worker = self.start("worker", TOKEN="operators-own-token")
-        self.wait(lambda: "NAMED_BY_ROOT" in self.log)
-        os.rename(self.top + "/b", self.sites + "/b.conf")
+        worker = self.start("worker", "--drain", "--jobs", "1", TOKEN="operators-own-token")
         self.addCleanup(lock.run, "SELECT pg_advisory_unlock(1)")
-        self.wait(lambda: self.db.one(WAITING) == "1")
-        pid = next(pid for pid in read("/proc/%d/task/%d/children" % (worker.pid, worker.pid)).split() if "Uid:\t%d\t" % ALICE.pw_uid in read("/proc/%s/status" % pid))
+        self.wait(lambda: self.db.one(WAITING) == "1" and "NAMED_BY_BOB" in self.log)
+        pid = next(pid for pid in read("/proc/%d/task/%d/children" % (worker.pid, worker.pid)).split() if runs_as(pid, ALICE))
         memory = b""
         try:
             with open("/proc/%s/mem" % pid, "rb", 0) as f:
@@ -120,4 +125,4 @@ class Privileges(Directory):
                     memory += os.pread(f.fileno(), int(end, 16) - int(start, 16), int(start, 16))
         except PermissionError:
             self.skipTest("reading a process's memory needs CAP_SYS_PTRACE")
-        self.assertEqual([text in memory for text in (hook.SECRET.encode(), b"operators-own-token", b"NAMED_BY_ROOT")], [True, False, False])
+        self.assertEqual([text in memory for text in (hook.SECRET.encode(), b"operators-own-token", b"NAMED_BY_BOB")], [True, False, False])
