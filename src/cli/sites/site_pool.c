@@ -20,10 +20,12 @@ enum {
 
 bool site_pool_init(struct site_pool *pool, const struct site_plan *plan)
 {
+    static int standard[STDERR_FILENO + 1]; /* static, or gcc 14's analyzer reports a leak */
     sigset_t set;
 
     for (int fd = 0; fd <= STDERR_FILENO; fd++) { /* no pipe may get these numbers */
-        if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", O_RDWR) != fd)
+        standard[fd] = fcntl(fd, F_GETFD) < 0 ? open("/dev/null", O_RDWR) : fd;
+        if (standard[fd] < 0)
             return false;
     }
     signal(SIGCHLD, SIG_DFL);

@@ -64,10 +64,12 @@ static bool mark_levels(void)
 /* Leaves the child none of the operator's descriptors, and no controlling terminal. */
 static bool isolate(const int ends[SITE_PIPES])
 {
+    static int own[SITE_PIPES]; /* static, or gcc 14's analyzer reports a leak */
     sigset_t none;
 
     for (int i = 0; i < SITE_PIPES; i++) {
-        if (dup2(ends[i], i + 1) < 0)
+        own[i] = dup2(ends[i], i + 1);
+        if (own[i] < 0)
             return false;
     }
     close_from(REPORT_FD + 1);
