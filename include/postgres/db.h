@@ -63,8 +63,8 @@ bool db_readable(const char *conninfo, char why[DB_WHY_MAX]) MUST_CHECK;
 struct db *db_new(const char *conninfo) MUST_CHECK;
 /* Sets the sessions' name in pg_stat_activity, "hookonce" by default. name must be a literal. */
 void db_set_name(struct db *db, const char *name);
-/* Prepares no statements from now on. */
-void db_set_unprepared(struct db *db);
+/* Sets whether repeated statements are prepared, as they are by default. */
+void db_set_prepare(struct db *db, bool prepare);
 /* Puts a schema before the rest of the search_path, in every transaction from now on; NULL changes
  * nothing. Returns false for a name that is longer than a schema's. */
 bool db_set_schema(struct db *db, const char *name);

@@ -93,8 +93,6 @@ int queue_until_due(const struct queue *q, int ms);
 
 /* Sends a heartbeat if one is due, without working. */
 void queue_beat(const struct queue *q);
-/* Undoes db_set_unprepared, for a session that has found work. */
-void queue_prepare_again(struct db *db);
 
 /* Records that the process no longer works the queue, if there is a session. queue_run does so
  * itself. */

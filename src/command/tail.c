@@ -117,7 +117,7 @@ static enum status tail_run(struct command *c)
 
     signal(SIGINT, on_stop);
     signal(SIGTERM, on_stop);
-    db_set_unprepared(c->db);
+    db_set_prepare(c->db, false);
     if (status == ST_OK)
         status = tail_start(tail);
     if (status == ST_OK) {

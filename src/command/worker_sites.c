@@ -64,8 +64,8 @@ static void note_work(void *self)
 {
     struct turn *t = self;
 
-    if (!t->result->worked && t->job.conf->prepare)
-        queue_prepare_again(t->db);
+    if (!t->result->worked)
+        db_set_prepare(t->db, t->job.conf->prepare);
     t->result->worked = true;
     t->worked_at = clock_ms();
     if (t->phase != SITE_WORKING)
@@ -192,7 +192,7 @@ static enum status connect_and_work(struct turn *t)
 {
     enum status status;
 
-    db_set_unprepared(t->db); /* until there is work: most turns end after a few statements */
+    db_set_prepare(t->db, false); /* until there is work: most turns end after a few statements */
     db_until(t->db, clock_ms() + SITE_CONNECT_MS);
     status = db_ready(t->db);
     if (status != ST_OK)

@@ -6,7 +6,7 @@ struct db *conf_session(const struct conf *conf, const char *url)
 
     if (db != NULL && url == NULL)
         db_set_schema(db, conf->schema);
-    if (db != NULL && conf != NULL && !conf->prepare)
-        db_set_unprepared(db);
+    if (db != NULL && conf != NULL)
+        db_set_prepare(db, conf->prepare);
     return db;
 }

@@ -66,9 +66,9 @@ void session_hang_up(struct db *db)
     db->standby = false;
 }
 
-void db_set_unprepared(struct db *db)
+void db_set_prepare(struct db *db, bool prepare)
 {
-    db->unprepared = true;
+    db->unprepared = !prepare;
 }
 
 bool db_set_schema(struct db *db, const char *name)

@@ -3,7 +3,6 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/stop.h"
-#include "db_session.h"
 #include "heartbeat.h"
 
 #include <sys/file.h>
@@ -274,11 +273,6 @@ static enum status queue_poll(const struct queue *q)
 void queue_beat(const struct queue *q)
 {
     (void)heartbeat_send(q);
-}
-
-void queue_prepare_again(struct db *db)
-{
-    db->unprepared = false;
 }
 
 void queue_leave(const struct queue *q)

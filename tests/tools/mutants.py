@@ -21,6 +21,8 @@ COPY = os.path.join(ROOT, "build-mutants")
 # What is taken out, the edits (file, text, what stands there instead), and the tests that must see it.
 MUTANTS = {
     "1. Never lost": (
+        ("a circuit breaker denies a last chance", [("src/inbox/spool_store.c", "if (store_is_last_chance(d))", "if (false)")],
+         ["sites/test_breaker.py::Site::test_a_last_chance_is_never_denied"]),
         ("a queued event is not forwarded", [("src/inbox/inbox.c", " FWD(IF_FORWARDED(\"$12\"))", "")],
          ["forward/test_forward.py::Paths::test_modes"]),
         ("once = on trusts the response", [("src/outbox/forward.c", "a->sink->once && a->result.delivered", "false")],
@@ -301,6 +303,20 @@ MUTANTS = {
          ["worker/test_worker.py::Worker::test_killed_in_the_handler"]),
     ),
     "7. A poison event stops itself": (
+        ("a hung site is tried for every delivery", [("src/inbox/circuit.c", "THRESHOLD = 2", "THRESHOLD = 2000")], ["sites/test_breaker.py::Site::test_opens_and_closes"]),
+        ("one slow event opens a circuit", [("src/inbox/circuit.c", "return !repeated &&", "return (repeated || true) &&")],
+         ["sites/test_breaker.py::Site::test_one_slow_event_opens_nothing"]),
+        ("a pooler is blamed for its server", [("src/postgres/db_session.c", "return db->silent;", "return db->silent || true;")],
+         ["sites/test_breaker.py::Server::test_a_pooler_is_not_blamed"]),
+        ("hung sites hold every process", [("src/inbox/breaker.c", "|| pool_needs_process(b, waited_ms)", "|| (false && pool_needs_process(b, waited_ms))")],
+         ["sites/test_breaker.py::Bulkhead::test_sites_that_hang_together"]),
+        ("a connection keeps another site's schema", [("src/postgres/db_session.c", "memcpy(moved.schema, db->schema, sizeof(moved.schema));", "")],
+         ["sites/test_pool.py::Connections::test_schemas_pass_a_connection_on"]),
+        ("a site runs as root", [("src/cli/sites/site_user.c", "user != self ? drop", "false ? drop")], ["sites/test_directory_privileges.py::Privileges::test_commands_run_as_the_owner"]),
+        ("others may replace a site's file", [("src/common/trusted_path.c", "return good;", "return true;")],
+         ["sites/test_directory_privileges.py::Privileges::test_paths_that_others_control"]),
+        ("a site inherits others' output", [("src/cli/sites/site_output.c", "MADV_DONTFORK", "MADV_NORMAL")],
+         ["sites/test_directory_privileges.py::Privileges::test_memory_holds_nothing_of_others"]),
         ("outbox: a replay overlaps a later message", [("src/outbox/sink_queue_claim.sql", "message_id + 0 > q.message_id", "false")],
          ["outbox/test_several_dispatchers.py::SeveralDispatchers::test_replay_waits_for_a_later_message_in_flight"]),
         ("outbox: routing waits for a deleter", [("src/outbox/sink_queue_route.sql", "FOR SHARE", "FOR KEY SHARE")],
@@ -340,7 +356,7 @@ MUTANTS = {
          ["database/test_flat_costs.py::Costs::test_second_purge_writes_nothing"]),
         ("a queued payload stays in its row", [("db/023_storage.sql", "'{256}'", "'{1}'")],
          ["database/test_flat_costs.py::Costs::test_queued_payload_is_written_once"]),
-        ("an idle worker sleeps through a retry", [("src/postgres/queue.c", "ms = until_due(q, ms);", "(void)until_due(q, ms);")],
+        ("an idle worker sleeps through a retry", [("src/postgres/queue.c", "ms = queue_until_due(q, ms);", "(void)queue_until_due(q, ms);")],
          ["worker/test_idle.py::Idle::test_no_sleep_lasts_beyond_a_retry"]),
         ("a claim returns large payloads", [("src/inbox/claim.c", "octet_length(body) <= 32768", "true")], ["worker/test_claims.py::Batches::test_large_receipts"]),
         ("a standby outage uses up attempts", [("src/postgres/queue.c", "status = queue_probe(q);", "")], ["database/test_timeouts.py::StandbyDown::test_queues_use_up_no_attempts"]),

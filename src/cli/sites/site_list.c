@@ -2,6 +2,7 @@
 
 #include "common/log.h"
 #include "common/text.h"
+#include "conf/site_file.h"
 #include "site_output.h"
 
 #include <dirent.h>
@@ -12,14 +13,9 @@
 #include <string.h>
 #include <unistd.h>
 
-static const char suffix[] = ".conf";
-
 static int is_site(const struct dirent *entry)
 {
-    size_t len = strlen(entry->d_name);
-
-    return entry->d_name[0] != '.' && len > strlen(suffix) &&
-           strcmp(entry->d_name + len - strlen(suffix), suffix) == 0;
+    return site_file_is_named(entry->d_name);
 }
 
 static int by_name(const struct dirent **a, const struct dirent **b)
@@ -31,7 +27,7 @@ static int by_name(const struct dirent **a, const struct dirent **b)
 static char *name_of(const char *file)
 {
     char name[4 * NAME_MAX + 5];
-    size_t len = strlen(file) - strlen(suffix);
+    size_t len = strlen(file) - strlen(SITE_FILE_SUFFIX);
 
     text_clean(name, sizeof(name), file, sizeof(name), 0);
     if (strcmp(name, file) == 0)

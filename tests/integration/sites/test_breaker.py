@@ -145,7 +145,9 @@ class Server(Case):
         pooler.command("PAUSE " + self.db.name)
         for conf in paused:
             self.until(DENIED, lambda: self.pay(pool, conf))
-        self.assertAnswer(self.pay(pool, self.site("new", pooler.url(self.healthy_db.name))), 200, "processed")
+        response = self.pay(pool, self.site("new", pooler.url(self.healthy_db.name)))
+        self.assertAnswer(response, 200, "processed")
+        self.assertNotIn("circuit breaker", response.log)
         pooler.command("RESUME " + self.db.name)
         self.recover(pool, paused[0])
 
