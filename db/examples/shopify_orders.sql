@@ -76,6 +76,9 @@ END $$;
 CREATE OR REPLACE FUNCTION shopify_order_changed(event jsonb, receipt jsonb) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
+    IF receipt ? 'tenant' THEN
+        RAISE EXCEPTION 'this handler does not keep tenants apart' USING ERRCODE = 'HK001';
+    END IF;
     IF event ->> 'id' IS NULL OR event ->> 'updated_at' IS NULL THEN  -- not retryable
         RAISE EXCEPTION 'the order has no id or no updated_at' USING ERRCODE = 'HK001';
     END IF;

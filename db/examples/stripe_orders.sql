@@ -56,6 +56,9 @@ DECLARE
     created timestamptz := to_timestamp((event ->> 'created')::bigint);
     ordered orders;
 BEGIN
+    IF receipt ? 'tenant' THEN
+        RAISE EXCEPTION 'this handler does not keep tenants apart' USING ERRCODE = 'HK001';
+    END IF;
     -- A session in setup mode only saves a card. With a delayed payment method, a completed session is
     -- unpaid until the second event arrives.
     IF session ->> 'mode' = 'setup' OR session ->> 'payment_status' = 'unpaid' THEN

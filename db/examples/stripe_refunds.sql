@@ -133,6 +133,9 @@ DECLARE
     change  bigint;                                      -- the part not yet booked
     entries bigint;                                      -- by this event: a replay may correct them
 BEGIN
+    IF receipt ? 'tenant' THEN
+        RAISE EXCEPTION 'this handler does not keep tenants apart' USING ERRCODE = 'HK001';
+    END IF;
     IF o ->> 'id' IS NULL OR o ->> 'amount' IS NULL OR o ->> 'currency' IS NULL THEN
         RAISE EXCEPTION 'the % has no id, amount or currency', what USING ERRCODE = 'HK001';
     END IF;

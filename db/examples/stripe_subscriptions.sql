@@ -44,6 +44,9 @@ LANGUAGE plpgsql AS $$
 DECLARE
     o jsonb := event #> '{data,object}';
 BEGIN
+    IF receipt ? 'tenant' THEN
+        RAISE EXCEPTION 'this handler does not keep tenants apart' USING ERRCODE = 'HK001';
+    END IF;
     IF o ->> 'id' IS NULL OR o ->> 'status' IS NULL OR event ->> 'created' IS NULL THEN
         RAISE EXCEPTION 'the subscription has no id, status or time' USING ERRCODE = 'HK001';
     END IF;
