@@ -133,6 +133,7 @@ enum {
     TRAFFIC_BARS, /* "HOURS_AGO EVENTS UNPROCESSED" for each hour, separated by commas */
 };
 /* Lists each endpoint's last 48 hours. The caller frees the rows. */
-enum status health_traffic(struct db *db, struct db_rows **rows) MUST_CHECK;
+/* Tenants count as their section, except the given endpoint, which may be NULL. */
+enum status health_traffic(struct db *db, const char *endpoint, struct db_rows **rows) MUST_CHECK;
 
 #endif

@@ -19,6 +19,11 @@
     "            WHEN attempts > 0 THEN 'working'\n"                                               \
     "            ELSE 'waiting' END"
 
+/* Tells whether the endpoint has a name, or is a tenant of the section with that name. */
+#define ENDPOINT_UNDER(name) "(endpoint = " name " OR starts_with(endpoint, " name " || '/'))"
+/* Tells whether the endpoint is under $1; null selects all. */
+#define ENDPOINT_CHOSEN "($1::text IS NULL OR " ENDPOINT_UNDER("$1") ")"
+
 /* Tells whether the type matches $2, where * stands for any text; null selects all. */
 #define TYPE_CHOSEN                                                                                \
     "($2::text IS NULL OR event_type LIKE\n"                                                       \
@@ -73,7 +78,7 @@ struct receipts {
 
 /* Applies the choice, except for state and cause. */
 #define RECEIPTS_CHOSEN                                                                            \
-    "       ($1::text IS NULL OR endpoint = $1)\n"                                                 \
+    "       " ENDPOINT_CHOSEN "\n"                                                                 \
     "   AND ($4::text IS NULL OR event_id = ANY (string_to_array($4, E'\\n'))\n"                   \
     "        AND provider = ANY (ARRAY(" RECEIPT_PLACES "SELECT provider FROM places))\n"          \
     "        AND endpoint = ANY (ARRAY(" RECEIPT_PLACES "SELECT endpoint FROM places)))\n"         \

@@ -27,6 +27,10 @@
 #define CONF_ERROR_MAX     1024
 #define CONF_NAME_MAX      40
 #define CONF_PATH_MAX      1024
+#define CONF_TENANT_MAX    64
+#define CONF_ENDPOINT_MAX  (CONF_NAME_MAX + 1 + CONF_TENANT_MAX) /* SECTION/TENANT */
+
+#define CONF_TENANT_PART "{tenant}"
 
 /* A secret as the file has it: literal, env:NAME or file:PATH. */
 struct conf_secret {
@@ -55,9 +59,11 @@ struct conf_forwards {
 };
 
 struct conf_endpoint {
-    const char *name;  /* the receipt's endpoint */
-    const char *wrong; /* why the endpoint cannot be used, with file and line; NULL: no mistake */
-    const char *path;  /* "*" answers on every path; NULL: missing, which is a mistake */
+    const char *name;    /* the receipt's endpoint */
+    const char *wrong;   /* why the endpoint cannot be used, with file and line; NULL: no mistake */
+    const char *path;    /* "*" answers on every path; NULL: missing, which is a mistake */
+    const char *section; /* the name without a tenant */
+    bool has_tenants;    /* then only a tenant's copy of the section has secrets (tenant.h) */
     struct scheme_policy policy;
     size_t max_body; /* bytes */
     enum conf_mode mode;
@@ -213,6 +219,7 @@ struct conf {
     bool starved;                    /* something is missing for want of memory, not by mistake */
     struct conf_file *files;         /* from which the configuration was read */
     struct conf_variable *variables; /* read as env:NAME, for conf_fits */
+    struct tenant *tenants;          /* opened by tenant_endpoint */
 };
 
 /* Which secrets are read. A crontab and a shell lack variables that the web server sets. */
@@ -263,7 +270,7 @@ const char *conf_wrong_sink(const struct conf *conf) MUST_CHECK;
 
 /* Returns the endpoint that answers on a path, a final slash aside; NULL when there is none. An
  * unknown path may belong to an endpoint whose path is missing by mistake: then returns that
- * endpoint. */
+ * endpoint. A fixed segment wins over {tenant} and {secret}, from left to right. */
 const struct conf_endpoint *conf_route(const struct conf *conf, const char *path);
 /* Returns whether conf_route found an endpoint by the endpoint's own path: false for NULL, and for
  * an endpoint that answers on any path. */
@@ -271,12 +278,18 @@ bool conf_has_path(const struct conf_endpoint *endpoint);
 /* Returns the endpoint to which a URL leads, NULL when there is none. The web server may cut the
  * path, so the longest end of the path that is an endpoint's counts. */
 const struct conf_endpoint *conf_route_url(const struct conf *conf, const char *url);
+/* Returns the end of the URL that decides conf_route_url; NULL if that is no endpoint's path. */
+const char *conf_url_path(const struct conf *conf, const char *url);
+/* Returns whether a URL leads to an endpoint, which may be a tenant's. */
+bool conf_url_reaches(const struct conf *conf, const char *url,
+                      const struct conf_endpoint *endpoint) MUST_CHECK;
 /* Returns whether a path may hold an endpoint's secret: then no log may show paths. */
 bool conf_hides_paths(const struct conf *conf) MUST_CHECK;
 /* Returns whether an endpoint that the database knows was taken out of the configuration: nobody
- * sends there any more. False for conf NULL. */
+ * sends there any more. True also for a tenant whose file is gone. False for conf NULL. */
 bool conf_lacks(const struct conf *conf, const char *endpoint) MUST_CHECK;
-/* Returns the endpoint with a name, NULL when there is none. */
+/* Returns the endpoint with a name, NULL when there is none. For SECTION/TENANT returns the
+ * section, whose settings are the tenant's, whether or not the tenant exists. */
 const struct conf_endpoint *conf_endpoint(const struct conf *conf, const char *name);
 
 /* Returns whether the file, or the endpoint's preset, has a key. */

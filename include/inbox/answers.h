@@ -14,13 +14,14 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define ANSWERS_ERROR_MAX 240
-#define ANSWERS_EACH_MS   60000 /* between two writes */
+#define ANSWERS_ERROR_MAX   240
+#define ANSWERS_TENANTS_MAX 64    /* kinds in one write; further tenants count as their section */
+#define ANSWERS_EACH_MS     60000 /* between two writes */
 
 struct answer {
-    char endpoint[CONF_NAME_MAX + 1]; /* "": no endpoint has the path */
-    char reason[32];                  /* the outcome, or the error's word */
-    char error[ANSWERS_ERROR_MAX];    /* the latest error text; "": none */
+    char endpoint[CONF_ENDPOINT_MAX + 1]; /* "": no endpoint has the path */
+    char reason[32];                      /* the outcome, or the error's word */
+    char error[ANSWERS_ERROR_MAX];        /* the latest error text; "": none */
     int http;
     int test; /* nonzero: test traffic */
     int64_t count;

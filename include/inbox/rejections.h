@@ -6,7 +6,7 @@
 #include "conf/conf.h"
 #include "provider/request_summary.h"
 
-#define REJECTIONS_KEPT 5 /* for each endpoint and kind */
+#define REJECTIONS_KEPT 5 /* for each section and kind */
 
 /* A sample only ever displaces one of its own kind. */
 enum rejection_kind {
@@ -20,7 +20,7 @@ extern const char *const rejection_kinds[REJECTION_KINDS]; /* as stored */
 
 /* Has no pointers, because plain CGI keeps it in a file. */
 struct rejection {
-    char endpoint[CONF_NAME_MAX + 1]; /* "": no endpoint has the path */
+    char endpoint[CONF_ENDPOINT_MAX + 1]; /* "": no endpoint has the path */
     char reason[32], hint[160], address[64];
     unsigned kind;
     int http;

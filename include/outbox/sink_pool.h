@@ -32,9 +32,10 @@ struct sink_message {
 
     /* Forwards only, else NULL. */
     const char *event_id; /* not NULL marks a forward */
+    const char *tenant;   /* NULL unless the endpoint has tenants */
     /* "Name: value" lines, each ended by a line feed: Content-Type, User-Agent, Host, the
-     * provider's headers and signature. The pool adds Hookonce-Event-Id, the sink's custom headers
-     * and, if the sink has a secret, a Standard Webhooks signature. */
+     * provider's headers and signature. The pool adds Hookonce-Event-Id, Hookonce-Tenant, the
+     * sink's custom headers and, if the sink has a secret, a Standard Webhooks signature. */
     const char *headers;
     const char *query; /* URL-encoded and without "?", appended to the sink's URL */
 };

@@ -6,12 +6,13 @@
 enum { BATCH_MS = 300000 };
 
 extern const char backfill_select_sql[];
-enum { IDS = 1, MISSING, EXISTING, PURGED, SUPERSEDED };
+enum { IDS = 1, MISSING, EXISTING, PURGED, SUPERSEDED, ENDPOINT };
 
-static void bind_sink(struct db_params *params, const struct backfill *backfill)
+static void bind_sink(struct db_params *params, const struct backfill *backfill,
+                      const char *endpoint)
 {
     db_text(params, backfill->sink->forwarded->policy.scheme->provider);
-    db_text(params, backfill->sink->forwarded->name);
+    db_text(params, endpoint);
     db_json(params, backfill->rules.data, backfill->rules.len);
 }
 
@@ -24,7 +25,7 @@ enum status backfill_select(struct db *db, struct backfill *backfill)
     forward_rules(backfill->sink->forwarded, backfill->sink, &backfill->rules);
     if (buf_failed(&backfill->rules))
         return ST_NOMEM;
-    bind_sink(&params, backfill);
+    bind_sink(&params, backfill, backfill->sink->forwarded->name);
     db_text(&params, backfill->period);
     db_text(&params, backfill->keys);
     status = db_query(db, backfill_select_sql, &params, &backfill->batches);
@@ -65,7 +66,7 @@ enum status backfill_apply(struct db *db, struct backfill *backfill, struct acto
         int64_t count = 0;
         enum status status;
 
-        bind_sink(&params, backfill);
+        bind_sink(&params, backfill, db_value(backfill->batches, row, ENDPOINT));
         db_text(&params, db_value(backfill->batches, row, IDS));
         status = create_batch(db, &params, actor, &count);
         if (status != ST_OK)

@@ -43,7 +43,7 @@ static const char handlers_sql[] =
     "       CASE WHEN e.name IS NULL AND EXISTS (SELECT FROM endpoints) THEN 'unused'\n"
     "            WHEN h.kind IS NULL THEN 'none bound' ELSE h.state END, h.transaction\n"
     "  FROM endpoints AS e FULL JOIN handlers AS h ON h.provider = e.provider\n"
-    " WHERE ($2::text IS NULL OR e.name = $2)\n"
+    " WHERE ($2::text IS NULL OR e.name = split_part($2, '/', 1))\n"
     " ORDER BY e.name, 2, h.event_type, h.kind";
 
 static void add_binding(struct json_object *list, const char *key, const char *name,

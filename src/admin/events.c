@@ -170,8 +170,8 @@ enum status events_list(struct db *db, const struct events_filter *filter, struc
 }
 
 static const char others_sql[] =
-    RECEIPT_PLACES "SELECT string_agg(DISTINCT endpoint, ', ') FROM places\n"
-                   "HAVING NOT coalesce(bool_or(endpoint = $1), false)";
+    RECEIPT_PLACES "SELECT string_agg(DISTINCT split_part(endpoint, '/', 1), ', ') FROM places\n"
+                   "HAVING NOT coalesce(bool_or(" ENDPOINT_UNDER("$1") "), false)";
 
 enum status events_other_endpoints(struct db *db, const char *endpoint, struct db_rows **rows)
 {

@@ -127,7 +127,7 @@ static const char select_sql[] = SELECT_RECEIPTS;
 static const char select_with_failures_sql[] =
     SELECT_RECEIPTS " UNION ALL\n"
                     "SELECT " SELECTION_EVENT_KEY ", event_id FROM webhook_open_failures\n"
-                    " WHERE ($1 IS NULL OR endpoint = $1) AND $3 IS NULL AND $6 IS NULL\n"
+                    " WHERE " ENDPOINT_CHOSEN " AND $3 IS NULL AND $6 IS NULL\n"
                     "   AND ($4 IS NULL OR event_id = ANY (string_to_array($4, E'\\n')))\n"
                     "   AND " TYPE_CHOSEN "   AND " IN_PERIOD("first_at", "$5");
 

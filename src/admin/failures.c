@@ -1,5 +1,7 @@
 #include "admin/failures.h"
 
+#include "admin/receipts.h"
+
 static const struct view_column columns[] = {
     [FAILURE_FIRST_AT] = {VIEW_MOMENT("first_at"), "received_at", "first failed", VIEW_TIME},
     [FAILURE_LAST_AT] = {VIEW_MOMENT("last_at"), "last_delivery_at", "last failed", VIEW_TIME},
@@ -16,7 +18,7 @@ static const struct view_column columns[] = {
 const struct view failures_view = {
     .columns = columns,
     .from = "  FROM webhook_open_failures\n"
-            " WHERE ($1 IS NULL OR endpoint = $1) AND ($2 IS NULL OR event_id = $2)\n"
+            " WHERE " ENDPOINT_CHOSEN " AND ($2 IS NULL OR event_id = $2)\n"
             " ORDER BY first_at, event_id LIMIT nullif($3, 0) OFFSET $4",
     .none = "no failed deliveries",
     .spare = "|last failed|",

@@ -1,5 +1,6 @@
 #include "admin/pause.h"
 
+#include "admin/receipts.h"
 #include "common/clock.h"
 #include "inbox/pause_sql.h"
 
@@ -12,9 +13,12 @@ static const char readable_sql[] =
 
 static const char list_sql[] =
     "SELECT endpoint, extract(epoch FROM date_trunc('second', paused_at))::bigint,\n"
-    "       (SELECT count(*) FROM webhook_inbox WHERE endpoint = p.endpoint AND " PAUSE_HELD "),\n"
-    "       paused_by, note, resuming\n"
-    "  FROM hookonce_pauses AS p ORDER BY endpoint";
+    "       (SELECT count(*) FROM webhook_inbox\n"
+    "         WHERE " PAUSE_HELD " AND " ENDPOINT_UNDER(
+        "p.endpoint") "\n"
+                      "           AND (endpoint = p.endpoint OR endpoint NOT IN (SELECT endpoint FROM hookonce_pauses))),\n"
+                      "       paused_by, note, resuming\n"
+                      "  FROM hookonce_pauses AS p ORDER BY endpoint";
 
 enum status pauses_list(struct db *db, struct db_rows **rows)
 {
@@ -63,11 +67,11 @@ static const char hold_sql[] =
     "  UPDATE webhook_inbox SET available_at = available_at\n"
     "   WHERE ctid = ANY (ARRAY(\n"
     "           SELECT ctid FROM webhook_inbox\n"
-    "            WHERE endpoint = $1 AND processed_at IS NULL AND available_at < " PAUSE_HORIZON
-    "\n"
-    "            ORDER BY available_at LIMIT 2000 FOR NO KEY UPDATE SKIP LOCKED))\n"
-    "  RETURNING processed_at, available_at)\n"
-    "SELECT count(*) FROM touched WHERE " PAUSE_HELD;
+    "            WHERE " ENDPOINT_UNDER(
+        "$1") " AND processed_at IS NULL AND available_at < " PAUSE_HORIZON "\n"
+              "            ORDER BY available_at LIMIT 2000 FOR NO KEY UPDATE SKIP LOCKED))\n"
+              "  RETURNING processed_at, available_at)\n"
+              "SELECT count(*) FROM touched WHERE " PAUSE_HELD;
 
 static enum status hold_queued(struct db *db, const char *endpoint)
 {
@@ -91,8 +95,9 @@ static enum status hold_queued(struct db *db, const char *endpoint)
 static const char writers_sql[] = "SELECT ARRAY(" WRITERS ")";
 static const char writing_sql[] =
     "SELECT count(*) FROM (" WRITERS ") AS w WHERE virtualtransaction = ANY ($1::text[])";
-static const char sending_sql[] = "SELECT count(*) FROM hookonce_forwards\n"
-                                  " WHERE endpoint = $1 AND finished_at IS NULL AND sending";
+static const char sending_sql[] =
+    "SELECT count(*) FROM hookonce_forwards\n"
+    " WHERE " ENDPOINT_UNDER("$1") " AND finished_at IS NULL AND sending";
 
 /* Polls a count until it is 0, or the time is over. */
 static enum status await_none(struct db *db, const char *sql, const char *param, int64_t until,

@@ -2,6 +2,7 @@
  * none overtakes an earlier one, and so that the backlog never competes for the workers. */
 #include "admin/pause.h"
 
+#include "admin/receipts.h"
 #include "common/clock.h"
 #include "common/stop.h"
 #include "inbox/claim.h"
@@ -18,13 +19,17 @@ enum {
 
 struct resume {
     struct db *db;
-    const char *endpoint;
     struct db_params params; /* $1: the endpoint */
     int64_t until;
     struct resume_result *result;
 };
 
-#define HELD_RECEIPTS "webhook_inbox WHERE endpoint = $1 AND " PAUSE_HELD
+/* A tenant and its section may both be paused. The later resume then applies the events. */
+#define HELD_RECEIPTS                                                                              \
+    "webhook_inbox AS w WHERE " ENDPOINT_UNDER(                                                    \
+        "$1") " AND " PAUSE_HELD "\n"                                                              \
+              "   AND NOT EXISTS (SELECT FROM hookonce_pauses WHERE endpoint <> $1\n"              \
+              "                      AND endpoint IN (w.endpoint, split_part(w.endpoint, '/', 1)))"
 
 static enum status count_step(struct resume *r, const char *sql, int64_t *count)
 {
@@ -67,10 +72,11 @@ static enum status apply_claimed(struct resume *r, const struct claims *claims)
     return db_ready(r->db);
 }
 
-static enum status apply_held(struct resume *r, const char *provider, const char *event_id)
+static enum status apply_held(struct resume *r, const struct db_rows *rows, int row)
 {
-    const struct event event = {.id = event_id};
-    const struct receipt receipt = {.provider = provider, .endpoint = r->endpoint, .event = &event};
+    const struct event event = {.id = db_value(rows, row, 2)};
+    const struct receipt receipt = {
+        .provider = db_value(rows, row, 0), .endpoint = db_value(rows, row, 1), .event = &event};
     struct claims claims;
     enum status status;
 
@@ -83,7 +89,7 @@ static enum status apply_held(struct resume *r, const char *provider, const char
 }
 
 static const char held_sql[] =
-    "SELECT provider, event_id FROM " HELD_RECEIPTS " ORDER BY available_at, event_id";
+    "SELECT provider, endpoint, event_id FROM " HELD_RECEIPTS " ORDER BY available_at, event_id";
 
 /* Applies the events that are held now, and counts them. */
 static enum status apply_round(struct resume *r, int *count)
@@ -93,7 +99,7 @@ static enum status apply_round(struct resume *r, int *count)
 
     *count = status == ST_OK ? db_rows_count(rows) : 0;
     for (int row = 0; status == ST_OK && row < *count && may_apply(r); row++)
-        status = apply_held(r, db_value(rows, row, 0), db_value(rows, row, 1));
+        status = apply_held(r, rows, row);
     db_rows_free(rows);
     return status;
 }
@@ -123,7 +129,8 @@ static enum status release_most(struct resume *r)
 
 /* Waits for the transactions that are holding a receipt, and keeps new ones waiting. */
 static const char lock_sql[] =
-    "SELECT pg_advisory_xact_lock(730947123, hashtext('webhook_inbox'::regclass::oid || ':' || $1))";
+    "SELECT pg_advisory_xact_lock(\n"
+    "  730947123, hashtext('webhook_inbox'::regclass::oid || ':' || split_part($1, '/', 1)))";
 
 static const char lift_sql[] =
     "WITH backlog (empty) AS (\n"
@@ -179,7 +186,7 @@ static const char resume_sql[] =
 enum status resume_endpoint(struct db *db, const char *endpoint, struct actor *actor, int64_t until,
                             struct resume_result *result)
 {
-    struct resume r = {.db = db, .endpoint = endpoint, .until = until, .result = result};
+    struct resume r = {.db = db, .until = until, .result = result};
     enum status status = audit_begin(db, actor, "resumed");
 
     *result = (struct resume_result){0};

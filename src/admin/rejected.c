@@ -1,5 +1,6 @@
 #include "admin/rejected.h"
 
+#include "admin/receipts.h"
 #include "common/text.h"
 
 #include <inttypes.h>
@@ -29,10 +30,9 @@ static const struct view_column columns[] = {
 
 const struct view rejected_view = {
     .columns = columns,
-    .from =
-        "  FROM hookonce_rejections AS r\n"
-        " WHERE ($1 IS NULL OR endpoint = $1) AND ($2 IS NULL OR received_at <@ $2::tstzrange)\n"
-        " ORDER BY r.received_at DESC, id LIMIT nullif($3, 0) OFFSET $4",
+    .from = "  FROM hookonce_rejections AS r\n"
+            " WHERE " ENDPOINT_CHOSEN " AND ($2 IS NULL OR received_at <@ $2::tstzrange)\n"
+            " ORDER BY r.received_at DESC, id LIMIT nullif($3, 0) OFFSET $4",
     .none = "no rejected requests",
     .spare = "|kind|bytes|",
 };

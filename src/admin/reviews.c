@@ -1,5 +1,7 @@
 #include "admin/reviews.h"
 
+#include "admin/receipts.h"
+
 static const struct view_column columns[] = {
     {"id", "id", "id", VIEW_NUMBER},
     {"reason", "reason", "reason", VIEW_WORD},
@@ -16,7 +18,7 @@ static const struct view_column columns[] = {
 
 #define OPEN_MATCHING                                                                              \
     "  FROM webhook_reviews\n"                                                                     \
-    " WHERE resolved_at IS NULL AND ($1::text IS NULL OR endpoint = $1)\n"                         \
+    " WHERE resolved_at IS NULL AND " ENDPOINT_CHOSEN "\n"                                         \
     "   AND ($2::text IS NULL OR reason = $2)\n"
 
 static const char open_page_sql[] = OPEN_MATCHING " ORDER BY created_at, id LIMIT $3 OFFSET $4";
@@ -68,7 +70,7 @@ static const struct view_column resolved_columns[] = {
 static const struct view resolved_view = {
     .columns = resolved_columns,
     .from = "  FROM webhook_reviews\n"
-            " WHERE resolved_at IS NOT NULL AND ($1::text IS NULL OR endpoint = $1)\n"
+            " WHERE resolved_at IS NOT NULL AND " ENDPOINT_CHOSEN "\n"
             "   AND ($2::text IS NULL OR reason = $2)\n"
             " ORDER BY resolved_at DESC, id DESC\n"
             " LIMIT $3 OFFSET $4",

@@ -136,9 +136,10 @@ static const char reviews_sql[] =
     "SELECT id, reason, extract(epoch FROM now() - created_at)::bigint, resolved_at IS NULL,\n"
     "       coalesce(note, '')\n"
     "  FROM webhook_reviews\n"
-    " WHERE event_id = $1 AND ($2::text IS NULL OR endpoint = $2)\n"
-    " ORDER BY created_at, id\n"
-    " LIMIT 100";
+    " WHERE event_id = $1 AND ($2::text IS NULL OR " ENDPOINT_UNDER(
+        "$2") ")\n"
+              " ORDER BY created_at, id\n"
+              " LIMIT 100";
 
 enum status timeline_reviews(struct db *db, const char *event_id, const char *endpoint,
                              struct db_rows **rows)

@@ -1,6 +1,7 @@
 /* Lists variants, and turns one into an event of its own. */
 #include "admin/variants.h"
 
+#include "admin/receipts.h"
 #include "inbox/forward_rules.h"
 
 static const struct view_column columns[] = {
@@ -22,7 +23,7 @@ static const struct view_column columns[] = {
 const struct view variants_view = {
     .columns = columns,
     .from = "  FROM webhook_variants AS v\n"
-            " WHERE ($1::text IS NULL OR endpoint = $1) AND ($2 OR " VARIANT_PENDING ")\n"
+            " WHERE " ENDPOINT_CHOSEN " AND ($2 OR " VARIANT_PENDING ")\n"
             " ORDER BY id LIMIT $3 OFFSET $4",
     .spare = "|kind|deliveries|review|",
 };

@@ -2,9 +2,11 @@
 
 #include "admin/pause.h"
 #include "cli/ids.h"
+#include "conf/tenant.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 /* An empty selection is a failure if ids were given. */
 static enum status report_empty(const struct command *c, enum events_action action,
@@ -46,6 +48,13 @@ static void warn_forwards(const struct events_change *change)
                        count == 1 ? "" : "s");
 }
 
+/* Returns whether two names select a common endpoint. */
+static bool overlap(const char *a, const char *b)
+{
+    return tenant_of(a) != NULL && tenant_of(b) != NULL ? strcmp(a, b) == 0
+                                                        : tenant_same_section(a, b);
+}
+
 static void warn_paused(const struct command *c)
 {
     const char *endpoint = c->value[ENDPOINT];
@@ -54,7 +63,7 @@ static void warn_paused(const struct command *c)
     if (pauses_list(c->db, &pauses) != ST_OK || pauses == NULL)
         return;
     for (int row = 0; row < db_rows_count(pauses); row++) {
-        if (endpoint == NULL || pauses_find(pauses, endpoint) == row)
+        if (endpoint == NULL || overlap(endpoint, db_value(pauses, row, PAUSED_ENDPOINT)))
             (void)cmd_fail(ST_OK, "endpoint %s is paused: its events wait for hookonce resume",
                            db_value(pauses, row, PAUSED_ENDPOINT));
     }

@@ -1,4 +1,5 @@
 #include "cli/cmd.h"
+#include "conf/tenant.h"
 #include "reconcile/reconcile.h"
 
 #include <stdio.h>
@@ -33,6 +34,22 @@ static void warn_of_api_keys(const struct conf *conf)
     }
 }
 
+/* Only warnings: a tenant's file affects no other tenant. */
+static void warn_of_tenants(const struct conf *conf)
+{
+    struct tenant_survey survey;
+
+    for (const struct conf_endpoint *e = conf->endpoints; e < conf->endpoints + conf->count; e++) {
+        if (!e->has_tenants)
+            continue;
+        tenant_survey(conf, e, &survey);
+        if (survey.error[0] != '\0')
+            (void)cmd_fail(ST_OK, "warning: endpoint %s: %s", e->name, survey.error);
+        if (survey.stray[0] != '\0')
+            (void)cmd_fail(ST_OK, "warning: endpoint %s: " TENANT_STRAY, e->name, survey.stray);
+    }
+}
+
 /* Only a warning: the alerts may run with another user or environment. */
 static void warn_of_channels(const struct conf_alerts *alerts)
 {
@@ -61,6 +78,7 @@ static enum status print_conf(struct command *c)
     if (conf_wrong(c->conf, 0) != NULL)
         return ST_CONF; /* cmd_conf has said why */
     warn_of_api_keys(c->conf);
+    warn_of_tenants(c->conf);
     warn_of_channels(&c->conf->alerts);
     conf_print(c->conf, &out);
     if (!buf_failed(&out) && out.len > 0)

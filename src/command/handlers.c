@@ -1,6 +1,7 @@
 #include "admin/bindings.h"
 #include "admin/view.h"
 #include "cli/print.h"
+#include "conf/tenant.h"
 #include "trial.h"
 
 #include <stdio.h>
@@ -97,7 +98,7 @@ static enum status find_endpoint(struct command *c, const struct conf_endpoint *
     *endpoint = NULL;
     if (status != ST_OK || c->conf == NULL)
         return status;
-    *endpoint = name == NULL ? &c->conf->endpoints[0] : conf_endpoint(c->conf, name);
+    *endpoint = name == NULL ? &c->conf->endpoints[0] : tenant_endpoint(c->conf, name);
     return *endpoint != NULL ? ST_OK
                              : cmd_fail(ST_USAGE, "the configuration has no endpoint %s", name);
 }
@@ -128,6 +129,8 @@ static enum status test_run(struct command *c)
     if (endpoint->wrong != NULL)
         return cmd_fail(ST_CONF, "endpoint %s is misconfigured: see hookonce config",
                         endpoint->name);
+    if (endpoint->has_tenants && tenant_of(endpoint->name) == NULL)
+        return cmd_fail(ST_USAGE, "test needs a tenant: use --endpoint %s/TENANT", endpoint->name);
     return trial(c->db, endpoint, c->args[0], c->args[1], c->value[REQUEST], c->json);
 }
 

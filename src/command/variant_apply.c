@@ -77,11 +77,17 @@ static enum status apply_receipt(struct command *c, int64_t id, const struct rec
 {
     int64_t count = 0;
     const struct conf_endpoint *endpoint = NULL;
+    struct conf_endpoint named;
     enum status status = check_endpoint(c, receipt, &endpoint);
 
     if (status != ST_OK ||
         !cmd_confirmed(c, 1, "variant", "be applied as a separate event", &status))
         return status;
+    if (endpoint != NULL) { /* a tenant's section */
+        named = *endpoint;
+        named.name = receipt->endpoint;
+        endpoint = &named;
+    }
     status = variants_promote(c->db, id, receipt->event, endpoint, cmd_actor(c, note), &count);
     if (status == ST_OK && count == 0)
         print_outcome(receipt->event->id, "already applied");

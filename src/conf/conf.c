@@ -1,6 +1,7 @@
 #include "conf/conf.h"
 
 #include "common/charset.h"
+#include "conf/tenant.h"
 #include "conf_keys.h"
 
 #include <errno.h>
@@ -24,6 +25,24 @@ void conf_find(const struct conf_lookup *lookup, char path[CONF_PATH_MAX])
     snprintf(path, CONF_PATH_MAX, "/etc/hookonce.conf");
     if (access(path, F_OK) != 0)
         path[0] = '\0';
+}
+
+void conf_free(struct conf *conf)
+{
+    if (conf == NULL)
+        return;
+    for (struct tenant *next; conf->tenants != NULL; conf->tenants = next) {
+        next = conf->tenants->next;
+        tenant_free(conf->tenants);
+    }
+    for (int i = 0; i < conf->count; i++)
+        secrets_release(&conf->endpoints[i].policy.secrets);
+    for (int i = 0; i < conf->sink_count; i++)
+        secrets_release(&conf->sinks[i].policy.secrets);
+    conf_free_files(conf);
+    conf_free_variables(conf);
+    conf_texts_free(conf->texts);
+    free(conf);
 }
 
 /* Reads the whole file, and converts the text to UTF-8. */

@@ -29,6 +29,11 @@ static void settle_times(struct conf_endpoint *e)
     e->deadline_ms = e->deadline_ms == 0 ? most : smaller(e->deadline_ms, most);
 }
 
+bool conf_needs_api_key(const struct conf_endpoint *e)
+{
+    return e->policy.scheme->protocol == PROTOCOL_MOLLIE;
+}
+
 void conf_settle(struct conf_endpoint *e)
 {
     const struct scheme *scheme = e->policy.scheme;

@@ -165,14 +165,21 @@ static void take_certificate(struct conf_reading *r, struct conf_endpoint *e)
     buf_release(&der);
 }
 
-static bool needs_api_key(const struct conf_endpoint *e)
+static void take_secrets(struct conf_reading *r, struct conf_endpoint *e)
 {
-    return e->policy.scheme->protocol == PROTOCOL_MOLLIE;
+    if (r->lookup->need == CONF_ALL_SECRETS ||
+        (r->lookup->need == CONF_SINKS_SECRETS && e->forwards.count > 0))
+        conf_take_secrets(r, "endpoint", e->name, &e->written, &e->policy);
+    if (r->lookup->need == CONF_ALL_SECRETS)
+        take_text(r, "api_key", &e->written_key, " \t\r\n", &e->api_key);
+    if (r->lookup->need == CONF_ALL_SECRETS && conf_needs_api_key(e))
+        e->policy.api_key = e->api_key;
 }
 
 static void check_endpoint(struct conf_reading *r, struct conf_endpoint *e)
 {
     check_needs(r, e);
+    conf_check_tenants(r, e);
     if (!conf_good(r))
         return;
     if (e->policy.scheme == &e->own)
@@ -180,23 +187,20 @@ static void check_endpoint(struct conf_reading *r, struct conf_endpoint *e)
     take_own(r, e);
     conf_settle(e);
     check_use(r, e);
-    if (needs_api_key(e) && e->written_key.count == 0)
+    if (conf_needs_api_key(e) && e->written_key.count == 0)
         conf_mistake(
             r, e->line,
             "endpoint \"%s\" has no api_key, and %s sends only an id: add api_key = file:/PATH",
             e->name, e->policy.scheme->provider);
-    if (r->lookup->need == CONF_ALL_SECRETS ||
-        (r->lookup->need == CONF_SINKS_SECRETS && e->forwards.count > 0))
-        conf_take_secrets(r, "endpoint", e->name, &e->written, &e->policy);
+    if (!e->has_tenants)
+        take_secrets(r, e);
     if (r->lookup->need != CONF_ALL_SECRETS)
         return;
-    take_text(r, "api_key", &e->written_key, " \t\r\n", &e->api_key);
     take_certificate(r, e);
-    if (needs_api_key(e)) {
+    if (conf_needs_api_key(e))
         e->policy.api = e->api;
-        e->policy.api_key = e->api_key;
-    }
-    take_text(r, "verify_token", &e->written_token, "\r\n", &e->policy.verify_token);
+    if (!e->has_tenants || !conf_is_per_tenant(&e->written_token))
+        take_text(r, "verify_token", &e->written_token, "\r\n", &e->policy.verify_token);
 }
 
 void conf_check(struct conf_reading *r)

@@ -145,8 +145,10 @@ static const char *check_schema(const char *value)
 
 static const char *check_path(const char *value)
 {
-    if (strchr(value, '{') != NULL && conf_before_secret(value) == 0)
-        return "may contain { only in a final /{secret}";
+    const char *wrong = conf_check_placeholders(value);
+
+    if (wrong != NULL)
+        return wrong;
     return strcmp(value, "*") == 0 || (value[0] == '/' && strpbrk(value, " \t?#%") == NULL &&
                                        strstr(value, "//") == NULL)
                ? NULL
@@ -280,7 +282,7 @@ const struct conf_key conf_main_keys[] = {
      .help = "disk space that the spool leaves free"},
 
     {CONF_ENDPOINT, "path", CONF_TEXT, IN_ENDPOINT(path), .check = check_path,
-     .help = "URL path, such as /webhooks/stripe"},
+     .help = "URL path, such as /webhooks/stripe or /webhooks/{tenant}"},
     {CONF_ENDPOINT, "provider", .set = set_provider, .show = show_provider,
      .help = "the provider's name, as listed by hookonce providers"},
     {CONF_ENDPOINT, "secret", CONF_SECRETS, IN_ENDPOINT(written), .repeats = true, .hashes = true,

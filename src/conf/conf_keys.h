@@ -126,8 +126,10 @@ void conf_settle(struct conf_endpoint *e);
 void conf_settle_retries(struct conf_endpoint *e);
 /* Judges and completes a provider that the file describes. */
 void conf_check_own(struct conf_reading *r, struct conf_endpoint *e);
-/* Returns the length of a path before a final {secret}; 0: the path does not end with {secret}. */
-size_t conf_before_secret(const char *path) MUST_CHECK;
+/* Judges and completes what concerns {tenant}. */
+void conf_check_tenants(struct conf_reading *r, struct conf_endpoint *e);
+/* Returns whether deliveries cannot be taken without the key api_key. */
+bool conf_needs_api_key(const struct conf_endpoint *e) MUST_CHECK;
 /* Judges a sink, and reads its secrets. */
 void conf_check_sink(struct conf_reading *r, struct conf_sink *sink);
 /* The keys header and success_codes (conf_sink_http.c), as in struct conf_key. */
@@ -136,6 +138,41 @@ void conf_show_headers(const struct conf_target *target, struct buf *out);
 const char *conf_check_codes(const char *value);
 /* Checks that only an HTTP sink has these keys, and reads the headers' values. */
 void conf_check_sink_http(struct conf_reading *r, struct conf_sink *sink);
+
+/* Returns the length of a path before a final {secret}; 0: the path does not end with {secret}. */
+size_t conf_before_secret(const char *path) MUST_CHECK;
+/* Returns NULL, or what is wrong with the braces in an endpoint's path. */
+const char *conf_check_placeholders(const char *path);
+/* Compares paths, a final slash aside. */
+bool conf_same_path(const char *a, const char *b) MUST_CHECK;
+/* Returns whether a path fits an endpoint's, with any segment in place of a placeholder. Points
+ * *tenant, unless NULL, at the segment for {tenant}. */
+bool conf_path_matches(const char *pattern, const char *path, const char **tenant) MUST_CHECK;
+/* Returns whether the pattern a wins where both match: it has a fixed segment first. */
+bool conf_path_precedes(const char *a, const char *b) MUST_CHECK;
+
+/* Returns whether a key's value has {tenant}. */
+bool conf_is_per_tenant(const struct conf_secrets *written) MUST_CHECK;
+/* Returns whether a text can be a tenant's name. */
+bool conf_tenant_name(const char *name) MUST_CHECK;
+/* Writes the path of a tenant's file. Returns false unless written is file:PATH with {tenant}, and
+ * the result is absolute and not too long. */
+bool conf_tenant_file(const char *written, const char *tenant, char path[CONF_PATH_MAX]) MUST_CHECK;
+/* Writes the directory of a usable section's tenants, with a final slash. */
+void conf_tenant_directory(const struct conf_endpoint *section, char path[CONF_PATH_MAX]);
+/* Returns whether a usable section certainly has no such tenant. False if the directory is missing
+ * or closed: a 404 would then lose the events of real tenants. */
+bool conf_tenant_unknown(const struct conf_endpoint *section, const char *name) MUST_CHECK;
+/* Like tenant_open, but also reads the key for reconcile, and checks the tenant's path. */
+enum status conf_tenant_load(const struct conf *conf, const struct conf_endpoint *section,
+                             const char *name, struct tenant **out) MUST_CHECK;
+
+/* Reads the only text in a file, in any encoding that charset_plain knows, into room bytes. */
+bool conf_read_text(FILE *file, char *text, size_t room) MUST_CHECK;
+/* Returns why a file cannot hold a secret; NULL: it can. */
+const char *conf_file_problem(const struct stat *st);
+/* Checks a secret file without reading it, as conf_endpoint_files_ok does. */
+bool conf_secret_file_ok(const char *path, char error[CONF_ERROR_MAX]) MUST_CHECK;
 
 /* Writes the whole path of a file, which may be given as ~/FILE. Returns false when the path is
  * relative or too long. */
@@ -153,6 +190,10 @@ void conf_free_variables(struct conf *conf);
 /* Returns whether a name has only letters, digits, - and _, and so can stand in a log line and a
  * command. most: bytes that the name may have. */
 bool conf_plain_name(const char *name, size_t most) MUST_CHECK;
+/* Adds a copy to a list, and returns the copy; NULL: no memory. */
+const char *conf_text_add(struct conf_text **list, const char *text) MUST_CHECK;
+/* Wipes and frees a list. */
+void conf_texts_free(struct conf_text *list);
 /* Returns a copy that is wiped and freed with the configuration; NULL: no memory. */
 const char *conf_keep(struct conf *conf, const char *text) MUST_CHECK;
 /* Sets *to to a copy of a key's value. Returns NULL, or what is wrong. */

@@ -63,6 +63,7 @@ static bool begin_endpoint(struct conf_reading *r, const char *name)
     }
     e = &conf->endpoints[conf->count++];
     *e = (struct conf_endpoint){.name = conf_keep(conf, name), .line = r->target.line};
+    e->section = e->name;
     e->own = *scheme_find("hmac");
     r->target.endpoint = e;
     if (twice)

@@ -10,9 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Reads the only text in a file, in any encoding that charset_plain knows. scheme_secret trims the
- * text. */
-static bool read_text(FILE *file, char *text, size_t room)
+bool conf_read_text(FILE *file, char *text, size_t room)
 {
     struct buf whole;
     char *to;
@@ -51,7 +49,7 @@ static bool read_secret_file(struct conf_reading *r, const char *what,
         return false;
     }
     setvbuf(file, NULL, _IONBF, 0); /* no copy stays in a buffer */
-    if (!read_text(file, text, room))
+    if (!conf_read_text(file, text, room))
         conf_mistake(
             r, written->line,
             "%s: the file \"%s\" is too long or not plain text: it must contain only the value",

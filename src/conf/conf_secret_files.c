@@ -5,6 +5,15 @@
 #include <string.h>
 #include <sys/stat.h>
 
+const char *conf_file_problem(const struct stat *st)
+{
+    if (S_ISDIR(st->st_mode))
+        return strerror(EISDIR);
+    if (S_ISREG(st->st_mode) && st->st_size == 0)
+        return "the file is empty";
+    return (st->st_mode & S_IROTH) != 0 ? "the file is world-readable" : NULL;
+}
+
 /* EACCES is no fault: the responder may run as another user. */
 static const char *file_problem(const char *path)
 {
@@ -15,24 +24,22 @@ static const char *file_problem(const char *path)
         return "the path is not absolute";
     if (stat(whole, &st) != 0)
         return errno == EACCES ? NULL : strerror(errno);
-    if (S_ISDIR(st.st_mode))
-        return strerror(EISDIR);
-    if (S_ISREG(st.st_mode) && st.st_size == 0)
-        return "the file is empty";
-    return (st.st_mode & S_IROTH) != 0 ? "the file is world-readable" : NULL;
+    return conf_file_problem(&st);
+}
+
+bool conf_secret_file_ok(const char *path, char error[CONF_ERROR_MAX])
+{
+    const char *problem = file_problem(path);
+
+    if (problem != NULL)
+        snprintf(error, CONF_ERROR_MAX, "secret file %s: %s", path, problem);
+    return problem == NULL;
 }
 
 static bool file_ok(const char *written, char error[CONF_ERROR_MAX])
 {
-    const char *path, *problem;
-
-    if (written == NULL || strncmp(written, "file:", 5) != 0)
-        return true;
-    path = written + 5 + strspn(written + 5, " ");
-    problem = file_problem(path);
-    if (problem != NULL)
-        snprintf(error, CONF_ERROR_MAX, "secret file %s: %s", path, problem);
-    return problem == NULL;
+    return written == NULL || strncmp(written, "file:", 5) != 0 ||
+           conf_secret_file_ok(written + 5 + strspn(written + 5, " "), error);
 }
 
 static bool files_ok(const struct conf_secrets *written, char error[CONF_ERROR_MAX])
@@ -46,6 +53,8 @@ static bool files_ok(const struct conf_secrets *written, char error[CONF_ERROR_M
 
 bool conf_endpoint_files_ok(const struct conf_endpoint *e, char error[CONF_ERROR_MAX])
 {
+    if (e->has_tenants) /* tenant_survey checks the tenants' own files */
+        return conf_is_per_tenant(&e->written_token) || files_ok(&e->written_token, error);
     return files_ok(&e->written, error) && files_ok(&e->written_key, error) &&
            files_ok(&e->written_token, error);
 }

@@ -1,36 +1,10 @@
 /* Finds endpoints, sinks and mistakes in a configuration that was read. */
 #include "conf/conf.h"
 
+#include "conf/tenant.h"
 #include "conf_keys.h"
 
 #include <string.h>
-
-/* Returns a path's length without a final slash; "/" keeps the slash. */
-static size_t path_len(const char *path)
-{
-    size_t len = strlen(path);
-
-    return len > 1 && path[len - 1] == '/' ? len - 1 : len;
-}
-
-size_t conf_before_secret(const char *path)
-{
-    size_t len = path == NULL ? 0 : path_len(path), part = strlen(SCHEME_SECRET_PART);
-
-    return len > part && path[len - part - 1] == '/' &&
-                   memcmp(path + len - part, SCHEME_SECRET_PART, part) == 0
-               ? len - part
-               : 0;
-}
-
-/* Returns whether a path is the endpoint's, with any text in the place of {secret}. */
-static bool differs_in_secret(const char *own, const char *path, size_t len)
-{
-    size_t before = conf_before_secret(own);
-
-    return before > 0 && len > before && memcmp(own, path, before) == 0 &&
-           memchr(path + before, '/', len - before) == NULL;
-}
 
 bool conf_hides_paths(const struct conf *conf)
 {
@@ -44,7 +18,6 @@ bool conf_hides_paths(const struct conf *conf)
 const struct conf_endpoint *conf_route(const struct conf *conf, const char *path)
 {
     const struct conf_endpoint *told = NULL, *any = NULL, *lost = NULL;
-    size_t len = path_len(path);
 
     for (int i = 0; i < conf->count; i++) {
         const struct conf_endpoint *e = &conf->endpoints[i];
@@ -53,9 +26,10 @@ const struct conf_endpoint *conf_route(const struct conf *conf, const char *path
             lost = e;
         else if (strcmp(e->path, "*") == 0)
             any = any == NULL ? e : any;
-        else if (path_len(e->path) == len && memcmp(e->path, path, len) == 0)
+        else if (conf_same_path(e->path, path))
             return e;
-        else if (told == NULL && differs_in_secret(e->path, path, len))
+        else if (strchr(e->path, '{') != NULL && conf_path_matches(e->path, path, NULL) &&
+                 (told == NULL || conf_path_precedes(e->path, told->path)))
             told = e;
     }
     return told != NULL ? told : any != NULL ? any : lost;
@@ -66,30 +40,50 @@ bool conf_has_path(const struct conf_endpoint *endpoint)
     return endpoint != NULL && endpoint->path != NULL && strcmp(endpoint->path, "*") != 0;
 }
 
-const struct conf_endpoint *conf_route_url(const struct conf *conf, const char *url)
+const char *conf_url_path(const struct conf *conf, const char *url)
 {
     const char *host = strstr(url, "://"), *path = host == NULL ? NULL : strchr(host + 3, '/');
-    const struct conf_endpoint *any = NULL, *found;
 
-    for (; path != NULL; path = strchr(path + 1, '/')) {
-        found = conf_route(conf, path);
-        if (conf_has_path(found))
-            return found;
-        any = any == NULL ? found : any;
-    }
-    return any;
+    while (path != NULL && !conf_has_path(conf_route(conf, path)))
+        path = strchr(path + 1, '/');
+    return path;
+}
+
+const struct conf_endpoint *conf_route_url(const struct conf *conf, const char *url)
+{
+    const char *host = strstr(url, "://"), *path = conf_url_path(conf, url);
+
+    if (path == NULL && host != NULL)
+        path = strchr(host + 3, '/');
+    return path == NULL ? NULL : conf_route(conf, path);
+}
+
+bool conf_url_reaches(const struct conf *conf, const char *url,
+                      const struct conf_endpoint *endpoint)
+{
+    const char *path = conf_url_path(conf, url);
+
+    return conf_route_url(conf, url) == conf_endpoint(conf, endpoint->name) &&
+           (!endpoint->has_tenants ||
+            (path != NULL && conf_path_matches(endpoint->path, path, NULL)));
 }
 
 bool conf_lacks(const struct conf *conf, const char *endpoint)
 {
-    return conf != NULL && conf_endpoint(conf, endpoint) == NULL;
+    const struct conf_endpoint *e = conf == NULL ? NULL : conf_endpoint(conf, endpoint);
+
+    if (e == NULL)
+        return conf != NULL;
+    return e->wrong == NULL && tenant_of(endpoint) != NULL &&
+           conf_tenant_unknown(e, tenant_of(endpoint));
 }
 
+/* A section with a mistake may be one that has tenants. */
 const struct conf_endpoint *conf_endpoint(const struct conf *conf, const char *name)
 {
-    for (int i = 0; i < conf->count; i++) {
-        if (strcmp(conf->endpoints[i].name, name) == 0)
-            return &conf->endpoints[i];
+    for (const struct conf_endpoint *e = conf->endpoints; e < conf->endpoints + conf->count; e++) {
+        if (tenant_same_section(e->name, name))
+            return tenant_of(name) == NULL || e->has_tenants || e->wrong != NULL ? e : NULL;
     }
     return NULL;
 }

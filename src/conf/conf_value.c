@@ -16,38 +16,33 @@ struct conf_text {
     char text[];
 };
 
-const char *conf_keep(struct conf *conf, const char *text)
+const char *conf_text_add(struct conf_text **list, const char *text)
 {
     size_t room = strlen(text) + 1;
     struct conf_text *kept = malloc(sizeof(*kept) + room);
 
-    if (kept == NULL) {
-        conf->starved = true;
+    if (kept == NULL)
         return NULL;
-    }
-    kept->next = conf->texts;
-    conf->texts = kept;
+    kept->next = *list;
+    *list = kept;
     return memcpy(kept->text, text, room);
 }
 
-void conf_free(struct conf *conf)
+void conf_texts_free(struct conf_text *list)
 {
-    struct conf_text *kept, *next;
-
-    if (conf == NULL)
-        return;
-    for (int i = 0; i < conf->count; i++)
-        secrets_release(&conf->endpoints[i].policy.secrets);
-    for (int i = 0; i < conf->sink_count; i++)
-        secrets_release(&conf->sinks[i].policy.secrets);
-    conf_free_files(conf);
-    conf_free_variables(conf);
-    for (kept = conf->texts; kept != NULL; kept = next) {
-        next = kept->next;
-        explicit_bzero(kept->text, strlen(kept->text)); /* secrets, and passwords in URLs */
-        free(kept);
+    for (struct conf_text *next; list != NULL; list = next) {
+        next = list->next;
+        explicit_bzero(list->text, strlen(list->text)); /* secrets, and passwords in URLs */
+        free(list);
     }
-    free(conf);
+}
+
+const char *conf_keep(struct conf *conf, const char *text)
+{
+    const char *kept = conf_text_add(&conf->texts, text);
+
+    conf->starved |= kept == NULL;
+    return kept;
 }
 
 /* Returns where the mistake of an endpoint or a sink is kept; NULL: the target is the whole

@@ -1,6 +1,7 @@
 /* /endpoint?name=NAME: one endpoint's problems, traffic and recent events. */
 #include "routes.h"
 
+#include "conf/tenant.h"
 #include "endpoints.h"
 #include "events.h"
 #include "findings.h"
@@ -14,7 +15,8 @@ static enum status add_reconcile(struct page *p, const char *name)
 {
     const struct conf_endpoint *endpoint = conf_endpoint(p->conf, name);
 
-    if (!p->changes || endpoint == NULL || endpoint->wrong != NULL || !reconcile_asks(endpoint))
+    if (!p->changes || endpoint == NULL || endpoint->wrong != NULL || !reconcile_asks(endpoint) ||
+        (endpoint->has_tenants && tenant_of(name) == NULL))
         return ST_OK;
     ui_card(&p->html, NULL);
     ui_row(&p->html, TONE_PLAIN, NULL, "Missed events");
@@ -82,7 +84,7 @@ enum status endpoint_page(struct page *p)
     enum status status;
 
     page_health(p, &health);
-    status = health.failure == ST_OK ? health_traffic(p->db, &rows) : health.failure;
+    status = health.failure == ST_OK ? health_traffic(p->db, name, &rows) : health.failure;
     if (status == ST_OK && name != NULL)
         traffic_read(&health, rows, name, &traffic);
     if (traffic.known)

@@ -49,7 +49,7 @@ static enum status add_traffic(struct page *p, const struct health *health)
 {
     struct traffic total;
     struct db_rows *rows;
-    enum status status = health_traffic(p->db, &rows);
+    enum status status = health_traffic(p->db, NULL, &rows);
 
     if (status != ST_OK)
         return status;

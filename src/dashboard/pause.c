@@ -10,7 +10,7 @@ void pause_form(struct page *p, const struct health *health, const char *endpoin
         page_action(p, "resume-endpoint", "Resume", "endpoint", endpoint);
         return;
     }
-    if (!p->changes || health->pauses == NULL || conf_endpoint(p->conf, endpoint) == NULL)
+    if (!p->changes || health->pauses == NULL || conf_lacks(p->conf, endpoint))
         return;
     page_form(p, "");
     page_hidden(p, "endpoint", endpoint);
@@ -27,7 +27,7 @@ enum status action_pause(struct page *p, const struct action *action, const char
     struct actor actor;
     enum status status;
 
-    if (conf_endpoint(p->conf, endpoint) == NULL) {
+    if (conf_lacks(p->conf, endpoint)) {
         p->code = 404;
         action_report(p, false, "This endpoint is not configured. Nothing was changed.");
         return ST_OK;

@@ -186,7 +186,7 @@ static void add_endpoint(struct page *p, const struct health *health,
     if (!add_answers(p, health, endpoint->name))
         buf_text(&p->html, "<br>no events from the provider yet");
     ui_row_actions(&p->html);
-    if (p->changes)
+    if (p->changes && !endpoint->has_tenants)
         add_test_form(p, endpoint);
     ui_row_end(&p->html);
 }

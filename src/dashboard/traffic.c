@@ -51,7 +51,7 @@ void traffic_read(const struct health *health, const struct db_rows *rows, const
     const struct conf_endpoint *section =
         endpoint != NULL && health->conf != NULL ? conf_endpoint(health->conf, endpoint) : NULL;
 
-    *traffic = (struct traffic){.known = section != NULL};
+    *traffic = (struct traffic){.known = section != NULL && !conf_lacks(health->conf, endpoint)};
     if (section != NULL && section->wrong == NULL)
         traffic->provider = section->policy.scheme->provider;
     for (int row = 0; row < db_rows_count(rows); row++) {

@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/log.h"
+#include "conf/tenant.h"
 #include "failed_events.h"
 
 #include <stdio.h>
@@ -122,8 +123,14 @@ static struct answer *new_answer(struct answers *a)
 
 void answers_add(struct answers *a, const struct answer *more)
 {
-    struct answer *of = find_answer(a, more);
+    struct answer *of = find_answer(a, more), pooled;
 
+    if (of == NULL && a->count >= ANSWERS_TENANTS_MAX && tenant_of(more->endpoint) != NULL) {
+        memcpy(&pooled, more, sizeof(pooled));
+        pooled.endpoint[strcspn(pooled.endpoint, "/")] = '\0';
+        more = &pooled;
+        of = find_answer(a, more);
+    }
     if (of == NULL) {
         of = new_answer(a);
         if (of != NULL)

@@ -37,6 +37,7 @@ void delivery_release(struct delivery *d)
     buf_release(&d->cursors);
     buf_release(&d->context);
     buf_release(&d->body);
+    tenant_free(d->tenant);
 }
 
 enum status delivery_follow_up(struct delivery *d)
@@ -317,6 +318,7 @@ static void remember_failed(const struct delivery *d, const struct answer *respo
     struct failed_event failed = {.response = *response};
     int i = 0;
 
+    snprintf(failed.response.endpoint, sizeof(failed.response.endpoint), "%s", d->endpoint->name);
     snprintf(failed.provider, sizeof(failed.provider), "%s", d->endpoint->policy.scheme->provider);
     if (d->elements.get == NULL) {
         remember_event(d, 0, &d->event, &failed, all);
@@ -340,6 +342,16 @@ static int counted_code(const struct http_reply *reply)
     return reply->failure_code != 0 ? status_http(reply->status) : http_reply_code(reply);
 }
 
+/* Tenants are counted as their section, so that the cost does not grow with their number. A wrong
+ * secret would be lost among the others' successes, so signed rejections count for the tenant. */
+static const char *counted_as(const struct conf_endpoint *endpoint, enum status status)
+{
+    bool own =
+        status_http(status) / 100 == 4 && status != ST_SIG_MISSING && status != ST_LENGTH_MISSING;
+
+    return own ? endpoint->name : endpoint->section;
+}
+
 void delivery_count(const struct delivery *d, enum status status, struct answers *answers)
 {
     const char *reason = status_word(status);
@@ -357,7 +369,7 @@ void delivery_count(const struct delivery *d, enum status status, struct answers
         tell_cause(d, status, one.error);
     snprintf(one.reason, sizeof(one.reason), "%s", reason);
     if (endpoint != NULL)
-        snprintf(one.endpoint, sizeof(one.endpoint), "%s", endpoint->name);
+        snprintf(one.endpoint, sizeof(one.endpoint), "%s", counted_as(endpoint, status));
     answers_add(answers, &one);
     if (one.http >= 500 && d->verified != NULL && d->endpoint != NULL && !d->test &&
         d->asked == NULL)

@@ -4,7 +4,7 @@
 #define HOOKONCE_DELIVERY_H
 
 #include "common/log.h"
-#include "conf/conf.h"
+#include "conf/tenant.h"
 #include "http/http.h"
 #include "inbox/answers.h"
 #include "inbox/inbox.h"
@@ -25,6 +25,8 @@ struct delivery {
     struct http_reply *reply; /* status: how far the delivery came */
     int64_t began;            /* clock.h, milliseconds */
     const struct conf_endpoint *endpoint;
+    struct tenant *tenant; /* owns endpoint, if that is a tenant's */
+    bool unknown_tenant;   /* the path has a tenant's form, but no such tenant exists */
     const struct conf_endpoint *meant_for; /* verifies a request whose path has no endpoint */
     bool test;                             /* test traffic (test_mark.h) */
     bool hides_path;                       /* the path may hold a secret */

@@ -3,7 +3,8 @@
 -- A skipped event stays skipped; a resolved overflow row starts again. Returns whether the row is new.
 INSERT INTO webhook_failures AS f
        (provider, endpoint, event_id, event_type, reason, last_error, first_at, last_at, deliveries)
-SELECT $1, $2, CASE WHEN fits THEN $3 ELSE 'hookonce.overflow' END, CASE WHEN fits THEN $4 ELSE 'unknown' END,
+SELECT $1, CASE WHEN fits THEN $2 ELSE split_part($2, '/', 1) END,
+       CASE WHEN fits THEN $3 ELSE 'hookonce.overflow' END, CASE WHEN fits THEN $4 ELSE 'unknown' END,
        $5, nullif($6, ''), now() - make_interval(secs => greatest($7, 0)),
        now() - make_interval(secs => greatest($8, 0)), $9
   FROM (SELECT $10 OR EXISTS (SELECT FROM webhook_failures

@@ -46,6 +46,7 @@ void failed_events_overflow(struct failed_events *all, const struct failed_event
 {
     struct failed_event rest = *more;
 
+    rest.response.endpoint[strcspn(rest.response.endpoint, "/")] = '\0'; /* one for all tenants */
     snprintf(rest.id, sizeof(rest.id), OVERFLOW_ID);
     snprintf(rest.type, sizeof(rest.type), EVENT_TYPE_UNKNOWN);
     if (!merge_known(all, &rest))

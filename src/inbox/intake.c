@@ -6,27 +6,49 @@
 #include "provider/request_context.h"
 #include "provider/test_mark.h"
 
+#include <stdio.h>
+#include <string.h>
 #include <strings.h>
 
-/* Returns the endpoint of the whole path, else that of PATH_INFO alone, else the endpoint that
- * takes any path. Servers cut the path in different places, but the whole path is the same behind
- * each. REQUEST_URI is not used: a rewrite leaves the old path there. */
-static const struct conf_endpoint *route(const struct conf *conf,
-                                         const struct http_request *request)
+/* Returns whether the endpoint of PATH_INFO alone wins over that of the whole path. A fixed path
+ * keeps its requests when a section with tenants is added. */
+static bool inner_wins(const struct conf_endpoint *inner, const struct conf_endpoint *outer)
 {
-    const char *script = http_param_or_empty(request, "SCRIPT_NAME");
-    const char *info = http_param_or_empty(request, "PATH_INFO");
-    const struct conf_endpoint *endpoint = NULL, *inner;
-    struct buf whole;
+    if (!conf_has_path(outer))
+        return outer == NULL || conf_has_path(inner);
+    return outer->has_tenants && conf_has_path(inner) && strchr(inner->path, '{') == NULL;
+}
 
-    buf_init(&whole, CONF_PATH_MAX);
-    buf_text(&whole, script);
-    buf_text(&whole, info);
-    if (!buf_failed(&whole))
-        endpoint = conf_route(conf, whole.data);
-    buf_release(&whole);
-    inner = info[0] == '\0' || conf_has_path(endpoint) ? NULL : conf_route(conf, info);
-    return endpoint == NULL || conf_has_path(inner) ? inner : endpoint;
+/* Makes a section, or its tenant in the path, the delivery's endpoint. */
+static enum status enter(const struct conf_endpoint *section, const char *path, struct delivery *d)
+{
+    enum status status = ST_OK;
+
+    if (section == NULL)
+        return ST_PATH;
+    if (section->has_tenants && section->wrong == NULL)
+        status = tenant_at(section, path, &d->tenant);
+    d->unknown_tenant = status == ST_PATH;
+    if (status == ST_OK)
+        d->endpoint = d->tenant != NULL ? &d->tenant->endpoint : section;
+    return status;
+}
+
+/* Finds the endpoint of the whole path or, if it fits better, that of PATH_INFO alone. Servers cut
+ * the path in different places, but the whole path is the same behind each. REQUEST_URI is not
+ * used: a rewrite leaves the old path there. ST_PATH, ST_NOMEM. */
+static enum status route(const struct conf *conf, struct delivery *d)
+{
+    const char *info = http_param_or_empty(d->request, "PATH_INFO");
+    const struct conf_endpoint *outer = NULL, *inner;
+    char whole[CONF_PATH_MAX + 1];
+
+    if (snprintf(whole, sizeof(whole), "%s%s", http_param_or_empty(d->request, "SCRIPT_NAME"),
+                 info) <= CONF_PATH_MAX)
+        outer = conf_route(conf, whole);
+    inner = info[0] == '\0' ? NULL : conf_route(conf, info);
+    d->hides_path = conf_hides_paths(conf);
+    return inner_wins(inner, outer) ? enter(inner, info, d) : enter(outer, whole, d);
 }
 
 static enum status check_encoding(const struct http_request *request)
@@ -60,14 +82,12 @@ static const struct scheme *delivery_scheme(const struct delivery *d)
 enum status intake_delivery(const struct conf *conf, struct delivery *d, bool trusted, bool *stores)
 {
     const struct http_request *request = d->request;
-    enum status status;
+    enum status status = route(conf, d);
 
-    d->endpoint = route(conf, request);
-    d->hides_path = conf_hides_paths(conf);
-    if (d->endpoint == NULL) {
+    if (status == ST_PATH)
         misrouted_identify(conf, d);
-        return ST_PATH;
-    }
+    if (status != ST_OK)
+        return status;
     if (d->endpoint->wrong != NULL) {
         d->conf_error = d->endpoint->wrong;
         return ST_CONF;
@@ -104,9 +124,15 @@ enum status intake_delivery(const struct conf *conf, struct delivery *d, bool tr
 
 enum status intake_challenge(const struct conf *conf, struct delivery *d)
 {
-    d->endpoint = route(conf, d->request);
-    if (d->endpoint == NULL || d->endpoint->wrong != NULL ||
-        !challenge_asked(delivery_scheme(d), d->request))
+    enum status status = route(conf, d);
+
+    if (status != ST_OK)
+        return d->unknown_tenant ? status : ST_METHOD;
+    if (d->tenant != NULL && d->endpoint->wrong != NULL) {
+        d->conf_error = d->endpoint->wrong;
+        return ST_CONF;
+    }
+    if (d->endpoint->wrong != NULL || !challenge_asked(delivery_scheme(d), d->request))
         return ST_METHOD;
     d->asked = "challenge";
     return ST_OK;

@@ -13,7 +13,7 @@ static void observe_duration(const struct delivery *d, struct durations *all)
     struct duration_bucket one;
 
     memset(&one, 0, sizeof(one)); /* the padding too: the struct may go into a file */
-    memcpy(one.endpoint, d->endpoint->name, strnlen(d->endpoint->name, CONF_NAME_MAX));
+    memcpy(one.endpoint, d->endpoint->section, strnlen(d->endpoint->section, CONF_NAME_MAX));
     one.test = d->test;
     one.bound_ms = duration_bounds[duration_index(ms)];
     one.responses = 1;
@@ -73,12 +73,15 @@ static int64_t size_of(const struct delivery *d)
 static enum status summarize(const struct delivery *d, const struct conf *conf,
                              const struct conf_endpoint *endpoint, struct request_summary *summary)
 {
-    const struct scheme_policy *policies[CONF_ENDPOINTS_MAX + 1] = {NULL};
+    const struct scheme_policy *policies[CONF_ENDPOINTS_MAX + 2] = {NULL};
     const struct summary_rules rules = {.scheme = endpoint != NULL ? endpoint->policy.scheme : NULL,
                                         .hides_path = d->hides_path,
                                         .policies = policies};
+    int count = 0;
 
-    for (int i = 0, count = 0; i < conf->count; i++) {
+    if (d->tenant != NULL)
+        policies[count++] = &d->tenant->endpoint.policy;
+    for (int i = 0; i < conf->count; i++) {
         if (conf->endpoints[i].wrong == NULL)
             policies[count++] = &conf->endpoints[i].policy;
     }

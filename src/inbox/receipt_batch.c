@@ -1,5 +1,6 @@
 #include "receipt_batch.h"
 
+#include "conf/tenant.h"
 #include "handler_invoice.h"
 #include "receipt_sql.h"
 
@@ -9,18 +10,19 @@
 enum { INVOICE = 10 }; /* index of $11 */
 
 /* What a statement consists of. */
-enum { MANY = 1, EFFECT = 2, FORWARDS = 4, OLDER_IDS = 8, FORMS = 16 };
+enum { MANY = 1, EFFECT = 2, FORWARDS = 4, OLDER_IDS = 8, TENANTS = 16, FORMS = 32 };
 
 /* $1 to $8 as in receipt_sql.h, $9 outcome (null: left to a worker), $10 why the endpoint filters
  * the event out, from $11 on the effect's; then request, older id and rules. With MANY, all but $1,
- * $2 and the rules are arrays. In the templates, @ stands for their subscript and # for the
- * positions of the last three parameters. A pause clears the row's outcome (db/021_pauses.sql). */
+ * $2 and the rules are arrays, and with TENANTS $2 as well. In the templates, @ and ~ stand for
+ * these subscripts and # for the positions of the last three parameters. A pause clears the row's
+ * outcome (db/021_pauses.sql). */
 /* clang-format off */
 #define INSERT(FWD)                                                                                \
     "written AS (\n"                                                                               \
     "  INSERT INTO webhook_inbox AS w (provider, endpoint, event_id, event_type, payload, raw_body,\n"\
     "                                  account, livemode, outcome, processed_at, last_error, request)\n"\
-    "  SELECT $1, $2, $3@, $4@, $5@::jsonb, " BYTES(FWD, "$6@", "$5@") ", $7@, $8@,\n"             \
+    "  SELECT $1, $2~, $3@, $4@, $5@::jsonb, " BYTES(FWD, "$6@", "$5@") ", $7@, $8@,\n"             \
     "         $9@, CASE WHEN $9@ IS NOT NULL THEN now() END, $10@, $#1@\n"
 
 static const struct {
@@ -39,7 +41,7 @@ static const struct {
      "           WHERE " APPLY_BINDS("$4@") "\n"
      "             AND (event_type = $4@ OR $9@ = 'ignored')))\n"},
     {OLDER_IDS, 0,
-     "     AND NOT hookonce_has_receipt($1, $2, $#2@)\n"},
+     "     AND NOT hookonce_has_receipt($1, $2~, $#2@)\n"},
     {0, 0,
      COUNT_DUPLICATE
      "   WHERE NOT " BODY_DIFFERS("excluded.event_type", "excluded.payload", "excluded.raw_body") "\n"
@@ -65,8 +67,8 @@ static const struct {
 static void expand(const char *template, int form, int row_params, struct buf *sql)
 {
     for (const char *at = template; *at != '\0'; at++) {
-        if (*at == '@')
-            buf_text(sql, (form & MANY) != 0 ? "[n]" : "");
+        if (*at == '@' || *at == '~')
+            buf_text(sql, (form & (*at == '@' ? MANY : TENANTS)) != 0 ? "[n]" : "");
         else if (*at == '#')
             buf_format(sql, "%d", row_params + *++at - '0');
         else
@@ -120,7 +122,8 @@ enum status receipt_batch_bind(struct batch_event *event)
 
 bool receipt_batch_compatible(const struct batch_event *a, const struct batch_event *b)
 {
-    if (a->receipt.endpoint != b->receipt.endpoint || a->receipt.forwards != b->receipt.forwards ||
+    if (!tenant_same_section(a->receipt.endpoint, b->receipt.endpoint) ||
+        a->receipt.forwards != b->receipt.forwards ||
         strcmp(a->receipt.event->id, b->receipt.event->id) == 0)
         return false;
     return !has_effect(&a->plan) || !has_effect(&b->plan) ||
@@ -134,6 +137,7 @@ static int form_of(struct batch_event *const *events, int count)
     int form = count > 1 || !plan_applies(&events[0]->plan) ? MANY : 0;
 
     for (int i = 0; i < count; i++) {
+        form |= strcmp(events[i]->receipt.endpoint, events[0]->receipt.endpoint) != 0 ? TENANTS : 0;
         form |= has_effect(&events[i]->plan) ? EFFECT : 0;
         form |= events[i]->receipt.forwards ? FORWARDS : 0;
         form |= events[i]->receipt.event->older_id != NULL ? OLDER_IDS : 0;
@@ -148,18 +152,19 @@ static void bind_context(struct db_params *params, const struct receipt *receipt
 }
 
 static enum status bind_arrays(struct receipt_batch *batch, struct batch_event *const *events,
-                               int count)
+                               int count, int form)
 {
+    int common = RECEIPT_COMMON_PARAMS - ((form & TENANTS) != 0);
     enum status status;
 
     for (int i = 0; i < count; i++) {
         struct db_params context = {0};
 
         bind_context(&context, &events[i]->receipt);
-        db_arrays_add(&batch->rows, &events[i]->row, RECEIPT_COMMON_PARAMS);
+        db_arrays_add(&batch->rows, &events[i]->row, common);
         db_arrays_add(&batch->contexts, &context, 0);
     }
-    batch->params.count = RECEIPT_COMMON_PARAMS;
+    batch->params.count = common;
     status = db_arrays_bind(&batch->rows, &batch->params);
     return status == ST_OK ? db_arrays_bind(&batch->contexts, &batch->params) : status;
 }
@@ -173,7 +178,7 @@ enum status receipt_batch_statement(struct receipt_batch *batch, struct batch_ev
     batch->params = events[0]->row;
     if ((form & MANY) == 0)
         bind_context(&batch->params, first);
-    else if (bind_arrays(batch, events, count) != ST_OK)
+    else if (bind_arrays(batch, events, count, form) != ST_OK)
         return ST_NOMEM;
     db_text(&batch->params, first->forwards ? first->rules : NULL);
     *statement = (struct db_statement){sql_of(form, batch->params.count - 3), &batch->params};

@@ -68,7 +68,7 @@
         "   WHERE variant IS NOT NULL GROUP BY variant\n")                                         \
     FWD("), forwarded AS MATERIALIZED (\n"                                                         \
         "  SELECT DISTINCT * FROM\n"                                                               \
-        FORWARD("ARRAY(SELECT id FROM result WHERE fresh ORDER BY n)", "$13") " AS forwarded_id\n")\
+        FORWARD("$2", "ARRAY(SELECT id FROM result WHERE fresh ORDER BY n)", "$13") " AS forwarded_id\n")\
     ")\n"                                                                                          \
     "SELECT CASE WHEN fresh IS NOT TRUE THEN 'duplicate' WHEN outcome IS NOT NULL THEN outcome\n"  \
     "            WHEN kind = 'park' THEN 'parked' ELSE 'accepted' END,\n"                          \

@@ -23,12 +23,13 @@ void receipt_bind(struct db_params *params, const struct receipt *receipt);
 #define BYTES(FWD, raw, text) FWD("coalesce(") raw FWD(", convert_to(" text ", 'UTF8'))")
 
 /* Writes the forwards of new receipts; a row with the event id for each. */
-#define FORWARD(ids, rules) "hookonce_forward($1, $2, " ids ", " rules "::jsonb -> 'forward')"
+#define FORWARD(endpoint, ids, rules)                                                              \
+    "hookonce_forward($1, " endpoint ", " ids ", " rules "::jsonb -> 'forward')"
 
 /* clang-format off */
 /* A branch of the outcome's CASE that writes the forwards of the new receipt w. */
 #define IF_FORWARDED(rules)                                                                        \
-    "         WHEN EXISTS (SELECT FROM " FORWARD("ARRAY[w.event_id]", rules) ")\n"                 \
+    "         WHEN EXISTS (SELECT FROM " FORWARD("w.endpoint", "ARRAY[w.event_id]", rules) ")\n"                 \
     "         THEN CASE WHEN w.available_at = 'infinity' THEN 'parked' ELSE 'accepted' END\n"
 /* clang-format on */
 

@@ -1,6 +1,7 @@
 #include "inbox/rejections.h"
 
 #include "common/jsonbuild.h"
+#include "conf/tenant.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -80,7 +81,7 @@ void rejections_add(struct rejections *all, const struct rejection *one)
     all->of = grown;
     memcpy(&grown[all->count++], one, sizeof(*one));
     for (int i = 0; i < all->count && count <= REJECTIONS_KEPT; i++) {
-        if (grown[i].kind == one->kind && strcmp(grown[i].endpoint, one->endpoint) == 0)
+        if (grown[i].kind == one->kind && tenant_same_section(grown[i].endpoint, one->endpoint))
             group[count++] = &grown[i];
     }
     if (count > REJECTIONS_KEPT)

@@ -51,6 +51,13 @@ static const char claim_sql[] =
     "    ON CONFLICT (digest) DO UPDATE SET expires_at = greatest(s.expires_at, excluded.expires_at)\n"
     "RETURNING events <> $2";
 
+/* A signed body may reach two endpoints under two ids. A tenant can sign any text, and so could
+ * use up another's signature. */
+static const char *scope_of(const struct conf_endpoint *e)
+{
+    return e->has_tenants || scheme_signs(e->policy.scheme, "{body}") ? e->name : "";
+}
+
 static enum status claim(struct db *db, const struct delivery *d)
 {
     /* Without a token, two events of one second can have the same signature. */
@@ -65,8 +72,7 @@ static enum status claim(struct db *db, const struct delivery *d)
     db_bytes(&params, d->signature.digest, d->signature.digest_len);
     db_bytes(&params, events, digest_len(DIGEST_SHA256));
     db_int(&params, d->endpoint->policy.tolerance);
-    /* A signed body may reach two endpoints under two ids. */
-    db_text(&params, scheme_signs(d->endpoint->policy.scheme, "{body}") ? d->endpoint->name : "");
+    db_text(&params, scope_of(d->endpoint));
     status = db_transaction(db, &inbox_limits, claim_sql, &params, &rows);
     if (status == ST_OK && strict && db_true(rows, 0, 0))
         status = ST_SIG_REUSED;

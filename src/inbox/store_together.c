@@ -40,8 +40,9 @@ static int compare_pieces(const void *a, const void *b)
 struct type_record *store_type(struct store_state *state, const struct delivery *d,
                                const struct plan *plan)
 {
-    return plan_applies(plan) ? type_history_find(&state->types, d->endpoint->name, d->event.type)
-                              : NULL;
+    return plan_applies(plan)
+               ? type_history_find(&state->types, d->endpoint->section, d->event.type)
+               : NULL;
 }
 
 static bool is_bound(const struct type_record *type)
@@ -54,7 +55,8 @@ static bool plan_batched(const struct store_state *state, const struct delivery 
                          struct plan *plan)
 {
     if (state->old_schema || d->elements.get != NULL || unidentified(&d->event) ||
-        d->signature.digest_len > 0 || conf_recurs(d->endpoint, d->event.type))
+        d->signature.digest_len > 0 || conf_recurs(d->endpoint, d->event.type) ||
+        (d->endpoint->has_tenants && !state->has_tenants))
         return false;
     *plan = plan_event(d, &d->event, clock_ms() + ROUND_MS);
     return plan->action != PLAN_PARK;

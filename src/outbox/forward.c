@@ -1,6 +1,7 @@
 #include "forward.h"
 
 #include "common/text.h"
+#include "conf/tenant.h"
 #include "outbox/forward_request.h"
 #include "sink_queue.h"
 
@@ -87,10 +88,11 @@ static bool settle(struct attempt *a, const struct db_rows *rows, int row)
     return a->result.delivered || a->state == ATTEMPT_SKIPPED;
 }
 
-static void build(struct attempt *a, const struct db_rows *rows, int row)
+static void build(struct attempt *a, const struct conf_endpoint *endpoint,
+                  const struct db_rows *rows, int row)
 {
     enum status status =
-        forward_request_from(rows, row, a->sink->forwarded, a->sink->policy.url, &a->request);
+        forward_request_from(rows, row, endpoint, a->sink->policy.url, &a->request);
 
     if (status == ST_REFUSED) {
         fail(a, "the event cannot be forwarded", "it was purged or erased");
@@ -110,6 +112,25 @@ static void build(struct attempt *a, const struct db_rows *rows, int row)
     a->message.query = a->request.query.data;
 }
 
+/* Signs with the secret that the tenant has now. */
+static void build_for_tenant(struct attempt *a, const char *name, const struct db_rows *rows,
+                             int row)
+{
+    struct tenant *tenant;
+    enum status status = tenant_open(a->sink->forwarded, name, &tenant);
+
+    snprintf(a->tenant, sizeof(a->tenant), "%s", name);
+    a->message.tenant = a->tenant;
+    if (status == ST_PATH)
+        fail(a, "the event's tenant was removed", "restore its secret file, or skip the event");
+    else if (status != ST_OK || tenant->endpoint.wrong != NULL)
+        fail(a, "cannot sign the forward",
+             status != ST_OK ? status_text(status) : tenant->endpoint.wrong);
+    else
+        build(a, &tenant->endpoint, rows, row);
+    tenant_free(tenant);
+}
+
 static void prepare(struct attempt *a, const struct db_rows *rows, int row)
 {
     const struct conf_endpoint *endpoint = a->sink->forwarded;
@@ -117,13 +138,16 @@ static void prepare(struct attempt *a, const struct db_rows *rows, int row)
 
     if (settle(a, rows, row))
         return;
-    if (endpoint == NULL || source == NULL || strcmp(source, endpoint->name) != 0)
+    if (endpoint == NULL || source == NULL || !tenant_same_section(source, endpoint->name) ||
+        (endpoint->wrong == NULL && endpoint->has_tenants != (tenant_of(source) != NULL)))
         fail(a, "the event's endpoint does not forward to this sink",
              "add the forward key and restart the dispatcher, or skip the event");
     else if (endpoint->wrong != NULL)
         fail(a, "cannot sign the forward", endpoint->wrong);
+    else if (endpoint->has_tenants)
+        build_for_tenant(a, tenant_of(source), rows, row);
     else
-        build(a, rows, row);
+        build(a, endpoint, rows, row);
 }
 
 enum status forward_prepare(struct db *db, struct attempt *list)

@@ -53,6 +53,7 @@ static void set_message(const struct sink_message *m)
         {"HOOKONCE_AGGREGATE_ID", m->aggregate_id},
         {"HOOKONCE_TOKEN", m->token},
         {"HOOKONCE_EVENT_ID", m->event_id},
+        {"HOOKONCE_TENANT", m->tenant},
     };
     struct sink_header h;
 

@@ -3,6 +3,7 @@
 -- Returns the columns of attempt.h; a single row of nulls if it only blocked deliveries, which turned out to be
 -- behind earlier ones.
 -- A replayed message waits while a later one of its aggregate is in flight.
+-- A paused endpoint stops its sinks; a paused tenant only its own forwards.
 -- FOR UPDATE skips a message while an application's transaction that called hookonce_once is open.
 WITH due AS MATERIALIZED (
   SELECT due.*
@@ -27,7 +28,10 @@ WITH due AS MATERIALIZED (
             AND CASE WHEN head OR (SELECT true FROM hookonce_queue
                                     WHERE (~order_key) = (~q.order_key) AND blocked::integer = 0
                                       AND message_id + 0 < q.message_id LIMIT 1 FOR SHARE SKIP LOCKED)
-                     THEN (SELECT true FROM outbox WHERE id = message_id FOR UPDATE SKIP LOCKED) END
+                     THEN (SELECT true FROM outbox
+                            WHERE (outbox.sink IS NULL OR strpos(source_endpoint, '/') = 0
+                                   OR source_endpoint NOT IN (SELECT endpoint FROM hookonce_pauses))
+                              AND id = message_id FOR UPDATE SKIP LOCKED) END
           ORDER BY available_at, message_id
           LIMIT CASE WHEN EXISTS (SELECT FROM hookonce_sinks WHERE name = wanted.name
                                      AND (paused_at IS NOT NULL OR gone OR throttled_until > now()))

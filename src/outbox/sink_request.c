@@ -1,6 +1,7 @@
 #include "outbox/sink_request.h"
 
 #include "common/clock.h"
+#include "conf/tenant.h"
 #include "provider/scheme_sign.h"
 #include "sink_headers.h"
 
@@ -129,6 +130,8 @@ static void add_headers(struct sink_request *r, const struct conf_sink *sink,
 
     if (m->event_id != NULL)
         add_if_absent(&r->headers, "Hookonce-Event-Id", m->event_id);
+    if (m->tenant != NULL)
+        add_if_absent(&r->headers, "Hookonce-Tenant", m->tenant);
     for (int i = 0; i < sink->header_count; i++) {
         const struct conf_header *custom = &sink->headers[i];
 
@@ -143,14 +146,16 @@ static void add_headers(struct sink_request *r, const struct conf_sink *sink,
     add_if_absent(&r->headers, "Fencing-Token", m->token);
 }
 
-static void add_url(struct buf *out, const char *url, const char *query)
+static void add_url(struct buf *out, const char *url, const char *tenant, const char *query)
 {
-    size_t len = strcspn(url, "#");
-
-    buf_add(out, url, len);
+    tenant_expand(url, tenant != NULL ? tenant : CONF_TENANT_PART, out);
+    if (buf_failed(out))
+        return;
+    out->len = strcspn(out->data, "#");
+    out->data[out->len] = '\0';
     if (query[0] == '\0')
         return;
-    buf_text(out, memchr(url, '?', len) != NULL ? "&" : "?");
+    buf_text(out, strchr(out->data, '?') != NULL ? "&" : "?");
     add_escaped(out, query, " #");
 }
 
@@ -164,7 +169,7 @@ enum status sink_request_init(struct sink_request *request, const struct conf_si
     buf_init_secret(&request->headers, TEXT_MAX);
     buf_init_secret(&request->credentials, TEXT_MAX);
     buf_text(&request->credentials, query);
-    add_url(&request->url, sink->policy.url, query);
+    add_url(&request->url, sink->policy.url, message->tenant, query);
     if (sink->policy.secrets.count > 0)
         status = sign(request, sink, message);
     add_headers(request, sink, message);

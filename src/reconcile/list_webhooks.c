@@ -55,7 +55,7 @@ static enum status match_webhook(struct reconcile *r, const char *id, const char
 
     list_text(list_find(item, w->url), url, sizeof(url));
     url[strcspn(url, "?#")] = '\0';
-    *match = conf_route_url(r->conf, url) == r->endpoint ? MATCH_URL : MATCH_NONE;
+    *match = conf_url_reaches(r->conf, url, r->endpoint) ? MATCH_URL : MATCH_NONE;
     match_secret(r, item, match);
     return w->detail_path == NULL ? ST_OK : match_detail(r, id, match);
 }

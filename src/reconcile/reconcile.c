@@ -1,6 +1,7 @@
 #include "reconcile/reconcile.h"
 
 #include "common/audience.h"
+#include "conf/tenant.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -59,6 +60,10 @@ enum status reconcile(struct reconcile *r)
         return reconcile_fail(
             r, ST_USAGE,
             "reconcile does not support this endpoint's provider, only " RECONCILE_PROVIDERS);
+    if (r->endpoint->has_tenants && tenant_of(r->endpoint->name) == NULL)
+        return reconcile_fail(r, ST_USAGE,
+                              "each tenant has its own api_key: name one, as %s/TENANT",
+                              r->endpoint->name);
     if (!reconcile_configured(r->endpoint, r->error))
         return ST_CONF;
     r->api = base_url(r);

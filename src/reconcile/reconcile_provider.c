@@ -55,6 +55,9 @@ bool reconcile_configured(const struct conf_endpoint *endpoint, char error[RECON
     if (api == NULL) {
         problem = "the endpoint has no api: add api = ";
         url = "https://api.github.com/repos/OWNER/REPO/hooks/ID";
+    } else if (key == NULL && endpoint->has_tenants) {
+        problem =
+            "the tenant has no usable api_key: it must be in a private file that is not empty, named by api_key = file:/DIRECTORY/{tenant}.key";
     } else if (key == NULL) {
         problem = "the endpoint has no api_key: add api_key = file:/PATH";
     } else if (p->token_path != NULL && strchr(key, ':') == NULL) {

@@ -89,7 +89,7 @@ static bool leads_here(const struct reconcile *r, struct json_object *json)
     char url[1024];
 
     snprintf(url, sizeof(url), "%.*s", (int)strcspn(text, "?#"), text);
-    return conf_route_url(r->conf, url) == r->endpoint;
+    return conf_url_reaches(r->conf, url, r->endpoint);
 }
 
 static void read_destination(struct json_object *json, struct reconcile_destination *d)

@@ -30,6 +30,9 @@ def seeds():
     """(target, input) pairs."""
     for text in files("httpd-conf/hookonce.conf.example"):
         yield "conf", text
+    for path in b"/w/{tenant}", b"/{tenant}/x/{secret}/":
+        yield "conf", (b"database = d\n[endpoint t]\npath = %s\nprovider = twilio\nurl = https://h/{tenant}\nsecret = file:/t/{tenant}\n"
+                       b"api_key = file:/t/{tenant}.key\n[endpoint u]\npath = /w/{secret}\n" % path)
     bodies = [*files("tests/data/fixtures/**/*.json"), *files("tests/data/reports/r*.json")]
     signed = {"PATH_INFO": "/stripe", "REQUEST_METHOD": "POST", "SIGN": "1"}
     for body in bodies:

@@ -1,6 +1,7 @@
 /* Findings about deliveries that left no applied event: failed, rejected, filtered or missing. */
 #include "rules.h"
 
+#include "conf/tenant.h"
 #include "inbox/rejections.h"
 #include "reconcile/reconcile.h"
 
@@ -16,6 +17,8 @@ static enum remedy offer_reconcile(const struct health *h, struct finding *f)
 {
     const struct conf_endpoint *e = health_endpoint(h, f->subject);
 
+    if (e != NULL && e->has_tenants && tenant_of(f->subject) == NULL)
+        return REMEDY_NONE; /* reconcile takes one tenant */
     f->remedy_since = f->since - DELIVERY_DELAY;
     f->lacks_api_key = e != NULL && reconcile_asks(e) && e->written_key.count == 0;
     return h->conf == NULL || (e != NULL && reconcile_asks(e)) ? REMEDY_RECONCILE : REMEDY_NONE;

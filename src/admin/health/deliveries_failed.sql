@@ -1,4 +1,4 @@
--- 5xx responses by endpoint. A verified event counts until it has a receipt or is skipped. Responses
+-- 5xx responses by section. A verified event counts until it has a receipt or is skipped. Responses
 -- for unknown events count until they are reconciled, or an hour old with a later success.
 WITH successes AS NOT MATERIALIZED (
   SELECT * FROM webhook_answers WHERE hour > now() - interval '30 days' AND NOT test AND status < 300
@@ -10,9 +10,12 @@ WITH successes AS NOT MATERIALIZED (
                        AND hour = (SELECT max(hour) FROM successes WHERE endpoint = e.endpoint)) AS accepted_at
     FROM (SELECT DISTINCT endpoint FROM errors) AS e
 ), identified AS (
-  SELECT endpoint, max(last_at) + interval '3 seconds' AS identified_at FROM webhook_failures GROUP BY 1
+  SELECT split_part(endpoint, '/', 1) AS endpoint, max(last_at) + interval '3 seconds' AS identified_at
+    FROM webhook_failures GROUP BY 1
 ), failed AS (
-  SELECT endpoint, reason, last_error, deliveries, first_at, last_at, event_id FROM webhook_open_failures
+  SELECT split_part(endpoint, '/', 1) AS endpoint, reason, last_error, deliveries, first_at, last_at,
+         event_id || coalesce(' of ' || substring(endpoint FROM '/(.*)'), '') AS event_id
+    FROM webhook_open_failures
    UNION ALL
   SELECT endpoint, reason, last_error, answers, first_at, last_at, NULL
     FROM errors LEFT JOIN accepted USING (endpoint) LEFT JOIN identified USING (endpoint)

@@ -1,15 +1,29 @@
 -- 4xx responses that probably went to the provider, by endpoint; then the latest reason, and whether
 -- they were misrouted. $1: the least number that is no stray.
-WITH successes AS NOT MATERIALIZED (
+-- A tenant has no count of successes, so its receipts are read: only for the tenants that were rejected last.
+WITH RECURSIVE successes AS NOT MATERIALIZED (
   SELECT * FROM webhook_answers WHERE hour > now() - interval '30 days' AND NOT test AND status < 300
-), errors AS (
+), counted AS (
   SELECT endpoint, hour, status, reason, last_error, answers, coalesce(first_at, last_at) AS first_at, last_at
     FROM webhook_answers
    WHERE hour > now() - interval '30 days' AND NOT test AND endpoint <> '' AND status BETWEEN 400 AND 499 AND status <> 405
+), tenants AS (
+  SELECT endpoint FROM counted WHERE strpos(endpoint, '/') > 0 AND last_at > now() - interval '3 days'
+   GROUP BY 1 HAVING sum(answers) >= $1 ORDER BY max(last_at) DESC LIMIT 20
+), errors AS (
+  SELECT * FROM counted WHERE strpos(endpoint, '/') = 0 OR endpoint IN (TABLE tenants)
+), providers (name) AS (
+  SELECT min(provider) FROM webhook_inbox
+   UNION ALL
+  SELECT (SELECT min(provider) FROM webhook_inbox WHERE provider > name) FROM providers WHERE name IS NOT NULL
 ), accepted AS MATERIALIZED (
   SELECT endpoint, (SELECT max(last_at) FROM successes WHERE endpoint = e.endpoint
                        AND hour = (SELECT max(hour) FROM successes WHERE endpoint = e.endpoint)) AS accepted_at
-    FROM (SELECT DISTINCT endpoint FROM errors) AS e
+    FROM (SELECT endpoint FROM errors EXCEPT TABLE tenants) AS e
+   UNION ALL
+  SELECT endpoint, (SELECT max(last_delivery_at) FROM webhook_inbox
+                     WHERE provider = ANY (ARRAY(TABLE providers)) AND endpoint = t.endpoint AND NOT test)
+    FROM tenants AS t
 ), rejected AS ( -- in three periods: since the last success, the last hour and the last day
   SELECT endpoint, status = 404 AS misrouted, period, accepted_at, min(first_at) AS first, max(last_at) AS last,
          sum(answers) AS total, count(DISTINCT hour) AS hours,

@@ -1,5 +1,5 @@
 -- A row for each endpoint with an event within 36 days, and for the configured ones, $1 (separated by
--- blanks). The columns are HEALTH_* of health.h.
+-- blanks). Tenants count as their section. The columns are HEALTH_* of health.h.
 -- A period without events is compared with the same period in each of the four weeks before, so a quiet
 -- night is normal; one longer than a week is compared in proportion. A purchase is several events, so
 -- visits are compared: the hours with events, or a tenth of the events if that is more. Ten visits stay
@@ -50,7 +50,7 @@ WITH RECURSIVE began AS (
    WHERE hour <= now() - interval '36 days'
    GROUP BY 1, 2
    UNION ALL
-  SELECT endpoint, date_trunc('hour', received_at, 'UTC'), count(*), (SELECT part FROM inbox),
+  SELECT split_part(endpoint, '/', 1), date_trunc('hour', received_at, 'UTC'), count(*), (SELECT part FROM inbox),
          max(received_at)
     FROM webhook_inbox TABLESAMPLE SYSTEM ((
            SELECT CASE WHEN at > now() - interval '36 days' THEN 100 * part ELSE 0 END
@@ -58,7 +58,7 @@ WITH RECURSIVE began AS (
    WHERE received_at < (SELECT at FROM began) AND NOT test AND event_type <> 'hookonce.selftest'
    GROUP BY 1, 2
    UNION ALL
-  SELECT endpoint, NULL, 0, 1, max(received_at)
+  SELECT split_part(endpoint, '/', 1), NULL, 0, 1, max(received_at)
     FROM webhook_inbox -- the counts lag; but a reconciled event is no delivery
    WHERE received_at > now() - interval '1 hour' AND NOT test AND event_type <> 'hookonce.selftest'
      AND endpoint NOT IN (SELECT endpoint FROM webhook_reconciled WHERE covered_until > now() - interval '2 hours')
@@ -98,7 +98,7 @@ WITH RECURSIVE began AS (
   SELECT endpoint, min(since) AS gap_since, max(until) AS gap_until
     FROM habits WHERE silent AND NOT current GROUP BY 1
 ), responses AS (
-  SELECT endpoint, status / 100 AS class, answers, last_at, coalesce(first_at, hour) AS first,
+  SELECT split_part(endpoint, '/', 1) AS endpoint, status / 100 AS class, answers, last_at, coalesce(first_at, hour) AS first,
          concat_ws(': ', reason, last_error) AS words, last_at > now() - interval '1 hour' AS now
     FROM webhook_answers WHERE hour > now() - interval '25 hours' AND NOT test
 ), day AS (

@@ -223,10 +223,12 @@ enum status health_event_types(struct db *db, struct db_rows **rows)
     return view_query(db, event_types_sql, NULL, rows);
 }
 
-enum status health_traffic(struct db *db, struct db_rows **rows)
+enum status health_traffic(struct db *db, const char *endpoint, struct db_rows **rows)
 {
+    struct db_params params = {0};
     enum status status = view_begin(db);
 
-    return db_end(db,
-                  status == ST_OK ? forwards_query(db, endpoint_traffic_sql, NULL, rows) : status);
+    db_text(&params, endpoint);
+    return db_end(db, status == ST_OK ? forwards_query(db, endpoint_traffic_sql, &params, rows)
+                                      : status);
 }

@@ -2,6 +2,7 @@
 #include "rules.h"
 
 #include "common/audience.h"
+#include "conf/tenant.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -67,6 +68,15 @@ void judge_failure(struct health *h, const char *error)
                  error);
 }
 
+static void judge_tenants(struct health *h, const struct conf_endpoint *section)
+{
+    struct tenant_survey survey;
+
+    tenant_survey(NULL, section, &survey);
+    if (survey.error[0] != '\0')
+        add_critical(h, FINDING_SECRET_FILE, section->name, survey.error);
+}
+
 static void judge_config(struct health *h, const struct conf *conf)
 {
     char error[CONF_ERROR_MAX];
@@ -80,6 +90,8 @@ static void judge_config(struct health *h, const struct conf *conf)
             add_critical(h, FINDING_CONFIG_SECTION, e->name, e->wrong);
         else if (!conf_endpoint_files_ok(e, error))
             add_critical(h, FINDING_SECRET_FILE, e->name, error);
+        else if (e->has_tenants)
+            judge_tenants(h, e);
     }
     for (const struct conf_sink *s = conf->sinks; s < conf->sinks + conf->sink_count; s++) {
         if (s->wrong != NULL)

@@ -1,14 +1,19 @@
 /* The findings about paused endpoints. */
 #include "rules.h"
 
-/* The age of the oldest unsent message, without the forwards that a pause holds. */
+/* The age of the oldest unsent message, without the forwards that a pause holds. The sink of a
+ * paused tenant still serves the others. */
 static const char unsent_sql[] =
-    "SELECT extract(epoch FROM now() - min(created_at))::bigint FROM outbox\n"
-    " WHERE published_at IS NULL AND " MESSAGE_SCHEDULED "\n"
-    "   AND (sink = ANY (ARRAY(SELECT DISTINCT sink FROM hookonce_forwards\n"
-    "                           WHERE finished_at IS NULL\n"
-    "                             AND endpoint IN (SELECT endpoint FROM hookonce_pauses))))\n"
-    "       IS NOT TRUE";
+    "WITH forwards AS (\n"
+    "  SELECT *, endpoint IN (SELECT endpoint FROM hookonce_pauses) OR\n"
+    "            split_part(endpoint, '/', 1) IN (SELECT endpoint FROM hookonce_pauses) AS held\n"
+    "    FROM (SELECT sink, endpoint, created_at, available_at FROM hookonce_forwards\n"
+    "           WHERE finished_at IS NULL) AS unsent)\n"
+    "SELECT extract(epoch FROM now() - least(min(created_at), (\n"
+    "         SELECT min(created_at) FROM forwards WHERE NOT held AND " MESSAGE_SCHEDULED
+    ")))::bigint\n"
+    "  FROM outbox WHERE published_at IS NULL AND " MESSAGE_SCHEDULED "\n"
+    "   AND (sink = ANY (ARRAY(SELECT DISTINCT sink FROM forwards WHERE held))) IS NOT TRUE";
 
 /* A pause is deliberate, so it never becomes critical. */
 static void judge_pause(struct health *h, int row)

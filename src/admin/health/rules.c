@@ -32,8 +32,10 @@ rule_run(struct health *h, struct db *db, const char *sql, const struct db_param
 {
     struct db_rows *rows = NULL;
     enum status status = health_query(h, db, sql, params, &rows);
+    int most = h->findings.count + FINDINGS_PER_RULE; /* a rule may have a row for each tenant */
 
-    for (int row = 0; status == ST_OK && row < db_rows_count(rows); row++) {
+    for (int row = 0; status == ST_OK && row < db_rows_count(rows) && h->findings.count < most;
+         row++) {
         struct finding f = {.severity = SEVERITY_WARNING,
                             .subject = db_value(rows, row, RULE_SUBJECT),
                             .since = db_number(rows, row, RULE_SINCE),
@@ -42,7 +44,7 @@ rule_run(struct health *h, struct db *db, const char *sql, const struct db_param
 
         judge(h, &f, rows, row);
     }
-    if (status == ST_OK && db_rows_count(rows) == FINDINGS_PER_RULE)
+    if (status == ST_OK && (db_rows_count(rows) == FINDINGS_PER_RULE || h->findings.count >= most))
         h->findings.truncated = true;
     return status;
 }

@@ -3,6 +3,7 @@
 #include "cli/cmd.h"
 #include "common/audience.h"
 #include "common/charset.h"
+#include "conf/tenant.h"
 #include "provider/test_mark.h"
 #include "server_errors.h"
 
@@ -98,16 +99,32 @@ static bool is_of(const struct conf_endpoint *e, const char *provider)
 
 /* Returns the endpoint called endpoint; for NULL the first, or the provider's first if provider is
  * given. */
-static const struct conf_endpoint *choose_endpoint(const struct conf *conf, const char *provider,
+static const struct conf_endpoint *choose_endpoint(struct conf *conf, const char *provider,
                                                    const char *endpoint)
 {
     if (endpoint != NULL)
-        return conf_endpoint(conf, endpoint);
+        return tenant_endpoint(conf, endpoint);
     for (int i = 0; i < conf->count; i++) {
         if (provider == NULL || is_of(&conf->endpoints[i], provider))
             return &conf->endpoints[i];
     }
     return NULL;
+}
+
+enum status signer_check(const struct conf_endpoint *e)
+{
+    if (e->wrong != NULL && tenant_of(e->name) != NULL)
+        return cmd_fail(ST_CONF, "%s", e->wrong);
+    if (e->wrong != NULL)
+        return cmd_fail(ST_CONF,
+                        ADVICE("endpoint %s is misconfigured: see hookonce config",
+                               "endpoint %s is misconfigured: see the Setup page"),
+                        e->name);
+    if (e->has_tenants && tenant_of(e->name) == NULL)
+        return cmd_fail(ST_USAGE,
+                        "endpoint %s has a secret for each tenant: use --endpoint %s/TENANT",
+                        e->name, e->name);
+    return ST_OK;
 }
 
 static enum status configured(struct signer *signer, const char *provider, const char *endpoint,
@@ -126,11 +143,9 @@ static enum status configured(struct signer *signer, const char *provider, const
                         "the configuration has no endpoint of provider %s: add one, or "
                         "use --secret and --url",
                         provider);
-    if (e->wrong != NULL)
-        return cmd_fail(ST_CONF,
-                        ADVICE("endpoint %s is misconfigured: see hookonce config",
-                               "endpoint %s is misconfigured: see the Setup page"),
-                        e->name);
+    status = signer_check(e);
+    if (status != ST_OK)
+        return status;
     signer->path = strcmp(e->path, "*") == 0 ? "/" : e->path;
     signer->policy = e->policy;
     if (!scheme_can_sign(&e->policy))

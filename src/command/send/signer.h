@@ -23,6 +23,8 @@ enum status signer_init(struct signer *signer, const char *provider, const char 
  * first endpoint. */
 enum status signer_of(struct signer *signer, const char *provider, const char *secret,
                       const char *endpoint, const char *config) MUST_CHECK;
+/* Says on stderr why an endpoint has no secret to sign with, if so. */
+enum status signer_check(const struct conf_endpoint *e) MUST_CHECK;
 /* Says on stderr that the provider is unknown, and which provider may be meant. */
 void signer_unknown(const char *provider);
 /* Reads how a known provider writes events, without any secret. */

@@ -1,5 +1,6 @@
 #include "stored.h"
 
+#include "conf/tenant.h"
 #include "outbox/forward_request.h"
 #include "outbox/sink_request.h"
 #include "signer.h"
@@ -25,7 +26,7 @@ static enum status copy_sink(const struct conf *conf, const char *name, struct c
 }
 
 /* Describes the target as a sink. Its endpoint stays NULL unless an option selects one. */
-static enum status choose_target(const struct conf *conf, const struct stored_options *o,
+static enum status choose_target(struct conf *conf, const struct stored_options *o,
                                  struct conf_sink *target)
 {
     enum status status = o->sink != NULL ? copy_sink(conf, o->sink, target) : ST_OK;
@@ -34,28 +35,32 @@ static enum status choose_target(const struct conf *conf, const struct stored_op
         return status;
     if (o->url != NULL)
         target->policy.url = o->url;
-    if (o->sink == NULL && o->endpoint != NULL) {
-        target->forwarded = conf_endpoint(conf, o->endpoint);
+    if (o->endpoint != NULL &&
+        (o->sink == NULL || tenant_same_section(o->endpoint, target->forwarded->name))) {
+        target->forwarded = tenant_endpoint(conf, o->endpoint);
         if (target->forwarded == NULL)
             return cmd_fail(ST_USAGE, "the configuration has no endpoint %s", o->endpoint);
     }
-    if (target->forwarded != NULL && target->forwarded->wrong != NULL)
-        return cmd_fail(ST_CONF, "endpoint %s is misconfigured: see hookonce config",
-                        target->forwarded->name);
-    return ST_OK;
+    return target->forwarded != NULL ? signer_check(target->forwarded) : ST_OK;
 }
 
-/* Finds the only endpoint that has the event; *found stays NULL if none has. */
+/* Finds the only endpoint that has the event; *found stays NULL if none has. A tenant must be
+ * named, because any tenant can send any id. */
 static enum status find_endpoint(const struct command *c, const char *id,
                                  const struct conf_endpoint **found)
 {
+    const struct conf_endpoint *section = NULL;
+
     for (int i = 0; i < c->conf->count; i++) {
         const struct conf_endpoint *e = &c->conf->endpoints[i];
         struct signed_request request = {0};
-        enum status status =
-            e->wrong != NULL ? ST_REFUSED : forward_request(c->db, e, id, NULL, &request);
+        enum status status = e->wrong != NULL || e->has_tenants
+                                 ? ST_REFUSED
+                                 : forward_request(c->db, e, id, NULL, &request);
 
         signed_request_release(&request);
+        if (e->wrong == NULL && e->has_tenants)
+            section = e;
         if (status == ST_REFUSED)
             continue;
         if (status != ST_OK)
@@ -65,7 +70,7 @@ static enum status find_endpoint(const struct command *c, const char *id,
                             (*found)->name, e->name, id);
         *found = e;
     }
-    return ST_OK;
+    return *found == NULL && section != NULL ? signer_check(section) : ST_OK;
 }
 
 static enum status build_request(struct db *db, const struct conf_sink *target, const char *id,
@@ -113,6 +118,7 @@ static enum status post(const struct conf_sink *target, const struct signed_requ
 {
     const struct sink_message message = {.id = id,
                                          .event_id = id,
+                                         .tenant = tenant_of(target->forwarded->name),
                                          .token = "0",
                                          .body = event->body.len > 0 ? event->body.data : "",
                                          .len = event->body.len,

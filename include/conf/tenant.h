@@ -1,0 +1,55 @@
+/* tenant.h: the tenants of a section whose path has {tenant}. A tenant exists while its secret file
+ * does. Its endpoint is a copy of the section with the name SECTION/TENANT; no section's name has a
+ * slash. Files are read on every use and nothing is cached. A name reaches the file system only
+ * after it was validated. A struct tenant points into its configuration, and must not outlive it.
+ */
+#ifndef HOOKONCE_TENANT_H
+#define HOOKONCE_TENANT_H
+
+#include "conf/conf.h"
+
+struct tenant {
+    struct conf_endpoint endpoint; /* wrong: why the tenant's files cannot be used */
+
+    /* Private. */
+    char name[CONF_ENDPOINT_MAX + 1], error[CONF_ERROR_MAX];
+    struct conf_text *texts;
+    struct tenant *next;
+};
+
+/* Returns the TENANT of an endpoint's name; NULL if the name is a section's. */
+const char *tenant_of(const char *endpoint) MUST_CHECK;
+/* Returns whether two names of endpoints belong to one section. */
+bool tenant_same_section(const char *a, const char *b) MUST_CHECK;
+/* Appends a text with the tenant's name in place of each {tenant}. */
+void tenant_expand(const char *text, const char *tenant, struct buf *out);
+
+/* Reads a tenant of a usable section. ST_PATH: the name is invalid or has no secret file. ST_NOMEM.
+ * After ST_OK the caller checks endpoint.wrong, and frees *out. */
+enum status tenant_open(const struct conf_endpoint *section, const char *name,
+                        struct tenant **out) MUST_CHECK;
+/* Like tenant_open, for the tenant in a path that conf_route matched to the section. */
+enum status tenant_at(const struct conf_endpoint *section, const char *path,
+                      struct tenant **out) MUST_CHECK;
+void tenant_free(struct tenant *tenant);
+
+/* For commands. Like conf_endpoint, but for SECTION/TENANT returns the tenant's own endpoint, with
+ * its secrets, which conf_free frees. NULL: there is no such endpoint, or no memory. */
+const struct conf_endpoint *tenant_endpoint(struct conf *conf, const char *name);
+
+/* Format of the message about a survey's stray. */
+#define TENANT_STRAY                                                                               \
+    "the file \"%s\" is ignored: a tenant's name has up to 64 letters, digits, - and _, and is not healthz"
+
+struct tenant_survey {
+    int count;                  /* tenants, including the broken ones */
+    char error[CONF_ERROR_MAX]; /* about the directory, or the broken tenants; "": none */
+    char stray[256];            /* a file in the directory that is no tenant's; "": none */
+};
+
+/* Checks the files of all tenants of a usable section. With conf it reads them, and also finds
+ * tenants whose path belongs to another endpoint; with NULL it needs no access to secrets. */
+void tenant_survey(const struct conf *conf, const struct conf_endpoint *section,
+                   struct tenant_survey *survey);
+
+#endif

@@ -1,0 +1,95 @@
+/* The names of tenants, and the files that they select. */
+#include "conf/tenant.h"
+
+#include "conf_keys.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <string.h>
+#include <strings.h>
+
+const char *tenant_of(const char *endpoint)
+{
+    const char *slash = strchr(endpoint, '/');
+
+    return slash == NULL ? NULL : slash + 1;
+}
+
+bool tenant_same_section(const char *a, const char *b)
+{
+    size_t len = strcspn(a, "/");
+
+    return strcspn(b, "/") == len && memcmp(a, b, len) == 0;
+}
+
+void tenant_expand(const char *text, const char *tenant, struct buf *out)
+{
+    for (const char *part; (part = strstr(text, CONF_TENANT_PART)) != NULL;) {
+        buf_add(out, text, (size_t)(part - text));
+        buf_text(out, tenant);
+        text = part + strlen(CONF_TENANT_PART);
+    }
+    buf_text(out, text);
+}
+
+bool conf_is_per_tenant(const struct conf_secrets *written)
+{
+    return written->count > 0 && strstr(written->of[0].text, CONF_TENANT_PART) != NULL;
+}
+
+bool conf_tenant_name(const char *name)
+{
+    return conf_plain_name(name, CONF_TENANT_MAX) && isalnum((unsigned char)name[0]) &&
+           strcasecmp(name, "healthz") != 0;
+}
+
+bool conf_tenant_file(const char *written, const char *tenant, char path[CONF_PATH_MAX])
+{
+    const char *part = strstr(written, CONF_TENANT_PART);
+    char given[CONF_PATH_MAX];
+
+    if (part == NULL || strncmp(written, "file:", 5) != 0)
+        return false;
+    written += 5 + strspn(written + 5, " ");
+    return snprintf(given, sizeof(given), "%.*s%s%s", (int)(part - written), written, tenant,
+                    part + strlen(CONF_TENANT_PART)) < CONF_PATH_MAX &&
+           conf_whole_path(given, path);
+}
+
+void conf_tenant_directory(const struct conf_endpoint *section, char path[CONF_PATH_MAX])
+{
+    char *mark;
+
+    /* no name of a file has a line feed in the configuration */
+    mark = conf_tenant_file(section->written.of[0].text, "\n", path) ? strchr(path, '\n') : NULL;
+    *(mark != NULL ? mark : path) = '\0';
+}
+
+/* On a file system that ignores case, each spelling would be a tenant with the same secret, and a
+ * captured delivery could be applied once for each. So only lower case counts there. */
+static bool is_other_spelling(const char *written, const char *name, const struct stat *file)
+{
+    char lower[CONF_TENANT_MAX + 1] = "", path[CONF_PATH_MAX];
+    struct stat st;
+
+    for (size_t i = 0; name[i] != '\0' && i < CONF_TENANT_MAX; i++)
+        lower[i] = (char)tolower((unsigned char)name[i]);
+    return strcmp(lower, name) != 0 && conf_tenant_file(written, lower, path) &&
+           lstat(path, &st) == 0 && st.st_dev == file->st_dev && st.st_ino == file->st_ino;
+}
+
+bool conf_tenant_unknown(const struct conf_endpoint *section, const char *name)
+{
+    const char *written = section->written.of[0].text;
+    char path[CONF_PATH_MAX];
+    struct stat st;
+
+    if (!conf_tenant_name(name) || !conf_tenant_file(written, name, path))
+        return true;
+    if (lstat(path, &st) == 0)
+        return is_other_spelling(written, name, &st);
+    if (errno != ENOENT && errno != ENOTDIR)
+        return false;
+    conf_tenant_directory(section, path);
+    return stat(path, &st) == 0; /* the final slash demands a directory */
+}
