@@ -109,6 +109,7 @@ static enum status store_record(struct pass *p, const struct spool_entry *entry,
     struct delivery d;
     enum status status;
 
+    patient.name = r->endpoint; /* with its tenant, who may be gone by now */
     if (p->forced && entry->dir == SPOOL_RETRY)
         patient.budget_ms = RETRY_MS; /* the provider's timeout may be what it cannot meet */
     delivery_init(&d, NULL, NULL);

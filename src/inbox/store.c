@@ -6,6 +6,7 @@
 #include "signature_reuse.h"
 #include "store_list.h"
 #include "store_together.h"
+#include "tenant_schema.h"
 #include "unidentified.h"
 
 #include <string.h>
@@ -53,6 +54,8 @@ static enum status store_once(struct db *db, struct store_state *state, struct d
     /* checked each time, so that the first delivery after a migration is stored whole */
     if (state->old_schema)
         status = inbox_check_schema(db, &state->old_schema);
+    if (status == ST_OK)
+        status = tenant_schema_check(db, state, d);
     if (status == ST_OK)
         status = signature_reuse_check(db, state, d);
     if (status == ST_OK)
