@@ -5,6 +5,7 @@
 #include "common/clock.h"
 #include "common/stop.h"
 #include "common/text.h"
+#include "conf/tenant.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -154,7 +155,7 @@ static enum status reconcile_start(struct command *c)
     struct report report = {.bar = isatty(STDERR_FILENO) != 0};
     struct reconcile r = {
         .conf = c->conf,
-        .endpoint = conf_endpoint(c->conf, c->args[0]),
+        .endpoint = tenant_endpoint(c->conf, c->args[0]),
         .file = c->config,
         .db = c->db,
         .since = c->since != 0 ? c->since : clock_wall() - SINCE_SECONDS,
