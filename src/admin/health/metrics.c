@@ -24,28 +24,30 @@ static const struct family families[] = {
      "Responses to deliveries, by HTTP status and reason.",
      {"endpoint", "status", "reason"},
      true,
-     "SELECT sum(answers), endpoint, status, reason FROM webhook_answers\n"
+     "SELECT sum(answers), split_part(endpoint, '/', 1), status, reason FROM webhook_answers\n"
      " GROUP BY 2, 3, 4 ORDER BY 2, 3, 4"},
     {"hookonce_receipts",
      "gauge",
      "Unprocessed receipts.",
      {"endpoint", "state"},
      false,
-     RECEIPT_PLACES ", undone AS (\n"
-                    "  SELECT endpoint, " RECEIPT_STATE " AS state, count(*) AS n\n"
-                    "    FROM webhook_inbox WHERE processed_at IS NULL GROUP BY 1, 2\n"
-                    ")\n"
-                    "SELECT coalesce(max(n), 0), endpoint, state\n"
-                    "  FROM places CROSS JOIN\n"
-                    "       unnest('{waiting,working,failing,resting,paused}'::text[]) AS state\n"
-                    "       LEFT JOIN undone USING (endpoint, state)\n"
-                    " GROUP BY 2, 3 ORDER BY 2, 3"},
+     RECEIPT_PLACES
+     ", undone AS (\n"
+     "  SELECT split_part(endpoint, '/', 1) AS endpoint,\n"
+     "         " RECEIPT_STATE " AS state, count(*) AS n\n"
+     "    FROM webhook_inbox WHERE processed_at IS NULL GROUP BY 1, 2\n"
+     ")\n"
+     "SELECT coalesce(max(n), 0), endpoint, state\n"
+     "  FROM (SELECT DISTINCT split_part(endpoint, '/', 1) FROM places) AS sections (endpoint) CROSS JOIN\n"
+     "       unnest('{waiting,working,failing,resting,paused}'::text[]) AS state\n"
+     "       LEFT JOIN undone USING (endpoint, state)\n"
+     " GROUP BY 2, 3 ORDER BY 2, 3"},
     {"hookonce_reviews",
      "gauge",
      "Items awaiting manual review.",
      {"endpoint", "reason"},
      false,
-     "SELECT count(*) FILTER (WHERE resolved_at IS NULL), endpoint, reason\n"
+     "SELECT count(*) FILTER (WHERE resolved_at IS NULL), split_part(endpoint, '/', 1), reason\n"
      "  FROM webhook_reviews GROUP BY 2, 3 ORDER BY 2, 3"},
     {"hookonce_table_bytes",
      "gauge",
