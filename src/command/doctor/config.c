@@ -2,6 +2,7 @@
 #include "doctor.h"
 
 #include "common/user.h"
+#include "conf/tenant.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -77,11 +78,29 @@ static bool sink_has_finding(const struct conf_sink *plain)
     return plain->wrong != NULL || !conf_sink_files_ok(plain, error);
 }
 
-static void look_at_endpoint(struct doctor *d, const struct conf_endpoint *e)
+static void look_at_tenants(struct doctor *d, const struct conf *conf,
+                            const struct conf_endpoint *e)
+{
+    struct tenant_survey survey;
+
+    tenant_survey(conf, e, &survey);
+    if (survey.error[0] != '\0')
+        doctor_say(d, DOCTOR_FAILED, e->name, "%s", survey.error);
+    else
+        doctor_say(d, DOCTOR_OK, e->name, "%s on %s, with %d tenant%s", e->policy.scheme->provider,
+                   e->path, survey.count, survey.count == 1 ? "" : "s");
+    if (survey.stray[0] != '\0')
+        doctor_say(d, DOCTOR_NOTE, e->name, TENANT_STRAY, survey.stray);
+}
+
+static void look_at_endpoint(struct doctor *d, const struct conf *conf,
+                             const struct conf_endpoint *e)
 {
     const char *variable = absent_variable(e);
 
-    if (e->wrong == NULL)
+    if (e->wrong == NULL && e->has_tenants)
+        look_at_tenants(d, conf, e);
+    else if (e->wrong == NULL)
         look_at_secrets(d, e);
     else if (variable != NULL)
         doctor_say(d, DOCTOR_NOTE, e->name,
@@ -113,7 +132,7 @@ struct conf *doctor_conf(struct doctor *d, const char *path)
     if (conf->notes != NULL)
         doctor_say(d, DOCTOR_NOTE, "configuration", "%s", conf->notes + strspn(conf->notes, "# "));
     for (int i = 0; i < conf->count; i++)
-        look_at_endpoint(d, &conf->endpoints[i]);
+        look_at_endpoint(d, conf, &conf->endpoints[i]);
     for (int i = 0; i < conf->sink_count; i++) {
         if (conf->sinks[i].wrong != NULL && !sink_has_finding(&d->plain_conf->sinks[i]))
             doctor_say(d, DOCTOR_FAILED, conf->sinks[i].name, "%s", conf->sinks[i].wrong);

@@ -5,6 +5,7 @@
 #include "command/send/server_errors.h"
 #include "command/send/signer.h"
 #include "common/clock.h"
+#include "conf/tenant.h"
 
 #include <inttypes.h>
 #include <json-c/json_object.h>
@@ -92,7 +93,10 @@ static void doctor_post(struct doctor *d, const struct conf_endpoint *e, const c
 void doctor_address(struct doctor *d, const struct conf *conf, const char *url)
 {
     const struct conf_endpoint *e = conf_route_url(conf, url);
+    struct tenant *tenant = NULL;
 
+    if (e != NULL && e->wrong == NULL && e->has_tenants)
+        e = tenant_at(e, conf_url_path(conf, url), &tenant) == ST_OK ? &tenant->endpoint : NULL;
     if (e == NULL)
         doctor_say(d, DOCTOR_FAILED, "address",
                    "no endpoint matches this URL: correct the URL or the endpoint's path setting");
@@ -105,4 +109,5 @@ void doctor_address(struct doctor *d, const struct conf *conf, const char *url)
                    e->name);
     else
         doctor_post(d, e, url);
+    tenant_free(tenant);
 }
