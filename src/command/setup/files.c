@@ -239,7 +239,9 @@ enum status setup_files(const struct setup *s, const struct conf *old)
 {
     const struct conf_endpoint *found = old != NULL ? conf_route(old, s->path) : NULL;
     const struct conf_endpoint *there =
-        conf_has_path(found) || strcmp(s->path, "*") == 0 ? found : NULL;
+        found != NULL && !found->has_tenants && (conf_has_path(found) || strcmp(s->path, "*") == 0)
+            ? found
+            : NULL;
     const struct conf_endpoint *same = /* the endpoint in question */
         there != NULL || old == NULL ? there : conf_endpoint(old, s->name);
     struct buf text;
