@@ -11,37 +11,12 @@
 #define DAY_MS     86400000L
 #define LONGEST_MS (1000 * DAY_MS)
 
-struct conf_text {
-    struct conf_text *next;
-    char text[];
-};
-
-const char *conf_text_add(struct conf_text **list, const char *text)
-{
-    size_t room = strlen(text) + 1;
-    struct conf_text *kept = malloc(sizeof(*kept) + room);
-
-    if (kept == NULL)
-        return NULL;
-    kept->next = *list;
-    *list = kept;
-    return memcpy(kept->text, text, room);
-}
-
-void conf_texts_free(struct conf_text *list)
-{
-    for (struct conf_text *next; list != NULL; list = next) {
-        next = list->next;
-        explicit_bzero(list->text, strlen(list->text)); /* secrets, and passwords in URLs */
-        free(list);
-    }
-}
-
 const char *conf_keep(struct conf *conf, const char *text)
 {
     const char *kept = conf_text_add(&conf->texts, text);
 
-    conf->starved |= kept == NULL;
+    if (kept == NULL)
+        conf->starved = true;
     return kept;
 }
 

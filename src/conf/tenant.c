@@ -67,7 +67,7 @@ static const char *take_secrets(struct scheme_policy *policy, char *text)
 
 static void read_secrets(struct tenant *t)
 {
-    char path[CONF_PATH_MAX] = "", text[FILE_MAX];
+    char path[CONF_PATH_MAX] = "", text[FILE_MAX] = "";
     const char *problem = conf_tenant_file(t->endpoint.written.of[0].text, tenant_of(t->name), path)
                               ? read_file(path, text)
                               : strerror(ENAMETOOLONG);
@@ -93,10 +93,9 @@ static const char *keep(struct tenant *t, const char *text)
 static const char *read_value(struct tenant *t, const struct conf_secrets *written,
                               const char *ends, bool needed)
 {
-    char path[CONF_PATH_MAX] = "", text[FILE_MAX];
+    char path[CONF_PATH_MAX] = "", text[FILE_MAX] = "";
     const char *value = NULL, *problem;
 
-    text[0] = '\0';
     problem = conf_tenant_file(written->of[0].text, tenant_of(t->name), path)
                   ? read_file(path, text)
                   : strerror(ENAMETOOLONG);

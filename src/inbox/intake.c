@@ -14,9 +14,9 @@
  * keeps its requests when a section with tenants is added. */
 static bool inner_wins(const struct conf_endpoint *inner, const struct conf_endpoint *outer)
 {
-    if (!conf_has_path(outer))
-        return outer == NULL || conf_has_path(inner);
-    return outer->has_tenants && conf_has_path(inner) && strchr(inner->path, '{') == NULL;
+    if (outer == NULL || inner == NULL || !conf_has_path(inner))
+        return outer == NULL;
+    return !conf_has_path(outer) || (outer->has_tenants && strchr(inner->path, '{') == NULL);
 }
 
 /* Makes a section, or its tenant in the path, the delivery's endpoint. */

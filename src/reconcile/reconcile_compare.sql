@@ -4,11 +4,13 @@
 -- section of the configuration got another name; but not a receipt that another endpoint ignored
 -- for the account or mode, nor one at the endpoints $7. Tenants choose their own ids, so a tenant's
 -- receipts count only for itself, and no others count for it.
-WITH RECURSIVE endpoints AS (
+WITH RECURSIVE walk AS (
   SELECT min(endpoint) AS name FROM webhook_inbox WHERE provider = $2
   UNION ALL
   SELECT (SELECT min(endpoint) FROM webhook_inbox WHERE provider = $2 AND endpoint > name)
-    FROM endpoints WHERE name IS NOT NULL AND strpos($3, '/') = 0
+    FROM walk WHERE name IS NOT NULL AND strpos($3, '/') = 0
+), endpoints AS (
+  SELECT name FROM walk WHERE strpos(name || $3, '/') = 0 UNION SELECT $3
 )
 SELECT e.n,
        $5 OR $4 IS NOT NULL OR e.type = ANY (string_to_array($6, ' '))
@@ -22,7 +24,7 @@ SELECT e.n,
         AND (right($4, 1) = '*' OR e.type = $4))
    AND NOT EXISTS (SELECT FROM webhook_inbox AS w
                     WHERE w.provider = $2 AND w.event_id = e.id
-                      AND w.endpoint = ANY (ARRAY(SELECT name FROM endpoints WHERE strpos(name || $3, '/') = 0 UNION SELECT $3))
+                      AND w.endpoint = ANY (ARRAY(SELECT name FROM endpoints))
                       AND w.endpoint <> ALL (string_to_array($7, ' '))
                       AND (w.endpoint = $3 OR w.last_error IS NULL
                            OR w.last_error NOT IN ('not for this endpoint: livemode',

@@ -36,7 +36,7 @@ static enum status choose_target(struct conf *conf, const struct stored_options 
     if (o->url != NULL)
         target->policy.url = o->url;
     if (o->endpoint != NULL &&
-        (o->sink == NULL || tenant_same_section(o->endpoint, target->forwarded->name))) {
+        (target->forwarded == NULL || tenant_same_section(o->endpoint, target->forwarded->name))) {
         target->forwarded = tenant_endpoint(conf, o->endpoint);
         if (target->forwarded == NULL)
             return cmd_fail(ST_USAGE, "the configuration has no endpoint %s", o->endpoint);
@@ -116,9 +116,10 @@ static enum status call_target(const struct conf_sink *target, const struct web_
 static enum status post(const struct conf_sink *target, const struct signed_request *event,
                         const char *id)
 {
+    const struct conf_endpoint *e = target->forwarded;
     const struct sink_message message = {.id = id,
                                          .event_id = id,
-                                         .tenant = tenant_of(target->forwarded->name),
+                                         .tenant = e != NULL ? tenant_of(e->name) : NULL,
                                          .token = "0",
                                          .body = event->body.len > 0 ? event->body.data : "",
                                          .len = event->body.len,
