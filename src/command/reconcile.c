@@ -5,6 +5,7 @@
 #include "common/clock.h"
 #include "common/stop.h"
 #include "common/text.h"
+#include "conf/tenant.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -174,8 +175,6 @@ static enum status reconcile_endpoint(struct command *c, const struct conf_endpo
 /* Sites differ, so in a directory an endpoint that is not set up for reconcile is no error. */
 static bool is_selected(const struct command *c, const struct conf_endpoint *e)
 {
-    if (c->count > 0 && strcmp(e->name, c->args[0]) != 0)
-        return false;
     return c->site == NULL || e->wrong != NULL || (e->api_key != NULL && reconcile_asks(e));
 }
 
@@ -183,12 +182,18 @@ static bool is_selected(const struct command *c, const struct conf_endpoint *e)
 static enum status select_endpoints(const struct command *c, const struct conf_endpoint **selected,
                                     int *count)
 {
+    const struct conf_endpoint *first =
+        c->count > 0 ? tenant_endpoint(c->conf, c->args[0]) : c->conf->endpoints;
+    int candidates = c->count > 0 ? first != NULL : c->conf->count;
     enum status status = ST_OK;
 
-    for (const struct conf_endpoint *e = c->conf->endpoints;
-         e < c->conf->endpoints + c->conf->count; e++) {
+    for (int i = 0; i < candidates; i++) {
+        const struct conf_endpoint *e = &first[i];
+
         if (is_selected(c, e) && e->wrong == NULL)
             selected[(*count)++] = e;
+        else if (is_selected(c, e) && tenant_of(e->name) != NULL)
+            status = cmd_fail(ST_CONF, "%s", e->wrong);
         else if (is_selected(c, e))
             status = cmd_fail(ST_CONF,
                               ADVICE("endpoint %s is misconfigured: see hookonce config",

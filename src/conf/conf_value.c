@@ -11,43 +11,13 @@
 #define DAY_MS     86400000L
 #define LONGEST_MS (1000 * DAY_MS)
 
-struct conf_text {
-    struct conf_text *next;
-    char text[];
-};
-
 const char *conf_keep(struct conf *conf, const char *text)
 {
-    size_t room = strlen(text) + 1;
-    struct conf_text *kept = malloc(sizeof(*kept) + room);
+    const char *kept = conf_text_add(&conf->texts, text);
 
-    if (kept == NULL) {
+    if (kept == NULL)
         conf->starved = true;
-        return NULL;
-    }
-    kept->next = conf->texts;
-    conf->texts = kept;
-    return memcpy(kept->text, text, room);
-}
-
-void conf_free(struct conf *conf)
-{
-    struct conf_text *kept, *next;
-
-    if (conf == NULL)
-        return;
-    for (int i = 0; i < conf->count; i++)
-        secrets_release(&conf->endpoints[i].policy.secrets);
-    for (int i = 0; i < conf->sink_count; i++)
-        secrets_release(&conf->sinks[i].policy.secrets);
-    conf_free_files(conf);
-    conf_free_variables(conf);
-    for (kept = conf->texts; kept != NULL; kept = next) {
-        next = kept->next;
-        explicit_bzero(kept->text, strlen(kept->text)); /* secrets, and passwords in URLs */
-        free(kept);
-    }
-    free(conf);
+    return kept;
 }
 
 /* Returns where the mistake of an endpoint or a sink is kept; NULL: the target is the whole
