@@ -1,0 +1,275 @@
+"""The deployment of httpd-conf/cluster on loopback: three etcd members, Patroni clusters and two web hosts.
+
+Each host has its own address and root directory. In the shipped files only addresses, ports, paths, names and
+passwords are replaced, and the sections of unused clusters are left out.
+"""
+import concurrent.futures
+import contextlib
+import glob
+import os
+import pathlib
+import random
+import re
+import resource
+import secrets
+import shlex
+import signal
+import socket
+import ssl
+import subprocess
+import time
+import urllib.request
+
+import hook
+import postgres
+import process_tree
+import servers
+
+SHIPPED = pathlib.Path(hook.ROOT, "httpd-conf/cluster")
+PACKAGES = "postgresql patroni python3-etcd python3-psycopg2 etcd-server haproxy pgbouncer nginx-light openssl".split()
+PORTS = ("2379", "2380", "5001", "5002", "5432", "8008", "8080")
+OWN_PATHS = re.compile(r"(?<![\w./])(?=/(?:etc/hookonce|run/|var/|dev/watchdog))")
+
+# Without a unique key on event_id, so that an event applied twice shows.
+APPLICATION = """
+CREATE TABLE orders (id bigserial PRIMARY KEY, event_id text NOT NULL);
+CREATE FUNCTION place_order(event jsonb) RETURNS void LANGUAGE sql AS $$ INSERT INTO orders (event_id) VALUES (event ->> 'id') $$;
+INSERT INTO webhook_handlers (provider, event_type, handler) VALUES ('stripe', 'checkout.session.completed', 'place_order(jsonb)')"""
+EFFECTS = "SELECT event_id FROM orders UNION ALL SELECT event_id FROM ledger_entries"
+
+
+def install_packages():
+    subprocess.run([os.path.join(hook.TESTS, "packages.sh"), *PACKAGES], check=True)
+
+
+def in_parallel(function, items):
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        return list(pool.map(function, items))
+
+
+class Host:
+    def __init__(self, stack, name, number, cluster=""):
+        self.stack, self.tree, self.name, self.cluster = stack, stack.tree, name, cluster
+        self.address, self.root = stack.network + str(number), stack.tree.dir + "/" + name
+        self.commands, self.running = {}, {}
+        for directory in ("run/postgresql", "run/hookonce", "var/log/nginx", "var/lib/nginx", "var/lib/hookonce-routes", "var/lib/postgresql",
+                          "var/lib/hookonce/spool", "etc/hookonce/sites", "tmp"):
+            self.tree.makedirs(self.root + "/" + directory)
+        stack.check([stack.programs + "/certificate.sh", self.tree.dir + "/ca", name, self.address, "127.0.0.1"])  # the source of connections
+        os.rename(self.tree.dir + "/ca/" + name, self.root + "/etc/hookonce/tls")
+
+    def localize(self, text):
+        stack = self.stack
+        text = text.replace("10.0.0.0/24", "LOOPBACK").replace("127.0.0.1", self.address).replace("10.0.0.", stack.network).replace("LOOPBACK", "127.0.0.0/8")
+        text = re.sub(r"\b(%s)\b" % "|".join(PORTS), lambda found: str(stack.ports[found[0]]), text)
+        text = OWN_PATHS.sub(self.root, text).replace("/usr/lib/postgresql/15/bin", stack.postgres_bin)
+        text = text.replace("/usr/local/bin/hookonce-cluster", stack.programs + "/hookonce_cluster.py").replace("/usr/local/bin", stack.programs)
+        words = {"NAME": self.name, "ADDRESS": self.address, "CLUSTER": self.cluster, **stack.passwords}
+        return re.sub("@([A-Z_]+)@", lambda found: words.get(found[1], ""), text)
+
+    def shipped(self, name):
+        text = (SHIPPED / name).read_text()
+        if "b" not in self.stack.clusters:
+            text = re.split(r"(?m)^(?:\[b\]|listen b)$", text)[0]
+        return self.localize(text)
+
+    def install(self, name, edit=lambda text: text):
+        return self.tree.write(self.root + "/etc/hookonce/" + name, edit(self.shipped(name)))
+
+    def unit(self, name, key):
+        return re.findall(r"(?m)^%s=(.*)" % key, self.shipped(name))
+
+    def start(self, service, *command, **options):
+        """Without a command, starts it again."""
+        command, options = self.commands.setdefault(service, (command, options))
+        with open("%s/var/log/%s.log" % (self.root, service), "ab") as log:
+            self.running[service] = self.tree.start(command, stdout=log, stderr=log, **options)
+
+    def kill(self, service):
+        self.tree.kill(self.running.pop(service))
+
+
+class EtcdHost(Host):
+    def boot(self):
+        self.start("etcd", "etcd", env=dict(re.findall(r"(?m)^(ETCD_\w+)=(.*)", self.shipped("etcd.default"))))
+
+
+class DatabaseHost(Host):
+    def boot(self):
+        self.start("patroni", "patroni", self.install("patroni.yml"))
+
+    def crash(self):
+        process_tree.send(self.tree.members(self.running["patroni"]), signal.SIGSTOP)
+        process_tree.kill_postgres(self.root)
+        self.kill("patroni")
+
+    @contextlib.contextmanager
+    def frozen(self):
+        """Like a suspended virtual machine: connections stay open, and nothing responds."""
+        for _ in range(2):  # the second time for processes forked meanwhile
+            pids = self.tree.members(self.running["patroni"]) + process_tree.postgres_below(self.root)
+            process_tree.send(pids, signal.SIGSTOP)
+        yield
+        process_tree.send(pids, signal.SIGCONT)
+
+    def responds(self, check):
+        """Whether one of Patroni's health checks passes."""
+        url = "https://%s:%d/%s" % (self.address, self.stack.ports["8008"], check)
+        with contextlib.suppress(OSError), self.stack.opener.open(url, timeout=3):
+            return True
+        return False
+
+    def sql(self, database, text):
+        return postgres.Connection("host=%s/run/postgresql port=%d user=postgres password=%s dbname=%s" % (
+            self.root, self.stack.ports["5432"], self.stack.passwords["SUPERUSER_PASSWORD"], database)).run(text)
+
+
+class WebHost(Host):
+    @property
+    def sites(self):
+        return self.root + "/etc/hookonce/sites"
+
+    def boot(self):
+        self.install("routes.conf")
+        self.start("haproxy", "haproxy", "-db", "-f", self.install("haproxy.cfg", lambda text: re.sub(r"(?m)^ +(user|group) haproxy\n", "", text)))
+        self.stack.check(shlex.split(self.unit("hookonce-routes.service", "ExecStartPre")[0]))
+        self.start("routes", *shlex.split(self.unit("hookonce-routes.service", "ExecStart")[0]))
+        self.start("pgbouncer", "pgbouncer", self.install("pgbouncer.ini"))
+        self.start("nginx", "nginx", "-e", "stderr", "-g", "daemon off;", "-c",
+                   self.install("nginx.conf", lambda text: text.replace("http {", "http {" + self.localize(servers.NGINX_TEMP))))
+
+    def start_responders(self):
+        """As hookonce-fcgi.socket and two instances of its service do."""
+        environment = dict(line.split("=", 1) for line in self.unit("hookonce-fcgi.override.conf", "Environment"))
+        environment.update(TMPDIR=self.root + "/tmp")
+        with socket.socket(socket.AF_UNIX) as listener:
+            listener.bind(self.root + "/run/hookonce/hookonce.sock")
+            listener.listen(1024)
+            self.tree.own(listener.getsockname())
+            for instance in "12":
+                self.start("responder" + instance, self.stack.programs + "/hookonce.fcgi", stdin=listener, env=environment)
+
+    def start_workers(self, sites):
+        for site in sites:
+            self.start("worker-" + site, self.stack.programs + "/hookonce", "worker", "--config", "%s/%s.conf" % (self.sites, site))
+
+    def add_site(self, site, database, queued):
+        mode = ["spool = /var/lib/hookonce/spool/" + site, "[endpoint shop]", "mode = async"] if queued else ["[endpoint shop]"]
+        lines = [database, *mode, "path = /webhooks/stripe", "provider = stripe", "secret = whsec_" + site]
+        self.tree.write("%s/%s.conf" % (self.sites, site), OWN_PATHS.sub(self.root, "\n".join(lines) + "\n"))
+
+    def sql(self, site, text):
+        """Through this host's PgBouncer, as the site's role."""
+        return postgres.Connection(OWN_PATHS.sub(self.root, self.stack.databases[site].split("=", 1)[1])).run(text)
+
+    def reaches(self, site):
+        with contextlib.suppress(postgres.Refused):
+            return self.sql(site, "SELECT 1")
+
+
+class Stack:
+    def __init__(self, clusters="ab"):
+        self.clusters, self.databases = clusters, {}
+        self.network = "127.%d.%d." % (random.randrange(1, 255), random.randrange(256))
+        self.passwords = {name + "_PASSWORD": secrets.token_hex(12) for name in ("API", "SUPERUSER", "REPLICATION", "ROUTER")}
+        self.ports = {}
+        while len(set(self.ports.values())) < len(PORTS):
+            self.ports = {port: hook.free_port() for port in PORTS}
+        self.postgres_bin = max(glob.glob("/usr/lib/postgresql/*/bin/initdb"), key=lambda path: float(path.split("/")[4])).removesuffix("/initdb")
+        self.tree = process_tree.ProcessTree()
+        self.programs = self.tree.dir + "/bin"
+
+    def close(self):
+        self.tree.close()
+
+    def start(self):
+        resource.setrlimit(resource.RLIMIT_NOFILE, (min(16384, resource.getrlimit(resource.RLIMIT_NOFILE)[1]),) * 2)
+        for file in (pathlib.Path(hook.FCGI), pathlib.Path(hook.OPERATOR), *SHIPPED.glob("*.py"), *SHIPPED.glob("*.s*")):
+            self.tree.write(self.programs + "/" + file.name, file.read_bytes(), 0o700)  # the servers' user may have no way into the checkout
+        self.etcd = [EtcdHost(self, "etcd%d" % n, n) for n in (1, 2, 3)]
+        self.members = {cluster: [DatabaseHost(self, "%s%d" % (cluster, n), 10 * i + n, cluster) for n in (1, 2, 3)]
+                        for i, cluster in enumerate(self.clusters, 1)}
+        self.web = [WebHost(self, "web%d" % n, 100 + n) for n in (1, 2)]
+        self.hosts = [*self.etcd, *(host for hosts in self.members.values() for host in hosts), *self.web]
+        self.opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(
+            context=ssl.create_default_context(cafile=self.tree.dir + "/ca/ca.crt")))
+        self.config = self.members["a"][0].install("clusters.conf")
+        for host in self.hosts:
+            host.boot()
+        for cluster in self.clusters:
+            self.wait_until_complete(cluster)
+        self.check(self.command("init"), self.passwords["ROUTER_PASSWORD"])
+
+    def check(self, command, text=""):
+        result = self.tree.run(command, text)
+        if result.returncode != 0:
+            raise AssertionError("%s failed:\n%s%s" % (shlex.join(command[:6]), result.stdout, result.stderr))
+        return result.stdout
+
+    def command(self, *arguments):
+        return [self.programs + "/hookonce_cluster.py", "--config", self.config, *arguments]
+
+    def wait(self, test, what):
+        deadline = time.monotonic() + hook.PATIENCE
+        while not (value := test()):
+            ended = ["%s on %s" % (service, host.name) for host in self.hosts for service, process in host.running.items() if process.poll() is not None]
+            if ended or time.monotonic() > deadline:
+                raise AssertionError("waiting for %s: %s\n%s" % (what, ", ".join(ended) + " exited" if ended else "timed out", self.logs()))
+            time.sleep(0.3)
+        return value
+
+    def logs(self):
+        return "".join("== %s\n%s\n" % (file.relative_to(self.tree.dir), "\n".join(file.read_text(errors="replace").splitlines()[-8:]))
+                       for file in sorted(pathlib.Path(self.tree.dir).glob("*/var/log/**/*.log")) if file.stat().st_size)
+
+    def member(self, cluster, check, but=None):
+        return self.wait(lambda: next((host for host in self.members[cluster] if host is not but and host.responds(check)), None),
+                         "the %s of cluster %s" % (check, cluster))
+
+    def leader(self, cluster, but=None):
+        return self.member(cluster, "primary", but)
+
+    def wait_until_complete(self, cluster):
+        """Until both standbys stream from the leader, and one of them may be promoted."""
+        def streaming():
+            with contextlib.suppress(postgres.Refused):
+                return self.leader(cluster).sql("postgres", "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'") == [("2",)]
+        self.wait(streaming, "the standbys of cluster " + cluster)
+        self.member(cluster, "synchronous")
+
+    def switch_over(self, cluster):
+        leader, standby = self.leader(cluster), self.member(cluster, "synchronous")
+        self.check(["patronictl", "-c", leader.root + "/etc/hookonce/patroni.yml", "switchover", "--force", "--leader", leader.name, "--candidate", standby.name])
+        return leader
+
+    def add_sites(self, count):
+        """Distributes site1, site2, ... over the clusters. Every third one has mode async and a spool."""
+        self.sites = ["site%d" % n for n in range(1, count + 1)]
+        for i, cluster in enumerate(self.clusters):
+            sites = self.sites[i::len(self.clusters)]
+            self.databases.update(zip(sites, self.check(self.command("add", "--to", cluster, *sites)).splitlines()))
+        queued = self.sites[2::3]
+        for web in self.web:
+            for site in self.sites:
+                web.add_site(site, self.databases[site], site in queued)
+            for site in self.sites[-len(self.clusters):]:
+                self.wait(lambda: web.reaches(site), "the route to " + site)
+        in_parallel(lambda site: self.check([self.programs + "/hookonce", "migrate", "--config", "%s/%s.conf" % (self.web[0].sites, site)]), self.sites)
+        in_parallel(lambda site: self.web[0].sql(site, APPLICATION), self.sites)
+        for web in self.web:
+            web.start_responders()
+            web.start_workers(queued)
+
+    def locations(self):
+        return [tuple(line.split("\t")[:2]) for line in self.check(self.command("list")).splitlines()]
+
+    def effects(self):
+        """(site, event id) for every effect in every live copy of a site, read directly from the leaders."""
+        leaders = {cluster: self.leader(cluster) for cluster in self.clusters}
+        found = in_parallel(lambda row: [(row[0], event) for event, in leaders[row[1]].sql(row[0], EFFECTS)], self.locations())
+        return [effect for effects in found for effect in effects]
+
+    def backlog(self):
+        """The number of accepted events that are still spooled or queued."""
+        spooled = sum(len(glob.glob("%s/var/lib/hookonce/spool/*/%s/*" % (web.root, state))) for web in self.web for state in ("new", "retry"))
+        return spooled or sum(in_parallel(lambda site: int(self.web[0].sql(site, "SELECT count(*) FROM webhook_inbox WHERE processed_at IS NULL")[0][0]), self.sites[2::3]))

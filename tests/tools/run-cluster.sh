@@ -1,0 +1,6 @@
+#!/bin/sh
+# make run-cluster: see run_cluster.py, or pass --help. B names the build directory.
+set -eu
+cd "$(dirname "$0")/../.."
+tests/packages.sh python3
+PYTHONPATH=tests/lib exec python3 -B tests/tools/run_cluster.py "$@"

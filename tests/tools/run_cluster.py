@@ -1,0 +1,127 @@
+"""make run-cluster: starts the deployment of httpd-conf/cluster on loopback, injects faults under load, compares
+the acknowledged events with their effects, and removes everything. Exits with 1 if an event was lost or doubled."""
+import argparse
+import signal
+import sys
+import time
+
+import stack_load
+from stack import Stack, install_packages
+
+BEGAN = time.monotonic()
+
+
+def say(text):
+    print("%4.0f s  %s" % (time.monotonic() - BEGAN, text), flush=True)
+
+
+def await_failover(stack, load, old):
+    began = time.monotonic()
+    new = stack.leader("a", but=old)
+    load.commit_on_every_host("site5")  # on cluster a, without a spool, and never moved
+    say("%s leads; both web hosts commit again after %.0f s" % (new.name, time.monotonic() - began))
+
+
+def kill(stack, load):
+    """SIGKILL to the leader's Patroni and PostgreSQL; it rejoins afterwards"""
+    leader = stack.leader("a")
+    say("killing %s, the leader of cluster a" % leader.name)
+    leader.crash()
+    await_failover(stack, load, leader)
+    leader.start("patroni")
+
+
+def freeze(stack, load):
+    """SIGSTOP to the leader until it is replaced"""
+    leader = stack.leader("a")
+    say("freezing %s, the leader of cluster a" % leader.name)
+    with leader.frozen():
+        await_failover(stack, load, leader)
+
+
+def switchover(stack, load):
+    """patronictl switchover"""
+    say("switching cluster a over")
+    await_failover(stack, load, stack.switch_over("a"))
+
+
+def restart(stack, load):
+    """SIGKILL to a web host's PgBouncer, HAProxy and routes service"""
+    say("restarting PgBouncer, HAProxy and the routes service on web1")
+    for action in (stack.web[0].kill, stack.web[0].start):
+        for service in ("pgbouncer", "routes", "haproxy"):
+            action(service)
+    load.commit_on_every_host(load.focus)
+
+
+def move(stack, load):
+    """moves the busiest site to the other cluster"""
+    target = "b" if (load.focus, "a") in stack.locations() else "a"
+    say("moving %s to cluster %s" % (load.focus, target))
+    stack.check(stack.command("move", load.focus, "--to", target))
+    load.commit_on_every_host(load.focus)
+    say("%s is on cluster %s, for both web hosts" % (load.focus, target))
+
+
+FAULTS = {fault.__name__: fault for fault in (kill, freeze, switchover, restart, move)}
+
+
+def options():
+    parser = argparse.ArgumentParser(prog="run-cluster.sh", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter,
+                                     epilog="faults:\n" + "\n".join("  %-11s%s" % (name, fault.__doc__) for name, fault in FAULTS.items()))
+    parser.add_argument("faults", nargs="*", default=["kill"], metavar="FAULT", help="injected in this order (default: kill); move adds a second cluster")
+    parser.add_argument("--sites", type=int, default=10, help="5 to 300 (default: 10)")
+    parser.add_argument("--rate", type=int, default=50, help="new events a second (default: 50)")
+    parser.add_argument("--events", type=int, default=300, help="acknowledged events before and after each fault (default: 300)")
+    chosen = parser.parse_args()
+    if set(chosen.faults) - set(FAULTS) or not 5 <= chosen.sites <= 300 or chosen.rate < 1 or chosen.events < 1:
+        parser.error("unknown fault, or a number out of range")
+    return chosen
+
+
+def print_tally(load, tally):
+    print("\nresponses     " + ", ".join("%s: %d" % (status or "none", count) for status, count in sorted(load.responses.items())))
+    print("acknowledged  %d\nredelivered   %d\napplied       %d" % (tally.acknowledged, load.redelivered, tally.applied))
+    for name in ("lost", "doubled", "unknown"):
+        events = getattr(tally, name)
+        print(("%-14s%d  %s" % (name, len(events), " ".join("/".join(event) for event in events[:10]))).rstrip())
+
+
+def run(stack, chosen):
+    say("starting in %s: 3 etcd members, %d Patroni members, 2 web hosts" % (stack.tree.dir, 3 * len(stack.clusters)))
+    stack.start()
+    say("creating %d sites" % chosen.sites)
+    stack.add_sites(chosen.sites)
+    say("sending %d events a second" % chosen.rate)
+    load = stack_load.Load(stack, chosen.rate)
+    for fault in chosen.faults:
+        load.wait_for_more(chosen.events)
+        stack.wait_until_complete("a")
+        FAULTS[fault](stack, load)
+    load.wait_for_more(chosen.events)
+    say("comparing by event id")
+    tally = load.finish()
+    print_tally(load, tally)
+    return bool(tally.lost or tally.doubled or tally.unknown)
+
+
+def main():
+    chosen = options()
+    install_packages()
+    stops = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+    for number in stops:
+        signal.signal(number, lambda number, _: sys.exit(128 + number))
+    stack = Stack("ab" if "move" in chosen.faults else "a")
+    try:
+        return int(run(stack, chosen))
+    except AssertionError as error:
+        return "make run-cluster: %s" % error
+    finally:
+        for number in stops:
+            signal.signal(number, signal.SIG_IGN)
+        stack.close()
+        print("Stopped, and removed %s." % stack.tree.dir)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
