@@ -134,7 +134,7 @@ static enum status poll_receipts(struct turn *t)
     enum status status;
 
     for (bool over;; linger(t)) {
-        if (spool_replay_wanted(t->job.conf, t->db))
+        if (!db_denied(t->db) && spool_replay_pending(t->job.conf))
             note_work(t);
         status = poll_queue(t, queue, &over);
         if (over)
