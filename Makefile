@@ -151,6 +151,12 @@ run: deps ## install dependencies, build, and run a local demo
 	@+$(SUBMAKE) all
 	@tests/tools/demo.sh
 
+# CLUSTER="--sites 200 move kill" adds a second cluster and a move; CLUSTER=--help lists the options.
+.PHONY: run-cluster
+run-cluster: deps ## run a Patroni cluster on loopback, kill its leader under load, and compare the events
+	@+$(SUBMAKE) all
+	@B=$(B) tests/tools/run-cluster.sh $(CLUSTER)
+
 # SUITES narrows a run to these files or directories, TESTS=quick|slow narrows make asan. Tests mostly wait,
 # so there are more JOBS than cores.
 JOBS ?= 5
