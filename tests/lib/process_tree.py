@@ -32,14 +32,19 @@ def send(pids, number):
             os.kill(pid, number)
 
 
+def link(pid, name):
+    with contextlib.suppress(OSError):
+        return os.readlink("/proc/%d/%s" % (pid, name)).removesuffix(" (deleted)")
+    return ""
+
+
+def working_in(directory):
+    return [pid for pid in processes() if (link(pid, "cwd") + "/").startswith(directory + "/")]
+
+
 def postgres_below(directory):
     """PostgreSQL's processes leave their parent's session, but work in the data directory."""
-    found = []
-    for pid in processes():
-        with contextlib.suppress(OSError):
-            if os.readlink("/proc/%d/cwd" % pid).startswith(directory + "/") and os.readlink("/proc/%d/exe" % pid).endswith("/postgres"):
-                found.append(pid)
-    return found
+    return [pid for pid in working_in(directory) if link(pid, "exe").endswith("/postgres")]
 
 
 def shared_memory(pids):

@@ -149,9 +149,8 @@ class WebHost(Host):
             for instance in "12":
                 self.start("responder" + instance, self.stack.programs + "/hookonce.fcgi", stdin=listener, env=environment)
 
-    def start_workers(self, sites):
-        for site in sites:
-            self.start("worker-" + site, self.stack.programs + "/hookonce", "worker", "--config", "%s/%s.conf" % (self.sites, site))
+    def start_worker(self):
+        self.start("worker", self.stack.programs + "/hookonce", "worker", "--config", self.sites, env={"TMPDIR": self.root + "/tmp"})
 
     def add_site(self, site, database, queued):
         mode = ["spool = /var/lib/hookonce/spool/" + site, "[endpoint shop]", "mode = async"] if queued else ["[endpoint shop]"]
@@ -248,28 +247,31 @@ class Stack:
         for i, cluster in enumerate(self.clusters):
             sites = self.sites[i::len(self.clusters)]
             self.databases.update(zip(sites, self.check(self.command("add", "--to", cluster, *sites)).splitlines()))
-        queued = self.sites[2::3]
+        self.queued = self.sites[2::3]
         for web in self.web:
             for site in self.sites:
-                web.add_site(site, self.databases[site], site in queued)
+                web.add_site(site, self.databases[site], site in self.queued)
             for site in self.sites[-len(self.clusters):]:
                 self.wait(lambda: web.reaches(site), "the route to " + site)
-        in_parallel(lambda site: self.check([self.programs + "/hookonce", "migrate", "--config", "%s/%s.conf" % (self.web[0].sites, site)]), self.sites)
+        self.check([self.programs + "/hookonce", "migrate", "--config", self.web[0].sites])
         in_parallel(lambda site: self.web[0].sql(site, APPLICATION), self.sites)
         for web in self.web:
             web.start_responders()
-            web.start_workers(queued)
+            web.start_worker()
 
     def locations(self):
         return [tuple(line.split("\t")[:2]) for line in self.check(self.command("list")).splitlines()]
 
-    def effects(self):
-        """(site, event id) for every effect in every live copy of a site, read directly from the leaders."""
+    def query(self, sites, text):
+        """The rows by (site, cluster), from every live copy of these sites, read directly from the leaders."""
         leaders = {cluster: self.leader(cluster) for cluster in self.clusters}
-        found = in_parallel(lambda row: [(row[0], event) for event, in leaders[row[1]].sql(row[0], EFFECTS)], self.locations())
-        return [effect for effects in found for effect in effects]
+        copies = [(site, cluster) for site, cluster in self.locations() if site in sites]
+        return dict(zip(copies, in_parallel(lambda copy: leaders[copy[1]].sql(copy[0], text), copies)))
+
+    def effects(self):
+        return [(site, event_id) for (site, _), rows in self.query(self.sites, EFFECTS).items() for event_id, in rows]
 
     def backlog(self):
         """The number of accepted events that are still spooled or queued."""
         spooled = sum(len(glob.glob("%s/var/lib/hookonce/spool/*/%s/*" % (web.root, state))) for web in self.web for state in ("new", "retry"))
-        return spooled or sum(in_parallel(lambda site: int(self.web[0].sql(site, "SELECT count(*) FROM webhook_inbox WHERE processed_at IS NULL")[0][0]), self.sites[2::3]))
+        return spooled or sum(map(len, self.query(self.queued, "SELECT 1 FROM webhook_inbox WHERE processed_at IS NULL").values()))

@@ -9,7 +9,9 @@ import threading
 import time
 
 import hook
+from stack import in_parallel
 
+NUMBERS = itertools.count()
 Tally = collections.namedtuple("Tally", "acknowledged applied lost doubled unknown")
 
 
@@ -20,7 +22,7 @@ def tally(acknowledged, effects):
                  sorted(event for event, count in counts.items() if count > 1), sorted(set(counts) - set(acknowledged)))
 
 
-def body(event_id):
+def small_event(event_id):
     """Payments for the built-in handler alternate with orders for a SQL handler."""
     if int(event_id.split("_")[1]) % 2:
         return hook.paid(event_id, "in_" + event_id)
@@ -30,26 +32,25 @@ def body(event_id):
 class Load:
     """An acknowledged event is not sent again before the tally, because a redelivery would hide its loss."""
 
-    def __init__(self, stack, rate, senders=32):
-        self.stack, self.rate, self.focus = stack, rate, stack.sites[0]
+    def __init__(self, stack, rate, sites, body=small_event, senders=32):
+        self.stack, self.rate, self.sites, self.body, self.focus = stack, rate, sites, body, sites[0]
         self.acknowledged, self.responses = [], collections.Counter()
-        self.lock, self.retries, self.numbers = threading.Lock(), [], itertools.count()
+        self.lock, self.retries = threading.Lock(), []
         self.next_event, self.sent, self.redelivered, self.stopping = time.monotonic(), 0, 0, False
         self.threads = [threading.Thread(target=self.send_all, daemon=True) for _ in range(senders)]
         for thread in self.threads:
             thread.start()
 
     def deliver(self, site, event_id, web=None):
-        """Returns the status, and the response's body."""
+        """Returns the HTTP status, or 0."""
         connection = http.client.HTTPConnection((web or random.choice(self.stack.web)).address, self.stack.ports["8080"], timeout=30)
-        data = body(event_id)
+        data = self.body(event_id)
         with contextlib.closing(connection):
             try:
                 connection.request("POST", "/webhooks/stripe", data, {"Host": site + ".hooks.example.com", "Stripe-Signature": hook.sign(data, "whsec_" + site)})
-                response = connection.getresponse()
-                return response.status, response.read()
+                return connection.getresponse().status
             except (OSError, http.client.HTTPException):
-                return 0, b""
+                return 0
 
     def take(self):
         """The next due delivery as (attempt, site, event id), or None. One new event in ten goes to the site in focus."""
@@ -61,7 +62,7 @@ class Load:
                 return None
             self.next_event = max(self.next_event, now - 1) + 1 / self.rate
             self.sent += 1
-            return 0, self.focus if random.random() < 0.1 else random.choice(self.stack.sites), "evt_%d" % next(self.numbers)
+            return 0, self.focus if random.random() < 0.1 else random.choice(self.sites), "evt_%d" % next(NUMBERS)
 
     def send_all(self):
         while not (self.stopping and len(self.acknowledged) >= self.sent):
@@ -69,7 +70,7 @@ class Load:
                 time.sleep(0.05)
                 continue
             attempt, site, event_id = due
-            status, _ = self.deliver(site, event_id)
+            status = self.deliver(site, event_id)
             with self.lock:
                 self.responses[status] += 1
                 if 200 <= status < 300:
@@ -84,25 +85,24 @@ class Load:
     def commit_on_every_host(self, site):
         """Waits until each web host has committed a new event for a site without a spool."""
         for web in self.stack.web:
-            event_id = "evt_%d" % next(self.numbers)
-            self.stack.wait(lambda: self.deliver(site, event_id, web)[0] == 200, "a commit for %s through %s" % (site, web.name))
+            event_id = "evt_%d" % next(NUMBERS)
+            self.stack.wait(lambda: self.deliver(site, event_id, web) == 200, "a commit for %s through %s" % (site, web.name))
             with self.lock:
                 self.sent += 1
                 self.acknowledged.append((site, event_id))
 
-    def cancel(self):
-        self.stopping, self.sent = True, 0
+    def stop(self):
+        self.stopping = True
+        self.stack.wait(lambda: not any(thread.is_alive() for thread in self.threads), "the last retries")
 
     def finish(self):
         """Stops, and returns the tally. If that is clean, returns another after redelivering a sample."""
-        self.stopping = True
-        self.stack.wait(lambda: not any(thread.is_alive() for thread in self.threads), "the last retries")
+        self.stop()
         result = self.settled_tally()
         if result.lost or result.doubled or result.unknown:
             return result
         sample = {*self.acknowledged[::20], *[event for event in self.acknowledged if event[0] == self.focus][:200]}
-        for event in sample:
-            self.stack.wait(lambda: 200 <= self.deliver(*event)[0] < 300, "a redelivery")
+        in_parallel(lambda event: self.stack.wait(lambda: self.deliver(*event) == 200, "a redelivery"), sample)
         self.redelivered = len(sample)
         return self.settled_tally()
 

@@ -93,7 +93,7 @@ def run(stack, chosen):
     say("creating %d sites" % chosen.sites)
     stack.add_sites(chosen.sites)
     say("sending %d events a second" % chosen.rate)
-    load = stack_load.Load(stack, chosen.rate)
+    load = stack_load.Load(stack, chosen.rate, stack.sites)
     for fault in chosen.faults:
         load.wait_for_more(chosen.events)
         stack.wait_until_complete("a")
