@@ -63,8 +63,8 @@ class Mover:
             raise Failure("the target runs an older PostgreSQL than the source")
         if not self.source.column("SELECT datallowconn FROM pg_database WHERE datname = %s", self.site)[0]:
             raise Failure("the site's database does not allow connections")
-        if self.source.run("SELECT 1 FROM pg_replication_slots WHERE database = %s UNION SELECT 1 FROM pg_subscription"
-                           " JOIN pg_database AS d ON d.oid = subdbid WHERE datname = %s", self.site, self.site):
+        if self.source.run("SELECT 1 FROM pg_replication_slots WHERE database = %s AND slot_name !~ %s UNION SELECT 1 FROM pg_subscription"
+                           " JOIN pg_database AS d ON d.oid = subdbid WHERE datname = %s", self.site, replica.OWN_SLOTS, self.site):
             raise Failure("the site has a replication slot or subscription of its own, which cannot be moved: drop it first")
 
     def advance(self, old: str, new: str, *statements: str) -> None:
@@ -126,7 +126,7 @@ class Mover:
         copied.verify(checksums)
         step("detach the copy")
         replica.unsubscribe(copied.copy, self.id)
-        replica.drop_slots(self.source, self.site, self.id)
+        replica.drop_slots(self.source, self.site)
         replica.refresh_bindings(copied.copy)
         copied.refresh_views()
         catalog.copy_roles(self.source, self.target, self.site)
@@ -155,7 +155,7 @@ def discard_copy(target: Session, move_id: str) -> None:
 
 def unpublish(source: Session, move_id: str, site: str) -> None:
     step("remove the replication slot")
-    replica.drop_slots(source, site, move_id)
+    replica.drop_slots(source, site)
     with source.open(site) as original:
         original.run("SET LOCAL session_replication_role = replica; DROP PUBLICATION IF EXISTS " + move_id)
 
@@ -177,7 +177,7 @@ def settle(clusters: Clusters, source: Session, move_id: str) -> None:
             unpublish(source, move_id, site)  # first: the slot retains WAL, and the target may be down
             with named(clusters, target_name).connect() as target:
                 discard_copy(target, move_id)
-            replica.drop_slots(source, site, move_id)  # the copy may have created one meanwhile
+            replica.drop_slots(source, site)  # the copy may have created one meanwhile
         step("close the move")
         source.run("DELETE FROM hookonce_cluster.moves WHERE id = %s", move_id)
 

@@ -21,6 +21,8 @@ SELECT c.oid::regclass::text,
   FROM pg_class AS c
  WHERE relkind = 'r' AND relpersistence <> 't' AND c.oid >= 16384
    AND NOT EXISTS (SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e')"""
+# A move's slot and those of its initial copy. A failover can leave them on a server that later leads again.
+OWN_SLOTS = "^hookonce_move_|^pg_[0-9]+_sync_"
 SEQUENCES = "SELECT format('%I.%I', schemaname, sequencename), last_value FROM pg_sequences"
 CHECKSUM = "sum(('x' || left(md5(ROW(%s)::text), 16))::bit(64)::bigint)"
 
@@ -58,11 +60,10 @@ def unsubscribe(copy: Session, name: str) -> None:
         copy.run("SET client_min_messages = error; SET session_replication_role = replica; DROP SUBSCRIPTION %s; RESET ALL" % name)
 
 
-def drop_slots(source: Session, site: str, name: str) -> None:
-    """Drops the subscription's slot, and those of its initial copy."""
-    slots = "FROM pg_replication_slots WHERE slot_name = %s OR database = %s AND slot_name ~ '_[0-9]+_sync_[0-9]+'"
-    source.terminate("SELECT active_pid FROM (SELECT * %s) AS slots WHERE active" % slots, name, site)
-    source.run("SELECT pg_drop_replication_slot(slot_name) " + slots, name, site)
+def drop_slots(source: Session, site: str) -> None:
+    slots = "FROM pg_replication_slots WHERE database = %s AND slot_name ~ %s"
+    source.terminate("SELECT active_pid " + slots + " AND active", site, OWN_SLOTS)
+    source.run("SELECT pg_drop_replication_slot(slot_name) " + slots, site, OWN_SLOTS)
 
 
 class Replica:

@@ -87,6 +87,19 @@ def kill_sessions(leaders):
         time.sleep(0.02)
 
 
+def has_home(pid, directory):
+    with contextlib.suppress(OSError), open("/proc/%d/environ" % pid, "rb") as f:
+        return b"HOME=" + directory.encode() in f.read().split(b"\0")
+
+
+def clean_up(directory, leaders):
+    """A server that its owner had no time to announce is recognized by its HOME."""
+    kill_sessions({**leaders, **{pid: started for pid, (_, session, started) in processes().items()
+                                 if pid == session and has_home(pid, directory) and not link(pid, "exe").endswith("/postgres")}})
+    kill_postgres(directory)
+    shutil.rmtree(directory)
+
+
 class ProcessTree:
     """Root's servers run as the user postgres."""
 
@@ -143,6 +156,4 @@ class ProcessTree:
 
 
 if __name__ == "__main__":
-    kill_sessions(dict(map(int, line.split()) for line in sys.stdin))
-    kill_postgres(sys.argv[1])
-    shutil.rmtree(sys.argv[1])
+    clean_up(sys.argv[1], dict(map(int, line.split()) for line in sys.stdin))

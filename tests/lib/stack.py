@@ -63,7 +63,7 @@ class Host:
         text = text.replace("10.0.0.0/24", "LOOPBACK").replace("127.0.0.1", self.address).replace("10.0.0.", stack.network).replace("LOOPBACK", "127.0.0.0/8")
         text = re.sub(r"\b(%s)\b" % "|".join(PORTS), lambda found: str(stack.ports[found[0]]), text)
         text = OWN_PATHS.sub(self.root, text).replace("/usr/lib/postgresql/15/bin", stack.postgres_bin)
-        text = text.replace("/usr/local/bin/hookonce-cluster", stack.programs + "/hookonce_cluster.py").replace("/usr/local/bin", stack.programs)
+        text = text.replace("/usr/local/lib/hookonce/cluster", stack.programs).replace("/usr/local/bin", stack.programs)
         words = {"NAME": self.name, "ADDRESS": self.address, "CLUSTER": self.cluster, **stack.passwords}
         return re.sub("@([A-Z_]+)@", lambda found: words.get(found[1], ""), text)
 
@@ -183,7 +183,7 @@ class Stack:
 
     def start(self):
         resource.setrlimit(resource.RLIMIT_NOFILE, (min(16384, resource.getrlimit(resource.RLIMIT_NOFILE)[1]),) * 2)
-        for file in (pathlib.Path(hook.FCGI), pathlib.Path(hook.OPERATOR), *SHIPPED.glob("*.py"), *SHIPPED.glob("*.s*")):
+        for file in (pathlib.Path(hook.FCGI), pathlib.Path(hook.OPERATOR), *SHIPPED.glob("*.py"), SHIPPED / "init.sql", SHIPPED / "certificate.sh"):
             self.tree.write(self.programs + "/" + file.name, file.read_bytes(), 0o700)  # the servers' user may have no way into the checkout
         self.etcd = [EtcdHost(self, "etcd%d" % n, n) for n in (1, 2, 3)]
         self.members = {cluster: [DatabaseHost(self, "%s%d" % (cluster, n), 10 * i + n, cluster) for n in (1, 2, 3)]
@@ -192,6 +192,7 @@ class Stack:
         self.hosts = [*self.etcd, *(host for hosts in self.members.values() for host in hosts), *self.web]
         self.opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(
             context=ssl.create_default_context(cafile=self.tree.dir + "/ca/ca.crt")))
+        self.tree.write(self.programs + "/hookonce-cluster", self.web[0].shipped("hookonce-cluster.sh"), 0o700)
         self.config = self.members["a"][0].install("clusters.conf")
         for host in self.hosts:
             host.boot()
@@ -206,7 +207,7 @@ class Stack:
         return result.stdout
 
     def command(self, *arguments):
-        return [self.programs + "/hookonce_cluster.py", "--config", self.config, *arguments]
+        return [self.programs + "/hookonce-cluster", "--config", self.config, *arguments]
 
     def wait(self, test, what):
         deadline = time.monotonic() + hook.PATIENCE

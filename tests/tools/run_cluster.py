@@ -2,6 +2,7 @@
 the acknowledged events with their effects, and removes everything. Exits with 1 if an event was lost or doubled."""
 import argparse
 import signal
+import subprocess
 import sys
 import time
 
@@ -58,18 +59,35 @@ def move(stack, load):
     """moves the busiest site to the other cluster"""
     target = "b" if (load.focus, "a") in stack.locations() else "a"
     say("moving %s to cluster %s" % (load.focus, target))
-    stack.check(stack.command("move", load.focus, "--to", target))
+    command = stack.command("move", load.focus, "--to", target)
+    if (first := stack.tree.run(command)).returncode != 0:  # an overloaded machine can cause a failover
+        say("repeating the move, which failed:\n" + first.stderr)
+        stack.check(command)
     load.commit_on_every_host(load.focus)
     say("%s is on cluster %s, for both web hosts" % (load.focus, target))
 
 
-FAULTS = {fault.__name__: fault for fault in (kill, freeze, switchover, restart, move)}
+def kill_in_move(stack, load):
+    """starts that move, and kills the source's leader while the site is paused"""
+    source = dict(stack.locations())[load.focus]
+    leader = stack.leader(source)
+    mover = stack.tree.start(stack.command("move", load.focus, "--to", "b" if source == "a" else "a"), stderr=subprocess.PIPE, text=True)
+    for line in mover.stderr:
+        if line == "step: copy the tables without a key\n":
+            say("killing %s, the leader of cluster %s, during the move of %s" % (leader.name, source, load.focus))
+            leader.crash()
+    load.commit_on_every_host(load.focus)
+    say("%s is open on cluster %s" % (load.focus, dict(stack.locations())[load.focus]))
+    leader.start("patroni")
+
+
+FAULTS = {fault.__name__.replace("_", "-"): fault for fault in (kill, freeze, switchover, restart, move, kill_in_move)}
 
 
 def options():
     parser = argparse.ArgumentParser(prog="run-cluster.sh", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter,
-                                     epilog="faults:\n" + "\n".join("  %-11s%s" % (name, fault.__doc__) for name, fault in FAULTS.items()))
-    parser.add_argument("faults", nargs="*", default=["kill"], metavar="FAULT", help="injected in this order (default: kill); move adds a second cluster")
+                                     epilog="faults:\n" + "\n".join("  %-14s%s" % (name, fault.__doc__) for name, fault in FAULTS.items()))
+    parser.add_argument("faults", nargs="*", default=["kill"], metavar="FAULT", help="injected in this order (default: kill); a move adds a second cluster")
     parser.add_argument("--sites", type=int, default=10, help="5 to 300 (default: 10)")
     parser.add_argument("--rate", type=int, default=50, help="new events a second (default: 50)")
     parser.add_argument("--events", type=int, default=300, help="acknowledged events before and after each fault (default: 300)")
@@ -96,7 +114,8 @@ def run(stack, chosen):
     load = stack_load.Load(stack, chosen.rate, stack.sites)
     for fault in chosen.faults:
         load.wait_for_more(chosen.events)
-        stack.wait_until_complete("a")
+        for cluster in stack.clusters:
+            stack.wait_until_complete(cluster)
         FAULTS[fault](stack, load)
     load.wait_for_more(chosen.events)
     say("comparing by event id")
@@ -111,7 +130,7 @@ def main():
     stops = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
     for number in stops:
         signal.signal(number, lambda number, _: sys.exit(128 + number))
-    stack = Stack("ab" if "move" in chosen.faults else "a")
+    stack = Stack("ab" if {"move", "kill-in-move"} & set(chosen.faults) else "a")
     try:
         return int(run(stack, chosen))
     except AssertionError as error:

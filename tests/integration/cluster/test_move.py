@@ -85,7 +85,7 @@ class Writer(threading.Thread):
         for number, session in enumerate(itertools.cycle(self.sessions)):
             with contextlib.suppress(postgres.Refused):
                 self.committed += session.run("INSERT INTO orders (event_id) VALUES ('%d') RETURNING id, event_id" % number)
-            if self.stop.wait(0.01):
+            if self.stop.wait(0.03):
                 return
 
 
@@ -139,6 +139,8 @@ class Move(unittest.TestCase):
 
     def crash_at(self, step, target="b"):
         self.finish(self.launch("move", self.site, "--to", target, at=(step, "crash")), -signal.SIGKILL)
+        hook.wait_for(lambda: not any(sql(server, "postgres", "SELECT 1 FROM pg_stat_activity WHERE application_name ~ '^hookonce_move_[0-9a-f]+$'"
+                                          " AND backend_type = 'client backend'") for server in SERVERS))
 
     def open_on(self, user=None):
         found = []
@@ -205,7 +207,9 @@ class Move(unittest.TestCase):
 
     def test_hung_mover_loses_to_the_pause_limit(self):
         with self.writing():
-            mover = self.stopped_at("copy the tables without a key", "--max-pause", "3")
+            mover = self.stopped_at("copy the tables without a key", "--max-pause", "3600")
+            self.assertEqual(sql("a", "postgres", "UPDATE hookonce_cluster.moves SET paused_until = paused_until - interval '3600 s'"
+                                 " RETURNING paused_until BETWEEN now() - interval '10 min' AND now()"), [("t",)])
             hook.wait_for(lambda: not sql("a", "postgres", "SELECT 1 FROM hookonce_cluster.moves"), hook.PATIENCE)
             self.assertIn("exceeds --max-pause", self.resume(mover, 1))
         self.assert_settled_on("a")
