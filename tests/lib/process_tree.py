@@ -7,7 +7,6 @@ import glob
 import os
 import pwd
 import re
-import shutil
 import signal
 import subprocess
 import sys
@@ -97,7 +96,7 @@ def clean_up(directory, leaders):
     kill_sessions({**leaders, **{pid: started for pid, (_, session, started) in processes().items()
                                  if pid == session and has_home(pid, directory) and not link(pid, "exe").endswith("/postgres")}})
     kill_postgres(directory)
-    shutil.rmtree(directory)
+    subprocess.run(["rm", "-rf", directory], check=True)
 
 
 class ProcessTree:

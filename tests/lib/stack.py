@@ -29,6 +29,7 @@ SHIPPED = pathlib.Path(hook.ROOT, "httpd-conf/cluster")
 PACKAGES = "postgresql patroni python3-etcd python3-psycopg2 etcd-server haproxy pgbouncer nginx-light openssl".split()
 PORTS = ("2379", "2380", "5001", "5002", "5432", "8008", "8080")
 OWN_PATHS = re.compile(r"(?<![\w./])(?=/(?:etc/hookonce|run/|var/|dev/watchdog))")
+RESTART_ALWAYS = 'while :; do "$@"; echo "exited with $?"; sleep 1; done'  # as pgbouncer.override.conf has systemd do
 
 # Without a unique key on event_id, so that an event applied twice shows.
 APPLICATION = """
@@ -134,7 +135,7 @@ class WebHost(Host):
         self.start("haproxy", "haproxy", "-db", "-f", self.install("haproxy.cfg", lambda text: re.sub(r"(?m)^ +(user|group) haproxy\n", "", text)))
         self.stack.check(shlex.split(self.unit("hookonce-routes.service", "ExecStartPre")[0]))
         self.start("routes", *shlex.split(self.unit("hookonce-routes.service", "ExecStart")[0]))
-        self.start("pgbouncer", "pgbouncer", self.install("pgbouncer.ini"))
+        self.start("pgbouncer", "sh", "-c", RESTART_ALWAYS, "sh", "pgbouncer", self.install("pgbouncer.ini"))
         self.start("nginx", "nginx", "-e", "stderr", "-g", "daemon off;", "-c",
                    self.install("nginx.conf", lambda text: text.replace("http {", "http {" + self.localize(servers.NGINX_TEMP))))
 
@@ -153,13 +154,16 @@ class WebHost(Host):
         self.start("worker", self.stack.programs + "/hookonce", "worker", "--config", self.sites, env={"TMPDIR": self.root + "/tmp"})
 
     def add_site(self, site, database, queued):
-        mode = ["spool = /var/lib/hookonce/spool/" + site, "[endpoint shop]", "mode = async"] if queued else ["[endpoint shop]"]
+        mode = ["spool = /var/lib/hookonce/spool/" + site, "[endpoint shop]", "mode = async"] if queued else ["idle_poll = 10m", "[endpoint shop]"]
         lines = [database, *mode, "path = /webhooks/stripe", "provider = stripe", "secret = whsec_" + site]
         self.tree.write("%s/%s.conf" % (self.sites, site), OWN_PATHS.sub(self.root, "\n".join(lines) + "\n"))
 
     def sql(self, site, text):
         """Through this host's PgBouncer, as the site's role."""
         return postgres.Connection(OWN_PATHS.sub(self.root, self.stack.databases[site].split("=", 1)[1])).run(text)
+
+    def pooler_restarts(self):
+        return pathlib.Path(self.root, "var/log/pgbouncer.log").read_text(errors="replace").count("exited with")
 
     def reaches(self, site):
         with contextlib.suppress(postgres.Refused):

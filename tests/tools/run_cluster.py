@@ -120,6 +120,8 @@ def run(stack, chosen):
     load.wait_for_more(chosen.events)
     say("comparing by event id")
     tally = load.finish()
+    if restarts := sum(web.pooler_restarts() for web in stack.web):
+        say("PgBouncer crashed and was restarted %d times; see src/doc/scaling.md" % restarts)
     print_tally(load, tally)
     return bool(tally.lost or tally.doubled or tally.unknown)
 
@@ -134,7 +136,8 @@ def main():
     try:
         return int(run(stack, chosen))
     except AssertionError as error:
-        return "make run-cluster: %s" % error
+        print("make run-cluster: %s" % error, file=sys.stderr)
+        return 1
     finally:
         for number in stops:
             signal.signal(number, signal.SIG_IGN)
