@@ -3,6 +3,7 @@
 A stale route is harmless: a move leaves no database of the site's name on its source.
 """
 import json
+import math
 import os
 import threading
 import time
@@ -11,6 +12,9 @@ from pathlib import Path
 from clusters import ERRORS, Cluster, Clusters, Session, quote, report
 
 INTERVAL = 0.5  # seconds between queries to a cluster
+# How many seconds an entry outlives its listing, because no cluster lists a site in the middle of a switch.
+# Routes stay for good: PgBouncer 1.24 can crash when a reload removes a database that clients are using.
+GRACE = {"sites": math.inf, "logins": 10}
 Listing = dict[str, dict[str, str]]  # "sites": name to PgBouncer's connection string; "logins": role to password hash
 
 
@@ -104,13 +108,19 @@ def saved(directory: Path) -> Listing:
 def follow(clusters: Clusters, directory: Path, socket: Path) -> None:
     os.umask(0o077)
     routes, changed, loaded = saved(directory), threading.Event(), False
+    listed = routes
+    seen = {(kind, name): time.monotonic() for kind in routes for name in routes[kind]}
     watchers = [Watcher(cluster, routes, changed) for cluster in clusters.values()]
     for watcher in watchers:
         watcher.start()
     while True:
-        changed.wait(None if loaded else 2)
-        changed.clear()
-        merged = {kind: merge(watchers, kind, routes[kind]) for kind in routes}
+        if changed.wait(2):
+            changed.clear()
+            listed = {kind: merge(watchers, kind, routes[kind]) for kind in routes}
+        now = time.monotonic()
+        seen.update({(kind, name): now for kind in listed for name in listed[kind]})
+        merged = {kind: {name: value for name, value in (routes[kind] | listed[kind]).items() if now - seen[kind, name] < GRACE[kind]}
+                  for kind in routes}
         if merged != routes or not loaded:
             routes = merged
             write(directory, routes)
