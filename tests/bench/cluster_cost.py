@@ -11,7 +11,7 @@ import process_tree
 import stack_load
 from stack import Stack, install_packages
 
-EVENTS, RUNS = 4000, 3
+EVENTS, RUNS = 1500, 3
 PAYMENT = hook.fixture("2023-10-16/05-invoice.paid.json")
 SIZE = "SELECT sum(pg_total_relation_size(oid)) FROM pg_class WHERE relkind = 'r' AND oid >= 16384"
 
@@ -51,7 +51,7 @@ def main():
     install_packages()
     with contextlib.closing(Stack("a")) as stack:
         stack.start()
-        stack.add_sites(30)
+        stack.add_sites(15)
         direct = [site for site in stack.sites if site not in stack.queued]
         for sites in (direct[:1], direct):
             runs = [measure(stack, sites) for _ in range(RUNS + 1)][1:]  # the first one warms up

@@ -13,6 +13,8 @@ import sys
 import tempfile
 import time
 
+DSM_CONTROL_MAGIC = 0x9a503d32
+
 
 def status(pid):
     """(parent, session, start time) of a live process, otherwise None."""
@@ -46,6 +48,15 @@ def postgres_below(directory):
     return [pid for pid in working_in(directory) if link(pid, "exe").endswith("/postgres")]
 
 
+def segments_listed_in(file):
+    """A server's control segment lists its other segments, including those that no process maps at the moment."""
+    with contextlib.suppress(OSError), open(file, "rb") as f:
+        if f.read(4) == DSM_CONTROL_MAGIC.to_bytes(4, sys.byteorder):
+            handles = set(memoryview(f.read()).cast("I"))
+            return [name for name in glob.glob("/dev/shm/PostgreSQL.*") if int(name.split(".")[1]) in handles]
+    return []
+
+
 def shared_memory(pids):
     """The files in /dev/shm and the System V ids that these processes map."""
     files, ids = set(), set()
@@ -54,7 +65,7 @@ def shared_memory(pids):
             text = f.read()
             files.update(re.findall(r"/dev/shm/PostgreSQL\.\d+", text))
             ids.update(re.findall(r"(\d+) +/SYSV", text))
-    return files, ids
+    return files.union(*map(segments_listed_in, files)), ids
 
 
 def kill_postgres(directory):

@@ -67,7 +67,7 @@ class Load:
     def send_all(self):
         while not (self.stopping and len(self.acknowledged) >= self.sent):
             if not (due := self.take()):
-                time.sleep(0.05)
+                time.sleep(random.uniform(0, 0.4))
                 continue
             attempt, site, event_id = due
             status = self.deliver(site, event_id)
