@@ -18,7 +18,7 @@ TEST_PROGRAMS = ("/tests", "/nomem", "-faults/hookonce.fcgi")
 
 # These start first, so that no worker is left alone with one at the end. The others follow by file size.
 # xdist queues a second file behind one with at most two tests left, so the files of the second line are short.
-LONGEST = ("test_memory", "test_fault_injection", "test_debian_package", "test_tarball", "test_web_servers",
+LONGEST = ("test_stack", "test_move", "test_memory", "test_fault_injection", "test_debian_package", "test_tarball", "test_web_servers",
            "test_criterion", "test_dispatch", "test_response_counts", "test_connections",
            "test_sdk_oracles", "test_soak", "test_release8", "test_release12", "test_release6", "test_install", "test_crash",
            "test_never_lost", "test_findings", "test_example_handlers", "test_signature_schemes", "test_worker", "test_spool",
