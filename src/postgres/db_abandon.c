@@ -13,6 +13,7 @@ enum {
     LIFETIME_SECONDS = 5,
     ROUNDS = 3, /* the backend may be between two transactions, or no connection slot free yet */
     PAUSE_MS = 100,
+    PID_MAX = 1 << 22, /* on Linux */
 };
 
 /* Terminates the backend that holds the session's marker. A pid would not do: a pooler reassigns
@@ -23,8 +24,15 @@ static const char terminate_sql[] = "SET LOCAL role TO NONE;\n"
                                     " WHERE locktype = 'advisory' AND objsubid = 1 AND granted\n"
                                     "   AND (classid::bigint << 32 | objid::bigint) = %" PRId64;
 
-/* A cancel request needs no connection slot. It precedes the close, after which a pooler could not
- * route it. */
+/* PgBouncer names a random number as the backend's pid. */
+static bool is_behind_pooler(const struct db *db)
+{
+    int pid = db->pq->PQbackendPID(db->abandoned);
+
+    return pid < 0 || pid > PID_MAX;
+}
+
+/* A cancel request needs no connection slot. */
 static void cancel_statement(const struct db *db)
 {
     PGcancel *cancel = db->pq->PQgetCancel(db->abandoned);
@@ -46,7 +54,9 @@ static void run_blocking(const struct db *db, const char *sql)
         db->pq->PQclear(result);
 }
 
-/* Cancels, then terminates: a function can trap the cancellation. */
+/* Cancels, then terminates: a function can trap the cancellation. A pooler gets no cancel request:
+ * one for a hung server crashes PgBouncer 1.18, and closing the connection frees its slot anyway.
+ */
 static void end_backend(void *session)
 {
     struct db *db = session;
@@ -54,7 +64,8 @@ static void end_backend(void *session)
 
     snprintf(sql, sizeof(sql), terminate_sql, db->marker);
     db_on_stall(db, NULL, NULL); /* it belongs to the parent */
-    cancel_statement(db);
+    if (!is_behind_pooler(db))
+        cancel_statement(db);
     db->pq->PQfinish(db->abandoned);
     db_until(db, clock_ms() + LIFETIME_SECONDS * 1000);
     for (int round = 0; round < ROUNDS && !db_denied(db); round++) {

@@ -318,6 +318,8 @@ MUTANTS = {
          ["sites/test_breaker.py::Site::test_one_slow_event_opens_nothing"]),
         ("a pooler is blamed for its server", [("src/postgres/db_session.c", "return db->silent;", "return db->silent || true;")],
          ["sites/test_breaker.py::Server::test_a_pooler_is_not_blamed"]),
+        ("a hung server crashes the pooler", [("src/postgres/db_abandon.c", "if (!is_behind_pooler(db))", "if (!is_behind_pooler(db) || true)")],
+         ["sites/test_breaker.py::Server::test_a_pooler_survives_a_frozen_server"]),
         ("hung sites hold every process", [("src/inbox/breaker.c", "|| pool_needs_process(b, waited_ms)", "|| (false && pool_needs_process(b, waited_ms))")],
          ["sites/test_breaker.py::Bulkhead::test_sites_that_hang_together"]),
         ("a connection keeps another site's schema", [("src/postgres/db_session.c", "memcpy(moved.schema, db->schema, sizeof(moved.schema));", "")],

@@ -1,7 +1,10 @@
 """Guarantee 7: a hung site or database server blocks no other site, and nothing is lost or doubled meanwhile."""
 import concurrent.futures
+import os
 import pathlib
+import signal
 import socket
+import time
 
 import hook
 import pool_case
@@ -150,6 +153,25 @@ class Server(Case):
         self.assertNotIn("circuit breaker", response.log)
         pooler.command("RESUME " + self.db.name)
         self.recover(pool, paused[0])
+
+    @hook.slow
+    def test_a_pooler_survives_a_frozen_server(self):
+        """PgBouncer 1.18 crashes if a cancel request outlives its client, and then all sites are down."""
+        pooler = Pooler(hook.SERVER + "/sock")
+        self.addCleanup(pooler.close)
+        site = self.site("site", pooler.url(self.db.name), endpoint=BRIEF)
+        pool = self.shared_pool(1, site)
+        with open(self.db.one("SHOW data_directory") + "/postmaster.pid") as f:
+            frozen = [int(f.readline()), int(hook.psql(pooler.url(self.db.name), "SELECT pg_backend_pid()")[0][0])]
+        for pid in frozen:
+            os.kill(pid, signal.SIGSTOP)
+        try:
+            self.assertAnswer(self.pay(pool, site), 503, "database_timeout")
+            time.sleep(6)  # the lifetime of the process that ends the backend
+        finally:
+            for pid in frozen:
+                os.kill(pid, signal.SIGCONT)
+        self.until("status=200", lambda: self.pay(pool, site) if pooler.process.poll() is None else self.fail("PgBouncer crashed"))
 
 
 class Bulkhead(Case):
