@@ -55,7 +55,7 @@ class Failures(Signals):
 
     def next_minute(self):
         """Sets the three times in the header of plain CGI's file back."""
-        path, = glob.glob(self.env["TMPDIR"] + "/hookonce-*/*")
+        path, = glob.glob(self.env["TMPDIR"] + "/hookonce-*/" + 16 * "[0-9a-f]")
         with open(path, "r+b") as f:
             fcntl.flock(f, fcntl.LOCK_EX)
             f.seek(8)

@@ -321,7 +321,7 @@ class PlainCgi(Counted):
         body = hook.paid("evt_1")
         self.assertAnswer(self.cgi(body), 200, "processed")
         folder = os.path.join(self.dir, "hookonce-%d" % os.getuid())
-        path, = (os.path.join(folder, name) for name in os.listdir(folder))
+        path, = (os.path.join(folder, name) for name in os.listdir(folder) if "-" not in name)  # not the circuit breakers' files
         self.assertEqual(os.stat(path).st_mode & 0o777, 0o600)
         for content in (b"", b"x", os.urandom(100), os.urandom(5000)):
             with open(path, "wb") as f:
