@@ -54,16 +54,16 @@ MAN = src/man/hookonce.1 src/man/hookonce.conf.5 src/man/hookonce.fcgi.8 src/man
 PRESETS = $(addsuffix .conf,$(sort $(basename $(wildcard src/conf/presets/*.conf))))
 MIGRATIONS = $(sort $(wildcard db/0*.sql))
 
-# Debian's packages: to build and run it, and further ones to test it (libinih-dev builds earlier releases).
-PACKAGES = gcc libc6-dev pkg-config libfcgi-dev libpq-dev libssl-dev libjson-c-dev \
-	libcurl4-openssl-dev postgresql lighttpd
-TEST_PACKAGES = libcriterion-dev libinih-dev python3 python3-pytest python3-pytest-xdist curl pgbouncer faketime \
-	apache2 libapache2-mod-fcgid nginx-light spawn-fcgi \
-	multiwatch valgrind strace procps prometheus clang-format clang-tidy cppcheck shellcheck flake8 mandoc systemd mmdebstrap \
-	dpkg-dev openssl php-cli jq python3-aiosmtpd
-
-LINT_PACKAGES = mypy php-codesniffer
-DEB_PACKAGES = debhelper dpkg-dev fakeroot lintian
+# Debian's packages, by what uses them (libinih-dev builds earlier releases for the upgrade tests).
+BUILD_PACKAGES = gcc libc6-dev pkg-config libfcgi-dev libpq-dev libssl-dev libjson-c-dev libcurl4-openssl-dev
+PACKAGES = $(BUILD_PACKAGES) postgresql lighttpd
+TEST_PACKAGES = libcriterion-dev libinih-dev python3 python3-pytest python3-pytest-xdist python3-aiosmtpd \
+	apache2 libapache2-mod-fcgid nginx-light spawn-fcgi pgbouncer prometheus systemd \
+	curl faketime git strace procps mandoc openssl php-cli jq
+SLOW_PACKAGES = chromium php-pgsql python3-django python3-psycopg2 valgrind multiwatch mmdebstrap
+STYLE_PACKAGES = python3 clang-format shellcheck flake8 mandoc
+LINT_PACKAGES = $(STYLE_PACKAGES) clang-tidy cppcheck mypy php-cli php-codesniffer
+DEB_PACKAGES = $(BUILD_PACKAGES) build-essential debhelper fakeroot lintian
 
 # Targets that first install packages then build on every core, unless -j says otherwise.
 SUBMAKE = $(MAKE) --no-print-directory -s $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc))
@@ -147,7 +147,8 @@ $(B):
 
 -include $(wildcard $(B)/*.d $(B)/*/*.d $(B)/*/*/*.d)
 
-run: deps ## install dependencies, build, and run a local demo
+run: ## install dependencies, build, and run a local demo
+	@tests/packages.sh $(if $(DATABASE_URL),$(PACKAGES:postgresql=postgresql-client),$(PACKAGES))
 	@+$(SUBMAKE) all
 	@tests/tools/demo.sh
 
@@ -167,9 +168,8 @@ test-slow: test-programs slow-deps ## run the slow tests: fault injection, web s
 test-all: test-programs slow-deps ## run all tests
 	@B=$(B) $(PYTEST) $(SUITES)
 
-# The browser, and what the examples of src/doc need.
 slow-deps:
-	@tests/packages.sh chromium git php-pgsql python3-django python3-psycopg2
+	@tests/packages.sh $(SLOW_PACKAGES)
 
 test-programs: test-deps
 	@+$(SUBMAKE) all faults $(B)/tests $(B)/nomem
@@ -190,7 +190,7 @@ DIST_CC = gcc --sysroot=$(DIST)/inside/root -B$(DIST_LIB) -L$(DIST_LIB) -L$(DIST
 LOADED = $(shell sed -n 's/^ *X(\(PQ[a-zA-Z]*\|curl_[a-z_]*\)).*/-Wl,-u,\1,--export-dynamic-symbol=\1/p' src/postgres/pq.h src/http/web_curl.h)
 
 dist: ## build a self-contained archive for any x86-64 Linux since 2018
-	@tests/packages.sh $(PACKAGES) make dpkg-dev mandoc
+	@tests/packages.sh $(BUILD_PACKAGES) make dpkg-dev mandoc
 	@test -e $(DIST)/inside/whole || httpd-conf/packaging/tarball/root.sh $(DIST)/inside
 	@+$(SUBMAKE) B=$(DIST) CC="$(DIST_CC)" PQ_CFLAGS="-I$(DIST)/inside/root/usr/include/postgresql" \
 		JSON_CFLAGS= LDFLAGS="-s -Wl,--wrap=scram_SaltedPassword $(LOADED)" \
@@ -222,7 +222,7 @@ asan-programs: test-deps
 		SAN='-fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer' \
 		all faults build-asan/tests
 
-asan: asan-programs ## run all tests, or SUITES=tests/unit, under AddressSanitizer and UBSan
+asan: asan-programs $(if $(filter quick,$(TESTS)),,slow-deps) ## run all tests, or SUITES=tests/unit, under AddressSanitizer and UBSan
 	@B=build-asan $(PYTEST) $(SELECT_$(TESTS)) $(SUITES)
 
 # PG="13 19" selects major versions, SUITES=tests/unit selects tests.
@@ -231,7 +231,7 @@ matrix: test-deps ## run the database tests on each PostgreSQL major version fro
 	@B=$(B) SUITES="$(SUITES)" tests/tools/matrix.sh $(PG)
 
 debian: ## build and test on the other Debian release, 12 or 13 (up to 15 minutes)
-	@tests/tools/debian.sh $(PACKAGES) $(filter-out clang-tidy cppcheck,$(TEST_PACKAGES))
+	@tests/tools/debian.sh $(PACKAGES) $(TEST_PACKAGES) $(STYLE_PACKAGES)
 
 # TIME in seconds; SEED reproduces a run.
 soak: test-deps ## run random deliveries and crashes for an hour, then verify the ledger
@@ -255,7 +255,7 @@ coverage: test-deps ## report line coverage of the fuzz corpus
 	@B=build-cov tests/fuzz/run.sh 0
 
 # MUTANTS="3 spool" selects by group number or by word.
-mutants: test-deps ## run mutation tests: breaking a guarantee must fail a test
+mutants: test-deps slow-deps ## run mutation tests: breaking a guarantee must fail a test
 	@+$(SUBMAKE) all $(B)/tests
 	@python3 tests/tools/mutants.py $(B) $(MUTANTS)
 
@@ -289,7 +289,11 @@ $(B)/empty.fcgi: tests/bench/empty.c
 $(B)/connect: tests/bench/connect.c
 	$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(FCGI_LIBS) $(LIBS) -lpq
 
-lint: check-roles check-format check-headers check-layers check-man check-tidy check-paths check-scripts check-types check-php check-javascript check-words ## run the style checks and static analysis
+CHECKS = check-roles check-format check-headers check-layers check-man check-tidy check-paths check-scripts \
+	check-types check-php check-javascript check-words
+
+lint: lint-deps ## run the style checks and static analysis
+	@+$(SUBMAKE) $(CHECKS)
 
 # Word splitting is intentional (SC2046).
 check-scripts:
@@ -310,7 +314,7 @@ check-javascript: lint-deps
 	PYTHONPATH=tests/lib python3 -B tests/tools/eslint.py
 
 lint-deps:
-	@tests/packages.sh $(LINT_PACKAGES)
+	@tests/packages.sh $(BUILD_PACKAGES) $(LINT_PACKAGES)
 
 check-words:
 	@python3 tests/tools/words.py
@@ -381,10 +385,10 @@ deb: ## build a Debian package, in build/deb
 	@tests/packages.sh $(DEB_PACKAGES)
 	@httpd-conf/packaging/debian/build.sh $(B)/deb
 
-deps: ## install build and runtime dependencies (Debian, root or sudo)
-	@tests/packages.sh $(PACKAGES)
+deps: ## install the build dependencies, and PostgreSQL and a web server if there is none
+	@tests/packages.sh $(BUILD_PACKAGES) postgresql httpd
 
-test-deps: ## install test and lint dependencies too
+test-deps: ## install what make test needs
 	@tests/packages.sh $(PACKAGES) $(TEST_PACKAGES)
 
 clean: ## remove the build directories

@@ -38,7 +38,11 @@ dir=$(readlink -m "$2")
 data=$dir/data
 sock=$dir/sock
 bin=${PGBIN:-$(ls -d /usr/lib/postgresql/*/bin 2>/dev/null | sort -V | tail -n 1)}
-[ -n "$bin" ] || bin=$(dirname "$(command -v initdb)")
+[ -n "$bin" ] || [ "$1" = folder ] || bin=$(command -v initdb) || {
+    echo "PostgreSQL's initdb was not found: install the server, or set PGBIN to its directory" >&2
+    exit 1
+}
+bin=${bin%/initdb}
 
 as_pg() {
     if [ "$(id -u)" = 0 ]; then
