@@ -11,11 +11,16 @@ SYSUSERSDIR ?= $(PREFIX)/lib/sysusers.d
 
 # Build variables: CC, OPT, WERROR= (to accept a newer compiler's warnings), B; and CPPFLAGS,
 # CFLAGS and LDFLAGS, which are appended to the defaults.
+ifeq ($(origin CC),default)
 CC = gcc
+endif
 OPT = -O2 -g
 WERROR = -Werror
 B = build
-WARN = -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes $(WERROR)
+WARN = -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes $(WERROR) $(CC_WARN)
+# Table rows omit optional members after a designated one, which only clang reports.
+CLANG_WARN = -Wno-missing-field-initializers
+CC_WARN := $(if $(findstring clang,$(shell $(CC) --version 2>/dev/null)),$(CLANG_WARN))
 HARDEN = -fstack-protector-strong -fstack-clash-protection -fPIE \
 	$(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-D_FORTIFY_SOURCE=2)
 HARDEN_LD = -pie -Wl,-z,relro -Wl,-z,now -Wl,--as-needed
@@ -333,15 +338,16 @@ check-headers:
 check-layers: $(B)/hookonce.a
 	@tests/tools/layers.sh $< $(PARTS)
 
+# clang-tidy also reports the warnings that make CC=clang would.
 check-tidy: $(B)/migrations.c
 	cppcheck -q --std=c11 --error-exitcode=1 --inline-suppr --enable=warning,performance,portability \
 		-Iinclude $(ALL_CPPFLAGS) src
 	@ls $(SOURCES) | xargs -P 2 -n 8 sh -c 'clang-tidy --quiet --warnings-as-errors="*" "$$@" -- \
-		$(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) -std=c11 2>/dev/null' clang-tidy
+		$(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) -std=c11 $(WARN) $(CLANG_WARN) 2>/dev/null' clang-tidy
 
 # GCC's static analyzer: leaks and use after free.
 check-paths:
-	@+$(SUBMAKE) B=build-paths OPT='-O1 -fanalyzer' all
+	@+$(SUBMAKE) B=build-paths CC=gcc OPT='-O1 -fanalyzer' all
 
 # What is installed, as MODE:FILE:PLACE. Programs are copied; texts, which name /usr/local, get the folders' real names.
 # httpd-conf is installed flat, without packaging/; REAL_NAMES adjusts the paths in the guides.

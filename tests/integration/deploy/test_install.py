@@ -79,6 +79,12 @@ class Install(unittest.TestCase):
             with open(program) as f:
                 self.assertEqual(f.read(), "the earlier one")
 
+    def test_compiler_from_the_environment(self):
+        with tempfile.TemporaryDirectory() as folder:
+            plan = subprocess.check_output(["make", "-n", "-C", hook.ROOT, "B=" + folder, folder + "/common/buf.o"], text=True,
+                                           env={"PATH": os.environ["PATH"], "CC": "other-cc"})
+        self.assertRegex(plan, "(?m)^other-cc .* -c ")
+
     def test_flags(self):
         """CPPFLAGS, CFLAGS and LDFLAGS of the caller stand beside ours, by the environment as dpkg gives them and on the command line."""
         for env, args in (({"CPPFLAGS": "-DA1", "CFLAGS": "-g0", "LDFLAGS": "-Wl,-O1"}, ()), ({}, ("CPPFLAGS=-DA1", "CFLAGS=-g0", "LDFLAGS=-Wl,-O1"))):
