@@ -7,6 +7,7 @@ import hook
 CONF = os.path.join(hook.ROOT, "httpd-conf/systemd")
 RESPONDER, WORKER, DISPATCH = (os.path.join(CONF, n) for n in (
     "hookonce-fcgi@.service", "hookonce-worker.service", "hookonce-dispatch.service"))
+DASHBOARD = os.path.join(CONF, "hookonce-page@.service")  # has no filter
 TIMED = [os.path.join(CONF, "hookonce-%s.service" % n) for n in ("drain", "check", "purge", "reconcile@", "alerts")]
 
 

@@ -44,6 +44,11 @@ void doctor_clock(struct doctor *d);
 /* Checks handlers, programs, the API key and the purge. */
 void doctor_inbox(struct doctor *d, struct db *db, const struct conf *conf);
 
+/* Checks that the web server runs, and that it and the running units start at boot. Does nothing
+ * without systemd, or for a configuration outside /etc. Call it before dropping root: only root can
+ * query a systemd that has no D-Bus. */
+void doctor_services(struct doctor *d, const char *path);
+
 /* Checks where the spool is placed. */
 void doctor_spool(struct doctor *d, const struct conf *conf);
 

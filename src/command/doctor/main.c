@@ -20,12 +20,7 @@ static enum status take_user(struct doctor *d, const struct command *c, const ch
     const char *name = c->value[USER];
 
     if (geteuid() != 0)
-        return name == NULL
-                   ? ST_OK
-                   : cmd_fail(
-                         ST_USAGE,
-                         "--user requires root: run sudo hookonce doctor, or sudo -u %s hookonce doctor",
-                         name);
+        return ST_OK;
     if (name == NULL && user_of_file(path, found))
         name = found;
     if (name != NULL && !user_become(name))
@@ -52,6 +47,7 @@ static enum status examine(struct command *c)
         conf_find(&lookup, found);
         path = found;
     }
+    doctor_services(&d, path);
     if (take_user(&d, c, path) != ST_OK)
         return ST_USAGE;
     health_init(&d.health);
@@ -81,6 +77,11 @@ static enum status examine(struct command *c)
 
 static enum status doctor_options(struct command *c)
 {
+    if (c->value[USER] != NULL && geteuid() != 0)
+        return cmd_fail(
+            ST_USAGE,
+            "--user requires root: run sudo hookonce doctor, or sudo -u %s hookonce doctor",
+            c->value[USER]);
     return c->count <= 1 ? ST_OK : cmd_fail(ST_USAGE, "doctor takes at most one URL");
 }
 

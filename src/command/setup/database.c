@@ -7,9 +7,11 @@
 #include "cli/migrate.h"
 #include "common/clock.h"
 #include "postgres/db_place.h"
+#include "service.h"
 
 #include <pwd.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -17,6 +19,12 @@
 #define ADMIN "postgres" /* the server's administrator, as system user and as role */
 
 enum { SECONDS = 600 };
+
+static enum status connect_to(struct db *db)
+{
+    db_until(db, clock_ms() + SECONDS * 1000);
+    return db_ready(db);
+}
 
 /* Opens a session for making things. Reports failures unless quiet. */
 static enum status open_url(const char *url, const char *schema, struct db **db, bool quiet)
@@ -27,8 +35,7 @@ static enum status open_url(const char *url, const char *schema, struct db **db,
     if (*db == NULL)
         return cmd_fail(status, "out of memory");
     db_set_schema(*db, schema);
-    db_until(*db, clock_ms() + SECONDS * 1000);
-    status = db_ready(*db);
+    status = connect_to(*db);
     if (status == ST_OK)
         return ST_OK;
     if (!quiet)
@@ -193,9 +200,54 @@ static bool same_database(const struct setup *s, const struct conf *conf,
             strcmp(wanted.user, place->user) == 0);
 }
 
+static const char *database_url(const struct setup *s, const struct conf *conf)
+{
+    return conf != NULL ? conf->database : s->database;
+}
+
+bool setup_database_is_local(const struct setup *s, const struct conf *conf)
+{
+    struct db_place place;
+
+    return read_place(s, database_url(s, conf), &place) && place.host[0] == '\0' &&
+           getenv("PGHOST") == NULL;
+}
+
+static bool is_socket(const struct db_place *place)
+{
+    return place->host[0] == '\0' || place->host[0] == '/';
+}
+
+/* make deps leaves a PostgreSQL that it installed disabled. */
+static bool start_server(const struct setup *s, const struct conf *conf)
+{
+    if (!s->root || s->dry || conf != NULL || !setup_database_is_local(s, conf) ||
+        !service_is_disabled("postgresql") || !service_enable("postgresql"))
+        return false;
+    printf("%-14s%s\n", "started", "PostgreSQL, and enabled it at boot");
+    return true;
+}
+
+/* A refused login counts as a response: the role and the database may not exist yet. */
+enum status setup_reach_database(const struct setup *s, const struct conf *conf)
+{
+    const char *url = database_url(s, conf);
+    struct db_place place;
+    struct db *db = read_place(s, url, &place) ? db_new(url) : NULL;
+    bool down = db != NULL && connect_to(db) == ST_DB_DOWN && !start_server(s, conf);
+
+    if (down)
+        (void)cmd_db_fail(db, ST_DB_DOWN);
+    if (down && is_socket(&place))
+        (void)cmd_fail(ST_DB_DOWN, "install and start PostgreSQL, then run setup again: "
+                                   "sudo systemctl enable --now postgresql");
+    db_free(db);
+    return down ? ST_DB_DOWN : ST_OK;
+}
+
 enum status setup_database(const struct setup *s, const struct conf *conf)
 {
-    const char *url = conf != NULL ? conf->database : s->database;
+    const char *url = database_url(s, conf);
     const char *schema = conf != NULL ? conf->schema : s->schema;
     struct db_place place;
     struct db *db;
@@ -209,7 +261,7 @@ enum status setup_database(const struct setup *s, const struct conf *conf)
                         "%s uses a different database or schema: omit --database and --schema, "
                         "or specify a new file with --config",
                         s->conf);
-    if (s->root && (place.host[0] == '\0' || place.host[0] == '/')) /* a Unix socket */
+    if (s->root && is_socket(&place))
         return make_as_admin(s, &place, schema);
     status = open_url(url, schema, &db, false);
     if (status != ST_OK)

@@ -264,3 +264,38 @@ enum status setup_files(const struct setup *s, const struct conf *old)
     buf_wipe(&text); /* may hold a password */
     return status;
 }
+
+/* Inserts the key at the top, below a first line that is a comment. */
+static enum status add_operator(const struct setup *s)
+{
+    struct buf old, text;
+    enum status status = read_old(s, &old);
+
+    buf_init_secret(&text, TEXT_MAX);
+    if (status == ST_OK && old.len > 0) {
+        size_t head = old.data[0] == '#' ? lines_length(old.data, 1) : 0;
+
+        buf_add(&text, old.data, head);
+        buf_format(&text, "dashboard_operators = %s\n%s", s->login, old.data + head);
+        status = buf_failed(&text) ? ST_NOMEM : setup_write(s, s->conf, &text, 0640);
+    }
+    buf_wipe(&old);
+    buf_wipe(&text);
+    return status;
+}
+
+enum status setup_operator(const struct setup *s)
+{
+    struct conf *conf = NULL;
+    enum status status = setup_there(s, &conf);
+
+    if (status == ST_OK && conf != NULL && conf->page_operators != NULL) {
+        setup_kept(s, "dashboard_operators = %s; other logins are read-only", conf->page_operators);
+    } else if (status == ST_OK) {
+        status = s->dry ? ST_OK : add_operator(s);
+        if (status == ST_OK)
+            setup_made(s, "dashboard_operators = %s in %s", s->login, s->conf);
+    }
+    conf_free(conf);
+    return status;
+}

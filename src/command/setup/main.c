@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { PROVIDER, PATH, SECRET, SERVER, DATABASE, SCHEMA, ENDPOINT, USER, FORWARD, DRY_RUN };
+enum { PROVIDER, PATH, SECRET, SERVER, DATABASE, SCHEMA, ENDPOINT, USER, FORWARD, LOGIN, DRY_RUN };
 static const struct cmd_option options[] = {
     [PROVIDER] = {"provider", "NAME", "webhook provider (default: stripe)"},
     [PATH] = {"path", "PATH", "URL path of the endpoint (default: /webhooks/PROVIDER)"},
@@ -22,9 +22,12 @@ static const struct cmd_option options[] = {
     [ENDPOINT] = {"endpoint", "NAME", "endpoint name (default: the provider's name)"},
     [USER] = {"user", "NAME", "system user for the services (default: hookonce)"},
     [FORWARD] = {"forward", "URL", "forward events to this route of your application"},
+    [LOGIN] = {"login", "NAME", "dashboard login to create, or none (default: admin)"},
     [DRY_RUN] = {"dry-run", NULL, "show what would be created, and change nothing"},
     {0},
 };
+
+enum { LOGIN_MAX = 64 };
 
 /* Holds the texts to which struct setup points. */
 struct answers {
@@ -115,17 +118,42 @@ static enum status take_path(const struct command *c, struct setup *s, struct an
 
 static enum status take_server(const struct command *c, struct setup *s, struct answers *a)
 {
-    const char *usual = setup_server_name(setup_server(NULL));
+    const struct web_server *detected = web_server_detect();
+    const char *usual = detected != NULL ? detected->name : "none";
     enum status status =
         setup_answer(c, SERVER, "Web server (lighttpd, apache, nginx, none)", usual, a->server);
 
     if (status != ST_OK)
         return status;
-    s->server = setup_server(a->server);
+    s->server = web_server_named(a->server);
     return s->server != NULL || strcmp(a->server, "none") == 0
                ? ST_OK
                : cmd_fail(ST_USAGE, "unknown server %s: use lighttpd, apache, nginx or none",
                           a->server);
+}
+
+/* The shipped units and snippets serve /etc/hookonce.conf. An existing installation gets a
+ * dashboard only on request. */
+static enum status take_login(const struct command *c, struct setup *s)
+{
+    static const char allowed[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@";
+    const char *login = c->value[LOGIN];
+    bool possible = s->root && !s->named && s->server != NULL;
+    bool shadowed = strncmp(s->path, "/hooks", strlen("/hooks")) == 0; /* by the dashboard */
+
+    if (login == NULL && possible && !shadowed && access(s->conf, F_OK) != 0)
+        login = "admin";
+    if (login == NULL || strcmp(login, "none") == 0)
+        return ST_OK;
+    if (login[0] == '\0' || login[strspn(login, allowed)] != '\0' || strlen(login) > LOGIN_MAX)
+        return cmd_fail(ST_USAGE, "--login takes up to %d letters, digits, ., _, - and @",
+                        LOGIN_MAX);
+    if (!possible)
+        return cmd_fail(ST_USAGE, "--login needs root, a web server and /etc/hookonce.conf: "
+                                  "see guides/dashboard.md for other installations");
+    s->login = login;
+    return ST_OK;
 }
 
 /* Writes a local database's name as a URL, and a connection string unchanged. */
@@ -270,22 +298,22 @@ static enum status take_user(const struct command *c, struct setup *s, struct an
                      s->conf, s->user);
 }
 
-static enum status make_all(const struct setup *s)
+static enum status make_all(const struct setup *s, const struct conf *conf)
 {
-    struct conf *conf = NULL;
     enum status status = s->root ? setup_user(s) : ST_OK;
 
-    if (status == ST_OK)
-        status = setup_there(s, &conf);
     if (status == ST_OK)
         status = setup_database(s, conf);
     if (status == ST_OK)
         status = setup_files(s, conf);
     if (status == ST_OK)
         status = setup_web(s);
+    if (status == ST_OK && s->login != NULL)
+        status = setup_operator(s);
+    if (status == ST_OK && s->login != NULL)
+        status = setup_login(s);
     if (status == ST_OK)
-        setup_left(s, s->path);
-    conf_free(conf);
+        setup_left(s, conf);
     return status;
 }
 
@@ -293,6 +321,7 @@ static enum status setup_run(struct command *c)
 {
     static struct answers answers;
     struct setup setup = {0};
+    struct conf *conf = NULL;
     enum status status;
 
     if (!c->yes && !ask_can())
@@ -312,11 +341,18 @@ static enum status setup_run(struct command *c)
     if (status == ST_OK)
         status = take_server(c, &setup, &answers);
     if (status == ST_OK)
+        status = take_login(c, &setup);
+    if (status == ST_OK)
         status = take_database(c, &setup, &answers);
+    if (status == ST_OK)
+        status = setup_there(&setup, &conf);
+    if (status == ST_OK)
+        status = setup_reach_database(&setup, conf);
     if (status == ST_OK)
         status = take_secret(c, &setup);
     if (status == ST_OK)
-        status = make_all(&setup);
+        status = make_all(&setup, conf);
+    conf_free(conf);
     buf_wipe(&setup.secret);
     explicit_bzero(&answers, sizeof(answers));
     return status;
@@ -325,8 +361,9 @@ static enum status setup_run(struct command *c)
 const struct cmd cmd_setup = {
     .name = "setup",
     .summary = "set up the database and configuration for an endpoint",
-    .text = "Prompts for missing options. As root, creates a system user, a role, a database\n"
-            "and private configuration files; otherwise, only the files and tables.\n"
+    .text = "Prompts for missing options. As root, creates a system user, a role, a database,\n"
+            "private configuration files and a dashboard login; otherwise, only the\n"
+            "configuration files and tables.\n"
             "Existing objects are kept, so it is safe to run again. --yes accepts the\n"
             "defaults, and --config names the file to create or extend.",
     .options = options,

@@ -9,10 +9,11 @@
 #include "common/user.h"
 #include "conf/conf.h"
 #include "conf/preset.h"
+#include "servers.h"
 #include <stdbool.h>
 #include <sys/types.h>
 
-struct setup_server; /* a web server known to setup */
+#define SETUP_USERS "/etc/hookonce.users" /* the dashboard's logins */
 
 struct setup {
     bool dry;
@@ -26,8 +27,9 @@ struct setup {
     const struct preset *provider;
     const char *database; /* a connection string; NULL: as in the existing configuration */
     const char *schema;   /* NULL: the same, or none */
-    const struct setup_server *server;
-    struct buf secret; /* wiped by the caller; empty: keep the existing file */
+    const struct web_server *server; /* NULL: none */
+    const char *login;               /* for the dashboard; NULL: no dashboard */
+    struct buf secret;               /* wiped by the caller; empty: keep the existing file */
 };
 
 /* Say what was made, or would be made with dry, and what existed already. */
@@ -54,14 +56,21 @@ enum status setup_files(const struct setup *s, const struct conf *old) MUST_CHEC
  * says. Refuses a conf with another database than s. */
 enum status setup_database(const struct setup *s, const struct conf *conf) MUST_CHECK;
 
-/* Returns the web server called name, or for NULL the first installed server. Returns NULL if there
- * is none. */
-const struct setup_server *setup_server(const char *name) MUST_CHECK;
-const char *setup_server_name(const struct setup_server *server);
-/* Writes the web server's file, if the server has a folder for parts. */
+/* Returns whether the database is on libpq's default socket. */
+bool setup_database_is_local(const struct setup *s, const struct conf *conf) MUST_CHECK;
+/* Checks that the database server responds, so that no secret is typed in vain. Root starts a local
+ * server that was installed but never enabled. */
+enum status setup_reach_database(const struct setup *s, const struct conf *conf) MUST_CHECK;
+
+/* Adds s->login to SETUP_USERS with a generated password, which it prints. */
+enum status setup_login(const struct setup *s) MUST_CHECK;
+/* Makes s->login the dashboard's operator, unless the configuration names operators. */
+enum status setup_operator(const struct setup *s) MUST_CHECK;
+
+/* Writes the web server's snippets, if it has a directory for them. */
 enum status setup_web(const struct setup *s) MUST_CHECK;
-/* Says what is left to a person. */
-void setup_left(const struct setup *s, const char *path);
+/* Prints the remaining steps. conf: from setup_there. */
+void setup_left(const struct setup *s, const struct conf *conf);
 
 /* Writes a file whole or not at all. The user alone may read what is not for everybody. Reports
  * failures. */

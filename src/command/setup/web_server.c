@@ -2,6 +2,7 @@
 #include "setup.h"
 
 #include "cli/cmd.h"
+#include "service.h"
 
 #include <libgen.h>
 #include <stdio.h>
@@ -12,39 +13,8 @@
     "hookonce-fcgi.socket hookonce-fcgi@1 hookonce-fcgi@2 hookonce-worker hookonce-purge.timer "   \
     "hookonce-check.timer"
 
-/* How a web server hands deliveries to the socket of hookonce-fcgi.socket or spawn-fcgi.sh. */
-struct setup_server {
-    const char *name, *program;
-    const char *file;   /* path of the part on Debian */
-    const char *source; /* shipped file with the part, below a mark */
-    const char *tail;   /* end of the shipped file, behind the part */
-    const char *start;
-};
-
-static const struct setup_server servers[] = {
-    {"lighttpd", "/usr/sbin/lighttpd", "/etc/lighttpd/conf-available/50-hookonce.conf",
-     "lighttpd-spawn.conf", "", "sudo lighty-enable-mod hookonce; sudo systemctl reload lighttpd"},
-    {"apache", "/usr/sbin/apache2", "/etc/apache2/conf-available/hookonce.conf",
-     "apache-proxy-fcgi.conf", "",
-     "sudo a2enmod proxy_fcgi buffer; sudo a2enconf hookonce; sudo systemctl restart apache2"},
-    {"nginx", "/usr/sbin/nginx", "/etc/nginx/snippets/hookonce.conf", "nginx.conf", "    }\n}\n",
-     "add \"include snippets/hookonce.conf;\" to your server { }; sudo systemctl reload nginx"},
-};
-
-const struct setup_server *setup_server(const char *name)
-{
-    for (size_t i = 0; i < ARRAY_LEN(servers); i++) {
-        if (name != NULL ? strcmp(name, servers[i].name) == 0
-                         : access(servers[i].program, X_OK) == 0)
-            return &servers[i];
-    }
-    return NULL;
-}
-
-const char *setup_server_name(const struct setup_server *server)
-{
-    return server == NULL ? "none" : server->name;
-}
+#define EXAMPLES        "share/doc/hookonce/httpd-conf"
+#define DASHBOARD_UNITS "hookonce-page.socket hookonce-page@1 hookonce-page@2"
 
 /* Finds a shipped file, in a folder beside the program's folder. */
 static bool shipped(const char *folder, const char *name, char path[CONF_PATH_MAX])
@@ -60,8 +30,7 @@ static bool shipped(const char *folder, const char *name, char path[CONF_PATH_MA
 }
 
 /* Copies the text below the mark of a shipped file, without the tail. */
-static enum status cut_example(const struct setup_server *server, const char *path,
-                               struct buf *part)
+static enum status cut_example(const struct web_server *server, const char *path, struct buf *part)
 {
     static const char mark[] = "# --- hookonce\n";
     const char *at, *end;
@@ -79,57 +48,86 @@ static enum status cut_example(const struct setup_server *server, const char *pa
     return status == ST_OK ? buf_status(part, ST_NOMEM) : status;
 }
 
-enum status setup_web(const struct setup *s)
+static bool has_directory(const struct web_snippet *snippet)
 {
-    const struct setup_server *server = s->server;
-    char path[CONF_PATH_MAX], folder[CONF_PATH_MAX];
+    char path[CONF_PATH_MAX];
+
+    snprintf(path, sizeof(path), "%s", snippet->file);
+    return access(dirname(path), W_OK) == 0;
+}
+
+static enum status write_snippet(const struct setup *s, const struct web_snippet *snippet)
+{
+    char path[CONF_PATH_MAX];
     struct buf part;
     enum status status = ST_OK;
 
-    if (server == NULL || !s->root)
-        return ST_OK;
-    snprintf(folder, sizeof(folder), "%s", server->file);
-    if (access(server->file, F_OK) == 0)
-        setup_kept(s, "%s", server->file);
-    else if (access(dirname(folder), W_OK) == 0 &&
-             shipped("share/doc/hookonce/httpd-conf", server->source, path)) {
-        status = s->dry ? ST_OK : cut_example(server, path, &part);
+    if (access(snippet->file, F_OK) == 0)
+        setup_kept(s, "%s", snippet->file);
+    else if (has_directory(snippet) && shipped(EXAMPLES, snippet->source, path)) {
+        status = s->dry ? ST_OK : cut_example(s->server, path, &part);
         if (status == ST_OK && !s->dry) {
-            status = setup_write(s, server->file, &part, 0644);
+            status = setup_write(s, snippet->file, &part, 0644);
             buf_release(&part);
         }
         if (status == ST_OK)
-            setup_made(s, "%s", server->file);
+            setup_made(s, "%s", snippet->file);
     }
     return status;
 }
 
-/* Says how the web server takes its part: from the part's file, unless the server has no folder for
- * such files. */
-static void say_web(const struct setup *s)
+enum status setup_web(const struct setup *s)
 {
-    char path[CONF_PATH_MAX], folder[CONF_PATH_MAX];
+    enum status status;
 
-    snprintf(folder, sizeof(folder), "%s", s->server->file);
-    if (access(s->server->file, F_OK) == 0 || (s->dry && access(dirname(folder), W_OK) == 0))
-        printf("   %s\n", s->server->start);
-    else
-        printf(
-            "   copy the part below \"--- hookonce\" of %s into the configuration of %s, and reload "
-            "it\n",
-            shipped("share/doc/hookonce/httpd-conf", s->server->source, path) ? path
-                                                                              : s->server->source,
-            s->server->name);
+    if (s->server == NULL || !s->root)
+        return ST_OK;
+    status = write_snippet(s, &s->server->responder);
+    return status == ST_OK && s->login != NULL ? write_snippet(s, &s->server->dashboard) : status;
 }
 
-static bool has_systemd(void)
+/* Returns whether the snippet is in place; if not, says how to copy it. */
+static bool is_placed(const struct setup *s, const struct web_snippet *snippet)
 {
-    return access("/run/systemd/system", F_OK) == 0;
+    char path[CONF_PATH_MAX];
+
+    if (access(snippet->file, F_OK) == 0 || (s->dry && has_directory(snippet)))
+        return true;
+    printf("   copy the part below \"--- hookonce\" of %s into the configuration of %s\n",
+           shipped(EXAMPLES, snippet->source, path) ? path : snippet->source, s->server->name);
+    return false;
+}
+
+static void say_web(const struct setup *s)
+{
+    const struct web_server *server = s->server;
+    bool responder = is_placed(s, &server->responder);
+    bool dashboard = s->login != NULL && is_placed(s, &server->dashboard);
+
+    if (responder)
+        printf("   %s\n", dashboard ? server->dashboard.enable : server->responder.enable);
+    printf("   sudo systemctl enable %s; sudo systemctl %s %s\n", server->unit, server->reload,
+           server->unit);
+}
+
+static void say_units(const struct setup *s, const struct conf *conf)
+{
+    if (strcmp(s->user, "hookonce") != 0)
+        printf("   printf '[Service]\\nUser=%s\\nGroup=\\n' |\n"
+               "       sudo install -D -m 644 /dev/stdin "
+               "/etc/systemd/system/hookonce-.service.d/user.conf\n",
+               s->user);
+    if (setup_database_is_local(s, conf) && service_is_running(SERVICE_CLUSTERS) &&
+        service_is_disabled("postgresql"))
+        puts("   sudo systemctl enable postgresql");
+    puts("   sudo systemctl enable --now " UNITS);
+    if (s->login != NULL)
+        puts("   sudo systemctl enable --now " DASHBOARD_UNITS);
 }
 
 /* Says how to start the programs on the host. The shipped files start them as hookonce, with
  * /etc/hookonce.conf. */
-static void say_start(const struct setup *s)
+static void say_start(const struct setup *s, const struct conf *conf)
 {
     bool other = strcmp(s->user, "hookonce") != 0;
     char path[CONF_PATH_MAX];
@@ -137,17 +135,14 @@ static void say_start(const struct setup *s)
     if (!s->root)
         puts("   configure the web server for hookonce.fcgi, and cron for the "
              "worker: see guides/install.md");
-    else if (has_systemd()) {
-        if (other)
-            printf("   printf '[Service]\\nUser=%s\\nGroup=\\n' |\n"
-                   "       sudo install -D -m 644 /dev/stdin "
-                   "/etc/systemd/system/hookonce-.service.d/user.conf\n",
-                   s->user);
-        puts("   sudo systemctl enable --now " UNITS);
-    } else
+    else if (service_has_systemd())
+        say_units(s, conf);
+    else
         printf("   sudo %s%s%s%s, and hookonce worker, from your init system\n",
                other ? "HOOKONCE_USER=" : "", other ? s->user : "", other ? " " : "",
                shipped("lib/hookonce", "spawn-fcgi.sh", path) ? path : "spawn-fcgi.sh");
+    if (s->login != NULL && !service_has_systemd())
+        puts("   start the dashboard from your init system, as httpd-conf/page-nginx.conf shows");
     if (s->named)
         printf("   (non-default configuration file: in the web server, set HOOKONCE_CONF to\n"
                "   %s for this site, and run hookonce worker --config %s)\n",
@@ -164,7 +159,7 @@ static void say_dispatcher(const struct setup *s)
     if (!s->root)
         printf("   * * * * * hookonce worker --drain --max-time 50s%s%s 2>>hookonce-worker.log\n",
                option, file);
-    else if (has_systemd() && !s->named)
+    else if (service_has_systemd() && !s->named)
         puts(
             "   sudo systemctl enable hookonce-dispatch; sudo systemctl restart hookonce-dispatch");
     else
@@ -179,12 +174,14 @@ static bool handed_on(const char *path)
     return strncmp(path, "/webhooks", len) == 0 && (path[len] == '/' || path[len] == '\0');
 }
 
-void setup_left(const struct setup *s, const char *path)
+void setup_left(const struct setup *s, const struct conf *conf)
 {
+    const char *path = s->path;
+
     printf("\nNext steps:\n1. Start the services:\n");
-    say_start(s);
+    say_start(s, conf);
     if (s->server != NULL && s->root && !handed_on(path))
-        printf("   (%s routes only /webhooks: add %s there)\n", s->server->file, path);
+        printf("   (%s routes only /webhooks: add %s there)\n", s->server->responder.file, path);
     if (s->forward != NULL)
         say_dispatcher(s);
     if (s->provider->yours != NULL)
@@ -194,4 +191,8 @@ void setup_left(const struct setup *s, const char *path)
     printf("3. Check the installation: %shookonce doctor %s%s%shttps://YOUR.SITE%s\n",
            s->root ? "sudo " : "", s->named ? "--config " : "", s->named ? s->conf : "",
            s->named ? " " : "", path);
+    printf("   Then send a test event from %s: nothing else proves that the secret is right.\n",
+           s->provider->title);
+    if (s->login != NULL)
+        printf("4. Log in to the dashboard as %s: https://YOUR.SITE/hooks/\n", s->login);
 }

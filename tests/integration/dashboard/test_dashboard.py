@@ -417,18 +417,10 @@ class Served(hook.Case):
         self.check(web)
 
     def test_another_user(self):
-        """What the files for Apache and lighttpd say for a configuration that the web server cannot read."""
-        def apache(text):
-            line = re.search(r"(?m)^# +(ProxyPass .*)$", text)[1]
-            modules = "".join("LoadModule %s_module /usr/lib/apache2/modules/mod_%s.so\n" % (m, m) for m in ("proxy", "proxy_fcgi"))
-            return re.sub("(?m)^ScriptAlias .*$", modules + line, text)
-
-        def lighttpd(text):
-            line = re.search(r'(?m)^# +("socket" .*)$', text)[1]
-            return re.sub(r'(?m)^ +"(bin-path|bin-environment|max-procs)".*\n', "", re.sub('(?m)^ +"socket" .*$', line, text))
-        for kind, edit in (("apache", apache), ("lighttpd", lighttpd)):
+        """The files for a configuration that the web server cannot read."""
+        for kind in ("apache", "lighttpd"):
             with self.subTest(kind):
-                web = self.web(kind, "page-%s.conf" % kind, edit)
+                web = self.web(kind, "page-%s-socket.conf" % kind)
                 self.spawn(web)
                 self.check(web)
 

@@ -217,6 +217,15 @@ class Setup(hook.Case):
         self.assertEqual(os.listdir(self.dir), [])
         self.assertIn("needs the signing secret", self.setup(code=2))
 
+    def test_database_is_down(self):
+        """Reported before the secret is asked for."""
+        self.server = self.dir
+        self.assertIn("systemctl enable --now postgresql", self.setup(code=4))
+
+    def test_login_is_checked(self):
+        self.assertIn("letters, digits", self.setup("--login", "anna:x\nben", code=2))
+        self.assertIn("--login needs root, a web server", self.setup("--login", "anna", code=2))
+
     def test_secret_is_renewed(self):
         """Of the endpoint that the path has, whatever it is called; one that stands elsewhere is not said to be written."""
         self.setup("--secret", "env:SECRET", "--endpoint", "billing")

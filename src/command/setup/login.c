@@ -1,0 +1,93 @@
+/* The dashboard's login, in the file that the web servers' snippets name. */
+#include "setup.h"
+
+#include "cli/cmd.h"
+#include "common/digest.h"
+#include "common/encode.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#define WEB_USER "www-data"
+
+enum { PASSWORD_BYTES = 16, USERS_MAX = 1 << 20 };
+
+static bool has_login(const char *users, const char *login)
+{
+    size_t len = strlen(login);
+
+    for (const char *line = users; *line != '\0'; line += strspn(line, "\r\n")) {
+        if (strncmp(line, login, len) == 0 && line[len] == ':')
+            return true;
+        line += strcspn(line, "\r\n");
+    }
+    return false;
+}
+
+static enum status read_users(struct buf *users)
+{
+    enum status status = ST_OK;
+
+    if (access(SETUP_USERS, F_OK) == 0)
+        status = cmd_read(SETUP_USERS, users);
+    else
+        buf_init(users, USERS_MAX);
+    if (status != ST_OK)
+        return status;
+    buf_text(users, users->len > 0 && users->data[users->len - 1] != '\n' ? "\n" : "");
+    return buf_status(users, ST_NOMEM);
+}
+
+/* All three servers read {SHA}. 128 random bits need neither a salt nor a slow hash. */
+static enum status append_login(const char *login, struct buf *password, struct buf *users)
+{
+    unsigned char bytes[PASSWORD_BYTES], digest[DIGEST_MAX];
+
+    if (getrandom(bytes, sizeof(bytes), 0) != (ssize_t)sizeof(bytes))
+        return cmd_fail(ST_INTERNAL, "cannot generate a password: %s", strerror(errno));
+    encode(ENCODE_HEX, bytes, sizeof(bytes), password);
+    explicit_bzero(bytes, sizeof(bytes));
+    if (buf_failed(password) ||
+        digest_plain(DIGEST_SHA1, password->data, password->len, digest) != ST_OK)
+        return cmd_fail(ST_INTERNAL, "cannot hash the password");
+    buf_format(users, "%s:{SHA}", login);
+    encode(ENCODE_BASE64, digest, digest_len(DIGEST_SHA1), users);
+    buf_text(users, "\n");
+    return buf_status(users, ST_NOMEM);
+}
+
+static enum status create_login(const struct setup *s, struct buf *users)
+{
+    struct setup for_web = *s;
+    struct buf password;
+    enum status status;
+
+    for_web.user = WEB_USER;
+    buf_init_secret(&password, 4 * PASSWORD_BYTES);
+    status = append_login(s->login, &password, users);
+    if (status == ST_OK)
+        status = setup_write(&for_web, SETUP_USERS, users, 0640);
+    if (status == ST_OK)
+        setup_made(s, "the dashboard login %s with the password %s (shown only now)", s->login,
+                   password.data);
+    buf_wipe(&password);
+    return status;
+}
+
+enum status setup_login(const struct setup *s)
+{
+    struct buf users = {0};
+    enum status status = read_users(&users);
+
+    if (status == ST_OK && users.len > 0 && has_login(users.data, s->login))
+        setup_kept(s, "the dashboard login %s in %s", s->login, SETUP_USERS);
+    else if (status == ST_OK && s->dry)
+        setup_made(s, "the dashboard login %s in %s", s->login, SETUP_USERS);
+    else if (status == ST_OK)
+        status = create_login(s, &users);
+    buf_release(&users);
+    return status;
+}

@@ -1,0 +1,74 @@
+#include "service.h"
+
+#include <fcntl.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { STATE_MAX = 256 };
+
+bool service_has_systemd(void)
+{
+    return access("/run/systemd/system", F_OK) == 0;
+}
+
+static pid_t spawn_systemctl(const char *verb, const char *unit, int output)
+{
+    pid_t pid = fork();
+
+    if (pid == 0) {
+        int null = open("/dev/null", O_WRONLY | O_CLOEXEC);
+
+        if (null >= 0 && dup2(output, STDOUT_FILENO) >= 0 && dup2(null, STDERR_FILENO) >= 0)
+            execlp("systemctl", "systemctl", verb, "--", unit, (char *)NULL);
+        _exit(127);
+    }
+    return pid;
+}
+
+/* Returns whether systemctl succeeded, and writes the first line of its output. */
+static bool systemctl(const char *verb, const char *unit, char state[STATE_MAX])
+{
+    int ends[2], code;
+    bool succeeded;
+    pid_t pid;
+
+    memset(state, 0, STATE_MAX);
+    if (!service_has_systemd() || pipe(ends) != 0)
+        return false;
+    pid = spawn_systemctl(verb, unit, ends[1]);
+    close(ends[1]);
+    succeeded = pid > 0 && waitpid(pid, &code, 0) == pid && code == 0; /* it prints a few words */
+    if (read(ends[0], state, STATE_MAX - 1) > 0)
+        state[strcspn(state, "\n")] = '\0';
+    close(ends[0]);
+    return succeeded;
+}
+
+bool service_is_running(const char *unit)
+{
+    char state[STATE_MAX];
+
+    return systemctl("is-active", unit, state);
+}
+
+bool service_is_stopped(const char *unit)
+{
+    char state[STATE_MAX];
+
+    return !systemctl("is-active", unit, state) && state[0] != '\0';
+}
+
+bool service_is_disabled(const char *unit)
+{
+    char state[STATE_MAX];
+
+    return !systemctl("is-enabled", unit, state) && strcmp(state, "disabled") == 0;
+}
+
+bool service_enable(const char *unit)
+{
+    char state[STATE_MAX];
+
+    return systemctl("enable", unit, state) && systemctl("start", unit, state);
+}
