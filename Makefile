@@ -76,7 +76,7 @@ SUBMAKE = $(MAKE) --no-print-directory -s $(if $(filter -j%,$(MAKEFLAGS)),,-j$(s
 OBJ = $(patsubst %,$(B)/%.o,$(1))
 TEST_OBJ = $(patsubst tests/%.c,$(B)/%.o,$(wildcard tests/unit/*.c tests/unit/*/*.c)) # they mirror the sources
 
-.PHONY: all run test test-slow test-all slow-deps test-programs hosting dist faults unit soak fuzz coverage matrix debian mutants bench lint check-format check-headers check-layers check-man check-scripts check-types check-php check-javascript check-tidy check-paths check-words asan \
+.PHONY: all run test test-slow test-all test-boot slow-deps test-programs hosting dist faults unit soak fuzz coverage matrix debian mutants bench lint check-format check-headers check-layers check-man check-scripts check-types check-php check-javascript check-tidy check-paths check-words asan \
 	install uninstall deb clean deps test-deps lint-deps help
 .DELETE_ON_ERROR:
 
@@ -172,6 +172,12 @@ test-slow: test-programs slow-deps ## run the slow tests: fault injection, web s
 
 test-all: test-programs slow-deps ## run all tests
 	@B=$(B) $(PYTEST) $(SUITES)
+
+# Installs the last commit, not the working tree.
+test-boot: test-deps ## install on a clean Debian 13 under systemd-nspawn, and reboot it (root)
+	@tests/packages.sh mmdebstrap systemd-container
+	@+$(SUBMAKE) all
+	@B=$(B) BOOT_PACKAGES="$(PACKAGES) $(DEB_PACKAGES)" pytest-3 tests/integration/deploy/test_boot.py
 
 slow-deps:
 	@tests/packages.sh $(SLOW_PACKAGES)

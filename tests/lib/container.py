@@ -1,0 +1,94 @@
+"""A minimal Debian 13 that boots systemd under systemd-nspawn, with no network but its own loopback."""
+import os
+import pathlib
+import pty
+import re
+import shutil
+import subprocess
+import tempfile
+
+import hook
+
+COMMAND_SECONDS = 3600
+
+
+class Container:
+    """Has the user me, with sudo. apt can install the packages of downloads, which are cached but not installed."""
+
+    def __init__(self, downloads):
+        self.root = pathlib.Path(tempfile.mkdtemp(prefix="hookonce-boot.", dir="/var/tmp"))
+        self.downloads = downloads
+        self.nspawn = self.init = None
+
+    def create(self):
+        mirror = subprocess.check_output([os.path.join(hook.TESTS, "tools/mirror.sh")], text=True).strip()
+        cache = 'APT_CONFIG="$MMDEBSTRAP_APT_CONFIG" apt-get -qq --download-only install '
+        subprocess.run(["mmdebstrap", "--quiet", "--variant=apt", "--dpkgopt=force-unsafe-io", "--skip=cleanup/apt",
+                        "--include=systemd systemd-sysv sudo passwd", '--aptopt=Acquire::Retries "0"',
+                        *("--customize-hook=" + cache + packages for packages in self.downloads),
+                        '--customize-hook=chroot "$1" useradd --create-home me', "trixie", self.root, mirror], check=True)
+        (self.root / "etc/sudoers.d/me").write_text("Defaults !fqdn\nme ALL=(ALL) NOPASSWD: ALL\n")
+        (self.root / "etc/hosts").write_text("127.0.0.1 localhost\n")
+
+    def boot(self):
+        without_host_systemd = () if os.path.isdir("/run/systemd/system") else ("--keep-unit",)
+        self.nspawn = subprocess.Popen(["systemd-nspawn", "--quiet", "--boot", "--private-network", "--timezone=off", "--register=no",
+                                        "--console=passive", *without_host_systemd, "--directory", self.root], stdin=subprocess.DEVNULL)
+        hook.wait_for(self.has_booted, 600, "the boot")
+
+    def has_booted(self):
+        assert self.nspawn.poll() is None, "systemd-nspawn exited"
+        self.init = subprocess.run(["pgrep", "-x", "-P", str(self.nspawn.pid), "systemd"], capture_output=True, text=True).stdout.strip()
+        return self.init and self.run("sudo systemctl is-system-running --wait", code=None).split()[-1:] in (["running"], ["degraded"])
+
+    def reboot(self):
+        """Shuts down and starts anew, so /run is empty."""
+        self.shut_down()
+        self.boot()
+
+    def shut_down(self):
+        if self.nspawn is not None:
+            self.nspawn.terminate()  # an orderly shutdown
+            self.nspawn.wait(600)
+
+    def remove(self):
+        self.shut_down()
+        shutil.rmtree(self.root)
+
+    def command(self, script):
+        return ["nsenter", "--target", self.init, "--all", "setpriv", "--reuid=me", "--regid=me", "--init-groups", "env", "-i", "-C", "/home/me",
+                "HOME=/home/me", "LANG=C.UTF-8", "PATH=/usr/local/bin:/usr/bin:/bin", "sh", "-ec", script]
+
+    def run(self, script, code=0):
+        """Runs a script as me and returns its output. code None accepts any exit status."""
+        run = subprocess.run(self.command(script), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                             timeout=COMMAND_SECONDS)
+        assert code in (None, run.returncode), "%s\nexit status %d:\n%s" % (script, run.returncode, run.stdout[-4000:])
+        return run.stdout
+
+    def converse(self, script, answers):
+        """Runs a script on a terminal, and types each (prompt, answer) when prompted."""
+        keyboard, terminal = pty.openpty()
+        process = subprocess.Popen(["setsid", "--ctty", "--wait", *self.command(script)], stdin=terminal, stdout=terminal, stderr=terminal)
+        os.close(terminal)
+        seen, answers = "", list(answers)
+        with open(keyboard, "r+b", buffering=0) as screen:
+            while chunk := read_screen(screen):
+                seen += chunk
+                if answers and re.search(answers[0][0] + r".*: $", seen):
+                    screen.write(answers.pop(0)[1].encode() + b"\n")
+        assert process.wait() == 0 and not answers, seen
+        return seen.replace("\r", "")
+
+    def curl(self, path, *args):
+        """Returns the status and body from the container's web server."""
+        out = subprocess.run(["nsenter", "--target", self.init, "--net", "curl", "-s", "--noproxy", "*", "-m", "120", "-w", "%{http_code}", *args,
+                              "http://127.0.0.1" + path], capture_output=True, text=True).stdout
+        return int(out[-3:]), out[:-3]
+
+
+def read_screen(screen):
+    try:
+        return screen.read(4096).decode(errors="replace")
+    except OSError:  # the last process has closed the terminal
+        return ""
