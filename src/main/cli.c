@@ -1,4 +1,5 @@
 /* hookonce: the operator's program, a table of sub-commands. */
+#include "admin/schema.h"
 #include "cli/as_user.h"
 #include "cli/cmd.h"
 #include "cli/completion.h"
@@ -106,6 +107,15 @@ static const struct cmd cmd_completion_row = {
 static const struct cmd cmd_help_row = {
     .name = "help", .args = "[COMMAND]", .summary = "show help for a command", .run = help};
 
+static void print_version(void)
+{
+    printf("hookonce " HOOKONCE_VERSION "\nschema version %d\n",
+           migrations[migrations_count - 1].version);
+#ifdef HOOKONCE_BUNDLED /* defined by make dist */
+    fputs(HOOKONCE_BUNDLED, stdout);
+#endif
+}
+
 /* Returns whether the reader of the output, a pager or head, has ended. That is no failure. */
 static bool reader_left(void)
 {
@@ -127,7 +137,7 @@ int main(int argc, char **argv)
     if (strcmp(name, "--help") == 0 || strcmp(name, "-h") == 0)
         name = "help";
     if (strcmp(name, "--version") == 0 || strcmp(name, "-V") == 0 || strcmp(name, "version") == 0) {
-        puts("hookonce " HOOKONCE_VERSION);
+        print_version();
         return status_exit(ST_OK);
     }
     if (name[0] == '\0')

@@ -1,25 +1,7 @@
 /* Debian's libpq.a references Kerberos and LDAP, which make dist does not link. These stubs always
  * fail. libpq calls them to look for a ticket on each connection, and when the connection string
  * or the server requests them. */
-#include "postgres_fe.h"
-
-#include "common/scram-common.h"
-
-#include <openssl/evp.h>
-
-/* Computes the same as libpq's own, which costs 2 ms more at each connection with a password: it
- * asks OpenSSL for SHA-256 in each of the 4096 rounds. */
-int __wrap_scram_SaltedPassword(const char *password, const char *salt, int saltlen, int iterations,
-                                uint8 *result, const char **errstr);
-int __wrap_scram_SaltedPassword(const char *password, const char *salt, int saltlen, int iterations,
-                                uint8 *result, const char **errstr)
-{
-    if (PKCS5_PBKDF2_HMAC(password, (int)strlen(password), (const unsigned char *)salt, saltlen,
-                          iterations, EVP_sha256(), SCRAM_KEY_LEN, result) == 1)
-        return 0;
-    *errstr = "PBKDF2 failed";
-    return -1;
-}
+#include <stddef.h>
 
 #define GSS_FAILURE (13U << 16) /* RFC 2744, 3.9.1 */
 #define GSS(name)                                                                                  \

@@ -1,11 +1,12 @@
 #!/bin/sh
 # Archives the programs in DIR and their supporting files, laid out as a shared host's home directory.
 #   pack.sh DIR
-# DIR/hookonce-linux-x86_64.tar.gz is for a new user; hookonce-update-linux-x86_64.tar.gz leaves the
-# configuration and the log as they are.
+# DIR/hookonce-VERSION-linux-x86_64.tar.gz is for a new user; hookonce-update-VERSION-... leaves the
+# configuration and the log as they are. Both also get a name without the version, for scripts.
 set -eu
 cd "$(dirname "$0")/../../.."
 dir=$1 home=$1/home
+version=$("$dir/hookonce" --version | sed -n '1s/^hookonce //p')
 
 put() { # MODE FILE PLACE
     install -D -m "$1" "$2" "$home/$3"
@@ -14,14 +15,15 @@ put() { # MODE FILE PLACE
 # Omits directory entries, so that unpacking preserves existing modes, except cgi-bin: suEXEC checks its
 # mode.
 pack() { # NAME [TAR OPTION...]
-    name=$1
+    name=$1 archive=$1-$version-linux-x86_64.tar.gz
     shift
     (cd "$home" && find public_html/cgi-bin -type d && find . -type f -printf '%P\n' | sort) |
-        tar -C "$home" --no-recursion --owner=0 --group=0 --numeric-owner "$@" -T - -czf "$dir/$name-linux-x86_64.tar.gz"
-    echo "$dir/$name-linux-x86_64.tar.gz"
+        tar -C "$home" --no-recursion --owner=0 --group=0 --numeric-owner "$@" -T - -czf "$dir/$archive"
+    ln -f "$dir/$archive" "$dir/$name-linux-x86_64.tar.gz"
+    echo "$dir/$archive"
 }
 
-rm -rf "$home"
+rm -rf "$home" "$dir"/hookonce-*.tar.gz
 put 755 "$dir/hookonce.fcgi" public_html/cgi-bin/hookonce.fcgi
 put 755 "$dir/hookonce-page.cgi" public_html/cgi-bin/hookonce/hookonce-page.cgi
 put 755 "$dir/hookonce" bin/hookonce
@@ -47,4 +49,4 @@ done
 chmod 755 "$home/hookonce/db/examples/mail.py" "$home/public_html/cgi-bin" "$home/public_html/cgi-bin/hookonce"
 pack hookonce
 pack hookonce-update --exclude=.hookonce.conf --exclude=hookonce.log
-echo "OpenSSL inside: $(sed -n 's/^libssl-dev //p' "$dir/inside/licences/versions"); make clean dist takes Debian's newest"
+"$dir/hookonce" --version

@@ -76,6 +76,23 @@ class Archive(unittest.TestCase):
         self.assertLessEqual({"hookonce/licences/" + name for name in ("libssl", "libpq", "libcurl", "libfcgi", "libjson-c", "versions")}, set(modes))
         self.assertLess(os.path.getsize(ARCHIVE), 8 << 20)
 
+    def test_version(self):
+        """The archive's name and program state the version, and the program the libraries that it runs."""
+        release, schema, *bundled = subprocess.check_output([DIST + "/home/bin/hookonce", "--version"], text=True).splitlines()
+        self.assertEqual([release, schema], subprocess.check_output([hook.OPERATOR, "--version"], text=True).splitlines())
+        self.assertTrue(os.path.samefile(ARCHIVE, DIST + "/hookonce-%s-linux-x86_64.tar.gz" % release.split()[1]))
+        versions = dict(line.split()[1:] for line in bundled)
+        self.assertEqual(set(versions), {"OpenSSL", "libpq", "libcurl", "libfcgi", "json-c"})
+        with open(DIST + "/home/bin/hookonce", "rb") as f:
+            self.assertRegex(f.read(), b"OpenSSL %s \\d+ \\w+ 20" % versions["OpenSSL"].split("-")[0].encode())
+
+    def test_unavailable_updates_fail_the_build(self):
+        with tempfile.TemporaryDirectory() as directory:
+            run = subprocess.run([hook.ROOT + "/httpd-conf/packaging/tarball/root.sh", directory], capture_output=True, text=True,
+                                 env={**os.environ, "SECURITY_MIRROR": "file:%s/missing" % directory})
+        self.assertEqual(run.returncode, 1)
+        self.assertIn("a package list is unavailable", run.stderr)
+
     def test_documentation(self):
         with tempfile.TemporaryDirectory() as home:
             subprocess.run(["tar", "-C", home, "-xzf", ARCHIVE, "hookonce"], check=True)
