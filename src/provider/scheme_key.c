@@ -83,6 +83,17 @@ static bool is_api_key(const char *secret)
            strncmp(secret, "pk_", 3) == 0;
 }
 
+bool scheme_secret_is_assignment(const char *secret)
+{
+    const char *name = secret + (strncmp(secret, "export ", 7) == 0 ? 7 : 0);
+    const char *end = name + strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_");
+    const char *equals = end + strspn(end, " ");
+
+    /* without an underscore or a value, it could be base32 or base64 with padding */
+    return *equals == '=' && equals[strspn(equals, "= \t\r\n")] != '\0' &&
+           (memchr(name, '_', (size_t)(end - name)) != NULL || strncmp(name, "SECRET=", 7) == 0);
+}
+
 /* Returns NULL, or what is wrong with the characters. Only a secret that a person made up may hold
  * blanks. */
 static const char *check_text(const char *secret, size_t len)
@@ -95,6 +106,10 @@ static const char *check_text(const char *secret, size_t len)
         return "is longer than 4096 bytes";
     if (secret[0] == '"' || secret[0] == '\'' || secret[len - 1] == '"' || secret[len - 1] == '\'')
         return "is enclosed in quotes: remove them";
+    if (generated && strstr(secret + 1, base64_prefix) != NULL && strcspn(secret, " \r\n") >= len)
+        return "contains whsec_ twice: paste one secret, once";
+    if (scheme_secret_is_assignment(secret) && strstr(secret, base64_prefix) != NULL)
+        return "is a whole NAME=value line: give only the value";
     if (strncmp(secret, "v1,", 3) == 0 || strncmp(secret, "v0,", 3) == 0)
         return "begins with a signature prefix (v1,): remove the prefix";
     if (len > 3 && strncmp(secret + len - 3, "...", 3) == 0)
@@ -105,7 +120,7 @@ static const char *check_text(const char *secret, size_t len)
         if (c < ' ' || c == 0x7f || (c == ' ' && (generated || i == 0)))
             return "contains a space or line break: give one secret per line";
         if (c > 0x7f)
-            return "contains an invalid character: check for a byte order mark";
+            return "contains an invalid character: check for a byte order mark or no-break space";
     }
     return NULL;
 }

@@ -2,6 +2,7 @@
 #include "cli/cmd.h"
 #include "cli/prompt.h"
 #include "common/charset.h"
+#include "common/digest.h"
 #include "setup.h"
 
 #include <ctype.h>
@@ -27,7 +28,7 @@ static const struct cmd_option options[] = {
     {0},
 };
 
-enum { LOGIN_MAX = 64 };
+enum { LOGIN_MAX = 64, PASTED_MIN = 8 };
 
 /* Holds the texts to which struct setup points. */
 struct answers {
@@ -245,10 +246,24 @@ static enum status take_secret(const struct command *c, struct setup *s)
         return ST_OK;
     snprintf(question, sizeof(question), "Signing secret that %s shows for https://YOUR-HOST%s",
              s->provider->title, s->path);
-    if (!c->yes &&
-        ask_secret(s->provider->prompt != NULL ? s->provider->prompt : question, NULL, &s->secret))
-        return ST_OK;
-    return cmd_fail(ST_USAGE, "setup needs the signing secret: --secret file:PATH or env:NAME");
+    if (c->yes ||
+        !ask_secret(s->provider->prompt != NULL ? s->provider->prompt : question, NULL, &s->secret))
+        return cmd_fail(ST_USAGE, "setup needs the signing secret: --secret file:PATH or env:NAME");
+    printf("Read a secret of %zu characters.\n", s->secret.len);
+    return ST_OK;
+}
+
+/* Catches pasting mistakes for any provider. The configuration cannot: a secret that is in use may
+ * look like this. */
+static enum status check_pasted(const struct buf *secret)
+{
+    size_t half = secret->len > 0 ? strcspn(secret->data, "\r\n") / 2 : 0;
+
+    if (half >= PASTED_MIN && digest_equal(secret->data, secret->data + half, half))
+        return cmd_fail(ST_CONF, "the secret is the same text twice: paste it once");
+    if (half > 0 && scheme_secret_is_assignment(secret->data))
+        return cmd_fail(ST_CONF, "the secret is a whole NAME=value line: give only the value");
+    return ST_OK;
 }
 
 /* Chooses the configuration: --config, else the file found by conf_find if writable, else a new
@@ -350,6 +365,8 @@ static enum status setup_run(struct command *c)
         status = setup_reach_database(&setup, conf);
     if (status == ST_OK)
         status = take_secret(c, &setup);
+    if (status == ST_OK)
+        status = check_pasted(&setup.secret);
     if (status == ST_OK)
         status = make_all(&setup, conf);
     conf_free(conf);

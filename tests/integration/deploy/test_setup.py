@@ -217,6 +217,14 @@ class Setup(hook.Case):
         self.assertEqual(os.listdir(self.dir), [])
         self.assertIn("needs the signing secret", self.setup(code=2))
 
+    def test_pasting_mistakes(self):
+        for secret, cause in (("0123456789abcdef" * 2 + "\n", "twice"), ("export WEBHOOK_SECRET=0123456789", "NAME=value")):
+            self.env["SECRET"] = secret
+            self.assertIn(cause, self.setup("--secret", "env:SECRET", "--provider", "github", code=3))
+        self.assertEqual(os.listdir(self.dir), [])
+        self.env["SECRET"] = "MFRGG_ZDF=="
+        self.setup("--secret", "env:SECRET", "--provider", "github")
+
     def test_database_is_down(self):
         """Reported before the secret is asked for."""
         self.server = self.dir

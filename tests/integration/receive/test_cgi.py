@@ -325,6 +325,8 @@ class Configuration(hook.Case):
             (g + "secret =\n", 6, "is empty", ""),
             (g + "secret = v1,whsec_x\n", 6, "prefix", "remove the prefix"),
             (g + "secret = \"whsec_x\n", 6, "is enclosed in quotes", "remove them"),
+            (g + "secret = whsec_xwhsec_x\n", 6, "contains whsec_ twice", "once"),
+            (g + "secret = STRIPE_SECRET=whsec_x\n", 6, "is a whole NAME=value line", "only the value"),
             (g + "secret = sk_live_x\n", 6, "is an API key", "begins with whsec_"),
             (g + "secret = whsec_...\n", 6, "ends in ...", "copy the full value"),
             (g + "secret = env:NO_SUCH_NAME\n", 6, "variable NO_SUCH_NAME is not set", "set it"),
