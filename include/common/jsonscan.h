@@ -31,4 +31,12 @@ enum status jsonscan(const char *text, size_t len, struct buf *fixed,
 /* Only validates. ST_JSON, ST_JSON_DEPTH. */
 enum status jsonscan_check(const char *text, size_t len) MUST_CHECK;
 
+/* Both count from 1; the column counts characters. */
+struct jsonscan_position {
+    size_t line, column;
+};
+
+/* Returns the start of the first invalid token; line 0 if there is none within the depth limit. */
+struct jsonscan_position jsonscan_error(const char *text, size_t len) MUST_CHECK;
+
 #endif

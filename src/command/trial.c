@@ -3,6 +3,7 @@
 
 #include "cli/cmd.h"
 #include "common/charset.h"
+#include "common/jsonscan.h"
 #include "common/jsontext.h"
 #include "common/text.h"
 #include "inbox/event_filter.h"
@@ -34,6 +35,7 @@ static enum status try_event(struct db *db, const struct receipt *receipt,
 static enum status read_payload(const char *path, struct buf *payload)
 {
     const char *fault = NULL;
+    struct jsonscan_position error;
     struct buf fixed;
     enum status status = cmd_read(path, payload);
 
@@ -51,6 +53,10 @@ static enum status read_payload(const char *path, struct buf *payload)
     if (fixed.len > 0)
         memcpy(payload->data, fixed.data, payload->len); /* both are equally long */
     buf_release(&fixed);
+    error = jsonscan_error(payload->len > 0 ? payload->data : "", payload->len);
+    if (fault == NULL && payload->len > 0 && error.line > 0)
+        return cmd_fail(ST_JSON, "%s is not valid JSON: line %zu, column %zu", path, error.line,
+                        error.column);
     return status == ST_OK ? ST_OK
                            : cmd_fail(status, "%s %s", path,
                                       fault != NULL       ? fault

@@ -18,6 +18,7 @@ enum { SHORT_TOKEN = 256 };
 struct scanner {
     struct scan tokens;
     const char *end;
+    const char *error; /* where the syntax is invalid */
     struct jsonscan_index index;
     int depth;
     size_t longest; /* token, at least SHORT_TOKEN */
@@ -27,6 +28,12 @@ struct scanner {
 
 static const char *take_container(struct scanner *s, const char *at, int levels);
 
+static const char *invalid_at(struct scanner *s, const char *at)
+{
+    s->error = at;
+    return NULL;
+}
+
 /* Takes any scalar; the callers have shortcuts for the usual ones. */
 static const char *take_token(struct scanner *s, const char *at)
 {
@@ -34,7 +41,7 @@ static const char *take_token(struct scanner *s, const char *at)
 
     s->tokens.at = from;
     if (!jsontoken_read(&s->tokens))
-        return NULL;
+        return invalid_at(s, at);
     if (s->tokens.at - from > s->longest)
         s->longest = s->tokens.at - from;
     return s->tokens.text + s->tokens.at;
@@ -96,14 +103,14 @@ static struct jsonscan_member *add_entry(struct scanner *s, const char *name, co
 
 static const char *take_member(struct scanner *s, const char *name, int levels)
 {
-    const char *name_end = *name == '"' ? take_name(s, name, levels) : NULL, *at;
+    const char *name_end = *name == '"' ? take_name(s, name, levels) : invalid_at(s, name), *at;
     struct jsonscan_member *entry;
 
     if (name_end == NULL)
         return NULL;
     at = jsontoken_skip_space(name_end, s->end);
     if (*at != ':')
-        return NULL;
+        return invalid_at(s, at);
     at = jsontoken_skip_space(at + (at[1] == ' ' ? 2 : 1), s->end);
     entry = levels > 0 ? add_entry(s, name, name_end, at) : NULL;
     at = take_value(s, at, levels - 1);
@@ -135,7 +142,7 @@ static const char *take_container(struct scanner *s, const char *at, int levels)
     } while (*at == ',');
     s->depth--;
     s->index.tree_size += closer == '}' ? object_size(count) : ARRAY_SIZE;
-    return *at == closer ? at + 1 : NULL;
+    return *at == closer ? at + 1 : invalid_at(s, at);
 }
 
 enum status jsonscan(const char *text, size_t len, struct buf *fixed, struct jsonscan_index *index)
@@ -161,4 +168,27 @@ enum status jsonscan_check(const char *text, size_t len)
     struct jsonscan_index none = {.room = 0};
 
     return jsonscan(text, len, NULL, &none);
+}
+
+static struct jsonscan_position position_of(const char *text, const char *at)
+{
+    struct jsonscan_position position = {1, 1};
+
+    for (; text < at; text++) {
+        if (*text == '\n' || (*text == '\r' && text[1] != '\n'))
+            position = (struct jsonscan_position){position.line + 1, 1};
+        else if ((*text & 0xc0) != 0x80)
+            position.column++;
+    }
+    return position;
+}
+
+struct jsonscan_position jsonscan_error(const char *text, size_t len)
+{
+    struct scanner s = {.tokens = {.text = text, .len = len}, .end = text + len};
+    const char *end = take_value(&s, jsontext_begin(text), 0);
+
+    if (end != NULL && jsontext_begin(end) != s.end)
+        s.error = jsontext_begin(end);
+    return s.error != NULL ? position_of(text, s.error) : (struct jsonscan_position){0, 0};
 }

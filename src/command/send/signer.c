@@ -3,6 +3,8 @@
 #include "cli/cmd.h"
 #include "common/audience.h"
 #include "common/charset.h"
+#include "common/jsonscan.h"
+#include "common/jsontext.h"
 #include "provider/test_mark.h"
 #include "server_errors.h"
 
@@ -244,10 +246,16 @@ enum status signer_send(struct web *web, const char *url, const struct scheme_si
 
 void signer_doubt(const char *path, const struct buf *file)
 {
-    const char *fault = charset_fault(file->data == NULL ? "" : file->data, file->len);
+    const char *text = file->data == NULL ? "" : file->data;
+    const char *fault = charset_fault(text, file->len);
+    struct jsonscan_position error = jsonscan_error(text, file->len);
+    char first = *jsontext_begin(text); /* other bodies, such as forms, are not meant as JSON */
 
     if (fault != NULL)
         (void)cmd_fail(ST_OK, "%s %s, which receivers reject: save it as plain UTF-8", path, fault);
+    else if ((first == '{' || first == '[') && error.line > 0)
+        (void)cmd_fail(ST_OK, "%s is not valid JSON: line %zu, column %zu", path, error.line,
+                       error.column);
 }
 
 /* Keeps the first line, with ? for characters that could drive a terminal. */

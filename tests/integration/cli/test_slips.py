@@ -1,0 +1,30 @@
+"""Ordinary mistakes give the right result, or a message that names the cause."""
+import subprocess
+import tempfile
+
+import hook
+from receiver import Receiver
+
+
+class Slips(hook.Case):
+    def hookonce(self, *args, text="", **env):
+        return subprocess.run([hook.OPERATOR, *args], input=text, env={**self.env, **env}, capture_output=True, encoding="utf-8",
+                              timeout=hook.PATIENCE)
+
+    def write(self, text):
+        file = self.enterContext(tempfile.NamedTemporaryFile("w", encoding="utf-8"))
+        file.write(text)
+        file.flush()
+        return file.name
+
+    def test_json_error_has_a_position(self):
+        for text, position in (('{\n"a": [1,],\n"b": 2}', "2, column 9"), ('{"é": 1\r\n "b": 2}', "2, column 2"), ('{"é" 1}', "1, column 6"),
+                               ('{\r"a":\u00a01}', "2, column 5"), ("{}\n\n}", "3, column 1"), ('{"a": 1', "1, column 8"), ("{'a': 1}", "1, column 2")):
+            self.assertIn("is not valid JSON: line " + position, self.hookonce("handlers", "test", "invoice.paid", self.write(text)).stderr)
+
+    def test_send_locates_a_json_error(self):
+        receiver = Receiver(lambda request: (400, {}, b"{}"))
+        self.addCleanup(receiver.close)
+        for text, located in (('{\n"a": 1,\n}', True), ("a=1&b=2", False)):
+            run = self.hookonce("send", "--url", receiver.url, "--secret", hook.SECRET, self.write(text))
+            self.assertEqual((run.returncode, "JSON: line 3, column 1" in run.stderr), (1, located), run)
