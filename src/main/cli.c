@@ -132,7 +132,9 @@ int main(int argc, char **argv)
 
     disable_core_dumps();
     signal(SIGPIPE, SIG_IGN);
-    setlocale(LC_CTYPE, "");
+    /* Not the user's locale: in a Turkish one, I is not the capital of i, and header names would
+     * not match. libcurl needs UTF-8 for international host names. */
+    setlocale(LC_CTYPE, "C.UTF-8");
     as_user_init(argv);
     if (strcmp(name, "--help") == 0 || strcmp(name, "-h") == 0)
         name = "help";

@@ -28,3 +28,14 @@ class Slips(hook.Case):
         for text, located in (('{\n"a": 1,\n}', True), ("a=1&b=2", False)):
             run = self.hookonce("send", "--url", receiver.url, "--secret", hook.SECRET, self.write(text))
             self.assertEqual((run.returncode, "JSON: line 3, column 1" in run.stderr), (1, located), run)
+
+    @hook.slow
+    def test_turkish_locale(self):
+        """Protocol text and keywords fold case as ASCII."""
+        locales = self.enterContext(tempfile.TemporaryDirectory())
+        subprocess.run(["localedef", "-i", "tr_TR", "-f", "ISO-8859-9", locales + "/tr_TR"], check=True)
+        turkish = {"LOCPATH": locales, "LC_ALL": "tr_TR"}
+        self.assertEqual(subprocess.check_output(["locale", "charmap"], env=turkish), b"ISO-8859-9\n")
+        conf = self.write("database = %s\n[ENDPOINT shop]\npath = /shop\nPROVIDER = stripe\nsecret = whsec_x\n" % self.db.url)
+        plain, run = (self.hookonce("config", "--config", conf, **env) for env in ({}, turkish))
+        self.assertEqual((run.returncode, run.stdout), (0, plain.stdout), run.stderr)
