@@ -16,14 +16,29 @@ const char *guard_who(const struct http_request *request)
     return http_param(request, "REMOTE_USER");
 }
 
+/* A list copied from a web page may have no-break spaces. */
+static size_t separator_len(const char *text)
+{
+    return strncmp(text, "\xc2\xa0", 2) == 0 ? 2 : strspn(text, " \t,");
+}
+
+static size_t name_len(const char *text)
+{
+    size_t len = 0;
+
+    while (text[len] != '\0' && separator_len(text + len) == 0)
+        len++;
+    return len;
+}
+
 bool guard_may_change(const struct conf *conf, const char *who)
 {
     const char *names = conf == NULL ? NULL : conf->page_operators;
     size_t len;
 
     for (; names != NULL && *names != '\0'; names += len) {
-        names += strspn(names, " \t,");
-        len = strcspn(names, " \t,");
+        names += separator_len(names);
+        len = name_len(names);
         if (len > 0 && len == strlen(who) && memcmp(names, who, len) == 0)
             return true;
     }

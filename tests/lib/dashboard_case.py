@@ -52,7 +52,7 @@ class Program(Receipts):
 
     def setUp(self):
         super().setUp()
-        self.conf = self.write("database = %s\npage_operators = ben, anna\n"
+        self.conf = self.write("database = %s\npage_operators = ben,\u00a0anna\n"
                                "[endpoint shop]\npath = /webhooks/shop\nprovider = stripe\nsecret = whsec_x\n" % self.db.url)
         self.cookie = None
 
