@@ -266,7 +266,10 @@ static void read_key(struct conf_reading *r, char *line)
         return;
     }
     *at = r->target.line;
-    wrong = conf_set(key, &r->target, cut_value(r, key, value));
+    value = cut_value(r, key, value);
+    if (strstr(value, "\xc2\xa0") != NULL)
+        conf_note(r, r->target.line, "this value contains a no-break space: retype it");
+    wrong = conf_set(key, &r->target, value);
     if (wrong != NULL)
         conf_mistake(r, r->target.line, "%s %s", conf_key_spelling(key, line), wrong);
 }

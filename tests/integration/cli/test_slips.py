@@ -39,3 +39,9 @@ class Slips(hook.Case):
         conf = self.write("database = %s\n[ENDPOINT shop]\npath = /shop\nPROVIDER = stripe\nsecret = whsec_x\n" % self.db.url)
         plain, run = (self.hookonce("config", "--config", conf, **env) for env in ({}, turkish))
         self.assertEqual((run.returncode, run.stdout), (0, plain.stdout), run.stderr)
+
+    def test_no_break_space_is_named(self):
+        conf = self.write("database = %s\n[endpoint shop]\npath = /shop\nprovider = stripe\nsecret = whsec_x\n"
+                          "[sink crm]\ntype = exec\ncommand = cat\u00a0-u\n" % self.db.url)
+        run = self.hookonce("config", "--config", conf)
+        self.assertIn("line 8: this value contains a no-break space", run.stdout + run.stderr)
