@@ -3,6 +3,7 @@ import subprocess
 import tempfile
 
 import hook
+from pooler import Pooler
 from receiver import Receiver
 
 
@@ -45,3 +46,9 @@ class Slips(hook.Case):
                           "[sink crm]\ntype = exec\ncommand = cat\u00a0-u\n" % self.db.url)
         run = self.hookonce("config", "--config", conf)
         self.assertIn("line 8: this value contains a no-break space", run.stdout + run.stderr)
+
+    def test_search_path_through_pgbouncer(self):
+        pooler = Pooler(hook.SERVER + "/sock")
+        self.addCleanup(pooler.close)
+        run = self.hookonce("list", "--database", pooler.url(self.db.name) + " options=-csearch_path=hooks")
+        self.assertIn("schema = NAME", run.stderr)
