@@ -55,7 +55,9 @@ static void say_answer(struct doctor *d, struct web_answer *answer, enum status 
         doctor_say(d, DOCTOR_FAILED, "address", "%d, but not from hookonce: %s", answer->code,
                    foreign);
     else if (answer->code == 200 || answer->code == 204)
-        doctor_say(d, DOCTOR_OK, "address", "a signed event was accepted (%s) in %" PRId64 " ms",
+        doctor_say(d, DOCTOR_OK, "address",
+                   "a signed event was accepted (%s) in %" PRId64
+                   " ms; only a delivery from the provider proves the secret",
                    says, ms);
     else
         doctor_say(d, DOCTOR_FAILED, "address", "%d %s: see the log for details", answer->code,

@@ -266,7 +266,8 @@ const struct cmd cmd_selftest = {
     .summary = "test an endpoint through its web server",
     .text = "Sends new, duplicate, concurrent, large, forged and expired events of the type\n"
             "hookonce.selftest. The valid ones are stored as ignored. Exits with 1 on an\n"
-            "unexpected response.",
+            "unexpected response. It signs with the configured secret, so only a delivery\n"
+            "from the provider proves that the secret is right.",
     .options = options,
     .needs = CMD_CONFIG | CMD_JSON,
     .check = selftest_check,
