@@ -2,6 +2,7 @@
 #include "cli/cmd.h"
 #include "cli/prompt.h"
 #include "common/charset.h"
+#include "common/digest.h"
 #include "setup.h"
 
 #include <ctype.h>
@@ -11,7 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { PROVIDER, PATH, SECRET, SERVER, DATABASE, SCHEMA, ENDPOINT, USER, FORWARD, DRY_RUN };
+enum { PROVIDER, PATH, SECRET, SERVER, DATABASE, SCHEMA, ENDPOINT, USER, FORWARD, LOGIN, DRY_RUN };
 static const struct cmd_option options[] = {
     [PROVIDER] = {"provider", "NAME", "webhook provider (default: stripe)"},
     [PATH] = {"path", "PATH", "URL path of the endpoint (default: /webhooks/PROVIDER)"},
@@ -22,9 +23,12 @@ static const struct cmd_option options[] = {
     [ENDPOINT] = {"endpoint", "NAME", "endpoint name (default: the provider's name)"},
     [USER] = {"user", "NAME", "system user for the services (default: hookonce)"},
     [FORWARD] = {"forward", "URL", "forward events to this route of your application"},
+    [LOGIN] = {"login", "NAME", "dashboard login to create, or none (default: admin)"},
     [DRY_RUN] = {"dry-run", NULL, "show what would be created, and change nothing"},
     {0},
 };
+
+enum { LOGIN_MAX = 64, PASTED_MIN = 8 };
 
 /* Holds the texts to which struct setup points. */
 struct answers {
@@ -115,17 +119,42 @@ static enum status take_path(const struct command *c, struct setup *s, struct an
 
 static enum status take_server(const struct command *c, struct setup *s, struct answers *a)
 {
-    const char *usual = setup_server_name(setup_server(NULL));
+    const struct web_server *detected = web_server_detect();
+    const char *usual = detected != NULL ? detected->name : "none";
     enum status status =
         setup_answer(c, SERVER, "Web server (lighttpd, apache, nginx, none)", usual, a->server);
 
     if (status != ST_OK)
         return status;
-    s->server = setup_server(a->server);
+    s->server = web_server_named(a->server);
     return s->server != NULL || strcmp(a->server, "none") == 0
                ? ST_OK
                : cmd_fail(ST_USAGE, "unknown server %s: use lighttpd, apache, nginx or none",
                           a->server);
+}
+
+/* The shipped units and snippets serve /etc/hookonce.conf. An existing installation gets a
+ * dashboard only on request. */
+static enum status take_login(const struct command *c, struct setup *s)
+{
+    static const char allowed[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@";
+    const char *login = c->value[LOGIN];
+    bool possible = s->root && !s->named && s->server != NULL;
+    bool shadowed = strncmp(s->path, "/hooks", strlen("/hooks")) == 0; /* by the dashboard */
+
+    if (login == NULL && possible && !shadowed && access(s->conf, F_OK) != 0)
+        login = "admin";
+    if (login == NULL || strcmp(login, "none") == 0)
+        return ST_OK;
+    if (login[0] == '\0' || login[strspn(login, allowed)] != '\0' || strlen(login) > LOGIN_MAX)
+        return cmd_fail(ST_USAGE, "--login takes up to %d letters, digits, ., _, - and @",
+                        LOGIN_MAX);
+    if (!possible)
+        return cmd_fail(ST_USAGE, "--login needs root, a web server and /etc/hookonce.conf: "
+                                  "see guides/dashboard.md for other installations");
+    s->login = login;
+    return ST_OK;
 }
 
 /* Writes a local database's name as a URL, and a connection string unchanged. */
@@ -217,10 +246,24 @@ static enum status take_secret(const struct command *c, struct setup *s)
         return ST_OK;
     snprintf(question, sizeof(question), "Signing secret that %s shows for https://YOUR-HOST%s",
              s->provider->title, s->path);
-    if (!c->yes &&
-        ask_secret(s->provider->prompt != NULL ? s->provider->prompt : question, NULL, &s->secret))
-        return ST_OK;
-    return cmd_fail(ST_USAGE, "setup needs the signing secret: --secret file:PATH or env:NAME");
+    if (c->yes ||
+        !ask_secret(s->provider->prompt != NULL ? s->provider->prompt : question, NULL, &s->secret))
+        return cmd_fail(ST_USAGE, "setup needs the signing secret: --secret file:PATH or env:NAME");
+    printf("Read a secret of %zu characters.\n", s->secret.len);
+    return ST_OK;
+}
+
+/* Catches pasting mistakes for any provider. The configuration cannot: a secret that is in use may
+ * look like this. */
+static enum status check_pasted(const struct buf *secret)
+{
+    size_t half = secret->len > 0 ? strcspn(secret->data, "\r\n") / 2 : 0;
+
+    if (half >= PASTED_MIN && digest_equal(secret->data, secret->data + half, half))
+        return cmd_fail(ST_CONF, "the secret is the same text twice: paste it once");
+    if (half > 0 && scheme_secret_is_assignment(secret->data))
+        return cmd_fail(ST_CONF, "the secret is a whole NAME=value line: give only the value");
+    return ST_OK;
 }
 
 /* Chooses the configuration: --config, else the file found by conf_find if writable, else a new
@@ -270,22 +313,22 @@ static enum status take_user(const struct command *c, struct setup *s, struct an
                      s->conf, s->user);
 }
 
-static enum status make_all(const struct setup *s)
+static enum status make_all(const struct setup *s, const struct conf *conf)
 {
-    struct conf *conf = NULL;
     enum status status = s->root ? setup_user(s) : ST_OK;
 
-    if (status == ST_OK)
-        status = setup_there(s, &conf);
     if (status == ST_OK)
         status = setup_database(s, conf);
     if (status == ST_OK)
         status = setup_files(s, conf);
     if (status == ST_OK)
         status = setup_web(s);
+    if (status == ST_OK && s->login != NULL)
+        status = setup_operator(s);
+    if (status == ST_OK && s->login != NULL)
+        status = setup_login(s);
     if (status == ST_OK)
-        setup_left(s, s->path);
-    conf_free(conf);
+        setup_left(s, conf);
     return status;
 }
 
@@ -293,6 +336,7 @@ static enum status setup_run(struct command *c)
 {
     static struct answers answers;
     struct setup setup = {0};
+    struct conf *conf = NULL;
     enum status status;
 
     if (!c->yes && !ask_can())
@@ -312,11 +356,20 @@ static enum status setup_run(struct command *c)
     if (status == ST_OK)
         status = take_server(c, &setup, &answers);
     if (status == ST_OK)
+        status = take_login(c, &setup);
+    if (status == ST_OK)
         status = take_database(c, &setup, &answers);
+    if (status == ST_OK)
+        status = setup_there(&setup, &conf);
+    if (status == ST_OK)
+        status = setup_reach_database(&setup, conf);
     if (status == ST_OK)
         status = take_secret(c, &setup);
     if (status == ST_OK)
-        status = make_all(&setup);
+        status = check_pasted(&setup.secret);
+    if (status == ST_OK)
+        status = make_all(&setup, conf);
+    conf_free(conf);
     buf_wipe(&setup.secret);
     explicit_bzero(&answers, sizeof(answers));
     return status;
@@ -325,8 +378,9 @@ static enum status setup_run(struct command *c)
 const struct cmd cmd_setup = {
     .name = "setup",
     .summary = "set up the database and configuration for an endpoint",
-    .text = "Prompts for missing options. As root, creates a system user, a role, a database\n"
-            "and private configuration files; otherwise, only the files and tables.\n"
+    .text = "Prompts for missing options. As root, creates a system user, a role, a database,\n"
+            "private configuration files and a dashboard login; otherwise, only the\n"
+            "configuration files and tables.\n"
             "Existing objects are kept, so it is safe to run again. --yes accepts the\n"
             "defaults, and --config names the file to create or extend.",
     .options = options,
