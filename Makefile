@@ -65,7 +65,8 @@ PACKAGES = $(BUILD_PACKAGES) postgresql lighttpd
 TEST_PACKAGES = libcriterion-dev libinih-dev python3 python3-pytest python3-pytest-xdist python3-aiosmtpd \
 	apache2 libapache2-mod-fcgid nginx-light spawn-fcgi pgbouncer prometheus systemd \
 	curl faketime git strace procps mandoc openssl php-cli jq
-SLOW_PACKAGES = chromium php-pgsql python3-django python3-psycopg2 valgrind multiwatch mmdebstrap
+SLOW_PACKAGES = chromium php-pgsql python3-django python3-psycopg2 valgrind multiwatch mmdebstrap \
+	patroni python3-etcd etcd-server haproxy
 STYLE_PACKAGES = python3 clang-format shellcheck flake8 mandoc
 LINT_PACKAGES = $(STYLE_PACKAGES) clang-tidy cppcheck mypy php-cli php-codesniffer
 DEB_PACKAGES = $(BUILD_PACKAGES) build-essential debhelper fakeroot lintian
@@ -314,13 +315,13 @@ lint: lint-deps ## run the style checks and static analysis
 
 # Word splitting is intentional (SC2046).
 check-scripts:
-	shellcheck -S warning -e SC2046 .ci/run tests/*.sh tests/*/*.sh httpd-conf/*.sh httpd-conf/packaging/*/*.sh
+	shellcheck -S warning -e SC2046 .ci/run tests/*.sh tests/*/*.sh httpd-conf/*.sh httpd-conf/cluster/*.sh httpd-conf/packaging/*/*.sh
 	flake8
 	@PYTHONDONTWRITEBYTECODE=1 python3 tests/tools/mutants.py --check
 
 # Debian's Django has no type stubs.
 check-types: lint-deps
-	mypy --strict --ignore-missing-imports --allow-subclassing-any --cache-dir=build-mypy src/doc/examples/*.py db/examples/*.py
+	mypy --strict --ignore-missing-imports --allow-subclassing-any --cache-dir=build-mypy src/doc/examples/*.py db/examples/*.py httpd-conf/cluster/*.py
 
 # A one-file example both declares and runs code.
 check-php: lint-deps
@@ -365,9 +366,13 @@ check-paths:
 # httpd-conf is installed flat, without packaging/; REAL_NAMES adjusts the paths in the guides.
 UNITS = $(wildcard $(addprefix httpd-conf/systemd/*.,service socket timer))
 CONF_FILES = $(wildcard httpd-conf/*.* httpd-conf/systemd/* httpd-conf/monitoring/*)
+CLUSTER_CODE = $(wildcard httpd-conf/cluster/*.py httpd-conf/cluster/*.sql)
 PLACES = 755:$(B)/hookonce:$(PREFIX)/bin/hookonce 755:$(B)/hookonce.fcgi:$(FCGIDIR)/hookonce.fcgi \
 	755:$(B)/hookonce-page.cgi:$(FCGIDIR)/hookonce-page.cgi \
 	644:$(B)/hookonce.bash:$(PREFIX)/share/bash-completion/completions/hookonce \
+	755:httpd-conf/cluster/hookonce-cluster.sh:$(PREFIX)/bin/hookonce-cluster \
+	$(foreach f,$(CLUSTER_CODE),644:$(f):$(FCGIDIR)/cluster/$(notdir $(f))) \
+	$(foreach f,$(filter-out $(CLUSTER_CODE) %/hookonce-cluster.sh,$(wildcard httpd-conf/cluster/*.*)),644:$(f):$(DOCDIR)/$(f)) \
 	644:README.md:$(DOCDIR)/README.md \
 	$(foreach f,$(wildcard src/doc/*.md src/doc/*.png src/doc/examples/orders.*),644:$(f):$(f:src/doc/%=$(DOCDIR)/guides/%)) \
 	$(foreach f,$(MAN),644:$(f):$(MANDIR)/man$(subst .,,$(suffix $(f)))/$(notdir $(f))) \
@@ -396,7 +401,7 @@ install: all $(B)/hookonce.bash ## install under $(DESTDIR)$(PREFIX)
 
 uninstall: ## remove the installed files (use the same PREFIX)
 	@for place in $(PLACES); do rm -f $(DESTDIR)$${place##*:}; done
-	@for folder in $(DOCDIR)/db/examples $(DOCDIR)/db $(DOCDIR)/httpd-conf $(DOCDIR)/guides/examples $(DOCDIR)/guides $(DOCDIR) $(FCGIDIR); do \
+	@for folder in $(DOCDIR)/db/examples $(DOCDIR)/db $(FCGIDIR)/cluster $(DOCDIR)/httpd-conf/cluster $(DOCDIR)/httpd-conf $(DOCDIR)/guides/examples $(DOCDIR)/guides $(DOCDIR) $(FCGIDIR); do \
 		rmdir $(DESTDIR)$$folder 2>/dev/null || true; done
 
 deb: ## build a Debian package, in build/deb
