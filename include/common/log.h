@@ -23,6 +23,8 @@ struct log_line {
  * line, so that it can be moved away; at 16 MiB it becomes FILE.1. Lines that the file or syslog
  * does not take go to stderr. NULL: stderr, without lines of LOG_INFO. */
 void log_open(const char *where);
+/* Sets the site that log_begin names; NULL: none. */
+void log_site(const char *name);
 /* Passes all lines to write, whatever log_open says. NULL: log_open decides again. */
 void log_to(void (*write)(void *to, const char *line, size_t len), void *to);
 /* Passes lines for fd 2 to write instead. NULL: fd 2 gets the lines again. */

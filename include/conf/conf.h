@@ -196,6 +196,7 @@ struct conf {
      * nobody. */
     const char *page_operators;
     const char *source; /* the file, or "the environment" */
+    const char *site;   /* its name in a directory of sites; NULL: not read from one */
     const char *notes;  /* lines of the file that do not count, as comments; NULL: none */
     const char *database;
     struct conf_secret written_database; /* env:NAME or file:PATH, if the file has that */

@@ -68,6 +68,9 @@ void db_set_prepare(struct db *db, bool prepare);
 /* Puts a schema before the rest of the search_path, in every transaction from now on; NULL changes
  * nothing. Returns false for a name that is longer than a schema's. */
 bool db_set_schema(struct db *db, const char *name);
+/* Sets whether transactions fail with ST_DB_SCHEMA while that schema has no inbox. By default they
+ * find one later in the search_path, which among many sites would be another site's. */
+void db_require_inbox(struct db *db, bool required);
 /* Returns the schema that comes first, NULL when none was set. */
 const char *db_schema(const struct db *db);
 /* Ends the session without waiting; NULL is legal. */

@@ -125,19 +125,20 @@ enum status cmd_elsewhere(struct db *db, enum status status, const char *more)
 {
     struct db_rows *rows;
     enum status asked = schema_find_elsewhere(db, &rows);
-    const char *schemas, *ours = db_schema(db);
+    const char *schemas, *choice, *ours = db_schema(db);
 
     if (asked != ST_OK)
         return cmd_db_fail(db, asked);
     if (rows == NULL)
         return ST_OK;
     schemas = db_value(rows, 0, ELSEWHERE_SCHEMAS);
+    choice = strchr(schemas, ',') != NULL ? "NAME" : schemas;
     status = cmd_fail(
         status,
         "this database has its inbox in the schema %s, %s%s%s. To use it, set " CMD_SCHEMA "%s",
         schemas, ours != NULL ? "not in " : "which the search_path (",
         ours != NULL ? ours : db_value(rows, 0, ELSEWHERE_PATH),
-        ours != NULL ? "" : ") does not include", schemas, schemas, more);
+        ours != NULL ? "" : ") does not include", choice, choice, more);
     db_rows_free(rows);
     return status;
 }

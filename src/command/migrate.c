@@ -11,6 +11,7 @@ static const struct cmd_option options[] = {
 
 static enum status migrate_run(struct command *c)
 {
+    db_require_inbox(c->db, false);
     /* the sites of a directory may share a database, each with the schema that it names */
     bool shares = c->site != NULL && db_schema(c->db) != NULL;
 

@@ -37,6 +37,15 @@ static void log_append(struct log_line *line, const char *text, size_t len)
     line->len += len;
 }
 
+static char site[LOG_VALUE_MAX + 1];
+
+void log_site(const char *name)
+{
+    site[0] = '\0';
+    if (name != NULL)
+        strncat(site, name, sizeof(site) - strlen(site) - 1);
+}
+
 void log_begin(struct log_line *line)
 {
     static char start[64]; /* formatted once a second */
@@ -50,6 +59,8 @@ void log_begin(struct log_line *line)
     line->level = LOG_INFO;
     line->len = 0;
     log_append(line, start, strlen(start));
+    if (site[0] != '\0')
+        log_text(line, "site", site);
 }
 
 void log_add(struct log_line *line, const char *key, const char *format, ...)

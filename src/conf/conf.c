@@ -203,6 +203,7 @@ enum status conf_load(const char *path, const struct conf_lookup *lookup, struct
         read_file(&r, path);
     else
         read_environment(&r);
+    conf_name_site(conf, path);
     if (conf->log == NULL && conf_whole_path("~/hookonce.log", log) && access(log, W_OK) == 0)
         conf->log = conf_keep(conf, log);
     *out = conf;

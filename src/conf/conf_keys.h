@@ -181,6 +181,8 @@ bool conf_whole_path(const char *path, char out[CONF_PATH_MAX]) MUST_CHECK;
  * cannot be opened. */
 void conf_note_file(struct conf *conf, const char *path, FILE *file);
 void conf_free_files(struct conf *conf);
+/* Sets conf->site if the process serves a directory of sites (site_file.h). */
+void conf_name_site(struct conf *conf, const char *path);
 
 /* Notes a variable of the configuration for conf_fits. name must live as long as the configuration;
  * value NULL: there is no such variable. */

@@ -8,5 +8,7 @@ struct db *conf_session(const struct conf *conf, const char *url)
         db_set_schema(db, conf->schema);
     if (db != NULL && conf != NULL)
         db_set_prepare(db, conf->prepare);
+    if (db != NULL && conf != NULL)
+        db_require_inbox(db, conf->site != NULL);
     return db;
 }

@@ -50,6 +50,16 @@ static size_t secret_len(const char *text)
     return end == NULL ? strcspn(text, "\r\n") : (size_t)(end - text) + strcspn(end, "\r\n");
 }
 
+/* Among several lines, such a one would become a key that anybody can guess. */
+static bool is_comment(const char *line)
+{
+    const char *space = line + strcspn(line, " \t");
+
+    return strncmp(line, "-----BEGIN ", 11) != 0 &&
+           (strchr("#;", line[0]) != NULL || strncmp(line, "//", 2) == 0 ||
+            space[strspn(space, " \t")] != '\0');
+}
+
 static const char *take_secrets(struct scheme_policy *policy, char *text)
 {
     const char *wrong = NULL;
@@ -60,6 +70,9 @@ static const char *take_secrets(struct scheme_policy *policy, char *text)
         text += secret_len(text);
         if (*text != '\0')
             *text++ = '\0';
+        if (is_comment(secret) &&
+            (policy->secrets.count > 0 || text[strspn(text, " \t\r\n")] != '\0'))
+            return "has a comment, or a line with a space: write only the secrets, one on each line";
         wrong = scheme_secret(policy, secret);
     }
     return wrong == NULL && policy->secrets.count == 0 ? "is empty" : wrong;

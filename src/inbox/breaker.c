@@ -11,7 +11,7 @@
 enum {
     COOL_DOWN_MS = 2000, /* after a failed delivery, before the next probes the same circuit */
     PROBE_MS = 2000,     /* between two probes of any circuits, divided by the pool's processes */
-    HANG_MS = 1000,      /* a failure after so long is evidence of a hang */
+    HANG_MS = 2000,      /* a failure after so long is evidence of a hang */
     EVIDENCE_MS = 30000, /* for which that counts */
     YIELD_MS = 50,       /* between two stalled processes that make way for queued requests */
 };
@@ -43,7 +43,7 @@ static bool pool_needs_process(const struct breaker *b, int waited_ms)
 {
     const struct pool_survey pool = pool_survey(b->key);
     bool evidence = pool_marked_within(POOL_HANG, EVIDENCE_MS);
-    bool crowded = pool.behind > 0 && pool.behind >= pool.processes / 2;
+    bool crowded = pool_holds_request() || (pool.behind > 0 && pool.behind >= pool.processes / 2);
 
     if (b->use == BREAKER_LAST_CHANCE)
         return evidence && pool.ahead > 0 && pool.ahead == pool.processes - 1;
@@ -56,7 +56,7 @@ static bool must_stop_waiting(const struct breaker *b, int waited_ms)
 {
     if (waited_ms < 2 * circuit_slow_ms(b->key))
         return false;
-    if (pool_is_shared())
+    if (pool_is_shared() || pool_holds_request())
         return (b->use == BREAKER_BACKGROUND && is_hung(b)) || pool_needs_process(b, waited_ms);
     return is_hung(b) && b->use != BREAKER_LAST_CHANCE && pool_survey(b->key).same_site > 0;
 }
@@ -147,11 +147,10 @@ static void record_failure(const struct breaker *b, struct circuit_failure *f)
 {
     const struct conf *conf = b->site->conf;
 
-    if (f->fault != CIRCUIT_QUICK) {
-        if (!b->ended_early || clock_ms() - b->began >= HANG_MS)
-            pool_mark(POOL_HANG);
+    if (f->fault != CIRCUIT_QUICK && (!b->ended_early || clock_ms() - b->began >= HANG_MS))
+        pool_mark(POOL_HANG);
+    if (f->fault != CIRCUIT_QUICK && !b->ended_early)
         circuit_note_slow(b->key, 0);
-    }
     if (circuit_fail(b->key, f) && f->fault != CIRCUIT_QUICK)
         log_say("%s: the site's circuit breaker is open: %s", conf->source, f->error);
     f->event = 0;

@@ -8,6 +8,7 @@
 #include "inbox/sites.h"
 #include "intake.h"
 #include "observe.h"
+#include "pool.h"
 #include "postgres/db.h"
 #include "provider/challenge.h"
 #include "spool_store.h"
@@ -36,6 +37,7 @@ struct responder {
     int room;          /* most deliveries that can be stored with those in hand */
     int64_t alone;     /* clock_ms until which deliveries are taken one by one */
     bool delayed;      /* the deliveries in hand have waited for one that was stored alone */
+    bool switched;     /* the previous request was for another site */
     bool direct;       /* never spools */
     bool recovering;   /* inside responder_recover */
     bool swollen;      /* a large body has taken memory */
@@ -72,11 +74,14 @@ static enum status find_site(struct responder *rx, const struct http_request *re
                              struct delivery *d)
 {
     const struct conf_lookup lookup = {request->param, request->io, CONF_ALL_SECRETS};
+    const struct site *previous = rx->site;
     enum status status;
 
     if (rx->taken > 0) /* responder_joins has checked the site */
         return ST_OK;
+    pool_hold_request(false);
     status = sites_find(rx->sites, &lookup, &rx->site);
+    rx->switched = previous != NULL && previous != rx->site;
     if (rx->site != NULL && rx->site->conf == NULL)
         d->conf_error = rx->site->error;
     d->hides_path = status == ST_PATH; /* an unknown site's path may hold its secret */
@@ -282,20 +287,23 @@ bool responder_answer(void *self, void *taken, bool waits)
     return true;
 }
 
+/* Where sites alternate, the next request is probably another's, and would only have to wait. */
 bool responder_has_room(void *self)
 {
     const struct responder *rx = self;
 
-    return rx->taken < rx->together && rx->taken < rx->room && clock_left(rx->alone) == 0;
+    return !rx->switched && rx->taken < rx->together && rx->taken < rx->room &&
+           clock_left(rx->alone) == 0;
 }
 
 bool responder_joins(void *self, const struct http_request *request)
 {
     const struct conf_lookup lookup = {request->param, request->io, CONF_ALL_SECRETS};
     const struct responder *rx = self;
+    bool same_site = sites_is(rx->sites, &lookup, rx->site);
 
-    return strcmp(http_param_or_empty(request, "REQUEST_METHOD"), "POST") == 0 &&
-           sites_is(rx->sites, &lookup, rx->site);
+    pool_hold_request(!same_site);
+    return same_site && strcmp(http_param_or_empty(request, "REQUEST_METHOD"), "POST") == 0;
 }
 
 void responder_handle(struct responder *rx, struct http_request *request, struct http_reply *reply)

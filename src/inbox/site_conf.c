@@ -41,6 +41,7 @@ static bool runs_programs(const struct conf *conf)
 static void open_log(const struct site *site, const struct conf *conf)
 {
     log_open(conf->log != NULL ? conf->log : site->quiet ? NULL : "stderr");
+    log_site(conf->site);
 }
 
 void site_open_log(const struct site *site)
@@ -118,6 +119,7 @@ enum status site_load(struct sites *sites, const struct conf_lookup *lookup, str
     const char *wrong;
     enum status status;
 
+    log_site(NULL);
     kept->next_look = clock_ms() + LOOK_MS;
     status = read_conf(lookup, &conf, error);
     if (conf != NULL)

@@ -29,6 +29,7 @@ enum status site_directory_admit(const char *path, char error[CONF_ERROR_MAX])
 
     if (directory == NULL || directory[0] == '\0')
         return ST_OK;
+    site_file_use_directory();
     if (directory[0] != '/' || access(directory, X_OK) != 0) {
         snprintf(error, CONF_ERROR_MAX, "HOOKONCE_SITES=%.400s: %s", directory,
                  directory[0] != '/' ? "not an absolute path" : strerror(errno));

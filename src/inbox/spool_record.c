@@ -11,7 +11,8 @@
 
 static const char magic[] = "hookonce-spool ";
 
-enum { FORMAT = 1, MAGIC_LEN = sizeof(magic) - 1, CHECKSUM_LEN = 32, DIGITS_MAX = 18 };
+enum { FORMAT = 1, FORMAT_WITH_SITE = 2 };
+enum { MAGIC_LEN = sizeof(magic) - 1, CHECKSUM_LEN = 32, DIGITS_MAX = 18 };
 
 static void put_bytes(struct buf *out, const char *bytes, size_t len)
 {
@@ -55,12 +56,15 @@ static enum status put_events(struct buf *out, const struct delivery *d)
     return buf_failed(out) ? buf_status(out, ST_TOO_LARGE) : status;
 }
 
-enum status spool_record_format(const struct delivery *d, int64_t arrived_us, struct buf *out)
+enum status spool_record_format(const struct delivery *d, const char *site, int64_t arrived_us,
+                                struct buf *out)
 {
     unsigned char checksum[DIGEST_MAX];
     enum status status;
 
-    buf_format(out, "%s%d\n", magic, FORMAT);
+    buf_format(out, "%s%d\n", magic, site != NULL ? FORMAT_WITH_SITE : FORMAT);
+    if (site != NULL)
+        put_text(out, site);
     put_text(out, d->endpoint->policy.scheme->provider);
     put_text(out, d->endpoint->name);
     buf_format(out, "%" PRId64 "\n", arrived_us);
@@ -135,7 +139,8 @@ static void get_event(struct cursor *c, struct event *e)
 }
 
 /* Checks format and checksum, and sets the cursor to what lies between them. */
-static enum spool_parse open_envelope(const struct buf *content, struct cursor *c)
+static enum spool_parse open_envelope(const struct buf *content, struct cursor *c,
+                                      const char **site)
 {
     unsigned char checksum[DIGEST_MAX];
     int64_t format;
@@ -144,11 +149,13 @@ static enum spool_parse open_envelope(const struct buf *content, struct cursor *
         return RECORD_CORRUPT;
     *c = (struct cursor){content->data + MAGIC_LEN, content->data + content->len, false};
     format = get_number(c, INT_MAX);
-    if (format > FORMAT)
+    if (format > FORMAT_WITH_SITE)
         return RECORD_NEWER;
-    if (format != FORMAT || c->end - c->at < CHECKSUM_LEN)
+    if (format < FORMAT || c->end - c->at < CHECKSUM_LEN)
         return RECORD_CORRUPT;
     c->end -= CHECKSUM_LEN;
+    if (format == FORMAT_WITH_SITE)
+        *site = get_text(c);
     if (digest_plain(DIGEST_SHA256, content->data, content->len - CHECKSUM_LEN, checksum) != ST_OK)
         return RECORD_NOMEM;
     return digest_equal(checksum, c->end, CHECKSUM_LEN) ? RECORD_OK : RECORD_CORRUPT;
@@ -180,9 +187,10 @@ static void get_signature(struct cursor *c, struct scheme_facts *signature)
 enum spool_parse spool_record_parse(const struct buf *content, struct spool_record *r)
 {
     struct cursor c;
-    enum spool_parse result = open_envelope(content, &c);
+    enum spool_parse result;
 
     memset(r, 0, sizeof(*r));
+    result = open_envelope(content, &c, &r->site);
     if (result != RECORD_OK)
         return result;
     r->provider = get_text(&c);

@@ -5,6 +5,7 @@
  *          [signature_digest late age] SHA-256
  *   event  id older_id type unreadable account lacks_id lacks_type livemode+1 text raw
  *
+ * A site of a directory writes "hookonce-spool 2\n" and its name instead of the first line.
  * A number is decimal, followed by a newline. A text is the number of its bytes with their final
  * NUL, then these bytes; 0 stands for NULL. A record points into the content, which must outlive
  * it. */
@@ -14,6 +15,7 @@
 #include "delivery.h"
 
 struct spool_record {
+    const char *site; /* NULL: not named */
     const char *provider, *endpoint, *context;
     int64_t arrived_us;
     bool is_list;
@@ -31,7 +33,7 @@ enum spool_parse {
 };
 
 /* Writes a delivery into the empty buffer out. ST_TOO_LARGE, ST_NOMEM, ST_INTERNAL. */
-enum status spool_record_format(const struct delivery *d, int64_t arrived_us,
+enum status spool_record_format(const struct delivery *d, const char *site, int64_t arrived_us,
                                 struct buf *out) MUST_CHECK;
 /* Parses a file. spool_record_release must follow in any case. */
 enum spool_parse spool_record_parse(const struct buf *content, struct spool_record *r) MUST_CHECK;

@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/stop.h"
+#include "conf/site_file.h"
 #include "inbox/spool_db.h"
 #include "spool_record.h"
 #include "store.h"
@@ -133,6 +134,8 @@ static enum status route_record(struct pass *p, const struct spool_entry *entry,
 {
     const struct conf_endpoint *e = conf_endpoint(p->conf, r->endpoint);
 
+    if (r->site != NULL && !site_file_belongs_to(p->conf->source, r->site))
+        return ST_OK; /* left to its own site, which shares the directory */
     if (e != NULL && e->wrong != NULL)
         return set_aside(p, entry, SPOOL_RETRY, e->wrong);
     if (e != NULL && strcmp(e->policy.scheme->provider, r->provider) == 0)

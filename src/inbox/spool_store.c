@@ -40,7 +40,7 @@ static bool still_down(const struct spool *s, struct db *db, struct delivery *d)
     return true;
 }
 
-static bool write_delivery(struct spool *s, struct delivery *d)
+static bool write_delivery(struct spool *s, const char *site, struct delivery *d)
 {
     int64_t arrived_us = clock_wall_us() - (clock_ms() - d->began) * 1000;
     struct buf content;
@@ -48,7 +48,7 @@ static bool write_delivery(struct spool *s, struct delivery *d)
     bool written;
 
     buf_init(&content, s->conf->max_size < SPOOL_FILE_MAX ? s->conf->max_size : SPOOL_FILE_MAX);
-    status = spool_record_format(d, arrived_us, &content);
+    status = spool_record_format(d, site, arrived_us, &content);
     written = status == ST_OK ? spool_write(s, arrived_us, &content)
                               : spool_fail(s, 0, status_text(status));
     buf_release(&content);
@@ -106,7 +106,7 @@ static enum status store_beside(struct spool *s, struct site *site, struct deliv
         return status;
     if (d->tries > 0 && !db_connected(site->db))
         spool_mark(s, SPOOL_OUTAGE);
-    if (write_delivery(s, d))
+    if (write_delivery(s, site->conf->site, d))
         return ST_OK;
     d->spoolable = false;
     return d->tries == 0 ? store_guarded(s, site, d) : status;

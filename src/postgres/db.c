@@ -8,10 +8,14 @@
 
 /* Puts the schema of hookonce's tables first in search_path, and last in hookonce.path: the
  * functions that people bind must find their own tables first (db/009). */
-static const char schema_sql[] =
-    "SELECT set_config('hookonce.path', concat_ws(', ', path, quote_ident($1)), true),\n"
-    "       set_config('search_path', concat_ws(', ', quote_ident($1), path), true)\n"
-    "  FROM (SELECT nullif(current_setting('search_path'), '') AS path) AS given";
+#define SCHEMA_SQL                                                                                 \
+    "SELECT set_config('hookonce.path', concat_ws(', ', path, quote_ident($1)), true),\n"          \
+    "       set_config('search_path', concat_ws(', ', quote_ident($1), path), true)\n"             \
+    "  FROM (SELECT nullif(current_setting('search_path'), '') AS path) AS given"
+static const char schema_sql[] = SCHEMA_SQL;
+/* The cast fails if the table is missing. */
+static const char own_schema_sql[] =
+    SCHEMA_SQL " WHERE (quote_ident($1) || '.webhook_inbox')::regclass IS NOT NULL";
 
 /* Lifts the role's time limit for a session's first statements, which read the server's catalogue
  * and may take longer. */
@@ -147,7 +151,7 @@ static void add_begin(struct round_trip *t, const struct db *db, const struct db
         add_step(t, no_limit_sql, NULL, NULL);
     add_step(t, limits->by_index ? by_index_sql : settings_sql, &t->limits, NULL);
     if (db->schema[0] != '\0')
-        add_step(t, schema_sql, &t->schema, NULL);
+        add_step(t, db->needs_inbox ? own_schema_sql : schema_sql, &t->schema, NULL);
 }
 
 /* A failed transaction answers COMMIT with ROLLBACK. more: another transaction follows, which must

@@ -10,7 +10,10 @@
 #include <unistd.h>
 
 enum {
-    LIFETIME_SECONDS = 5,
+    LIFETIME_SECONDS = 5, /* to cancel, and again to terminate */
+    /* PgBouncer 1.18 crashes if a cancel request for a hung server outlives its client. No more
+     * requests can hang than it has connections to that server. */
+    POOLER_SECONDS = 3600,
     ROUNDS = 3, /* the backend may be between two transactions, or no connection slot free yet */
     PAUSE_MS = 100,
     PID_MAX = 1 << 22, /* on Linux */
@@ -32,7 +35,8 @@ static bool is_behind_pooler(const struct db *db)
     return pid < 0 || pid > PID_MAX;
 }
 
-/* A cancel request needs no connection slot. */
+/* A cancel request needs no connection slot. It precedes the close, after which a pooler could not
+ * route it. */
 static void cancel_statement(const struct db *db)
 {
     PGcancel *cancel = db->pq->PQgetCancel(db->abandoned);
@@ -54,9 +58,7 @@ static void run_blocking(const struct db *db, const char *sql)
         db->pq->PQclear(result);
 }
 
-/* Cancels, then terminates: a function can trap the cancellation. A pooler gets no cancel request:
- * one for a hung server crashes PgBouncer 1.18, and closing the connection frees its slot anyway.
- */
+/* Cancels, then terminates: a function can trap the cancellation. */
 static void end_backend(void *session)
 {
     struct db *db = session;
@@ -64,8 +66,10 @@ static void end_backend(void *session)
 
     snprintf(sql, sizeof(sql), terminate_sql, db->marker);
     db_on_stall(db, NULL, NULL); /* it belongs to the parent */
-    if (!is_behind_pooler(db))
-        cancel_statement(db);
+    if (is_behind_pooler(db))
+        alarm(POOLER_SECONDS);
+    cancel_statement(db);
+    alarm(LIFETIME_SECONDS);
     db->pq->PQfinish(db->abandoned);
     db_until(db, clock_ms() + LIFETIME_SECONDS * 1000);
     for (int round = 0; round < ROUNDS && !db_denied(db); round++) {

@@ -81,6 +81,11 @@ bool db_set_schema(struct db *db, const char *name)
     return true;
 }
 
+void db_require_inbox(struct db *db, bool required)
+{
+    db->needs_inbox = required;
+}
+
 const char *db_schema(const struct db *db)
 {
     return db->schema[0] != '\0' ? db->schema : NULL;

@@ -34,6 +34,7 @@ struct db {
     bool asked;         /* the last transaction first asked for the prepared names */
     int64_t begun;      /* when the last transaction began (clock.h, milliseconds) */
     bool denied;        /* the last connection was refused for good */
+    bool needs_inbox;   /* see db_require_inbox */
     bool silent;        /* see db_server_is_silent */
     bool as_root;       /* the last refused login was for the role root */
     int prepared_count; /* statements of this session's transactions so far */

@@ -41,7 +41,7 @@ static void round_trip(struct spool_record *r)
     d.endpoint = &endpoint;
     buf_init(&out, 1 << 24);
     if (spool_record_restore(r, &d) == ST_OK &&
-        spool_record_format(&d, r->arrived_us, &out) == ST_OK) {
+        spool_record_format(&d, r->site, r->arrived_us, &out) == ST_OK) {
         MUST(spool_record_parse(&out, &again) == RECORD_OK);
         MUST(again.count == r->count && again.arrived_us == r->arrived_us);
         MUST(again.signature.digest_len == r->signature.digest_len);

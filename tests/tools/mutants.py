@@ -21,6 +21,10 @@ COPY = os.path.join(ROOT, "build-mutants")
 # What is taken out, the edits (file, text, what stands there instead), and the tests that must see it.
 MUTANTS = {
     "1. Never lost": (
+        ("a new site uses another's inbox", [("src/conf/session.c", "conf->site != NULL", "false")],
+         ["sites/test_pool.py::Directory::test_an_unmigrated_schema_does_not_use_anothers_inbox"]),
+        ("a site replays another's spool", [("src/inbox/spool_replay.c", "r->site != NULL &&", "false &&")],
+         ["sites/test_pool.py::Directory::test_sites_with_the_same_spool_replay_only_their_own"]),
         ("a circuit breaker denies a last chance", [("src/inbox/spool_store.c", "if (store_is_last_chance(d))", "if (false)")],
          ["sites/test_breaker.py::Site::test_a_last_chance_is_never_denied"]),
         ("a queued event is not forwarded", [("src/inbox/inbox.c", " FWD(IF_FORWARDED(\"$12\"))", "")],
@@ -318,7 +322,7 @@ MUTANTS = {
          ["sites/test_breaker.py::Site::test_one_slow_event_opens_nothing"]),
         ("a pooler is blamed for its server", [("src/postgres/db_session.c", "return db->silent;", "return db->silent || true;")],
          ["sites/test_breaker.py::Server::test_a_pooler_is_not_blamed"]),
-        ("a hung server crashes the pooler", [("src/postgres/db_abandon.c", "if (!is_behind_pooler(db))", "if (!is_behind_pooler(db) || true)")],
+        ("a hung server crashes the pooler", [("src/postgres/db_abandon.c", "POOLER_SECONDS = 3600", "POOLER_SECONDS = 1")],
          ["sites/test_breaker.py::Server::test_a_pooler_survives_a_frozen_server"]),
         ("hung sites hold every process", [("src/inbox/breaker.c", "|| pool_needs_process(b, waited_ms)", "|| (false && pool_needs_process(b, waited_ms))")],
          ["sites/test_breaker.py::Bulkhead::test_sites_that_hang_together"]),

@@ -4,6 +4,7 @@
 #include "cli/cmd.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "conf/site_file.h"
 #include "site_output.h"
 #include "site_user.h"
 
@@ -87,6 +88,7 @@ static _Noreturn void run_child(const int ends[SITE_PIPES], pid_t parent,
     if (!isolate(ends))
         _exit(EXIT_FAILURE);
     as_user_init(NULL); /* it would run the whole directory again */
+    site_file_use_directory();
     r.status = site_user_become(turn->path);
     prctl(PR_SET_PDEATHSIG, SIGTERM); /* setuid clears it */
     if (r.status == ST_OK && getppid() == parent)

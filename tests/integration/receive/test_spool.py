@@ -188,7 +188,7 @@ class Replay(Case):
         self.fill("good")
         flipped, cut, newer, linked = self.files()[:4]
         subprocess.run(["sed", "-i", "s/main/mein/", flipped], check=True)
-        subprocess.run(["sed", "-i", "1s/1/2/", newer], check=True)
+        subprocess.run(["sed", "-i", "1s/1/3/", newer], check=True)
         os.truncate(cut, 60)
         os.symlink(shutil.move(linked, self.dir), linked)
         os.mkfifo(self.spool + "/new/0")

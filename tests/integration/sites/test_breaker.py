@@ -167,7 +167,7 @@ class Server(Case):
             os.kill(pid, signal.SIGSTOP)
         try:
             self.assertAnswer(self.pay(pool, site), 503, "database_timeout")
-            time.sleep(6)  # the lifetime of the process that ends the backend
+            time.sleep(6)  # longer than a cancel request waits without a pooler
         finally:
             for pid in frozen:
                 os.kill(pid, signal.SIGCONT)
@@ -188,6 +188,16 @@ class Bulkhead(Case):
         with servers.Lock(self.db, "LOCK invoices"):
             hook.wait_for(lambda: any(ENDED_EARLY in r.log for r in self.burst(pool, new_sites())), 30, "a wait that ends early")
         self.assertEqual(self.db.count("ledger_entries"), 1)
+
+    @hook.slow
+    def test_an_accepted_request_does_not_wait_out_a_hang(self):
+        """The process took it while gathering a batch, so no other process can."""
+        locked = self.site("locked", self.db.url, endpoint="mode = async")
+        pool = self.shared_pool(1, locked)
+        with servers.Lock(self.db, "LOCK webhook_inbox"):
+            hung, healthy = pool.answers([self.payment(locked), self.payment(self.healthy)])
+        self.assertIn(ENDED_EARLY, hung.log)
+        self.assertAnswer(healthy, 200, "processed")
 
     @hook.slow
     def test_a_site_known_to_be_slow_keeps_its_time(self):

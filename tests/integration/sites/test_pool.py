@@ -1,5 +1,6 @@
 """One responder pool for many sites: configurations stay cached, and only connections are limited."""
 import os
+import subprocess
 import unittest
 
 import hook
@@ -127,3 +128,23 @@ class Directory(pool_case.Case):
         self.assertFalse(os.path.exists(self.dir + "/log"))
         os.chown(conf, 0, 0)
         self.assertAnswer(self.pay(self.pool, conf), 200, "processed")
+
+    def test_an_unmigrated_schema_does_not_use_anothers_inbox(self):
+        conf = self.site("new", self.db.url, "schema = new")
+        response = self.pay(self.pool, conf, "1")
+        self.assertAnswer(response, 500, "schema_missing")
+        self.assertIn(' site="new" ', response.log)
+        for command, fails in (("status", True), ("worker --drain", True), ("purge", True), ("migrate", False), ("worker --drain", False)):
+            run = subprocess.run([hook.OPERATOR, *command.split(), "--config", self.dir], env=self.env, capture_output=True, text=True)
+            self.assertEqual(run.returncode != 0, fails, run)
+        self.assertAnswer(self.pay(self.pool, conf, "1"), 200, "processed")
+        self.assertEqual(self.db.counts("public.webhook_inbox", "new.webhook_inbox"), [0, 1])
+
+    def test_sites_with_the_same_spool_replay_only_their_own(self):
+        spool, own = "spool = %s/spool" % self.dir, self.database()
+        self.assertAnswer(self.pay(self.pool, self.site("down", "host=" + hook.NOWHERE, spool, "spool = on")), 200, "spooled")
+        self.pool.stop()
+        subprocess.run([hook.OPERATOR, "worker", "--drain", "--config", self.site("other", self.db.url, spool)], env=self.env, check=True)
+        self.site("down", own.url, spool, "spool = on")
+        subprocess.run([hook.OPERATOR, "worker", "--drain", "--config", self.dir], env=self.env, check=True)
+        self.assertEqual((self.db.count("webhook_inbox"), own.count("ledger_entries")), (0, 1))

@@ -119,7 +119,8 @@ class Files(Tenants):
 
     def test_a_broken_file_fails_its_tenant_alone(self):
         cases = {"empty": ("", "is empty"), "blank": (" \n", "is empty"), "quoted": ('"whsec_x"', "quotes"), "binary": (b"whsec_\0x\n", "plain text"),
-                 "long": ("k" * 20000, "too long"), "nine": ("whsec_x\n" * 9, "eight"), "open": ("whsec_x", "world-readable")}
+                 "long": ("k" * 20000, "too long"), "nine": ("whsec_x\n" * 9, "eight"), "open": ("whsec_x", "world-readable"),
+                 "comment": ("# old\nwhsec_x\n", "comment"), "label": ("whsec_x\nold secret\n", "comment")}
         for name, (content, _) in cases.items():
             self.put(name, content, 0o644 if name == "open" else 0o600)
         os.mkfifo(os.path.join(self.files, "fifo"), 0o600)
@@ -134,7 +135,7 @@ class Files(Tenants):
                 self.assertNotIn("whsec_x", r.log + answer.log)
         self.assertAnswer(r.request(*request("a", event("evt_1"))), 200)
         self.assertIn("tenants/dangling", self.findings()["secret_file", "shops"])
-        self.assertRegex(self.fails(0, "config"), r"(?s)tenant binary: .*one of 9 unusable.*shop\.example\.com")
+        self.assertRegex(self.fails(0, "config"), r"(?s)tenant binary: .*one of 11 unusable.*shop\.example\.com")
         self.assertRegex(self.operator("doctor").stdout, r"FAILED +shops +tenant binary")
 
     def test_a_missing_directory_is_no_404(self):
