@@ -11,10 +11,10 @@ static const struct cmd_option options[] = {
 
 static enum status migrate_run(struct command *c)
 {
-    db_require_inbox(c->db, false);
     /* the sites of a directory may share a database, each with the schema that it names */
     bool shares = c->site != NULL && db_schema(c->db) != NULL;
 
+    db_require_inbox(c->db, false);
     return migrate_tables(c->db, c->cmd, c->value[SECOND] != NULL || shares);
 }
 

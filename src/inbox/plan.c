@@ -16,7 +16,8 @@ int plan_effect_ms(const struct delivery *d, int64_t deadline)
 
     if (limit > d->endpoint->deadline_ms)
         limit = d->endpoint->deadline_ms;
-    if ((d->breaker != NULL && d->breaker->defers) || d->losses > 1 || d->endpoint->mode == MODE_ASYNC)
+    if ((d->breaker != NULL && d->breaker->defers) || d->losses > 1 ||
+        d->endpoint->mode == MODE_ASYNC)
         return 0;
     return limit < EFFECT_MS ? 0 : limit;
 }
