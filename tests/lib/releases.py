@@ -213,6 +213,8 @@ class Old(hook.Case):
                         answer = r.request(hook.signed(body, path=path), body)
                     answers[name].append(answer)
                 n += 1
+                # migrate retries until it gets its locks, which a growing backlog makes ever less likely
+                enough.wait(0.1 if n > 250 else 0)
 
         def more(n):
             enough = len(answers) + n
