@@ -72,7 +72,7 @@ static bool is_other_spelling(const char *written, const char *name, const struc
     char lower[CONF_TENANT_MAX + 1] = "", path[CONF_PATH_MAX];
     struct stat st;
 
-    for (size_t i = 0; name[i] != '\0' && i < CONF_TENANT_MAX; i++)
+    for (size_t i = 0; i < CONF_TENANT_MAX && name[i] != '\0'; i++)
         lower[i] = (char)tolower((unsigned char)name[i]);
     return strcmp(lower, name) != 0 && conf_tenant_file(written, lower, path) &&
            lstat(path, &st) == 0 && st.st_dev == file->st_dev && st.st_ino == file->st_ino;

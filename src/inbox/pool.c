@@ -65,7 +65,9 @@ static void enlist(void)
 {
     struct member *members = board()->members;
 
-    for (struct member *m = members; self == NULL && m < members + MEMBERS; m++) {
+    if (self != NULL)
+        return;
+    for (struct member *m = members; m < members + MEMBERS; m++) {
         pid_t pid = m->pid;
 
         if ((pid != getpid() && is_alive(pid)) ||
@@ -75,6 +77,7 @@ static void enlist(void)
         m->serves = 0;
         m->pool = own_pool;
         self = m;
+        return;
     }
 }
 
