@@ -1,11 +1,14 @@
 #include "service.h"
 
 #include <fcntl.h>
+#include <spawn.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 enum { STATE_MAX = 256 };
+
+extern char **environ;
 
 bool service_has_systemd(void)
 {
@@ -14,15 +17,17 @@ bool service_has_systemd(void)
 
 static pid_t spawn_systemctl(const char *verb, const char *unit, int output)
 {
-    pid_t pid = fork();
+    char *const argv[] = {"systemctl", (char *)verb, "--", (char *)unit, NULL};
+    posix_spawn_file_actions_t actions;
+    pid_t pid = -1;
 
-    if (pid == 0) {
-        int null = open("/dev/null", O_WRONLY | O_CLOEXEC);
-
-        if (null >= 0 && dup2(output, STDOUT_FILENO) >= 0 && dup2(null, STDERR_FILENO) >= 0)
-            execlp("systemctl", "systemctl", verb, "--", unit, (char *)NULL);
-        _exit(127);
-    }
+    if (posix_spawn_file_actions_init(&actions) != 0)
+        return -1;
+    if (posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO) != 0 ||
+        posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0) != 0 ||
+        posix_spawnp(&pid, argv[0], &actions, NULL, argv, environ) != 0)
+        pid = -1;
+    posix_spawn_file_actions_destroy(&actions);
     return pid;
 }
 
