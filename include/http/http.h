@@ -117,6 +117,11 @@ struct http_handler {
  * exit code. */
 int http_serve(const struct http_handler *handler);
 
+/* Returns whether, during store and answer, an accepted request waits for this process alone. */
+bool http_holds_request(void);
+/* Sets that, for http_fcgi.c alone. */
+void http_hold_request(bool holds);
+
 /* The two transports, for http_serve alone. */
 int http_serve_cgi(const struct http_handler *handler);
 int http_serve_fcgi(const struct http_handler *handler);

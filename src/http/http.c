@@ -233,3 +233,15 @@ void http_format(const struct http_reply *reply, struct buf *out)
         buf_add(out, body.data, body.len);
     buf_release(&body);
 }
+
+static bool holds_request;
+
+bool http_holds_request(void)
+{
+    return holds_request;
+}
+
+void http_hold_request(bool holds)
+{
+    holds_request = holds;
+}

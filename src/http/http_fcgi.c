@@ -53,10 +53,15 @@ static struct exchange *serve(const struct http_handler *handler, struct exchang
 
     exchange_log(first);
     first->taken = handler->take(handler->self, &first->request, &first->reply);
-    if (first->taken != NULL)
-        store_all(handler, all, gathers && !stop_asked() ? gather(handler, all, 1, &next) : 1);
-    else
+    if (first->taken != NULL) {
+        int count = gathers && !stop_asked() ? gather(handler, all, 1, &next) : 1;
+
+        http_hold_request(next != NULL);
+        store_all(handler, all, count);
+        http_hold_request(false);
+    } else {
         exchange_end(first);
+    }
     exchange_log(NULL);
     if (next == NULL)
         handler->after(handler->self);

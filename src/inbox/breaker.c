@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/digest.h"
 #include "common/log.h"
+#include "http/http.h"
 #include "pool.h"
 #include "postgres/db_place.h"
 
@@ -43,7 +44,7 @@ static bool pool_needs_process(const struct breaker *b, int waited_ms)
 {
     const struct pool_survey pool = pool_survey(b->key);
     bool evidence = pool_marked_within(POOL_HANG, EVIDENCE_MS);
-    bool crowded = pool_holds_request() || (pool.behind > 0 && pool.behind >= pool.processes / 2);
+    bool crowded = http_holds_request() || (pool.behind > 0 && pool.behind >= pool.processes / 2);
 
     if (b->use == BREAKER_LAST_CHANCE)
         return evidence && pool.ahead > 0 && pool.ahead == pool.processes - 1;
@@ -56,7 +57,7 @@ static bool must_stop_waiting(const struct breaker *b, int waited_ms)
 {
     if (waited_ms < 2 * circuit_slow_ms(b->key))
         return false;
-    if (pool_is_shared() || pool_holds_request())
+    if (pool_is_shared())
         return (b->use == BREAKER_BACKGROUND && is_hung(b)) || pool_needs_process(b, waited_ms);
     return is_hung(b) && b->use != BREAKER_LAST_CHANCE && pool_survey(b->key).same_site > 0;
 }

@@ -30,7 +30,6 @@ struct board {
 
 static struct member *self; /* NULL: not listed */
 static uint64_t own_pool;
-static bool holds_request;
 
 static struct board *board(void)
 {
@@ -118,16 +117,6 @@ bool pool_has_queue(void)
     struct pollfd listener = {0, POLLIN, 0};
 
     return poll(&listener, 1, 0) > 0;
-}
-
-void pool_hold_request(bool holds)
-{
-    holds_request = holds;
-}
-
-bool pool_holds_request(void)
-{
-    return holds_request;
 }
 
 void pool_stall(uint64_t site)

@@ -16,11 +16,6 @@ bool pool_is_shared(void);
 /* Returns whether a connection waits to be accepted. */
 bool pool_has_queue(void);
 
-/* Set and tell whether this process has accepted another site's request, which no other process
- * can take over. */
-void pool_hold_request(bool holds);
-bool pool_holds_request(void);
-
 /* Mark this process as waiting for a site's database, and as no longer waiting. */
 void pool_stall(uint64_t site);
 void pool_resume(void);

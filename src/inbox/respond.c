@@ -8,7 +8,6 @@
 #include "inbox/sites.h"
 #include "intake.h"
 #include "observe.h"
-#include "pool.h"
 #include "postgres/db.h"
 #include "provider/challenge.h"
 #include "spool_store.h"
@@ -79,7 +78,6 @@ static enum status find_site(struct responder *rx, const struct http_request *re
 
     if (rx->taken > 0) /* responder_joins has checked the site */
         return ST_OK;
-    pool_hold_request(false);
     status = sites_find(rx->sites, &lookup, &rx->site);
     rx->switched = previous != NULL && previous != rx->site;
     if (rx->site != NULL && rx->site->conf == NULL)
@@ -300,10 +298,9 @@ bool responder_joins(void *self, const struct http_request *request)
 {
     const struct conf_lookup lookup = {request->param, request->io, CONF_ALL_SECRETS};
     const struct responder *rx = self;
-    bool same_site = sites_is(rx->sites, &lookup, rx->site);
 
-    pool_hold_request(!same_site);
-    return same_site && strcmp(http_param_or_empty(request, "REQUEST_METHOD"), "POST") == 0;
+    return strcmp(http_param_or_empty(request, "REQUEST_METHOD"), "POST") == 0 &&
+           sites_is(rx->sites, &lookup, rx->site);
 }
 
 void responder_handle(struct responder *rx, struct http_request *request, struct http_reply *reply)
