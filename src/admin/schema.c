@@ -248,14 +248,17 @@ static const char taken_sql[] =
     " GROUP BY nspname";
 
 /* Roles that a host let at the tables when they were made, and so at the inbox as a whole. Roles
- * with rights on single columns are left out: those come from roles.sql. */
+ * with rights on single columns are left out: those come from roles.sql. The subquery
+ * filters by schema before strpos, which is slow for the relations of a thousand other sites. */
 static const char open_sql[] =
     "SELECT string_agg(DISTINCT role, ', '), string_agg(DISTINCT c.oid::regclass::text, ', '),\n"
     "       json_agg(DISTINCT role)\n"
-    "  FROM pg_class AS inbox JOIN pg_class AS c ON c.relnamespace = inbox.relnamespace,\n"
+    "  FROM pg_class AS inbox, pg_class AS c,\n"
     "       aclexplode(c.relacl) AS given, \n"
     "       coalesce(nullif(grantee, 0)::regrole::text, 'PUBLIC') AS role\n"
     " WHERE inbox.oid = to_regclass('webhook_inbox')\n"
+    "   AND c.relnamespace = (SELECT relnamespace FROM pg_class\n"
+    "                          WHERE oid = to_regclass('webhook_inbox'))\n"
     "   AND (strpos($2, format(E'\\nCREATE TABLE %s (', c.relname)) > 0\n"
     "        OR strpos($2, format(E'\\nCREATE VIEW %s AS', c.relname)) > 0)\n"
     "   AND given.grantee NOT IN (c.relowner, current_user::regrole)\n"
