@@ -285,13 +285,15 @@ bool responder_answer(void *self, void *taken, bool waits)
     return true;
 }
 
-/* Where sites alternate, the next request is probably another's, and would only have to wait. */
+/* Where sites alternate, the next request is probably another's, and is left to other processes.
+ * With drain it is taken nevertheless, so that it is served before that work. */
 bool responder_has_room(void *self)
 {
     const struct responder *rx = self;
 
-    return !rx->switched && rx->taken < rx->together && rx->taken < rx->room &&
-           clock_left(rx->alone) == 0;
+    if (rx->switched && rx->site->conf->drain_ms == 0)
+        return false;
+    return rx->taken < rx->together && rx->taken < rx->room && clock_left(rx->alone) == 0;
 }
 
 bool responder_joins(void *self, const struct http_request *request)

@@ -135,7 +135,7 @@ class Manual(unittest.TestCase):
             return set(" , ".join(re.findall(r"^\.It Li ([\w ,]+)$", text, re.M)).split(" , "))
         log = program("src/inbox/delivery.c") + program("src/inbox/spool_replay.c")
         wanted = set(re.findall(r'log_(?:add|text)\(&?\w+, "(\w+)"', log)) | \
-            set(re.findall(r'\{ST_\w+, "(\w+)", "[A-Z_]+"\}', log)) | {"ts"}
+            set(re.findall(r'\{ST_\w+, "(\w+)", "[A-Z_]+"\}', log)) | {"ts", "site"}
         self.assertEqual(fields(section(page("hookonce.fcgi.8"), "LOG")), wanted)
         wanted = set(re.findall(r'log_(?:add|text)\(&?\w+, "(\w+)"', program("src/inbox/worker.c")))
         worker = section(section(page("hookonce.1"), "COMMANDS"), "worker", "Ss")

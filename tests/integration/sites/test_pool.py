@@ -55,6 +55,7 @@ class Connections(pool_case.Case):
 
 
 class Cache(pool_case.Case):
+    @hook.slow
     def test_a_thousand_sites_stay_cached(self):
         """An invalid file does not replace a cached configuration, so each site that still verifies was cached.
         Requests for missing files evict none."""
