@@ -55,7 +55,8 @@ MODULES = $(filter-out $(MAINS) postgres/fault,$(SOURCES:src/%.c=%))
 # These files become C strings: NAME.sql is "extern const char NAME_sql[]".
 EMBEDDED = $(patsubst src/%,%,$(call in_src,sql) $(call in_src,css))
 C_STRING = sed 's/[\\"?]/\\&/g; s/^/     "/; s/$$/\\n"/'
-MAN = src/man/hookonce.1 src/man/hookonce.conf.5 src/man/hookonce.fcgi.8 src/man/hookonce-page.cgi.8
+MAN = src/man/hookonce.1 src/man/hookonce.conf.5 src/man/hookonce.fcgi.8 src/man/hookonce-page.cgi.8 \
+	src/man/hookonce-cluster.8
 PRESETS = $(addsuffix .conf,$(sort $(basename $(wildcard src/conf/presets/*.conf))))
 MIGRATIONS = $(sort $(wildcard db/0*.sql))
 
