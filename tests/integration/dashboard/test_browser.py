@@ -123,9 +123,7 @@ class Dashboard(hook.Case):
         directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.browser.call("Page.setDownloadBehavior", behavior="allow", downloadPath=str(directory))
         for button, name, options in ("CSV", "events.csv", ["--format", "csv"]), ("JSON Lines with payloads", "events.jsonl", ["--payloads"]):
-            self.visit("events?type=odd")
-            self.browser.tab_to("e.textContent == '%s'" % button)
-            self.browser.key("Enter", 13, "\r")
+            self.visit("events?type=odd", button)
             file = directory / name
             self.assertEqual(hook.wait_for(lambda: file.exists() and file.read_bytes()), self.cli("export", *options))
         self.assertEqual(self.db.count("hookonce_actions", "who = 'anna'"), 1)
