@@ -1,3 +1,6 @@
+#ifndef HOOKONCE_FAULTS /* static analysis compiles this file with the release flags */
+#define HOOKONCE_FAULTS
+#endif
 #include "postgres/fault.h"
 
 #include "db_session.h"
