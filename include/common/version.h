@@ -1,7 +1,7 @@
-/* version.h: the version, told by hookonce --version. */
+/* version.h: the version of the programs, the package and the archive. */
 #ifndef HOOKONCE_VERSION_H
 #define HOOKONCE_VERSION_H
 
-#define HOOKONCE_VERSION "0.1"
+#define HOOKONCE_VERSION "1.0.0"
 
 #endif
