@@ -312,6 +312,16 @@ static size_t place_len(struct span url)
     return user + count_of(drop(url, user), "?", true);
 }
 
+/* In u:p@ss/word@host/name, libpq would take "ss" for the host, and print it in its error. */
+static bool has_two_hosts(struct span place)
+{
+    for (int i = 0; i < 2; i++) {
+        place = drop(place, count_of(place, "@", true));
+        place = drop(place, count_of(place, "/", true));
+    }
+    return place.len > 0;
+}
+
 /* Reads the part of a URL behind ://. */
 static bool read_url(struct db_string *out, const PQconninfoOption *options, struct span url)
 {
@@ -322,6 +332,8 @@ static bool read_url(struct db_string *out, const PQconninfoOption *options, str
 
     if (span_is(place, ":[YOUR"))
         return in_the_way(out, "contains a placeholder: replace [YOUR-PASSWORD] with the password");
+    if (has_two_hosts(place))
+        return in_the_way(out, "%s", unreadable);
     buf_format(&out->conninfo, "postgresql://%.*s", (int)place.len, place.at);
     while (rest.len > 0) {
         before = out->conninfo.len;

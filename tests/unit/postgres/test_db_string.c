@@ -26,6 +26,7 @@ Test(db_string, taken)
         {"host=h password=a;b'c\\ d dbname=x", NULL, ""},
         {"postgres://u:p?a=b&c@h/x", "postgresql://u:p?a=b&c@h/x", ""},
         {"postgresql://h/x?user=admin@srv&password=p", NULL, ""},
+        {"postgresql://u:p@h/shop@eu", NULL, ""},
         /* what stands around it */
         {" 'postgresql:///x' \n", "postgresql:///x", ""},
         {"\"postgresql:///x\"", "postgresql:///x", ""},
@@ -102,6 +103,8 @@ Test(db_string, in_the_way)
         {"postgresql://postgres:[YOUR-PASSWORD]@h/x", "contains a placeholder"},
         {"postgresql://u:top@SECRET@h/x", "%40 for @"},
         {"postgresql://u:top/SECRET@h/x", "%2F for /"},
+        {"postgresql://u:p@top#w/SECRET@h/x", "%2F for /"},
+        {"postgresql://u:p@top/SECRET@h:5432/x?sslmode=require", "%2F for /"},
         {"postgresql://u:top%SECRET@h/x", "%25 for %"},
         {"postgresql://u:1/a?SECRET=b@h/x", "%40 for @"},
         {"jdbc:postgresql://h/x?user=u&password=top&SECRET=1", "%26 for &"},
