@@ -161,11 +161,6 @@ enum status cmd_db_fail(struct db *db, enum status status)
     if (strncmp(error, "22021 ", 6) == 0)
         return cmd_fail(status, "a value is not valid UTF-8: check the input's encoding: %s",
                         error);
-    if (strstr(error, "unsupported startup parameter") != NULL) /* libpq gives no SQLSTATE here */
-        return cmd_fail(status,
-                        "PgBouncer rejects options= in the connection string: remove it, and "
-                        "replace a search_path with schema = NAME in the configuration: %s",
-                        error);
     if (strncmp(error, "42P01 ", 6) == 0) {
         db_roll_back(db);
         if (cmd_elsewhere(db, status, "") != ST_OK)

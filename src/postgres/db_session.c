@@ -246,6 +246,22 @@ static int64_t new_marker(void)
     return (int64_t)(bits & INT64_MAX);
 }
 
+/* PgBouncer has no specific SQLSTATE for this, so its text selects the hint. The hint replaces
+ * libpq's preamble, because the log cuts long values. */
+static void hint_at_options(struct db *db, const char *message)
+{
+    const char *reason = strstr(message, "unsupported startup parameter");
+    char hint[DB_ERROR_MAX];
+
+    if (reason == NULL)
+        return;
+    snprintf(hint, sizeof(hint),
+             "PgBouncer rejects options= in the connection string: remove it, and replace a "
+             "search_path with schema = NAME in the configuration: %s",
+             reason);
+    sqlstate_describe("08P01", hint, db->error, sizeof(db->error));
+}
+
 /* Keeps the reason why there is no session. Returns ST_DB_DENIED when the server was reached and
  * another try cannot help: a wrong password, no such database. */
 static enum status refused(struct db *db)
@@ -260,6 +276,7 @@ static enum status refused(struct db *db)
     if (sqlstate_take(message, state))
         status = sqlstate_judge(state);
     sqlstate_describe(state[0] != '\0' ? state : NULL, message, db->error, sizeof(db->error));
+    hint_at_options(db, message);
     return status == ST_DB_DENIED ? ST_DB_DENIED : ST_DB_DOWN;
 }
 

@@ -174,6 +174,22 @@ class Period(Case):
         self.assertEqual(self.db.count("ledger_entries"), 3)
 
 
+class Locale(Case):
+    @hook.slow
+    def test_turkish(self):
+        """Header names and keywords fold case as ASCII, although I is not the capital of i here."""
+        locales = self.enterContext(tempfile.TemporaryDirectory())
+        subprocess.run(["localedef", "-i", "tr_TR", "-f", "ISO-8859-9", locales + "/tr_TR"], check=True)
+        turkish = hook.environment(LOCPATH=locales, LC_ALL="tr_TR")
+        self.assertEqual(subprocess.check_output(["locale", "charmap"], env=turkish), b"ISO-8859-9\n")
+        self.configure_api(self.api([paid(1, time.time() - 3600)]))
+        self.had("invoice.paid")
+        with open(self.conf, "a") as f:
+            f.write("[ENDPOINT shop]\npath = /shop\nPROVIDER = github\nsecret = x\n")
+        run = subprocess.run(self.command(), env=turkish, capture_output=True, timeout=hook.PATIENCE)
+        self.assertEqual((run.returncode, self.db.count("ledger_entries")), (0, 1), run)
+
+
 class Reconcile(Case):
     @hook.slow
     def test_three_days(self):

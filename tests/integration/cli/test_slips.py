@@ -30,17 +30,6 @@ class Slips(hook.Case):
             run = self.hookonce("send", "--url", receiver.url, "--secret", hook.SECRET, self.write(text))
             self.assertEqual((run.returncode, "JSON: line 3, column 1" in run.stderr), (1, located), run)
 
-    @hook.slow
-    def test_turkish_locale(self):
-        """Protocol text and keywords fold case as ASCII."""
-        locales = self.enterContext(tempfile.TemporaryDirectory())
-        subprocess.run(["localedef", "-i", "tr_TR", "-f", "ISO-8859-9", locales + "/tr_TR"], check=True)
-        turkish = {"LOCPATH": locales, "LC_ALL": "tr_TR"}
-        self.assertEqual(subprocess.check_output(["locale", "charmap"], env=turkish), b"ISO-8859-9\n")
-        conf = self.write("database = %s\n[ENDPOINT shop]\npath = /shop\nPROVIDER = stripe\nsecret = whsec_x\n" % self.db.url)
-        plain, run = (self.hookonce("config", "--config", conf, **env) for env in ({}, turkish))
-        self.assertEqual((run.returncode, run.stdout), (0, plain.stdout), run.stderr)
-
     def test_no_break_space_is_named(self):
         conf = self.write("database = %s\n[endpoint shop]\npath = /shop\nprovider = stripe\nsecret = whsec_x\n"
                           "[sink crm]\ntype = exec\ncommand = cat\u00a0-u\n" % self.db.url)
@@ -50,5 +39,8 @@ class Slips(hook.Case):
     def test_search_path_through_pgbouncer(self):
         pooler = Pooler(hook.SERVER + "/sock")
         self.addCleanup(pooler.close)
-        run = self.hookonce("list", "--database", pooler.url(self.db.name) + " options=-csearch_path=hooks")
-        self.assertIn("schema = NAME", run.stderr)
+        self.env["DATABASE_URL"] = pooler.url(self.db.name) + " options=-csearch_path=hooks"
+        for command in (["list"], ["migrate"], ["status"], ["status", "--check"], ["doctor"], ["worker", "--drain"]):
+            run = self.hookonce(*command)
+            self.assertIn("schema = NAME", run.stdout + run.stderr, command)
+        self.assertIn("schema = NAME", self.cgi(hook.paid("evt_1")).log)
