@@ -1,5 +1,9 @@
 """What test_release6.py asks of the first release, for the release with schema version 12."""
+import collections
 import json
+import os
+import re
+import subprocess
 
 import hook
 import releases
@@ -22,6 +26,41 @@ class Release(releases.Release):
         before = self.db.sql(state)
         self.call("migrate")
         self.assertEqual(self.db.sql(state), before)
+
+    def start(self, *command, **more):
+        process = subprocess.Popen(command, env=self.env, stdout=subprocess.DEVNULL, **more)
+        self.addCleanup(lambda: process.poll() is None and process.kill())
+        return process
+
+    def test_upgrade_under_load(self):
+        """The steps of upgrading.md, with the release's privileges and a backlog of events and messages."""
+        role = self.role()[1]
+        subprocess.run(["psql", "-qX", "-v", "ON_ERROR_STOP=1", "-v", "role=" + role, "-d", self.db.url, "-f",
+                        os.path.join(os.path.dirname(self.programs.operator), "../db/roles.sql")], check=True)
+        self.configure(self.db.url.replace("user=postgres", "user=" + role))
+        r = self.responder_of(self.programs, self.programs)
+        events, messages = "event_id LIKE 'up_%' AND processed_at IS NULL", "aggregate_id LIKE 'up_%' AND published_at IS NULL"
+        services = []
+
+        def upgrade():
+            self.assertGreater(min(self.db.count("webhook_inbox", events), self.db.count("outbox", messages)), 20)
+            for i, old in enumerate(r.processes):
+                old.terminate()
+                self.assertEqual(old.wait(hook.PATIENCE), 0)
+                r.processes[i] = self.start(releases.NEW.responder, stdin=r.listener, stderr=r.log_file)
+            services.extend(self.start(releases.NEW.operator, command, stderr=r.log_file) for command in ("worker", "dispatch"))
+            self.assertIn("upgraded from version 12", self.run_new("migrate", "--database", self.db.url))
+            self.grant(role)
+
+        responses = self.send_meanwhile(r, upgrade)
+        self.assertEqual([a for each in responses.values() for a in each if a.status != 200], [])
+        hook.wait_for(lambda: self.db.count("webhook_inbox", events) + self.db.count("outbox", messages) == 0, hook.PATIENCE, "the backlog")
+        self.assertEqual([p.poll() for p in services], [None, None], r.log)
+        once = dict.fromkeys(responses, 1)
+        self.assertEqual({name: sum(a.word != "duplicate" for a in each) for name, each in responses.items()}, once)
+        self.assertEqual(collections.Counter(name for name, in self.db.sql("SELECT invoice_id FROM ledger_entries WHERE event_id LIKE 'up_%'")), once)
+        with open(self.sent) as f:
+            self.assertEqual(collections.Counter(re.findall(r"^webhook:(up_\w+):", f.read(), re.M)), once)
 
 
 class Upgrade(releases.Old):
