@@ -1,8 +1,9 @@
 """A history made at random: thousands of events, each delivered late, early, again and at once, to
-endpoints of every mode, while responders, workers, dispatchers and PostgreSQL are killed. At the
-end every event that was answered 200 is applied once, and the ledger is exact to the unit.
+endpoints of every mode with a spool, while responders, workers, dispatchers and PostgreSQL are killed.
+Some events are forwarded to an application that fails in turn. At the end every event that got a 200
+is applied once, in the application too, and the ledger is exact to the unit.
 
-SOAK_SECONDS says how long (30; make test has a short one), SOAK_SEED repeats a history: the same events, deliveries and kills.
+SOAK_SECONDS says how long (30), SOAK_SEED repeats a history: the same events, deliveries and kills.
 """
 import heapq
 import os
@@ -15,6 +16,7 @@ import threading
 import time
 
 import hook
+import postgres
 from noting import NOTING, assert_noted_once
 from receiver import KEY, Receiver
 
@@ -85,10 +87,12 @@ class Soak(hook.Case):
     def live(self, seconds):
         print("SOAK_SEED=%d SOAK_SECONDS=%g" % (SEED, seconds), flush=True)
         rng = random.Random(SEED)
-        self.tally = dict.fromkeys(("events", "invoices", "amount", "deliveries", "unanswered", "refused", "kills", "database"), 0)
+        self.tally = dict.fromkeys(("events", "invoices", "amount", "deliveries", "unanswered", "refused", "kills", "database",
+                                    "spooled", "forwards"), 0)
         self.lock, self.over = threading.Lock(), False
         self.configure()
         self.db.sql(NOTING)
+        self.db.sql("CREATE TABLE applied (id text)")
         self.socket = hook.Responder(self.env, 0)
         self.addCleanup(self.socket.stop)
         self.kept = {"responder": Kept(RESPONDERS, lambda: subprocess.Popen(
@@ -121,23 +125,46 @@ class Soak(hook.Case):
         self.assertGreater(self.tally["kills"], seconds)
 
     def configure(self):
-        self.got = set()
+        self.got, self.app_thread = set(), threading.local()
 
         def answer(request):
             request.server.requests.clear()
             self.got.add(request.headers["webhook-id"])
             return 200 if random.random() < 0.98 else 500
-        receiver = Receiver(answer)
+        receiver, app = Receiver(answer), Receiver(self.application)
         self.addCleanup(receiver.close)
-        folder = tempfile.TemporaryDirectory(prefix="hooksoak")
+        self.addCleanup(app.close)
+        folder = tempfile.TemporaryDirectory(prefix="hooksoak", dir="/var/tmp")  # /tmp may be a tmpfs
         self.addCleanup(folder.cleanup)
         with open(folder.name + "/conf", "w") as f:
             os.chmod(f.name, 0o600)
-            f.write("database = %s\n" % self.db.url)
+            f.write("database = %s\nspool = %s/spool\n" % (self.db.url, folder.name))
             for mode in MODES:
-                f.write("[endpoint %s]\npath = /%s\nprovider = stripe\nsecret = %s\nmode = %s\n" % (mode, mode, hook.SECRET, mode))
+                f.write("[endpoint %s]\npath = /%s\nprovider = stripe\nsecret = %s\nmode = %s\nforward = %s\n" % (mode, mode, hook.SECRET, mode, mode))
+                f.write("[sink %s]\ntype = http\nurl = %s/%s\nevent_type = noted.own\nonce = on\ntimeout = 2s\n" % (mode, app.url, mode))
             f.write("[sink http]\ntype = http\nurl = %s\nsecret = whsec_%s\ntimeout = 2s\n" % (receiver.url, KEY))
         self.conf, self.env = f.name, hook.environment(HOOKONCE_CONF=f.name)
+        subprocess.run([hook.OPERATOR, "config"], env=self.env, check=True, stdout=subprocess.DEVNULL)
+
+    def application(self, request):
+        """Applies an event with hookonce_once. May roll back and still respond with 200, or commit and then fail."""
+        request.server.requests.clear()
+        event_id, fate = request.headers["Hookonce-Event-Id"], random.random()
+        self.count(forwards=1)
+        local = self.app_thread
+        try:
+            local.connection = getattr(local, "connection", None) or postgres.Connection(self.db.url)
+            local.connection.run("BEGIN; INSERT INTO applied SELECT '%s' WHERE hookonce_once('%s', '%s')" % (event_id, request.path[1:], event_id))
+            local.connection.run("ROLLBACK" if fate < 0.02 else "COMMIT")
+        except postgres.Refused:
+            local.connection = None
+            return 500
+        return request.hang_up() if fate > 0.98 else 500 if fate > 0.96 else 200
+
+    def count(self, **amounts):
+        with self.lock:
+            for name, amount in amounts.items():
+                self.tally[name] += amount
 
     def operator(self, command, *args):
         return subprocess.Popen([hook.OPERATOR, command, "--config", self.conf, "--max-attempts", "99", *args], env=hook.environment(),
@@ -150,13 +177,12 @@ class Soak(hook.Case):
             status = 0
             while status != 200:
                 try:
-                    status = self.socket.request(hook.signed(body, path="/" + endpoint), body, 20).status
+                    response = self.socket.request(hook.signed(body, path="/" + endpoint), body, 20)
+                    status = response.status
                 except OSError:
                     status = None
-                with self.lock:
-                    self.tally["deliveries"] += 1
-                    self.tally["unanswered"] += status is None
-                    self.tally["refused"] += status not in (None, 200)
+                self.count(deliveries=1, unanswered=status is None, refused=status not in (None, 200),
+                           spooled=status == 200 and response.word == "spooled")
                 if status != 200:
                     time.sleep(rng.uniform(0.02, 0.5))
 
@@ -192,12 +218,17 @@ class Soak(hook.Case):
 
     def check(self):
         t = self.tally
-        print("%(events)d events, %(deliveries)d deliveries (%(unanswered)d without an answer, %(refused)d refused), "
-              "%(kills)d kills, %(database)d of the database" % t, flush=True)
+        print("%(events)d events, %(deliveries)d deliveries (%(unanswered)d without a response, %(refused)d rejected, %(spooled)d spooled), "
+              "%(forwards)d forward attempts, %(kills)d kills, %(database)d of the database" % t, flush=True)
         self.assertEqual(self.db.sql("SELECT count(*), count(processed_at), count(*) FILTER (WHERE last_error IS NOT NULL AND processed_at IS NULL)"
                                      " FROM webhook_inbox"), [(str(t["events"]), str(t["events"]), "0")])
         self.assertEqual(self.db.sql("SELECT count(*), sum(amount), count(DISTINCT invoice_id) FROM ledger_entries"),
                          [(str(t["invoices"]), str(t["amount"]), str(t["invoices"]))])
         self.assertEqual(self.db.sql("SELECT count(*), sum(amount_paid) FROM invoices WHERE status = 'paid'"), [(str(t["invoices"]), str(t["amount"]))])
-        self.assertEqual(self.db.sql("SELECT count(*), count(published_at) FROM outbox"), [(str(t["invoices"]),) * 2])
+        self.assertEqual(self.db.sql("SELECT count(*), count(published_at) FROM outbox WHERE sink IS NULL"), [(str(t["invoices"]),) * 2])
+        forwarded = self.db.sql("SELECT event_id FROM webhook_inbox WHERE event_type = 'noted.own' ORDER BY 1")
+        print("%d events forwarded" % len(forwarded), flush=True)
+        self.assertEqual(self.db.sql("SELECT id FROM applied ORDER BY 1"), forwarded)
+        self.assertEqual(self.db.count("outbox", "published_at IS NULL"), 0)
+        self.assertEqual(os.listdir(os.path.dirname(self.conf) + "/spool/new"), [])
         self.assertEqual(len(self.got), t["invoices"])
