@@ -261,6 +261,9 @@ bool conf_changed(const struct conf *conf) MUST_CHECK;
 bool conf_fits(const struct conf *conf, const struct conf_lookup *lookup) MUST_CHECK;
 /* Returns the n-th mistake in a section, from 0; NULL behind the last. */
 const char *conf_wrong(const struct conf *conf, int n) MUST_CHECK;
+/* Returns whether a name has only letters, digits, - and _, and so can stand in a log line and a
+ * command. most: bytes that the name may have. */
+bool conf_plain_name(const char *name, size_t most) MUST_CHECK;
 /* Checks the file:PATH values of an endpoint or sink without reading them. Returns false, with the
  * reason in error, if a file is missing, empty or world-readable. */
 bool conf_endpoint_files_ok(const struct conf_endpoint *e, char error[CONF_ERROR_MAX]) MUST_CHECK;

@@ -226,8 +226,6 @@ bool scheme_content_known(const char *text) MUST_CHECK;
 /* Checks a secret as it is configured, and keeps a copy. Returns NULL, or the mistake, in words
  * that do not quote the secret. */
 const char *scheme_secret(struct scheme_policy *policy, const char *secret);
-/* Returns whether a text looks like a line of a .env file. */
-bool scheme_secret_is_assignment(const char *secret) MUST_CHECK;
 /* Returned by scheme_secret when memory is short. */
 extern const char scheme_starved[];
 /* Returns whether a secret may be a key for variant, one of the provider's ways to sign. If the

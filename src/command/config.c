@@ -1,4 +1,5 @@
 #include "cli/cmd.h"
+#include "conf/slip.h"
 #include "conf/tenant.h"
 #include "reconcile/reconcile.h"
 
@@ -21,16 +22,18 @@ static enum status config_explain(const struct command *c)
     return status;
 }
 
-/* Only a warning: deliveries do not depend on api_key. */
-static void warn_of_api_keys(const struct conf *conf)
+/* Only warnings: deliveries do not depend on api_key, and a slip may be intended. */
+static void warn_of_credentials(const struct conf *conf)
 {
-    char error[RECONCILE_ERROR_MAX];
+    char error[RECONCILE_ERROR_MAX], slip[CONF_ERROR_MAX];
 
     for (int i = 0; i < conf->count; i++) {
         const struct conf_endpoint *e = &conf->endpoints[i];
 
         if (e->api_key != NULL && !reconcile_configured(e, error))
             (void)cmd_fail(ST_OK, "warning: endpoint %s cannot be reconciled: %s", e->name, error);
+        if (slip_in_endpoint(e, slip))
+            (void)cmd_fail(ST_OK, "warning: %s", slip);
     }
 }
 
@@ -45,6 +48,8 @@ static void warn_of_tenants(const struct conf *conf)
         tenant_survey(conf, e, &survey);
         if (survey.error[0] != '\0')
             (void)cmd_fail(ST_OK, "warning: endpoint %s: %s", e->name, survey.error);
+        if (survey.slip[0] != '\0')
+            (void)cmd_fail(ST_OK, "warning: %s", survey.slip);
         if (survey.stray[0] != '\0')
             (void)cmd_fail(ST_OK, "warning: endpoint %s: " TENANT_STRAY, e->name, survey.stray);
     }
@@ -77,7 +82,7 @@ static enum status print_conf(struct command *c)
     buf_init(&out, 1 << 20);
     if (conf_wrong(c->conf, 0) != NULL)
         return ST_CONF; /* cmd_conf has said why */
-    warn_of_api_keys(c->conf);
+    warn_of_credentials(c->conf);
     warn_of_tenants(c->conf);
     warn_of_channels(&c->conf->alerts);
     conf_print(c->conf, &out);

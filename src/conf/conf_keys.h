@@ -189,9 +189,6 @@ void conf_name_site(struct conf *conf, const char *path);
 void conf_note_variable(struct conf *conf, const char *name, const char *value);
 void conf_free_variables(struct conf *conf);
 
-/* Returns whether a name has only letters, digits, - and _, and so can stand in a log line and a
- * command. most: bytes that the name may have. */
-bool conf_plain_name(const char *name, size_t most) MUST_CHECK;
 /* Adds a copy to a list, and returns the copy; NULL: no memory. */
 const char *conf_text_add(struct conf_text **list, const char *text) MUST_CHECK;
 /* Wipes and frees a list. */

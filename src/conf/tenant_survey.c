@@ -2,6 +2,7 @@
 #include "conf/tenant.h"
 
 #include "common/text.h"
+#include "conf/slip.h"
 #include "conf_keys.h"
 
 #include <dirent.h>
@@ -46,9 +47,11 @@ static void check_tenant(struct walk *w, const char *name)
         if (conf_tenant_file(w->section->written.of[0].text, name, path) &&
             !conf_secret_file_ok(path, error))
             note_broken(w, name, error);
-    } else if (conf_tenant_load(w->conf, w->section, name, &t) == ST_OK &&
-               t->endpoint.wrong != NULL) {
-        note_broken(w, name, t->endpoint.wrong);
+    } else if (conf_tenant_load(w->conf, w->section, name, &t) == ST_OK) {
+        if (t->endpoint.wrong != NULL)
+            note_broken(w, name, t->endpoint.wrong);
+        else if (slip_in_endpoint(&t->endpoint, error))
+            snprintf(w->survey->slip, sizeof(w->survey->slip), "%s", error);
     }
     tenant_free(t);
 }

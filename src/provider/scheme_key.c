@@ -83,15 +83,16 @@ static bool is_api_key(const char *secret)
            strncmp(secret, "pk_", 3) == 0;
 }
 
-bool scheme_secret_is_assignment(const char *secret)
+/* Returns whether whsec_ follows the = or : of a .env, INI or YAML line. */
+static bool has_name_before_prefix(const char *secret)
 {
-    const char *name = secret + (strncmp(secret, "export ", 7) == 0 ? 7 : 0);
-    const char *end = name + strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_");
-    const char *equals = end + strspn(end, " ");
+    const char *at = strstr(secret, base64_prefix);
 
-    /* without an underscore or a value, it could be base32 or base64 with padding */
-    return *equals == '=' && equals[strspn(equals, "= \t\r\n")] != '\0' &&
-           (memchr(name, '_', (size_t)(end - name)) != NULL || strncmp(name, "SECRET=", 7) == 0);
+    if (at == NULL)
+        return false;
+    while (at > secret && strchr(" \"'", at[-1]) != NULL)
+        at--;
+    return at > secret && strchr("=:", at[-1]) != NULL;
 }
 
 /* Returns NULL, or what is wrong with the characters. Only a secret that a person made up may hold
@@ -108,7 +109,7 @@ static const char *check_text(const char *secret, size_t len)
         return "is enclosed in quotes: remove them";
     if (generated && strstr(secret + 1, base64_prefix) != NULL && strcspn(secret, " \r\n") >= len)
         return "contains whsec_ twice: paste one secret, once";
-    if (scheme_secret_is_assignment(secret) && strstr(secret, base64_prefix) != NULL)
+    if (has_name_before_prefix(secret))
         return "is a whole NAME=value line: give only the value";
     if (strncmp(secret, "v1,", 3) == 0 || strncmp(secret, "v0,", 3) == 0)
         return "begins with a signature prefix (v1,): remove the prefix";

@@ -393,6 +393,13 @@ MUTANTS = {
         ("an order that nobody says is paid is paid", [("db/examples/shopify_orders.sql", "WHEN is_paid THEN", "WHEN is_paid IS NOT FALSE THEN")], ["worker/test_example_handlers.py::Shop::test_no_status"]),
     ),
     "9. Nothing fails in silence": (
+        ("setup replaces a working secret with an invalid one", [("src/command/setup/files.c", "return wrong == NULL ?", "return true ?")],
+         ["deploy/test_setup.py::Setup::test_working_secret_survives"]),
+        ("a secret pasted twice is not named", [("src/conf/slip.c", "if (is_doubled(value))", "if (false)")],
+         ["cli/test_slips.py::Slips::test_pasted_secrets_are_named_for_any_provider"]),
+        ("a password becomes the host", [("src/postgres/db_string.c", "if (has_two_hosts(place))", "if (false)")], ["db_string/in_the_way"]),
+        ("the user's locale folds header names", [("src/main/cli.c", "setlocale(LC_CTYPE, \"C.UTF-8\");", "setlocale(LC_CTYPE, \"\");")],
+         ["cli/test_reconcile.py::Locale::test_turkish"]),
         ("resolving a review hides its dead letter", [("src/admin/health/rules.c", "h->queues.dead + h->queues.outbox_dead", "0")],
          ["health/test_findings.py::Findings::test_events_dead"]),
         ("the advised reconcile misses part of the gap", [("src/admin/health/deliveries.c", "f->since - DELIVERY_DELAY", "h->now - DELIVERY_DELAY")],

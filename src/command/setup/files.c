@@ -12,9 +12,37 @@
 
 enum { TEXT_MAX = 1 << 20 };
 
-void setup_secret_path(const struct setup *s, char path[CONF_PATH_MAX])
+/* An endpoint's secret is a file beside the configuration. */
+static void secret_path(const struct setup *s, const char *endpoint, char path[CONF_PATH_MAX])
 {
-    snprintf(path, CONF_PATH_MAX, "%.*s.%s.secret", setup_conf_stem(s), s->conf, s->name);
+    snprintf(path, CONF_PATH_MAX, "%.*s.%s.secret", setup_conf_stem(s), s->conf, endpoint);
+}
+
+static bool reads_secret_from(const struct conf_endpoint *e, const char *path)
+{
+    for (int i = 0; i < e->written.count; i++) {
+        if (strstr(e->written.of[i].text, path) != NULL)
+            return true;
+    }
+    return false;
+}
+
+/* Returns the existing endpoint on the path, whatever its name, or NULL. */
+static const struct conf_endpoint *endpoint_on_path(const struct setup *s, const struct conf *conf)
+{
+    const struct conf_endpoint *e = conf != NULL ? conf_route(conf, s->path) : NULL;
+
+    return e != NULL && !e->has_tenants && (conf_has_path(e) || strcmp(s->path, "*") == 0) ? e
+                                                                                           : NULL;
+}
+
+bool setup_has_secret(const struct setup *s, const struct conf *conf)
+{
+    const struct conf_endpoint *e = endpoint_on_path(s, conf);
+    char path[CONF_PATH_MAX];
+
+    secret_path(s, e != NULL ? e->name : s->name, path);
+    return access(path, F_OK) == 0 || (e != NULL && !reads_secret_from(e, path));
 }
 
 /* Returns whether the file holds exactly the text. */
@@ -43,7 +71,8 @@ static enum status write_secret(const struct setup *s, const char *path, bool *n
     if (!s->dry)
         status = setup_write(s, path, &s->secret, s->root ? 0640 : 0600);
     if (status == ST_OK)
-        setup_made(s, "%s, readable only by %s", path, s->user);
+        setup_made(s, "%s, %sreadable only by %s", path, *new ? "" : "replacing the old secret, ",
+                   s->user);
     return status;
 }
 
@@ -76,11 +105,9 @@ static enum status judge_endpoint(const struct setup *s, const struct conf *conf
 {
     const struct conf_endpoint *e = conf_endpoint(conf, s->name);
 
-    if (e == NULL)
-        return cmd_fail(ST_CONF, "an endpoint name may contain only letters, digits, - and _");
-    if (e->wrong != NULL)
+    if (e != NULL && e->wrong != NULL)
         return cmd_fail(ST_CONF, "%s", e->wrong);
-    if (e->path == NULL || strcmp(e->path, s->path) != 0)
+    if (e == NULL || e->path == NULL || strcmp(e->path, s->path) != 0)
         return cmd_fail(ST_CONF, "the path %s is not valid in a configuration file", s->path);
     return ST_OK;
 }
@@ -132,7 +159,7 @@ static enum status add_endpoint(const struct setup *s, struct buf *text)
     bool fresh = text->len == 0, new;
     enum status status;
 
-    setup_secret_path(s, secret);
+    secret_path(s, s->name, secret);
     if (fresh)
         setup_spool(s, spool);
     write_section(s, secret, spool, text);
@@ -165,21 +192,26 @@ enum status setup_there(const struct setup *s, struct conf **conf)
     return status == ST_OK ? ST_OK : cmd_fail(status, "%s", error);
 }
 
-/* Renews the secret of an endpoint in the configuration's text, if setup made the endpoint. */
-static enum status renew_secret(const struct setup *s, const char *endpoint, const struct buf *text)
+/* Replaces the endpoint's secret with a valid one, if setup made the endpoint. */
+static enum status renew_secret(const struct setup *s, const struct conf_endpoint *e)
 {
-    struct setup same = *s;
+    struct scheme_policy trial = e->policy;
     char secret[CONF_PATH_MAX];
+    const char *wrong;
     bool new;
 
-    same.name = endpoint;
-    setup_secret_path(&same, secret);
     if (s->secret.len == 0)
         return ST_OK;
-    if (strstr(text->data, secret) != NULL)
-        return write_secret(s, secret, &new);
-    return cmd_fail(ST_OK, "to use the new secret, change the secret of the endpoint %s in %s",
-                    endpoint, s->conf);
+    secret_path(s, e->name, secret);
+    if (!reads_secret_from(e, secret))
+        return cmd_fail(ST_OK, "to use the new secret, change the secret of the endpoint %s in %s",
+                        e->name, s->conf);
+    trial.secrets = (struct secrets){0};
+    wrong = strlen(s->secret.data) < s->secret.len ? "is not plain text"
+                                                   : scheme_secret(&trial, s->secret.data);
+    secrets_release(&trial.secrets);
+    return wrong == NULL ? write_secret(s, secret, &new)
+                         : cmd_fail(ST_CONF, "the old secret is kept: the new one %s", wrong);
 }
 
 /* Returns the length of a text's first lines, which end in LF, CRLF or CR. */
@@ -237,11 +269,7 @@ static enum status ensure_forward(const struct setup *s, const struct conf_endpo
 
 enum status setup_files(const struct setup *s, const struct conf *old)
 {
-    const struct conf_endpoint *found = old != NULL ? conf_route(old, s->path) : NULL;
-    const struct conf_endpoint *there =
-        found != NULL && !found->has_tenants && (conf_has_path(found) || strcmp(s->path, "*") == 0)
-            ? found
-            : NULL;
+    const struct conf_endpoint *there = endpoint_on_path(s, old);
     const struct conf_endpoint *same = /* the endpoint in question */
         there != NULL || old == NULL ? there : conf_endpoint(old, s->name);
     struct buf text;
@@ -251,10 +279,9 @@ enum status setup_files(const struct setup *s, const struct conf *old)
         status = cmd_fail(ST_CONF, "%s", same->wrong);
     } else if (status == ST_OK && there != NULL) {
         setup_kept(s, "the endpoint %s on %s in %s", there->name, s->path, s->conf);
-        if (s->forward != NULL)
+        status = renew_secret(s, there);
+        if (status == ST_OK && s->forward != NULL)
             status = ensure_forward(s, there, &text);
-        if (status == ST_OK)
-            status = renew_secret(s, there->name, &text);
     } else if (status == ST_OK && same != NULL) {
         status = cmd_fail(ST_USAGE,
                           "%s already has an endpoint %s on another path: choose a different name "

@@ -2,7 +2,7 @@
 #include "cli/cmd.h"
 #include "cli/prompt.h"
 #include "common/charset.h"
-#include "common/digest.h"
+#include "conf/slip.h"
 #include "setup.h"
 
 #include <ctype.h>
@@ -28,7 +28,7 @@ static const struct cmd_option options[] = {
     {0},
 };
 
-enum { LOGIN_MAX = 64, PASTED_MIN = 8 };
+enum { LOGIN_MAX = 64 };
 
 /* Holds the texts to which struct setup points. */
 struct answers {
@@ -58,10 +58,32 @@ static enum status setup_answer(const struct command *c, int option, const char 
     return check_answer(question, out);
 }
 
-static enum status take_provider(const struct command *c, struct setup *s, struct answers *a)
+static bool names_endpoint(const struct command *c)
+{
+    return c->value[ENDPOINT] != NULL || c->value[PROVIDER] != NULL || c->value[PATH] != NULL;
+}
+
+/* Returns the existing endpoint whose provider and path are the defaults: the one that --endpoint
+ * names or, for --forward, the only one. */
+static const struct conf_endpoint *meant_endpoint(const struct command *c, const struct conf *conf)
+{
+    const struct conf_endpoint *e = NULL;
+
+    if (conf != NULL && c->value[ENDPOINT] != NULL)
+        e = conf_endpoint(conf, c->value[ENDPOINT]);
+    else if (conf != NULL && conf->count == 1 && c->value[FORWARD] != NULL && !names_endpoint(c))
+        e = &conf->endpoints[0];
+    return e != NULL && e->wrong == NULL && conf_has_path(e) &&
+                   preset_find(e->policy.scheme->provider) != NULL
+               ? e
+               : NULL;
+}
+
+static enum status take_provider(const struct command *c, struct setup *s, struct answers *a,
+                                 const char *usual)
 {
     struct buf why;
-    enum status status = setup_answer(c, PROVIDER, "Provider", "stripe", a->provider);
+    enum status status = setup_answer(c, PROVIDER, "Provider", usual, a->provider);
 
     if (status != ST_OK)
         return status;
@@ -75,7 +97,10 @@ static enum status take_provider(const struct command *c, struct setup *s, struc
         return status;
     }
     s->name = c->value[ENDPOINT] != NULL ? c->value[ENDPOINT] : s->provider->name;
-    return ST_OK;
+    return conf_plain_name(s->name, CONF_NAME_MAX)
+               ? ST_OK
+               : cmd_fail(ST_CONF, "an endpoint name may have up to %d letters, digits, - and _",
+                          CONF_NAME_MAX);
 }
 
 static enum status take_forward(const struct command *c, struct setup *s, struct answers *a)
@@ -96,13 +121,17 @@ static enum status take_forward(const struct command *c, struct setup *s, struct
 }
 
 /* Asks for a forward only on request, because scripts answer a fixed sequence of prompts. */
-static enum status take_path(const struct command *c, struct setup *s, struct answers *a)
+static enum status take_path(const struct command *c, struct setup *s, struct answers *a,
+                             const struct conf_endpoint *meant)
 {
     bool offers = !c->yes && c->value[PATH] == NULL && c->value[FORWARD] == NULL;
     char usual[ASK_MAX];
     enum status status;
 
-    snprintf(usual, sizeof(usual), "/webhooks/%s", s->provider->name);
+    if (meant != NULL && preset_find(meant->policy.scheme->provider) == s->provider)
+        snprintf(usual, sizeof(usual), "%s", meant->path);
+    else
+        snprintf(usual, sizeof(usual), "/webhooks/%s", s->provider->name);
     s->path = a->path;
     if (offers)
         puts("To forward events to your application, enter \"forward\" at the next prompt.");
@@ -115,6 +144,22 @@ static enum status take_path(const struct command *c, struct setup *s, struct an
     return status != ST_OK || a->path[0] == '/'
                ? status
                : cmd_fail(ST_USAGE, "the path must begin with /, as in %s", usual);
+}
+
+/* Leaves s->provider NULL if --login alone extends an existing installation. */
+static enum status take_endpoint(const struct command *c, struct setup *s, struct answers *a,
+                                 const struct conf *conf)
+{
+    const struct conf_endpoint *meant = meant_endpoint(c, conf);
+    enum status status;
+
+    if (conf != NULL && c->value[LOGIN] != NULL && !names_endpoint(c) && c->value[SECRET] == NULL &&
+        c->value[FORWARD] == NULL)
+        return ST_OK;
+    status = take_provider(c, s, a, meant != NULL ? meant->policy.scheme->provider : "stripe");
+    if (status == ST_OK && c->value[FORWARD] != NULL)
+        status = take_forward(c, s, a);
+    return status == ST_OK ? take_path(c, s, a, meant) : status;
 }
 
 static enum status take_server(const struct command *c, struct setup *s, struct answers *a)
@@ -133,19 +178,40 @@ static enum status take_server(const struct command *c, struct setup *s, struct 
                           a->server);
 }
 
+/* Returns a path that the dashboard's snippet would put behind its login, or NULL. */
+static const char *shadowed_path(const struct setup *s, const struct conf *conf)
+{
+    static const char dashboard[] = "/hooks";
+
+    if (s->path != NULL && strncmp(s->path, dashboard, strlen(dashboard)) == 0)
+        return s->path;
+    for (int i = 0; conf != NULL && i < conf->count; i++) {
+        const char *path = conf->endpoints[i].path;
+
+        if (path != NULL && strncmp(path, dashboard, strlen(dashboard)) == 0)
+            return path;
+    }
+    return NULL;
+}
+
 /* The shipped units and snippets serve /etc/hookonce.conf. An existing installation gets a
  * dashboard only on request. */
-static enum status take_login(const struct command *c, struct setup *s)
+static enum status take_login(const struct command *c, struct setup *s, const struct conf *conf)
 {
     static const char allowed[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@";
-    const char *login = c->value[LOGIN];
+    const char *login = c->value[LOGIN], *shadowed = shadowed_path(s, conf);
     bool possible = s->root && !s->named && s->server != NULL;
-    bool shadowed = strncmp(s->path, "/hooks", strlen("/hooks")) == 0; /* by the dashboard */
 
-    if (login == NULL && possible && !shadowed && access(s->conf, F_OK) != 0)
-        login = "admin";
-    if (login == NULL || strcmp(login, "none") == 0)
+    if (login == NULL)
+        login = possible && shadowed == NULL && conf == NULL ? "admin" : "none";
+    if (possible && shadowed != NULL &&
+        (strcmp(login, "none") != 0 || access(s->server->dashboard.file, F_OK) == 0))
+        (void)cmd_fail(ST_OK,
+                       "warning: the dashboard's login will cover the path %s: change one "
+                       "of them",
+                       shadowed);
+    if (strcmp(login, "none") == 0)
         return ST_OK;
     if (login[0] == '\0' || login[strspn(login, allowed)] != '\0' || strlen(login) > LOGIN_MAX)
         return cmd_fail(ST_USAGE, "--login takes up to %d letters, digits, ., _, - and @",
@@ -200,6 +266,8 @@ static enum status take_database(const struct command *c, struct setup *s, struc
     enum status status;
 
     s->schema = c->value[SCHEMA];
+    if (s->schema != NULL && check_answer("Schema", s->schema) != ST_OK)
+        return ST_USAGE;
     if (c->value[DATABASE] == NULL && access(s->conf, F_OK) == 0)
         return ST_OK;
     if (c->value[DATABASE] != NULL || (c->yes && s->root))
@@ -235,15 +303,10 @@ static enum status read_secret(const char *from, struct buf *secret)
     return ST_OK;
 }
 
-static enum status take_secret(const struct command *c, struct setup *s)
+static enum status ask_for_secret(const struct command *c, struct setup *s)
 {
-    char path[CONF_PATH_MAX], question[ASK_MAX];
+    char question[ASK_MAX];
 
-    setup_secret_path(s, path);
-    if (c->value[SECRET] != NULL)
-        return read_secret(c->value[SECRET], &s->secret);
-    if (access(path, F_OK) == 0)
-        return ST_OK;
     snprintf(question, sizeof(question), "Signing secret that %s shows for https://YOUR-HOST%s",
              s->provider->title, s->path);
     if (c->yes ||
@@ -253,17 +316,20 @@ static enum status take_secret(const struct command *c, struct setup *s)
     return ST_OK;
 }
 
-/* Catches pasting mistakes for any provider. The configuration cannot: a secret that is in use may
- * look like this. */
-static enum status check_pasted(const struct buf *secret)
+/* Never prompts for a secret that exists: the answer would replace it. */
+static enum status take_secret(const struct command *c, struct setup *s, const struct conf *conf)
 {
-    size_t half = secret->len > 0 ? strcspn(secret->data, "\r\n") / 2 : 0;
+    const char *slip;
+    enum status status;
 
-    if (half >= PASTED_MIN && digest_equal(secret->data, secret->data + half, half))
-        return cmd_fail(ST_CONF, "the secret is the same text twice: paste it once");
-    if (half > 0 && scheme_secret_is_assignment(secret->data))
-        return cmd_fail(ST_CONF, "the secret is a whole NAME=value line: give only the value");
-    return ST_OK;
+    if (c->value[SECRET] == NULL && setup_has_secret(s, conf))
+        return ST_OK;
+    status =
+        c->value[SECRET] != NULL ? read_secret(c->value[SECRET], &s->secret) : ask_for_secret(c, s);
+    if (status != ST_OK)
+        return status;
+    slip = s->secret.len > 0 ? slip_in_value(s->secret.data) : "is empty";
+    return slip == NULL ? ST_OK : cmd_fail(ST_CONF, "the secret %s", slip);
 }
 
 /* Chooses the configuration: --config, else the file found by conf_find if writable, else a new
@@ -319,7 +385,7 @@ static enum status make_all(const struct setup *s, const struct conf *conf)
 
     if (status == ST_OK)
         status = setup_database(s, conf);
-    if (status == ST_OK)
+    if (status == ST_OK && s->provider != NULL)
         status = setup_files(s, conf);
     if (status == ST_OK)
         status = setup_web(s);
@@ -348,25 +414,19 @@ static enum status setup_run(struct command *c)
     take_conf(c, &setup, &answers);
     status = take_user(c, &setup, &answers);
     if (status == ST_OK)
-        status = take_provider(c, &setup, &answers);
-    if (status == ST_OK && c->value[FORWARD] != NULL)
-        status = take_forward(c, &setup, &answers);
+        status = setup_there(&setup, &conf);
     if (status == ST_OK)
-        status = take_path(c, &setup, &answers);
+        status = take_endpoint(c, &setup, &answers, conf);
     if (status == ST_OK)
         status = take_server(c, &setup, &answers);
     if (status == ST_OK)
-        status = take_login(c, &setup);
+        status = take_login(c, &setup, conf);
     if (status == ST_OK)
         status = take_database(c, &setup, &answers);
     if (status == ST_OK)
-        status = setup_there(&setup, &conf);
-    if (status == ST_OK)
         status = setup_reach_database(&setup, conf);
-    if (status == ST_OK)
-        status = take_secret(c, &setup);
-    if (status == ST_OK)
-        status = check_pasted(&setup.secret);
+    if (status == ST_OK && setup.provider != NULL)
+        status = take_secret(c, &setup, conf);
     if (status == ST_OK)
         status = make_all(&setup, conf);
     conf_free(conf);

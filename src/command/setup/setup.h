@@ -23,10 +23,10 @@ struct setup {
     bool named;       /* the programs read conf only if HOOKONCE_CONF names it */
     const char *name; /* the endpoint's name */
     const char *path;
-    const char *forward; /* the application's URL; NULL: none */
-    const struct preset *provider;
-    const char *database; /* a connection string; NULL: as in the existing configuration */
-    const char *schema;   /* NULL: the same, or none */
+    const char *forward;           /* the application's URL; NULL: none */
+    const struct preset *provider; /* NULL, like name and path: no endpoint is set up */
+    const char *database;          /* a connection string; NULL: as in the existing configuration */
+    const char *schema;            /* NULL: the same, or none */
     const struct web_server *server; /* NULL: none */
     const char *login;               /* for the dashboard; NULL: no dashboard */
     struct buf secret;               /* wiped by the caller; empty: keep the existing file */
@@ -44,8 +44,8 @@ int setup_conf_stem(const struct setup *s);
 /* Creates the spool of a new configuration and writes its path; "" after a warning. */
 void setup_spool(const struct setup *s, char path[CONF_PATH_MAX]);
 
-/* Writes the path of the endpoint's secret, a file beside the configuration. */
-void setup_secret_path(const struct setup *s, char path[CONF_PATH_MAX]);
+/* Returns whether the endpoint has its secret already. conf: from setup_there. */
+bool setup_has_secret(const struct setup *s, const struct conf *conf) MUST_CHECK;
 /* Reads the existing configuration, which the caller frees. Leaves *conf alone if there is none. */
 enum status setup_there(const struct setup *s, struct conf **conf) MUST_CHECK;
 /* Writes the secret and the configuration; old: from setup_there. Writes no configuration that

@@ -174,12 +174,10 @@ static bool handed_on(const char *path)
     return strncmp(path, "/webhooks", len) == 0 && (path[len] == '/' || path[len] == '\0');
 }
 
-void setup_left(const struct setup *s, const struct conf *conf)
+static void say_endpoint(const struct setup *s)
 {
     const char *path = s->path;
 
-    printf("\nNext steps:\n1. Start the services:\n");
-    say_start(s, conf);
     if (s->server != NULL && s->root && !handed_on(path))
         printf("   (%s routes only /webhooks: add %s there)\n", s->server->responder.file, path);
     if (s->forward != NULL)
@@ -193,6 +191,15 @@ void setup_left(const struct setup *s, const struct conf *conf)
            s->named ? " " : "", path);
     printf("   Then send a test event from %s: nothing else proves that the secret is right.\n",
            s->provider->title);
+}
+
+void setup_left(const struct setup *s, const struct conf *conf)
+{
+    printf("\nNext steps:\n1. Start the services:\n");
+    say_start(s, conf);
+    if (s->provider != NULL)
+        say_endpoint(s);
     if (s->login != NULL)
-        printf("4. Log in to the dashboard as %s: https://YOUR.SITE/hooks/\n", s->login);
+        printf("%d. Log in to the dashboard as %s: https://YOUR.SITE/hooks/\n",
+               s->provider != NULL ? 4 : 2, s->login);
 }

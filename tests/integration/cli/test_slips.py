@@ -1,4 +1,5 @@
 """Ordinary mistakes give the right result, or a message that names the cause."""
+import os
 import subprocess
 import tempfile
 
@@ -29,6 +30,24 @@ class Slips(hook.Case):
         for text, located in (('{\n"a": 1,\n}', True), ("a=1&b=2", False)):
             run = self.hookonce("send", "--url", receiver.url, "--secret", hook.SECRET, self.write(text))
             self.assertEqual((run.returncode, "JSON: line 3, column 1" in run.stderr), (1, located), run)
+
+    def test_pasted_secrets_are_named_for_any_provider(self):
+        """Only named: such a secret may be in use."""
+        tenants = self.enterContext(tempfile.TemporaryDirectory())
+        conf = self.write("database = %s\n[endpoint code]\npath = /code\nprovider = github\nsecret = env:A\napi_key = env:B\n"
+                          "[endpoint shops]\npath = /shops/{tenant}\nprovider = shopify\nsecret = file:%s/{tenant}\n" % (self.db.url, tenants))
+        for value, cause in (("0123456789abcdef" * 2, "the same text twice"), ("export WEBHOOK_KEY=abc", "a whole NAME=value line"),
+                             ("github_secret = abc", "a whole NAME=value line"), ("APP_SECRET: abc", "a whole NAME=value line"),
+                             ("MFRGG_ZDF==", None), ("my secret: a=b", None)):
+            with open(os.open(tenants + "/anna", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as f:
+                f.write(value + "\n")
+            for command, key, env in (("config", "secret", {"A": value, "B": "b"}), ("doctor", "api_key", {"A": "a", "B": value.replace(" ", "")})):
+                run = self.hookonce(command, "--config", conf, **env)
+                said = " ".join((run.stdout + run.stderr).split())
+                self.assertNotIn(value, said)
+                self.assertEqual('the secret of endpoint "shops/anna" is %s' % (cause or "") in said, cause is not None, run)
+                if key == "secret" or " " not in value:
+                    self.assertEqual('the %s of endpoint "code" is %s' % (key, cause or "") in said, cause is not None, run)
 
     def test_no_break_space_is_named(self):
         conf = self.write("database = %s\n[endpoint shop]\npath = /shop\nprovider = stripe\nsecret = whsec_x\n"

@@ -256,6 +256,30 @@ class Setup(hook.Case):
             self.assertIn(self.conf + ":9: ", self.setup("--secret", "env:SECRET", "--endpoint", name, code=3))
         self.assertNotIn("billing.secret", run.stdout)
 
+    def test_working_secret_survives(self):
+        """A repeated run needs no secret, and an invalid one replaces nothing."""
+        self.setup("--secret", "env:SECRET", "--endpoint", "billing")
+        before = self.files()
+        self.setup()
+        for secret in (" ", "", '"whsec_abc"', "whsec_abc\u00a0", "sk_live_1", "whsec_Awhsec_B", "whsec_a\nwhsec_b", "stripe: whsec_abc"):
+            self.env["SECRET"] = secret
+            for more in ((), ("--dry-run",), ("--forward", "http://127.0.0.1:1/")):
+                self.assertIn("secret", self.setup("--secret", "env:SECRET", *more, code=3))
+        self.assertEqual(self.files(), before)
+
+    def test_existing_endpoint_gives_the_defaults(self):
+        self.setup("--secret", "env:SECRET", "--provider", "github", "--endpoint", "code", "--path", "/webhooks/own")
+        before = self.files()
+        self.assertIn("the endpoint code on /webhooks/own", self.setup("--endpoint", "code"))
+        self.assertNotIn("endpoint", self.setup("--login", "none"))
+        self.assertEqual(self.files(), before)
+        self.assertRegex(self.setup("--forward", "http://127.0.0.1:1/"), "created +the forward of the endpoint code")
+
+    def test_names_are_checked_first(self):
+        self.assertIn("control characters", self.setup("--secret", "env:SECRET", "--schema", "s\nhealthz = on", code=2))
+        self.assertIn("letters, digits", self.setup("--secret", "env:SECRET", "--endpoint", "../x", code=3))
+        self.assertEqual(os.listdir(self.dir), [])
+
     def test_questions(self):
         """At a terminal: what no option says is asked for, and neither the secret nor the database's password is shown."""
         person, terminal = pty.openpty()

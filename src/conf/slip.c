@@ -1,0 +1,60 @@
+#include "conf/slip.h"
+
+#include "common/digest.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#define CAPITALS "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
+
+enum { DOUBLED_MIN = 8 };
+
+static bool is_doubled(const char *value)
+{
+    size_t half = strcspn(value, "\r\n") / 2;
+
+    return half >= DOUBLED_MIN && digest_equal(value, value + half, half);
+}
+
+/* Letters and digits alone could be base32 or base64. */
+static bool is_variable(const char *name, size_t len)
+{
+    const size_t word = strlen("secret");
+
+    return (strspn(name, CAPITALS) == len && memchr(name, '_', len) != NULL) ||
+           (len >= word && strncasecmp(name + len - word, "secret", word) == 0);
+}
+
+/* A line of a .env, INI or YAML file. An = without a value is padding. */
+static bool is_assignment(const char *value)
+{
+    const char *name = value + (strncmp(value, "export ", 7) == 0 ? 7 : 0);
+    const size_t len = strspn(name, CAPITALS "abcdefghijklmnopqrstuvwxyz");
+    const char *sign = name + len + strspn(name + len, " ");
+
+    return (*sign == '=' || strncmp(sign, ": ", 2) == 0) &&
+           sign[strspn(sign, "=: \t\r\n")] != '\0' && is_variable(name, len);
+}
+
+const char *slip_in_value(const char *value)
+{
+    if (is_doubled(value))
+        return "is the same text twice: paste it once";
+    if (is_assignment(value))
+        return "is a whole NAME=value line: give only the value";
+    return strstr(value, "\xc2\xa0") != NULL ? "contains a no-break space: remove it" : NULL;
+}
+
+bool slip_in_endpoint(const struct conf_endpoint *e, char out[CONF_ERROR_MAX])
+{
+    const char *key = "api_key", *slip = e->api_key != NULL ? slip_in_value(e->api_key) : NULL;
+
+    for (int i = 0; slip == NULL && i < e->policy.secrets.count; i++) {
+        key = "secret";
+        slip = slip_in_value(e->policy.secrets.of[i].text);
+    }
+    if (slip != NULL)
+        snprintf(out, CONF_ERROR_MAX, "the %s of endpoint \"%s\" %s", key, e->name, slip);
+    return slip != NULL;
+}
