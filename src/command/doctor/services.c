@@ -4,7 +4,9 @@
 #include "command/setup/servers.h"
 #include "command/setup/service.h"
 
+#include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 /* Each unit, and what shows that it is in use. */
 static const struct {
@@ -47,13 +49,24 @@ static const struct web_server *configured_server(void)
     return found;
 }
 
-static void check_web_server(struct doctor *d)
+static void check_socket(struct doctor *d, const struct web_server *server,
+                         const struct web_snippet *snippet, const char *socket, const char *unit)
 {
-    const struct web_server *configured = configured_server();
+    if (access(socket, F_OK) != 0 && errno == ENOENT && web_server_uses(server, snippet, socket))
+        doctor_say(d, DOCTOR_FAILED, "services",
+                   "%s passes requests to %s, which does not exist: sudo systemctl enable --now %s",
+                   server->unit, socket, unit);
+}
+
+static void check_web_server(struct doctor *d, const struct web_server *configured)
+{
     const struct web_server *server = configured != NULL ? configured : web_server_detect();
 
     if (server == NULL)
         doctor_say(d, DOCTOR_NOTE, "web server", "Apache, lighttpd and nginx are not installed");
+    else if (configured == NULL && access(server->responder.file, F_OK) != 0)
+        doctor_say(d, DOCTOR_NOTE, "web server",
+                   "%s is not set up for hookonce: see guides/install.md", server->unit);
     else if (service_is_stopped(server->unit))
         fail_stopped(d, server);
     else if (service_is_disabled(server->unit))
@@ -70,9 +83,18 @@ static void check_web_server(struct doctor *d)
 
 void doctor_services(struct doctor *d, const char *path)
 {
+    const struct web_server *server;
+
     if (!service_has_systemd() || strncmp(path, "/etc/", strlen("/etc/")) != 0)
         return;
-    check_web_server(d);
+    server = configured_server();
+    check_web_server(d, server);
+    if (server != NULL) {
+        check_socket(d, server, &server->responder, "/run/hookonce/hookonce.sock",
+                     "hookonce-fcgi.socket");
+        check_socket(d, server, &server->dashboard, "/run/hookonce/page.sock",
+                     "hookonce-page.socket");
+    }
     for (size_t i = 0; i < ARRAY_LEN(units); i++) {
         if (service_is_running(units[i].running) && service_is_disabled(units[i].name))
             fail_disabled(d, "services", units[i].name);

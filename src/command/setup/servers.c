@@ -82,7 +82,7 @@ const struct web_server *web_server_detect(void)
     return best;
 }
 
-static bool mentions_hookonce(const char *path)
+static bool file_mentions(const char *path, const char *text)
 {
     FILE *file = fopen(path, "re");
     char line[4096];
@@ -92,13 +92,13 @@ static bool mentions_hookonce(const char *path)
         return false;
     while (!found && fgets(line, sizeof(line), file) != NULL) {
         line[strcspn(line, "#")] = '\0';
-        found = strstr(line, "hookonce") != NULL;
+        found = strstr(line, text) != NULL;
     }
     fclose(file);
     return found;
 }
 
-bool web_server_has_hookonce(const struct web_server *server)
+static bool server_mentions(const struct web_server *server, const char *text)
 {
     bool found = false;
 
@@ -108,8 +108,22 @@ bool web_server_has_hookonce(const struct web_server *server)
         if (glob(server->active[i], 0, NULL, &files) != 0)
             continue;
         for (size_t n = 0; !found && n < files.gl_pathc; n++)
-            found = mentions_hookonce(files.gl_pathv[n]);
+            found = file_mentions(files.gl_pathv[n], text);
         globfree(&files);
     }
     return found;
+}
+
+bool web_server_has_hookonce(const struct web_server *server)
+{
+    return server_mentions(server, "hookonce");
+}
+
+bool web_server_uses(const struct web_server *server, const struct web_snippet *snippet,
+                     const char *socket)
+{
+    const bool included = server_mentions(server, strrchr(snippet->file, '/')) ||
+                          server_mentions(server, "/hookonce*");
+
+    return server_mentions(server, socket) || (included && file_mentions(snippet->file, socket));
 }

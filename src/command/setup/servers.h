@@ -31,5 +31,8 @@ const struct web_server *web_server_detect(void) MUST_CHECK;
 bool web_server_is_installed(const struct web_server *server) MUST_CHECK;
 /* Returns whether a configuration file in use mentions hookonce outside a comment. */
 bool web_server_has_hookonce(const struct web_server *server) MUST_CHECK;
+/* Returns whether such a file names the socket, or includes a snippet that does. */
+bool web_server_uses(const struct web_server *server, const struct web_snippet *snippet,
+                     const char *socket) MUST_CHECK;
 
 #endif

@@ -51,6 +51,7 @@ class Boot(unittest.TestCase):
         self.assertIn("evt_1", self.host.curl("/hooks/events", "-u", login)[1])
         self.assertIn("with write access", self.host.curl("/hooks/setup", "-u", login)[1])
         self.assertEqual(self.host.run("stat -c '%a %U:%G' /etc/hookonce.users"), "640 root:www-data\n")
+        self.check_second_login()
         self.host.run(guides.blocks("quickstart", "Create the endpoint")[2].replace("https://example.org", "http://localhost"))
         self.host.run("sudo systemctl is-active hookonce-check.timer hookonce-worker; sudo systemctl start hookonce-check")
 
@@ -60,7 +61,14 @@ class Boot(unittest.TestCase):
         self.host.reboot()
         hook.wait_for(lambda: "processed" in self.host.run("sudo hookonce show evt_2", code=None), 300, "the replay")
 
+    def check_second_login(self):
+        said = self.host.run("sudo hookonce setup --login anna --yes")
+        self.assertIn("evt_1", self.host.curl("/hooks/events", "-u", "anna:" + re.search(r"with the password (\w+)", said)[1])[1])
+
     def check_doctor(self, unit):
+        for socket in ("hookonce-fcgi.socket", "hookonce-page.socket"):
+            self.host.run("sudo systemctl stop " + socket)
+            self.assertIn("enable --now " + socket, " ".join(self.host.run("sudo hookonce doctor", code=1).split()))
         for fault, message in (("disable", "disabled"), ("stop", "not running")):
             self.host.run("sudo systemctl %s %s" % (fault, unit))
             self.assertRegex(self.host.run("sudo hookonce doctor", code=1), "FAILED +web server +%s is %s" % (unit, message))
