@@ -103,8 +103,8 @@ disable_services() {
 
 # Also after a failure or Ctrl-C, which may leave some of the packages installed.
 finish() {
-    disable_services
     [ -z "$policy" ] || $as_root rm -f "$policy"
+    disable_services
     rm -rf "$work"
 }
 

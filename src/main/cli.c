@@ -58,8 +58,9 @@ static void usage(FILE *to)
     fputs("\nSee hookonce COMMAND --help for options, and man hookonce for the reference.\n"
           "Exit codes: 0 success, 1 failure, 2 usage, 3 configuration, 4 database.\n\n"
           "Guides, in share/doc/hookonce/guides under /usr or your installation prefix:\n"
-          "    quickstart, concepts, install, shared-hosting, providers, handlers, outbox,\n"
-          "    operations, monitoring, troubleshooting, database, security, upgrading\n",
+          "    quickstart, concepts, install, shared-hosting, providers, forwarding, handlers,\n"
+          "    outbox, operations, dashboard, monitoring, troubleshooting, database, sites,\n"
+          "    responder-pool, tenants, scaling, security, upgrading\n",
           to);
 }
 
