@@ -95,12 +95,12 @@ def free_port():
 class Responders:
     """So many processes on one socket; or started by lighttpd, which gives each its own, as httpd-conf/lighttpd-binpath.conf has it."""
 
-    def __init__(self, program, count, url, conf="", web=False):
+    def __init__(self, program, count, url, conf="", web=False, settings=""):
         self.dir = tempfile.mkdtemp(prefix="hookbench")
         os.chmod(self.dir, 0o755)
         self.socket = self.dir + "/s"
         with open(self.dir + "/conf", "w") as f:
-            f.write("database = %s\n[endpoint billing]\npath = %s\nprovider = stripe\nsecret = %s\n%s\n" % (url, PATH, SECRET, conf))
+            f.write("database = %s\n%s\n[endpoint billing]\npath = %s\nprovider = stripe\nsecret = %s\n%s\n" % (url, settings, PATH, SECRET, conf))
         os.chmod(f.name, 0o600)
         self.log = open(self.dir + "/log", "w")
         env = {"PATH": os.environ["PATH"], "HOOKONCE_CONF": f.name, "HOME": "/proc/nowhere"}
@@ -162,11 +162,11 @@ class Bench:
         finally:
             pooler.close()
 
-    def receive(self, connections, program="hookonce.fcgi", mode="new", conf="", web=True, name="bench", key=None, url=None):
+    def receive(self, connections, program="hookonce.fcgi", mode="new", conf="", web=True, name="bench", key=None, url=None, settings=""):
         """Deliveries for about so many seconds: the rate, and what one costs."""
         key = key or (program, connections, mode, conf, web)
         self.fresh(name) if name == "bench" else self.cluster.sql(name, "CHECKPOINT")
-        r = Responders(os.path.join(BUILD, program), PROCESSES, url or self.cluster.url(name), conf, web)
+        r = Responders(os.path.join(BUILD, program), PROCESSES, url or self.cluster.url(name), conf, web, settings)
         try:
             seed = time.time_ns()
             wal = self.cluster.wal()
@@ -359,6 +359,7 @@ def main():
         variants["drain %d" % c] = lambda c=c: b.drain(c)
         variants["pgbench drain %d" % c] = lambda c=c: b.pgbench_drain(c)
     variants["forged 1"] = lambda: b.receive(1, mode="forged")
+    variants["unprepared 4"] = lambda: b.receive(4, web=False, key="unprepared", settings="prepare = off")
     variants["async 4"] = lambda: b.receive(4, conf="mode = async")
     variants["cgi"] = lambda: b.cgi("hookonce.fcgi")
     variants["cgi pooled"] = lambda: b.cgi("hookonce.fcgi", True)
