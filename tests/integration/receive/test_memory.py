@@ -70,16 +70,19 @@ class Memory(hook.Case):
     @hook.slow
     @unittest.skipIf(hook.SANITIZED, "one of the two at a time")
     def test_valgrind(self):
-        """No unit test reads what was not written, writes beside, or leaks."""
+        """No unit test reads what was not written, writes beside, or leaks. UNIT selects some of them."""
         with tempfile.TemporaryDirectory() as folder:
             run = subprocess.Popen(["valgrind", "-q", "--trace-children=yes", "--leak-check=full", "--show-leak-kinds=definite",
                                     "--suppressions=" + os.path.join(hook.TESTS, "data/valgrind.supp"),
-                                    "--log-file=%s/%%p" % folder, os.path.join(hook.BUILD, "tests"), "--jobs", "2"],
+                                    "--log-file=%s/%%p" % folder, os.path.join(hook.BUILD, "tests"), "--jobs", "2",
+                                    "--color=never", "--filter", os.environ.get("UNIT") or "*/*"],
                                    env=hook.environment(self.db), stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
             said = run.communicate(timeout=6 * hook.PATIENCE)[1]
             self.assertEqual(run.returncode, 0, said[-3000:])
             logs = set(glob.glob(folder + "/*")) - {"%s/%d" % (folder, run.pid)}  # Criterion's runner leaks
-            self.assertGreater(len(logs), 200)
+            tested = int(re.search(r"Tested: (\d+)", said)[1])
+            self.assertGreater(tested, 0 if os.environ.get("UNIT") else 200)
+            self.assertGreaterEqual(len(logs), tested)
             for log in logs:
                 with open(log) as f:
                     said = f.read()
