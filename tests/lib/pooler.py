@@ -49,7 +49,7 @@ class Pooler:
             return hook.psql(self.url(database), "SELECT 1")
 
     def command(self, text):
-        hook.psql("host=%s port=6999 user=admin dbname=pgbouncer" % self.dir, text)
+        return hook.psql("host=%s port=6999 user=admin dbname=pgbouncer" % self.dir, text)
 
     def close(self):
         self.process.kill()  # SIGTERM waits for the clients, from 1.23 on

@@ -168,6 +168,7 @@ class Server(Case):
         try:
             self.assertAnswer(self.pay(pool, site), 503, "database_timeout")
             time.sleep(6)  # longer than a cancel request waits without a pooler
+            self.assertIn("cancel_req", str(pooler.command("SHOW CLIENTS")))
         finally:
             for pid in frozen:
                 os.kill(pid, signal.SIGCONT)
