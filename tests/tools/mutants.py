@@ -398,7 +398,7 @@ MUTANTS = {
         ("a secret pasted twice is not named", [("src/conf/slip.c", "if (is_doubled(value))", "if (false)")],
          ["cli/test_slips.py::Slips::test_pasted_secrets_are_named_for_any_provider"]),
         ("a password becomes the host", [("src/postgres/db_string.c", "if (has_two_hosts(place))", "if (false)")], ["db_string/in_the_way"]),
-        ("the user's locale folds header names", [("src/main/cli.c", "setlocale(LC_CTYPE, \"C.UTF-8\");", "setlocale(LC_CTYPE, \"\");")],
+        ("the user's locale folds keys", [("src/main/cli.c", "setlocale(LC_CTYPE, \"C.UTF-8\");", "setlocale(LC_CTYPE, \"\");")],
          ["cli/test_reconcile.py::Locale::test_turkish"]),
         ("resolving a review hides its dead letter", [("src/admin/health/rules.c", "h->queues.dead + h->queues.outbox_dead", "0")],
          ["health/test_findings.py::Findings::test_events_dead"]),

@@ -184,10 +184,12 @@ class Locale(Case):
         self.assertEqual(subprocess.check_output(["locale", "charmap"], env=turkish), b"ISO-8859-9\n")
         self.configure_api(self.api([paid(1, time.time() - 3600)]))
         self.had("invoice.paid")
-        with open(self.conf, "a") as f:
-            f.write("[ENDPOINT shop]\npath = /shop\nPROVIDER = github\nsecret = x\n")
         run = subprocess.run(self.command(), env=turkish, capture_output=True, timeout=hook.PATIENCE)
         self.assertEqual((run.returncode, self.db.count("ledger_entries")), (0, 1), run)
+        with open(self.conf, "a") as f:
+            f.write("[ENDPOINT shop]\npath = /shop\nPROVIDER = github\nsecret = x\n")
+        run = subprocess.run([hook.OPERATOR, "config", "--config", self.conf], env=turkish, capture_output=True, timeout=hook.PATIENCE)
+        self.assertEqual((run.returncode, b"provider = github" in run.stdout), (0, True), run)
 
 
 class Reconcile(Case):
