@@ -61,6 +61,16 @@ class Boot(unittest.TestCase):
         self.host.reboot()
         hook.wait_for(lambda: "processed" in self.host.run("sudo hookonce show evt_2", code=None), 300, "the replay")
 
+    def check_sites(self):
+        """The services run for a directory of sites, with the drop-in's reduced capabilities."""
+        self.host.run("sudo sed -i 's/^mode = auto/mode = async/' /etc/hookonce.conf\n"
+                      "sudo install -D -m 640 -g hookonce /etc/hookonce.conf /etc/hookonce/sites/shop.conf\n" + guides.blocks("sites", "systemd and cron")[0])
+        self.host.reboot()
+        self.assertIn("accepted", self.pay("evt_3"))
+        ledger = "cd /; sudo -u postgres psql -At billing -c 'SELECT event_id FROM ledger_entries'"
+        hook.wait_for(lambda: "evt_3" in self.host.run(ledger), 300, "the site's worker")
+        self.assertEqual(self.host.run("systemctl show --value -p User hookonce-worker; sudo systemctl start hookonce-purge"), "root\n")
+
     def check_second_login(self):
         said = self.host.run("sudo hookonce setup --login anna --yes")
         self.assertIn("evt_1", self.host.curl("/hooks/events", "-u", "anna:" + re.search(r"with the password (\w+)", said)[1])[1])
@@ -83,6 +93,7 @@ class Boot(unittest.TestCase):
         self.host.run("sudo systemctl is-active postgresql lighttpd 'postgresql@*'", code=3)
         self.check_after_reboot(self.set_up("lighttpd"))
         self.check_spool()
+        self.check_sites()
         self.check_doctor("lighttpd")
         self.host.run("cd hookonce; make deb")
         package, = self.host.root.glob("home/me/hookonce/build/deb/hookonce_*.deb")
