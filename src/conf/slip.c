@@ -10,20 +10,27 @@
 
 enum { DOUBLED_MIN = 8 };
 
+/* One blank may separate the copies. */
 static bool is_doubled(const char *value)
 {
-    size_t half = strcspn(value, "\r\n") / 2;
+    const size_t len = strcspn(value, "\r\n"), half = len / 2;
 
-    return half >= DOUBLED_MIN && digest_equal(value, value + half, half);
+    return half >= DOUBLED_MIN && (len % 2 == 0 || value[half] == ' ') &&
+           digest_equal(value, value + len - half, half);
 }
 
 /* Letters and digits alone could be base32 or base64. */
 static bool is_variable(const char *name, size_t len)
 {
-    const size_t word = strlen("secret");
+    static const char *const endings[] = {"secret", "key", "token", "password"};
 
-    return (strspn(name, CAPITALS) == len && memchr(name, '_', len) != NULL) ||
-           (len >= word && strncasecmp(name + len - word, "secret", word) == 0);
+    for (size_t i = 0; i < ARRAY_LEN(endings); i++) {
+        const size_t n = strlen(endings[i]);
+
+        if (len >= n && strncasecmp(name + len - n, endings[i], n) == 0)
+            return true;
+    }
+    return strspn(name, CAPITALS) == len && memchr(name, '_', len) != NULL;
 }
 
 /* A line of a .env, INI or YAML file. An = without a value is padding. */

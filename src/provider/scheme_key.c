@@ -86,13 +86,13 @@ static bool is_api_key(const char *secret)
 /* Returns whether whsec_ follows the = or : of a .env, INI or YAML line. */
 static bool has_name_before_prefix(const char *secret)
 {
-    const char *at = strstr(secret, base64_prefix);
+    const char *prefix = strstr(secret, base64_prefix), *at = prefix;
 
     if (at == NULL)
         return false;
     while (at > secret && strchr(" \"'", at[-1]) != NULL)
         at--;
-    return at > secret && strchr("=:", at[-1]) != NULL;
+    return at > secret && (at[-1] == '=' || (at[-1] == ':' && at < prefix)); /* not USER:PASSWORD */
 }
 
 /* Returns NULL, or what is wrong with the characters. Only a secret that a person made up may hold

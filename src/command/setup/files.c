@@ -12,39 +12,6 @@
 
 enum { TEXT_MAX = 1 << 20 };
 
-/* An endpoint's secret is a file beside the configuration. */
-static void secret_path(const struct setup *s, const char *endpoint, char path[CONF_PATH_MAX])
-{
-    snprintf(path, CONF_PATH_MAX, "%.*s.%s.secret", setup_conf_stem(s), s->conf, endpoint);
-}
-
-static bool reads_secret_from(const struct conf_endpoint *e, const char *path)
-{
-    for (int i = 0; i < e->written.count; i++) {
-        if (strstr(e->written.of[i].text, path) != NULL)
-            return true;
-    }
-    return false;
-}
-
-/* Returns the existing endpoint on the path, whatever its name, or NULL. */
-static const struct conf_endpoint *endpoint_on_path(const struct setup *s, const struct conf *conf)
-{
-    const struct conf_endpoint *e = conf != NULL ? conf_route(conf, s->path) : NULL;
-
-    return e != NULL && !e->has_tenants && (conf_has_path(e) || strcmp(s->path, "*") == 0) ? e
-                                                                                           : NULL;
-}
-
-bool setup_has_secret(const struct setup *s, const struct conf *conf)
-{
-    const struct conf_endpoint *e = endpoint_on_path(s, conf);
-    char path[CONF_PATH_MAX];
-
-    secret_path(s, e != NULL ? e->name : s->name, path);
-    return access(path, F_OK) == 0 || (e != NULL && !reads_secret_from(e, path));
-}
-
 /* Returns whether the file holds exactly the text. */
 static bool file_holds(const char *path, const struct buf *text)
 {
@@ -116,7 +83,9 @@ static enum status judge_endpoint(const struct setup *s, const struct conf *conf
  * with mistakes never replaces the configuration. */
 static enum status try_out(const struct setup *s, const struct buf *text)
 {
-    const struct conf_lookup lookup = {.need = CONF_ALL_SECRETS};
+    /* An existing endpoint's env: secret may be set for the web server only. */
+    const struct conf_lookup lookup = {.need = s->existing != NULL ? CONF_NO_SECRETS
+                                                                   : CONF_ALL_SECRETS};
     char trial[CONF_PATH_MAX + 8], error[CONF_ERROR_MAX];
     struct conf *conf = NULL;
     enum status status;
@@ -159,7 +128,7 @@ static enum status add_endpoint(const struct setup *s, struct buf *text)
     bool fresh = text->len == 0, new;
     enum status status;
 
-    secret_path(s, s->name, secret);
+    setup_secret_path(s, secret);
     if (fresh)
         setup_spool(s, spool);
     write_section(s, secret, spool, text);
@@ -202,8 +171,8 @@ static enum status renew_secret(const struct setup *s, const struct conf_endpoin
 
     if (s->secret.len == 0)
         return ST_OK;
-    secret_path(s, e->name, secret);
-    if (!reads_secret_from(e, secret))
+    setup_secret_path(s, secret);
+    if (!setup_reads_secret(e, secret))
         return cmd_fail(ST_OK, "to use the new secret, change the secret of the endpoint %s in %s",
                         e->name, s->conf);
     trial.secrets = (struct secrets){0};
@@ -232,18 +201,15 @@ static enum status add_forward(const struct setup *s, const struct conf_endpoint
                                const struct buf *old)
 {
     size_t head = lines_length(old->data, e->line);
-    struct setup same = *s;
     struct buf text;
     enum status status;
 
-    same.name = e->name;
-    same.path = e->path;
     buf_init_secret(&text, TEXT_MAX);
     buf_add(&text, old->data, head);
     buf_format(&text, "forward = %s\n%s", s->forward, old->data + head);
     status = buf_status(&text, ST_NOMEM);
     if (status == ST_OK && !s->dry)
-        status = write_conf(&same, &text);
+        status = write_conf(s, &text);
     if (status == ST_OK)
         setup_made(s, "the forward of the endpoint %s; restart running services", e->name);
     buf_wipe(&text);
@@ -267,29 +233,22 @@ static enum status ensure_forward(const struct setup *s, const struct conf_endpo
                     s->conf);
 }
 
-enum status setup_files(const struct setup *s, const struct conf *old)
+static enum status extend_endpoint(const struct setup *s, const struct buf *text)
 {
-    const struct conf_endpoint *there = endpoint_on_path(s, old);
-    const struct conf_endpoint *same = /* the endpoint in question */
-        there != NULL || old == NULL ? there : conf_endpoint(old, s->name);
+    enum status status;
+
+    setup_kept(s, "the endpoint %s on %s in %s", s->name, s->path, s->conf);
+    status = renew_secret(s, s->existing);
+    return status == ST_OK && s->forward != NULL ? ensure_forward(s, s->existing, text) : status;
+}
+
+enum status setup_files(const struct setup *s)
+{
     struct buf text;
     enum status status = read_old(s, &text);
 
-    if (status == ST_OK && same != NULL && same->wrong != NULL) {
-        status = cmd_fail(ST_CONF, "%s", same->wrong);
-    } else if (status == ST_OK && there != NULL) {
-        setup_kept(s, "the endpoint %s on %s in %s", there->name, s->path, s->conf);
-        status = renew_secret(s, there);
-        if (status == ST_OK && s->forward != NULL)
-            status = ensure_forward(s, there, &text);
-    } else if (status == ST_OK && same != NULL) {
-        status = cmd_fail(ST_USAGE,
-                          "%s already has an endpoint %s on another path: choose a different name "
-                          "with --endpoint",
-                          s->conf, s->name);
-    } else if (status == ST_OK) {
-        status = add_endpoint(s, &text);
-    }
+    if (status == ST_OK)
+        status = s->existing != NULL ? extend_endpoint(s, &text) : add_endpoint(s, &text);
     buf_wipe(&text); /* may hold a password */
     return status;
 }

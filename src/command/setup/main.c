@@ -58,25 +58,32 @@ static enum status setup_answer(const struct command *c, int option, const char 
     return check_answer(question, out);
 }
 
-static bool names_endpoint(const struct command *c)
+static bool describes_endpoint(const struct command *c)
 {
-    return c->value[ENDPOINT] != NULL || c->value[PROVIDER] != NULL || c->value[PATH] != NULL;
+    return c->value[PROVIDER] != NULL || c->value[PATH] != NULL;
 }
 
-/* Returns the existing endpoint whose provider and path are the defaults: the one that --endpoint
- * names or, for --forward, the only one. */
+/* Returns whether the options leave open which endpoint is meant, and bring no secret for one. */
+static bool omits_endpoint(const struct command *c)
+{
+    return !describes_endpoint(c) && c->value[ENDPOINT] == NULL && c->value[SECRET] == NULL;
+}
+
+/* Returns the existing endpoint that --endpoint names or, for --forward, the only one. */
 static const struct conf_endpoint *meant_endpoint(const struct command *c, const struct conf *conf)
 {
-    const struct conf_endpoint *e = NULL;
+    if (conf == NULL)
+        return NULL;
+    if (c->value[ENDPOINT] != NULL)
+        return conf_endpoint(conf, c->value[ENDPOINT]);
+    return conf->count == 1 && c->value[FORWARD] != NULL && omits_endpoint(c) ? conf->endpoints
+                                                                              : NULL;
+}
 
-    if (conf != NULL && c->value[ENDPOINT] != NULL)
-        e = conf_endpoint(conf, c->value[ENDPOINT]);
-    else if (conf != NULL && conf->count == 1 && c->value[FORWARD] != NULL && !names_endpoint(c))
-        e = &conf->endpoints[0];
-    return e != NULL && e->wrong == NULL && conf_has_path(e) &&
-                   preset_find(e->policy.scheme->provider) != NULL
-               ? e
-               : NULL;
+/* Returns whether a provider and a path can describe the endpoint. */
+static bool is_plain(const struct conf_endpoint *e)
+{
+    return e->wrong == NULL && e->preset != NULL && conf_has_path(e) && !e->has_tenants;
 }
 
 static enum status take_provider(const struct command *c, struct setup *s, struct answers *a,
@@ -128,7 +135,7 @@ static enum status take_path(const struct command *c, struct setup *s, struct an
     char usual[ASK_MAX];
     enum status status;
 
-    if (meant != NULL && preset_find(meant->policy.scheme->provider) == s->provider)
+    if (meant != NULL && meant->preset == s->provider)
         snprintf(usual, sizeof(usual), "%s", meant->path);
     else
         snprintf(usual, sizeof(usual), "/webhooks/%s", s->provider->name);
@@ -146,20 +153,30 @@ static enum status take_path(const struct command *c, struct setup *s, struct an
                : cmd_fail(ST_USAGE, "the path must begin with /, as in %s", usual);
 }
 
-/* Leaves s->provider NULL if --login alone extends an existing installation. */
+/* meant: supplies the defaults; may be NULL. */
+static enum status ask_for_endpoint(const struct command *c, struct setup *s, struct answers *a,
+                                    const struct conf_endpoint *meant)
+{
+    enum status status = take_provider(c, s, a, meant != NULL ? meant->preset->name : "stripe");
+
+    return status == ST_OK ? take_path(c, s, a, meant) : status;
+}
+
 static enum status take_endpoint(const struct command *c, struct setup *s, struct answers *a,
                                  const struct conf *conf)
 {
     const struct conf_endpoint *meant = meant_endpoint(c, conf);
+    const bool adds_login = c->value[LOGIN] != NULL && strcmp(c->value[LOGIN], "none") != 0;
     enum status status;
 
-    if (conf != NULL && c->value[LOGIN] != NULL && !names_endpoint(c) && c->value[SECRET] == NULL &&
-        c->value[FORWARD] == NULL)
+    if (conf != NULL && adds_login && omits_endpoint(c) && s->forward == NULL)
         return ST_OK;
-    status = take_provider(c, s, a, meant != NULL ? meant->policy.scheme->provider : "stripe");
-    if (status == ST_OK && c->value[FORWARD] != NULL)
-        status = take_forward(c, s, a);
-    return status == ST_OK ? take_path(c, s, a, meant) : status;
+    if (meant != NULL && !is_plain(meant) && !describes_endpoint(c))
+        return setup_use_endpoint(s, meant);
+    status = ask_for_endpoint(c, s, a, meant != NULL && is_plain(meant) ? meant : NULL);
+    if (status != ST_OK || conf == NULL)
+        return status;
+    return setup_match_endpoint(s, conf, c->value[ENDPOINT] != NULL);
 }
 
 static enum status take_server(const struct command *c, struct setup *s, struct answers *a)
@@ -317,12 +334,12 @@ static enum status ask_for_secret(const struct command *c, struct setup *s)
 }
 
 /* Never prompts for a secret that exists: the answer would replace it. */
-static enum status take_secret(const struct command *c, struct setup *s, const struct conf *conf)
+static enum status take_secret(const struct command *c, struct setup *s)
 {
     const char *slip;
     enum status status;
 
-    if (c->value[SECRET] == NULL && setup_has_secret(s, conf))
+    if (c->value[SECRET] == NULL && (s->provider == NULL || setup_has_secret(s)))
         return ST_OK;
     status =
         c->value[SECRET] != NULL ? read_secret(c->value[SECRET], &s->secret) : ask_for_secret(c, s);
@@ -385,8 +402,8 @@ static enum status make_all(const struct setup *s, const struct conf *conf)
 
     if (status == ST_OK)
         status = setup_database(s, conf);
-    if (status == ST_OK && s->provider != NULL)
-        status = setup_files(s, conf);
+    if (status == ST_OK && s->name != NULL)
+        status = setup_files(s);
     if (status == ST_OK)
         status = setup_web(s);
     if (status == ST_OK && s->login != NULL)
@@ -415,6 +432,8 @@ static enum status setup_run(struct command *c)
     status = take_user(c, &setup, &answers);
     if (status == ST_OK)
         status = setup_there(&setup, &conf);
+    if (status == ST_OK && c->value[FORWARD] != NULL)
+        status = take_forward(c, &setup, &answers);
     if (status == ST_OK)
         status = take_endpoint(c, &setup, &answers, conf);
     if (status == ST_OK)
@@ -425,8 +444,8 @@ static enum status setup_run(struct command *c)
         status = take_database(c, &setup, &answers);
     if (status == ST_OK)
         status = setup_reach_database(&setup, conf);
-    if (status == ST_OK && setup.provider != NULL)
-        status = take_secret(c, &setup, conf);
+    if (status == ST_OK)
+        status = take_secret(c, &setup);
     if (status == ST_OK)
         status = make_all(&setup, conf);
     conf_free(conf);

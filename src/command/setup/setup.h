@@ -21,12 +21,13 @@ struct setup {
     const char *user; /* the user of the programs */
     const char *conf; /* the configuration's path */
     bool named;       /* the programs read conf only if HOOKONCE_CONF names it */
-    const char *name; /* the endpoint's name */
+    const char *name; /* the endpoint's name; NULL: no endpoint is set up */
     const char *path;
-    const char *forward;           /* the application's URL; NULL: none */
-    const struct preset *provider; /* NULL, like name and path: no endpoint is set up */
-    const char *database;          /* a connection string; NULL: as in the existing configuration */
-    const char *schema;            /* NULL: the same, or none */
+    const char *forward;                  /* the application's URL; NULL: none */
+    const struct preset *provider;        /* NULL: none was asked for */
+    const struct conf_endpoint *existing; /* to extend; NULL: the endpoint is new */
+    const char *database; /* a connection string; NULL: as in the existing configuration */
+    const char *schema;   /* NULL: the same, or none */
     const struct web_server *server; /* NULL: none */
     const char *login;               /* for the dashboard; NULL: no dashboard */
     struct buf secret;               /* wiped by the caller; empty: keep the existing file */
@@ -44,13 +45,20 @@ int setup_conf_stem(const struct setup *s);
 /* Creates the spool of a new configuration and writes its path; "" after a warning. */
 void setup_spool(const struct setup *s, char path[CONF_PATH_MAX]);
 
-/* Returns whether the endpoint has its secret already. conf: from setup_there. */
-bool setup_has_secret(const struct setup *s, const struct conf *conf) MUST_CHECK;
+/* Makes an endpoint of the existing configuration the one to extend. */
+enum status setup_use_endpoint(struct setup *s, const struct conf_endpoint *e) MUST_CHECK;
+/* Does so with the endpoint on s->path, if there is one. Refuses answers that would change another
+ * endpoint than they describe. named: the user chose s->name. */
+enum status setup_match_endpoint(struct setup *s, const struct conf *conf, bool named) MUST_CHECK;
+/* Writes the path of the endpoint's secret, a file beside the configuration. */
+void setup_secret_path(const struct setup *s, char path[CONF_PATH_MAX]);
+bool setup_reads_secret(const struct conf_endpoint *e, const char *path) MUST_CHECK;
+bool setup_has_secret(const struct setup *s) MUST_CHECK;
+
 /* Reads the existing configuration, which the caller frees. Leaves *conf alone if there is none. */
 enum status setup_there(const struct setup *s, struct conf **conf) MUST_CHECK;
-/* Writes the secret and the configuration; old: from setup_there. Writes no configuration that
- * hookonce could not read. */
-enum status setup_files(const struct setup *s, const struct conf *old) MUST_CHECK;
+/* Writes the secret and the configuration. Writes no configuration that hookonce could not read. */
+enum status setup_files(const struct setup *s) MUST_CHECK;
 
 /* Makes the tables; for root on a local server also role, database and rights. conf NULL: as s
  * says. Refuses a conf with another database than s. */

@@ -180,8 +180,6 @@ static void say_endpoint(const struct setup *s)
 
     if (s->server != NULL && s->root && !handed_on(path))
         printf("   (%s routes only /webhooks: add %s there)\n", s->server->responder.file, path);
-    if (s->forward != NULL)
-        say_dispatcher(s);
     if (s->provider->yours != NULL)
         printf("   Complete these lines in %s first:\n%s", s->conf, s->provider->yours);
     printf("2. At %s: %s.\n   The URL is https://YOUR.SITE%s\n", s->provider->title,
@@ -197,6 +195,8 @@ void setup_left(const struct setup *s, const struct conf *conf)
 {
     printf("\nNext steps:\n1. Start the services:\n");
     say_start(s, conf);
+    if (s->forward != NULL)
+        say_dispatcher(s);
     if (s->provider != NULL)
         say_endpoint(s);
     if (s->login != NULL)

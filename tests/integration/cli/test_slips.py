@@ -38,6 +38,7 @@ class Slips(hook.Case):
                           "[endpoint shops]\npath = /shops/{tenant}\nprovider = shopify\nsecret = file:%s/{tenant}\n" % (self.db.url, tenants))
         for value, cause in (("0123456789abcdef" * 2, "the same text twice"), ("export WEBHOOK_KEY=abc", "a whole NAME=value line"),
                              ("github_secret = abc", "a whole NAME=value line"), ("APP_SECRET: abc", "a whole NAME=value line"),
+                             ("api_key=abc", "a whole NAME=value line"), ("0123456789 0123456789", "the same text twice"), ("user:whsec_abc", None),
                              ("MFRGG_ZDF==", None), ("my secret: a=b", None)):
             with open(os.open(tenants + "/anna", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as f:
                 f.write(value + "\n")

@@ -271,9 +271,31 @@ class Setup(hook.Case):
         self.setup("--secret", "env:SECRET", "--provider", "github", "--endpoint", "code", "--path", "/webhooks/own")
         before = self.files()
         self.assertIn("the endpoint code on /webhooks/own", self.setup("--endpoint", "code"))
-        self.assertNotIn("endpoint", self.setup("--login", "none"))
         self.assertEqual(self.files(), before)
         self.assertRegex(self.setup("--forward", "http://127.0.0.1:1/"), "created +the forward of the endpoint code")
+
+    def test_another_endpoint_is_never_changed(self):
+        self.setup("--secret", "env:SECRET", "--provider", "github", "--endpoint", "stripe")
+        with open(self.conf, "r+") as f:
+            text = f.read().replace("[endpoint stripe]", "[endpoint coding]")  # it keeps its secret file
+            f.seek(0)
+            f.write(text)
+        before, self.env["SECRET"] = self.files(), "whsec_another"
+        for args in (("--provider", "github", "--endpoint", "second"), ("--path", "/webhooks/github"), (), ("--forward", "http://127.0.0.1:1/")):
+            self.assertIn("endpoint coding: choose", self.setup("--secret", "env:SECRET", *args, code=2))
+        self.assertEqual(self.files(), before)
+
+    def test_forward_for_any_kind_of_endpoint(self):
+        self.setup("--secret", "env:SECRET")
+        with open(self.conf, "a") as f:
+            f.write("[endpoint own]\npath = /own\nprovider = hmac\nheader = X-Sign\nid = body:id\ntype = is:t\nsecret = env:UNSET\n"
+                    "[endpoint shops]\npath = /shops/{tenant}\nprovider = github\nsecret = file:%s/{tenant}\n"
+                    "[endpoint rest]\npath = *\nprovider = github\nsecret = x\n" % self.programs)
+        for name in ("own", "shops", "rest"):
+            said = self.setup("--endpoint", name, "--forward", "http://127.0.0.1:1/" + name)
+            self.assertIn("needs a dispatcher", said)
+            with open(self.conf) as f:
+                self.assertIn("[endpoint %s]\nforward = http://127.0.0.1:1/%s\n" % (name, name), f.read())
 
     def test_names_are_checked_first(self):
         self.assertIn("control characters", self.setup("--secret", "env:SECRET", "--schema", "s\nhealthz = on", code=2))
