@@ -176,9 +176,11 @@ test: test-programs ## install dependencies and run the quick tests (a few minut
 	@B=$(B) $(PYTEST) $(SELECT_quick) $(SUITES)
 
 test-slow: test-programs slow-deps ## run the slow tests: fault injection, web servers, browser, soak
+	@+$(SUBMAKE) replays
 	@B=$(B) $(PYTEST) $(SELECT_slow) $(SUITES)
 
 test-all: test-programs slow-deps ## run all tests
+	@+$(SUBMAKE) replays
 	@B=$(B) $(PYTEST) $(SUITES)
 
 # Installs the last commit, not the working tree.
@@ -239,7 +241,7 @@ unit: $(B)/tests ## run the unit tests (database tests need DATABASE_URL)
 asan-programs: test-deps
 	@+$(SUBMAKE) B=build-asan OPT='-O1 -g' HARDEN='-fPIE' \
 		SAN='-fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer' \
-		all faults build-asan/tests
+		all faults replays build-asan/tests
 
 asan: asan-programs $(if $(filter quick,$(TESTS)),,slow-deps) ## run all tests, or SUITES=tests/unit, under AddressSanitizer and UBSan
 	@B=build-asan $(PYTEST) $(SELECT_$(TESTS)) $(SUITES)
@@ -257,20 +259,23 @@ soak: test-deps ## run random deliveries and crashes for an hour, then verify th
 	@+$(SUBMAKE) all
 	@B=$(B) SOAK_SECONDS=$(or $(TIME),3600) SOAK_SEED=$(or $(SEED),0) pytest-3 -s -m slow tests/integration/receive/test_soak.py
 
-FUZZERS = $(patsubst tests/fuzz/%.c,$(1)/fuzz_%,$(filter-out %/input.c,$(wildcard tests/fuzz/*.c)))
+FUZZ_TARGETS = $(filter-out input,$(basename $(notdir $(wildcard tests/fuzz/*.c))))
+
+.PHONY: replays
+replays: $(FUZZ_TARGETS:%=$(B)/replay_%)
 
 # TIME in seconds for each target; what they find is kept in build-fuzz/corpus.
 fuzz: test-deps ## fuzz the parsers of untrusted input
 	@tests/packages.sh clang libclang-rt-14-dev
 	@+$(SUBMAKE) B=build-fuzz CC=clang WERROR= OPT='-O1 -g' HARDEN=-fPIE \
 		SAN='-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined' \
-		$(call FUZZERS,build-fuzz)
+		$(FUZZ_TARGETS:%=build-fuzz/fuzz_%)
 	@B=build-fuzz tests/fuzz/run.sh $(or $(TIME),60)
 
 coverage: test-deps ## report line coverage of the fuzz corpus
 	@tests/packages.sh clang libclang-rt-14-dev llvm-14
 	@+$(SUBMAKE) B=build-cov CC=clang WERROR= OPT='-O1 -g' HARDEN=-fPIE \
-		SAN='-fsanitize=fuzzer-no-link -fprofile-instr-generate -fcoverage-mapping' $(call FUZZERS,build-cov)
+		SAN='-fsanitize=fuzzer-no-link -fprofile-instr-generate -fcoverage-mapping' $(FUZZ_TARGETS:%=build-cov/fuzz_%)
 	@B=build-cov tests/fuzz/run.sh 0
 
 # MUTANTS="3 spool" selects by group number or by word.
@@ -286,6 +291,9 @@ $(B)/nomem: tests/tools/nomem.c tests/fuzz/input.c $(B)/hookonce.a
 $(B)/fuzz_%: tests/fuzz/%.c tests/fuzz/input.c tests/fuzz/input.h $(B)/hookonce.a
 	$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -fsanitize=fuzzer -o $@ \
 		$(filter %.c %.a,$^) $(FCGI_LIBS) $(LIBS)
+
+$(B)/replay_%: tests/fuzz/%.c tests/fuzz/input.c tests/tools/replay.c tests/fuzz/input.h $(B)/hookonce.a
+	$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $(filter %.c %.a,$^) $(FCGI_LIBS) $(LIBS)
 
 # Compares throughput with pgbench and an empty responder: BENCH="--reps 1 --grow 0" is quick.
 # BASELINE names the build directory of another version to compare with.

@@ -48,7 +48,8 @@ static void read_event(const struct scheme_policy *policy, const struct verified
     struct event event;
     struct park park;
 
-    if (event_parse(verified, &event) == ST_OK) {
+    /* shape.c reads the elements of lists */
+    if (event_parse(verified, &event) == ST_OK && policy->scheme->each == NULL) {
         MUST(event.id[0] != '\0' && strlen(event.id) <= EVENT_NAME_MAX);
         MUST(event.type[0] != '\0' && strlen(event.type) <= EVENT_NAME_MAX);
         MUST(event.raw == NULL || event.raw_len == verified_len(verified));

@@ -30,7 +30,7 @@ bool stop_wait(int fd UNUSED, int timeout_ms UNUSED)
     return true;
 }
 
-static void handle(void *self UNUSED, struct http_request *request, struct http_reply *reply)
+static void *take(void *self UNUSED, struct http_request *request, struct http_reply *reply)
 {
     struct buf body;
     uint64_t length;
@@ -44,6 +44,12 @@ static void handle(void *self UNUSED, struct http_request *request, struct http_
     reply->outcome = "processed";
     log_say("%zu bytes", body.len);
     buf_release(&body);
+    return NULL;
+}
+
+static int idle(void *self UNUSED, bool kept UNUSED)
+{
+    return -1;
 }
 
 static void after(void *self UNUSED)
@@ -145,7 +151,7 @@ const char *__lsan_default_suppressions(void)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static unsigned char answer[1 << 20];
-    const struct http_handler handler = {handle, after, NULL};
+    const struct http_handler handler = {.take = take, .after = after, .idle = idle};
     int fd = socket(AF_UNIX, SOCK_STREAM, 0);
     size_t len = 0;
     ssize_t got;

@@ -79,8 +79,10 @@ static void check_answer(const struct http_reply *reply)
     MUST(reply->status != ST_INTERNAL && reply->status != ST_NOMEM && reply->status != ST_CONF);
     body = strstr(text.data, "\r\n\r\n");
     MUST(body != NULL);
-    json = reply->head ? NULL : json_tokener_parse(body + 4);
-    MUST(reply->head || json != NULL || strcmp(body + 4, "null") == 0);
+    json = json_tokener_parse(body + 4);
+    MUST(json != NULL || strstr(text.data, "Content-Type: application/json") == NULL ||
+         reply->head);
+    MUST(json != NULL || reply->status == ST_OK || reply->head);
     json_object_put(json);
     buf_release(&text);
 }
