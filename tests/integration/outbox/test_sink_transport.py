@@ -104,18 +104,18 @@ class Commands(Transport):
         self.configure(job=["type = exec", "command = cd %s; %s" % (self.dir, text), *more])
 
     def start_job(self, *more):
-        """Returns the dispatcher, and the pids of the watchdog and of the command's child."""
-        self.script("sleep 100 & echo $PPID $! >file; wait", *more)
-        dispatcher = self.start("--drain")
+        """Returns the dispatcher, and the pids of the watchdog and of the command's child. Child and lease outlast any wait."""
+        self.script("sleep 600 & echo $PPID $! >file; wait", *more)
+        dispatcher = self.start("--drain", "--lease", "20m")
         return (dispatcher, *map(int, hook.wait_for(self.file.read_text).split()))
 
     def test_dispatcher_killed(self):
-        dispatcher, _, job = self.start_job("timeout = 2m")
+        dispatcher, _, job = self.start_job("timeout = 10m")
         dispatcher.kill()
         hook.wait_for(lambda: not alive(job))
 
     def test_watchdog_killed_too(self):
-        dispatcher, watchdog, job = self.start_job("timeout = 2m")
+        dispatcher, watchdog, job = self.start_job("timeout = 10m")
         dispatcher.send_signal(signal.SIGSTOP)
         os.kill(watchdog, signal.SIGKILL)
         dispatcher.kill()
