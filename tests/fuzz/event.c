@@ -34,7 +34,8 @@ static void compare(const struct event *event, const struct scheme *scheme)
     MUST(strcmp(db_value(rows, 0, 2), json_object_is_type(jsondoc_tree(event->doc), json_type_array)
                                           ? "array"
                                           : "object") == 0);
-    if (strcmp(scheme->provider, "stripe") == 0)
+    /* The payload has a mask where the body has the secret. */
+    if (strcmp(scheme->provider, "stripe") == 0 && event->text == event->payload.unmasked)
         MUST(strcmp(db_value(rows, 0, 0), event->id) == 0 &&
              (event->lacks_type || strcmp(db_value(rows, 0, 1), event->type) == 0));
     if (json_object_object_get_ex(object, "id", &id) && json_object_is_type(id, json_type_string))

@@ -401,7 +401,7 @@ MUTANTS = {
         ("the user's locale folds keys", [("src/main/cli.c", "setlocale(LC_CTYPE, \"C.UTF-8\");", "setlocale(LC_CTYPE, \"\");")],
          ["cli/test_reconcile.py::Locale::test_turkish"]),
         ("resolving a review hides its dead letter", [("src/admin/health/rules.c", "h->queues.dead + h->queues.outbox_dead", "0")],
-         ["health/test_findings.py::Findings::test_events_dead"]),
+         ["health/test_findings.py::Findings::test_dead_letters_count_without_their_reviews"]),
         ("the advised reconcile misses part of the gap", [("src/admin/health/deliveries.c", "f->since - DELIVERY_DELAY", "h->now - DELIVERY_DELAY")],
          ["health/test_findings.py::Findings::test_endpoint_silent"]),
         ("an outage resolves alerts", [("src/admin/alerts/alert_track.c", "if (h->failure == ST_OK)", "if (h->conf != NULL)")],

@@ -439,6 +439,13 @@ class Findings(health_case.Case):
         self.assertEqual(list(steps), [])
         self.assertViews([], "ok")
 
+    def test_dead_letters_count_without_their_reviews(self):
+        self.handler("RAISE SQLSTATE 'HK001'")
+        self.pay()
+        self.pay()
+        resolve_reviews(self)
+        self.assertEqual([self.run_("status", "--check", "--crit-reviews", limit).returncode for limit in "23"], [2, 1])
+
     def test_every_code_has_a_scenario_and_is_documented(self):
         def find(pattern, path):
             with open(os.path.join(hook.ROOT, path)) as f:
