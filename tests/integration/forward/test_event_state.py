@@ -156,6 +156,7 @@ class Retention(Case):
         self.age(500)
         self.purge("0 payloads redacted, 0 receipts")
         self.purge("0 payloads redacted, 0 receipts", "--keys", "600d")
+        self.db.sql("UPDATE webhook_inbox SET payload = '{}', raw_body = NULL; DELETE FROM webhook_inbox")  # as an older release's purge does
         self.assertEqual([request.body for request in self.dispatch()], [event("evt_1")])
         self.purge("1 payloads redacted", "--keys", "600d")
         self.assertEqual(self.forwards("redacted"), ["evt_1"])
