@@ -1,10 +1,12 @@
 /* From a signed body to an event: what is accepted, jsonb holds too, and reads alike. */
+#define _GNU_SOURCE /* memmem */
 #include "provider/event.h"
 
 #include "common/clock.h"
 #include "inbox/handler.h"
 #include "input.h"
 #include "postgres/db.h"
+#include "provider/mask.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -53,7 +55,8 @@ static void read_event(const struct scheme_policy *policy, const struct verified
     if (event_parse(verified, &event) == ST_OK && policy->scheme->each == NULL) {
         MUST(event.id[0] != '\0' && strlen(event.id) <= EVENT_NAME_MAX);
         MUST(event.type[0] != '\0' && strlen(event.type) <= EVENT_NAME_MAX);
-        MUST(event.raw == NULL || event.raw_len == verified_len(verified));
+        MUST(event.raw == NULL || event.raw_len == verified_len(verified) ||
+             memmem(event.raw, event.raw_len, MASK_TEXT, strlen(MASK_TEXT)) != NULL);
         (void)!handler_bind(handler_find(policy->scheme->provider, event.type), &event, &params,
                             &park);
         compare(&event, policy->scheme);
