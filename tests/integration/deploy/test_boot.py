@@ -69,7 +69,7 @@ class Boot(unittest.TestCase):
         self.assertIn("accepted", self.pay("evt_3"))
         ledger = "cd /; sudo -u postgres psql -At billing -c 'SELECT event_id FROM ledger_entries'"
         hook.wait_for(lambda: "evt_3" in self.host.run(ledger), 300, "the site's worker")
-        self.assertIn("/etc/hookonce/sites", self.host.run("systemctl show -p Environment hookonce-worker; sudo systemctl start hookonce-purge"))
+        self.assertIn("/etc/hookonce/sites", self.host.run("sudo systemctl show -p Environment hookonce-worker; sudo systemctl start hookonce-purge"))
 
     def check_second_login(self):
         said = self.host.run("sudo hookonce setup --login anna --yes")

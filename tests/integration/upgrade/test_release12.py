@@ -4,6 +4,7 @@ import json
 import os
 import re
 import subprocess
+import time
 
 import hook
 import releases
@@ -42,8 +43,11 @@ class Release(releases.Release):
         events, messages = "event_id LIKE 'up_%' AND processed_at IS NULL", "aggregate_id LIKE 'up_%' AND published_at IS NULL"
         services = []
 
+        def backlog():
+            return self.db.count("webhook_inbox", events), self.db.count("outbox", messages)
+
         def upgrade():
-            self.assertGreater(min(self.db.count("webhook_inbox", events), self.db.count("outbox", messages)), 20)
+            self.assertGreater(min(backlog()), 20)
             for i, old in enumerate(r.processes):
                 old.terminate()
                 self.assertEqual(old.wait(hook.PATIENCE), 0)
@@ -54,7 +58,9 @@ class Release(releases.Release):
 
         responses = self.send_meanwhile(r, upgrade)
         self.assertEqual([a for each in responses.values() for a in each if a.status != 200], [])
-        hook.wait_for(lambda: self.db.count("webhook_inbox", events) + self.db.count("outbox", messages) == 0, hook.PATIENCE, "the backlog")
+        while (left := backlog()) != (0, 0):
+            time.sleep(0.5)
+            hook.wait_for(lambda: backlog() < left, 120, "progress")
         self.assertEqual([p.poll() for p in services], [None, None], r.log)
         once = dict.fromkeys(responses, 1)
         self.assertEqual({name: sum(a.word != "duplicate" for a in each) for name, each in responses.items()}, once)
