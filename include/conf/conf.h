@@ -264,6 +264,8 @@ const char *conf_wrong(const struct conf *conf, int n) MUST_CHECK;
 /* Returns whether a name has only letters, digits, - and _, and so can stand in a log line and a
  * command. most: bytes that the name may have. */
 bool conf_plain_name(const char *name, size_t most) MUST_CHECK;
+/* Returns whether one of the endpoint's secrets is in this file, however its path is written. */
+bool conf_reads_secret(const struct conf_endpoint *e, const char *real_path) MUST_CHECK;
 /* Checks the file:PATH values of an endpoint or sink without reading them. Returns false, with the
  * reason in error, if a file is missing, empty or world-readable. */
 bool conf_endpoint_files_ok(const struct conf_endpoint *e, char error[CONF_ERROR_MAX]) MUST_CHECK;

@@ -2,6 +2,7 @@
 #include "conf_keys.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -36,10 +37,42 @@ bool conf_secret_file_ok(const char *path, char error[CONF_ERROR_MAX])
     return problem == NULL;
 }
 
+/* Returns the PATH of file:PATH, or NULL. */
+static const char *file_of(const char *written)
+{
+    return written == NULL || strncmp(written, "file:", 5) != 0
+               ? NULL
+               : written + 5 + strspn(written + 5, " ");
+}
+
 static bool file_ok(const char *written, char error[CONF_ERROR_MAX])
 {
-    return written == NULL || strncmp(written, "file:", 5) != 0 ||
-           conf_secret_file_ok(written + 5 + strspn(written + 5, " "), error);
+    const char *path = file_of(written);
+
+    return path == NULL || conf_secret_file_ok(path, error);
+}
+
+static bool names_file(const char *written, const char *real_path)
+{
+    const char *path = file_of(written);
+    char whole[CONF_PATH_MAX], *real;
+    bool same;
+
+    if (path == NULL || !conf_whole_path(path, whole))
+        return false;
+    real = realpath(whole, NULL);
+    same = strcmp(whole, real_path) == 0 || (real != NULL && strcmp(real, real_path) == 0);
+    free(real);
+    return same;
+}
+
+bool conf_reads_secret(const struct conf_endpoint *e, const char *real_path)
+{
+    for (int i = 0; i < e->written.count; i++) {
+        if (names_file(e->written.of[i].text, real_path))
+            return true;
+    }
+    return false;
 }
 
 static bool files_ok(const struct conf_secrets *written, char error[CONF_ERROR_MAX])

@@ -12,24 +12,13 @@ void setup_secret_path(const struct setup *s, char path[CONF_PATH_MAX])
     snprintf(path, CONF_PATH_MAX, "%.*s.%s.secret", setup_conf_stem(s), s->conf, s->name);
 }
 
-bool setup_reads_secret(const struct conf_endpoint *e, const char *path)
-{
-    for (int i = 0; i < e->written.count; i++) {
-        const char *text = e->written.of[i].text;
-
-        if (strncmp(text, "file:", 5) == 0 && strcmp(text + 5 + strspn(text + 5, " "), path) == 0)
-            return true;
-    }
-    return false;
-}
-
 bool setup_has_secret(const struct setup *s)
 {
     char path[CONF_PATH_MAX];
 
     setup_secret_path(s, path);
     return access(path, F_OK) == 0 ||
-           (s->existing != NULL && !setup_reads_secret(s->existing, path));
+           (s->existing != NULL && !conf_reads_secret(s->existing, path));
 }
 
 enum status setup_use_endpoint(struct setup *s, const struct conf_endpoint *e)
@@ -57,7 +46,7 @@ static enum status check_new(const struct setup *s, const struct conf *conf)
                         s->conf, s->name);
     setup_secret_path(s, path);
     for (e = conf->endpoints; e < conf->endpoints + conf->count; e++) {
-        if (setup_reads_secret(e, path))
+        if (conf_reads_secret(e, path))
             return cmd_fail(ST_USAGE,
                             "%s is the secret of the endpoint %s: choose a different name with "
                             "--endpoint",
@@ -70,7 +59,7 @@ enum status setup_match_endpoint(struct setup *s, const struct conf *conf, bool 
 {
     const struct conf_endpoint *e = conf_route(conf, s->path);
 
-    if (e == NULL || e->has_tenants || !(conf_has_path(e) || strcmp(s->path, "*") == 0))
+    if (e == NULL || e->has_tenants || !conf_has_path(e))
         return check_new(s, conf);
     if (e->wrong == NULL && (e->preset != s->provider || (named && strcmp(e->name, s->name) != 0)))
         return cmd_fail(ST_USAGE,

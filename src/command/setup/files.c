@@ -172,7 +172,7 @@ static enum status renew_secret(const struct setup *s, const struct conf_endpoin
     if (s->secret.len == 0)
         return ST_OK;
     setup_secret_path(s, secret);
-    if (!setup_reads_secret(e, secret))
+    if (!conf_reads_secret(e, secret))
         return cmd_fail(ST_OK, "to use the new secret, change the secret of the endpoint %s in %s",
                         e->name, s->conf);
     trial.secrets = (struct secrets){0};

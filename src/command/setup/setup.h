@@ -52,7 +52,6 @@ enum status setup_use_endpoint(struct setup *s, const struct conf_endpoint *e) M
 enum status setup_match_endpoint(struct setup *s, const struct conf *conf, bool named) MUST_CHECK;
 /* Writes the path of the endpoint's secret, a file beside the configuration. */
 void setup_secret_path(const struct setup *s, char path[CONF_PATH_MAX]);
-bool setup_reads_secret(const struct conf_endpoint *e, const char *path) MUST_CHECK;
 bool setup_has_secret(const struct setup *s) MUST_CHECK;
 
 /* Reads the existing configuration, which the caller frees. Leaves *conf alone if there is none. */

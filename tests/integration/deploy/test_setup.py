@@ -285,6 +285,19 @@ class Setup(hook.Case):
             self.assertIn("endpoint coding: choose", self.setup("--secret", "env:SECRET", *args, code=2))
         self.assertEqual(self.files(), before)
 
+    def test_secret_file_in_any_spelling(self):
+        self.setup("--secret", "env:SECRET")
+        os.symlink(self.dir, self.programs + "/link")
+        with open(self.conf) as f:
+            text = f.read().replace("[endpoint stripe]", "[endpoint shop]")
+        self.env["SECRET"] = "whsec_another"
+        for directory in (self.dir + "/", self.dir + "/.", self.programs + "/link"):
+            with open(self.conf, "w") as f:
+                f.write(text.replace("file:" + self.dir, "file:" + directory))
+            before = self.files()
+            self.assertIn("secret of the endpoint shop", self.setup("--secret", "env:SECRET", "--path", "/webhooks/eu", code=2))
+            self.assertEqual(self.files(), before)
+
     def test_forward_for_any_kind_of_endpoint(self):
         self.setup("--secret", "env:SECRET")
         with open(self.conf, "a") as f:
