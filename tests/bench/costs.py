@@ -23,7 +23,7 @@ def peak_bytes(responder):
 
 
 def memory(env):
-    """The growth of the peak RSS, in multiples of the body. The built-in handler needs the parsed event."""
+    """The growth of the peak RSS, in multiples of the body."""
     for n, (name, element, secret) in enumerate((("invalid signature", INVOICE, "whsec_wrong"), ("one long string", "x" * BODY_BYTES, hook.SECRET),
                                                  ("typical JSON", INVOICE, hook.SECRET), ("empty objects", {}, hook.SECRET))):
         text = json.dumps(element)

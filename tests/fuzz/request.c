@@ -82,7 +82,8 @@ static void check_answer(const struct http_reply *reply)
     json = json_tokener_parse(body + 4);
     MUST(json != NULL || strstr(text.data, "Content-Type: application/json") == NULL ||
          reply->head);
-    MUST(json != NULL || reply->status == ST_OK || reply->head);
+    MUST(json != NULL || reply->head ||
+         (reply->status == ST_OK && (reply->text != NULL || reply->wants_204)));
     json_object_put(json);
     buf_release(&text);
 }

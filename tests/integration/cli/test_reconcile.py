@@ -188,8 +188,9 @@ class Locale(Case):
         self.assertEqual((run.returncode, self.db.count("ledger_entries")), (0, 1), run)
         with open(self.conf, "a") as f:
             f.write("[ENDPOINT shop]\npath = /shop\nPROVIDER = github\nsecret = x\n")
-        run = subprocess.run([hook.OPERATOR, "config", "--config", self.conf], env=turkish, capture_output=True, timeout=hook.PATIENCE)
-        self.assertEqual((run.returncode, b"provider = github" in run.stdout), (0, True), run)
+        plain, run = (subprocess.run([hook.OPERATOR, "config", "--config", self.conf], env=env, capture_output=True, timeout=hook.PATIENCE)
+                      for env in (hook.environment(), turkish))
+        self.assertEqual((run.returncode, run.stdout), (0, plain.stdout), run)
 
 
 class Reconcile(Case):
