@@ -105,10 +105,10 @@ class DatabaseHost(Host):
         self.kill("patroni")
 
     @contextlib.contextmanager
-    def frozen(self):
-        """Like a suspended virtual machine: connections stay open, and nothing responds."""
+    def frozen(self, patroni):
+        """Connections stay open, and nothing responds. With Patroni: a suspended virtual machine; without: a hung disk."""
         for _ in range(2):  # the second time for processes forked meanwhile
-            pids = self.tree.members(self.running["patroni"]) + process_tree.postgres_below(self.root)
+            pids = (self.tree.members(self.running["patroni"]) if patroni else []) + process_tree.postgres_below(self.root)
             process_tree.send(pids, signal.SIGSTOP)
         yield
         process_tree.send(pids, signal.SIGCONT)

@@ -21,6 +21,7 @@ def await_failover(stack, load, old):
     new = stack.leader("a", but=old)
     load.commit_on_every_host("site5")  # on cluster a, without a spool, and never moved
     say("%s leads; both web hosts commit again after %.0f s" % (new.name, time.monotonic() - began))
+    return new
 
 
 def kill(stack, load):
@@ -32,12 +33,24 @@ def kill(stack, load):
     leader.start("patroni")
 
 
+def suspend(stack, load, patroni):
+    """The new leader acknowledges events before the old one wakes, which must then follow it."""
+    old = stack.leader("a")
+    say("freezing %s%s, the leader of cluster a" % ("" if patroni else "PostgreSQL on ", old.name))
+    with old.frozen(patroni):
+        new = await_failover(stack, load, old)
+    standby = stack.wait(lambda: next((host for host in (old, new) if host.responds("replica")), None), "one of the two leaders to step down")
+    say("%s is a standby again" % standby.name)
+
+
 def freeze(stack, load):
-    """SIGSTOP to the leader until it is replaced"""
-    leader = stack.leader("a")
-    say("freezing %s, the leader of cluster a" % leader.name)
-    with leader.frozen():
-        await_failover(stack, load, leader)
+    """SIGSTOP to the leader's Patroni and PostgreSQL until it is replaced"""
+    suspend(stack, load, patroni=True)
+
+
+def stall(stack, load):
+    """the same to its PostgreSQL alone, which blocks Patroni in mid-cycle"""
+    suspend(stack, load, patroni=False)
 
 
 def switchover(stack, load):
@@ -81,7 +94,7 @@ def kill_in_move(stack, load):
     leader.start("patroni")
 
 
-FAULTS = {fault.__name__.replace("_", "-"): fault for fault in (kill, freeze, switchover, restart, move, kill_in_move)}
+FAULTS = {fault.__name__.replace("_", "-"): fault for fault in (kill, freeze, stall, switchover, restart, move, kill_in_move)}
 
 
 def options():
@@ -105,6 +118,21 @@ def print_tally(load, tally):
         print(("%-14s%d  %s" % (name, len(events), " ".join("/".join(event) for event in events[:10]))).rstrip())
 
 
+def inject(stack, load, chosen):
+    """Returns whether the stack recovered from every fault. If not, the tally matters all the more."""
+    try:
+        for fault in chosen.faults:
+            load.wait_for_more(chosen.events)
+            for cluster in stack.clusters:
+                stack.wait_until_complete(cluster)
+            FAULTS[fault](stack, load)
+        load.wait_for_more(chosen.events)
+    except AssertionError as error:
+        say("FAILED: %s" % error)
+        return False
+    return True
+
+
 def run(stack, chosen):
     say("starting in %s: 3 etcd members, %d Patroni members, 2 web hosts" % (stack.tree.dir, 3 * len(stack.clusters)))
     stack.start()
@@ -112,18 +140,13 @@ def run(stack, chosen):
     stack.add_sites(chosen.sites)
     say("sending %d events a second" % chosen.rate)
     load = stack_load.Load(stack, chosen.rate, stack.sites)
-    for fault in chosen.faults:
-        load.wait_for_more(chosen.events)
-        for cluster in stack.clusters:
-            stack.wait_until_complete(cluster)
-        FAULTS[fault](stack, load)
-    load.wait_for_more(chosen.events)
+    completed = inject(stack, load, chosen)
     say("comparing by event id")
     tally = load.finish()
     if restarts := sum(web.pooler_restarts() for web in stack.web):
         say("PgBouncer crashed and was restarted %d times; see src/doc/scaling.md" % restarts)
     print_tally(load, tally)
-    return bool(tally.lost or tally.doubled or tally.unknown)
+    return bool(not completed or tally.lost or tally.doubled or tally.unknown)
 
 
 def main():

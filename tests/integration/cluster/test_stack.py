@@ -35,12 +35,12 @@ class RunCluster(unittest.TestCase):
         self.assertFalse(os.path.exists(directory))
         self.assertEqual(process_tree.working_in(directory), [])
 
-    def test_site_moved_and_leader_killed(self):
-        tool, directory = self.start("--sites", "6", "--rate", "15", "--events", "40", "move", "restart", "kill")
+    def test_site_moved_and_leaders_killed_and_stalled(self):
+        tool, directory = self.start("--sites", "6", "--rate", "15", "--events", "40", "move", "restart", "kill", "stall")
         output = tool.stdout.read()
         self.assertEqual(tool.wait(), 0, output)
         figures = {name: int(number) for name, number in re.findall(r"(?m)^([a-z]+) +(\d+)$", output)}
-        self.assertGreaterEqual(figures["acknowledged"], 160, output)
+        self.assertGreaterEqual(figures["acknowledged"], 200, output)
         self.assertEqual([figures[name] for name in ("applied", "lost", "doubled")], [figures["acknowledged"], 0, 0], output)
         self.assert_removed(directory)
 
