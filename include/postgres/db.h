@@ -91,8 +91,10 @@ void db_on_stall(struct db *db, bool (*keep_waiting)(void *self, int waited_ms),
  * ST_DB_LOST, ST_DB_TIMEOUT, ST_DB_CHARSET, ST_DB_OLD, ST_NOMEM. */
 enum status db_ready(struct db *db) MUST_CHECK;
 
-/* Closes the session if no transaction began for idle_ms. Returns the milliseconds until that may
- * be so; INT_MAX: there is no session now. */
+void db_close(struct db *db);
+/* Closes the session if no transaction began for idle_ms. Unlike after db_close, the next session
+ * uses the statements that a pooler's server connection still has prepared. Returns the
+ * milliseconds until the session may be closed; INT_MAX: there is none now. */
 int db_close_idle(struct db *db, int idle_ms);
 
 /* Moves an idle connection to a db without one. Both must have the same connection string; each

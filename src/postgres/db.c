@@ -147,7 +147,7 @@ static void round_trip_init(struct round_trip *t, const struct db *db,
 static void add_begin(struct round_trip *t, const struct db *db, const struct db_limits *limits)
 {
     add_step(t, begin_sql(db, limits->trial), NULL, "BEGIN")->often = !db->shared;
-    if (db->prepared_count == 0)
+    if (!db->warm)
         add_step(t, no_limit_sql, NULL, NULL);
     add_step(t, limits->by_index ? by_index_sql : settings_sql, &t->limits, NULL);
     if (db->schema[0] != '\0')

@@ -13,8 +13,7 @@ enum {
     /* A name that so many answers in a row had is taken to be in every session: processes that take
      * turns may meet the same few sessions for long. */
     SURE = 64,
-    QUIET_MS = 1000, /* behind a pooler, a transaction after a longer pause asks for the names */
-    IDLE_MS = 60000  /* and after this pause goes without them */
+    QUIET_MS = 1000 /* behind a pooler, a transaction after a longer pause asks for the names */
 };
 
 /* Uses no operator: the search_path may still be another program's. */
@@ -59,13 +58,12 @@ static void doubt(struct db *db, int seen)
 bool prepared_worth(struct db *db)
 {
     int64_t now = clock_ms();
-    int64_t pause = now - db->begun;
 
+    if (now - db->begun > QUIET_MS)
+        doubt(db, SURE - 1);
     db->begun = now;
     db->asked = false;
-    if (pause > QUIET_MS)
-        doubt(db, SURE - 1);
-    return !db->unprepared && !(db->shared && pause > IDLE_MS);
+    return !db->unprepared;
 }
 
 bool prepared_unsure(struct db *db, const char *sql)
@@ -103,6 +101,7 @@ struct prepared *prepared_recall(struct db *db, const char *sql)
 {
     struct prepared *prepared = find_prepared(db, sql);
 
+    db->warm = true;
     if (prepared == NULL)
         (void)note_prepared(db, sql);
     return prepared;
@@ -116,6 +115,12 @@ void prepared_name(struct db *db, struct prepared *prepared)
     /* PgBouncer notes a name even if the server skips the Parse: a second try needs a new one */
     if (!db->shared && prepared->parses > 1)
         snprintf(prepared->name + len, sizeof(prepared->name) - len, "_%u", prepared->parses);
+}
+
+void prepared_forget_names(struct db *db)
+{
+    for (int i = 0; i < db->prepared_count; i++)
+        db->prepared[i] = (struct prepared){.sql = db->prepared[i].sql};
 }
 
 bool prepared_mistaken(struct db *db)

@@ -12,8 +12,7 @@
 extern const char prepared_sql[];
 
 /* Notes that a transaction begins. Returns whether the transaction may use names. A pooler closes
- * idle sessions, and a new session lacks the names: so behind a pooler that passes names on, only a
- * transaction that soon follows another may use names. */
+ * idle sessions, and a new session lacks the names: so after a pause it is asked again. */
 bool prepared_worth(struct db *db) MUST_CHECK;
 /* Returns whether the session must be asked for the names before this statement is sent. Call
  * prepared_unsure for each statement of a transaction: one answer serves all. */
@@ -26,6 +25,8 @@ void prepared_take(struct db *db, const PGresult *names);
 struct prepared *prepared_recall(struct db *db, const char *sql) MUST_CHECK;
 /* Gives a name to a statement that is about to be prepared. */
 void prepared_name(struct db *db, struct prepared *prepared);
+/* For a new connection to the same server: keeps only which statements came before. */
+void prepared_forget_names(struct db *db);
 
 /* Returns whether a transaction failed because a name was missing, or existed already. Then send
  * the transaction again: it asks for the names, or goes without. */

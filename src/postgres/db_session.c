@@ -1,6 +1,7 @@
 #include "db_session.h"
 
 #include "common/clock.h"
+#include "db_prepared.h"
 #include "db_string.h"
 #include "postgres/fault.h"
 #include "sqlstate.h"
@@ -53,7 +54,7 @@ void db_set_name(struct db *db, const char *name)
     db->name = name;
 }
 
-void session_hang_up(struct db *db)
+static void disconnect(struct db *db)
 {
     if (db->conn != NULL && db->in_flight)
         db->abandoned = db->conn;
@@ -61,9 +62,15 @@ void session_hang_up(struct db *db)
         db->pq->PQfinish(db->conn);
     db->unreplicated = false;
     db->conn = NULL;
+    db->standby = false;
+    db->warm = false;
+}
+
+void session_hang_up(struct db *db)
+{
+    disconnect(db);
     db->prepared_count = 0;
     db->shared = false;
-    db->standby = false;
 }
 
 void db_set_prepare(struct db *db, bool prepare)
@@ -106,12 +113,19 @@ int db_backend_pid(const struct db *db)
     return db->pq->PQbackendPID(db->conn);
 }
 
+void db_close(struct db *db)
+{
+    session_hang_up(db);
+}
+
 int db_close_idle(struct db *db, int idle_ms)
 {
     int left = clock_left(db->begun + idle_ms);
 
-    if (left == 0)
-        session_hang_up(db);
+    if (left == 0) {
+        disconnect(db);
+        prepared_forget_names(db);
+    }
     return db->conn != NULL ? left : INT_MAX;
 }
 

@@ -37,7 +37,8 @@ struct db {
     bool needs_inbox;   /* see db_require_inbox */
     bool silent;        /* see db_server_is_silent */
     bool as_root;       /* the last refused login was for the role root */
-    int prepared_count; /* statements of this session's transactions so far */
+    bool warm;          /* the session has run a statement of the list below */
+    int prepared_count; /* statements so far, also of sessions that db_close_idle closed */
     struct prepared prepared[SESSION_STATEMENTS];
     char path[DB_PATH_MAX];     /* the search_path that the connection string gives, or "" */
     char schema[DB_SCHEMA_MAX]; /* put before the search_path; "": none */

@@ -228,7 +228,7 @@ static bool queue_sleep(const struct queue *q, int64_t idle_ms)
     if (ms <= QUEUE_POLL_MS)
         return false;
     heartbeat_pause(q, ms);
-    (void)db_close_idle(q->db, 0);
+    db_close(q->db);
     queue_wait(q, ms);
     if (time_is_up(q))
         (void)!connect_for(q, AWAKE_MS); /* for the last heartbeat */

@@ -5,7 +5,7 @@ import unittest
 
 import hook
 import pool_case
-from pooler import Pooler
+from pooler import Pooler, prepares
 
 
 class Connections(pool_case.Case):
@@ -26,6 +26,30 @@ class Connections(pool_case.Case):
         for name in "ab":
             self.assertEqual(self.db.sql("SELECT DISTINCT left(invoice_id, 4), count(*) OVER () FROM %s.ledger_entries" % name), [("in_" + name, "16")])
         self.assertEqual(self.db.one("SELECT count(DISTINCT pid) FROM backends"), "2")
+
+    def test_prepared_statements_outlive_a_closed_connection(self):
+        """Each delivery has a new connection to PgBouncer, whose server connection keeps the statement.
+        Afterwards, that one loses it, and PgBouncer from 1.21 on starts to prepare by itself."""
+        server = hook.SERVER + "/sock"
+        pooler = Pooler(server, more="max_prepared_statements = 0\n" if prepares() else "")
+        self.addCleanup(pooler.close)
+        databases = [self.db, self.database()]
+        sites = [self.site(db.name, pooler.url(db.name)) for db in databases]
+        pool, offset = self.responder(HOOKONCE_CONNECTIONS="1"), hook.log_size()
+
+        def take_turns():
+            for conf in sites * 6:
+                self.assertAnswer(self.pay(pool, conf), 200, "processed")
+        take_turns()
+        for db in databases:
+            self.assertEqual(hook.psql(pooler.url(db.name), "SELECT count(*) FROM pg_prepared_statements WHERE statement ~ 'INTO ledger_entrie[s]'"), [("1",)])
+        self.assertLessEqual(len(hook.error_lines(offset)), len(sites))
+        pooler.command("RECONNECT")
+        take_turns()
+        if prepares():
+            pooler.reload(server, more="max_prepared_statements = 200\n")
+            take_turns()
+        self.assertEqual([db.count("ledger_entries") for db in databases], [18 if prepares() else 12] * 2)
 
     def test_limit(self):
         """Counts outlive their site's connection, and are written once."""
