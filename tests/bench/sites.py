@@ -83,35 +83,43 @@ def paced(pool, confs, rate, seconds):
 
 def saturate(pool, confs):
     with concurrent.futures.ThreadPoolExecutor(PROCESSES) as threads:
-        words = {word for word, _ in threads.map(lambda conf: deliver(pool, conf), confs)}
-    assert words == {"processed"}, words
+        sent = list(threads.map(lambda conf: deliver(pool, conf), confs))
+    assert {word for word, _ in sent} == {"processed"}, sent
+    return sent
 
 
-def cost(host, build, confs, connections, options):
-    """Milliseconds of CPU per delivery in responders, PgBouncer and PostgreSQL, and a responder's MB."""
+def cost(host, build, confs, connections, thin, options):
+    """Milliseconds of CPU per delivery in responders, PgBouncer and PostgreSQL, for a new pool's first deliveries
+    and for the next ones, and a responder's MB. thin: the next ones are paced over one period of response counts."""
     with host.pool(build, connections) as pool:
         responders = [p.pid for p in pool.processes]
 
         def used():
             return cpu(responders + [host.pooler.process.pid] + host.cluster.pids())
-        saturate(pool, random.choices(confs, k=options.deliveries))
-        before = used()
-        saturate(pool, random.choices(confs, k=options.deliveries))
-        return (used() - before) / options.deliveries * 1000, max(map(pss_mb, responders))
+
+        def measure(paces):
+            before = used()
+            sent = paced(pool, confs, options.rate, 60) if paces else saturate(pool, random.choices(confs, k=options.deliveries))
+            assert all("processed" in response for response in sent)
+            return (used() - before) / len(sent) * 1000
+        return measure(False), measure(thin), max(map(pss_mb, responders))
 
 
 def costs(host, options):
-    for layout, connections in (("databases", host.count), ("databases", 8), ("schemas", host.count), ("schemas", 8), ("direct", 8)):
-        name = "cost %s %d" % (layout, connections)
+    for layout, connections, thin in (("databases", host.count, False), ("databases", 8, False), ("schemas", host.count, False),
+                                      ("schemas", 8, False), ("direct", 8, False), ("databases", host.count, True)):
+        name = "%s %s %d" % ("thin" if thin else "cost", layout, connections)
         if not re.search(options.only, name):
             continue
+        if thin:  # its visits to each database would outweigh the deliveries
+            host.cluster.sql("postgres", "ALTER SYSTEM SET autovacuum = off", "SELECT pg_reload_conf()")
         confs = host.configure(layout)
         for conf in confs if layout == "schemas" else ():
             sh(BUILD + "/hookonce", "migrate", "--second", "--config", conf)
-        runs = [[cost(host, build, confs, connections, options) for build in options.builds] for _ in range(options.reps)]
-        columns = ["%.2f ms, %.1f MB" % tuple(map(statistics.median, zip(*side))) for side in zip(*runs)]
+        runs = [[cost(host, build, confs, connections, thin, options) for build in options.builds] for _ in range(options.reps)]
+        columns = ["first %.2f ms, then %.2f ms, %.1f MB" % tuple(map(statistics.median, zip(*side))) for side in zip(*runs)]
         if options.baseline:
-            columns.append("%.2f x" % statistics.median(new[0] / old[0] for new, old in runs))
+            columns += ["%s %.2f x" % (phase, statistics.median(new[i] / old[i] for new, old in runs)) for i, phase in enumerate(("first", "then"))]
         print("%-26s%s" % (name, " | ".join(columns)), flush=True)
 
 
@@ -161,7 +169,7 @@ def main():
     parser.add_argument("--sites", type=int, default=200)
     parser.add_argument("--reps", type=int, default=3)
     parser.add_argument("--deliveries", type=int, default=3000, help="per run of cost, after as many to warm up")
-    parser.add_argument("--rate", type=float, default=20, help="deliveries per second while sites hang")
+    parser.add_argument("--rate", type=float, default=20, help="deliveries per second in thin traffic, and while sites hang")
     parser.add_argument("--seconds", type=float, default=25)
     parser.add_argument("--only", default="", help='regular expression for names such as "cost schemas 8" or "locked 20 spool"')
     options = parser.parse_args()
