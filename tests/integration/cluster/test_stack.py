@@ -35,8 +35,8 @@ class RunCluster(unittest.TestCase):
         self.assertFalse(os.path.exists(directory))
         self.assertEqual(process_tree.working_in(directory), [])
 
-    def test_site_moved_and_leaders_killed_and_stalled(self):
-        tool, directory = self.start("--sites", "6", "--rate", "15", "--events", "40", "move", "restart", "kill", "stall")
+    def test_site_moved_and_leaders_stalled_and_killed(self):
+        tool, directory = self.start("--sites", "6", "--rate", "15", "--events", "40", "stall", "move", "restart", "kill")
         output = tool.stdout.read()
         self.assertEqual(tool.wait(), 0, output)
         figures = {name: int(number) for name, number in re.findall(r"(?m)^([a-z]+) +(\d+)$", output)}
