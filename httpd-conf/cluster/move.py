@@ -32,6 +32,8 @@ STARTING_BACKENDS = ("SELECT pid FROM pg_locks LEFT JOIN pg_stat_activity USING 
 SITE_BACKENDS = ("SELECT pid FROM pg_stat_activity WHERE datid = %s AND NOT starts_with(application_name, %s)"
                  " AND backend_type <> 'autovacuum worker'")
 OVERDUE = "state = 'paused' AND paused_until < now()"
+# With no standby left, Patroni sets synchronous_standby_names to '*'. The copy then confirms the commits of every site.
+COPY_IS_STANDBY = "EXISTS (SELECT FROM pg_stat_replication WHERE application_name = id || '_stream' AND sync_priority > 0)"
 
 
 def step(text: str) -> None:
@@ -189,7 +191,7 @@ def recover(clusters: Clusters, site: str | None = None, force: bool = False) ->
         try:
             with cluster.connect() as source:
                 for move_id in source.column(
-                        "SELECT id FROM hookonce_cluster.moves WHERE site = coalesce(%s, site) AND (%s OR " + OVERDUE +
+                        "SELECT id FROM hookonce_cluster.moves WHERE site = coalesce(%s, site) AND (%s OR " + OVERDUE + " OR " + COPY_IS_STANDBY +
                         " OR state IN ('committed', 'aborted') OR NOT EXISTS (SELECT FROM pg_stat_activity WHERE application_name = id))"
                         " ORDER BY state DESC", site, force):
                     try:
@@ -202,10 +204,13 @@ def recover(clusters: Clusters, site: str | None = None, force: bool = False) ->
         raise Failure("\n".join(errors))
 
 
-def is_overdue(source: Cluster, move_id: str) -> bool:
+def reason_to_stop(source: Cluster, move_id: str) -> str | None:
     with contextlib.suppress(*ERRORS), source.connect() as session:
-        return bool(session.run("SELECT 1 FROM hookonce_cluster.moves WHERE id = %s AND " + OVERDUE, move_id))
-    return False
+        for condition, reason in ((OVERDUE, "the pause exceeds --max-pause"),
+                                  (COPY_IS_STANDBY, "the source has no standby, and would count the copy as one")):
+            if session.run("SELECT 1 FROM hookonce_cluster.moves WHERE id = %s AND " + condition, move_id):
+                return reason
+    return None
 
 
 def settle_with_retries(clusters: Clusters, source: Cluster, move_id: str) -> None:
@@ -222,13 +227,13 @@ def settle_with_retries(clusters: Clusters, source: Cluster, move_id: str) -> No
 
 
 def supervise(clusters: Clusters, source: Cluster, move_id: str, pipe: int) -> None:
-    """Settles the move when the mover closes the pipe, dies, or exceeds the pause."""
+    """Settles the move when the mover closes the pipe, dies, or must be stopped."""
     os.setpgid(0, 0)
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGTTOU):
         signal.signal(number, signal.SIG_IGN)
     while not select.select([pipe], [], [], 1)[0]:
-        if is_overdue(source, move_id):
-            report("the pause exceeds --max-pause")
+        if reason := reason_to_stop(source, move_id):
+            report(reason)
             break
     settle_with_retries(clusters, source, move_id)
 

@@ -214,6 +214,20 @@ class Move(unittest.TestCase):
             self.assertIn("exceeds --max-pause", self.resume(mover, 1))
         self.assert_settled_on("a")
 
+    def test_copy_does_not_replace_a_synchronous_standby(self):
+        def configure(change):
+            sql("a", "postgres", "ALTER SYSTEM " + change)
+            sql("a", "postgres", "SELECT pg_reload_conf()")
+
+        mover = self.stopped_at("pause the site")
+        try:
+            configure("SET synchronous_standby_names = '*'")  # as Patroni does when no standby is left
+            hook.wait_for(lambda: not sql("a", "postgres", "SELECT 1 FROM pg_replication_slots"), hook.PATIENCE)
+        finally:
+            configure("RESET synchronous_standby_names")
+        self.assertIn("the source has no standby", self.resume(mover, 1))
+        self.assert_settled_on("a")
+
     def test_running_move_excludes_another_and_can_be_aborted(self):
         mover = self.stopped_at("commit")
         self.succeed("recover")
