@@ -7,6 +7,7 @@ namespace: /hookonce/
 
 # etcd's v2 API. Change this key to etcd3 only with Patroni 3.0.3 or later: with 3.0.2, as in Debian 12, a
 # leader that wakes from a stall overwrites its successor's lock, and acknowledged events are lost.
+# The two APIs have separate stores: stop all members before changing the key, or two of them can lead.
 etcd:
   hosts: 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379
   protocol: https
