@@ -12,6 +12,7 @@ transaction as the source database's name and access:
 Mover only gets as far as "committed". settle() does the rest from any state, is idempotent, and
 may run in several processes at once.
 """
+import concurrent.futures
 import contextlib
 import os
 import secrets
@@ -184,23 +185,30 @@ def settle(clusters: Clusters, source: Session, move_id: str) -> None:
         source.run("DELETE FROM hookonce_cluster.moves WHERE id = %s", move_id)
 
 
-def recover(clusters: Clusters, site: str | None = None, force: bool = False) -> None:
-    """Settles the moves whose mover is gone or overdue; with `force`, running ones too. One cluster's failure stops no other."""
+def recover_cluster(clusters: Clusters, cluster: Cluster, site: str | None, force: bool) -> list[str]:
+    """Returns the errors. One move's failure stops no other."""
     errors = []
-    for cluster in clusters.values():
-        try:
-            with cluster.connect() as source:
-                for move_id in source.column(
-                        "SELECT id FROM hookonce_cluster.moves WHERE site = coalesce(%s, site) AND (%s OR " + OVERDUE + " OR " + COPY_IS_STANDBY +
-                        " OR state IN ('committed', 'aborted') OR NOT EXISTS (SELECT FROM pg_stat_activity WHERE application_name = id))"
-                        " ORDER BY state DESC", site, force):
-                    try:
-                        settle(clusters, source, move_id)
-                    except ERRORS as error:
-                        errors.append(str(error))
-        except ERRORS as error:
-            errors.append(str(error))
-    if errors:
+    try:
+        with cluster.connect() as source:
+            for move_id in source.column(
+                    "SELECT id FROM hookonce_cluster.moves WHERE site = coalesce(%s, site) AND (%s OR " + OVERDUE + " OR " + COPY_IS_STANDBY +
+                    " OR state IN ('committed', 'aborted') OR NOT EXISTS (SELECT FROM pg_stat_activity WHERE application_name = id))"
+                    " ORDER BY state DESC", site, force):
+                try:
+                    settle(clusters, source, move_id)
+                except ERRORS as error:
+                    errors.append(str(error))
+    except ERRORS as error:
+        errors.append(str(error))
+    return errors
+
+
+def recover(clusters: Clusters, site: str | None = None, force: bool = False) -> None:
+    """Settles the moves whose mover is gone or must be stopped; with `force`, running ones too.
+    Each cluster has a thread, because a commit waits for as long as its cluster has no standby."""
+    with concurrent.futures.ThreadPoolExecutor(len(clusters)) as threads:
+        results = threads.map(lambda cluster: recover_cluster(clusters, cluster, site, force), clusters.values())
+    if errors := [error for result in results for error in result]:
         raise Failure("\n".join(errors))
 
 

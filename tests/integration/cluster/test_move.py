@@ -72,6 +72,20 @@ def start_server(cluster):
     hook.cluster("start", SERVERS[cluster], "fsync = off", "wal_level = logical", "wal_retrieve_retry_interval = 100ms", "wal_writer_delay = 20ms")
 
 
+@contextlib.contextmanager
+def without_standby(cluster):
+    """Sets what Patroni sets when no standby is left."""
+    def configure(value):
+        sql(cluster, "postgres", "ALTER SYSTEM SET synchronous_standby_names = '%s'" % value)
+        sql(cluster, "postgres", "SELECT pg_reload_conf()")
+        hook.wait_for(lambda: sql(cluster, "postgres", "SELECT current_setting('synchronous_standby_names') = '%s'" % value) == [("t",)])
+    configure("*")
+    try:
+        yield
+    finally:
+        configure("")
+
+
 class Writer(threading.Thread):
     """A client without a pooler that writes to whichever server lets it, and keeps its connections."""
 
@@ -215,17 +229,23 @@ class Move(unittest.TestCase):
         self.assert_settled_on("a")
 
     def test_copy_does_not_replace_a_synchronous_standby(self):
-        def configure(change):
-            sql("a", "postgres", "ALTER SYSTEM " + change)
-            sql("a", "postgres", "SELECT pg_reload_conf()")
-
         mover = self.stopped_at("pause the site")
-        try:
-            configure("SET synchronous_standby_names = '*'")  # as Patroni does when no standby is left
+        with without_standby("a"):
             hook.wait_for(lambda: not sql("a", "postgres", "SELECT 1 FROM pg_replication_slots"), hook.PATIENCE)
-        finally:
-            configure("RESET synchronous_standby_names")
         self.assertIn("the source has no standby", self.resume(mover, 1))
+        self.assert_settled_on("a")
+
+    def test_cluster_without_a_standby_delays_no_other(self):
+        self.crash_at("commit")
+        first, self.site = self.site, next(NAMES)
+        self.succeed("add", self.site, "--to", "b")
+        self.crash_at("commit", "a")
+        with without_standby("a"):
+            recovery = self.launch("recover")
+            hook.wait_for(lambda: self.open_on() == ["b"], hook.PATIENCE)
+        self.finish(recovery, 0)
+        self.assert_settled_on("b")
+        self.site = first
         self.assert_settled_on("a")
 
     def test_running_move_excludes_another_and_can_be_aborted(self):
