@@ -223,7 +223,7 @@ static bool use_names(struct db *db, struct round_trip *t)
 static enum status begin_asking(struct db *db, const struct db_step *begin)
 {
     struct db_rows *names = NULL;
-    struct db_step steps[] = {*begin, {.sql = prepared_sql, .rows = &names}};
+    struct db_step steps[] = {*begin, {.sql = no_limit_sql}, {.sql = prepared_sql, .rows = &names}};
     enum status status = run_part(db, steps, ARRAY_LEN(steps));
 
     if (names != NULL)

@@ -73,6 +73,13 @@ void session_hang_up(struct db *db)
     db->shared = false;
 }
 
+/* Ends a healthy session. The next one probably reaches the same pooler. */
+static void suspend(struct db *db)
+{
+    disconnect(db);
+    prepared_forget_names(db);
+}
+
 void db_set_prepare(struct db *db, bool prepare)
 {
     db->unprepared = !prepare;
@@ -122,10 +129,8 @@ int db_close_idle(struct db *db, int idle_ms)
 {
     int left = clock_left(db->begun + idle_ms);
 
-    if (left == 0) {
-        disconnect(db);
-        prepared_forget_names(db);
-    }
+    if (left == 0)
+        suspend(db);
     return db->conn != NULL ? left : INT_MAX;
 }
 
@@ -244,11 +249,12 @@ void db_take_connection(struct db *db, struct db *from)
     struct db moved = *from;
 
     moved.conninfo = db->conninfo;
+    moved.shared |= db->shared;
     memcpy(moved.schema, db->schema, sizeof(moved.schema));
     *db = moved;
     db->pq->PQsetNoticeReceiver(db->conn, receive_notice, db);
     from->conn = NULL;
-    session_hang_up(from);
+    suspend(from);
 }
 
 static int64_t new_marker(void)

@@ -38,7 +38,7 @@ struct db {
     bool silent;        /* see db_server_is_silent */
     bool as_root;       /* the last refused login was for the role root */
     bool warm;          /* the session has run a statement of the list below */
-    int prepared_count; /* statements so far, also of sessions that db_close_idle closed */
+    int prepared_count; /* statements so far, also of sessions that were closed idle */
     struct prepared prepared[SESSION_STATEMENTS];
     char path[DB_PATH_MAX];     /* the search_path that the connection string gives, or "" */
     char schema[DB_SCHEMA_MAX]; /* put before the search_path; "": none */

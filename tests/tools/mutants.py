@@ -326,7 +326,7 @@ MUTANTS = {
          ["sites/test_breaker.py::Server::test_a_pooler_survives_a_frozen_server"]),
         ("hung sites hold every process", [("src/inbox/breaker.c", "|| pool_needs_process(b, waited_ms)", "|| (false && pool_needs_process(b, waited_ms))")],
          ["sites/test_breaker.py::Bulkhead::test_sites_that_hang_together"]),
-        ("a closed connection forgets the pooler's statements", [("src/postgres/db_session.c", "prepared_forget_names(db);", "session_hang_up(db);")],
+        ("a closed connection forgets the pooler's statements", [("src/postgres/db_session.c", "prepared_forget_names(db);", "db->prepared_count = 0;")],
          ["sites/test_pool.py::Connections::test_prepared_statements_outlive_a_closed_connection"]),
         ("a connection keeps another site's schema", [("src/postgres/db_session.c", "memcpy(moved.schema, db->schema, sizeof(moved.schema));", "")],
          ["sites/test_pool.py::Connections::test_schemas_pass_a_connection_on"]),

@@ -51,6 +51,18 @@ class Connections(pool_case.Case):
             take_turns()
         self.assertEqual([db.count("ledger_entries") for db in databases], [18 if prepares() else 12] * 2)
 
+    def test_one_error_per_site_teaches_a_pool_about_the_pooler(self):
+        """Whether a site's connection is closed or passed on."""
+        pooler = Pooler(hook.SERVER + "/sock", more="max_prepared_statements = 0\n" if prepares() else "")
+        self.addCleanup(pooler.close)
+        for name in "ab":
+            self.schema_site(name)
+        sites = [*(self.site(name, pooler.url(self.db.name), "schema = " + name) for name in "ab"), self.site("c", pooler.url(self.database().name))]
+        pool, offset = self.responder(HOOKONCE_CONNECTIONS="1"), hook.log_size()
+        for conf in sites * 12:
+            self.assertAnswer(self.pay(pool, conf), 200, "processed")
+        self.assertLessEqual(len(hook.error_lines(offset)), len(sites), hook.error_lines(offset))
+
     def test_limit(self):
         """Counts outlive their site's connection, and are written once."""
         sites = [self.site("s%d" % n, self.db.url + " connect_timeout=%d" % (100 + n)) for n in range(12)]
