@@ -110,8 +110,10 @@ class DatabaseHost(Host):
         for _ in range(2):  # the second time for processes forked meanwhile
             pids = (self.tree.members(self.running["patroni"]) if patroni else []) + process_tree.postgres_below(self.root)
             process_tree.send(pids, signal.SIGSTOP)
-        yield
-        process_tree.send(pids, signal.SIGCONT)
+        try:
+            yield
+        finally:
+            process_tree.send(pids, signal.SIGCONT)
 
     def responds(self, check):
         """Whether one of Patroni's health checks passes."""
