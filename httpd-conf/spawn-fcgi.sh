@@ -6,7 +6,7 @@
 set -eu
 program=/usr/local/lib/hookonce/hookonce.fcgi
 socket=/run/hookonce/hookonce.sock
-# Each process has one database connection and commits concurrent deliveries in batches.
+# Each process has one database connection per site and commits concurrent deliveries in batches.
 processes=8
 # A dedicated user keeps the secrets from the web server, whose group can only connect.
 user=${HOOKONCE_USER:-hookonce}
