@@ -58,7 +58,7 @@ static void check_overlap(struct conf_reading *r, const struct conf_endpoint *e)
 static void check_without_tenants(struct conf_reading *r, const struct conf_endpoint *e)
 {
     for (int i = 0; i < e->written.count; i++) {
-        if (names_tenant(e->written.of[i].text) && strncmp(e->written.of[i].text, "file:", 5) == 0)
+        if (names_tenant(e->written.of[i].text) && conf_file_of(e->written.of[i].text) != NULL)
             conf_mistake(r, e->written.of[i].line,
                          "secret has {tenant}, but path has not: write path = /webhooks/{tenant}");
     }

@@ -17,6 +17,13 @@ static const char *home_folder(void)
     return home;
 }
 
+const char *conf_file_of(const char *written)
+{
+    return written == NULL || strncmp(written, "file:", 5) != 0
+               ? NULL
+               : written + 5 + strspn(written + 5, " ");
+}
+
 bool conf_whole_path(const char *path, char out[CONF_PATH_MAX])
 {
     const char *home = strncmp(path, "~/", 2) == 0 ? home_folder() : "";

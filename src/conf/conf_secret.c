@@ -30,13 +30,12 @@ bool conf_read_text(FILE *file, char *text, size_t room)
 static bool read_secret_file(struct conf_reading *r, const char *what,
                              const struct conf_secret *written, char *text, size_t room)
 {
-    const char *path = written->text + strlen("file:");
+    const char *path = conf_file_of(written->text);
     char whole[CONF_PATH_MAX];
     bool found;
     FILE *file;
     struct stat st;
 
-    path += strspn(path, " ");
     found = conf_whole_path(path, whole);
     file = found ? fopen(whole, "r") : NULL;
     if (found)
@@ -68,7 +67,7 @@ bool conf_resolve(struct conf_reading *r, const char *what, const struct conf_se
 {
     const char *value = written->text, *name;
 
-    if (strncmp(value, "file:", 5) == 0)
+    if (conf_file_of(value) != NULL)
         return read_secret_file(r, what, written, text, room);
     if (strncmp(value, "env:", 4) == 0) {
         name = value + 4;
@@ -122,7 +121,7 @@ void conf_take_secrets(struct conf_reading *r, const char *whose, const char *na
 
 bool conf_stands_elsewhere(const char *value)
 {
-    return strncmp(value, "env:", 4) == 0 || strncmp(value, "file:", 5) == 0;
+    return strncmp(value, "env:", 4) == 0 || conf_file_of(value) != NULL;
 }
 
 void conf_show_secrets(const struct conf_secrets *secrets, const char *key, struct buf *out)

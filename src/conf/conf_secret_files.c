@@ -37,24 +37,16 @@ bool conf_secret_file_ok(const char *path, char error[CONF_ERROR_MAX])
     return problem == NULL;
 }
 
-/* Returns the PATH of file:PATH, or NULL. */
-static const char *file_of(const char *written)
-{
-    return written == NULL || strncmp(written, "file:", 5) != 0
-               ? NULL
-               : written + 5 + strspn(written + 5, " ");
-}
-
 static bool file_ok(const char *written, char error[CONF_ERROR_MAX])
 {
-    const char *path = file_of(written);
+    const char *path = conf_file_of(written);
 
     return path == NULL || conf_secret_file_ok(path, error);
 }
 
 static bool names_file(const char *written, const char *real_path)
 {
-    const char *path = file_of(written);
+    const char *path = conf_file_of(written);
     char whole[CONF_PATH_MAX], *real;
     bool same;
 

@@ -45,13 +45,12 @@ bool conf_tenant_name(const char *name)
 
 bool conf_tenant_file(const char *written, const char *tenant, char path[CONF_PATH_MAX])
 {
-    const char *part = strstr(written, CONF_TENANT_PART);
+    const char *part = strstr(written, CONF_TENANT_PART), *file = conf_file_of(written);
     char given[CONF_PATH_MAX];
 
-    if (part == NULL || strncmp(written, "file:", 5) != 0)
+    if (part == NULL || file == NULL)
         return false;
-    written += 5 + strspn(written + 5, " ");
-    return snprintf(given, sizeof(given), "%.*s%s%s", (int)(part - written), written, tenant,
+    return snprintf(given, sizeof(given), "%.*s%s%s", (int)(part - file), file, tenant,
                     part + strlen(CONF_TENANT_PART)) < CONF_PATH_MAX &&
            conf_whole_path(given, path);
 }
