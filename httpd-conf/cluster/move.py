@@ -32,9 +32,13 @@ STARTING_BACKENDS = ("SELECT pid FROM pg_locks LEFT JOIN pg_stat_activity USING 
                      " AND objid = %s AND pid IS NOT NULL AND application_name IS DISTINCT FROM %s")
 SITE_BACKENDS = ("SELECT pid FROM pg_stat_activity WHERE datid = %s AND NOT starts_with(application_name, %s)"
                  " AND backend_type <> 'autovacuum worker'")
-OVERDUE = "state = 'paused' AND paused_until < now()"
-# With no standby left, Patroni sets synchronous_standby_names to '*'. The copy then confirms the commits of every site.
-COPY_IS_STANDBY = "EXISTS (SELECT FROM pg_stat_replication WHERE application_name = id || '_stream' AND sync_priority > 0)"
+# Why a running move must be stopped, by a condition on its row.
+REASONS_TO_STOP = {
+    "state = 'paused' AND paused_until < now()": "the pause exceeds --max-pause",
+    # With no standby left, Patroni sets synchronous_standby_names to '*'. The copy then confirms the commits of every site.
+    "EXISTS (SELECT FROM pg_stat_replication WHERE application_name = id || '_stream' AND sync_priority > 0)":
+        "the source has no standby, and would count the copy as one",
+}
 
 
 def step(text: str) -> None:
@@ -191,7 +195,7 @@ def recover_cluster(clusters: Clusters, cluster: Cluster, site: str | None, forc
     try:
         with cluster.connect() as source:
             for move_id in source.column(
-                    "SELECT id FROM hookonce_cluster.moves WHERE site = coalesce(%s, site) AND (%s OR " + OVERDUE + " OR " + COPY_IS_STANDBY +
+                    "SELECT id FROM hookonce_cluster.moves WHERE site = coalesce(%s, site) AND (%s OR " + " OR ".join(REASONS_TO_STOP) +
                     " OR state IN ('committed', 'aborted') OR NOT EXISTS (SELECT FROM pg_stat_activity WHERE application_name = id))"
                     " ORDER BY state DESC", site, force):
                 try:
@@ -214,8 +218,7 @@ def recover(clusters: Clusters, site: str | None = None, force: bool = False) ->
 
 def reason_to_stop(source: Cluster, move_id: str) -> str | None:
     with contextlib.suppress(*ERRORS), source.connect() as session:
-        for condition, reason in ((OVERDUE, "the pause exceeds --max-pause"),
-                                  (COPY_IS_STANDBY, "the source has no standby, and would count the copy as one")):
+        for condition, reason in REASONS_TO_STOP.items():
             if session.run("SELECT 1 FROM hookonce_cluster.moves WHERE id = %s AND " + condition, move_id):
                 return reason
     return None

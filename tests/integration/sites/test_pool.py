@@ -9,6 +9,11 @@ from pooler import Pooler, prepares
 
 
 class Connections(pool_case.Case):
+    def pooler_passing_names(self):
+        pooler = Pooler(hook.SERVER + "/sock", more="max_prepared_statements = 0\n" if prepares() else "")
+        self.addCleanup(pooler.close)
+        return pooler
+
     def test_schemas_pass_a_connection_on(self):
         """Each event lands in its own site's schema, although statements were prepared for another."""
         sites = [self.schema_site(name) for name in ("a", "b")]
@@ -30,9 +35,7 @@ class Connections(pool_case.Case):
     def test_prepared_statements_outlive_a_closed_connection(self):
         """Each delivery has a new connection to PgBouncer, whose server connection keeps the statement.
         Afterwards, that one loses it, and PgBouncer from 1.21 on starts to prepare by itself."""
-        server = hook.SERVER + "/sock"
-        pooler = Pooler(server, more="max_prepared_statements = 0\n" if prepares() else "")
-        self.addCleanup(pooler.close)
+        pooler = self.pooler_passing_names()
         databases = [self.db, self.database()]
         sites = [self.site(db.name, pooler.url(db.name)) for db in databases]
         pool, offset = self.responder(HOOKONCE_CONNECTIONS="1"), hook.log_size()
@@ -47,14 +50,13 @@ class Connections(pool_case.Case):
         pooler.command("RECONNECT")
         take_turns()
         if prepares():
-            pooler.reload(server, more="max_prepared_statements = 200\n")
+            pooler.reload(hook.SERVER + "/sock", more="max_prepared_statements = 200\n")
             take_turns()
         self.assertEqual([db.count("ledger_entries") for db in databases], [18 if prepares() else 12] * 2)
 
     def test_one_error_per_site_teaches_a_pool_about_the_pooler(self):
         """Whether a site's connection is closed or passed on."""
-        pooler = Pooler(hook.SERVER + "/sock", more="max_prepared_statements = 0\n" if prepares() else "")
-        self.addCleanup(pooler.close)
+        pooler = self.pooler_passing_names()
         for name in "ab":
             self.schema_site(name)
         sites = [*(self.site(name, pooler.url(self.db.name), "schema = " + name) for name in "ab"), self.site("c", pooler.url(self.database().name))]
