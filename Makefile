@@ -44,7 +44,7 @@ HOSTING_LIBS = -l:libjson-c.a $(CRYPTO_LIBS)
 LIBS = $(JSON_LIBS) $(CRYPTO_LIBS)
 
 # The parts of the source, lowest first: a file includes headers of its own part or of one before it (make check-layers).
-PARTS = common postgres http provider conf inbox outbox reconcile admin cli command dashboard main
+PARTS = common postgres http provider conf inbox worker spool stats sites responder outbox reconcile admin cli command dashboard main
 
 # All but the three mains go into one archive, from which each program takes what it uses. Objects mirror src/.
 MAINS = main/fcgi main/cli main/dashboard
@@ -52,7 +52,7 @@ in_src = $(filter-out src/doc/%,$(sort $(wildcard src/*/*.$(1) src/*/*/*.$(1))))
 SOURCES = $(call in_src,c)
 HEADERS = $(wildcard include/*/*.h) $(call in_src,h)
 MODULES = $(filter-out $(MAINS) postgres/fault,$(SOURCES:src/%.c=%))
-# These files become C strings: NAME.sql is "extern const char NAME_sql[]".
+# These files become C strings. src/common/embed.awk says how the strings are named.
 EMBEDDED = $(patsubst src/%,%,$(call in_src,sql) $(call in_src,css))
 C_STRING = sed 's/[\\"?]/\\&/g; s/^/     "/; s/$$/\\n"/'
 MAN = src/man/hookonce.1 src/man/hookonce.conf.5 src/man/hookonce.fcgi.8 src/man/hookonce-page.cgi.8 \
@@ -100,9 +100,10 @@ $(B)/hookonce.a: $(call OBJ,$(MODULES) $(EMBEDDED) migrations presets)
 	rm -f $@
 	ar rcsT $@ $^
 
-$(call OBJ,$(EMBEDDED)): $(B)/%.o: src/% Makefile
+$(call OBJ,$(EMBEDDED)): $(B)/%.o: src/% src/common/embed.awk Makefile
 	@mkdir -p $(@D)
-	{ echo 'const char $(subst .,_,$(<F))[] ='; $(C_STRING) $<; echo ';'; } | $(CC) $(ALL_CFLAGS) -x c -c -o $@ -
+	awk -f src/common/embed.awk $< > $(@:.o=.c)
+	$(CC) $(ALL_CFLAGS) -c -o $@ $(@:.o=.c)
 
 # A user's handler may include a header by its bare name.
 $(B)/inbox/handler_%.o: ALL_CPPFLAGS += $(PARTS:%=-iquote include/%)

@@ -16,13 +16,13 @@
 
 /* Columns of an endpoint. */
 enum {
-    HEALTH_ENDPOINT, /* "": requests to a path that no endpoint has */
-    HEALTH_LAST,     /* seconds since the last event; NULL: none, or too long ago */
-    HEALTH_USUAL,    /* events usual in so much time, from earlier weeks; NULL: too young to say */
-    HEALTH_SILENT,   /* t: so long without an event is unusual */
-    HEALTH_ANSWERED, /* answers within a day, with 2xx */
-    HEALTH_REFUSED,  /* with 4xx */
-    HEALTH_FAILED,   /* with 5xx */
+    HEALTH_ENDPOINT,  /* "": requests to a path that no endpoint has */
+    HEALTH_LAST,      /* seconds since the last event; NULL: none, or too long ago */
+    HEALTH_USUAL,     /* events usual in so much time, from earlier weeks; NULL: too young to say */
+    HEALTH_SILENT,    /* t: so long without an event is unusual */
+    HEALTH_SUCCEEDED, /* answers within a day, with 2xx */
+    HEALTH_REFUSED,   /* with 4xx */
+    HEALTH_FAILED,    /* with 5xx */
     HEALTH_REFUSED_NOW, /* 4xx in counts that grew within the last hour */
     HEALTH_REFUSED_FOR,
     HEALTH_REFUSED_LAST, /* seconds since the last 4xx */

@@ -3,7 +3,7 @@
 #define HOOKONCE_ADMIN_RESPONSE_TIMES_H
 
 #include "admin/health.h"
-#include "inbox/durations.h"
+#include "stats/durations.h"
 
 struct response_times {
     const char *endpoint; /* belongs to the struct health */

@@ -4,8 +4,8 @@
 #ifndef HOOKONCE_SPOOL_HEALTH_H
 #define HOOKONCE_SPOOL_HEALTH_H
 
-#include "inbox/spool.h"
 #include "postgres/db.h"
+#include "spool/spool.h"
 
 #define SPOOL_SUMMARY_MAX (CONF_PATH_MAX + 600)
 

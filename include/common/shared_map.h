@@ -1,6 +1,6 @@
 /* shared_map.h: memory that all processes of a user share, backed by a file in the directory of
- * folder.h. It is zero when new, outlives the processes, and is never unmapped. There is no lock,
- * because a stopped process must not block the others: use atomic members. */
+ * runtime_dir.h. It is zero when new, outlives the processes, and is never unmapped. There is no
+ * lock, because a stopped process must not block the others: use atomic members. */
 #ifndef HOOKONCE_SHARED_MAP_H
 #define HOOKONCE_SHARED_MAP_H
 

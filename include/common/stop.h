@@ -11,7 +11,7 @@
 /* Blocks the four signals, sets their handlers, ignores SIGPIPE. */
 void stop_install(void);
 /* Returns whether a stop was asked for, also while the signal is still blocked. */
-bool stop_asked(void);
+bool stop_requested(void);
 /* Waits until fd can be read (fd < 0: only for the time). Returns false after a stop or the
  * time-out. timeout_ms < 0: no time-out. */
 bool stop_wait(int fd, int timeout_ms) MUST_CHECK;

@@ -42,10 +42,10 @@ const struct conf_endpoint *tenant_endpoint(struct conf *conf, const char *name)
     "the file \"%s\" is ignored: a tenant's name has up to 64 letters, digits, - and _, begins with a letter or digit, and is not healthz"
 
 struct tenant_survey {
-    int count;                  /* tenants, including the broken ones */
-    char error[CONF_ERROR_MAX]; /* about the directory, or the broken tenants; "": none */
-    char slip[CONF_ERROR_MAX];  /* a likely pasting mistake of one tenant; "": none */
-    char stray[256];            /* a file in the directory that is no tenant's; "": none */
+    int count;                        /* tenants, including the broken ones */
+    char error[CONF_ERROR_MAX];       /* about the directory, or the broken tenants; "": none */
+    char paste_error[CONF_ERROR_MAX]; /* a likely pasting mistake of one tenant; "": none */
+    char stray[256];                  /* a file in the directory that is no tenant's; "": none */
 };
 
 /* Checks the files of all tenants of a usable section. With conf it reads them, and also finds

@@ -16,7 +16,7 @@
 #define HTTP_BODY_SECONDS   10         /* time for a whole body */
 #define HTTP_DISCARD_MAX    (32 << 20) /* bytes read and thrown away before an answer */
 #define HTTP_RETRY_AFTER    10         /* seconds, in a 503 */
-#define HTTP_ANSWER_MAX     (4 << 20)  /* bytes of an answer */
+#define HTTP_RESPONSE_MAX   (4 << 20)  /* bytes of an answer */
 #define HTTP_LENGTH_UNKNOWN UINT64_MAX
 
 struct http_request {
@@ -45,7 +45,7 @@ struct http_reply {
     bool plain; /* text comes from outside: sent as plain text, whatever the first byte is */
     const char *header; /* a further header, with its line end; NULL: none */
     bool head;          /* answer to HEAD: headers alone */
-    struct buf answer;  /* with ST_OK: the memory of a text made for this request; else empty */
+    struct buf body;    /* with ST_OK: the memory of a text made for this request; else empty */
     bool whole;         /* answer is the whole response with its headers, whatever the status */
 };
 
@@ -81,7 +81,7 @@ int http_reply_code(const struct http_reply *reply);
 /* Appends the whole answer as a CGI program writes it. */
 void http_format(const struct http_reply *reply, struct buf *out);
 
-#define HTTP_TOGETHER_MAX 16 /* requests that are open at the same time */
+#define HTTP_BATCH_MAX 16 /* requests that are open at the same time */
 
 /* A program's functions for its requests, as http_serve calls them: take reads and judges a
  * request, store writes to the database, answer replies. Several requests may be taken before
@@ -95,7 +95,7 @@ struct http_handler {
     void (*store)(void *self, void *const *taken, int count);
     /* Completes the reply to one request. Returns false when the request must still be stored,
      * which may take long, and waits is not set: then call again with waits set. */
-    bool (*answer)(void *self, void *taken, bool waits);
+    bool (*finish)(void *self, void *taken, bool waits);
     /* Returns whether a further request may be taken while others wait to be stored. */
     bool (*has_room)(void *self);
     /* Returns whether a request may be stored together with those taken. Reads no body. */

@@ -21,15 +21,15 @@ struct web_call {
     const char *headers; /* "Name: value" lines, each ended by a line feed; NULL: none */
     const void *body;    /* POST body; NULL: GET */
     size_t len;
-    int timeout_ms;    /* for the whole call, the connection included */
-    size_t answer_max; /* bytes to read of the answer's body, at most */
-    bool stoppable;    /* a request to stop (stop.h) ends the call within a second */
+    int timeout_ms;      /* for the whole call, the connection included */
+    size_t response_max; /* bytes to read of the answer's body, at most */
+    bool stoppable;      /* a request to stop (stop.h) ends the call within a second */
 };
 
-struct web_answer {
+struct web_response {
     int code;                  /* HTTP code; 0: none came */
     bool sent;                 /* part of the request left: the server may have acted */
-    bool whole;                /* the body ended within answer_max */
+    bool whole;                /* the body ended within response_max */
     bool timed_out;            /* the timeout ended the call */
     bool limited;              /* refused for too many requests: 429, or GitHub's 403 */
     bool untrusted;            /* the server's certificate failed verification */
@@ -47,6 +47,6 @@ void web_free(struct web *web);
 /* Sends a request. ST_OK: an HTTP code came, whatever it is. ST_REFUSED: no code came, and error
  * says why. ST_NOMEM. */
 enum status web_call(struct web *web, const struct web_call *call,
-                     struct web_answer *answer) MUST_CHECK;
+                     struct web_response *answer) MUST_CHECK;
 
 #endif

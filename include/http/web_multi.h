@@ -27,7 +27,7 @@ struct web_transfer *web_multi_start(struct web_multi *multi,
 void web_multi_wait(struct web_multi *multi, struct pollfd *fds, unsigned count, int timeout_ms);
 
 /* Returns the outcome, which the transfer owns; NULL while the transfer is running. */
-struct web_answer *web_transfer_answer(struct web_transfer *transfer);
+struct web_response *web_transfer_response(struct web_transfer *transfer);
 /* Aborts the transfer if it is running. NULL is legal. */
 void web_transfer_free(struct web_transfer *transfer);
 

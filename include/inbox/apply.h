@@ -113,7 +113,7 @@ enum status apply_park(struct db *db, const struct db_limits *limits,
                        const struct apply_input *what, const struct park *park,
                        enum outcome *outcome) MUST_CHECK;
 
-/* Makes the statement and its parameters, for db_together. After any status but ST_OK, such as
+/* Makes the statement and its parameters, for db_batch. After any status but ST_OK, such as
  * ST_PARK, call apply_event for the event alone. */
 enum status apply_statement(const struct apply_input *what, struct db_params *params,
                             const char **sql) MUST_CHECK;

@@ -44,7 +44,7 @@ enum receive_part {
     RECEIVE_SHARED, /* the same, if a function is bound with shared_transaction */
 };
 
-/* Prepares a statement for db_together. It writes nothing and returns no row if part excludes the
+/* Prepares a statement for db_batch. It writes nothing and returns no row if part excludes the
  * event, or if its older id has a receipt. *params must stay where it is until the statement has
  * run. ST_PARK and other failures: store the event alone. */
 enum status receive_statement(const struct receipt *receipt, const struct handler *handler,

@@ -15,11 +15,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define DB_PARAMS_MAX   27
-#define DB_ERROR_MAX    512
-#define DB_WHY_MAX      480
-#define DB_TOGETHER_MAX 16
-#define DB_STALL_MS     250
+#define DB_PARAMS_MAX 27
+#define DB_ERROR_MAX  512
+#define DB_WHY_MAX    480
+#define DB_BATCH_MAX  16
+#define DB_STALL_MS   250
 
 struct db;
 struct db_rows; /* a result's rows; freed by the caller with db_rows_free */
@@ -120,11 +120,11 @@ struct db_statement {
     const char *sql;
     const struct db_params *params;
 };
-enum status db_together(struct db *db, const struct db_limits *limits,
-                        const struct db_statement *statements, int count,
-                        struct db_rows **rows) MUST_CHECK;
+enum status db_batch(struct db *db, const struct db_limits *limits,
+                     const struct db_statement *statements, int count,
+                     struct db_rows **rows) MUST_CHECK;
 
-/* Runs up to DB_TOGETHER_MAX statements, each in its own transaction, in one round trip; not for
+/* Runs up to DB_BATCH_MAX statements, each in its own transaction, in one round trip; not for
  * trials. Stops at the first failure and returns it. *committed counts the confirmed statements,
  * whose rows must be freed; the other rows are NULL. After ST_DB_LOST and ST_DB_TIMEOUT, later
  * statements may have been committed too. */

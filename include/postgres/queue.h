@@ -38,7 +38,7 @@ struct queue_kind {
     int (*work)(const struct queue *q, int i);
     /* Gives back the pieces from the i-th on, if any, and frees the claim. */
     void (*release)(const struct queue *q, int i);
-    enum status (*sweep)(const struct queue *q, int *rested);
+    enum status (*sweep)(const struct queue *q, int *dead_lettered);
     const char *probe_sql;                              /* QUEUE_PROBE */
     const char *(*next_due_sql)(const struct queue *q); /* QUEUE_NEXT_DUE */
     /* For a kind that keeps work or state between claims, else NULL; the session may be lost. wait

@@ -12,14 +12,16 @@
 #include <stdbool.h>
 
 /* Returns whether a request is an unsigned question, which a delivery never is. */
-bool challenge_asked(const struct scheme *scheme, const struct http_request *request) MUST_CHECK;
+bool challenge_requested(const struct scheme *scheme,
+                         const struct http_request *request) MUST_CHECK;
 /* Returns whether a verified request is a challenge. type: the event's, NULL if it has none. */
 bool challenge_signed(const struct scheme *scheme, const struct http_request *request,
                       struct jsondoc *json, const char *type) MUST_CHECK;
 
 /* Fills in the reply, whose answer must be initialised. json: the verified body, NULL for an
  * unsigned question. ST_SIG_FORGED: the endpoint's verify_token is missing or wrong. */
-enum status challenge_answer(const struct scheme_policy *policy, const struct http_request *request,
-                             struct jsondoc *json, struct http_reply *reply) MUST_CHECK;
+enum status challenge_response(const struct scheme_policy *policy,
+                               const struct http_request *request, struct jsondoc *json,
+                               struct http_reply *reply) MUST_CHECK;
 
 #endif

@@ -35,8 +35,8 @@ struct event {
     size_t len;
     const char *raw; /* the exact bytes but for secrets, where text had to differ; else NULL */
     size_t raw_len;
-    const char *came; /* for digests only: may hold secrets */
-    size_t came_len;
+    const char *received; /* for digests only: may hold secrets */
+    size_t received_len;
     char delivery[64]; /* random, for id = delivery; the same whenever an element is read again */
     struct payload payload; /* owns doc and text */
     struct buf id_text, older_text, type_text;

@@ -80,7 +80,7 @@ struct scheme {
     const char *provider;
 
     /* For provider hmac, keys of the configuration set most of the members up to
-     * challenge_answer. */
+     * challenge_response. */
 
     /* Where the signatures stand, as "header:X-Signature". The text there is split at separator (0:
      * not at all); the elements that begin with prefix are signatures. */
@@ -140,9 +140,9 @@ struct scheme {
     const char *challenge;
     /* The answer, with {challenge} for the text and {hmac} for the HMAC of the text. NULL: the text
      * goes back in the way it came. */
-    const char *challenge_answer;
-    const char *question; /* type of an event that asks; NULL: any */
-    const char *ping;     /* the field of an unsigned form that asks whether the endpoint exists */
+    const char *challenge_response;
+    const char *challenge_type; /* type of an event that asks; NULL: any */
+    const char *ping; /* the field of an unsigned form that asks whether the endpoint exists */
 
     /* How the provider takes answers. The configuration has keys of the same names, but max_body
      * for body_max. */

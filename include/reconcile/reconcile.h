@@ -11,8 +11,8 @@
 #include "common/status.h"
 #include "conf/conf.h"
 #include "http/web.h"
-#include "inbox/respond.h"
 #include "postgres/db.h"
+#include "responder/respond.h"
 #include <json-c/json_object.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -23,8 +23,8 @@
 #define RECONCILE_KEYS_DAYS 30 /* the least that purge keeps keys: Stripe resends for as long */
 #define RECONCILE_PROVIDERS "stripe, paddle, paypal, square, gocardless and github"
 
-struct reconcile_sent; /* types that the provider sends to the endpoint */
-struct reconcile_came; /* types that came to the endpoint before */
+struct reconcile_sent;       /* types that the provider sends to the endpoint */
+struct reconcile_seen_types; /* types that came to the endpoint before */
 
 struct reconcile {
     /* Set by the caller. */
@@ -39,7 +39,7 @@ struct reconcile {
     bool all;         /* also types without a handler */
     bool dry_run;     /* report missing events, but apply nothing */
     /* Reports one missing event and its outcome. */
-    void (*tell)(void *to, const char *id, const char *type, const char *outcome);
+    void (*report)(void *to, const char *id, const char *type, const char *outcome);
     /* Says a sentence that a person should read. */
     void (*say)(void *to, const char *sentence);
     /* Called now and then while the sums below grow, and each second of a wait. */
@@ -57,17 +57,17 @@ struct reconcile {
     /* Set by the functions below. */
     const struct reconcile_provider *provider;
     char *api;
-    struct buf credential;  /* sent in place of api_key; empty: none */
-    bool records;           /* the role may write webhook_reconciled */
-    bool unlisted;          /* the provider's list omits events of the endpoint */
-    int64_t unhandled;      /* missing events without a handler */
-    int64_t doubtful;       /* missing events that may belong to another endpoint */
-    char doubted[256];      /* type of the first doubtful event */
-    char usual_version[64]; /* API version of the deliveries; "": not asked yet, "-": no check */
+    struct buf credential;    /* sent in place of api_key; empty: none */
+    bool records;             /* the role may write webhook_reconciled */
+    bool unlisted;            /* the provider's list omits events of the endpoint */
+    int64_t unhandled;        /* missing events without a handler */
+    int64_t ambiguous;        /* missing events that may belong to another endpoint */
+    char ambiguous_type[256]; /* type of the first doubtful event */
+    char usual_version[64];   /* API version of the deliveries; "": not asked yet, "-": no check */
     struct web *web;
     struct responder *responder;
     struct reconcile_sent *sent; /* NULL: the endpoint gets all that the provider lists */
-    struct reconcile_came *came; /* NULL until needed */
+    struct reconcile_seen_types *seen_types; /* NULL until needed */
 };
 
 /* Finds the missing events and has them applied. ST_USAGE: the provider cannot be asked. ST_CONF:
@@ -115,7 +115,7 @@ struct provider_event {
     enum provider_event_state {
         EVENT_SETTLED,   /* has a receipt, or is not wanted here */
         EVENT_UNHANDLED, /* missing, and has no handler */
-        EVENT_DOUBTFUL,  /* missing, and perhaps not for this endpoint */
+        EVENT_AMBIGUOUS, /* missing, and perhaps not for this endpoint */
         EVENT_MISSING    /* missing, and to be applied */
     } state;
 };
@@ -124,10 +124,10 @@ struct provider_event {
 
 /* Sends an authenticated request by reconcile_call; body NULL: GET. Renews an expired token. */
 enum status reconcile_request(struct reconcile *r, const char *url, const char *headers,
-                              const char *body, struct web_answer *answer) MUST_CHECK;
+                              const char *body, struct web_response *answer) MUST_CHECK;
 /* Likewise. post: POST with an empty body. */
 enum status reconcile_ask(struct reconcile *r, const char *url, const char *headers, bool post,
-                          struct web_answer *answer) MUST_CHECK;
+                          struct web_response *answer) MUST_CHECK;
 
 /* reconcile_paging.c */
 
@@ -144,9 +144,9 @@ enum status reconcile_bad_paging(struct reconcile *r) MUST_CHECK;
 /* Sends call's url, headers and text body. Retries with backoff, at least as late as the provider
  * asks. ST_REFUSED: r->error says why. The caller releases answer->body. */
 enum status reconcile_call(struct reconcile *r, struct web_call call,
-                           struct web_answer *answer) MUST_CHECK;
+                           struct web_response *answer) MUST_CHECK;
 /* Returns whether the provider would refuse every further question too. */
-bool reconcile_refused(const struct web_answer *answer) MUST_CHECK;
+bool reconcile_refused(const struct web_response *answer) MUST_CHECK;
 /* Waits and shows the progress. A request to stop ends the wait at once. */
 void reconcile_wait(struct reconcile *r, int ms);
 /* Reads and writes a time in UTC, "2026-12-17T05:53:37Z", as seconds since 1970. 0: no time was
@@ -195,7 +195,7 @@ enum status reconcile_had_thin(struct reconcile *r, bool *had) MUST_CHECK;
 /* Warns once if the event's API version is not the usual one of the endpoint's deliveries. */
 enum status reconcile_check_version(struct reconcile *r,
                                     const struct provider_event *event) MUST_CHECK;
-void reconcile_came_free(struct reconcile_came *came);
+void reconcile_seen_types_free(struct reconcile_seen_types *seen_types);
 
 /* reconcile_deliver.c: delivers a missing event and reports the outcome. */
 void reconcile_deliver(struct reconcile *r, const struct provider_event *event);

@@ -5,8 +5,8 @@
 #include "admin/receipts.h"
 #include "common/clock.h"
 #include "common/stop.h"
-#include "inbox/claim.h"
 #include "inbox/pause_sql.h"
+#include "worker/claim.h"
 
 #include <limits.h>
 
@@ -51,7 +51,7 @@ static enum status check_paused_again(struct resume *r)
 
 static bool is_stopped(const struct resume *r)
 {
-    return r->result->paused_again || stop_asked();
+    return r->result->paused_again || stop_requested();
 }
 
 static bool may_apply(const struct resume *r)
@@ -150,7 +150,7 @@ static enum status try_lift(struct resume *r, bool release)
     enum status status;
 
     db_until(r->db, clock_ms() + STEP_MS);
-    status = db_together(r->db, &limits, statements, ARRAY_LEN(statements), rows);
+    status = db_batch(r->db, &limits, statements, ARRAY_LEN(statements), rows);
     if (status != ST_OK)
         return status;
     r->result->queued += db_number(rows[1], 0, 0);

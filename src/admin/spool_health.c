@@ -3,7 +3,7 @@
 #include "common/audience.h"
 #include "common/text.h"
 #include "common/user.h"
-#include "inbox/spool_db.h"
+#include "spool/spool_db.h"
 
 #include <errno.h>
 #include <inttypes.h>

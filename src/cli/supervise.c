@@ -42,7 +42,7 @@ static void child_ended(const struct supervisor *s, struct child *child, int job
     enum status status = WIFEXITED(code) ? (enum status)WEXITSTATUS(code) : ST_INTERNAL;
 
     child->pid = 0;
-    child->over = !s->restart || stop_asked();
+    child->over = !s->restart || stop_requested();
     if (child->over) {
         if (status != ST_OK)
             *worst = status;
@@ -83,9 +83,9 @@ static bool tend(const struct supervisor *s, struct child *children)
     for (int job = 0; job < s->jobs; job++) {
         struct child *child = &children[job];
 
-        if (child->pid == 0 && !child->over && !stop_asked() && clock_ms() >= child->next)
+        if (child->pid == 0 && !child->over && !stop_requested() && clock_ms() >= child->next)
             start_child(s, child, job);
-        any = any || child->pid != 0 || (!child->over && !stop_asked());
+        any = any || child->pid != 0 || (!child->over && !stop_requested());
     }
     return any;
 }
@@ -98,7 +98,7 @@ enum status supervise(const struct supervisor *s)
 
     memset(children, 0, sizeof(children));
     while (tend(s, children)) {
-        if (stop_asked()) {
+        if (stop_requested()) {
             for (int job = 0; job < s->jobs && !told; job++) {
                 if (children[job].pid != 0)
                     kill(children[job].pid, SIGTERM);

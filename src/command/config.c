@@ -1,5 +1,5 @@
 #include "cli/cmd.h"
-#include "conf/slip.h"
+#include "conf/paste_error.h"
 #include "conf/tenant.h"
 #include "reconcile/reconcile.h"
 
@@ -25,15 +25,15 @@ static enum status config_explain(const struct command *c)
 /* Only warnings: deliveries do not depend on api_key, and a slip may be intended. */
 static void warn_of_credentials(const struct conf *conf)
 {
-    char error[RECONCILE_ERROR_MAX], slip[CONF_ERROR_MAX];
+    char error[RECONCILE_ERROR_MAX], paste_error[CONF_ERROR_MAX];
 
     for (int i = 0; i < conf->count; i++) {
         const struct conf_endpoint *e = &conf->endpoints[i];
 
         if (e->api_key != NULL && !reconcile_configured(e, error))
             (void)cmd_fail(ST_OK, "warning: endpoint %s cannot be reconciled: %s", e->name, error);
-        if (slip_in_endpoint(e, slip))
-            (void)cmd_fail(ST_OK, "warning: %s", slip);
+        if (paste_error_in_endpoint(e, paste_error))
+            (void)cmd_fail(ST_OK, "warning: %s", paste_error);
     }
 }
 
@@ -48,8 +48,8 @@ static void warn_of_tenants(const struct conf *conf)
         tenant_survey(conf, e, &survey);
         if (survey.error[0] != '\0')
             (void)cmd_fail(ST_OK, "warning: endpoint %s: %s", e->name, survey.error);
-        if (survey.slip[0] != '\0')
-            (void)cmd_fail(ST_OK, "warning: %s", survey.slip);
+        if (survey.paste_error[0] != '\0')
+            (void)cmd_fail(ST_OK, "warning: %s", survey.paste_error);
         if (survey.stray[0] != '\0')
             (void)cmd_fail(ST_OK, "warning: endpoint %s: " TENANT_STRAY, e->name, survey.stray);
     }

@@ -2,7 +2,7 @@
 #include "cli/cmd.h"
 #include "common/text.h"
 #include "erase_replay.h"
-#include "inbox/answers.h"
+#include "stats/response_counts.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -163,7 +163,7 @@ static enum status erase(struct command *c)
 
     c->count = 0; /* keeps the word out of the audit log */
     if (!c->dry_run)
-        answers_flush(c->conf, c->db); /* buffered errors may contain the word */
+        response_counts_flush(c->conf, c->db); /* buffered errors may contain the word */
     erase_replay_spool(c);
     status = erase_scan(c->db, c->conf, &filter, &plan);
     if (status == ST_OK)

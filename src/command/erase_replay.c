@@ -3,7 +3,7 @@
 #include "admin/spool_health.h"
 #include "cli/cmd.h"
 #include "common/clock.h"
-#include "inbox/spool_replay.h"
+#include "spool/spool_replay.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 #include "admin/search.h"
 #include "cli/print.h"
-#include "inbox/answers.h"
 #include "index_progress.h"
+#include "stats/response_counts.h"
 
 static enum status find_check(struct command *c)
 {
@@ -15,7 +15,7 @@ static enum status find_run(struct command *c)
     struct db_rows *rows = NULL;
     enum status status;
 
-    answers_flush(c->conf, c->db);
+    response_counts_flush(c->conf, c->db);
     status = search_index_complete(c->db, index_progress);
     if (status == ST_OK)
         status = search_receipts(c->db, &filter, search_view.columns, &rows);

@@ -1,7 +1,7 @@
 #include "print_failures.h"
 
 #include "cli/print.h"
-#include "inbox/answers.h"
+#include "stats/response_counts.h"
 
 #include <stdio.h>
 
@@ -12,7 +12,7 @@ bool print_failures(const struct command *c, const struct failure_filter *filter
     struct db_rows *rows;
     int count;
 
-    answers_flush(c->conf, c->db);
+    response_counts_flush(c->conf, c->db);
     *status = failures_list(c->db, filter, &rows);
     if (*status != ST_OK)
         return true;

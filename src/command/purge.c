@@ -58,7 +58,7 @@ static void show_progress(const struct purge *p, void *context)
     int64_t now = clock_ms(), done = p->next_block < p->blocks ? p->next_block : p->blocks;
     int percent = (int)(done * 100 / p->blocks);
     int64_t left = done == 0 ? 0 : (now - progress->began) * (p->blocks - done) / done / 1000;
-    bool bar = progress->bar, last = bar && (done == p->blocks || stop_asked());
+    bool bar = progress->bar, last = bar && (done == p->blocks || stop_requested());
     char age[TEXT_AGE_MAX];
 
     if (progress->hidden || (!last && now - progress->shown < (bar ? BAR_MS : LINE_MS)))

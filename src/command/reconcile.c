@@ -130,7 +130,7 @@ static enum status conclude(struct command *c, const struct reconcile *r, enum s
 {
     if (!r->dry_run && r->done > 0 && audit_record(c->db, cmd_actor(c, NULL), r->done) != ST_OK)
         (void)cmd_fail(ST_OK, "could not write the audit log: %s", db_error(c->db));
-    if (stop_asked())
+    if (stop_requested())
         return cmd_fail(ST_REFUSED, "interrupted: run it again to continue");
     if (status != ST_OK)
         return end_early(r, status);
@@ -156,7 +156,7 @@ static enum status reconcile_endpoint(struct command *c, const struct conf_endpo
         .type = c->value[TYPE],
         .all = c->value[ALL] != NULL,
         .dry_run = c->value[DRY_RUN] != NULL,
-        .tell = report_event,
+        .report = report_event,
         .say = say_sentence,
         .progress = progress,
         .to = report,
@@ -167,7 +167,7 @@ static enum status reconcile_endpoint(struct command *c, const struct conf_endpo
     report->missing += r.missing;
     report->done += r.done;
     report->failed += r.failed;
-    if (last || stop_asked())
+    if (last || stop_requested())
         sum_up(report);
     return conclude(c, &r, status);
 }
@@ -225,7 +225,7 @@ static enum status reconcile_selected(struct command *c, struct report *report)
     if (count == 0)
         return worst != ST_OK ? worst : select_nothing(c);
     stop_install();
-    for (int i = 0; i < count && (i == 0 || !stop_asked()); i++) {
+    for (int i = 0; i < count && (i == 0 || !stop_requested()); i++) {
         enum status status = reconcile_endpoint(c, selected[i], report, i == count - 1);
 
         if (status_exit(status) > status_exit(worst))

@@ -1,7 +1,7 @@
 #include "admin/rejected.h"
 #include "cli/print.h"
 #include "common/text.h"
-#include "inbox/answers.h"
+#include "stats/response_counts.h"
 
 enum { REQUEST_MAX = 65536, FIELD_MAX = 256 };
 
@@ -51,7 +51,7 @@ static enum status show_rejected(struct command *c)
     struct db_rows *rows;
     enum status status;
 
-    answers_flush(c->conf, c->db);
+    response_counts_flush(c->conf, c->db);
     status = rejected_list(c->db, &filter, &rows);
     if (status != ST_OK)
         return status;

@@ -121,7 +121,7 @@ static void print_endpoints(const struct db_rows *rows)
 
         printf("  %-20s %-12s %9s %9s %9s%s\n", name[0] == '\0' ? "(unknown path)" : name,
                last == NULL ? "-" : text_age(strtoll(last, NULL, 10), age),
-               db_value(rows, row, HEALTH_ANSWERED), db_value(rows, row, HEALTH_REFUSED),
+               db_value(rows, row, HEALTH_SUCCEEDED), db_value(rows, row, HEALTH_REFUSED),
                db_value(rows, row, HEALTH_FAILED),
                db_value(rows, row, HEALTH_SILENT)[0] == 't' ? "   unusually silent" : "");
         print_trouble(rows, row, "rejected", HEALTH_REFUSED_FOR, HEALTH_REFUSED_LAST);

@@ -199,7 +199,7 @@ static enum status print_json(const struct site_list *list)
 
 enum status status_print_sites(const struct site_list *list, enum status_format format)
 {
-    if (stop_asked())
+    if (stop_requested())
         return cmd_fail(format == STATUS_CHECK ? ST_CHECK_UNKNOWN : ST_REFUSED, "interrupted");
     if (format == STATUS_PROMETHEUS)
         return status_print_metrics(list);

@@ -4,8 +4,8 @@
 #include "admin/variants.h"
 #include "cli/cmd.h"
 #include "common/text.h"
-#include "inbox/claim.h"
 #include "inbox/event_filter.h"
+#include "worker/claim.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -2,8 +2,8 @@
 #ifndef HOOKONCE_WORKER_JOB_H
 #define HOOKONCE_WORKER_JOB_H
 
-#include "inbox/claim.h"
 #include "outbox/dispatch.h"
+#include "worker/claim.h"
 
 struct job {
     const struct conf *conf; /* NULL with --database alone */

@@ -74,7 +74,7 @@ static void note_work(void *self)
 
 static bool must_end(struct turn *t)
 {
-    return stop_asked() || clock_left(t->job.until_ms) == 0 || is_outdated(t);
+    return stop_requested() || clock_left(t->job.until_ms) == 0 || is_outdated(t);
 }
 
 /* Turns may be cut short, so receipts and messages go first in alternation. */

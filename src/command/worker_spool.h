@@ -2,8 +2,8 @@
 #ifndef HOOKONCE_WORKER_SPOOL_H
 #define HOOKONCE_WORKER_SPOOL_H
 
-#include "inbox/spool_replay.h"
-#include "inbox/worker.h"
+#include "spool/spool_replay.h"
+#include "worker/worker.h"
 
 struct worker_spool {
     struct worker worker; /* first: the queue's self points to both */

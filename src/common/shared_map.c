@@ -1,6 +1,6 @@
 #include "common/shared_map.h"
 
-#include "common/folder.h"
+#include "common/runtime_dir.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -24,11 +24,11 @@ static bool allocate(int fd, size_t size)
 /* The size is part of the name, so that releases with different layouts can run side by side. */
 static void *map_file(const char *name, size_t size)
 {
-    char directory[FOLDER_MAX], path[2 * FOLDER_MAX];
+    char directory[RUNTIME_DIR_MAX], path[2 * RUNTIME_DIR_MAX];
     void *memory = MAP_FAILED;
     int fd;
 
-    if (!folder_own(directory))
+    if (!runtime_dir_make(directory))
         return MAP_FAILED;
     snprintf(path, sizeof(path), "%s/%s-%zu", directory, name, size);
     fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);

@@ -35,7 +35,7 @@ void stop_install(void)
 
 /* Counts pending signals too: while there is something to read, epoll_pwait returns without
  * delivering signals, so that under load no stop would ever arrive. */
-bool stop_asked(void)
+bool stop_requested(void)
 {
     sigset_t set;
 

@@ -23,7 +23,7 @@ static void take_path(struct conf_reading *r, struct conf_endpoint *e)
 /* Checks how questions before the first event are answered. */
 static void check_challenge(struct conf_reading *r, const struct conf_endpoint *e)
 {
-    const char *challenge = e->own.challenge, *answer = e->own.challenge_answer;
+    const char *challenge = e->own.challenge, *answer = e->own.challenge_response;
     bool verified = challenge != NULL && strncmp(challenge, "body:", 5) == 0;
 
     if (e->written_token.count > 0 &&

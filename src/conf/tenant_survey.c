@@ -2,7 +2,7 @@
 #include "conf/tenant.h"
 
 #include "common/text.h"
-#include "conf/slip.h"
+#include "conf/paste_error.h"
 #include "conf_keys.h"
 
 #include <dirent.h>
@@ -50,8 +50,8 @@ static void check_tenant(struct walk *w, const char *name)
     } else if (conf_tenant_load(w->conf, w->section, name, &t) == ST_OK) {
         if (t->endpoint.wrong != NULL)
             note_broken(w, name, t->endpoint.wrong);
-        else if (slip_in_endpoint(&t->endpoint, error))
-            snprintf(w->survey->slip, sizeof(w->survey->slip), "%s", error);
+        else if (paste_error_in_endpoint(&t->endpoint, error))
+            snprintf(w->survey->paste_error, sizeof(w->survey->paste_error), "%s", error);
     }
     tenant_free(t);
 }

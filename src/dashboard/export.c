@@ -93,7 +93,7 @@ static bool send_part(void *self, const char *data, size_t len)
 static enum status stream(struct download *d, const struct export_query *query)
 {
     struct page *p = d->page;
-    struct export_output output = {d->format, send_part, stop_asked, d, 0};
+    struct export_output output = {d->format, send_part, stop_requested, d, 0};
     bool head = strcmp(http_param(p->request, "REQUEST_METHOD"), "HEAD") == 0;
     enum status status = head ? ST_OK : export_write(p->db, query, &output);
 

@@ -14,7 +14,7 @@
 #include "postgres/db.h"
 #include <stdbool.h>
 
-#define PAGE_MAX (HTTP_ANSWER_MAX - 65536) /* bytes */
+#define PAGE_MAX (HTTP_RESPONSE_MAX - 65536) /* bytes */
 
 struct page {
     struct buf html;

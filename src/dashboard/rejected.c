@@ -2,7 +2,7 @@
 
 #include "admin/rejected.h"
 #include "html.h"
-#include "inbox/answers.h"
+#include "stats/response_counts.h"
 #include "table.h"
 #include "ui.h"
 
@@ -110,7 +110,7 @@ enum status rejected_page(struct page *p)
     struct db_rows *rows = NULL;
     enum status status;
 
-    answers_flush(p->conf, p->db);
+    response_counts_flush(p->conf, p->db);
     status = rejected_list(p->db, &filter, &rows);
     if (status != ST_OK && status != ST_DB_SCHEMA)
         return status;

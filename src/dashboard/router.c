@@ -286,10 +286,10 @@ void router_handle(void *self UNUSED, struct http_request *request, struct http_
     audience_set(AUDIENCE_BROWSER);
     buf_init(&v.page.html, PAGE_MAX);
     visit(&v, method == NULL ? "" : method);
-    buf_init(&reply->answer, HTTP_ANSWER_MAX);
+    buf_init(&reply->body, HTTP_RESPONSE_MAX);
     reply->whole = true;
     if (!v.page.sent)
-        send_page(&v, method != NULL && strcmp(method, "HEAD") == 0, &reply->answer);
+        send_page(&v, method != NULL && strcmp(method, "HEAD") == 0, &reply->body);
     buf_release(&v.page.html);
     fields_release(&v.page.query);
     fields_release(&v.page.form);

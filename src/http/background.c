@@ -2,8 +2,8 @@
 #include "background.h"
 
 #include "common/detach.h"
-#include "common/folder.h"
 #include "common/log.h"
+#include "common/runtime_dir.h"
 #include "common/stop.h"
 
 #include <errno.h>
@@ -21,10 +21,10 @@ enum { SLOT_BUSY = -1, SLOT_ERROR = -2 };
 /* Returns the descriptor that holds the slot's lock, SLOT_BUSY or SLOT_ERROR. */
 static int lock_slot(uint64_t queue, int slot)
 {
-    char path[FOLDER_MAX];
+    char path[RUNTIME_DIR_MAX];
     int fd, failure;
 
-    if (!folder_own(path))
+    if (!runtime_dir_make(path))
         return SLOT_ERROR;
     snprintf(path + strlen(path), sizeof(path) - strlen(path), "/drain-%016" PRIx64 ".%d", queue,
              slot);
@@ -43,7 +43,7 @@ static bool await_slot(uint64_t queue)
 {
     static int held;
 
-    while (!stop_asked()) {
+    while (!stop_requested()) {
         for (int slot = 0; slot < WORKING_SLOTS; slot++) {
             held = lock_slot(queue, slot);
             if (held != SLOT_BUSY)
@@ -61,7 +61,7 @@ static _Noreturn void follow_child(pid_t child, int fd)
     int code = 0;
 
     detach_streams();
-    while (!stop_asked()) {
+    while (!stop_requested()) {
         if (stop_wait(fd, -1)) {
             waitpid(child, &code, 0);
             break;

@@ -21,7 +21,7 @@ enum {
     ANSWER_SECONDS = 5,    /* a peer must take the answer within this time */
     DOWNLOAD_SECONDS = 60, /* and each record of a download within this time */
     RECORD_MAX = 65528,
-    OUT_MAX = 2 * HTTP_ANSWER_MAX,
+    OUT_MAX = 2 * HTTP_RESPONSE_MAX,
 };
 
 /* An exchange, with the parts that exchange.h does not show. */
@@ -33,7 +33,7 @@ struct wire {
     bool read; /* the body was read to its end */
 };
 
-static struct wire wires[HTTP_TOGETHER_MAX + 1];
+static struct wire wires[HTTP_BATCH_MAX + 1];
 static FCGX_Request *volatile bounded; /* the request whose socket on_alarm shuts down */
 
 static void on_alarm(int sig UNUSED)
@@ -241,9 +241,9 @@ void exchange_end(struct exchange *x)
 
     if (x->reply.status != ST_OK)
         http_discard(&x->request);
-    buf_init(&answer, HTTP_ANSWER_MAX);
+    buf_init(&answer, HTTP_RESPONSE_MAX);
     http_format(&x->reply, &answer);
-    buf_release(&x->reply.answer);
+    buf_release(&x->reply.body);
     finish(w, &answer);
     if (w->read) /* all was read: no need to wait until the peer closes too */
         FCGX_Detach(&w->fcgi);

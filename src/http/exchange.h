@@ -1,5 +1,5 @@
 /* exchange.h: one request on a FastCGI connection, from the parameters to the end of the answer.
- * HTTP_TOGETHER_MAX + 1 requests can be open at the same time. */
+ * HTTP_BATCH_MAX + 1 requests can be open at the same time. */
 #ifndef HOOKONCE_EXCHANGE_H
 #define HOOKONCE_EXCHANGE_H
 

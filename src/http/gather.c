@@ -90,7 +90,7 @@ int gather(const struct http_handler *handler, struct exchange **all, int count,
     *next = NULL;
     if (getenv("FCGI_WEB_SERVER_ADDRS") != NULL) /* only libfcgi checks who may connect */
         return count;
-    while (count < HTTP_TOGETHER_MAX && bodies < BODIES_MAX && handler->has_room(handler->self)) {
+    while (count < HTTP_BATCH_MAX && bodies < BODIES_MAX && handler->has_room(handler->self)) {
         x = accept_next(count < pace.expected ? until_us : 0, &whole);
         if (x == NULL)
             break;

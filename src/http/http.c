@@ -199,8 +199,8 @@ void http_format(const struct http_reply *reply, struct buf *out)
     struct buf body;
 
     if (reply->whole) {
-        buf_add(out, reply->answer.data, reply->answer.len);
-        if (buf_failed(&reply->answer))
+        buf_add(out, reply->body.data, reply->body.len);
+        if (buf_failed(&reply->body))
             buf_starve(out);
         return;
     }

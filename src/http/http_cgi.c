@@ -103,14 +103,14 @@ int http_serve_cgi(const struct http_handler *handler)
 
     if (http_length(&request, &cgi.left) != ST_OK)
         cgi.left = 0;
-    buf_init(&answer, HTTP_ANSWER_MAX);
+    buf_init(&answer, HTTP_RESPONSE_MAX);
     taken = handler->take(handler->self, &request, &reply);
     if (taken != NULL)
-        (void)handler->answer(handler->self, taken, true);
+        (void)handler->finish(handler->self, taken, true);
     if (reply.status != ST_OK)
         http_discard(&request);
     http_format(&reply, &answer);
-    buf_release(&reply.answer);
+    buf_release(&reply.body);
     FAULT("the answer", STDOUT_FILENO);
     if (!buf_failed(&answer)) /* some servers make a 200 of a part of an answer */
         (void)cgi_write(&cgi, answer.data, answer.len);

@@ -22,7 +22,7 @@ static void answer_all(const struct http_handler *handler, struct exchange **all
         if (all[i] == NULL)
             continue;
         exchange_log(all[i]);
-        if (!handler->answer(handler->self, all[i]->taken, waits))
+        if (!handler->finish(handler->self, all[i]->taken, waits))
             continue;
         exchange_end(all[i]);
         all[i] = NULL;
@@ -32,7 +32,7 @@ static void answer_all(const struct http_handler *handler, struct exchange **all
 /* Stores the requests and answers each. Requests that take long come last. */
 static void store_all(const struct http_handler *handler, struct exchange **all, int count)
 {
-    void *taken[HTTP_TOGETHER_MAX];
+    void *taken[HTTP_BATCH_MAX];
     int64_t began = clock_us();
 
     for (int i = 0; i < count; i++)
@@ -49,12 +49,12 @@ static void store_all(const struct http_handler *handler, struct exchange **all,
 static struct exchange *serve(const struct http_handler *handler, struct exchange *first,
                               bool gathers)
 {
-    struct exchange *all[HTTP_TOGETHER_MAX] = {first}, *next = NULL;
+    struct exchange *all[HTTP_BATCH_MAX] = {first}, *next = NULL;
 
     exchange_log(first);
     first->taken = handler->take(handler->self, &first->request, &first->reply);
     if (first->taken != NULL) {
-        int count = gathers && !stop_asked() ? gather(handler, all, 1, &next) : 1;
+        int count = gathers && !stop_requested() ? gather(handler, all, 1, &next) : 1;
 
         http_hold_request(next != NULL);
         store_all(handler, all, count);
@@ -91,7 +91,7 @@ int http_serve_fcgi(const struct http_handler *handler)
         log_say("the FastCGI socket on fd 0 cannot be used");
         return status_exit(ST_IO);
     }
-    while (next != NULL || (!stop_asked() && failed == 0)) {
+    while (next != NULL || (!stop_requested() && failed == 0)) {
         if (next == NULL && !stop_wait(0, handler->idle(handler->self, kept)))
             continue;
         if (next == NULL)

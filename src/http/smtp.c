@@ -55,7 +55,7 @@ static CURLcode submit(const struct web *web, const struct smtp_mail *mail)
 bool smtp_send(const struct smtp_mail *mail, char error[WEB_ERROR_MAX])
 {
     const struct web_call call = {.url = mail->url, .timeout_ms = mail->timeout_ms};
-    struct web_answer answer = {.error = "out of memory"};
+    struct web_response answer = {.error = "out of memory"};
     struct web *web = web_new();
     struct talk talk;
 

@@ -120,7 +120,7 @@ static size_t take_body(char *data, size_t size, size_t count, void *self)
 static int watch_stop(void *self UNUSED, curl_off_t a UNUSED, curl_off_t b UNUSED,
                       curl_off_t c UNUSED, curl_off_t d UNUSED)
 {
-    return stop_asked();
+    return stop_requested();
 }
 
 /* Makes a list of the header lines; NULL: no memory. An empty Expect keeps curl from asking whether
@@ -172,7 +172,7 @@ static void set_options(const struct web *web, const struct web_call *call, stru
 /* Reads the limits that a refusing server states: Retry-After, or a quota that is spent until a
  * point in time (GitHub REST API: rate limits). GitHub answers 403 in both cases, as to a wrong
  * key. */
-static void read_limit(const struct talk *talk, curl_off_t wait, struct web_answer *answer)
+static void read_limit(const struct talk *talk, curl_off_t wait, struct web_response *answer)
 {
     int64_t left = talk->spent ? talk->renewed - clock_wall() + 1 : 0;
 
@@ -191,7 +191,7 @@ static void read_limit(const struct talk *talk, curl_off_t wait, struct web_answ
 void web_read_result(const struct web *web, CURLcode rc, const struct talk *talk)
 {
     __typeof__(web->lib.curl_easy_getinfo) get = web->lib.curl_easy_getinfo;
-    struct web_answer *answer = talk->answer;
+    struct web_response *answer = talk->answer;
     long code = 0, request = 0;
     curl_off_t wait = 0;
 
@@ -209,11 +209,11 @@ void web_read_result(const struct web *web, CURLcode rc, const struct talk *talk
 }
 
 enum status web_prepare(struct web *web, const struct web_call *call, struct talk *talk,
-                        struct web_answer *answer)
+                        struct web_response *answer)
 {
-    *talk = (struct talk){.answer = answer, .most = call->answer_max};
+    *talk = (struct talk){.answer = answer, .most = call->response_max};
     memset(answer, 0, sizeof(*answer));
-    buf_init(&answer->body, call->answer_max);
+    buf_init(&answer->body, call->response_max);
     if (!start_curl(web, answer->error))
         return ST_REFUSED;
     talk->headers = header_list(&web->lib, call->headers);
@@ -226,7 +226,7 @@ enum status web_prepare(struct web *web, const struct web_call *call, struct tal
     return ST_OK;
 }
 
-enum status web_call(struct web *web, const struct web_call *call, struct web_answer *answer)
+enum status web_call(struct web *web, const struct web_call *call, struct web_response *answer)
 {
     struct talk talk;
     enum status status = web_prepare(web, call, &talk, answer);

@@ -40,7 +40,7 @@ struct web {
 
 /* A call in progress. */
 struct talk {
-    struct web_answer *answer;
+    struct web_response *answer;
     struct curl_slist *headers; /* of the request */
     size_t most;
     bool headed;     /* all headers of the answer are there */
@@ -53,7 +53,7 @@ struct talk {
 /* Loads libcurl and sets up web->curl for a call. After ST_OK the caller frees talk->headers; after
  * ST_REFUSED and ST_NOMEM, answer->error says why. */
 enum status web_prepare(struct web *web, const struct web_call *call, struct talk *talk,
-                        struct web_answer *answer) MUST_CHECK;
+                        struct web_response *answer) MUST_CHECK;
 /* Completes talk->answer for a call that ended with rc. */
 void web_read_result(const struct web *web, CURLcode rc, const struct talk *talk);
 

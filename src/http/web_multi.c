@@ -14,7 +14,7 @@ struct web_transfer {
     struct web_multi *multi; /* NULL unless running */
     struct web web;
     struct talk talk;
-    struct web_answer answer;
+    struct web_response answer;
     size_t len; /* of the request body */
     int timeout_ms;
     int64_t deadline;
@@ -175,7 +175,7 @@ void web_multi_wait(struct web_multi *multi, struct pollfd *fds, unsigned count,
     advance(multi);
 }
 
-struct web_answer *web_transfer_answer(struct web_transfer *transfer)
+struct web_response *web_transfer_response(struct web_transfer *transfer)
 {
     return transfer->multi == NULL ? &transfer->answer : NULL;
 }

@@ -1,7 +1,6 @@
-#include "plan.h"
+#include "inbox/plan.h"
 
 #include "common/clock.h"
-#include "inbox/breaker.h"
 #include "inbox/event_filter.h"
 
 enum {
@@ -16,7 +15,7 @@ int plan_effect_ms(const struct delivery *d, int64_t deadline)
 
     if (limit > d->endpoint->deadline_ms)
         limit = d->endpoint->deadline_ms;
-    if ((d->breaker != NULL && d->breaker->defers) || d->losses > 1 ||
+    if ((d->limits != NULL && d->limits->defers) || d->losses > 1 ||
         d->endpoint->mode == MODE_ASYNC)
         return 0;
     return limit < EFFECT_MS ? 0 : limit;

@@ -5,7 +5,7 @@
 #ifndef HOOKONCE_RECEIPT_BATCH_H
 #define HOOKONCE_RECEIPT_BATCH_H
 
-#include "plan.h"
+#include "inbox/plan.h"
 #include "postgres/db_arrays.h"
 
 struct batch_event {

@@ -5,7 +5,7 @@
 #ifndef HOOKONCE_RECEIPT_KEY_H
 #define HOOKONCE_RECEIPT_KEY_H
 
-#include "delivery.h"
+#include "inbox/delivery.h"
 
 /* Fills d->keys, in one round trip or none. */
 enum status receipt_keys_choose(struct db *db, struct delivery *d, bool old_schema) MUST_CHECK;

@@ -3,7 +3,7 @@
 #ifndef HOOKONCE_RECEIPT_LIST_H
 #define HOOKONCE_RECEIPT_LIST_H
 
-#include "plan.h"
+#include "inbox/plan.h"
 #include "postgres/db_arrays.h"
 
 /* What became of one receipt. */

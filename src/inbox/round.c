@@ -6,9 +6,9 @@
 
 struct round {
     int count, shared; /* statements: all, and those of the first transaction */
-    struct db_statement statements[DB_TOGETHER_MAX];
-    struct receipt_batch *batches[DB_TOGETHER_MAX];
-    int spans[DB_TOGETHER_MAX]; /* pieces in each statement */
+    struct db_statement statements[DB_BATCH_MAX];
+    struct receipt_batch *batches[DB_BATCH_MAX];
+    int spans[DB_BATCH_MAX]; /* pieces in each statement */
 };
 
 static bool joins(struct piece *const *pieces, int i)
@@ -23,7 +23,7 @@ static bool joins(struct piece *const *pieces, int i)
 /* Adds a statement for the first pieces. It takes only neighbours, which keeps the lock order. */
 static enum status add_statement(struct round *round, struct piece *const *pieces, int count)
 {
-    struct batch_event *events[DB_TOGETHER_MAX] = {&pieces[0]->event};
+    struct batch_event *events[DB_BATCH_MAX] = {&pieces[0]->event};
     int n = round->count++, span = 1;
 
     for (; span < count && joins(pieces, span); span++)
@@ -61,7 +61,7 @@ static void read_result(const struct db_rows *rows, const struct piece *piece)
 enum status round_run(struct db *db, const struct db_limits *limits, struct piece *const *pieces,
                       int count, int *done)
 {
-    struct db_rows *rows[DB_TOGETHER_MAX];
+    struct db_rows *rows[DB_BATCH_MAX];
     struct round round = {0};
     enum status status = db_ready(db);
     int committed = 0;
@@ -99,8 +99,8 @@ enum status round_count_duplicates(struct db *db, const struct db_limits *limits
                                    struct piece *const *pieces, int count)
 {
     const struct db_limits by_index = {.statement_ms = limits->statement_ms, .by_index = true};
-    struct db_statement statements[DB_TOGETHER_MAX] = {{0}};
-    struct db_rows *rows[DB_TOGETHER_MAX];
+    struct db_statement statements[DB_BATCH_MAX] = {{0}};
+    struct db_rows *rows[DB_BATCH_MAX];
     enum status status = db_ready(db);
 
     for (int i = 0; i < count; i++) {
@@ -111,7 +111,7 @@ enum status round_count_duplicates(struct db *db, const struct db_limits *limits
         statements[i] = (struct db_statement){count_sql, &pieces[i]->event.row};
     }
     if (status == ST_OK)
-        status = db_together(db, &by_index, statements, count, rows);
+        status = db_batch(db, &by_index, statements, count, rows);
     for (int i = 0; status == ST_OK && i < count; i++) {
         struct delivery *d = pieces[i]->delivery;
 

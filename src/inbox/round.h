@@ -14,7 +14,7 @@ struct piece {
     struct batch_event event;
 };
 
-/* Runs up to DB_TOGETHER_MAX pieces in their order, in which the separate ones are last; the others
+/* Runs up to DB_BATCH_MAX pieces in their order, in which the separate ones are last; the others
  * share a transaction. Marks the deliveries that it stored. Stops at the first failure, and returns
  * it; *done counts the pieces before the failed transaction. */
 enum status round_run(struct db *db, const struct db_limits *limits, struct piece *const *pieces,

@@ -4,7 +4,7 @@
 #ifndef HOOKONCE_SIGNATURE_REUSE_H
 #define HOOKONCE_SIGNATURE_REUSE_H
 
-#include "delivery.h"
+#include "inbox/delivery.h"
 #include "inbox/store_state.h"
 
 /* Does nothing for a signature without a digest (scheme.h). ST_SIG_REUSED: it came with other

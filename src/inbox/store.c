@@ -1,12 +1,11 @@
-#include "store.h"
+#include "inbox/store.h"
 
 #include "common/clock.h"
-#include "inbox/breaker.h"
-#include "plan.h"
+#include "inbox/plan.h"
+#include "inbox/store_together.h"
 #include "receipt_key.h"
 #include "signature_reuse.h"
 #include "store_list.h"
-#include "store_together.h"
 #include "tenant_schema.h"
 #include "unidentified.h"
 
@@ -161,7 +160,7 @@ enum status store(struct db *db, struct store_state *state, struct delivery *d)
         d->tries++;
         status = try_store(db, state, d);
         if (!try_again(state, d, status, deadline) ||
-            (d->breaker != NULL && !breaker_allows_retry(d->breaker, &pause)))
+            (d->limits != NULL && !d->limits->allows_retry(d->limits->self, &pause)))
             break;
         if (pause)
             clock_jitter(JITTER_LOW_MS, JITTER_HIGH_MS, deadline);

@@ -29,7 +29,7 @@ struct list_job {
     int unidentified; /* index of the first element without an id or type; -1: none */
     bool committed;   /* the receipts */
     int64_t until;    /* clock_ms at which the time for effects ends */
-    struct element window[DB_TOGETHER_MAX];
+    struct element window[DB_BATCH_MAX];
     struct receipt_stored stored[];
 };
 
@@ -113,8 +113,8 @@ static bool apply_alone(struct list_job *job, struct element *e)
 static int apply_pipelined(struct list_job *job, int count)
 {
     const struct db_limits limits = {.statement_ms = 1 + clock_left(job->until) / count};
-    struct db_statement statements[DB_TOGETHER_MAX];
-    struct db_rows *rows[DB_TOGETHER_MAX];
+    struct db_statement statements[DB_BATCH_MAX];
+    struct db_rows *rows[DB_BATCH_MAX];
     int n = 0, committed = 0;
 
     for (struct element *e = job->window; n < count && e->plan.action == PLAN_AUTO; e++, n++) {
@@ -168,7 +168,7 @@ static void apply_elements(struct list_job *job)
         if (done == 0)
             return;
         fit = (int64_t)clock_left(job->until) * done / (2 * (clock_ms() - began) + 1);
-        size = fit < 1 ? 1 : fit > DB_TOGETHER_MAX ? DB_TOGETHER_MAX : (int)fit;
+        size = fit < 1 ? 1 : fit > DB_BATCH_MAX ? DB_BATCH_MAX : (int)fit;
     }
 }
 

@@ -5,7 +5,7 @@
 
 #include "common/compiler.h"
 #include "common/status.h"
-#include "delivery.h"
+#include "inbox/delivery.h"
 #include "postgres/db.h"
 
 /* Commits all receipts in one statement; the status is that statement's. Then applies the events

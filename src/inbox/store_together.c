@@ -1,7 +1,7 @@
 /* Round trips, statements and commits are most of what a delivery costs, and after an outage many
  * deliveries come at once. If their common transaction fails, they are stored one by one, the quick
  * ones first: so a failure harms no other delivery. */
-#include "store_together.h"
+#include "inbox/store_together.h"
 
 #include "common/clock.h"
 #include "provider/field.h"
@@ -71,7 +71,7 @@ int store_together_room(struct store_state *state, const struct delivery *d)
         return 1;
     type = store_type(state, d, &plan);
     if (type == NULL || type->kind == TYPE_UNBOUND)
-        return DB_TOGETHER_MAX;
+        return DB_BATCH_MAX;
     if (is_bound(type))
         return type_history_room(type);
     return type->kind == TYPE_UNKNOWN && plan.handler != NULL ? UNTRIED_ROOM : 1;
@@ -221,13 +221,13 @@ bool store_together(struct db *db, struct store_state *state, struct delivery *c
                     int count)
 {
     struct piece *pieces = calloc((size_t)count, sizeof(*pieces));
-    struct piece *order[DB_TOGETHER_MAX] = {NULL};
+    struct piece *order[DB_BATCH_MAX] = {NULL};
     bool held = true;
     int n = 0;
 
     if (pieces == NULL)
         return true;
-    for (int i = 0; i < count && n < DB_TOGETHER_MAX; i++) {
+    for (int i = 0; i < count && n < DB_BATCH_MAX; i++) {
         if (prepare_piece(state, all[i], &pieces[i]))
             order[n++] = &pieces[i];
     }

@@ -2,7 +2,7 @@
 #ifndef HOOKONCE_TENANT_SCHEMA_H
 #define HOOKONCE_TENANT_SCHEMA_H
 
-#include "delivery.h"
+#include "inbox/delivery.h"
 #include "inbox/store_state.h"
 
 /* ST_DB_SCHEMA, with d->conf_error set: the delivery is a tenant's, and the schema is too old. */

@@ -4,9 +4,9 @@
 #include "common/clock.h"
 #include "common/confine.h"
 #include "common/log.h"
-#include "inbox/breaker.h"
-#include "inbox/worker.h"
 #include "outbox/dispatch.h"
+#include "sites/breaker.h"
+#include "worker/worker.h"
 
 /* Deliveries wait while a FastCGI process drains. */
 enum { CONNECT_MS = 1000, TIMEOUT_MAX_MS = 60000 /* of the sinks that it sends to */ };
@@ -65,7 +65,7 @@ static bool replays_spool(const struct site *site)
 
 bool drain_wanted(const struct site *site)
 {
-    return works_queues(site) || replays_spool(site) || site->alerts_asked;
+    return works_queues(site) || replays_spool(site) || site->alerts_requested;
 }
 
 void drain_site(struct site *site)
@@ -76,9 +76,9 @@ void drain_site(struct site *site)
     int64_t until;
     bool sends;
 
-    if (site->alerts_asked)
+    if (site->alerts_requested)
         alerts_run_detached(site->conf);
-    site->alerts_asked = false;
+    site->alerts_requested = false;
     if (replays_spool(site))
         spool_replay_once(site->conf, site->db);
     if (!works_queues(site))

@@ -3,7 +3,7 @@
 #ifndef HOOKONCE_DRAIN_H
 #define HOOKONCE_DRAIN_H
 
-#include "inbox/sites.h"
+#include "sites/sites.h"
 
 /* Returns whether drain_site may have work. Does not query the database. */
 bool drain_wanted(const struct site *site);

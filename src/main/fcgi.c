@@ -6,7 +6,7 @@
 #include "common/status.h"
 #include "drain.h"
 #include "http/http.h"
-#include "inbox/respond.h"
+#include "responder/respond.h"
 
 #include <malloc.h>
 
@@ -36,7 +36,7 @@ int main(void)
     struct responder *rx = responder_new();
     struct http_handler handler = {.take = responder_take,
                                    .store = responder_store,
-                                   .answer = responder_answer,
+                                   .finish = responder_finish,
                                    .has_room = responder_has_room,
                                    .joins = responder_joins,
                                    .after = drain_after,

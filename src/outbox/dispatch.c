@@ -163,7 +163,7 @@ static void dispatch_wait(const struct queue *q, int ms)
     struct flight *f = &((struct dispatcher *)q->self)->flight;
     int64_t until = clock_ms() + ms;
 
-    while (f->attempts != NULL && clock_left(until) > 0 && !stop_asked()) {
+    while (f->attempts != NULL && clock_left(until) > 0 && !stop_requested()) {
         int64_t step = clock_ms() + QUEUE_POLL_MS;
 
         flight_run(f, step, 0);

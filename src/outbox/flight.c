@@ -158,7 +158,7 @@ void flight_run(struct flight *f, int64_t until, int64_t close_at)
         struct lane *lane;
 
         if (any_in_state(f, ATTEMPT_CLAIMED))
-            offer(f, NULL, clock_ms() >= close_at || stop_asked());
+            offer(f, NULL, clock_ms() >= close_at || stop_requested());
         a = attempt_collect(f->pool, clock_left(until));
         if (a == NULL)
             return;
@@ -273,7 +273,7 @@ void flight_finish(struct flight *f, int64_t until)
         }
         if (flight_record(f) == ST_OK && !has_results(f))
             continue;
-        if ((clock_ms() >= until || stop_asked() || db_denied(f->db)) &&
+        if ((clock_ms() >= until || stop_requested() || db_denied(f->db)) &&
             clock_ms() - last_ran >= f->policy->grace_ms)
             retire(f, INT64_MAX);
         retire(f, clock_ms());

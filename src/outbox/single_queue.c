@@ -132,7 +132,7 @@ static enum status record(const struct flight *f, const struct db_rows *message,
         db_until(f->db, clock_ms() + SINK_QUEUE_MS);
         status = db_ready(f->db);
         if (status == ST_OK)
-            status = db_together(f->db, &limits, steps + first, 3 - first, rows + first);
+            status = db_batch(f->db, &limits, steps + first, 3 - first, rows + first);
     } while (status != ST_OK && clock_left(until) > 0);
     *recorded = status == ST_OK && db_rows_count(rows[1]) > 0;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)

@@ -27,7 +27,7 @@ static const char *hint(const struct conf_sink *sink, int code)
 
 /* Returns whether the receiver may have acted on the message. A refusal or 503 means no; 409 may
  * come from an earlier attempt that is still at work. */
-static bool may_have_it(const struct web_answer *answer)
+static bool may_have_it(const struct web_response *answer)
 {
     int code = answer->code;
 
@@ -35,7 +35,7 @@ static bool may_have_it(const struct web_answer *answer)
 }
 
 /* 410 stops the sink; 429, 502, 504 and Retry-After throttle it. */
-static void read_failure(struct sink_attempt *a, struct web_answer *answer)
+static void read_failure(struct sink_attempt *a, struct web_response *answer)
 {
     const struct http_attempt *http = a->state;
     struct sink_result *result = &a->result;
@@ -62,7 +62,7 @@ static void read_failure(struct sink_attempt *a, struct web_answer *answer)
 static bool http_advance(struct sink_attempt *a)
 {
     struct http_attempt *http = a->state;
-    struct web_answer *answer = web_transfer_answer(http->transfer);
+    struct web_response *answer = web_transfer_response(http->transfer);
 
     if (answer == NULL)
         return false;
@@ -86,7 +86,7 @@ static const char *http_start(struct sink_attempt *a, const struct sink_message 
                                   .body = message->len > 0 ? message->body : "",
                                   .len = message->len,
                                   .timeout_ms = a->sink->timeout_ms,
-                                  .answer_max = RESPONSE_MAX};
+                                  .response_max = RESPONSE_MAX};
 
     if (status != ST_OK)
         return status_text(status);

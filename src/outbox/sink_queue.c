@@ -19,7 +19,7 @@ enum status sink_queue_query(struct db *db, const char *sql, const struct db_par
         .statement_ms = 5000, .lock_ms = 2000, .by_index = true};
     const struct db_statement statements[] = {{plan_sql, NULL}, {sql, params}};
     struct db_rows *results[] = {NULL, NULL};
-    enum status status = db_together(db, &limits, statements, 2, results);
+    enum status status = db_batch(db, &limits, statements, 2, results);
 
     db_rows_free(results[0]);
     *rows = results[1];

@@ -275,8 +275,8 @@ static enum status transact(struct db *db, struct batch *b)
     return b->committed == b->count ? ST_OK : status;
 }
 
-enum status db_together(struct db *db, const struct db_limits *limits,
-                        const struct db_statement *statements, int count, struct db_rows **rows)
+enum status db_batch(struct db *db, const struct db_limits *limits,
+                     const struct db_statement *statements, int count, struct db_rows **rows)
 {
     struct batch b = {limits, statements, rows, count, .often = true, .shared = count};
 
@@ -306,7 +306,7 @@ enum status db_transaction(struct db *db, const struct db_limits *limits, const 
 {
     const struct db_statement one = {sql, params};
 
-    return db_together(db, limits, &one, 1, rows);
+    return db_batch(db, limits, &one, 1, rows);
 }
 
 static enum status begin_once(struct db *db, const struct db_limits *limits)

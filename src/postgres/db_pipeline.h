@@ -17,7 +17,7 @@ struct db_step {
 };
 
 /* For each transaction: BEGIN, the settings, a statement, COMMIT. */
-enum { DB_STEPS_MAX = DB_TOGETHER_MAX * 8 };
+enum { DB_STEPS_MAX = DB_BATCH_MAX * 8 };
 
 /* Runs all steps. Returns the first failure; the server skips the steps behind a failure. *commits
  * counts the confirmed COMMITs. The caller frees the steps' rows, also after a failure. */

@@ -21,7 +21,7 @@ enum {
 
 static bool time_is_up(const struct queue *q)
 {
-    return stop_asked() || clock_left(q->until_ms) == 0 ||
+    return stop_requested() || clock_left(q->until_ms) == 0 ||
            (q->observer != NULL && q->observer->interrupts(q->observer->self));
 }
 
@@ -128,21 +128,21 @@ enum status process_next(const struct queue *q, int *count)
 static enum status queue_sweep(const struct queue *q, int64_t *next)
 {
     int64_t began = clock_ms(), rest;
-    int rested = 0;
+    int dead_lettered = 0;
     enum status status = ready(q, clock_left(q->until_ms) < CLAIM_MS ? CLAIM_MS : SWEEP_MS);
 
     if (status != ST_OK)
         return status;
-    status = q->kind->sweep(q, &rested);
+    status = q->kind->sweep(q, &dead_lettered);
     rest = (clock_ms() - began) * SWEEP_PART;
     *next = clock_ms() + (rest > SWEEP_EACH_MS ? rest : SWEEP_EACH_MS);
     if (status == ST_DB_TIMEOUT) {
         log_say("timed out checking for %s to dead-letter (%s)", q->kind->name, db_error(q->db));
         return ST_OK;
     }
-    if (status == ST_OK && rested > 0)
+    if (status == ST_OK && dead_lettered > 0)
         log_say("%d %s reached the attempt limit and were dead-lettered: see hookonce review",
-                rested, q->kind->name);
+                dead_lettered, q->kind->name);
     return status;
 }
 

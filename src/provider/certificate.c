@@ -87,8 +87,8 @@ static bool is_good(const struct scheme_certificate *c, const struct buf *pem, s
 static bool fetch_certificate(const struct http_request *request, const char *url, bool plausible,
                               struct buf *pem)
 {
-    const struct web_call call = {.url = url, .timeout_ms = FETCH_MS, .answer_max = PEM_MAX};
-    struct web_answer answer = {.error = "out of memory"};
+    const struct web_call call = {.url = url, .timeout_ms = FETCH_MS, .response_max = PEM_MAX};
+    struct web_response answer = {.error = "out of memory"};
     bool may = certificate_quota_take(http_param(request, "REMOTE_ADDR"), url, plausible);
     struct web *web = may ? web_new() : NULL;
     bool got = web != NULL && web_call(web, &call, &answer) == ST_OK && answer.code == 200 &&

@@ -1,7 +1,7 @@
 #include "certificate_file.h"
 
 #include "common/digest.h"
-#include "common/folder.h"
+#include "common/runtime_dir.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -12,10 +12,10 @@ enum { PEM_MAX = 65536 };
 
 int certificate_open(const char *name, int flags)
 {
-    char path[FOLDER_MAX];
+    char path[RUNTIME_DIR_MAX];
     size_t len;
 
-    if (!folder_own(path))
+    if (!runtime_dir_make(path))
         return -1;
     len = strlen(path);
     snprintf(path + len, sizeof(path) - len, "/%s", name);

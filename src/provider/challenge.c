@@ -52,7 +52,7 @@ static bool is_signed(const struct scheme *scheme, const struct http_request *re
     return there;
 }
 
-bool challenge_asked(const struct scheme *scheme, const struct http_request *request)
+bool challenge_requested(const struct scheme *scheme, const struct http_request *request)
 {
     const char *method = http_param(request, "REQUEST_METHOD");
     bool get = method != NULL && strcmp(method, "POST") != 0;
@@ -68,8 +68,9 @@ bool challenge_signed(const struct scheme *scheme, const struct http_request *re
                       struct jsondoc *json, const char *type)
 {
     /* Outside the body, the value could accompany an ordinary event: only the type tells. */
-    bool eligible = scheme->question == NULL ? place_of(scheme->challenge, "body:") != NULL
-                                             : type != NULL && strcmp(scheme->question, type) == 0;
+    bool eligible = scheme->challenge_type == NULL
+                        ? place_of(scheme->challenge, "body:") != NULL
+                        : type != NULL && strcmp(scheme->challenge_type, type) == 0;
 
     return eligible && scheme->challenge != NULL && json != NULL &&
            has_challenge(scheme, request, json);
@@ -119,13 +120,13 @@ static enum status add_mac(const struct scheme_policy *policy, const struct buf 
     return status;
 }
 
-/* Writes the scheme's challenge_answer, with {challenge} and {hmac} filled in. */
+/* Writes the scheme's challenge_response, with {challenge} and {hmac} filled in. */
 static enum status write_answer(const struct scheme_policy *policy, const struct buf *value,
                                 struct http_reply *reply)
 {
-    const char *text = policy->scheme->challenge_answer;
+    const char *text = policy->scheme->challenge_response;
     bool json = text[0] == '{' && place_of(text, value_part) == NULL;
-    struct buf *out = &reply->answer;
+    struct buf *out = &reply->body;
     enum status status = ST_OK;
 
     reply->plain = !json;
@@ -154,22 +155,23 @@ static enum status echo(const struct scheme *scheme, const struct buf *value,
     const char *member = place_of(scheme->challenge, "body:");
 
     if (header != NULL) {
-        buf_format(&reply->answer, "%s: %s\r\n", header, value->data);
-        reply->header = reply->answer.data;
+        buf_format(&reply->body, "%s: %s\r\n", header, value->data);
+        reply->header = reply->body.data;
     } else if (member != NULL) {
-        buf_format(&reply->answer, "{\"%s\":\"",
+        buf_format(&reply->body, "{\"%s\":\"",
                    strrchr(member, '.') == NULL ? member : strrchr(member, '.') + 1);
-        add_json(value->data, value->len, &reply->answer);
-        buf_text(&reply->answer, "\"}\n");
+        add_json(value->data, value->len, &reply->body);
+        buf_text(&reply->body, "\"}\n");
     } else {
-        buf_add(&reply->answer, value->data, value->len);
+        buf_add(&reply->body, value->data, value->len);
         reply->plain = true;
     }
-    return buf_status(&reply->answer, ST_TOO_LARGE);
+    return buf_status(&reply->body, ST_TOO_LARGE);
 }
 
-enum status challenge_answer(const struct scheme_policy *policy, const struct http_request *request,
-                             struct jsondoc *json, struct http_reply *reply)
+enum status challenge_response(const struct scheme_policy *policy,
+                               const struct http_request *request, struct jsondoc *json,
+                               struct http_reply *reply)
 {
     const struct scheme *scheme = policy->scheme;
     enum status status = json == NULL ? check_token(policy, request) : ST_OK;
@@ -182,13 +184,13 @@ enum status challenge_answer(const struct scheme_policy *policy, const struct ht
         return ST_OK; /* an unsigned ping has nothing to echo */
     if (!read_challenge(scheme, request, json, &value)) {
         status = ST_NOMEM; /* the challenge was there when the question was recognised */
-    } else if (scheme->challenge_answer == NULL) {
+    } else if (scheme->challenge_response == NULL) {
         status = echo(scheme, &value, reply);
     } else {
         status = write_answer(policy, &value, reply);
     }
-    if (reply->header == NULL && reply->answer.data != NULL)
-        reply->text = reply->answer.data;
+    if (reply->header == NULL && reply->body.data != NULL)
+        reply->text = reply->body.data;
     buf_release(&value);
     return status;
 }

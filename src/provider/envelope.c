@@ -77,7 +77,7 @@ static enum field add_place(const struct reader *r, const char *where, struct bu
     const char *text = place_of(where, "is:");
 
     if (strcmp(where, "digest") == 0) {
-        add_digest(r->event->came, r->event->came_len, digest_len(DIGEST_SHA256), out);
+        add_digest(r->event->received, r->event->received_len, digest_len(DIGEST_SHA256), out);
         return FIELD_OK;
     }
     if (strcmp(where, "content") == 0)
@@ -164,7 +164,7 @@ static bool make_unique(const struct event *event, bool and_type, bool and_body,
         buf_format(id, ":%s", event->type);
     if (and_body) {
         buf_text(id, ":");
-        add_digest(event->came, event->came_len, SHORT_DIGEST, id);
+        add_digest(event->received, event->received_len, SHORT_DIGEST, id);
     }
     return !buf_failed(id) && id->len <= EVENT_NAME_MAX;
 }

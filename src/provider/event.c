@@ -86,8 +86,8 @@ static enum status read_body(const struct verified *verified, struct event *even
 
     event_prepare(event);
     status = payload_read(verified, p);
-    event->came = p->format == PAYLOAD_MULTIPART ? p->fields.data : verified_body(verified);
-    event->came_len = p->format == PAYLOAD_MULTIPART ? p->fields.len : verified_len(verified);
+    event->received = p->format == PAYLOAD_MULTIPART ? p->fields.data : verified_body(verified);
+    event->received_len = p->format == PAYLOAD_MULTIPART ? p->fields.len : verified_len(verified);
     return status;
 }
 
@@ -152,8 +152,8 @@ enum status event_element(const struct verified *verified, const struct event *w
     if (whole->delivery[0] != '\0')
         snprintf(event->delivery, sizeof(event->delivery), "%.32s-%td", whole->delivery,
                  value - whole->payload.exact);
-    event->came = unconverted != NULL ? p->unconverted.data : p->digested;
-    event->came_len = strlen(event->came);
+    event->received = unconverted != NULL ? p->unconverted.data : p->digested;
+    event->received_len = strlen(event->received);
     return read_event(verified, ENVELOPE_ELEMENT, event);
 }
 
@@ -164,8 +164,8 @@ enum status event_replace(const struct verified *verified, const char *json, str
 
     event_release(event);
     event_prepare(event);
-    event->came = verified_body(verified);
-    event->came_len = verified_len(verified);
+    event->received = verified_body(verified);
+    event->received_len = verified_len(verified);
     status = payload_element(verified, &whole, json, &event->payload);
     if (status == ST_OK)
         status = name_delivery(event);

@@ -85,10 +85,10 @@ static enum status with_object(const struct protocol_delivery *d, const char *id
 
 /* answer->code stays 0 if there is no response. */
 static void request_object(const struct scheme_policy *policy, const struct resource *resource,
-                           const char *id, struct web_answer *answer)
+                           const char *id, struct web_response *answer)
 {
     const char *api = policy->api != NULL ? policy->api : "https://api.mollie.com";
-    struct web_call call = {.timeout_ms = FETCH_MS, .answer_max = OBJECT_MAX};
+    struct web_call call = {.timeout_ms = FETCH_MS, .response_max = OBJECT_MAX};
     struct web *web = web_new();
     struct buf url, headers;
 
@@ -113,7 +113,7 @@ static bool is_object(const struct buf *body, const char *id)
     return place_of(place_of(place_of(jsonpath_find(body->data, "id"), "\""), id), "\"") != NULL;
 }
 
-static enum status fetch_failed(const struct web_answer *answer, char *error)
+static enum status fetch_failed(const struct web_response *answer, char *error)
 {
     if (answer->code == 0)
         snprintf(error, PROTOCOL_ERROR_MAX, "no response from Mollie's API: %s", answer->error);
@@ -139,7 +139,7 @@ static void write_now(char text[TIME_MAX])
 static enum status fetch_object(const struct protocol_delivery *d, const struct resource *resource,
                                 const char *id)
 {
-    struct web_answer answer = {.error = "out of memory"};
+    struct web_response answer = {.error = "out of memory"};
     char fetched_at[TIME_MAX];
     enum status status;
 

@@ -242,7 +242,7 @@ static const struct scheme table[] = {
         .type = {{.where = "body:event.type"}, {.where = "body:type"}, {.where = "body:command"}},
         .form = FORM_EITHER,
         .ping = "ssl_check",
-        .question = "url_verification",
+        .challenge_type = "url_verification",
         .challenge = "body:challenge",
         .reply = REPLY_EMPTY,
     },

@@ -82,8 +82,9 @@ static bool is_on_topic_host(const struct protocol_delivery *d, const char *url)
 
 static bool visit(const char *url)
 {
-    const struct web_call call = {.url = url, .timeout_ms = CONFIRM_MS, .answer_max = RESPONSE_MAX};
-    struct web_answer answer = {.error = "out of memory"};
+    const struct web_call call = {
+        .url = url, .timeout_ms = CONFIRM_MS, .response_max = RESPONSE_MAX};
+    struct web_response answer = {.error = "out of memory"};
     struct web *web = web_new();
 
     if (web == NULL || web_call(web, &call, &answer) != ST_OK)

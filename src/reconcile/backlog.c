@@ -82,7 +82,7 @@ static enum status deliver_batch(struct reconcile *r, FILE *file,
         status = read_at(r, file, entries[i].offset, &events[i], sizeof(events[i]));
     if (status == ST_OK)
         status = reconcile_compare(r, events, count);
-    for (int i = 0; i < count && status == ST_OK && !stop_asked(); i++) {
+    for (int i = 0; i < count && status == ST_OK && !stop_requested(); i++) {
         if (events[i].state == EVENT_MISSING)
             status = deliver_entry(r, file, &entries[i], events[i]);
     }
@@ -97,7 +97,7 @@ enum status backlog_deliver(struct reconcile *r, struct backlog *b)
 
     if (count > 0)
         qsort(entries, count, sizeof(*entries), oldest_first);
-    for (size_t i = 0; i < count && status == ST_OK && !stop_asked(); i += BATCH)
+    for (size_t i = 0; i < count && status == ST_OK && !stop_requested(); i += BATCH)
         status =
             deliver_batch(r, b->file, &entries[i], count - i < BATCH ? (int)(count - i) : BATCH);
     return status;

@@ -68,7 +68,7 @@ struct list_walk {
 enum status list_walk(struct list_walk *walk) MUST_CHECK;
 /* Requests a JSON object; body NULL: by GET. The caller releases answer->body. */
 enum status list_request(struct reconcile *r, const char *url, const char *body,
-                         struct web_answer *answer) MUST_CHECK;
+                         struct web_response *answer) MUST_CHECK;
 /* Returns the value at a path; NULL if there is none, or json or path is NULL. */
 const char *list_find(const char *json, const char *path);
 /* Returns an array's first element; NULL if there is none, or the value is no array. */

@@ -77,7 +77,7 @@ static enum status compare_batch(struct reconcile *r, struct scan *scan)
             continue;
         status = reconcile_check_version(r, event);
         if (r->dry_run)
-            r->tell(r->to, event->id, event->type, "missing");
+            r->report(r->to, event->id, event->type, "missing");
         else if (status == ST_OK)
             status = backlog_add(r, &scan->backlog, event, scan->times[i]);
     }
@@ -90,7 +90,7 @@ static enum status report_unreadable(struct reconcile *r, const char *id)
 {
     r->found++;
     r->failed++;
-    r->tell(r->to, id[0] == '\0' ? "-" : id, EVENT_TYPE_UNKNOWN, "unreadable");
+    r->report(r->to, id[0] == '\0' ? "-" : id, EVENT_TYPE_UNKNOWN, "unreadable");
     return ST_OK;
 }
 
@@ -133,7 +133,7 @@ static enum status recover_events(struct reconcile *r, struct scan *scan)
     status = list_walk(&walk);
     if (status == ST_OK)
         status = compare_batch(r, scan);
-    if (status == ST_OK && !stop_asked())
+    if (status == ST_OK && !stop_requested())
         status = list_check_enabled(r);
     return status == ST_OK ? backlog_deliver(r, &scan->backlog) : status;
 }

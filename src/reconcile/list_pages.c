@@ -75,7 +75,7 @@ static enum status not_a_list(struct reconcile *r)
 }
 
 enum status list_request(struct reconcile *r, const char *url, const char *body,
-                         struct web_answer *answer)
+                         struct web_response *answer)
 {
     enum status status = reconcile_request(r, url, r->provider->list->headers, body, answer);
 
@@ -126,7 +126,7 @@ static void write_body(const struct pager *p, struct buf *body)
     buf_text(body, "}");
 }
 
-static enum status fetch_page(struct pager *p, struct web_answer *answer)
+static enum status fetch_page(struct pager *p, struct web_response *answer)
 {
     enum status status = ST_NOMEM;
     struct buf url, body;
@@ -235,8 +235,8 @@ enum status list_walk(struct list_walk *walk)
     struct pager p = {.walk = walk, .budget = IDLE_PAGES};
     enum status status = ST_OK;
 
-    while (status == ST_OK && !p.ended && !stop_asked()) {
-        struct web_answer answer = {.code = 0};
+    while (status == ST_OK && !p.ended && !stop_requested()) {
+        struct web_response answer = {.code = 0};
 
         status = fetch_page(&p, &answer);
         if (status == ST_OK)

@@ -32,7 +32,7 @@ static void match_secret(const struct reconcile *r, const char *json, enum match
 
 static enum status match_detail(struct reconcile *r, const char *id, enum match *match)
 {
-    struct web_answer answer = {.code = 0};
+    struct web_response answer = {.code = 0};
     struct buf url;
     enum status status;
 

@@ -10,13 +10,13 @@
 /* Reports the events that were left out, and the option that fetches them. */
 static void say_left_out(const struct reconcile *r)
 {
-    if (r->doubtful > 0)
-        reconcile_say(r,
-                      "%" PRId64
-                      " missing events may belong to another endpoint or program and were not "
-                      "fetched, such as %s: if they are this endpoint's, %s %dd %s %s",
-                      r->doubtful, r->doubted, ADVICE("add --since", "on its page, fetch since"),
-                      reconcile_days(r->since), ADVICE("--type", "with type"), r->doubted);
+    if (r->ambiguous > 0)
+        reconcile_say(
+            r,
+            "%" PRId64 " missing events may belong to another endpoint or program and were not "
+            "fetched, such as %s: if they are this endpoint's, %s %dd %s %s",
+            r->ambiguous, r->ambiguous_type, ADVICE("add --since", "on its page, fetch since"),
+            reconcile_days(r->since), ADVICE("--type", "with type"), r->ambiguous_type);
     if (r->unhandled > 0)
         reconcile_say(r, "%" PRId64 " missing events have no handler and were not fetched%s",
                       r->unhandled, ADVICE(": add --all", ""));
@@ -35,7 +35,7 @@ static enum status run_provider(struct reconcile *r)
         status = reconcile_record(r);
     say_left_out(r);
     reconcile_sent_free(r->sent);
-    reconcile_came_free(r->came);
+    reconcile_seen_types_free(r->seen_types);
     responder_free(r->responder);
     web_free(r->web);
     buf_wipe(&r->credential);

@@ -69,27 +69,27 @@ void reconcile_wait(struct reconcile *r, int ms)
     int64_t until = clock_ms() + ms;
     int left;
 
-    while ((left = clock_left(until)) > 0 && !stop_asked()) {
+    while ((left = clock_left(until)) > 0 && !stop_requested()) {
         r->progress(r->to, r);
         (void)!stop_wait(-1, left < 1000 ? left : 1000);
     }
 }
 
 /* Returns whether the provider limits requests. GitHub says so in some texts alone. */
-static bool is_limited(const struct web_answer *answer)
+static bool is_limited(const struct web_response *answer)
 {
     return answer->limited || (answer->code == 403 && answer->body.data != NULL &&
                                strstr(answer->body.data, "rate limit") != NULL);
 }
 
 /* Returns whether the same question may be answered later. */
-static bool may_pass(const struct web_answer *answer)
+static bool may_pass(const struct web_response *answer)
 {
     return is_limited(answer) || answer->code >= 500 || answer->code == 0 ||
            (answer->code < 300 && !answer->whole);
 }
 
-bool reconcile_refused(const struct web_answer *answer)
+bool reconcile_refused(const struct web_response *answer)
 {
     return answer->code == 401 || may_pass(answer);
 }
@@ -105,7 +105,7 @@ static bool quotes_key(const struct reconcile *r, const char *text)
 
 /* Copies the provider's own words, such as the name of a right that the key lacks, unless the words
  * quote the key. */
-static void copy_words(const struct reconcile *r, const struct web_answer *answer,
+static void copy_words(const struct reconcile *r, const struct web_response *answer,
                        char words[WORDS_MAX + 8])
 {
     static const char *const paths[] = {"error.message", "message", "error.detail",
@@ -127,7 +127,7 @@ static void copy_words(const struct reconcile *r, const struct web_answer *answe
 }
 
 /* Returns ST_OK for a whole answer; otherwise r->error says what is wrong. */
-static enum status judge_refusal(struct reconcile *r, const struct web_answer *answer)
+static enum status judge_refusal(struct reconcile *r, const struct web_response *answer)
 {
     char words[WORDS_MAX + 8], until[RECONCILE_TIME_MAX];
 
@@ -152,7 +152,7 @@ static enum status judge_refusal(struct reconcile *r, const struct web_answer *a
 }
 
 /* Waits before the next try. Returns false after a stop, or when the wait would be too long. */
-static bool wait_for_turn(struct reconcile *r, const struct web_answer *answer, int patience)
+static bool wait_for_turn(struct reconcile *r, const struct web_response *answer, int patience)
 {
     char until[RECONCILE_TIME_MAX];
     int wait = is_limited(answer) && answer->retry_after == 0 ? patience * r->provider->patience
@@ -169,23 +169,23 @@ static bool wait_for_turn(struct reconcile *r, const struct web_answer *answer, 
                       reconcile_write_time(r->waits_until, until));
     reconcile_wait(r, wait * 1000);
     r->waits_until = 0;
-    return !stop_asked();
+    return !stop_requested();
 }
 
-enum status reconcile_call(struct reconcile *r, struct web_call call, struct web_answer *answer)
+enum status reconcile_call(struct reconcile *r, struct web_call call, struct web_response *answer)
 {
     enum status status = ST_OK;
 
     call.len = call.body == NULL ? 0 : strlen(call.body);
     call.timeout_ms = CALL_MS;
-    call.answer_max = ANSWER_MAX;
+    call.response_max = ANSWER_MAX;
     call.stoppable = true;
     for (int try = 1; status == ST_OK; try++) {
         status = web_call(r->web, &call, answer);
         if (status == ST_NOMEM)
             break;
         status = judge_refusal(r, answer);
-        if (status == ST_OK || !may_pass(answer) || try == TRIES || stop_asked() ||
+        if (status == ST_OK || !may_pass(answer) || try == TRIES || stop_requested() ||
             !wait_for_turn(r, answer, 1 << (try - 1)))
             break;
         buf_release(&answer->body);

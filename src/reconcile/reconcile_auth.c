@@ -11,7 +11,7 @@
 enum { TOKEN_MAX = 8000, HEADERS_MAX = 16384 };
 
 static enum status send_as(struct reconcile *r, const char *scheme, struct web_call call,
-                           struct web_answer *answer)
+                           struct web_response *answer)
 {
     struct buf lines;
     enum status status;
@@ -52,7 +52,7 @@ static enum status fetch_token(struct reconcile *r)
 {
     struct web_call call = {.headers = "Content-Type: application/x-www-form-urlencoded\n",
                             .body = "grant_type=client_credentials"};
-    struct web_answer answer = {.code = 0};
+    struct web_response answer = {.code = 0};
     struct buf url;
     enum status status;
 
@@ -71,7 +71,7 @@ static enum status fetch_token(struct reconcile *r)
 }
 
 enum status reconcile_request(struct reconcile *r, const char *url, const char *headers,
-                              const char *body, struct web_answer *answer)
+                              const char *body, struct web_response *answer)
 {
     const struct web_call call = {.url = url, .headers = headers, .body = body};
     bool exchanges = r->provider->token_path != NULL;
@@ -88,7 +88,7 @@ enum status reconcile_request(struct reconcile *r, const char *url, const char *
 }
 
 enum status reconcile_ask(struct reconcile *r, const char *url, const char *headers, bool post,
-                          struct web_answer *answer)
+                          struct web_response *answer)
 {
     return reconcile_request(r, url, headers, post ? "" : NULL, answer);
 }

@@ -64,7 +64,7 @@ void reconcile_deliver(struct reconcile *r, const struct provider_event *event)
         r->failed++;
         (void)!write(STDERR_FILENO, line, strlen(line));
     }
-    r->tell(r->to, event->id, event->type,
-            reply.status == ST_OK ? reply.outcome : status_word(reply.status));
-    buf_release(&reply.answer);
+    r->report(r->to, event->id, event->type,
+              reply.status == ST_OK ? reply.outcome : status_word(reply.status));
+    buf_release(&reply.body);
 }

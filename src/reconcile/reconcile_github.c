@@ -114,7 +114,7 @@ static bool next_page(const char *link, struct buf *url)
 static enum status github_look(struct reconcile *r, struct missing_events *m)
 {
     struct provider_event events[PAGE];
-    struct web_answer answer = {.code = 0};
+    struct web_response answer = {.code = 0};
     struct json_object *list, *visited = NULL;
     struct buf url;
     enum status status = ST_OK;
@@ -122,7 +122,7 @@ static enum status github_look(struct reconcile *r, struct missing_events *m)
 
     buf_init(&url, 4096);
     buf_format(&url, "%s/deliveries?per_page=%d", r->api, PAGE);
-    while (status == ST_OK && more && !past && !stop_asked()) {
+    while (status == ST_OK && more && !past && !stop_requested()) {
         status = reconcile_ask(r, url.data, headers, false, &answer);
         if (status == ST_OK) {
             list = json_tokener_parse(answer.body.data == NULL ? "" : answer.body.data);
@@ -149,7 +149,7 @@ static enum status github_look(struct reconcile *r, struct missing_events *m)
 /* Has one event sent again. Returns ST_OK unless GitHub would refuse the rest too. */
 static enum status send_again(struct reconcile *r, const struct provider_event *event)
 {
-    struct web_answer answer = {.code = 0};
+    struct web_response answer = {.code = 0};
     struct buf url;
     enum status status;
 
@@ -158,7 +158,7 @@ static enum status send_again(struct reconcile *r, const struct provider_event *
     status = buf_failed(&url) ? ST_NOMEM : reconcile_ask(r, url.data, headers, true, &answer);
     r->done += status == ST_OK;
     r->failed += status != ST_OK;
-    r->tell(r->to, event->id, event->type, status == ST_OK ? "asked for" : r->error);
+    r->report(r->to, event->id, event->type, status == ST_OK ? "asked for" : r->error);
     if (status == ST_REFUSED && answer.code != 403 && !reconcile_refused(&answer))
         status = ST_OK; /* GitHub has forgotten this delivery */
     buf_release(&answer.body);
@@ -171,9 +171,9 @@ static enum status github_send(struct reconcile *r, const struct missing_events 
 {
     enum status status = ST_OK;
 
-    for (int i = m->count - 1; status == ST_OK && i >= 0 && !stop_asked(); i--) {
+    for (int i = m->count - 1; status == ST_OK && i >= 0 && !stop_requested(); i--) {
         if (r->dry_run) {
-            r->tell(r->to, m->events[i].id, m->events[i].type, "missing");
+            r->report(r->to, m->events[i].id, m->events[i].type, "missing");
             continue;
         }
         status = send_again(r, &m->events[i]);

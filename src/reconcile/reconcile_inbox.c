@@ -32,7 +32,7 @@ void reconcile_bind(const struct reconcile *r, struct db_params *params)
 
 /* The event types that came to an endpoint for the endpoint's own account, and when first, from 30
  * days before r->since on. */
-struct reconcile_came {
+struct reconcile_seen_types {
     struct db_rows *rows;
     int count;
 };
@@ -51,27 +51,27 @@ static enum status read_came(struct reconcile *r)
     struct db_rows *rows = NULL;
     enum status status;
 
-    if (r->came != NULL)
+    if (r->seen_types != NULL)
         return ST_OK;
     reconcile_bind(r, &params);
     db_int(&params, r->since);
     status = reconcile_query(r, came_sql, &params, &rows);
     if (status != ST_OK)
         return status;
-    r->came = malloc(sizeof(*r->came));
-    if (r->came == NULL) {
+    r->seen_types = malloc(sizeof(*r->seen_types));
+    if (r->seen_types == NULL) {
         db_rows_free(rows);
         return reconcile_fail(r, ST_NOMEM, "out of memory");
     }
-    *r->came = (struct reconcile_came){rows, db_rows_count(rows)};
+    *r->seen_types = (struct reconcile_seen_types){rows, db_rows_count(rows)};
     return ST_OK;
 }
 
-void reconcile_came_free(struct reconcile_came *came)
+void reconcile_seen_types_free(struct reconcile_seen_types *seen_types)
 {
-    if (came != NULL)
-        db_rows_free(came->rows);
-    free(came);
+    if (seen_types != NULL)
+        db_rows_free(seen_types->rows);
+    free(seen_types);
 }
 
 enum status reconcile_had_thin(struct reconcile *r, bool *had)
@@ -79,8 +79,8 @@ enum status reconcile_had_thin(struct reconcile *r, bool *had)
     enum status status = read_came(r);
 
     *had = false;
-    for (int i = 0; status == ST_OK && i < r->came->count; i++)
-        *had = *had || reconcile_thin(db_value(r->came->rows, i, 0));
+    for (int i = 0; status == ST_OK && i < r->seen_types->count; i++)
+        *had = *had || reconcile_thin(db_value(r->seen_types->rows, i, 0));
     return status;
 }
 
@@ -88,9 +88,9 @@ enum status reconcile_had_thin(struct reconcile *r, bool *had)
  * time. */
 static bool came_before(const struct reconcile *r, const struct provider_event *event)
 {
-    const struct db_rows *rows = r->came->rows;
+    const struct db_rows *rows = r->seen_types->rows;
 
-    for (int i = 0; i < r->came->count; i++) {
+    for (int i = 0; i < r->seen_types->count; i++) {
         if (strcmp(db_value(rows, i, 0), event->type) == 0 &&
             (int)db_number(rows, i, 1) == event->livemode)
             return r->since_given || db_number(rows, i, 2) <= event->created;
@@ -164,7 +164,7 @@ static enum status judge_missing(struct reconcile *r, struct provider_event *eve
         return ST_OK;
     status = read_came(r);
     if (status == ST_OK && !came_before(r, event))
-        event->state = EVENT_DOUBTFUL;
+        event->state = EVENT_AMBIGUOUS;
     return status;
 }
 
@@ -206,8 +206,8 @@ void reconcile_count(struct reconcile *r, const struct provider_event *event)
     r->found++;
     r->missing += event->state == EVENT_MISSING;
     r->unhandled += event->state == EVENT_UNHANDLED;
-    if (event->state == EVENT_DOUBTFUL && r->doubtful++ == 0)
-        snprintf(r->doubted, sizeof(r->doubted), "%s", event->type);
+    if (event->state == EVENT_AMBIGUOUS && r->ambiguous++ == 0)
+        snprintf(r->ambiguous_type, sizeof(r->ambiguous_type), "%s", event->type);
 }
 
 /* Finds the most frequent API version among the endpoint's newest receipts: $1 provider, $2

@@ -6,7 +6,7 @@
 #include "common/jsontext.h"
 #include "common/stop.h"
 #include "inbox/apply.h"
-#include "inbox/worker.h"
+#include "worker/worker.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -90,7 +90,7 @@ static enum status fetch_object(struct reconcile *r, const struct db_rows *rows,
 {
     const char *id = db_value(rows, i, 0), *path = db_value(rows, i, 2);
     const char *context = db_value(rows, i, 3);
-    struct web_answer answer = {.code = 0};
+    struct web_response answer = {.code = 0};
     struct buf url, headers;
     enum status status;
 
@@ -107,7 +107,7 @@ static enum status fetch_object(struct reconcile *r, const struct db_rows *rows,
         status = store_object(r, id, &answer.body);
     r->done += status == ST_OK;
     r->failed += status != ST_OK;
-    r->tell(r->to, id, db_value(rows, i, 1), status == ST_OK ? "fetched" : r->error);
+    r->report(r->to, id, db_value(rows, i, 1), status == ST_OK ? "fetched" : r->error);
     if (status == ST_REFUSED && !reconcile_refused(&answer))
         status = ST_OK;
     buf_release(&answer.body);
@@ -133,7 +133,7 @@ enum status reconcile_objects(struct reconcile *r)
         status = db_query(r->db, wanting_sql, &params, &rows);
     if (status != ST_OK)
         return reconcile_fail(r, status, "%s", db_error(r->db));
-    for (int i = 0; status == ST_OK && i < db_rows_count(rows) && !stop_asked(); i++)
+    for (int i = 0; status == ST_OK && i < db_rows_count(rows) && !stop_requested(); i++)
         status = fetch_object(r, rows, i);
     if (status == ST_OK && db_rows_count(rows) > 0) {
         queue = worker_queue(&worker, &claim_policy_default, r->db);

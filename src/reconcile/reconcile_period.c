@@ -162,12 +162,12 @@ enum status reconcile_record(struct reconcile *r)
 {
     int64_t listed = reconcile_oldest_listed(r), now = clock_wall();
     int64_t from = r->since > listed ? r->since : listed, until = r->until < now ? r->until : now;
-    bool partial = r->dry_run || r->type != NULL || r->unlisted || stop_asked();
+    bool partial = r->dry_run || r->type != NULL || r->unlisted || stop_requested();
     struct db_params params = {0};
     struct db_rows *rows = NULL;
     enum status status;
 
-    if (!r->records || partial || r->failed > 0 || r->doubtful > 0 || from > until)
+    if (!r->records || partial || r->failed > 0 || r->ambiguous > 0 || from > until)
         return ST_OK;
     reconcile_bind(r, &params);
     db_int(&params, from);

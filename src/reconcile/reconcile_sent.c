@@ -123,7 +123,7 @@ static enum status keep_destinations(struct reconcile *r, struct json_object *li
 
 enum status reconcile_sent_read(struct reconcile *r)
 {
-    struct web_answer answer = {.code = 0};
+    struct web_response answer = {.code = 0};
     struct json_object *json = NULL;
     struct buf url;
     enum status status;

@@ -18,7 +18,7 @@
 enum { PAGE = 100 };
 
 struct page {
-    struct web_answer answer;
+    struct web_response answer;
     struct provider_event events[PAGE];
     int count;
     struct buf next; /* the next page's path and query, empty behind the last */
@@ -156,7 +156,7 @@ static int count_page(struct reconcile *r, const struct page *page, enum status 
         missing++;
         *status = reconcile_check_version(r, event);
         if (r->dry_run)
-            r->tell(r->to, event->id, event->type, "missing");
+            r->report(r->to, event->id, event->type, "missing");
     }
     r->progress(r->to, r);
     return missing;
@@ -173,7 +173,7 @@ static enum status stripe_look(struct reconcile *r, const char *first, struct pa
 
     buf_init(&path, 65536);
     buf_text(&path, first);
-    while (status == ST_OK && more && !stop_asked()) {
+    while (status == ST_OK && more && !stop_requested()) {
         status = buf_failed(&path) ? ST_NOMEM : get_page(r, first, path.data, page);
         if (status == ST_OK && count_page(r, page, &status) > 0 && !mark_page(marks, path.data))
             status = ST_NOMEM;
@@ -195,9 +195,9 @@ static enum status apply(struct reconcile *r, const char *first, struct page *pa
 {
     enum status status = ST_OK;
 
-    for (int m = marks->count - 1; m >= 0 && status == ST_OK && !stop_asked(); m--) {
+    for (int m = marks->count - 1; m >= 0 && status == ST_OK && !stop_requested(); m--) {
         status = get_page(r, first, marks->path[m], page);
-        for (int i = page->count - 1; i >= 0 && status == ST_OK && !stop_asked(); i--) {
+        for (int i = page->count - 1; i >= 0 && status == ST_OK && !stop_requested(); i--) {
             if (page->events[i].state != EVENT_MISSING)
                 continue;
             reconcile_deliver(r, &page->events[i]);
@@ -278,14 +278,14 @@ static enum status work_lists(struct reconcile *r)
         status = work_snapshots(r);
     if (status == ST_OK)
         status = wants_thin(r, &thin);
-    return status == ST_OK && thin && !stop_asked() ? work_thin(r) : status;
+    return status == ST_OK && thin && !stop_requested() ? work_thin(r) : status;
 }
 
 enum status reconcile_stripe(struct reconcile *r)
 {
     enum status status = work_lists(r);
 
-    if (status == ST_OK && !r->dry_run && !stop_asked())
+    if (status == ST_OK && !r->dry_run && !stop_requested())
         status = reconcile_objects(r);
     return status;
 }

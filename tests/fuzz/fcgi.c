@@ -19,7 +19,7 @@ void stop_install(void)
 {
 }
 
-bool stop_asked(void)
+bool stop_requested(void)
 {
     return served;
 }
@@ -36,7 +36,7 @@ static void *take(void *self UNUSED, struct http_request *request, struct http_r
     uint64_t length;
 
     reply->status = http_length(request, &length);
-    buf_init(&reply->answer, 100);
+    buf_init(&reply->body, 100);
     buf_init(&body, 1 << 20);
     if (reply->status == ST_OK)
         reply->status = http_body(request, length, 1 << 16, &body);

@@ -2,9 +2,9 @@
  * line, and what is answered 200 is in the database. "SIGN" among the variables has it signed. */
 #include "common/clock.h"
 #include "common/log.h"
-#include "inbox/respond.h"
 #include "input.h"
 #include "postgres/db.h"
+#include "responder/respond.h"
 
 #include <json-c/json_tokener.h>
 #include <stdio.h>
@@ -108,7 +108,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     in.request.param = param;
     responder_handle(rx, &in.request, &reply);
     check_answer(&reply);
-    buf_release(&reply.answer);
+    buf_release(&reply.body);
     input_close(&in);
     return 0;
 }

@@ -31,9 +31,9 @@ static void describe(size_t shape, struct scheme *s)
     }
     s->form_field = shape == 5 ? "data" : NULL;
     s->challenge = shape == 6 ? "header:X-Ask" : shape == 7 ? "body:ask" : "query:hub.challenge";
-    s->challenge_answer = shape == 7   ? "{\"a\":\"{challenge}\",\"b\":\"{hmac}\"}"
-                          : shape == 8 ? "<{challenge}>"
-                                       : NULL;
+    s->challenge_response = shape == 7   ? "{\"a\":\"{challenge}\",\"b\":\"{hmac}\"}"
+                            : shape == 8 ? "<{challenge}>"
+                                         : NULL;
     s->algorithm = shape == 8 ? ALGORITHM_ECDSA : ALGORITHM_HMAC;
 }
 
@@ -43,14 +43,14 @@ static void ask(const struct scheme_policy *policy, struct input *in, struct jso
     struct http_reply reply = {.outcome = "ignored"};
     struct buf whole;
 
-    buf_init(&reply.answer, 65536);
+    buf_init(&reply.body, 65536);
     buf_init(&whole, 131072);
-    reply.status = challenge_answer(policy, &in->request, json, &reply);
+    reply.status = challenge_response(policy, &in->request, json, &reply);
     MUST(reply.status != ST_INTERNAL && reply.status != ST_NOMEM);
     http_format(&reply, &whole);
     MUST(!buf_failed(&whole) && strstr(whole.data, "text/xml") == NULL);
     MUST(reply.header == NULL || strcspn(reply.header, "\r\n") + 2 == strlen(reply.header));
-    buf_release(&reply.answer);
+    buf_release(&reply.body);
     buf_release(&whole);
 }
 
@@ -103,7 +103,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     describe(size == 0 ? 0 : data[0] % SHAPES, &scheme);
     MUST(scheme_secret(&policy, scheme.algorithm == ALGORITHM_HMAC ? "secret" : key) == NULL);
     input_open(&in, size == 0 ? data : data + 1, size == 0 ? 0 : size - 1);
-    if (challenge_asked(&scheme, &in.request))
+    if (challenge_requested(&scheme, &in.request))
         ask(&policy, &in, NULL);
     verify(&policy, &in, false);
     if (scheme_can_sign(&policy) && input_sign(&in, &policy, NOW))

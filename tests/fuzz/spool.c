@@ -1,5 +1,5 @@
 /* A spool file, as it is and with a valid checksum. What parses must survive a round trip. */
-#include "inbox/spool_record.h"
+#include "spool/spool_record.h"
 
 #include "common/digest.h"
 #include "input.h"

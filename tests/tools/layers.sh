@@ -23,6 +23,20 @@ grep -rHo --include='*.[ch]' '^#include "[a-z]*/[^"]*"' src include | awk -F '"'
     }
     END { exit bad }'
 
+# The linker would silently take the first of two statements with one name, and ignore an unused one.
+nm "$archive" | awk '
+    $NF ~ /_sql$/ && $(NF - 1) == "U" { used[$NF] }
+    $NF ~ /_sql$/ && $(NF - 1) == "R" { defined[$NF]++ }
+    END {
+        for (name in defined) {
+            if (defined[name] > 1 || !(name in used)) {
+                print name, (defined[name] > 1 ? "is defined twice" : "is not used")
+                bad = 1
+            }
+        }
+        exit bad
+    }'
+
 # Which object uses a symbol of which other one. What tsort cannot put into an order is a circle.
 uses=$(nm -A "$archive" | awk '
     { object = $1; sub(/^[^:]*:/, "", object); sub(/:.*/, "", object); type = $(NF - 1) }

@@ -6,7 +6,7 @@
 #include "../fuzz/input.h"
 #include "common/clock.h"
 #include "common/log.h"
-#include "inbox/respond.h"
+#include "responder/respond.h"
 
 #include <errno.h>
 #include <json-c/json_tokener.h>
@@ -113,7 +113,7 @@ static enum status deliver(struct responder *rx, const char *event, int serial, 
     http_format(&reply, &answer);
     MUST(!buf_failed(&answer) && strncmp(answer.data, "Status: ", 8) == 0);
     buf_release(&answer);
-    buf_release(&reply.answer);
+    buf_release(&reply.body);
     secrets_release(&policy.secrets);
     input_close(&in);
     return reply.status;

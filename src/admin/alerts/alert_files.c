@@ -2,7 +2,7 @@
 
 #include "common/clock.h"
 #include "common/digest.h"
-#include "common/folder.h"
+#include "common/runtime_dir.h"
 #include "common/user.h"
 
 #include <errno.h>
@@ -152,10 +152,10 @@ enum status alert_file_error(const struct conf *conf, char error[ALERT_ERROR_MAX
 
 static int open_stamp(const struct conf *conf, const char *name, bool *created)
 {
-    char path[FOLDER_MAX], unique[NAME_MAX];
+    char path[RUNTIME_DIR_MAX], unique[NAME_MAX];
     int fd = open_or_create(open_directory(conf), name, created);
 
-    if (fd >= 0 || !folder_own(path))
+    if (fd >= 0 || !runtime_dir_make(path))
         return fd;
     snprintf(unique, sizeof(unique), "alerts-%016" PRIx64 "-%s", digest_quick(conf->alerts.state),
              name);

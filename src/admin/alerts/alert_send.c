@@ -66,7 +66,7 @@ static bool send_by_smtp(const struct alert_message *m, const struct buf *body, 
 static bool send_heartbeat(const char *url, int timeout_ms, char *error)
 {
     const struct web_call call = {.url = url, .timeout_ms = timeout_ms};
-    struct web_answer answer = {.error = "out of memory"};
+    struct web_response answer = {.error = "out of memory"};
     struct web *web = web_new();
 
     if (web != NULL && web_call(web, &call, &answer) == ST_OK)

@@ -3,7 +3,7 @@
 #include "alert_records.h"
 #include "alert_store.h"
 #include "common/digest.h"
-#include "inbox/answers.h"
+#include "stats/response_counts.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -98,7 +98,7 @@ static bool awaits_heartbeat(const struct alert_state *state, const struct findi
     int seconds = RECONNECT_SECONDS;
 
     if (f->code == FINDING_RESPONDER_DOWN)
-        seconds += ANSWERS_EACH_MS / 1000;
+        seconds += COUNTS_EACH_MS / 1000;
     else if (f->code != FINDING_WORKER_DOWN && f->code != FINDING_DISPATCHER_DOWN)
         return false;
     for (int i = 0; i < state->alerts.count; i++) {

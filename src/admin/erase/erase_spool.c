@@ -1,7 +1,7 @@
 #include "erase_spool.h"
 
-#include "inbox/spool.h"
-#include "inbox/spool_peek.h"
+#include "spool/spool.h"
+#include "spool/spool_peek.h"
 
 #include <errno.h>
 #include <stdio.h>

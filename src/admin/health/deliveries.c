@@ -2,8 +2,8 @@
 #include "rules.h"
 
 #include "conf/tenant.h"
-#include "inbox/rejections.h"
 #include "reconcile/reconcile.h"
+#include "stats/rejections.h"
 
 #include <inttypes.h>
 

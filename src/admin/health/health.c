@@ -5,7 +5,7 @@
 #include "admin/schema.h"
 #include "admin/view.h"
 #include "common/clock.h"
-#include "inbox/answers.h"
+#include "stats/response_counts.h"
 
 enum { NAMES_MAX = 1 << 20 };
 
@@ -177,7 +177,7 @@ enum status health_load(struct health *health, struct db *db, const struct conf 
     enum status status;
 
     health->conf = conf;
-    answers_flush(conf, db);
+    response_counts_flush(conf, db);
     health->tables = schema_version(db);
     status = spool_health_load(db, conf, &health->spools);
     if (status == ST_OK)

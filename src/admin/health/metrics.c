@@ -94,7 +94,7 @@ static enum status add_family(struct db *db, const struct family *f, struct buf 
     const struct db_statement statements[] = {{"SELECT set_config('jit', 'off', true)", NULL},
                                               {f->sql, NULL}};
     struct db_rows *results[ARRAY_LEN(statements)];
-    enum status status = db_together(db, &limits, statements, ARRAY_LEN(statements), results);
+    enum status status = db_batch(db, &limits, statements, ARRAY_LEN(statements), results);
 
     if (status == ST_OK)
         add_rows(out, f, results[1]);

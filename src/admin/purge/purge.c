@@ -118,7 +118,7 @@ static enum status run_step(struct db *db, const struct purge_step *step, struct
 {
     int64_t from = 0;
 
-    for (bool more = true; more && !stop_asked();) {
+    for (bool more = true; more && !stop_requested();) {
         struct db_params params = {0};
         struct db_rows *rows;
         enum status status;
@@ -187,7 +187,7 @@ static enum status purge_receipts(struct db *db, struct purge *purge)
 {
     enum status status = db_count(db, blocks_sql, NULL, &purge->blocks);
 
-    while (status == ST_OK && purge->next_block < purge->blocks && !stop_asked()) {
+    while (status == ST_OK && purge->next_block < purge->blocks && !stop_requested()) {
         status = purge_blocks(db, purge);
         if (purge->progress != NULL)
             purge->progress(purge, purge->context);
@@ -247,7 +247,7 @@ static enum status update_index(struct db *db, const struct purge *purge)
     if (status != ST_OK || may == 0)
         return status;
     status = search_index_complete(db, purge->index_progress);
-    return status == ST_OK && !stop_asked() ? search_index_prune(db) : status;
+    return status == ST_OK && !stop_requested() ? search_index_prune(db) : status;
 }
 
 static const char logged_sql[] =
@@ -291,7 +291,7 @@ enum status purge_run(struct db *db, struct purge *purge, struct actor *actor)
         status = count_variants(db, purge, &still_due);
     if (status == ST_OK)
         status = purge_receipts(db, purge);
-    if (status == ST_OK && !stop_asked())
+    if (status == ST_OK && !stop_requested())
         status = update_index(db, purge);
     return status == ST_OK ? log_purge(db, purge, actor) : status;
 }

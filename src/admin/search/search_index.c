@@ -78,7 +78,7 @@ enum status search_index_complete(struct db *db, void (*progress)(int percent, i
     bool writable;
     enum status status = check_writable(db, &writable);
 
-    while (status == ST_OK && writable && left > 0 && !stop_asked()) {
+    while (status == ST_OK && writable && left > 0 && !stop_requested()) {
         status = add_step(db, STEP_RECEIPTS, &left);
         all = left > all ? left : all;
         if (progress != NULL)

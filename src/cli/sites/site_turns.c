@@ -189,7 +189,7 @@ static void run_turns(struct turns *t)
 {
     struct site_entry *next[2];
 
-    while (!stop_asked() && clock_left(t->plan.until_ms) > 0) {
+    while (!stop_requested() && clock_left(t->plan.until_ms) > 0) {
         int ms, retry_ms;
 
         if (t->plan.repeat && clock_left(t->next_scan) == 0)
@@ -207,7 +207,7 @@ static void run_turns(struct turns *t)
 static void finish_turns(struct turns *t)
 {
     while (t->pool.count > 0) {
-        for (int i = 0; i < t->pool.count && !t->last && (t->plan.repeat || stop_asked()); i++)
+        for (int i = 0; i < t->pool.count && !t->last && (t->plan.repeat || stop_requested()); i++)
             site_process_stop(&t->pool.of[i]);
         wait_for_turns(t, WAIT_MS);
     }

@@ -2,7 +2,7 @@
 #include "doctor.h"
 
 #include "common/user.h"
-#include "conf/slip.h"
+#include "conf/paste_error.h"
 #include "conf/tenant.h"
 
 #include <stdlib.h>
@@ -90,8 +90,8 @@ static void look_at_tenants(struct doctor *d, const struct conf *conf,
     else
         doctor_say(d, DOCTOR_OK, e->name, "%s on %s, with %d tenant%s", e->policy.scheme->provider,
                    e->path, survey.count, survey.count == 1 ? "" : "s");
-    if (survey.slip[0] != '\0')
-        doctor_say(d, DOCTOR_NOTE, e->name, "%s", survey.slip);
+    if (survey.paste_error[0] != '\0')
+        doctor_say(d, DOCTOR_NOTE, e->name, "%s", survey.paste_error);
     if (survey.stray[0] != '\0')
         doctor_say(d, DOCTOR_NOTE, e->name, TENANT_STRAY, survey.stray);
 }
@@ -100,7 +100,7 @@ static void look_at_endpoint(struct doctor *d, const struct conf *conf,
                              const struct conf_endpoint *e)
 {
     const char *variable = absent_variable(e);
-    char slip[CONF_ERROR_MAX];
+    char paste_error[CONF_ERROR_MAX];
 
     if (e->wrong == NULL && e->has_tenants)
         look_at_tenants(d, conf, e);
@@ -112,8 +112,8 @@ static void look_at_endpoint(struct doctor *d, const struct conf *conf,
                    variable);
     else if (!endpoint_has_finding(d, e->name))
         doctor_say(d, DOCTOR_FAILED, e->name, "%s", e->wrong);
-    if (slip_in_endpoint(e, slip))
-        doctor_say(d, DOCTOR_NOTE, e->name, "%s", slip);
+    if (paste_error_in_endpoint(e, paste_error))
+        doctor_say(d, DOCTOR_NOTE, e->name, "%s", paste_error);
 }
 
 struct conf *doctor_conf(struct doctor *d, const char *path)

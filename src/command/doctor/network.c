@@ -19,8 +19,8 @@ enum { SINK_MS = 10000, SINK_ANSWER = 4096 };
 static void look_at_sink(struct doctor *d, struct web *web, const struct conf_sink *sink)
 {
     const struct web_call call = {
-        .url = sink->policy.url, .timeout_ms = SINK_MS, .answer_max = SINK_ANSWER};
-    struct web_answer answer;
+        .url = sink->policy.url, .timeout_ms = SINK_MS, .response_max = SINK_ANSWER};
+    struct web_response answer;
 
     if (web_call(web, &call, &answer) == ST_OK)
         doctor_say(d, DOCTOR_OK, sink->name, "the sink is reachable");
@@ -41,7 +41,8 @@ void doctor_sinks(struct doctor *d, const struct conf *conf)
     web_free(web);
 }
 
-static void say_answer(struct doctor *d, struct web_answer *answer, enum status status, int64_t ms)
+static void say_answer(struct doctor *d, struct web_response *answer, enum status status,
+                       int64_t ms)
 {
     const char *foreign = status == ST_OK ? server_error_answer(answer, false) : NULL;
     const char *says = status == ST_OK ? signer_answer(answer) : answer->error;
@@ -69,7 +70,7 @@ static void say_answer(struct doctor *d, struct web_answer *answer, enum status 
 static void doctor_post(struct doctor *d, const struct conf_endpoint *e, const char *url)
 {
     struct scheme_policy policy = e->policy; /* points into the configuration */
-    struct web_answer answer = {.error = "out of memory"};
+    struct web_response answer = {.error = "out of memory"};
     struct json_object *event = NULL;
     struct web *web = web_new();
     char id[64];

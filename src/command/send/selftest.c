@@ -61,9 +61,9 @@ struct trial {
 
 /* Sends the request of a test, signed only if the test says so. */
 static enum status selftest_ask(const struct trial *t, const struct test *test,
-                                const struct scheme_signing *signing, struct web_answer *answer)
+                                const struct scheme_signing *signing, struct web_response *answer)
 {
-    struct web_call bare = {.url = t->url, .timeout_ms = 30000, .answer_max = 65536};
+    struct web_call bare = {.url = t->url, .timeout_ms = 30000, .response_max = 65536};
     struct buf lines;
     enum status status;
 
@@ -85,7 +85,7 @@ static enum status selftest_ask(const struct trial *t, const struct test *test,
 
 static void selftest_post(struct trial *t, const struct test *test)
 {
-    struct web_answer answer = {.error = "out of memory"};
+    struct web_response answer = {.error = "out of memory"};
     struct json_object *event;
     char id[64];
     struct scheme_signing signing = {.policy = t->policy,

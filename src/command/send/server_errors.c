@@ -42,7 +42,7 @@ static const struct meaning meanings[] = {
     {504, DOWN},
 };
 
-const char *server_error_answer(const struct web_answer *answer, bool is_long)
+const char *server_error_answer(const struct web_response *answer, bool is_long)
 {
     const char *body = answer->body.data;
 
@@ -56,7 +56,7 @@ const char *server_error_answer(const struct web_answer *answer, bool is_long)
     return "the response came from the web server: see its error log";
 }
 
-bool server_error_program(const struct web_answer *answer)
+bool server_error_program(const struct web_response *answer)
 {
     static const char elf[] = {0x7f, 'E', 'L', 'F'};
 

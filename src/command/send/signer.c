@@ -195,12 +195,12 @@ void signer_release(struct signer *signer)
 }
 
 enum status signer_post(struct web *web, const char *to, const struct scheme_signing *signing,
-                        struct web_answer *answer)
+                        struct web_response *answer)
 {
     struct web_call call = {.body = signing->body,
                             .len = signing->len,
                             .timeout_ms = POST_SECONDS * 1000,
-                            .answer_max = ANSWER_MAX};
+                            .response_max = ANSWER_MAX};
     struct buf url, lines;
     enum status status;
 
@@ -241,7 +241,7 @@ enum status signer_where(struct signer *signer, const char *given, struct buf *u
 enum status signer_send(struct web *web, const char *url, const struct scheme_signing *signing,
                         const char *what)
 {
-    struct web_answer answer = {.code = 0};
+    struct web_response answer = {.code = 0};
     enum status status = signer_post(web, url, signing, &answer);
 
     if (status != ST_OK) {
@@ -283,7 +283,7 @@ static void clean(char *text)
     }
 }
 
-const char *signer_answer(struct web_answer *answer)
+const char *signer_answer(struct web_response *answer)
 {
     char *outcome = answer->outcome + strspn(answer->outcome, " ");
     char *body = answer->body.data;

@@ -39,14 +39,14 @@ enum status signer_where(struct signer *signer, const char *given, struct buf *u
 /* Signs a body and posts it. Returns ST_OK for any answer; else answer->error says the reason. The
  * caller releases answer->body. */
 enum status signer_post(struct web *web, const char *url, const struct scheme_signing *signing,
-                        struct web_answer *answer) MUST_CHECK;
+                        struct web_response *answer) MUST_CHECK;
 /* Like signer_post, but also prints the answer, followed by what. ST_REFUSED: neither 200 nor
  * 204. */
 enum status signer_send(struct web *web, const char *url, const struct scheme_signing *signing,
                         const char *what) MUST_CHECK;
 /* Returns the first line of the answer's body, or the outcome if the provider wants another body;
  * without characters that could drive a terminal. */
-const char *signer_answer(struct web_answer *answer);
+const char *signer_answer(struct web_response *answer);
 /* Warns on stderr if a file is not plain UTF-8, which receivers refuse. The file is signed and sent
  * unchanged, for a signature is over the bytes. */
 void signer_doubt(const char *path, const struct buf *file);

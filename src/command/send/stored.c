@@ -96,7 +96,7 @@ static enum status call_target(const struct conf_sink *target, const struct web_
                                const char *id)
 {
     struct web *web = web_new();
-    struct web_answer answer = {0};
+    struct web_response answer = {0};
     enum status status;
 
     if (web == NULL)
@@ -132,7 +132,7 @@ static enum status post(const struct conf_sink *target, const struct signed_requ
                                   .body = message.body,
                                   .len = message.len,
                                   .timeout_ms = TIMEOUT_MS,
-                                  .answer_max = RESPONSE_MAX};
+                                  .response_max = RESPONSE_MAX};
 
     status = status == ST_OK
                  ? call_target(target, &call, id)

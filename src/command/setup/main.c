@@ -2,7 +2,7 @@
 #include "cli/cmd.h"
 #include "cli/prompt.h"
 #include "common/charset.h"
-#include "conf/slip.h"
+#include "conf/paste_error.h"
 #include "setup.h"
 
 #include <ctype.h>
@@ -31,7 +31,7 @@ static const struct cmd_option options[] = {
 enum { LOGIN_MAX = 64 };
 
 /* Holds the texts to which struct setup points. */
-struct answers {
+struct response_counts {
     char provider[ASK_MAX], path[ASK_MAX], database[2 * ASK_MAX], server[ASK_MAX];
     char conf[CONF_PATH_MAX], user[USER_NAME_MAX], forward[ASK_MAX];
 };
@@ -86,8 +86,8 @@ static bool is_plain(const struct conf_endpoint *e)
     return e->wrong == NULL && e->preset != NULL && conf_has_path(e) && !e->has_tenants;
 }
 
-static enum status take_provider(const struct command *c, struct setup *s, struct answers *a,
-                                 const char *usual)
+static enum status take_provider(const struct command *c, struct setup *s,
+                                 struct response_counts *a, const char *usual)
 {
     struct buf why;
     enum status status = setup_answer(c, PROVIDER, "Provider", usual, a->provider);
@@ -110,7 +110,7 @@ static enum status take_provider(const struct command *c, struct setup *s, struc
                           CONF_NAME_MAX);
 }
 
-static enum status take_forward(const struct command *c, struct setup *s, struct answers *a)
+static enum status take_forward(const struct command *c, struct setup *s, struct response_counts *a)
 {
     enum status status =
         setup_answer(c, FORWARD, "Your application's webhook URL", "none", a->forward);
@@ -128,7 +128,7 @@ static enum status take_forward(const struct command *c, struct setup *s, struct
 }
 
 /* Asks for a forward only on request, because scripts answer a fixed sequence of prompts. */
-static enum status take_path(const struct command *c, struct setup *s, struct answers *a,
+static enum status take_path(const struct command *c, struct setup *s, struct response_counts *a,
                              const struct conf_endpoint *meant)
 {
     bool offers = !c->yes && c->value[PATH] == NULL && c->value[FORWARD] == NULL;
@@ -154,16 +154,16 @@ static enum status take_path(const struct command *c, struct setup *s, struct an
 }
 
 /* meant: supplies the defaults; may be NULL. */
-static enum status ask_for_endpoint(const struct command *c, struct setup *s, struct answers *a,
-                                    const struct conf_endpoint *meant)
+static enum status ask_for_endpoint(const struct command *c, struct setup *s,
+                                    struct response_counts *a, const struct conf_endpoint *meant)
 {
     enum status status = take_provider(c, s, a, meant != NULL ? meant->preset->name : "stripe");
 
     return status == ST_OK ? take_path(c, s, a, meant) : status;
 }
 
-static enum status take_endpoint(const struct command *c, struct setup *s, struct answers *a,
-                                 const struct conf *conf)
+static enum status take_endpoint(const struct command *c, struct setup *s,
+                                 struct response_counts *a, const struct conf *conf)
 {
     const struct conf_endpoint *meant = meant_endpoint(c, conf);
     const bool adds_login = c->value[LOGIN] != NULL && strcmp(c->value[LOGIN], "none") != 0;
@@ -179,7 +179,7 @@ static enum status take_endpoint(const struct command *c, struct setup *s, struc
     return setup_match_endpoint(s, conf, c->value[ENDPOINT] != NULL);
 }
 
-static enum status take_server(const struct command *c, struct setup *s, struct answers *a)
+static enum status take_server(const struct command *c, struct setup *s, struct response_counts *a)
 {
     const struct web_server *detected = web_server_detect();
     const char *usual = detected != NULL ? detected->name : "none";
@@ -277,7 +277,8 @@ static enum status type_database(const struct setup *s, char text[ASK_MAX])
 }
 
 /* Takes the database from --database or a person; asks nothing if the configuration exists. */
-static enum status take_database(const struct command *c, struct setup *s, struct answers *a)
+static enum status take_database(const struct command *c, struct setup *s,
+                                 struct response_counts *a)
 {
     char text[ASK_MAX] = "";
     enum status status;
@@ -336,7 +337,7 @@ static enum status ask_for_secret(const struct command *c, struct setup *s)
 /* Never prompts for a secret that exists: the answer would replace it. */
 static enum status take_secret(const struct command *c, struct setup *s)
 {
-    const char *slip;
+    const char *paste_error;
     enum status status;
 
     if (c->value[SECRET] == NULL && (s->provider == NULL || setup_has_secret(s)))
@@ -345,13 +346,13 @@ static enum status take_secret(const struct command *c, struct setup *s)
         c->value[SECRET] != NULL ? read_secret(c->value[SECRET], &s->secret) : ask_for_secret(c, s);
     if (status != ST_OK)
         return status;
-    slip = s->secret.len > 0 ? slip_in_value(s->secret.data) : "is empty";
-    return slip == NULL ? ST_OK : cmd_fail(ST_CONF, "the secret %s", slip);
+    paste_error = s->secret.len > 0 ? paste_error_in_value(s->secret.data) : "is empty";
+    return paste_error == NULL ? ST_OK : cmd_fail(ST_CONF, "the secret %s", paste_error);
 }
 
 /* Chooses the configuration: --config, else the file found by conf_find if writable, else a new
  * file. */
-static void take_conf(const struct command *c, struct setup *s, struct answers *a)
+static void take_conf(const struct command *c, struct setup *s, struct response_counts *a)
 {
     const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
     const struct passwd *user = getpwuid(geteuid());
@@ -378,7 +379,7 @@ static void take_conf(const struct command *c, struct setup *s, struct answers *
 
 /* Chooses the user of the programs: for root whoever reads the existing configuration already.
  * Refuses another user, because the files cannot be for both. */
-static enum status take_user(const struct command *c, struct setup *s, struct answers *a)
+static enum status take_user(const struct command *c, struct setup *s, struct response_counts *a)
 {
     const char *wanted = c->value[USER];
 
@@ -417,7 +418,7 @@ static enum status make_all(const struct setup *s, const struct conf *conf)
 
 static enum status setup_run(struct command *c)
 {
-    static struct answers answers;
+    static struct response_counts answers;
     struct setup setup = {0};
     struct conf *conf = NULL;
     enum status status;

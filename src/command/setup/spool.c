@@ -3,7 +3,7 @@
 
 #include "cli/cmd.h"
 #include "common/digest.h"
-#include "inbox/spool.h"
+#include "spool/spool.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -133,11 +133,11 @@ class Manual(unittest.TestCase):
         """Every field of a log line: the responder's and the worker's."""
         def fields(text):
             return set(" , ".join(re.findall(r"^\.It Li ([\w ,]+)$", text, re.M)).split(" , "))
-        log = program("src/inbox/delivery.c") + program("src/inbox/spool_replay.c")
+        log = program("src/inbox/delivery.c") + program("src/responder/report.c") + program("src/spool/spool_replay.c")
         wanted = set(re.findall(r'log_(?:add|text)\(&?\w+, "(\w+)"', log)) | \
             set(re.findall(r'\{ST_\w+, "(\w+)", "[A-Z_]+"\}', log)) | {"ts", "site"}
         self.assertEqual(fields(section(page("hookonce.fcgi.8"), "LOG")), wanted)
-        wanted = set(re.findall(r'log_(?:add|text)\(&?\w+, "(\w+)"', program("src/inbox/worker.c")))
+        wanted = set(re.findall(r'log_(?:add|text)\(&?\w+, "(\w+)"', program("src/worker/worker.c")))
         worker = section(section(page("hookonce.1"), "COMMANDS"), "worker", "Ss")
         self.assertEqual(fields(worker), wanted)
 

@@ -11,7 +11,7 @@ import threading
 import hook
 import servers
 
-TOGETHER_MAX = 16
+BATCH_MAX = 16
 
 
 def pay(n, invoice=None):
@@ -57,14 +57,14 @@ class Together(hook.Case):
     @despite_stalls
     def test_one_commit(self):
         """All that wait share a transaction, as many as a process takes; each has its own answer and log line."""
-        answers = self.r.answers([pay(n) for n in range(TOGETHER_MAX + 1)])
+        answers = self.r.answers([pay(n) for n in range(BATCH_MAX + 1)])
         for n, a in enumerate(answers):
             self.assertAnswer(a, 200, "processed")
             self.assertEqual(a.log.count("\n"), 1, a)
             self.assertIn('event="evt_%d"' % n, a.log)
         self.expect_commits(2)
         self.expect_commits(3, "event_id LIKE 'evt_first%'")
-        self.assertEqual(self.booked(), TOGETHER_MAX + 1)
+        self.assertEqual(self.booked(), BATCH_MAX + 1)
 
     def booked(self):
         return self.db.count("ledger_entries", "invoice_id <> 'in_first'")
@@ -232,7 +232,7 @@ class Together(hook.Case):
         others = [self.responder() for _ in range(3)]
 
         def send(k, r):
-            requests = [pay("%d_%d" % (k, n), "in_%d" % ((n * (k + 1)) % 5)) for n in range(TOGETHER_MAX)]
+            requests = [pay("%d_%d" % (k, n), "in_%d" % ((n * (k + 1)) % 5)) for n in range(BATCH_MAX)]
             for a in r.answers(requests):
                 self.assertAnswer(a, 200, "processed")
         threads = [threading.Thread(target=send, args=(k, r)) for k, r in enumerate([self.r, *others])]
@@ -240,5 +240,5 @@ class Together(hook.Case):
             t.start()
         for t in threads:
             t.join()
-        self.assertEqual(self.db.count("webhook_inbox", "outcome = 'processed'"), 4 * TOGETHER_MAX + self.before)
+        self.assertEqual(self.db.count("webhook_inbox", "outcome = 'processed'"), 4 * BATCH_MAX + self.before)
         self.assertEqual(self.db.one("SELECT deadlocks FROM pg_stat_database WHERE datname = current_database()"), "0")

@@ -50,7 +50,7 @@ static int pending_signal(int sig)
         return 1;
     if (clock_ms() - from > 5000)
         return 2;
-    return stop_asked() ? 0 : 3;
+    return stop_requested() ? 0 : 3;
 }
 
 /* Guards that a signal sent during work is kept back, and seen at once by the next wait. */
@@ -70,7 +70,7 @@ static int interrupts_nothing(int sig)
     int how;
 
     stop_install();
-    if (stop_asked())
+    if (stop_requested())
         return 1;
     child = fork();
     if (child == 0) {
@@ -81,7 +81,7 @@ static int interrupts_nothing(int sig)
         return 2; /* the signal cut a call of ours short */
     if (nanosleep(&t, NULL) != 0)
         return 3;
-    return stop_asked() ? 0 : 4;
+    return stop_requested() ? 0 : 4;
 }
 
 /* Guards that a signal cuts no work short, and is known of all the same between two units. */
@@ -101,7 +101,7 @@ static int pending_signal_and_work(int sig)
     stop_install();
     raise(sig);
     (void)!stop_wait(fd, 10000);
-    return stop_asked() ? 0 : 1;
+    return stop_requested() ? 0 : 1;
 }
 
 /* Guards that a stop is seen under load too, when the next request is always there. */
@@ -130,7 +130,7 @@ static int signal_while_waiting(int sig)
         return 1;
     if (clock_ms() - from > 5000)
         return 2;
-    return stop_asked() ? 0 : 3;
+    return stop_requested() ? 0 : 3;
 }
 
 /* Guards that an idle process stops when it is asked to. */
@@ -172,7 +172,7 @@ static int stays_asked(int sig)
     (void)!stop_wait(-1, 1000);
     if (stop_wait(fd, 1000))
         return 1;
-    return stop_asked() ? 0 : 2;
+    return stop_requested() ? 0 : 2;
 }
 
 /* Guards that no further work is begun once a stop was asked for. */
@@ -197,7 +197,7 @@ static int times_out(int timeout_ms)
         return 3;
     if (took > 2 * timeout_ms + 3000)
         return 4;
-    return stop_asked() ? 5 : 0;
+    return stop_requested() ? 5 : 0;
 }
 
 /* Guards that the time-out ends a wait, in milliseconds, and is no stop. */
@@ -217,7 +217,7 @@ static int can_be_read(int timeout_ms)
     int fd = readable(true);
 
     stop_install();
-    return stop_wait(fd, timeout_ms) && !stop_asked() ? 0 : 1;
+    return stop_wait(fd, timeout_ms) && !stop_requested() ? 0 : 1;
 }
 
 /* Guards that a request that is there is taken, whatever the time-out. */

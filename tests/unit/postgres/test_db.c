@@ -116,7 +116,7 @@ Test(db, skipped_names_are_used_up)
     struct db_rows *rows[2];
 
     for (int i = 0; i < 2; i++) /* prepared when they come again */
-        cr_expect_eq(db_together(db, &limits, both, 2, rows), ST_DB_SQL);
+        cr_expect_eq(db_batch(db, &limits, both, 2, rows), ST_DB_SQL);
     cr_expect_eq(run(db, both[1].sql), ST_OK, "%s", db_error(db));
     while (last->sql != both[1].sql)
         last++;
@@ -263,7 +263,7 @@ Test(db, read_only_server_is_lost)
     struct db *db = session_with("-c work_mem=1MB");
     struct db_rows *rows[2];
 
-    cr_expect_eq(db_together(db, &limits, both, 2, rows), ST_DB_LOST);
+    cr_expect_eq(db_batch(db, &limits, both, 2, rows), ST_DB_LOST);
     cr_expect(strncmp(db_error(db), "25006 ", 6) == 0, "%s", db_error(db));
     cr_expect_null(db->conn);
     db_free(db);
@@ -591,7 +591,7 @@ Test(db, a_failure_forgets_what_it_skipped)
     struct db_rows *rows[ARRAY_LEN(both)];
 
     for (int i = 0; i < 2; i++)
-        cr_expect_eq(db_together(db, &limits, both, ARRAY_LEN(both), rows), ST_DB_SQL);
+        cr_expect_eq(db_batch(db, &limits, both, ARRAY_LEN(both), rows), ST_DB_SQL);
     cr_expect_eq(run(db, good), ST_OK, "%s", db_error(db));
     cr_expect_str_eq(test_text(db, "SELECT count(*) FROM pg_prepared_statements"
                                    " WHERE statement = 'SELECT 2 AS good'"),

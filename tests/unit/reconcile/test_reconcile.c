@@ -12,7 +12,8 @@
 
 static char outcome[64];
 
-static void tell(void *to UNUSED, const char *id UNUSED, const char *type UNUSED, const char *what)
+static void report(void *to UNUSED, const char *id UNUSED, const char *type UNUSED,
+                   const char *what)
 {
     snprintf(outcome, sizeof(outcome), "%s", what);
 }
@@ -55,7 +56,7 @@ Test(reconcile, delivers_for_any_provider)
     for (size_t i = 0; i < ARRAY_LEN(providers); i++) {
         struct conf *conf = configure(providers[i], path);
         struct reconcile r = {
-            .conf = conf, .endpoint = &conf->endpoints[0], .file = path, .tell = tell};
+            .conf = conf, .endpoint = &conf->endpoints[0], .file = path, .report = report};
 
         r.responder = responder_new();
         reconcile_deliver(&r, &event);

@@ -1,0 +1,104 @@
+/* delivery.h: what is known of a request in hand, and its log line. Owns the body, the verified
+ * body and the event, which are made in this order. */
+#ifndef HOOKONCE_DELIVERY_H
+#define HOOKONCE_DELIVERY_H
+
+#include "common/log.h"
+#include "conf/tenant.h"
+#include "http/http.h"
+#include "inbox/inbox.h"
+#include "provider/event.h"
+#include "provider/protocol.h"
+#include "provider/scheme.h"
+
+/* The events of a list, which are parsed on demand. */
+struct event_source {
+    int count;
+    /* Reads the i-th event; event_release must follow. NULL: the delivery is a single event. */
+    enum status (*get)(void *self, int i, struct event *event);
+    void *self;
+};
+
+/* What a circuit breaker has decided about an attempt to store a delivery. */
+struct store_limits {
+    bool defers; /* store the receipt without running its handler */
+    /* Returns whether a failed transaction may be retried. *pause: whether to sleep before that. */
+    bool (*allows_retry)(void *self, bool *pause);
+    void *self;
+};
+
+struct delivery {
+    const struct http_request *request;
+    struct http_reply *reply; /* status: how far the delivery came */
+    int64_t began;            /* clock.h, milliseconds */
+    const struct conf_endpoint *endpoint;
+    struct tenant *tenant; /* owns endpoint, if that is a tenant's */
+    bool unknown_tenant;   /* the path has a tenant's form, but no such tenant exists */
+    const struct conf_endpoint *meant_for; /* verifies a request whose path has no endpoint */
+    bool test;                             /* test traffic (test_mark.h) */
+    bool hides_path;                       /* the path may hold a secret */
+    struct buf body;
+    struct scheme_facts signature;
+    struct verified *verified;
+    struct event event;
+    struct event_source elements;
+    struct buf cursors;    /* a struct event_list for each element of the verified body */
+    struct buf rules;      /* made by delivery_receipt */
+    struct buf context;    /* headers and query parameters to store, as a JSON object; or empty */
+    bool spoolable;        /* the spool takes the delivery if the database does not */
+    bool replayed;         /* read from the spool: the provider will not retry it */
+    const char *challenge; /* the provider's question, answered and not recorded; NULL: none */
+    int64_t spooled_ms;    /* how long it waited in the spool */
+    const char *parks;     /* why all its events are parked; NULL: no reason */
+    const char **keys;     /* chosen for each event (receipt_key.h); it and each may be NULL */
+    struct db_rows *key_rows; /* own their texts */
+    bool ambiguous_key;       /* one of them may be another event's */
+    struct receive_result result;
+    const char *db_error;   /* what the database said, or "" */
+    const char *conf_error; /* what is wrong with the configuration, or "" */
+    bool stored;            /* committed together with other deliveries */
+    bool declined;          /* a batch's statement left it out */
+    bool queued;            /* another delivery of its batch was stored alone before it */
+    int tries;              /* tries to store */
+    int losses;             /* tries that lost the database session */
+
+    const struct store_limits *limits; /* on the current attempt to store; NULL: none */
+
+    char api_error[PROTOCOL_ERROR_MAX]; /* why the provider's API failed, or "" */
+};
+
+void delivery_init(struct delivery *d, const struct http_request *request,
+                   struct http_reply *reply);
+void delivery_release(struct delivery *d);
+
+/* Calls the provider if its protocol requires that (protocol.h). ST_PROVIDER_API, ST_NOMEM. */
+enum status delivery_follow_up(struct delivery *d) MUST_CHECK;
+
+/* Fills d->elements if the endpoint takes each element of a list as an event. ST_NOMEM. */
+enum status delivery_split(struct delivery *d) MUST_CHECK;
+
+/* Returns whether the endpoint's settings cannot take effect without a stored request context. */
+bool delivery_needs_context(const struct delivery *d) MUST_CHECK;
+/* Adds "test", "builtin_handlers" and "original" to the request context, where they apply.
+ * ST_NOMEM. */
+enum status delivery_annotate(struct delivery *d) MUST_CHECK;
+/* Calls add for the event, or for each element. ST_NOMEM, also if out has failed. */
+enum status delivery_describe(const struct delivery *d,
+                              void (*add)(const struct delivery *d, int i,
+                                          const struct event *event, struct buf *out),
+                              struct buf *out) MUST_CHECK;
+
+/* Returns the key that was chosen for the i-th event, or else its id. */
+const char *delivery_key(const struct delivery *d, int i, const struct event *event);
+void delivery_forget_keys(struct delivery *d);
+
+/* Adds a JSON member to the request context. ST_NOMEM. */
+enum status delivery_add_context(struct delivery *d, const char *member) MUST_CHECK;
+
+/* Describes the receipt, which points into the delivery. ST_NOMEM. */
+enum status delivery_receipt(struct delivery *d, struct receipt *receipt) MUST_CHECK;
+
+/* Adds the result of a stored delivery to a log line. */
+void delivery_log_outcome(struct log_line *line, const struct delivery *d);
+
+#endif

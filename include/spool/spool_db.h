@@ -1,0 +1,24 @@
+/* spool_db.h: what the database records about spools: the depth of each, and when a replayed event
+ * arrived. Where the schema or the role's privileges do not allow it, a call does nothing and
+ * returns ST_OK. The session must be ready, with its deadline set and no open transaction. */
+#ifndef HOOKONCE_SPOOL_DB_H
+#define HOOKONCE_SPOOL_DB_H
+
+#include "postgres/db.h"
+#include "spool/spool.h"
+
+enum { DEPTH_NAME, DEPTH_FILES, DEPTH_BYTES, DEPTH_OLDEST_SECONDS, DEPTH_FAILING, DEPTH_BAD };
+
+/* Returns ST_OK if the inbox accepts writes at all, whatever the schema. Writes nothing. */
+enum status spool_db_writable(struct db *db) MUST_CHECK;
+/* Adds the arrival to the history of receipts, once. ids: one for each line. */
+enum status spool_db_note_arrival(struct db *db, const struct conf_endpoint *endpoint,
+                                  const char *ids, int64_t arrived_us) MUST_CHECK;
+/* Records the depth of this host's spool at path. */
+enum status spool_db_report(struct db *db, const char *path,
+                            const struct spool_usage *usage) MUST_CHECK;
+/* Lists the spools reported as not empty, except this host's at path (NULL: no exception). The
+ * caller frees *rows, which may be NULL. */
+enum status spool_db_depths(struct db *db, const char *path, struct db_rows **rows) MUST_CHECK;
+
+#endif

@@ -1,0 +1,44 @@
+/* spool_record.h: the content of a spool file: a delivery's parsed events, exactly as the database
+ * would have received them, so with the same keys and without signatures or secrets.
+ *
+ *   file   "hookonce-spool 1\n" provider endpoint arrival context is_list count event...
+ *          [signature_digest late age] SHA-256
+ *   event  id older_id type unreadable account lacks_id lacks_type livemode+1 text raw
+ *
+ * A site of a directory writes "hookonce-spool 2\n" and its name instead of the first line.
+ * A number is decimal, followed by a newline. A text is the number of its bytes with their final
+ * NUL, then these bytes; 0 stands for NULL. A record points into the content, which must outlive
+ * it. */
+#ifndef HOOKONCE_SPOOL_RECORD_H
+#define HOOKONCE_SPOOL_RECORD_H
+
+#include "inbox/delivery.h"
+
+struct spool_record {
+    const char *site; /* NULL: not named */
+    const char *provider, *endpoint, *context;
+    int64_t arrived_us;
+    bool is_list;
+    int count;
+    struct buf cursors;            /* where each event begins */
+    struct scheme_facts signature; /* only digest, late and age */
+    const struct scheme *scheme;
+};
+
+enum spool_parse {
+    RECORD_OK,
+    RECORD_CORRUPT,
+    RECORD_NEWER, /* a later release's format */
+    RECORD_NOMEM
+};
+
+/* Writes a delivery into the empty buffer out. ST_TOO_LARGE, ST_NOMEM, ST_INTERNAL. */
+enum status spool_record_format(const struct delivery *d, const char *site, int64_t arrived_us,
+                                struct buf *out) MUST_CHECK;
+/* Parses a file. spool_record_release must follow in any case. */
+enum spool_parse spool_record_parse(const struct buf *content, struct spool_record *r) MUST_CHECK;
+/* Fills a delivery whose endpoint is set; r must outlive it. Statuses as of event_restore. */
+enum status spool_record_restore(struct spool_record *r, struct delivery *d) MUST_CHECK;
+void spool_record_release(struct spool_record *r);
+
+#endif

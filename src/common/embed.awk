@@ -1,0 +1,33 @@
+# Turns a .sql or .css file into C strings: awk -f embed.awk FILE
+#
+# In a .sql file, the line "-- name: NAME" begins the string NAME_sql, which runs to the next such
+# line. A file without these lines is one string that is named after the file: style.css becomes
+# style_css. Empty lines and whole-line comments ("-- text") of SQL are left out, because they would
+# be sent to the server with every statement that is not prepared.
+
+function finish() {
+    if (text != "")
+        printf "const char %s[] =\n%s;\n", name, text
+    text = ""
+}
+
+FNR == 1 {
+    name = FILENAME
+    sub(/.*\//, "", name)
+    is_sql = name ~ /\.sql$/
+    sub(/\./, "_", name)
+}
+
+is_sql && /^-- name: / {
+    finish()
+    name = $3 "_sql"
+}
+
+is_sql && /^ *(--( .*)?)?$/ { next }
+
+{
+    gsub(/[\\"?]/, "\\\\&")
+    text = text "    \"" $0 "\\n\"\n"
+}
+
+END { finish() }

@@ -1,0 +1,17 @@
+/* spool_store.h: decides between the database and the spool for a verified delivery. */
+#ifndef HOOKONCE_SPOOL_STORE_H
+#define HOOKONCE_SPOOL_STORE_H
+
+#include "inbox/delivery.h"
+#include "sites/sites.h"
+
+/* Commits the delivery or, if the database fails and the endpoint spools, flushes it to the spool
+ * (OUTCOME_SPOOLED). If neither works, returns the database's status. */
+enum status store_or_spool(struct site *site, struct delivery *d) MUST_CHECK;
+
+/* Returns whether a connection has failed and none has succeeded since. */
+bool spool_in_outage(const struct conf *conf);
+/* Returns whether the spool would take a delivery for some endpoint. */
+bool spool_accepts(const struct conf *conf, const struct http_request *request);
+
+#endif

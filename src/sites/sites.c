@@ -1,0 +1,232 @@
+/* Finds the site that a request names, in a cache of the most recently used ones. */
+#include "site_cache.h"
+
+#include "common/clock.h"
+#include "common/digest.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+enum {
+    NAME_MAX_BYTES = 16384,
+    INVALID_MAX = 16, /* sites without a configuration: a Host header may invent any number */
+    END_MS = 15000,   /* for the counts of all sites; a supervisor allows 30 s */
+};
+
+struct sites *sites_new(void)
+{
+    struct sites *sites = calloc(1, sizeof(*sites));
+
+    if (sites != NULL)
+        site_connections_init(&sites->connections);
+    return sites;
+}
+
+void sites_confine(struct sites *sites)
+{
+    sites->confines = true;
+}
+
+void sites_end(struct sites *sites)
+{
+    int64_t until = clock_ms() + END_MS;
+
+    for (int i = 0; i < sites->count; i++)
+        site_flush(sites, &sites->entries[i].slot->site, clock_left(until) > 0);
+}
+
+void sites_free(struct sites *sites)
+{
+    if (sites == NULL)
+        return;
+    for (int i = 0; i < sites->count; i++) {
+        struct slot *kept = sites->entries[i].slot;
+
+        site_close(&kept->site);
+        buf_wipe(&kept->name);
+        free(kept);
+    }
+    free(sites);
+}
+
+/* Appends the variables of a request that tell one site from another. */
+static void name_site(const struct conf_lookup *lookup, struct buf *name)
+{
+    static const char *const variables[] = {"HOOKONCE_CONF", "DATABASE_URL",
+                                            "STRIPE_WEBHOOK_SECRET"};
+
+    for (size_t i = 0; i < ARRAY_LEN(variables); i++) {
+        const char *value = conf_variable(lookup, variables[i]);
+
+        buf_text(name, value == NULL ? "" : value);
+        buf_text(name, "\n");
+        if (i == 0 && value != NULL)
+            return; /* with a file, the rest does not count */
+    }
+}
+
+/* Returns whether the configuration in a slot is also that of a request with these variables.
+ * Requests may share a file whose secrets and database are variables of the request. */
+static bool fits(const struct slot *kept, const struct conf_lookup *lookup)
+{
+    return kept->site.conf != NULL && (lookup->param == NULL || conf_fits(kept->site.conf, lookup));
+}
+
+/* Returns the index of the entry with that name and these variables; -1: there is none. */
+static int find_entry(const struct sites *sites, const char *name, const struct conf_lookup *lookup)
+{
+    uint64_t hash = digest_quick(name);
+
+    for (int i = 0; i < sites->count; i++) {
+        const struct slot *kept = sites->entries[i].slot;
+
+        if (sites->entries[i].hash == hash && strcmp(kept->name.data, name) == 0 &&
+            (kept->site.conf == NULL || !kept->named || fits(kept, lookup)))
+            return i;
+    }
+    return -1;
+}
+
+/* Returns the least recently used entry, never the process's own site. invalid: only among sites
+ * without a configuration. *count: the number of candidates. */
+static int find_oldest(const struct sites *sites, bool invalid, int *count)
+{
+    uint64_t used = UINT64_MAX;
+    int oldest = 0;
+
+    *count = 0;
+    for (int i = 0; i < sites->count; i++) {
+        const struct slot *kept = sites->entries[i].slot;
+
+        if (kept->site.own || (invalid && kept->site.conf != NULL))
+            continue;
+        ++*count;
+        if (kept->used < used) {
+            used = kept->used;
+            oldest = i;
+        }
+    }
+    return oldest;
+}
+
+static void evict(struct sites *sites, struct slot *kept)
+{
+    site_flush(sites, &kept->site, true);
+    site_close(&kept->site);
+    buf_wipe(&kept->name);
+    kept->site.error[0] = '\0';
+    kept->named = false;
+}
+
+/* Returns the index of a new or emptied entry; -1 without memory. */
+static int vacant_entry(struct sites *sites)
+{
+    int count, oldest = find_oldest(sites, true, &count);
+    struct slot *slot;
+
+    if (count >= INVALID_MAX || sites->count == SITES_MAX) {
+        if (count == 0)
+            oldest = find_oldest(sites, false, &count);
+        evict(sites, sites->entries[oldest].slot);
+        return oldest;
+    }
+    slot = calloc(1, sizeof(*slot));
+    if (slot == NULL)
+        return -1;
+    slot->site.connections = &sites->connections;
+    sites->entries[sites->count].slot = slot;
+    return sites->count++;
+}
+
+/* Returns the entry that a request names, which may be new; NULL without memory. */
+static struct slot_entry *entry_of(struct sites *sites, const struct conf_lookup *lookup)
+{
+    struct buf name;
+    int i = -1;
+
+    buf_init_secret(&name, NAME_MAX_BYTES);
+    name_site(lookup, &name);
+    if (!buf_failed(&name) && (i = find_entry(sites, name.data, lookup)) < 0 &&
+        (i = vacant_entry(sites)) >= 0) {
+        sites->entries[i].hash = digest_quick(name.data);
+        sites->entries[i].slot->name = name;
+    } else {
+        buf_wipe(&name);
+    }
+    return i < 0 ? NULL : &sites->entries[i];
+}
+
+/* Notes which web server a site is behind. Apache and nginx call each line of the log an error. */
+static void note_server(const struct conf_lookup *lookup, struct site *site)
+{
+    const char *server = conf_variable(lookup, "SERVER_SOFTWARE");
+
+    site->quiet = server != NULL &&
+                  (strncasecmp(server, "apache", 6) == 0 || strncasecmp(server, "nginx", 5) == 0);
+}
+
+static void note_asked(struct sites *sites, struct slot *kept)
+{
+    if (kept->asked)
+        return;
+    kept->asked = true;
+    kept->next_asked = sites->asked;
+    sites->asked = kept;
+}
+
+enum status sites_find(struct sites *sites, const struct conf_lookup *lookup, struct site **site)
+{
+    struct slot_entry *entry = entry_of(sites, lookup);
+    enum status status = ST_OK;
+    struct slot *kept;
+    bool cached;
+
+    *site = NULL;
+    if (entry == NULL)
+        return ST_NOMEM;
+    entry->due = 0;
+    kept = entry->slot;
+    kept->used = ++sites->requests;
+    *site = &kept->site;
+    note_server(lookup, *site);
+    cached = fits(kept, lookup);
+    if (cached) {
+        site_open_log(*site);
+        site_refresh(sites, lookup, kept);
+    }
+    if (!cached || kept->site.conf == NULL)
+        status = site_load(sites, lookup, kept);
+    if (status == ST_OK && lookup->param != NULL) {
+        kept->named = true;
+        note_asked(sites, kept);
+    }
+    return status;
+}
+
+bool sites_is(const struct sites *sites, const struct conf_lookup *lookup, const struct site *site)
+{
+    struct buf name;
+    int i;
+
+    buf_init_secret(&name, NAME_MAX_BYTES);
+    name_site(lookup, &name);
+    i = buf_failed(&name) ? -1 : find_entry(sites, name.data, lookup);
+    buf_wipe(&name);
+    return i >= 0 && &sites->entries[i].slot->site == site && fits(sites->entries[i].slot, lookup);
+}
+
+struct site *sites_requested(struct sites *sites)
+{
+    while (sites->asked != NULL) {
+        struct slot *kept = sites->asked;
+
+        sites->asked = kept->next_asked;
+        kept->asked = false;
+        if (kept->site.conf != NULL) {
+            site_open_log(&kept->site);
+            return &kept->site;
+        }
+    }
+    return NULL;
+}

@@ -1,0 +1,169 @@
+/* A FastCGI process's work between requests: response counts, heartbeats and spool replay. */
+#include "site_cache.h"
+
+#include "common/clock.h"
+#include "pool.h"
+#include "sites/breaker.h"
+
+#include <limits.h>
+#include <string.h>
+
+enum {
+    SPOOL_POLL_MS = 1000,
+    SPOOL_SHARE_MS = 10, /* per cached site: bounds the cost of polling many empty spools */
+    IDLE_LOOK_MS = 2000, /* further delay without a request, which has more variables */
+    UNUSED_MS = 3000,    /* with idle_poll, until an unused session is closed */
+    GATHER_MS = 5000,    /* after a first answer, to write several together */
+    DENIED_MS = 1000,    /* until work that a circuit breaker denied is tried again */
+    TURN_US = 1000,      /* of work, after which waiting requests go first */
+};
+
+static int smaller(int a, int b)
+{
+    return a < b ? a : b;
+}
+
+/* Opens the site that the environment names, before a request asks for the site. */
+static void find_own(struct sites *sites)
+{
+    const struct conf_lookup environment = {.param = NULL};
+    struct site *site;
+
+    sites->look = clock_ms() + COUNTS_EACH_MS;
+    if (conf_variable(&environment, "HOOKONCE_CONF") == NULL &&
+        conf_variable(&environment, "DATABASE_URL") == NULL)
+        return;
+    if (sites_find(sites, &environment, &site) != ST_OK)
+        return;
+    site->own = true;
+    sites->look = INT64_MAX;
+}
+
+/* Returns the milliseconds until a site's answers are to be written. */
+static int time_left(const struct site *site)
+{
+    const struct response_counts *a = &site->counts;
+    int64_t gathered = a->first + GATHER_MS, again = a->written + COUNTS_EACH_MS;
+
+    if (a->count == 0 && !site->own)
+        return INT_MAX;
+    if (a->count == 0 && a->failed == ST_OK)
+        again += a->pause_ms;
+    return clock_left(a->count > 0 && gathered > again ? gathered : again);
+}
+
+/* With idle_poll, the next heartbeat waits until the workers wake the database anyway. */
+static int heartbeat_pause_ms(const struct conf *conf)
+{
+    int next = conf->idle_poll_ms > 0 ? clock_until_multiple(conf->idle_poll_ms) : 0;
+
+    return next > COUNTS_EACH_MS ? next - COUNTS_EACH_MS : 0;
+}
+
+/* Writes the counts if they are due. Returns the milliseconds until they next are. */
+static int write_due_counts(struct site *site)
+{
+    if (time_left(site) > 0)
+        return time_left(site);
+    site->counts.pause_ms = heartbeat_pause_ms(site->conf);
+    if (!site_write_counts(site, site->own ? COUNTS_STAYING : COUNTS_PASSING))
+        return DENIED_MS;
+    return time_left(site);
+}
+
+static const char *name_source(void *conf, const char *name)
+{
+    return strcmp(name, "HOOKONCE_CONF") == 0 ? ((const struct conf *)conf)->source : NULL;
+}
+
+/* A corrected password must not wait for a request while deliveries are spooled, so the
+ * configuration is reloaded if it needs no request variables. */
+static void reload_for_replay(struct sites *sites, struct slot *kept)
+{
+    const struct conf_lookup lookup = {name_source, kept->site.conf, CONF_ALL_SECRETS};
+
+    if (kept->site.replay.failures > 0 && clock_left(kept->next_look + IDLE_LOOK_MS) == 0 &&
+        conf_fits(kept->site.conf, &lookup))
+        site_refresh(sites, &lookup, kept);
+}
+
+static int replay_step(struct site *site)
+{
+    unsigned failures = site->replay.failures;
+    struct breaker b;
+    int left;
+
+    if (!breaker_enter(&b, site, BREAKER_BACKGROUND))
+        return DENIED_MS;
+    left = spool_replay_step(&site->replay, site->conf, site->db);
+    breaker_leave(&b, site->replay.failures > failures ? ST_DB_DOWN : ST_OK, 0, "");
+    return left;
+}
+
+/* Replays a site's spool, and returns the milliseconds until the next step. */
+static int replay_spool(const struct sites *sites, struct site *site)
+{
+    struct spool_replay *replay = &site->replay;
+
+    if (site->conf->spool.path == NULL)
+        return INT_MAX;
+    if (!spool_replay_is_due(replay, site->db))
+        return smaller(clock_left(replay->next), SPOOL_POLL_MS);
+    /* the first step reports a spool that cannot be opened */
+    if (replay->next == 0 || spool_replay_pending(site->conf))
+        return smaller(replay_step(site), SPOOL_POLL_MS);
+    replay->next = clock_ms() + SPOOL_POLL_MS;
+    return SPOOL_POLL_MS + sites->count * SPOOL_SHARE_MS;
+}
+
+/* Does a site's work that is due. Returns the milliseconds until there is more. */
+static int work_site(struct sites *sites, struct slot *kept)
+{
+    struct site *site = &kept->site;
+    int left;
+
+    if (site->conf != NULL) {
+        site_open_log(site);
+        reload_for_replay(sites, kept);
+    }
+    if (site->conf == NULL)
+        return INT_MAX;
+    left = replay_spool(sites, site);
+    left = smaller(left, write_due_counts(site));
+    return site->conf->idle_poll_ms > 0 ? smaller(left, db_close_idle(site->db, UNUSED_MS)) : left;
+}
+
+/* Visits the due sites in turn. Returns the clock_ms of the next work. */
+static int64_t work_due(struct sites *sites)
+{
+    int64_t now = clock_ms(), until_us = clock_us() + TURN_US, next = INT64_MAX;
+
+    for (int n = 0; n < sites->count; n++) {
+        struct slot_entry *entry = &sites->entries[sites->turn];
+
+        if (++sites->turn == sites->count)
+            sites->turn = 0;
+        if (entry->due <= now) {
+            int left = work_site(sites, entry->slot);
+
+            entry->due = clock_ms() + left;
+            if (clock_us() > until_us)
+                return now;
+        }
+        if (entry->due < next)
+            next = entry->due;
+    }
+    return next;
+}
+
+int sites_idle(struct sites *sites, bool kept)
+{
+    if (!sites->waits) {
+        sites->look = kept ? clock_ms() + GATHER_MS : INT64_MAX;
+        pool_join();
+    }
+    sites->waits = true;
+    if (clock_left(sites->look) == 0)
+        find_own(sites);
+    return smaller(clock_left(work_due(sites)), clock_left(sites->look));
+}

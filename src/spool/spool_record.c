@@ -1,0 +1,255 @@
+#include "spool/spool_record.h"
+
+#include "common/clock.h"
+#include "common/digest.h"
+#include "spool/spool.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+static const char magic[] = "hookonce-spool ";
+
+enum { FORMAT = 1, FORMAT_WITH_SITE = 2 };
+enum { MAGIC_LEN = sizeof(magic) - 1, CHECKSUM_LEN = 32, DIGITS_MAX = 18 };
+
+static void put_bytes(struct buf *out, const char *bytes, size_t len)
+{
+    buf_format(out, "%zu\n", bytes == NULL ? 0 : len + 1);
+    if (bytes != NULL) {
+        buf_add(out, bytes, len);
+        buf_add(out, "", 1);
+    }
+}
+
+static void put_text(struct buf *out, const char *text)
+{
+    put_bytes(out, text, text == NULL ? 0 : strlen(text));
+}
+
+static void put_event(const struct delivery *d UNUSED, int i UNUSED, const struct event *e,
+                      struct buf *out)
+{
+    put_text(out, e->id);
+    put_text(out, e->older_id);
+    put_text(out, e->type);
+    put_text(out, e->unreadable);
+    put_text(out, e->account);
+    buf_format(out, "%d\n%d\n%d\n", e->lacks_id, e->lacks_type, e->livemode + 1);
+    put_bytes(out, e->text, e->len);
+    put_bytes(out, e->raw, e->raw_len);
+}
+
+static enum status put_events(struct buf *out, const struct delivery *d)
+{
+    bool is_list = d->elements.get != NULL;
+    enum status status;
+
+    buf_format(out, "%d\n%d\n", is_list, is_list ? d->elements.count : 1);
+    status = delivery_describe(d, put_event, out);
+    if (d->signature.digest_len > 0 || conf_recurs(d->endpoint, NULL)) {
+        put_bytes(out, (const char *)d->signature.digest, d->signature.digest_len);
+        buf_format(out, "%d\n%" PRId64 "\n", d->signature.late,
+                   d->signature.age > 0 ? d->signature.age : 0);
+    }
+    return buf_failed(out) ? buf_status(out, ST_TOO_LARGE) : status;
+}
+
+enum status spool_record_format(const struct delivery *d, const char *site, int64_t arrived_us,
+                                struct buf *out)
+{
+    unsigned char checksum[DIGEST_MAX];
+    enum status status;
+
+    buf_format(out, "%s%d\n", magic, site != NULL ? FORMAT_WITH_SITE : FORMAT);
+    if (site != NULL)
+        put_text(out, site);
+    put_text(out, d->endpoint->policy.scheme->provider);
+    put_text(out, d->endpoint->name);
+    buf_format(out, "%" PRId64 "\n", arrived_us);
+    put_text(out, d->context.data);
+    status = put_events(out, d);
+    if (status == ST_OK)
+        status = digest_plain(DIGEST_SHA256, out->data, out->len, checksum);
+    if (status != ST_OK)
+        return status;
+    buf_add(out, checksum, CHECKSUM_LEN);
+    return buf_status(out, ST_TOO_LARGE);
+}
+
+/* After a failure every read gives 0 or NULL, so a series of reads is checked once. */
+struct cursor {
+    const char *at, *end;
+    bool failed;
+};
+
+static int64_t get_number(struct cursor *c, int64_t most)
+{
+    const char *begin = c->at;
+    int64_t number = 0;
+
+    while (c->at < c->end && c->at - begin < DIGITS_MAX && *c->at >= '0' && *c->at <= '9')
+        number = number * 10 + (*c->at++ - '0');
+    c->failed |= c->at == begin || c->at == c->end || *c->at != '\n' || number > most;
+    if (c->failed)
+        return 0;
+    c->at++;
+    return number;
+}
+
+static const char *get_bytes(struct cursor *c, size_t *len)
+{
+    int64_t size = get_number(c, INT_MAX);
+
+    *len = 0;
+    if (size == 0)
+        return NULL;
+    c->failed = size > c->end - c->at || c->at[size - 1] != '\0';
+    if (c->failed)
+        return NULL;
+    *len = (size_t)size - 1;
+    c->at += size;
+    return c->at - size;
+}
+
+static const char *get_text(struct cursor *c)
+{
+    size_t len;
+    const char *text = get_bytes(c, &len);
+
+    c->failed |= text != NULL && strlen(text) != len;
+    return text;
+}
+
+/* Sets the plain fields of an event. */
+static void get_event(struct cursor *c, struct event *e)
+{
+    e->id = get_text(c);
+    e->older_id = get_text(c);
+    e->type = get_text(c);
+    e->unreadable = get_text(c);
+    e->account = get_text(c);
+    e->lacks_id = get_number(c, 1) != 0;
+    e->lacks_type = get_number(c, 1) != 0;
+    e->livemode = (int)get_number(c, 2) - 1;
+    e->text = get_text(c);
+    e->raw = get_bytes(c, &e->raw_len);
+    c->failed |= e->id == NULL || e->type == NULL || e->text == NULL;
+}
+
+/* Checks format and checksum, and sets the cursor to what lies between them. */
+static enum spool_parse open_envelope(const struct buf *content, struct cursor *c,
+                                      const char **site)
+{
+    unsigned char checksum[DIGEST_MAX];
+    int64_t format;
+
+    if (content->len < MAGIC_LEN || memcmp(content->data, magic, MAGIC_LEN) != 0)
+        return RECORD_CORRUPT;
+    *c = (struct cursor){content->data + MAGIC_LEN, content->data + content->len, false};
+    format = get_number(c, INT_MAX);
+    if (format > FORMAT_WITH_SITE)
+        return RECORD_NEWER;
+    if (format < FORMAT || c->end - c->at < CHECKSUM_LEN)
+        return RECORD_CORRUPT;
+    c->end -= CHECKSUM_LEN;
+    if (format == FORMAT_WITH_SITE)
+        *site = get_text(c);
+    if (digest_plain(DIGEST_SHA256, content->data, content->len - CHECKSUM_LEN, checksum) != ST_OK)
+        return RECORD_NOMEM;
+    return digest_equal(checksum, c->end, CHECKSUM_LEN) ? RECORD_OK : RECORD_CORRUPT;
+}
+
+static void index_events(struct cursor *c, struct spool_record *r)
+{
+    struct event event;
+
+    buf_init(&r->cursors, SIZE_MAX - 1);
+    for (int i = 0; i < r->count && !c->failed; i++) {
+        buf_add(&r->cursors, c, sizeof(*c));
+        get_event(c, &event);
+    }
+}
+
+static void get_signature(struct cursor *c, struct scheme_facts *signature)
+{
+    const char *digest = get_bytes(c, &signature->digest_len);
+
+    signature->late = get_number(c, 1) != 0;
+    signature->age = get_number(c, INT_MAX);
+    if (digest != NULL && signature->digest_len <= sizeof(signature->digest))
+        memcpy(signature->digest, digest, signature->digest_len);
+    else
+        c->failed = true;
+}
+
+enum spool_parse spool_record_parse(const struct buf *content, struct spool_record *r)
+{
+    struct cursor c;
+    enum spool_parse result;
+
+    memset(r, 0, sizeof(*r));
+    result = open_envelope(content, &c, &r->site);
+    if (result != RECORD_OK)
+        return result;
+    r->provider = get_text(&c);
+    r->endpoint = get_text(&c);
+    r->arrived_us = get_number(&c, INT64_MAX);
+    r->context = get_text(&c);
+    r->is_list = get_number(&c, 1) != 0;
+    r->count = (int)get_number(&c, INT_MAX);
+    index_events(&c, r);
+    if (c.at != c.end)
+        get_signature(&c, &r->signature);
+    if (c.failed || c.at != c.end || r->provider == NULL || r->endpoint == NULL ||
+        (!r->is_list && r->count != 1))
+        return RECORD_CORRUPT;
+    return buf_failed(&r->cursors) ? RECORD_NOMEM : RECORD_OK;
+}
+
+static enum status restore_event(void *self, int i, struct event *event)
+{
+    const struct spool_record *r = self;
+    struct cursor first = ((const struct cursor *)r->cursors.data)[i], again = first;
+    struct event saved;
+    enum status status;
+
+    get_event(&first, &saved);
+    status = event_restore(r->scheme, saved.id, saved.type, saved.text, event);
+    get_event(&again, event);
+    return status;
+}
+
+/* The duplicate window of a recurring event starts at its arrival, so its receipt keeps the wait.
+ */
+static enum status note_wait(const struct spool_record *r, struct delivery *d)
+{
+    int64_t waited_us = clock_wall_us() - r->arrived_us;
+    char member[48];
+
+    d->spooled_ms = waited_us > 0 ? waited_us / 1000 : 0;
+    snprintf(member, sizeof(member), "\"spooled_ms\":%" PRId64, d->spooled_ms);
+    return conf_recurs(d->endpoint, NULL) ? delivery_add_context(d, member) : ST_OK;
+}
+
+enum status spool_record_restore(struct spool_record *r, struct delivery *d)
+{
+    r->scheme = d->endpoint->policy.scheme;
+    d->replayed = true;
+    d->signature = r->signature;
+    buf_init(&d->context, SIZE_MAX - 1);
+    if (r->context != NULL)
+        buf_text(&d->context, r->context);
+    if (buf_failed(&d->context) || note_wait(r, d) != ST_OK)
+        return ST_NOMEM;
+    if (!r->is_list)
+        return restore_event(r, 0, &d->event);
+    d->elements = (struct event_source){r->count, restore_event, r};
+    return ST_OK;
+}
+
+void spool_record_release(struct spool_record *r)
+{
+    buf_release(&r->cursors);
+}

@@ -1,0 +1,385 @@
+#include "spool/spool_replay.h"
+
+#include "common/clock.h"
+#include "common/log.h"
+#include "common/stop.h"
+#include "conf/site_file.h"
+#include "inbox/store.h"
+#include "spool/spool_db.h"
+#include "spool/spool_record.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    STEP_MS = 200, /* deliveries wait for a step */
+    CGI_MS = 3000,
+    POLL_MS = 1000,
+    CONNECT_MS = 1000,
+    PATIENT_CONNECT_MS = 5000,
+    PATIENT_EACH = 8, /* failed steps, so that a slow login succeeds eventually */
+    QUERY_MS = 4000,
+    LOCK_MS = 2000,
+    RETRY_MS = 30000,
+    REPORT_MS = 30000,
+    ABANDONED_MS = 86400000,
+};
+
+/* One pass over the files that are due. */
+struct pass {
+    const struct conf *conf;
+    struct db *db;
+    struct spool_replay *state;
+    int work_ms, connect_ms;
+    bool forced; /* ignores the outage marker and the retry delay */
+
+    struct spool spool;
+    struct buf due; /* struct spool_entry */
+    bool needs_report;
+    bool changed;    /* files that are left alone must not use up every pass */
+    bool unfinished; /* the time ran out */
+};
+
+static enum status check_database(const struct pass *p)
+{
+    enum status status;
+
+    db_until(p->db, clock_ms() + p->connect_ms);
+    status = db_ready(p->db);
+    return status == ST_OK ? spool_db_writable(p->db) : status;
+}
+
+static enum status set_aside(struct pass *p, const struct spool_entry *entry, enum spool_dir to,
+                             const char *why)
+{
+    log_say("spool %s: moving %s to %s/: %s", p->conf->spool.path, entry->name,
+            to == SPOOL_BAD ? "bad" : "retry", why);
+    p->changed = true;
+    if (!spool_move(&p->spool, entry, to))
+        log_say("spool %s: %s", p->conf->spool.path, p->spool.error);
+    return ST_OK;
+}
+
+/* Ends the pass in an outage. Otherwise the fault is this file's, and the others go first. */
+static enum status handle_failure(struct pass *p, const struct spool_entry *entry,
+                                  enum status failure)
+{
+    char why[DB_ERROR_MAX];
+    enum status status;
+
+    snprintf(why, sizeof(why), "%s",
+             status_of_database(failure) ? db_error(p->db) : status_text(failure));
+    status = check_database(p);
+    return status == ST_OK ? set_aside(p, entry, SPOOL_RETRY, why) : status;
+}
+
+static void add_key(const struct delivery *d, int i, const struct event *event, struct buf *out)
+{
+    buf_format(out, "%s\n", delivery_key(d, i, event));
+}
+
+static void note_replayed(const struct pass *p, const struct spool_record *r,
+                          const struct delivery *d)
+{
+    struct log_line line;
+    struct buf keys;
+
+    buf_init(&keys, SIZE_MAX - 1);
+    log_begin(&line);
+    log_add(&line, "endpoint", "%s", d->endpoint->name);
+    delivery_log_outcome(&line, d);
+    log_text(&line, "event", delivery_key(d, 0, &d->event));
+    log_text(&line, "type", d->event.type);
+    log_add(&line, "spooled", "%" PRId64 "s", (clock_wall_us() - r->arrived_us) / 1000000);
+    db_until(p->db, clock_ms() + QUERY_MS);
+    if (delivery_describe(d, add_key, &keys) != ST_OK || db_ready(p->db) != ST_OK ||
+        spool_db_note_arrival(p->db, d->endpoint, keys.data, r->arrived_us) != ST_OK)
+        log_text(&line, "history", db_error(p->db));
+    line.level = LOG_NOTICE;
+    log_end(&line);
+    buf_release(&keys);
+}
+
+static enum status store_record(struct pass *p, const struct spool_entry *entry,
+                                struct spool_record *r, const struct conf_endpoint *endpoint)
+{
+    struct conf_endpoint patient = *endpoint;
+    struct delivery d;
+    enum status status;
+
+    patient.name = r->endpoint; /* with its tenant, who may be gone by now */
+    if (p->forced && entry->dir == SPOOL_RETRY)
+        patient.budget_ms = RETRY_MS; /* the provider's timeout may be what it cannot meet */
+    delivery_init(&d, NULL, NULL);
+    d.endpoint = &patient;
+    status = spool_record_restore(r, &d);
+    if (status == ST_OK)
+        status = store(p->db, &p->state->store, &d);
+    if (status == ST_OK)
+        note_replayed(p, r, &d);
+    delivery_release(&d);
+    if (status == ST_SIG_REUSED)
+        return set_aside(p, entry, SPOOL_BAD, status_text(status));
+    if (status != ST_OK)
+        return handle_failure(p, entry, status);
+    p->changed = true;
+    return spool_remove(&p->spool, entry) ? ST_OK : ST_IO;
+}
+
+static enum status route_record(struct pass *p, const struct spool_entry *entry,
+                                struct spool_record *r)
+{
+    const struct conf_endpoint *e = conf_endpoint(p->conf, r->endpoint);
+
+    if (r->site != NULL && !site_file_belongs_to(p->conf->source, r->site))
+        return ST_OK; /* left to its own site, which shares the directory */
+    if (e != NULL && e->wrong != NULL)
+        return set_aside(p, entry, SPOOL_RETRY, e->wrong);
+    if (e != NULL && strcmp(e->policy.scheme->provider, r->provider) == 0)
+        return store_record(p, entry, r, e);
+    if (p->conf->unknown != NULL) /* perhaps the endpoint's section, misspelt */
+        return set_aside(p, entry, SPOOL_RETRY, p->conf->unknown);
+    if (conf_changed(p->conf)) /* left to a process with the current configuration */
+        return ST_OK;
+    return set_aside(p, entry, SPOOL_BAD, "its endpoint was removed or has a different provider");
+}
+
+static enum status replay_content(struct pass *p, const struct spool_entry *entry,
+                                  const struct buf *content)
+{
+    enum status status = ST_OK;
+    struct spool_record r;
+
+    switch (spool_record_parse(content, &r)) {
+    case RECORD_OK:
+        status = route_record(p, entry, &r);
+        break;
+    case RECORD_CORRUPT:
+        status = set_aside(p, entry, SPOOL_BAD, "it is corrupt");
+        break;
+    case RECORD_NOMEM:
+        status = set_aside(p, entry, SPOOL_RETRY, status_text(ST_NOMEM));
+        break;
+    case RECORD_NEWER:
+        break;
+    }
+    spool_record_release(&r);
+    return status;
+}
+
+/* Returns ST_OK if the pass can go on. */
+static enum status replay_file(struct pass *p, const struct spool_entry *entry)
+{
+    struct buf content;
+    enum status status;
+
+    buf_init(&content, SPOOL_FILE_MAX);
+    status = spool_read(&p->spool, entry, &content);
+    if (status == ST_OK)
+        status = replay_content(p, entry, &content);
+    else if (status == ST_REFUSED)
+        status = set_aside(p, entry, SPOOL_BAD, "it is not a regular file of this user");
+    else
+        status = set_aside(p, entry, SPOOL_RETRY, status_text(status));
+    buf_release(&content);
+    return status;
+}
+
+/* New files by arrival, then failed ones by their last attempt, so that none starves. */
+static int compare_entries(const void *a, const void *b)
+{
+    const struct spool_entry *x = a, *y = b;
+
+    if (x->dir != y->dir)
+        return x->dir == SPOOL_NEW ? -1 : 1;
+    if (x->dir == SPOOL_RETRY && x->idle_ms != y->idle_ms)
+        return x->idle_ms > y->idle_ms ? -1 : 1;
+    return strcmp(x->name, y->name);
+}
+
+static enum status replay_due(struct pass *p)
+{
+    struct spool_entry *entries = (struct spool_entry *)p->due.data;
+    size_t count = p->due.len / sizeof(*entries);
+    enum status status = ST_OK;
+    int64_t until;
+
+    if (count == 0)
+        return ST_OK;
+    qsort(entries, count, sizeof(*entries), compare_entries);
+    until = clock_ms() + p->work_ms;
+    for (size_t i = 0; i < count && status == ST_OK && !p->unfinished; i++) {
+        status = replay_file(p, &entries[i]);
+        p->unfinished = stop_requested() || (p->changed && clock_left(until) == 0);
+    }
+    spool_forget_usage(&p->spool);
+    return status;
+}
+
+static void report_depth(struct pass *p)
+{
+    struct spool_usage usage;
+
+    if (!p->changed && !p->forced && spool_marker_age(&p->spool, SPOOL_REPORTED) < REPORT_MS)
+        return;
+    spool_mark(&p->spool, SPOOL_REPORTED);
+    db_until(p->db, clock_ms() + p->connect_ms);
+    if (spool_measure(&p->spool, &usage) &&
+        spool_db_report(p->db, p->conf->spool.path, &usage) == ST_OK &&
+        usage.files + usage.bad == 0)
+        spool_unmark(&p->spool, SPOOL_REPORTED);
+}
+
+static bool report_is_due(const struct pass *p)
+{
+    int64_t age = spool_marker_age(&p->spool, SPOOL_REPORTED);
+
+    return age != INT64_MAX && (p->forced || age >= REPORT_MS);
+}
+
+/* Returns whether a file is to be replayed or, in tmp/, removed. */
+static bool is_due(const struct spool_entry *entry)
+{
+    static const int64_t wait_ms[] = {[SPOOL_NEW] = 0,
+                                      [SPOOL_RETRY] = RETRY_MS,
+                                      [SPOOL_BAD] = INT64_MAX,
+                                      [SPOOL_TMP] = ABANDONED_MS};
+
+    return entry->idle_ms >= wait_ms[entry->dir];
+}
+
+static void collect_due(void *self, const struct spool_entry *entry)
+{
+    struct pass *p = self;
+
+    if (p->forced || is_due(entry))
+        buf_add(&p->due, entry, sizeof(*entry)); /* without memory, the rest comes next time */
+}
+
+static void sweep_abandoned(void *spool, const struct spool_entry *entry)
+{
+    if (is_due(entry))
+        (void)!spool_remove(spool, entry);
+}
+
+static enum status replay_locked(struct pass *p)
+{
+    struct spool *s = &p->spool;
+    enum status status;
+
+    if (!spool_scan(s, SPOOL_TMP, sweep_abandoned, s) ||
+        !spool_scan(s, SPOOL_NEW, collect_due, p) || !spool_scan(s, SPOOL_RETRY, collect_due, p))
+        return ST_IO;
+    if (p->due.len == 0 && !report_is_due(p))
+        return ST_OK;
+    p->needs_report = true;
+    status = check_database(p);
+    if (status == ST_OK) {
+        spool_unmark(s, SPOOL_OUTAGE);
+        status = replay_due(p);
+    }
+    return status;
+}
+
+static enum status run_pass(struct pass *p)
+{
+    int64_t deadline = db_deadline(p->db);
+    struct spool *s = &p->spool;
+    enum status status;
+
+    if (p->conf->spool.path == NULL)
+        return ST_OK;
+    buf_init(&p->due, SIZE_MAX - 1);
+    status = spool_open(s, &p->conf->spool, SPOOL_REPLAY) ? ST_OK : ST_IO;
+    if (status == ST_OK && s->fd >= 0 &&
+        (p->forced || spool_marker_age(s, SPOOL_OUTAGE) >= SPOOL_OUTAGE_MS) &&
+        spool_lock(s->fd, p->forced ? LOCK_MS : 0))
+        status = replay_locked(p);
+    if (status != ST_OK && p->state->failures == 0)
+        log_say("spool %s: cannot replay: %s", p->conf->spool.path,
+                status == ST_IO ? s->error : db_error(p->db));
+    if (p->needs_report && db_connected(p->db))
+        report_depth(p);
+    spool_close(s);
+    buf_release(&p->due);
+    db_until(p->db, deadline);
+    return status;
+}
+
+void spool_replay_all(const struct conf *conf, struct db *db, int64_t until_ms)
+{
+    struct spool_replay state = {0};
+    struct pass p = {conf, db, &state, clock_left(until_ms), PATIENT_CONNECT_MS, .forced = true};
+
+    (void)run_pass(&p);
+}
+
+static void note_due(void *any, const struct spool_entry *entry)
+{
+    *(bool *)any |= is_due(entry);
+}
+
+bool spool_replay_pending(const struct conf *conf)
+{
+    struct pass p = {.conf = conf};
+    bool any = false;
+
+    if (conf->spool.path == NULL)
+        return false;
+    if (spool_open(&p.spool, &conf->spool, SPOOL_REPLAY) &&
+        spool_marker_age(&p.spool, SPOOL_OUTAGE) >= SPOOL_OUTAGE_MS) {
+        any = report_is_due(&p);
+        for (enum spool_dir dir = 0; dir < SPOOL_DIRS && !any; dir++)
+            (void)!spool_scan(&p.spool, dir, note_due, &any);
+    }
+    spool_close(&p.spool);
+    return any;
+}
+
+void spool_replay_once(const struct conf *conf, struct db *db)
+{
+    struct spool_replay state = {0};
+    struct pass p = {conf, db, &state, CGI_MS, PATIENT_CONNECT_MS, .forced = false};
+
+    (void)run_pass(&p);
+}
+
+/* Backs off to 4 s, or to a minute after rejected logins: hosts ban clients that keep trying. */
+static int backoff_ms(unsigned failures, enum status status)
+{
+    unsigned most = status == ST_DB_DENIED ? 6 : 2;
+
+    return POLL_MS << (failures < most ? failures : most);
+}
+
+bool spool_replay_is_due(const struct spool_replay *state, const struct db *db)
+{
+    return clock_left(state->next) == 0 || (state->disconnected && db_connected(db));
+}
+
+int spool_replay_step(struct spool_replay *state, const struct conf *conf, struct db *db)
+{
+    struct pass p = {conf, db, state, STEP_MS, CONNECT_MS, .forced = false};
+    int64_t began = clock_ms(), spent;
+    enum status status;
+
+    if (conf->spool.path == NULL)
+        return INT_MAX;
+    if (!spool_replay_is_due(state, db))
+        return clock_left(state->next);
+    if (state->failures % PATIENT_EACH == PATIENT_EACH - 1)
+        p.connect_ms = PATIENT_CONNECT_MS;
+    status = run_pass(&p);
+    spent = clock_ms() - began;
+    state->disconnected = status != ST_OK && !db_connected(db);
+    if (status != ST_OK)
+        state->next = clock_ms() + spent + backoff_ms(state->failures++, status);
+    else /* deliveries get at least half of the time */
+        state->next = clock_ms() + (p.unfinished ? spent : POLL_MS);
+    if (status == ST_OK && p.needs_report)
+        state->failures = 0;
+    return clock_left(state->next);
+}

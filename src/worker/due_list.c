@@ -1,0 +1,77 @@
+#include "worker/due_list.h"
+
+#include "common/clock.h"
+
+enum { KEYS_MIN = 400, KEYS_MAX = 16000 };
+
+/* $1 most attempts, $2 how many, $3 the Unix time to start from, or null. The first row also has
+ * the next scan's start, which allows for deliveries that have yet to commit. Its key is null if
+ * nothing is due. */
+static const char due_sql[] =
+    "SELECT key, floor(extract(epoch FROM\n"
+    "         greatest('epoch', least(available_at, now() - interval '5 seconds'))))::bigint\n"
+    "  FROM (SELECT) AS always LEFT JOIN (\n"
+    "       SELECT json_build_array(provider, endpoint, event_id) AS key, available_at\n"
+    "         FROM webhook_inbox\n"
+    "        WHERE processed_at IS NULL AND attempts < $1 AND available_at <= now()\n"
+    "          AND available_at >= coalesce(to_timestamp($3), '-infinity')\n"
+    "        ORDER BY available_at LIMIT $2) AS due ON true\n"
+    " ORDER BY available_at";
+
+enum { KEY, SINCE };
+
+/* With stale statistics, a bitmap scan would read and sort the whole backlog. */
+static const char plan_sql[] = "SELECT set_config('enable_bitmapscan', 'off', true)";
+
+static int keys_wanted(const struct due_list *due)
+{
+    int twice = 2 * due->used;
+
+    return twice < KEYS_MIN ? KEYS_MIN : twice > KEYS_MAX ? KEYS_MAX : twice;
+}
+
+enum status due_list_read(struct due_list *due, struct db *db, const struct db_limits *limits,
+                          int max_attempts)
+{
+    bool full = !due->polling || rescan_due(&due->rescan, false);
+    int wanted = keys_wanted(due);
+    int64_t began = clock_ms();
+    struct db_params params = {0};
+    const struct db_statement statements[] = {{plan_sql, NULL}, {due_sql, &params}};
+    struct db_rows *results[] = {NULL, NULL};
+    enum status status;
+
+    db_int(&params, max_attempts);
+    db_int(&params, wanted);
+    if (full)
+        db_int_null(&params);
+    else
+        db_int(&params, due->since);
+    status = db_batch(db, limits, statements, 2, results);
+    if (status != ST_OK)
+        return status;
+    if (full)
+        rescan_done(&due->rescan, began);
+    db_rows_free(results[0]);
+    db_rows_free(due->rows);
+    due->rows = results[1];
+    due->count = db_value(due->rows, 0, KEY) != NULL ? db_rows_count(due->rows) : 0;
+    due->used = 0;
+    due->can_grow = due->count == wanted && wanted < KEYS_MAX;
+    due->since = db_number(due->rows, 0, SINCE);
+    return ST_OK;
+}
+
+void due_list_peek(const struct due_list *due, int most, struct buf *json)
+{
+    buf_text(json, "[");
+    for (int n = 0; n < most && due->used + n < due->count; n++)
+        buf_format(json, "%s%s", n > 0 ? "," : "", db_value(due->rows, due->used + n, KEY));
+    buf_text(json, "]");
+}
+
+void due_list_release(struct due_list *due)
+{
+    db_rows_free(due->rows);
+    *due = (struct due_list){0};
+}

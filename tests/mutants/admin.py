@@ -1,0 +1,55 @@
+"""Mutants of src/admin/, by guarantee. tests/tools/mutants.py describes the format."""
+
+MUTANTS = {
+    1: (
+        ("outbox: skip discards messages that were not counted", [("src/admin/messages.c", "SELECTION_HAS(SELECTION_MESSAGE_KEY, \"$9\")", "\"true\"")],
+         ["outbox/test_outbox_actions.py::Messages::test_only_the_counted"]),
+        ("outbox: skip ignores --limit", [("src/admin/messages.c", "filter->limit", "0")],
+         ["outbox/test_outbox_actions.py::Messages::test_limit_and_page"]),
+        ("outbox: a redacted message is replayed", [("src/admin/messages.c", " AND NOT redacted", "")],
+         ["outbox/test_outbox_actions.py::Messages::test_schema_12_and_its_rows"]),
+        ("pause: a skipped event is forwarded", [("src/admin/events_forwards_select.sql", "$12 AND held", "false AND held")],
+         ["worker/test_pause.py::Quick::test_skip"]),
+        ("a preview is committed", [("src/admin/preview.c", ".statement_ms = timeout_ms, .trial = true", ".statement_ms = timeout_ms")],
+         ["cli/test_preview.py::Preview::test_rows_of_a_held_event"]),
+    ),
+    2: (
+        ("a failed forward's replay reruns the handler", [("src/admin/events_forwards_select.sql", "$10 AND unfinished AND", "false AND")],
+         ["forward/test_event_state.py::Actions::test_only_the_failed_part"]),
+        ("a retry resends a delivered forward", [("src/admin/events_forwards_select.sql", "$10 AND NOT unfinished", "true")],
+         ["forward/test_event_state.py::Actions::test_only_the_failed_part"]),
+        ("a variant's retry is applied under another key", [("src/admin/variants_review.c", "encode(core_digest,", "encode(digest,")],
+         ["receive/test_variants.py::Variants::test_kept_shown_and_applied_once"]),
+    ),
+    7: (
+        ("purge locks receipts that it must keep", [("src/admin/purge/purge_receipts.sql", "count(*) = count(published_at)", "count(*) >= 0")],
+         ["database/test_flat_costs.py::Costs::test_second_purge_writes_nothing"]),
+    ),
+    9: (
+        ("purge lowers the histogram", [("src/admin/purge/purge_durations.sql", "s.responses + ", "")],
+         ["health/test_response_times.py::Histogram::test_purge_changes_nothing"]),
+        ("erase takes a longer address", [("src/admin/erase/erase_match.sql", "THEN string ~* $2 END", "THEN string ~* $3 END")],
+         ["cli/test_erase.py::Matching::test_address"]),
+        ("erase discards a receipt replayed since the confirmation", [("src/admin/erase/erase_receipts.sql", "($2 OR processed_at", "(true OR processed_at")],
+         ["cli/test_erase.py::Erasing::test_only_what_was_confirmed"]),
+        ("erase selects unprocessed events", [("src/admin/erase/erase_match.sql", "unprocessed AND NOT $7", "false")],
+         ["cli/test_erase.py::Erasing::test_unprocessed"]),
+        ("erase logs the word", [("src/admin/erase/erase_apply.c", "redacted.note = db_value(rows, 2, 0);", "")],
+         ["cli/test_erase.py::Erasing::test_every_column"]),
+        ("an exported cell is a formula", [("src/admin/export/export_format.c", "starts_formula(text) ||", "")],
+         ["cli/test_export.py::Export::test_cells_are_not_formulas"]),
+        ("a killed export looks complete", [("src/admin/export/export_write.c", "ready = w->pending.len + 1", "ready = w->pending.len")],
+         ["cli/test_export.py::Export::test_interrupted_output_does_not_parse"]),
+        ("tail misses a late commit", [("src/admin/export/tail.c", "< tail->next_xid", "< 0")],
+         ["cli/test_tail.py::Tail::test_commit_more_than_a_minute_late_on_a_standby"]),
+    ),
+    10: (
+        ("deliveries wait until a backup lets migrate pass", [("src/admin/schema.c", "{.lock_ms = 500}", "{.lock_ms = 0}")], ["upgrade/test_release6.py::Migration::test_during_a_backup"]),
+    ),
+    11: (
+        ("an action takes rows that were not counted", [("src/admin/events_change.c", '"   AND " SELECTED', '"   AND true OR " SELECTED')],
+         ["cli/test_actions.py::Confirmation::test_only_counted_events"]),
+        ("retry disregards livemode and account", [("src/admin/events_change.c", "&event) == NULL;", "&event) == NULL || true;")],
+         ["cli/test_actions.py::Retry::test_current_filters"]),
+    ),
+}

@@ -1,0 +1,19 @@
+"""Mutants of src/cli/, by guarantee. tests/tools/mutants.py describes the format."""
+
+MUTANTS = {
+    2: (
+        ("migrate makes a second inbox", [("src/cli/migrate.c", "if (!second && (", "if (false && (")],
+         ["database/test_connections.py::Migrate::test_no_second_inbox"]),
+    ),
+    7: (
+        ("a site runs as root", [("src/cli/sites/site_user.c", "user != self ? drop", "false ? drop")], ["sites/test_directory_privileges.py::Privileges::test_commands_run_as_the_owner"]),
+        ("a site inherits others' output", [("src/cli/sites/site_output.c", "MADV_DONTFORK", "MADV_NORMAL")],
+         ["sites/test_directory_privileges.py::Privileges::test_memory_holds_nothing_of_others"]),
+    ),
+    10: (
+        ("an option has another name", [("src/cli/options.c", '{"since", ', '{"from", ')], ["upgrade/test_release6.py::Stays::test_scripts"]),
+    ),
+    11: (
+        ("--yes overrides --dry-run", [("src/cli/cmd.c", "return !c->dry_run;", "return c->yes;")], ["cli/test_dry_run.py::DryRun::test_database_unchanged"]),
+    ),
+}

@@ -1,0 +1,17 @@
+"""Mutants of src/command/, by guarantee. tests/tools/mutants.py describes the format."""
+
+MUTANTS = {
+    2: (
+        ("a message in a dispatcher's hand is sent beside that", [("src/command/outbox.c", "names_state(c, \"sending\")", "false")],
+         ["outbox/test_dispatch.py::Hands::test_in_hand"]),
+    ),
+    9: (
+        ("setup replaces a working secret with an invalid one", [("src/command/setup/files.c", "return wrong == NULL ?", "return true ?")],
+         ["deploy/test_setup.py::Setup::test_working_secret_survives"]),
+        ("a handler that is gone is in the list like others", [("src/command/handlers.c", "if (what != NULL)", "if (false)")], ["worker/test_sql_handlers.py::Command::test_list"]),
+    ),
+    11: (
+        ("replay without ids runs processed events again", [("src/command/retry.c", "c->count > 0 ? EVENTS_RETRY_OR_REPLAY", "true ? EVENTS_RETRY_OR_REPLAY")],
+         ["cli/test_aliases.py::Aliases::test_replay_without_ids"]),
+    ),
+}

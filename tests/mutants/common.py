@@ -1,0 +1,29 @@
+"""Mutants of src/common/, by guarantee. tests/tools/mutants.py describes the format."""
+
+MUTANTS = {
+    1: (
+        ("a failed effect is answered 200", [("src/common/status.c", "\"an SQL statement failed\", 500", "\"an SQL statement failed\", 200")],
+         ["receive/test_cgi.py::Answers::test_database_errors"]),
+        ("who is not let in asks again and again", [("src/common/status.c", "rejected the login\", 503, EXIT_DB,\n                      false", "rejected the login\", 503, EXIT_DB,\n                      true")],
+         ["database/test_connections.py::Availability::test_not_let_in"]),
+    ),
+    5: (
+        ("the first of repeated members is verified", [("src/common/jsonpath.c", "found = value;", "return value;")],
+         ["receive/test_bodies.py::Secrets::test_last_member_is_verified"]),
+        ("a certificate that nobody vouches for will do", [("src/common/chain.c", "trusted = X509_verify_cert(check) == 1;", "trusted = true;")],
+         ["receive/test_signature_schemes.py::PayPal::test_not_good"]),
+    ),
+    6: (
+        ("a lost connection is not tried again", [("src/common/status.c", "was lost\", 503, EXIT_DB, true", "was lost\", 503, EXIT_DB, false")],
+         ["receive/test_crash.py::Crashes::test_cut_off_at_every_message"]),
+    ),
+    7: (
+        ("others may replace a site's file", [("src/common/trusted_path.c", "return good;", "return true;")],
+         ["sites/test_directory_privileges.py::Privileges::test_paths_that_others_control"]),
+        ("numbers make a text that no worker can read", [("src/common/jsontext.c", "return s->expanded <= EXPANDED_ALL_MAX;", "return true;")], ["jsontext/many_exponents"]),
+    ),
+    8: (
+        ("the first of repeated members is read", [("src/common/jsondoc.c", "found = m;", "return m;")], ["on_demand/agrees_with_a_full_parse"]),
+        ("an incomplete index is used", [("src/common/jsonscan.c", "s.index_incomplete ? 0 : ", "")], ["on_demand/more_members_than_the_index_holds"]),
+    ),
+}

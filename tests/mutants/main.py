@@ -1,0 +1,8 @@
+"""Mutants of src/main/, by guarantee. tests/tools/mutants.py describes the format."""
+
+MUTANTS = {
+    9: (
+        ("the user's locale folds keys", [("src/main/cli.c", "setlocale(LC_CTYPE, \"C.UTF-8\");", "setlocale(LC_CTYPE, \"\");")],
+         ["cli/test_reconcile.py::Locale::test_turkish"]),
+    ),
+}

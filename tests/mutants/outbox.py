@@ -1,0 +1,53 @@
+"""Mutants of src/outbox/, by guarantee. tests/tools/mutants.py describes the format."""
+
+MUTANTS = {
+    1: (
+        ("once = on trusts the response", [("src/outbox/forward.c", "a->sink->once && a->result.delivered", "false")],
+         ["forward/test_once.py::Once::test_the_mark_decides"]),
+        ("a swallowed error loses an example's order", [("src/outbox/forward.c", "a->sink->once && a->result.delivered", "false")],
+         ["forward/test_examples.py::Crashes::test_php"]),
+        ("pause: forwards are sent", [("src/outbox/sink_queue_claim.sql", "hookonce_pauses WHERE", "hookonce_pauses WHERE false AND")],
+         ["worker/test_pause.py::Quick::test_forwards"]),
+        ("a forward to hookonce itself counts as delivered", [("src/outbox/sink_http.c", "http->forward && ", "false && ")],
+         ["sink_pool/forward_to_hookonce_fails"]),
+        ("a receiver's 410 stops one message alone", [("src/outbox/sink_http.c", "result->stop = code == 410;", "")], ["outbox/test_dispatch.py::Failures::test_receiver_wants_no_more"]),
+    ),
+    2: (
+        ("who may have a message is not kept for each sink", [("src/outbox/sink_queue_record.sql", "CASE WHEN seen THEN first_sent_at END", "first_sent_at")],
+         ["outbox/test_dispatch.py::Failures::test_who_may_have_it"]),
+        ("outbox: a lease is not renewed", [("src/outbox/flight.c", "renew = renewal_due(f);", "renew = renewal_due(f) && false;")],
+         ["outbox/test_sink_queues.py::Leases::test_command_outlasts_its_lease"]),
+        ("outbox: a result is dropped in an outage", [("src/outbox/flight.c", "retire(f, clock_ms());", "retire(f, INT64_MAX);")],
+         ["outbox/test_sink_queues.py::Leases::test_database_outage"]),
+        ("outbox: a replay to one sink goes to others", [("src/outbox/sink_queue_route.sql", " AND (name = ANY (replay_sinks)) IS NOT FALSE", "")],
+         ["outbox/test_sink_queues.py::OneSink::test_replay_a_period"]),
+        ("outbox: a claim ignores the application's transaction", [("src/outbox/sink_queue_claim.sql", "message_id FOR UPDATE", "message_id FOR NO KEY UPDATE")],
+         ["outbox/test_sink_queues.py::Isolation::test_application_transaction"]),
+        ("outbox: a stale dispatcher drops a new sink's queue", [("src/outbox/sink_queue_orphans.sql", "now() - $1", "now() + $1")],
+         ["outbox/test_several_dispatchers.py::StaleDispatcher::test_on_another_host"]),
+    ),
+    5: (
+        ("a receiver's words are kept with what lets others in", [("src/outbox/sink_words.c", "    mask_secrets(sink, credentials, text);\n", "    (void)mask_secrets, (void)sink, (void)credentials;\n")],
+         ["outbox/test_dispatch.py::Failures::test_receivers_words"]),
+    ),
+    6: (
+        ("a command outlives a killed dispatcher", [("src/outbox/sink_exec_watchdog.c", "fds[0].revents != 0 || ", "")],
+         ["outbox/test_sink_transport.py::Commands::test_dispatcher_killed"]),
+        ("a command outlives its lease", [("src/outbox/sink_exec_watchdog.c", " || lease_left(w->run) == 0", "")],
+         ["sink_pool/command_ends_with_its_lease"]),
+        ("a command outlives a killed watchdog", [("src/outbox/sink_exec_watchdog.c", "set_kill_switch(w, getpid());", "")],
+         ["outbox/test_sink_transport.py::Commands::test_watchdog_killed_too"]),
+        ("a failed command's jobs run beside its retry", [("src/outbox/sink_exec_watchdog.c", " || w->run->code != 0", "")],
+         ["outbox/test_sink_transport.py::Commands::test_failure_kills_background_jobs"]),
+    ),
+    7: (
+        ("outbox: a replay overlaps a later message", [("src/outbox/sink_queue_claim.sql", "message_id + 0 > q.message_id", "false")],
+         ["outbox/test_several_dispatchers.py::SeveralDispatchers::test_replay_waits_for_a_later_message_in_flight"]),
+        ("outbox: routing waits for a deleter", [("src/outbox/sink_queue_route.sql", "FOR SHARE", "FOR KEY SHARE")],
+         ["outbox/test_queue_locks.py::QueueLocks::test_route_while_heads_are_recorded"]),
+        ("outbox: a message overtakes a blocked one", [("src/outbox/sink_queue_claim.sql", "q.follows", "false")],
+         ["outbox/test_queue_locks.py::QueueLocks::test_no_overtaking_while_an_aggregate_has_no_head"]),
+        ("outbox: sinks share one order", [("src/outbox/sink_queue_route.sql", "hashtextextended(name, aggregate)", "aggregate")],
+         ["outbox/test_sink_queues.py::OneSink::test_skip"]),
+    ),
+}

@@ -1,0 +1,46 @@
+"""Mutants of src/postgres/, by guarantee. tests/tools/mutants.py describes the format."""
+
+MUTANTS = {
+    1: (
+        ("nothing is committed", [("src/postgres/db.c", "&& !b->limits->trial)", "&& false)")], ["receive/test_cgi.py::Answers::test_outcomes"]),
+        ("a COMMIT that fails is a success", [("src/postgres/db_pipeline.c", "status == ST_OK && i < count; i++) {\n        if (fresh", "status == ST_OK && (count == 1 || i + 1 < count); i++) {\n        if (fresh"),
+                                              ("src/postgres/db_pipeline.c", "? late : session_lost(db)", "? ST_OK : session_lost(db)")],
+         ["database/test_timeouts.py::Commit::test_error_in_commit_itself"]),
+        ("a statement outlives the deadline", [("src/postgres/db.c", "limits->statement_ms > 0 && limits->statement_ms < most", "limits->statement_ms > 0")],
+         ["db/no_statement_outlives_the_deadline"]),
+        ("a name that the server skipped comes again", [("src/postgres/db_prepared.c", "prepared->parses > 1", "false")], ["db/skipped_names_are_used_up"]),
+        ("a statement that a pooler's session lacks fails the delivery", [("src/postgres/db.c", "prepared_mistaken(db)", "false")],
+         ["db/a_session_that_others_used"]),
+        ("COMMIT does not wait for the disk", [("src/postgres/db.c", "{off,local}", "{local}")], ["database/test_connections.py::Availability::test_commit_is_durable"]),
+        ("COMMIT does not wait for the standby", [("src/postgres/db.c", "{off,local}", "{off}")], ["database/test_timeouts.py::StandbyDown::test_terminated"]),
+        ("a cancelled wait for the standby is a success", [("src/postgres/db_session.c", "db->unreplicated = true", "db->unreplicated = false")],
+         ["database/test_timeouts.py::StandbyDown::test_cancelled"]),
+        ("a handler turns synchronous_commit off", [("src/postgres/db.c", "add_step(t, before_commit_sql, NULL, NULL);", "")],
+         ["database/test_timeouts.py::StandbyDown::test_settings_of_handlers"]),
+        ("deferred constraints have no time limit", [("src/postgres/db.c", "SET CONSTRAINTS ALL IMMEDIATE", "SELECT 1")],
+         ["database/test_timeouts.py::Commit::test_deferred_trigger_has_the_time_limit"]),
+        ("an abandoned backend keeps its locks", [("src/postgres/db_abandon.c", "pg_terminate_backend(pid)", "pid")], ["database/test_timeouts.py::Abandoned::test_least_privilege"]),
+    ),
+    2: (
+        ("the search_path is the one that another program left", [("src/postgres/db.c", 'SET("search_path", "$4")', '"$4"')],
+         ["database/test_connections.py::Pooler::test_left_by_another_program"]),
+    ),
+    7: (
+        ("a pooler is blamed for its server", [("src/postgres/db_session.c", "return db->silent;", "return db->silent || true;")],
+         ["sites/test_breaker.py::Server::test_a_pooler_is_not_blamed"]),
+        ("a hung server crashes the pooler", [("src/postgres/db_abandon.c", "POOLER_SECONDS = 3600", "POOLER_SECONDS = 1")],
+         ["sites/test_breaker.py::Server::test_a_pooler_survives_a_frozen_server"]),
+        ("a closed connection forgets the pooler's statements", [("src/postgres/db_session.c", "prepared_forget_names(db);", "db->prepared_count = 0;")],
+         ["sites/test_pool.py::Connections::test_prepared_statements_outlive_a_closed_connection"]),
+        ("a connection keeps another site's schema", [("src/postgres/db_session.c", "memcpy(moved.schema, db->schema, sizeof(moved.schema));", "")],
+         ["sites/test_pool.py::Connections::test_schemas_pass_a_connection_on"]),
+        ("an idle worker sleeps through a retry", [("src/postgres/queue.c", "ms = queue_until_due(q, ms);", "(void)queue_until_due(q, ms);")],
+         ["worker/test_idle.py::Idle::test_no_sleep_lasts_beyond_a_retry"]),
+        ("a standby outage uses up attempts", [("src/postgres/queue.c", "status = queue_probe(q);", "")], ["database/test_timeouts.py::StandbyDown::test_queues_use_up_no_attempts"]),
+    ),
+    9: (
+        ("a password becomes the host", [("src/postgres/db_string.c", "if (has_two_hosts(place))", "if (false)")], ["db_string/in_the_way"]),
+        ("another site's worker counts", [("src/postgres/heartbeat_prepare.sql", "> 1)", "> 99)")],
+         ["worker/test_heartbeats.py::Heartbeats::test_two_schemas"]),
+    ),
+}

@@ -1,0 +1,18 @@
+"""Mutants of src/spool/, by guarantee. tests/tools/mutants.py describes the format."""
+
+MUTANTS = {
+    1: (
+        ("a site replays another's spool", [("src/spool/spool_replay.c", "r->site != NULL &&", "false &&")],
+         ["sites/test_pool.py::Directory::test_sites_with_the_same_spool_replay_only_their_own"]),
+        ("a spool file is not flushed", [("src/spool/spool_file.c", "return fsync(fd) == 0 ||", "return true ||")],
+         ["receive/test_spool.py::Write::test_flushed_before_the_response"]),
+        ("the spool directory is not flushed", [("src/spool/spool_file.c", "return fsync(s->dirs[SPOOL_NEW]) == 0 ||", "return true ||")],
+         ["receive/test_spool.py::Write::test_flushed_before_the_response"]),
+        ("a spool file is removed without a COMMIT", [("src/spool/spool_replay.c", "return handle_failure(p, entry, status);", "if (false) return handle_failure(p, entry, status);")],
+         ["receive/test_spool.py::Replay::test_rejected_file_blocks_nobody"]),
+        ("a corrupt spool file is replayed", [("src/spool/spool_record.c", "digest_equal(checksum, c->end,", "digest_equal(c->end, c->end,")],
+         ["receive/test_spool.py::Replay::test_bad_files_block_nobody"]),
+        ("a spool that others can write is trusted", [("src/spool/spool.c", "(st.st_mode & 077) != 0", "false")],
+         ["receive/test_spool.py::Write::test_unsafe_directories"]),
+    ),
+}

@@ -1,0 +1,23 @@
+"""Mutants of src/worker/, by guarantee. tests/tools/mutants.py describes the format."""
+
+MUTANTS = {
+    6: (
+        ("a worker does not look whether another one was faster", [("src/worker/claim.c", r'"     AND " APPLY_UNPROCESSED "\n"', "")], ["claim/two_on_one_receipt"]),
+        ("the lease of a dead worker never ends", [("src/worker/claim.c", "available_at = now() + make_interval(secs => $1)", "available_at = 'infinity'")],
+         ["worker/test_worker.py::Worker::test_killed_in_the_handler"]),
+    ),
+    7: (
+        ("attempts are not counted before the work", [("src/worker/claim.c", "attempts = w.attempts + 1", "attempts = w.attempts")],
+         ["claim/attempt_is_counted_before_the_work"]),
+        ("bound functions share a transaction", [("src/worker/claim_together.c", "if (!shared)", "if (false)")], ["worker/test_claims.py::Batches::test_own_transactions_in_order"]),
+        ("a function bound after the claim shares a transaction", [("src/worker/claim.c", " AND bound.handler IS NULL", "")], ["worker/test_claims.py::Batches::test_bound_after_the_claim"]),
+        ("a binding that opted out shares a transaction", [("src/worker/claim.c", " AND bound.shared", "")],
+         ["worker/test_claims.py::Batches::test_opted_out_after_the_claim"]),
+        ("locked receipts hide the others", [("src/worker/claim.c", "&& due->can_grow", "&& false")],
+         ["database/test_flat_costs.py::Costs::test_worker_passes_locked_receipts"]),
+        ("a late commit is never claimed", [("src/worker/due_list.c", "rescan_due(&due->rescan, false)", "due->rows == NULL")],
+         ["database/test_flat_costs.py::Costs::test_late_commits"]),
+        ("a claim returns large payloads", [("src/worker/claim.c", "octet_length(body) <= 32768", "true")], ["worker/test_claims.py::Batches::test_large_receipts"]),
+        ("there is no last attempt", [("src/worker/claim.c", "if (claim_attempts(claims, i) >= policy->max_attempts)", "if (false)")], ["claim/rests_at_the_limit"]),
+    ),
+}
