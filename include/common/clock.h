@@ -32,4 +32,8 @@ bool clock_read(const char *text, size_t len, int64_t *seconds) MUST_CHECK;
  * second: processes that wait for it wake together. */
 int clock_until_multiple(int period_ms);
 
+/* Exponential backoff: returns first_ms, doubled once for each earlier failure, but at most max_ms.
+ * The caller adds jitter where several processes retry at once. */
+int64_t backoff_ms(int64_t first_ms, int64_t max_ms, int64_t earlier_failures);
+
 #endif

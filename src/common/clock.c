@@ -130,3 +130,12 @@ int clock_until_multiple(int period_ms)
 {
     return period_ms - (int)(clock_wall() * 1000 % period_ms);
 }
+
+int64_t backoff_ms(int64_t first_ms, int64_t max_ms, int64_t earlier_failures)
+{
+    int64_t wait = first_ms;
+
+    for (; earlier_failures > 0 && wait > 0 && wait < max_ms; earlier_failures--)
+        wait = wait > max_ms / 2 ? max_ms : 2 * wait;
+    return wait < max_ms ? wait : max_ms;
+}

@@ -348,7 +348,7 @@ void spool_replay_once(const struct conf *conf, struct db *db)
 }
 
 /* Backs off to 4 s, or to a minute after rejected logins: hosts ban clients that keep trying. */
-static int backoff_ms(unsigned failures, enum status status)
+static int replay_delay_ms(unsigned failures, enum status status)
 {
     unsigned most = status == ST_DB_DENIED ? 6 : 2;
 
@@ -376,7 +376,7 @@ int spool_replay_step(struct spool_replay *state, const struct conf *conf, struc
     spent = clock_ms() - began;
     state->disconnected = status != ST_OK && !db_connected(db);
     if (status != ST_OK)
-        state->next = clock_ms() + spent + backoff_ms(state->failures++, status);
+        state->next = clock_ms() + spent + replay_delay_ms(state->failures++, status);
     else /* deliveries get at least half of the time */
         state->next = clock_ms() + (p.unfinished ? spent : POLL_MS);
     if (status == ST_OK && p.needs_report)

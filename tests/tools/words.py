@@ -1,4 +1,8 @@
-"""make check-words: rejects retired phrases in C string literals, guides, man pages and shipped files."""
+"""make check-words: rejects retired terms in C sources, guides, man pages and shipped files.
+
+    words.py [PATH...]  checks only the files below these paths
+"""
+import functools
 import re
 import sys
 from pathlib import Path
@@ -23,33 +27,77 @@ RETIRED = {
     r"(is|are|was|were) answered|(does|did) not answer": "respond, response",
     r"time-outs?|time stamps?": "timeout, timestamp",
 }
+# Retired in the comments and identifiers of C files, and in the comments of src/**/*.sql.
+RETIRED_IN_CODE = {
+    r"answer(s|ed|ing)?": "response, respond, result",
+    r"rests|rested|(at|to) rest": "dead-lettered",
+    r"lanes?": "scheduler",
+    r"slips?": "paste error",
+    r"doubts?|doubted|doubtful": "unconfirmed, ambiguous",
+    r"deeds?": "action",
+    r"judge[sd]?|judging": "classify, evaluate",
+    r"unsaid": "suppressed",
+    r"swollen": "needs trim",
+    r"in hand": "current",
+}
+# Ordinary English in a comment, but not the name of a thing.
+RETIRED_IN_NAMES = {
+    r"together": "batch",
+    r"pieces?": "item, part",
+    r"flights?": "active attempts",
+    r"questions?|asked": "query, challenge, requested",
+    r"came": "received, seen",
+}
+RELEASED_NAMES = re.compile(r'webhook_answers|010_answers|"(answers|rests|unsaid|deed)"')  # may be quoted in a comment
 STORED = {'"given back"'}  # C literals that are released values in the database
-FILES = ("README.md", "src/**/*.[ch]", "include/**/*.h", "src/**/*.md", "src/man/*", "tests/README.md",
+FILES = ("README.md", "src/**/*.[ch]", "include/**/*.h", "src/**/*.sql", "src/**/*.md", "src/man/*", "tests/README.md",
          "db/README.md", "db/roles.sql", "db/examples/*", "httpd-conf/**/*")
-C_TOKEN = re.compile(r'''/\*.*?\*/|//[^\n]*|\#include[^\n]*|'(?:[^'\\]|\\.)+'|((?:"(?:[^"\\]|\\.)*"\s*)+)''', re.S)
-WORD_GAP = r'(?:[\s"#]|--\s)+'  # a phrase may continue in the next literal or comment line
+C_TOKEN = re.compile(r"""(?P<comment>/\*.*?\*/|//[^\n]*)|'(?:[^'\\]|\\.)+'|(?P<name>\#include[^\n]*|[A-Za-z_]\w*)"""
+                     r"""|(?P<text>(?:"(?:[^"\\]|\\.)*"\s*)+)""", re.S)
+SQL_TOKEN = re.compile(r"(?P<comment>(?:--[^\n]*\s*)+)|(?P<text>'[^']*')")
+WORD_GAP = r'(?:[\s"#*]|--\s)+'  # a phrase may continue in the next literal or comment line
+
+
+def compile_rules(*tables):
+    return [(re.compile(r"\b(%s)\b" % pattern.replace(" ", WORD_GAP), re.I), term)
+            for table in tables for pattern, term in table.items()]
+
+
+RULES = {"text": compile_rules(RETIRED), "comment": compile_rules(RETIRED, RETIRED_IN_CODE),
+         "name": compile_rules(RETIRED, RETIRED_IN_CODE, RETIRED_IN_NAMES)}
 
 
 def passages(path, text):
-    """Returns the user-visible parts of a file as (offset, text)."""
-    if path.suffix in (".c", ".h"):
-        return [(token.start(), token[1].replace(r"\n", "  ")) for token in C_TOKEN.finditer(text)
-                if token[1] and token[1].strip() not in STORED]
-    return [(0, text)]
+    """Yields the parts of a file as (kind, offset, text). The words of an identifier are separated by spaces."""
+    is_query = path.suffix == ".sql" and path.is_relative_to(ROOT / "src")
+    if path.suffix not in (".c", ".h") and not is_query:
+        yield "text", 0, text
+        return
+    for token in (SQL_TOKEN if is_query else C_TOKEN).finditer(text):
+        if token.lastgroup == "text" and token[0].strip().replace("'", '"') not in STORED:
+            yield "text", token.start(), token[0].replace(r"\n", "  ")
+        elif token.lastgroup in ("comment", "name"):
+            unreleased = RELEASED_NAMES.sub(lambda name: " " * len(name[0]), token[0])
+            yield token.lastgroup, token.start(), unreleased.replace("_", " ")
 
 
-def main():
-    rules = [(re.compile(r"\b(%s)\b" % pattern.replace(" ", WORD_GAP), re.I), term) for pattern, term in RETIRED.items()]
+@functools.cache  # most identifiers occur many times
+def find(kind, passage):
+    return [(match, term) for rule, term in RULES[kind] for match in rule.finditer(passage)]
+
+
+def main(*below):
     errors = []
     for path in sorted({path for pattern in FILES for path in ROOT.glob(pattern) if path.is_file()}):
+        if below and not str(path.relative_to(ROOT)).startswith(below):
+            continue
         text = path.read_text(encoding="utf-8", errors="replace")
-        for offset, passage in passages(path, text):
-            for rule, term in rules:
-                for match in rule.finditer(passage):
-                    line = text.count("\n", 0, offset + match.start()) + 1
-                    errors.append('%s:%d: "%s": use %s' % (path.relative_to(ROOT), line, re.sub(WORD_GAP, " ", match[0]), term))
+        for kind, offset, passage in passages(path, text):
+            for match, term in find(kind, passage):
+                line = text.count("\n", 0, offset + match.start()) + 1
+                errors.append('%s:%d: "%s": use %s' % (path.relative_to(ROOT), line, re.sub(WORD_GAP, " ", match[0]), term))
     return "\n".join(errors) or 0
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(*sys.argv[1:]))
