@@ -234,6 +234,12 @@ struct conf_lookup {
     enum conf_need need;
 };
 
+/* A secret may be given as a reference: file:PATH or env:NAME. These return the PATH (without
+ * leading spaces) or the NAME, as a pointer into written; NULL for any other value, and for NULL.
+ */
+const char *conf_file_of(const char *written) MUST_CHECK;
+const char *conf_env_of(const char *written) MUST_CHECK;
+
 /* Returns a variable, NULL when absent or empty. */
 const char *conf_variable(const struct conf_lookup *lookup, const char *name);
 

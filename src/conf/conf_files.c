@@ -24,6 +24,11 @@ const char *conf_file_of(const char *written)
                : written + 5 + strspn(written + 5, " ");
 }
 
+const char *conf_env_of(const char *written)
+{
+    return written == NULL || strncmp(written, "env:", 4) != 0 ? NULL : written + 4;
+}
+
 bool conf_whole_path(const char *path, char out[CONF_PATH_MAX])
 {
     const char *home = strncmp(path, "~/", 2) == 0 ? home_folder() : "";

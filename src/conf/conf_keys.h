@@ -173,8 +173,6 @@ bool conf_read_text(FILE *file, char *text, size_t room) MUST_CHECK;
 const char *conf_file_problem(const struct stat *st);
 /* Checks a secret file without reading it, as conf_endpoint_files_ok does. */
 bool conf_secret_file_ok(const char *path, char error[CONF_ERROR_MAX]) MUST_CHECK;
-/* Returns the PATH of file:PATH, or NULL. */
-const char *conf_file_of(const char *written) MUST_CHECK;
 
 /* Writes the whole path of a file, which may be given as ~/FILE. Returns false when the path is
  * relative or too long. */

@@ -65,12 +65,11 @@ static bool read_secret_file(struct conf_reading *r, const char *what,
 bool conf_resolve(struct conf_reading *r, const char *what, const struct conf_secret *written,
                   char *text, size_t room)
 {
-    const char *value = written->text, *name;
+    const char *value = written->text, *name = conf_env_of(value);
 
     if (conf_file_of(value) != NULL)
         return read_secret_file(r, what, written, text, room);
-    if (strncmp(value, "env:", 4) == 0) {
-        name = value + 4;
+    if (name != NULL) {
         /* a request header can make such a variable: anybody could set the secret */
         value = strncmp(name, "HTTP_", 5) == 0 ? NULL : conf_variable(r->lookup, name);
         conf_note_variable(r->target.conf, name, value);
@@ -121,7 +120,7 @@ void conf_take_secrets(struct conf_reading *r, const char *whose, const char *na
 
 bool conf_stands_elsewhere(const char *value)
 {
-    return strncmp(value, "env:", 4) == 0 || conf_file_of(value) != NULL;
+    return conf_env_of(value) != NULL || conf_file_of(value) != NULL;
 }
 
 void conf_show_secrets(const struct conf_secrets *secrets, const char *key, struct buf *out)
