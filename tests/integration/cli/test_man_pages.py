@@ -1,5 +1,6 @@
 """The manual pages say what the programs do, no less and no more; the service files are sound.
 Options come from each command's --help, keys from the configuration's own messages."""
+import glob
 import os
 import re
 import shutil
@@ -21,8 +22,10 @@ def source(*names):
         return f.read()
 
 
-def program(name):
-    return source(name)
+def sources(*parts):
+    """All C files of these directories below src/, as one text."""
+    return "".join(source(name) for part in parts
+                   for name in sorted(glob.glob(os.path.join(hook.ROOT, "src", part, "**", "*.c"), recursive=True)))
 
 
 def page(name):
@@ -118,39 +121,39 @@ class Manual(unittest.TestCase):
             if line and not line.startswith("secret"):
                 self.assertIn(line + "\n", got.stdout)
 
-    def test_answers(self):
-        """Every error that an answer can have, with its code (status.c)."""
-        table = re.findall(r'= \{"(\w+)",\s*"[^"]*",\s*(\d+)', program("src/common/status.c"))
+    def test_responses(self):
+        """Every error that a response can have, with its code."""
+        table = re.findall(r'= \{"(\w+)",\s*"[^"]*",\s*(\d+)', sources("common"))
         never = {"ok", "parked", "io_error", "usage", "warning", "critical", "unknown", "refused"}
         wanted = {(word, code) for word, code in table if word not in never}
         self.assertGreater(len(wanted), 25)
         text = section(page("hookonce.fcgi.8"), "RESPONSES")
         self.assertEqual(set(re.findall(r"^\.It Li (\w+) Ta (\d+) ", text, re.M)), wanted)
-        outcomes = set(re.findall(r'\[OUTCOME_\w+\] = "(\w+)"', program("src/inbox/apply.c")))
+        outcomes = set(re.findall(r'\[OUTCOME_\w+\] = "(\w+)"', sources("inbox")))
         self.assertEqual(set(re.findall(r"^\.It Li (\w+)$", text, re.M)), outcomes | {"healthy", "spooling"})
 
     def test_log_fields(self):
         """Every field of a log line: the responder's and the worker's."""
         def fields(text):
             return set(" , ".join(re.findall(r"^\.It Li ([\w ,]+)$", text, re.M)).split(" , "))
-        log = program("src/inbox/delivery.c") + program("src/responder/report.c") + program("src/spool/spool_replay.c")
+        log = sources("inbox", "responder", "spool")
         wanted = set(re.findall(r'log_(?:add|text)\(&?\w+, "(\w+)"', log)) | \
             set(re.findall(r'\{ST_\w+, "(\w+)", "[A-Z_]+"\}', log)) | {"ts", "site"}
         self.assertEqual(fields(section(page("hookonce.fcgi.8"), "LOG")), wanted)
-        wanted = set(re.findall(r'log_(?:add|text)\(&?\w+, "(\w+)"', program("src/worker/worker.c")))
+        wanted = set(re.findall(r'log_(?:add|text)\(&?\w+, "(\w+)"', sources("worker")))
         worker = section(section(page("hookonce.1"), "COMMANDS"), "worker", "Ss")
         self.assertEqual(fields(worker), wanted)
 
     def test_metrics(self):
         """Every metric is documented, and no other."""
-        wanted = set(re.findall(r'"(hookonce_\w+)"', program("src/admin/health/metrics.c")))
+        wanted = set(re.findall(r'"(hookonce_\w+)"', sources("admin/health")))
         self.assertEqual(set(re.findall(r"hookonce_\w+", section(page("hookonce.1"), "METRICS"))), wanted)
 
     def test_members(self):
         """Every member of status --json."""
         text = section(section(page("hookonce.1"), "COMMANDS"), "status", "Ss")
         said = re.search(r"^\.It Fl -json\n(.*?)^\.It", text, re.M | re.S).group(1)
-        names = re.findall(r'jsonbuild_number\(root, "(\w+)"', program("src/admin/health/json.c"))
+        names = re.findall(r'jsonbuild_number\(root, "(\w+)"', sources("admin/health"))
         self.assertGreater(len(names), 8)
         self.assertEqual(set(re.findall(r"\w+", " ".join(re.findall(r"^\.Li (.*)$", said, re.M)))), set(names))
 
