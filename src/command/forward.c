@@ -1,6 +1,5 @@
 /* hookonce forward: backfills a sink with stored events. */
 #include "admin/backfill.h"
-#include "admin/forwards.h"
 #include "change_events.h"
 #include "outbox_sink.h"
 
@@ -22,11 +21,8 @@ static enum status forward_check(struct command *c)
     return ST_OK;
 }
 
-static enum status check_sink(struct command *c, const struct conf_sink *sink)
+static enum status check_sink(const struct command *c, const struct conf_sink *sink)
 {
-    bool available;
-    enum status status;
-
     if (sink == NULL)
         return cmd_fail(ST_REFUSED, "sink %s is not configured: see hookonce config", c->args[0]);
     if (sink->wrong != NULL)
@@ -36,11 +32,7 @@ static enum status check_sink(struct command *c, const struct conf_sink *sink)
                         sink->name);
     if (sink->forwarded->wrong != NULL)
         return cmd_fail(ST_CONF, "%s", sink->forwarded->wrong);
-    status = forwards_available(c->db, &available);
-    if (status == ST_OK && !available)
-        return cmd_fail(ST_DB_SCHEMA, "forward needs schema version 19 and an operator's "
-                                      "privileges: run hookonce migrate, or db/roles.sql");
-    return status;
+    return ST_OK;
 }
 
 static void print_excluded(int64_t count, const char *why)

@@ -58,10 +58,8 @@ static enum status look_up(struct command *c, int64_t *held)
 
     *held = pauses == NULL || row < 0 ? -1 : db_number(pauses, row, PAUSED_HELD);
     if (status == ST_OK && pauses == NULL)
-        return cmd_fail(
-            ST_DB_SCHEMA,
-            "%s needs schema version 21 and the operator's privileges: run hookonce migrate",
-            c->cmd->name);
+        return cmd_fail(ST_DB_SCHEMA, "%s needs the operator's privileges: run db/roles.sql",
+                        c->cmd->name);
     db_rows_free(pauses);
     return status == ST_OK && row < 0 ? check_known(c) : status;
 }

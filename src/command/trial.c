@@ -77,8 +77,6 @@ static enum status check_request(struct db *db, const struct receipt *receipt)
 
     if (receipt->request == NULL)
         return ST_OK;
-    if (receipt->old_schema)
-        return cmd_fail(ST_DB_SCHEMA, "--request needs schema version 13: run hookonce migrate");
     db_text(&params, receipt->request);
     status = db_count(db, check_request_sql, &params, &unknown);
     if (status == ST_DB_SQL || unknown > 0)
@@ -97,8 +95,6 @@ enum status trial(struct db *db, const struct conf_endpoint *endpoint, const cha
     struct buf payload;
     enum status status = read_payload(path, &payload);
 
-    if (status == ST_OK)
-        status = inbox_check_schema(db, &receipt.old_schema);
     if (status == ST_OK)
         status = check_request(db, &receipt);
     if (status == ST_OK) {

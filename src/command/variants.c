@@ -12,27 +12,15 @@ static const struct cmd_option options[] = {
     {0},
 };
 
-static enum status require_schema(struct db *db)
-{
-    bool available;
-    enum status status = variants_available(db, &available);
-
-    if (status == ST_OK && !available)
-        return cmd_fail(ST_DB_SCHEMA, "variants need schema version 13: run hookonce migrate");
-    return status;
-}
-
 static enum status list_run(struct command *c)
 {
     const struct variant_filter filter = {c->value[ENDPOINT], c->value[ALL] != NULL, c->limit,
                                           c->offset};
     struct view view = variants_view;
     struct db_rows *rows = NULL;
-    enum status status = require_schema(c->db);
+    enum status status = variants_list(c->db, &filter, &rows);
 
     view.none = filter.all ? "no variants" : "no pending variants";
-    if (status == ST_OK)
-        status = variants_list(c->db, &filter, &rows);
     if (status == ST_OK)
         view_print(c, &view, rows);
     db_rows_free(rows);
@@ -57,10 +45,6 @@ static enum status apply_check(struct command *c)
 
 static enum status apply_run(struct command *c)
 {
-    enum status status = require_schema(c->db);
-
-    if (status != ST_OK)
-        return status;
     return variant_apply(c, strtoll(c->args[0], NULL, 10), c->value[FORCE] != NULL, c->value[NOTE]);
 }
 
