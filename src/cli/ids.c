@@ -1,11 +1,270 @@
 #include "cli/ids.h"
 
+#include "common/buf.h"
 #include "common/charset.h"
 #include "common/text.h"
 #include "common/transcode.h"
-#include "id_list.h"
 
+#include <ctype.h>
+#include <json-c/json_tokener.h>
 #include <string.h>
+
+/* The buffers hold one value a line. */
+struct id_list {
+    const char *const *titles; /* of the id's column or member, best first; ends with NULL */
+    struct buf ids;
+    /* Without a header, "a,b" is either a row that begins with the id a, or one id. */
+    struct buf whole_lines; /* the ids in the second reading */
+    struct buf ambiguous;   /* those that differ from the first reading */
+};
+
+enum { HEADER_LINES = 10, JSON_DEPTH = 1024 };
+
+#define SEPARATORS "\t|;,"
+
+struct cell {
+    const char *at; /* without padding and quotes */
+    size_t len;
+    bool quoted;
+};
+
+struct layout {
+    char separator; /* ' ': two or more spaces, as in hookonce's tables; '\n': one column */
+    int column;     /* of the id; -1: there is no header */
+};
+
+/* Appends a value to a buffer of lines, unless it is empty. */
+static void id_list_add(struct buf *lines, const char *value, size_t len)
+{
+    if (len > 0 && lines->len > 0)
+        buf_text(lines, "\n");
+    buf_add(lines, value, len);
+}
+
+static bool add_json(struct json_object *value, struct id_list *list)
+{
+    struct json_object *member = NULL;
+    const char *id;
+
+    if (json_object_is_type(value, json_type_array)) {
+        for (size_t i = 0; i < json_object_array_length(value); i++) {
+            if (!add_json(json_object_array_get_idx(value, i), list))
+                return false;
+        }
+        return true;
+    }
+    if (json_object_is_type(value, json_type_object)) {
+        for (const char *const *title = list->titles; *title != NULL && member == NULL; title++)
+            member = json_object_object_get(value, *title);
+        return member != NULL && add_json(member, list);
+    }
+    id = json_object_get_string(value);
+    if (id == NULL || strchr(id, '\n') != NULL)
+        return false;
+    id_list_add(&list->ids, id, strlen(id));
+    return true;
+}
+
+/* Reads a sequence of JSON values. Adds nothing unless all of them have ids. */
+static bool parse_json(const char *text, struct id_list *list)
+{
+    struct json_tokener *tokener = json_tokener_new_ex(JSON_DEPTH);
+    const char *end = text + strlen(text);
+    bool good = tokener != NULL;
+
+    while (good && text < end) {
+        struct json_object *value = json_tokener_parse_ex(tokener, text, (int)(end - text) + 1);
+
+        good = value != NULL && add_json(value, list);
+        json_object_put(value);
+        text += json_tokener_get_parse_end(tokener);
+    }
+    if (tokener != NULL)
+        json_tokener_free(tokener);
+    if (!good && list->ids.data != NULL)
+        list->ids.data[list->ids.len = 0] = '\0';
+    return good;
+}
+
+static const char *next_line(const char *at)
+{
+    at += strcspn(at, "\n");
+    return *at == '\0' ? at : at + 1;
+}
+
+/* Returns the quote that closes the one at at, where "" is a literal quote; NULL: none. */
+static const char *closing_quote(const char *at)
+{
+    at = strchr(at + 1, '"');
+    while (at != NULL && at[1] == '"')
+        at = strchr(at + 2, '"');
+    return at;
+}
+
+static void trim(struct cell *cell)
+{
+    for (; cell->len > 0 && isspace((unsigned char)cell->at[0]); cell->len--)
+        cell->at++;
+    while (cell->len > 0 && isspace((unsigned char)cell->at[cell->len - 1]))
+        cell->len--;
+}
+
+/* Reads a cell and moves *cursor past it. Returns whether the row has another cell. */
+static bool read_cell(const char **cursor, char separator, struct cell *cell)
+{
+    const char *at = *cursor + strspn(*cursor, " ");
+    const char *quote = *at == '"' ? closing_quote(at) : NULL, *end;
+
+    if (quote != NULL && strchr(" |", separator) != NULL &&
+        memchr(at, '\n', (size_t)(quote - at)) != NULL)
+        quote = NULL; /* only CSV has cells of several lines */
+    end = quote != NULL ? quote : at;
+    while (*end != '\0' && *end != '\n' &&
+           (*end != separator || (separator == ' ' && end[1] != ' ')))
+        end++;
+    *cell = quote != NULL ? (struct cell){at + 1, (size_t)(quote - at) - 1, true}
+                          : (struct cell){at, (size_t)(end - at), false};
+    trim(cell);
+    *cursor = *end == '\0' ? end : end + 1;
+    return *end != '\0' && *end != '\n';
+}
+
+static char find_separator(const char *line)
+{
+    bool quoted = false;
+
+    for (line += strspn(line, " "); *line != '\0' && *line != '\n'; line++) {
+        quoted ^= *line == '"';
+        if (!quoted && strncmp(line, "  ", 2) == 0) {
+            line += strspn(line, " ");
+            if (*line == '\0' || strchr(SEPARATORS "\n", *line) == NULL)
+                return *line == '\0' ? '\n' : ' ';
+        }
+        if (!quoted && strchr(SEPARATORS "\n", *line) != NULL)
+            return *line;
+    }
+    return '\n';
+}
+
+/* "Event ID" and "eventId" both match event_id. */
+static bool has_title(const struct cell *cell, const char *title)
+{
+    for (size_t i = 0; i < cell->len; i++) {
+        title += *title == '_';
+        if (strchr(" _-", cell->at[i]) == NULL && tolower((unsigned char)cell->at[i]) != *title++)
+            return false;
+    }
+    return *title == '\0';
+}
+
+static int find_column(const char *line, char separator, const char *title)
+{
+    struct cell cell;
+    bool more = true;
+
+    for (int column = 0; more; column++) {
+        more = read_cell(&line, separator, &cell);
+        if (has_title(&cell, title))
+            return column;
+    }
+    return -1;
+}
+
+/* Returns where the rows begin. Below the first line, only the best title makes a header: words
+ * like "event" also occur as values. */
+static const char *read_header(const char *text, const char *const *titles, struct layout *layout)
+{
+    for (int t = 0; titles[t] != NULL; t++) {
+        const char *line = text + strspn(text, " \n");
+
+        for (int n = 0; n < (t == 0 ? HEADER_LINES : 1); n++, line = next_line(line)) {
+            layout->separator = find_separator(line);
+            layout->column = find_column(line, layout->separator, titles[t]);
+            if (layout->column >= 0)
+                return next_line(line);
+        }
+    }
+    return text;
+}
+
+/* Returns whether a line is empty, one of psql's rules, or its footer: "(3 rows)". */
+static bool is_decoration(const char *line)
+{
+    size_t len = strcspn(line, "\n"), digits = line[0] == '(' ? strspn(line + 1, "0123456789") : 0;
+
+    return strspn(line, "-+=| \t") == len ||
+           (digits > 0 && line[1 + digits] == ' ' && line[len - 1] == ')');
+}
+
+static void add_cell(struct buf *lines, const struct cell *cell)
+{
+    if (cell->len > 0 && lines->len > 0)
+        buf_text(lines, "\n");
+    for (size_t i = 0; i < cell->len; i += cell->quoted && cell->at[i] == '"' ? 2 : 1)
+        buf_add(lines, cell->at[i] == '\n' ? " " : cell->at + i, 1);
+}
+
+/* Reads a row, keeps the cell in the id's column, and returns the number of cells. */
+static int read_row(const char **cursor, const struct layout *layout, struct cell *id)
+{
+    struct cell cell;
+    int count = 0;
+
+    *id = (struct cell){.at = ""};
+    for (bool more = true; more; count++) {
+        more = read_cell(cursor, layout->separator, &cell);
+        if (count == layout->column)
+            *id = cell;
+    }
+    return count;
+}
+
+/* Without a header, the id is the line's first word or quoted cell. */
+static void add_bare_row(const char **cursor, struct id_list *list)
+{
+    struct cell line = {*cursor, strcspn(*cursor, "\n"), false}, id;
+
+    trim(&line);
+    *cursor = line.at;
+    read_row(cursor, &(struct layout){find_separator(line.at), 0}, &id);
+    if (!id.quoted)
+        id.len = strcspn(id.at, SEPARATORS " \n");
+    add_cell(&list->ids, &id);
+    add_cell(&list->whole_lines, id.quoted ? &id : &line);
+    if (!id.quoted && id.len < line.len)
+        add_cell(&list->ambiguous, &line);
+}
+
+static void parse_table(const char *text, struct id_list *list)
+{
+    struct layout layout = {.column = -1};
+    struct cell id;
+
+    for (text = read_header(text, list->titles, &layout); *text != '\0';) {
+        if (is_decoration(text))
+            text = next_line(text);
+        else if (layout.column < 0)
+            add_bare_row(&text, list);
+        else if (read_row(&text, &layout, &id) > 1 || layout.separator != ' ')
+            add_cell(&list->ids,
+                     &id); /* a narrow hookonce table has errors on lines of their own */
+    }
+}
+
+/* Parses UTF-8 text whose lines end in LF. Returns NULL, or what is wrong with the text. */
+static const char *id_list_parse(const char *text, struct id_list *list)
+{
+    const char *first = text + strspn(text, " \t\n");
+
+    if (*first == '[' || (*first == '{' && first[1 + strspn(first + 1, " \t\n")] == '"'))
+        return parse_json(first, list) ? NULL : "is invalid JSON, or has a value without an id";
+    if (strncmp(first, "-[ RECORD ", strlen("-[ RECORD ")) == 0)
+        return "is in psql's expanded format: turn that off with \\x";
+    /* jq's strings differ from quoted CSV cells only by their escapes. */
+    if (*first != '"' || strchr(first, '\\') == NULL || !parse_json(first, list))
+        parse_table(text, list);
+    return NULL;
+}
 
 enum { IDS_MAX = 64 << 20 };
 

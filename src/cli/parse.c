@@ -1,13 +1,137 @@
-/* Splits a command line into subcommand, options and arguments. Options may precede the verb, so
- * the line is first read with the options of the command and all its subcommands. */
+/* Splits a command line into subcommand, options and arguments, warns about options that have no
+ * effect, and finds out whether the configuration is a directory of sites. Options may precede the
+ * verb, so the line is first read with the options of the command and all its subcommands. */
 #include "cli/as_user.h"
 #include "cli/names.h"
+#include "common/text.h"
 #include "options.h"
 
 #include <ctype.h>
 #include <getopt.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
+
+/* Options that a command ignores when another one is present or absent. Lists are separated by
+ * spaces. */
+static const struct combination {
+    const char *commands;
+    const char *ignored;
+    const char *with, *without; /* an option that is given, and one that is not; may be NULL */
+} combinations[] = {
+    {"sign send selftest", "provider", .without = "secret"},
+    {"sign send selftest trigger", "endpoint config", .with = "secret", .without = "print"},
+    {"send", "endpoint", .with = "sink"},
+    {"trigger", "url secret endpoint config", .with = "print"},
+    {"retry", "ignored", .with = "processed"},
+    {"retry", "config", .with = "database", .without = "ignored"},
+};
+
+/* Returns the value of an option; NULL if it was not given. */
+static const char *given_value(const struct command *c, const char *name)
+{
+    const struct cmd_option *options[CMD_ALL];
+
+    cmd_options(c->cmd, options);
+    for (int i = 0; i < CMD_ALL; i++) {
+        if (c->value[i] != NULL && strcmp(options[i]->name, name) == 0)
+            return c->value[i];
+    }
+    return NULL;
+}
+
+static bool is_given(const struct command *c, const char *name)
+{
+    return given_value(c, name) != NULL;
+}
+
+void cmd_ignored(const struct command *c, const char *names, const char *when)
+{
+    const struct cmd_option *options[CMD_ALL];
+
+    cmd_options(c->cmd, options);
+    for (int i = 0; i < CMD_ALL; i++) {
+        if (c->value[i] != NULL && text_has_word(names, options[i]->name))
+            (void)cmd_fail(ST_OK, "--%s is ignored %s", options[i]->name, when);
+    }
+}
+
+/* Warns about options that other options make ineffective. */
+static void warn_combinations(const struct command *c)
+{
+    char when[64];
+
+    for (size_t i = 0; i < ARRAY_LEN(combinations); i++) {
+        const struct combination *rule = &combinations[i];
+
+        if (!text_has_word(rule->commands, c->cmd->name) ||
+            (rule->with != NULL && !is_given(c, rule->with)) ||
+            (rule->without != NULL && is_given(c, rule->without)))
+            continue;
+        snprintf(when, sizeof(when), rule->with != NULL ? "with --%s" : "without --%s",
+                 rule->with != NULL ? rule->with : rule->without);
+        cmd_ignored(c, rule->ignored, when);
+    }
+    if ((c->cmd->needs & (CMD_CONFIG | CMD_CONF)) == 0 && is_given(c, "database"))
+        cmd_ignored(c, "config", "with --database");
+}
+
+static bool has_config_option(const struct cmd *cmd)
+{
+    const struct cmd_option *options[CMD_ALL];
+
+    cmd_options(cmd, options);
+    for (int i = 0; i < CMD_ALL; i++) {
+        if (options[i] != NULL && strcmp(options[i]->name, "config") == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether the command looks for a configuration although --config is absent. */
+static bool reads_default(const struct command *c)
+{
+    static const char *const replacements[] = {"database", "secret", "print"};
+
+    if ((c->cmd->needs & CMD_CONF) != 0)
+        return true;
+    if (strcmp(c->cmd->name, "config") == 0 && c->count > 0) /* explains keys */
+        return false;
+    for (size_t i = 0; i < ARRAY_LEN(replacements); i++) {
+        if (given_value(c, replacements[i]) != NULL)
+            return false;
+    }
+    return has_config_option(c->cmd);
+}
+
+/* Sets c->directory if the command would read a configuration that is a directory. Fails if the
+ * command cannot work with one. */
+static enum status find_directory(struct command *c)
+{
+    static const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
+    static char found[CONF_PATH_MAX];
+    const char *path = given_value(c, "config");
+    struct stat st;
+
+    if (path == NULL && reads_default(c)) {
+        conf_find(&lookup, found);
+        path = found;
+    }
+    if (path == NULL || stat(path, &st) != 0 || !S_ISDIR(st.st_mode))
+        return ST_OK;
+    if (c->cmd->run_sites == NULL)
+        return cmd_fail(ST_CONF,
+                        "%s is a directory, but hookonce %s needs one site's file: use --config "
+                        "%s%sSITE.conf",
+                        path, c->cmd->name, path, path[strlen(path) - 1] == '/' ? "" : "/");
+    if (given_value(c, "database") != NULL)
+        return cmd_fail(
+            ST_USAGE,
+            "--database cannot be used with the directory %s: each site names its own database",
+            path);
+    c->directory = path;
+    return ST_OK;
+}
 
 /* The options of a command and its subcommands, each name once, and the values given. */
 struct line {
@@ -253,8 +377,8 @@ enum status cmd_parse(const struct cmd *cmd, int argc, char **argv, struct comma
         return reject_argument(c->cmd, c->args[0]);
     status = assign_values(&line, c);
     if (status == ST_OK)
-        status = options_find_directory(c);
+        status = find_directory(c);
     if (status == ST_OK)
-        options_warn_combinations(c);
+        warn_combinations(c);
     return status;
 }

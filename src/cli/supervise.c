@@ -17,8 +17,8 @@ struct child {
     pid_t pid;     /* 0: none runs */
     int64_t began; /* clock.h, milliseconds */
     int64_t next;  /* earliest next start */
-    int delay_ms;
-    bool over; /* ended, and is not started again */
+    int restarts;  /* since it last ran for STEADY_MS */
+    bool over;     /* ended, and is not started again */
 };
 
 static void start_child(const struct supervisor *s, struct child *child, int job)
@@ -40,6 +40,7 @@ static void child_ended(const struct supervisor *s, struct child *child, int job
                         enum status *worst)
 {
     enum status status = WIFEXITED(code) ? (enum status)WEXITSTATUS(code) : ST_INTERNAL;
+    int delay_ms;
 
     child->pid = 0;
     child->over = !s->restart || stop_requested();
@@ -49,17 +50,15 @@ static void child_ended(const struct supervisor *s, struct child *child, int job
         return;
     }
     if (clock_ms() - child->began > STEADY_MS)
-        child->delay_ms = 0;
-    child->delay_ms = child->delay_ms == 0 ? DELAY_FIRST_MS : child->delay_ms * 2;
-    if (child->delay_ms > DELAY_MAX_MS)
-        child->delay_ms = DELAY_MAX_MS;
-    child->next = clock_ms() + child->delay_ms;
+        child->restarts = 0;
+    delay_ms = (int)backoff_ms(DELAY_FIRST_MS, DELAY_MAX_MS, child->restarts++);
+    child->next = clock_ms() + delay_ms;
     if (WIFSIGNALED(code))
         log_say("worker %d was terminated by signal %d: restarting in %d s", job, WTERMSIG(code),
-                child->delay_ms / 1000);
+                delay_ms / 1000);
     else
         log_say("worker %d exited (%s): restarting in %d s", job, status_word(status),
-                child->delay_ms / 1000);
+                delay_ms / 1000);
 }
 
 static void reap(const struct supervisor *s, struct child *children, enum status *worst)

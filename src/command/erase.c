@@ -1,12 +1,41 @@
+/* hookonce erase: finds a customer's data, erases it, and counts what remains. */
 #include "admin/erase.h"
+#include "admin/spool_health.h"
 #include "cli/cmd.h"
+#include "common/clock.h"
 #include "common/text.h"
-#include "erase_replay.h"
+#include "spool/spool_replay.h"
 #include "stats/response_counts.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+
+static void warn_spool(const char *spool)
+{
+    fprintf(stderr, "hookonce: warning: repeat erase when the spool is empty: %s\n", spool);
+}
+
+/* Spooled events can only be processed and erased once they are in the database. Replays this
+ * host's spool, except in a dry run, and warns of files that remain on any host. */
+static void replay_spool(const struct command *c)
+{
+    char summary[SPOOL_SUMMARY_MAX];
+    struct spool_health health;
+    struct spool_state state;
+
+    if (c->conf != NULL && !c->dry_run)
+        spool_replay_all(c->conf, c->db, clock_half(db_deadline(c->db)));
+    if (spool_health_load(c->db, c->conf, &health) != ST_OK)
+        warn_spool(db_error(c->db));
+    if (health.local.name == NULL && health.local.error[0] != '\0')
+        warn_spool(health.local.error);
+    for (int n = 0; spool_health_at(&health, n, &state); n++) {
+        if (state.usage.files + state.usage.bad > 0 || state.error[0] != '\0')
+            warn_spool(spool_state_summary(&state, summary));
+    }
+    spool_health_release(&health);
+}
 
 enum { ENDPOINT, FIELD, UNPROCESSED, NOTE };
 static const struct cmd_option options[] = {
@@ -164,7 +193,7 @@ static enum status erase(struct command *c)
     c->count = 0; /* keeps the word out of the audit log */
     if (!c->dry_run)
         response_counts_flush(c->conf, c->db); /* buffered errors may contain the word */
-    erase_replay_spool(c);
+    replay_spool(c);
     status = erase_scan(c->db, c->conf, &filter, &plan);
     if (status == ST_OK)
         status = confirm_and_apply(c, &filter, &plan);

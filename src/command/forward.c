@@ -1,7 +1,7 @@
 /* hookonce forward: backfills a sink with stored events. */
 #include "admin/backfill.h"
 #include "change_events.h"
-#include "outbox_sink.h"
+#include "outbox.h"
 
 #include <inttypes.h>
 #include <stdio.h>

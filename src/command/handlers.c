@@ -1,11 +1,121 @@
+/* hookonce handlers: lists the bindings. handlers test runs one event and rolls back. */
 #include "admin/bindings.h"
 #include "admin/view.h"
+#include "cli/cmd.h"
 #include "cli/print.h"
+#include "common/charset.h"
+#include "common/compiler.h"
+#include "common/jsonscan.h"
+#include "common/jsontext.h"
+#include "common/text.h"
+#include "conf/conf.h"
 #include "conf/tenant.h"
-#include "trial.h"
+#include "inbox/event_filter.h"
+#include "inbox/handler.h"
+#include "inbox/inbox.h"
+#include "postgres/db.h"
+#include "preview.h"
 
 #include <stdio.h>
 #include <string.h>
+
+static enum status try_event(struct db *db, const struct receipt *receipt,
+                             const struct handler *handler, bool json)
+{
+    struct preview preview;
+    enum status status = preview_delivery(db, receipt, handler, &preview);
+
+    if (status == ST_OK && json) {
+        status = preview_print_json(&preview);
+    } else if (status == ST_OK) {
+        printf("%s %s at endpoint %s: ", receipt->provider, receipt->event->type,
+               receipt->endpoint);
+        preview_print(&preview);
+    }
+    preview_release(&preview);
+    return status;
+}
+
+/* Reads a payload as a delivery's body is read: characters unfit for jsonb are replaced. */
+static enum status read_payload(const char *path, struct buf *payload)
+{
+    const char *fault = NULL;
+    struct jsonscan_position error;
+    struct buf fixed;
+    enum status status = cmd_read(path, payload);
+
+    if (status != ST_OK)
+        return status;
+    buf_text(payload, ""); /* an empty file has a text, too */
+    status = charset_plain(payload);
+    buf_init(&fixed, payload->len);
+    if (status == ST_OK)
+        status = jsontext_check(payload->data, payload->len, &fixed);
+    if (status != ST_OK)
+        fault = charset_fault(payload->data, payload->len);
+    else if (payload->len == 0)
+        status = ST_JSON;
+    if (fixed.len > 0)
+        memcpy(payload->data, fixed.data, payload->len); /* both are equally long */
+    buf_release(&fixed);
+    error = jsonscan_error(payload->len > 0 ? payload->data : "", payload->len);
+    if (fault == NULL && payload->len > 0 && error.line > 0)
+        return cmd_fail(ST_JSON, "%s is not valid JSON: line %zu, column %zu", path, error.line,
+                        error.column);
+    return status == ST_OK ? ST_OK
+                           : cmd_fail(status, "%s %s", path,
+                                      fault != NULL       ? fault
+                                      : payload->len == 0 ? "is empty"
+                                                          : "is not valid JSON");
+}
+
+/* Counts the members of $1 that do not belong in a request context. */
+static const char check_request_sql[] =
+    "SELECT count(*) FROM jsonb_each($1::jsonb)\n"
+    " WHERE key NOT IN ('headers', 'query') OR jsonb_typeof(value) <> 'object'";
+
+static enum status check_request(struct db *db, const struct receipt *receipt)
+{
+    struct db_params params = {0};
+    int64_t unknown = 0;
+    enum status status;
+
+    if (receipt->request == NULL)
+        return ST_OK;
+    db_text(&params, receipt->request);
+    status = db_count(db, check_request_sql, &params, &unknown);
+    if (status == ST_DB_SQL || unknown > 0)
+        return cmd_fail(ST_USAGE, "--request must be JSON: {\"headers\": {...}, \"query\": {...}}");
+    return status;
+}
+
+/* Runs the event in a file as if delivered to the endpoint, under an id that no provider uses,
+ * shows the rows written, and rolls back. request: the request context in JSON, or NULL. */
+static enum status test_file(struct db *db, const struct conf_endpoint *endpoint, const char *type,
+                             const char *path, const char *request, bool json)
+{
+    struct event event;
+    struct receipt receipt = {.provider = endpoint->policy.scheme->provider,
+                              .endpoint = endpoint->name,
+                              .event = &event,
+                              .request = request};
+    struct buf payload;
+    enum status status = read_payload(path, &payload);
+
+    if (status == ST_OK)
+        status = check_request(db, &receipt);
+    if (status == ST_OK) {
+        status = event_restore(endpoint->policy.scheme, "hookonce handlers test", type,
+                               payload.data, &event);
+        if (status == ST_OK)
+            status = try_event(db, &receipt, event_handler(endpoint, &event), json);
+        else
+            (void)cmd_fail(status, "%s is not an event: expected a JSON object or array", path);
+        event_release(&event);
+    }
+    buf_release(&payload);
+    return status;
+}
 
 enum { ENDPOINT, REQUEST };
 static const struct cmd_option options[] = {
@@ -31,7 +141,7 @@ static const struct view handlers = {
 
 /* Prints the bindings whose events fail, now or after the next upgrade of PostgreSQL, as a table
  * alone is easily overlooked. */
-static void tell_missing(const struct db_rows *rows)
+static void print_problems(const struct db_rows *rows)
 {
     for (int row = 0; row < db_rows_count(rows); row++) {
         const char *what = bindings_trouble(rows, row);
@@ -64,7 +174,7 @@ static enum status handlers_list(const struct command *c)
     } else {
         view_print_table(&handlers, rows);
         print_shared(rows);
-        tell_missing(rows);
+        print_problems(rows);
     }
     db_rows_free(rows);
     return ST_OK;
@@ -131,7 +241,7 @@ static enum status test_run(struct command *c)
                         endpoint->name);
     if (endpoint->has_tenants && tenant_of(endpoint->name) == NULL)
         return cmd_fail(ST_USAGE, "test needs a tenant: use --endpoint %s/TENANT", endpoint->name);
-    return trial(c->db, endpoint, c->args[0], c->args[1], c->value[REQUEST], c->json);
+    return test_file(c->db, endpoint, c->args[0], c->args[1], c->value[REQUEST], c->json);
 }
 
 static const struct cmd handlers_test = {

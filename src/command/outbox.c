@@ -1,15 +1,18 @@
-/* hookonce outbox: lists, retries and skips messages. */
+/* hookonce outbox: lists, retries and skips messages, and pauses and resumes sinks. */
+#include "outbox.h"
+
 #include "admin/forwards.h"
 #include "admin/messages.h"
 #include "admin/receipts.h"
+#include "admin/sinks.h"
 #include "cli/ids.h"
 #include "cli/print.h"
 #include "common/text.h"
-#include "outbox_sink.h"
 
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
+#include <string.h>
 
 enum { TYPE, STATE, OLDER, SINK, CAUSE, NOTE, LIMIT, PAGE };
 enum { PAGE_ROWS = 50 }; /* with --page alone, as in the list */
@@ -42,6 +45,26 @@ static const struct {
                         "requeued"},
     [MESSAGES_SKIP] = {"is unsent", "nothing to skip for", "never be sent", "skipped"},
 };
+
+const struct conf_sink *outbox_sink_find(const struct conf *conf, const char *sink)
+{
+    if (conf == NULL || sink == NULL)
+        return NULL;
+    for (int i = 0; i < conf->sink_count; i++) {
+        if (strcmp(conf->sinks[i].name, sink) == 0)
+            return &conf->sinks[i];
+    }
+    return NULL;
+}
+
+/* Warns if the configuration has no such sink. That is no error, because another host may define
+ * it. Either argument may be NULL. */
+static void warn_unknown_sink(const struct conf *conf, const char *sink)
+{
+    if (conf != NULL && sink != NULL && outbox_sink_find(conf, sink) == NULL)
+        (void)cmd_fail(ST_OK, "%s has no sink %s: check the name, unless another host defines it",
+                       conf->source, sink);
+}
 
 static struct message_filter read_filter(const struct command *c, int64_t limit, int64_t offset)
 {
@@ -197,7 +220,7 @@ static enum status outbox_skip_check(struct command *c)
 
 static enum status outbox_skip(struct command *c)
 {
-    outbox_sink_warn(c->conf, c->value[SINK]);
+    warn_unknown_sink(c->conf, c->value[SINK]);
     return run_action(c, MESSAGES_SKIP);
 }
 
@@ -221,7 +244,7 @@ static enum status outbox_list(struct command *c)
     struct db_rows *rows = NULL;
     enum status status = messages_list(c->db, &filter, &rows);
 
-    outbox_sink_warn(c->conf, filter.sink);
+    warn_unknown_sink(c->conf, filter.sink);
     if (status == ST_OK)
         view_print(c, &messages_view, rows);
     db_rows_free(rows);
@@ -254,6 +277,89 @@ static const struct cmd cmd_outbox_show = {
     .seconds = 300,
     .check = outbox_show_check,
     .run = outbox_show,
+};
+
+enum { SINK_NOTE };
+static const struct cmd_option sink_options[] = {
+    [SINK_NOTE] = {"note", "TEXT", "the reason, for the audit log"},
+    {0},
+};
+
+static enum status check_sink_name(struct command *c)
+{
+    return c->count == 1 && c->args[0][0] != '\0'
+               ? ST_OK
+               : cmd_fail(ST_USAGE, "%s needs one sink name", c->cmd->name);
+}
+
+/* Finds whether the sink would change on its way to the wanted state. */
+static enum status preview_sink(const struct command *c, enum sink_state wanted, int64_t *changed)
+{
+    struct sink_holds holds = {0};
+    enum status status = sink_holds_load(c->db, &holds);
+
+    *changed = sink_holds_find(&holds, c->args[0]).state != wanted;
+    sink_holds_release(&holds);
+    return status;
+}
+
+static enum status outbox_pause(struct command *c)
+{
+    const char *sink = c->args[0];
+    int64_t changed;
+    enum status status =
+        c->dry_run ? preview_sink(c, SINK_PAUSED, &changed)
+                   : sinks_pause(c->db, sink, cmd_actor(c, c->value[SINK_NOTE]), &changed);
+
+    if (status != ST_OK)
+        return status;
+    warn_unknown_sink(c->conf, sink);
+    printf("sink %s %s\n", sink,
+           changed == 0 ? "is already paused"
+           : c->dry_run ? "would be paused"
+                        : "is paused: its messages wait until outbox resume");
+    return ST_OK;
+}
+
+static enum status outbox_resume(struct command *c)
+{
+    const char *sink = c->args[0];
+    int64_t changed;
+    enum status status =
+        c->dry_run ? preview_sink(c, SINK_ACTIVE, &changed)
+                   : sinks_resume(c->db, sink, cmd_actor(c, c->value[SINK_NOTE]), &changed);
+
+    if (status != ST_OK)
+        return status;
+    if (changed == 0)
+        warn_unknown_sink(c->conf, sink);
+    printf("sink %s %s\n", sink,
+           changed == 0 ? "is already active"
+           : c->dry_run ? "would be resumed"
+                        : "is resumed");
+    return ST_OK;
+}
+
+static const struct cmd cmd_outbox_pause = {
+    .name = "outbox pause",
+    .args = "SINK",
+    .summary = "pause delivery to a sink",
+    .options = sink_options,
+    .needs = CMD_URL | CMD_DB | CMD_DRY,
+    .seconds = 300,
+    .check = check_sink_name,
+    .run = outbox_pause,
+};
+
+static const struct cmd cmd_outbox_resume = {
+    .name = "outbox resume",
+    .args = "SINK",
+    .summary = "resume a sink that is paused, gone or throttled",
+    .options = sink_options,
+    .needs = CMD_URL | CMD_DB | CMD_DRY,
+    .seconds = 300,
+    .check = check_sink_name,
+    .run = outbox_resume,
 };
 
 static const struct cmd *const subcommands[] = {&cmd_outbox_show,   &cmd_outbox_retry,

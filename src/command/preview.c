@@ -1,7 +1,93 @@
-#include "cli/cmd.h"
-#include "preview_print.h"
+/* hookonce preview: shows what retrying a stored event would write. */
+#include "preview.h"
 
+#include "cli/cmd.h"
+#include "cli/print.h"
+#include "common/text.h"
+
+#include <json-c/json_object.h>
 #include <stdio.h>
+#include <string.h>
+
+static const struct view_column columns[] = {
+    {NULL, "table", NULL, VIEW_TEXT},
+    {NULL, "what", NULL, VIEW_TEXT},
+    {NULL, "row", NULL, VIEW_JSON},
+    {0},
+};
+static const struct view written = {
+    .columns = columns,
+};
+
+static const struct view_column sink_columns[] = {{NULL, "sink", NULL, VIEW_TEXT}, {0}};
+static const struct view forwards = {
+    .columns = sink_columns,
+};
+
+static void print_written(const struct db_rows *rows)
+{
+    char clean[8192];
+
+    for (int row = 0; row < db_rows_count(rows); row++) {
+        const char *what = db_value(rows, row, WRITTEN_WHAT);
+        const char *text = db_value(rows, row, WRITTEN_ROW);
+
+        if (text == NULL)
+            text = "";
+        text_clean(clean, sizeof(clean), text, sizeof(clean) / 4, 0);
+        printf("  %-24s %s%s\n", db_value(rows, row, WRITTEN_TABLE), clean,
+               strcmp(what, "deleted") == 0      ? " deleted"
+               : strcmp(what, "unreadable") == 0 ? "modified, but not readable by this role"
+                                                 : "");
+    }
+}
+
+void preview_print(const struct preview *preview)
+{
+    char why[sizeof(preview->error)];
+
+    text_clean(why, sizeof(why), preview->error, sizeof(why), 0);
+    fputs(preview_word(preview), stdout);
+    if (preview->handler == PREVIEW_NOT_RUN)
+        puts(": no handler would run");
+    else if (preview->outcome == OUTCOME_IGNORED)
+        puts(": no handler is bound");
+    else
+        printf("%s%s\n", why[0] != '\0' ? ": " : "", why);
+    if (preview->written == NULL || db_rows_count(preview->written) == 0) {
+        puts("rolled back; no changes other than the receipt");
+    } else {
+        puts("rolled back; changes other than the receipt:");
+        print_written(preview->written);
+    }
+    for (int row = 0; preview->forwards != NULL && row < db_rows_count(preview->forwards); row++)
+        printf("would be forwarded to %s\n", db_value(preview->forwards, row, 0));
+}
+
+enum status preview_print_json(const struct preview *preview)
+{
+    struct json_object *error = json_object_new_string(preview->error);
+    const char *quoted = error == NULL ? NULL : json_object_to_json_string(error);
+
+    if (quoted == NULL) {
+        json_object_put(error);
+        return ST_NOMEM;
+    }
+    printf("{\"outcome\": \"%s\", \"written\": ", preview_word(preview));
+    if (preview->written != NULL)
+        view_print_json(&written, preview->written);
+    else
+        fputs("[]", stdout);
+    if (preview->forwards != NULL) {
+        fputs(", \"forwards\": ", stdout);
+        view_print_json(&forwards, preview->forwards);
+    }
+    if (preview->error[0] != '\0')
+        printf(", \"error\": %s", quoted);
+    puts("}");
+    json_object_put(error);
+    return ST_OK;
+}
 
 enum { TIMEOUT_MAX_MS = 300000 };
 

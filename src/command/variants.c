@@ -1,9 +1,143 @@
+/* hookonce variants: lists bodies that reused a key. variants apply processes one as its own event.
+ */
 #include "admin/variants.h"
+#include "admin/audit.h"
 #include "admin/view.h"
+#include "cli/cmd.h"
 #include "cli/print.h"
-#include "variant_apply.h"
+#include "common/text.h"
+#include "inbox/event_filter.h"
+#include "worker/claim.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
+
+static void print_outcome(const char *event_id, const char *outcome)
+{
+    char clean[4 * EVENT_NAME_MAX];
+
+    text_clean(clean, sizeof(clean), event_id, EVENT_NAME_MAX, 0);
+    printf("event %s: %s\n", clean, outcome);
+}
+
+/* Returns why a variant cannot be applied, or NULL. */
+static const char *obstacle(const struct db_rows *row, bool force)
+{
+    if (db_value(row, 0, VARIANT_PAYLOAD) == NULL)
+        return "has no body: it was purged, erased or dropped";
+    if (!force && db_number(row, 0, VARIANT_IS_RETRY) != 0)
+        return "is a retry of an earlier body: use --force if it is a separate event";
+    if (!force && db_number(row, 0, VARIANT_IS_LOSSY) != 0)
+        return "has text that could not be decoded: use --force to apply it anyway";
+    return NULL;
+}
+
+/* Finds the endpoint and applies its filters. It may stay NULL unless it has filters or forwards.
+ */
+static enum status check_endpoint(struct command *c, const struct receipt *receipt,
+                                  const struct conf_endpoint **endpoint)
+{
+    const struct scheme *scheme = scheme_find(receipt->provider);
+    bool needed = receipt->forwards || (scheme != NULL && scheme->has_stripe_fields);
+    const struct conf_endpoint *found = NULL;
+    const char *why;
+
+    if (c->conf != NULL || (needed && cmd_conf(c->config, CONF_NO_SECRETS, &c->conf) == ST_OK))
+        found = conf_endpoint(c->conf, receipt->endpoint);
+    if (found == NULL || found->wrong != NULL)
+        return !needed
+                   ? ST_OK
+                   : cmd_fail(
+                         ST_CONF,
+                         "endpoint %s must be configured, to apply its filters and forwards: see --config",
+                         receipt->endpoint);
+    *endpoint = found;
+    why = event_filter(found, receipt->event);
+    return why == NULL ? ST_OK : cmd_fail(ST_REFUSED, "the variant is %s", why);
+}
+
+/* Processes the new receipt here, since an endpoint in mode sync may have no worker. */
+static enum status run_handler(struct db *db, const struct receipt *receipt)
+{
+    struct claims claims;
+    struct work_result result = {.outcome = OUTCOME_ACCEPTED};
+    enum status status = claim_receipt(db, &claim_policy_default, receipt, &claims);
+
+    if (status == ST_OK && claims.count > 0)
+        status = process_claimed(db, &claim_policy_default, &claims, 0, &result);
+    print_outcome(receipt->event->id,
+                  status != ST_OK     ? "stored; hookonce worker must retry it"
+                  : claims.count == 0 ? "stored; a worker has claimed it, or its endpoint is paused"
+                                      : outcome_word(result.outcome));
+    claims_release(&claims);
+    return result.error[0] != '\0' ? cmd_fail(status, "the handler failed: %s", result.error)
+                                   : status;
+}
+
+static enum status apply_receipt(struct command *c, int64_t id, const struct receipt *receipt,
+                                 const char *note)
+{
+    int64_t count = 0;
+    const struct conf_endpoint *endpoint = NULL;
+    struct conf_endpoint named;
+    enum status status = check_endpoint(c, receipt, &endpoint);
+
+    if (status != ST_OK ||
+        !cmd_confirmed(c, 1, "variant", "be applied as a separate event", &status))
+        return status;
+    if (endpoint != NULL) { /* a tenant's section */
+        named = *endpoint;
+        named.name = receipt->endpoint;
+        endpoint = &named;
+    }
+    status = variants_promote(c->db, id, receipt->event, endpoint, cmd_actor(c, note), &count);
+    if (status == ST_OK && count == 0)
+        print_outcome(receipt->event->id, "already applied");
+    return status == ST_OK && count > 0 ? run_handler(c->db, receipt) : status;
+}
+
+static enum status apply_row(struct command *c, int64_t id, const struct db_rows *row,
+                             const char *note)
+{
+    struct event event;
+    const struct receipt receipt = {.provider = db_value(row, 0, VARIANT_PROVIDER),
+                                    .endpoint = db_value(row, 0, VARIANT_ENDPOINT),
+                                    .event = &event,
+                                    .forwards = db_true(row, 0, VARIANT_IS_FORWARDED)};
+    enum status status =
+        event_restore(scheme_find(receipt.provider), db_value(row, 0, VARIANT_NEW_ID),
+                      db_value(row, 0, VARIANT_TYPE), db_value(row, 0, VARIANT_PAYLOAD), &event);
+
+    if (status == ST_OK)
+        status = apply_receipt(c, id, &receipt, note);
+    else
+        (void)cmd_fail(status, "variant %" PRId64 " is not a readable event", id);
+    event_release(&event);
+    return status;
+}
+
+/* Stores a variant as a receipt of its own, runs the handler and prints the outcome. A second call
+ * changes nothing. force: also a retry, or text that was not decoded. note may be NULL. */
+static enum status variant_apply(struct command *c, int64_t id, bool force, const char *note)
+{
+    struct db_rows *row;
+    const char *why;
+    enum status status = variants_get(c->db, id, &row);
+
+    if (status != ST_OK)
+        return status;
+    if (db_rows_count(row) == 0)
+        status = cmd_fail(ST_REFUSED, "there is no variant %" PRId64 ": see hookonce variants", id);
+    else if (db_number(row, 0, VARIANT_IS_APPLIED) != 0)
+        print_outcome(db_value(row, 0, VARIANT_NEW_ID), "already applied");
+    else if ((why = obstacle(row, force)) != NULL)
+        status = cmd_fail(ST_REFUSED, "variant %" PRId64 " %s", id, why);
+    else
+        status = apply_row(c, id, row, note);
+    db_rows_free(row);
+    return status;
+}
 
 enum { ENDPOINT, ALL };
 static const struct cmd_option options[] = {

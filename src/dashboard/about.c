@@ -1,10 +1,11 @@
-#include "about.h"
+/* /about?id=WORD: the search. Shows the payments, events and messages that mention a customer, an
+ * invoice, an order or an e-mail address. Any logged-in user may search. */
+#include "routes.h"
 
 #include "admin/search.h"
 #include "common/text.h"
 #include "events.h"
 #include "export.h"
-#include "fields_time.h"
 #include "html.h"
 #include "table.h"
 #include "ui.h"

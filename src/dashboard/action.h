@@ -32,24 +32,27 @@ void action_actor(const struct page *p, const struct action *action, const char 
 /* Returns a field of the form, and appends it to the actor's command as an option if present. */
 const char *action_option(const struct page *p, const char *field, const char *option,
                           struct actor *actor);
-/* Begins the page of an action by filter. Returns true if the user has confirmed this selection;
- * otherwise the page asks "COUNT NOUNs will EFFECT", unless the selection is empty. */
-bool action_confirmed(struct page *p, const struct selection *selection, const char *noun,
-                      const char *effect) MUST_CHECK;
 /* Adds a line to the result. */
 void action_report(struct page *p, bool good, const char *format, ...) PRINTF_LIKE(3, 4);
-/* Reports "3 DONE", and the checked rows that did not qualify. */
-void action_report_changed(struct page *p, const struct selection *selection, int64_t changed,
-                           const char *done);
 /* Reports a change that is missing from the audit log. */
 void action_check_logged(struct page *p, const struct actor *actor);
 
+/* In action.c. */
 enum status action_events(struct page *p, const struct action *action,
                           const char *value) MUST_CHECK;
 enum status action_messages(struct page *p, const struct action *action,
                             const char *ids) MUST_CHECK;
 enum status action_sink(struct page *p, const struct action *action, const char *name) MUST_CHECK;
 enum status action_review(struct page *p, const struct action *action, const char *id) MUST_CHECK;
+enum status action_pause(struct page *p, const struct action *action,
+                         const char *endpoint) MUST_CHECK;
+
+/* In preview.c. Reads the form's id, "ENDPOINT EVENT", or else its cause. The rows that it shows
+ * may hold personal data, so the view is audited. */
+enum status action_preview(struct page *p, const struct action *action,
+                           const char *value) MUST_CHECK;
+
+/* In action_command.c. */
 enum status action_reconcile(struct page *p, const struct action *action,
                              const char *endpoint) MUST_CHECK;
 enum status action_resume(struct page *p, const struct action *action,

@@ -1,12 +1,11 @@
-#include "do.h"
+/* /do: the target of every form. The field "deed" names the action (action.h). */
+#include "routes.h"
 
 #include "action.h"
 #include "admin/events.h"
 #include "admin/messages.h"
 #include "common/clock.h"
 #include "html.h"
-#include "pause.h"
-#include "preview.h"
 #include "snooze.h"
 #include "ui.h"
 

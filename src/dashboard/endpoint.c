@@ -6,8 +6,6 @@
 #include "events.h"
 #include "findings.h"
 #include "html.h"
-#include "latency.h"
-#include "pause.h"
 #include "reconcile/reconcile.h"
 #include "rejected.h"
 

@@ -1,13 +1,14 @@
-#include "event.h"
+/* /event?id=ID: what happened to an event, step by step, and what can be done about it. Only
+ * operators can view the payload, and each view is audited. */
+#include "routes.h"
 
 #include "admin/audit.h"
 #include "admin/timeline.h"
 #include "admin/variants.h"
+#include "common/buf.h"
 #include "common/text.h"
 #include "failures.h"
 #include "html.h"
-#include "remedy.h"
-#include "timeline.h"
 #include "ui.h"
 
 #include <json-c/json_object.h>
@@ -15,6 +16,57 @@
 #include <json-c/linkhash.h>
 #include <stdio.h>
 #include <string.h>
+
+/* The kinds of timeline_steps.sql. Any other is a state, and gets the badge of that. */
+static const struct kind {
+    const char *name, *note, *badge;
+    enum tone tone;
+    bool begins_with_name; /* so it is not capitalized */
+} kinds[] = {
+    {"received", .note = "Stored in the inbox"},
+    {"attempt", .badge = "Failed", .tone = TONE_BAD},
+    {"booked", "Same transaction as the receipt", "Committed", .tone = TONE_GOOD},
+    {"applied", "In the application's own transaction", "Applied once", TONE_GOOD, true},
+    {"published", NULL, "Delivered", TONE_GOOD, true},
+    {"duplicate", "Acknowledged, and not applied again", "Duplicate", .tone = TONE_PLAIN},
+};
+
+static struct kind find_kind(const char *name)
+{
+    for (size_t i = 0; name != NULL && i < ARRAY_LEN(kinds); i++) {
+        if (strcmp(kinds[i].name, name) == 0)
+            return kinds[i];
+    }
+    return (struct kind){0};
+}
+
+static void add_step(void *to, const struct timeline_step *step)
+{
+    const struct kind kind = find_kind(step->kind);
+    struct buf *out = to;
+
+    buf_text(out, "<li class=\"row\">");
+    html_element(out, "time", step->at);
+    buf_format(out, "<div class=\"text\"><b%s>",
+               kind.begins_with_name ? "" : " class=\"sentence\"");
+    html_text(out, step->what);
+    buf_text(out, "</b>");
+    html_element(out, "small", kind.note);
+    buf_text(out, "</div>");
+    if (kind.name != NULL)
+        ui_badge(out, kind.tone, kind.badge);
+    else
+        ui_state(out, step->kind);
+    buf_text(out, "</li>\n");
+}
+
+/* Adds the event's steps as a list. steps: the column TIMELINE_STEPS. */
+static void add_steps(struct buf *out, const char *steps)
+{
+    buf_text(out, "<ol>");
+    timeline_steps(steps, add_step, out);
+    buf_text(out, "</ol>\n");
+}
 
 /* One endpoint's receipt of the event. Another endpoint may have one too. */
 struct shown {
@@ -44,7 +96,7 @@ static void begin_form(struct page *p, const struct shown *e)
 
     page_form(p, "");
     buf_init(&receipt, 4096);
-    /* as action_inbox.c reads it */
+    /* "ENDPOINT ID", as read_row in action.c expects */
     buf_format(&receipt, "%s %s", column(e, TIMELINE_ENDPOINT), column(e, TIMELINE_EVENT));
     page_hidden(p, "id", receipt.data);
     buf_release(&receipt);
@@ -89,7 +141,7 @@ static void add_outlook(struct page *p, const struct shown *e)
 static void add_timeline(struct page *p, const struct shown *e)
 {
     ui_card(&p->html, "Timeline");
-    timeline_list(&p->html, column(e, TIMELINE_STEPS));
+    add_steps(&p->html, column(e, TIMELINE_STEPS));
     if (has_outlook(e))
         add_outlook(p, e);
     ui_card_end(&p->html);

@@ -4,9 +4,7 @@
 #include "common/clock.h"
 #include "common/text.h"
 #include "export.h"
-#include "fields_time.h"
 #include "html.h"
-#include "remedy.h"
 #include "table.h"
 #include "ui.h"
 

@@ -3,7 +3,6 @@
 #include "admin/receipts.h"
 #include "common/log.h"
 #include "common/stop.h"
-#include "fields_time.h"
 #include "ui.h"
 
 #include <stdio.h>

@@ -1,6 +1,5 @@
 #include "failures.h"
 
-#include "remedy.h"
 #include "table.h"
 #include "ui.h"
 

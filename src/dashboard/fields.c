@@ -1,5 +1,8 @@
 #include "fields.h"
 
+#include "admin/events.h"
+#include "cli/moment.h"
+#include "common/clock.h"
 #include "provider/form.h"
 
 #include <stdlib.h>
@@ -86,4 +89,15 @@ const char *fields_trim(struct fields *fields, const char *name)
     }
     fields->store[end - fields->store] = '\0';
     return end > start ? start : NULL;
+}
+
+enum status fields_time(struct db *db, const char *text, int64_t *time)
+{
+    *time = 0;
+    if (text == NULL)
+        return ST_OK;
+    if (strstr(text, "+00") != NULL || !moment_read(text, clock_wall(), time))
+        return events_parse_time(db, text, time);
+    *time = *time > 0 ? *time * EVENTS_SECOND : 1;
+    return ST_OK;
 }

@@ -5,6 +5,7 @@
 
 #include "common/compiler.h"
 #include "common/status.h"
+#include "postgres/db.h"
 #include <stddef.h>
 
 struct field {
@@ -26,5 +27,9 @@ const char *fields_get(const struct fields *fields, const char *name);
 
 /* The same, after removing the white space that comes along when a value is pasted. */
 const char *fields_trim(struct fields *fields, const char *name);
+
+/* Reads a time for a filter: local as users type it, or UTC with microseconds as links have it.
+ * NULL is 0. ST_DB_SQL: the text is not a time. */
+enum status fields_time(struct db *db, const char *text, int64_t *time) MUST_CHECK;
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "admin/health.h"
 #include "page.h"
+#include "ui.h"
 
 /* Works without a configuration or a database too. Returns the HTTP status for a page that shows
  * health. health_release must follow. */
@@ -11,5 +12,9 @@ int page_health(const struct page *p, struct health *health);
 
 /* Adds the findings with their remedies; nothing if there are none. subject NULL: all. */
 void findings_card(struct page *p, const struct health *health, const char *subject);
+
+/* Returns the status of an endpoint with this finding: "Failing". */
+const char *finding_status(const struct finding *f);
+enum tone finding_tone(const struct finding *f);
 
 #endif

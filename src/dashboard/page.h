@@ -16,6 +16,9 @@
 
 #define PAGE_MAX (HTTP_RESPONSE_MAX - 65536) /* bytes */
 
+#define SKIP_CONSEQUENCE                                                                           \
+    "A skipped event is never processed, and its waiting forwards are discarded."
+
 struct page {
     struct buf html;
     struct db *db;    /* NULL: wrong says why */

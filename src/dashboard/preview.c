@@ -1,4 +1,5 @@
-#include "preview.h"
+/* The Preview action: shows what retrying an event would write. */
+#include "action.h"
 
 #include "admin/events.h"
 #include "admin/preview.h"

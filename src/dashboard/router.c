@@ -1,12 +1,9 @@
 #include "dashboard/router.h"
 
-#include "about.h"
 #include "admin/diagnostics.h"
 #include "common/audience.h"
 #include "common/clock.h"
 #include "conf/session.h"
-#include "do.h"
-#include "event.h"
 #include "events.h"
 #include "export.h"
 #include "guard.h"

@@ -1,4 +1,8 @@
-/* Decides when each site has its turn. The site that has been due longest goes first. */
+/* Schedules the sites' turns. The site that has been due longest goes first.
+ *
+ * The pool holds the running turns and decides whether another may start. A turn occupies one of
+ * the jobs only while it makes progress, so a hung or slow site delays no other. The number of
+ * processes and of connections is still bounded. */
 #include "cli/cmd.h"
 #include "common/clock.h"
 #include "common/digest.h"
@@ -7,13 +11,197 @@
 #include "postgres/queue.h"
 #include "site_list.h"
 #include "site_output.h"
-#include "site_pool.h"
+#include "site_process.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
+#include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/signalfd.h>
+#include <sys/wait.h>
 #include <unistd.h>
+
+#define SITE_POOL_MAX 300 /* their pipes fit into the usual limit of 1024 descriptors */
+
+struct site_pool {
+    int jobs, spare;
+    int count;
+    int signal_fd;
+    int64_t recent_ms[8][SITE_CONNECTED + 1]; /* lasted_ms of the last turns that were served */
+    unsigned served;
+    struct site_process of[SITE_POOL_MAX];
+};
+
+enum {
+    SLICE_MS = 500,    /* of work, before a turn must yield to a waiting site */
+    STALL_MS = 100,    /* to connect or to yield, before a turn no longer occupies a job */
+    SLOW_MS = 1000,    /* the same for a turn that is connected, at least */
+    SAMPLES_MIN = 3,   /* one slow site says nothing about its server */
+    RETRYING_MAX = 32, /* turns of failed sites, which occupy no job until they find work */
+};
+
+/* Returns false, with errno, on failure. Blocks SIGCHLD. */
+static bool site_pool_init(struct site_pool *pool, const struct site_plan *plan)
+{
+    static int standard[STDERR_FILENO + 1]; /* static, or gcc 14's analyzer reports a leak */
+    sigset_t set;
+
+    for (int fd = 0; fd <= STDERR_FILENO; fd++) { /* no pipe may get these numbers */
+        standard[fd] = fcntl(fd, F_GETFD) < 0 ? open("/dev/null", O_RDWR) : fd;
+        if (standard[fd] < 0)
+            return false;
+    }
+    signal(SIGCHLD, SIG_DFL);
+    sigemptyset(&set);
+    sigaddset(&set, SIGCHLD);
+    sigprocmask(SIG_BLOCK, &set, NULL);
+    pool->jobs = plan->jobs;
+    pool->spare = plan->spare;
+    pool->count = 0;
+    pool->served = 0;
+    pool->signal_fd = signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
+    return pool->signal_fd >= 0;
+}
+
+static void site_pool_release(struct site_pool *pool)
+{
+    close(pool->signal_fd);
+}
+
+static bool can_yield(const struct site_process *p)
+{
+    return p->phase == SITE_WORKING || p->phase == SITE_LINGERING;
+}
+
+static bool is_retrying(const struct site_process *p)
+{
+    return p->retry && !can_yield(p);
+}
+
+/* If all sites are slow, their server is busy, and more turns at once would only time out. */
+static int64_t slow_after(const struct site_pool *pool, enum site_phase phase)
+{
+    int64_t quickest = pool->served >= SAMPLES_MIN ? INT64_MAX : 0;
+
+    for (unsigned i = 0; i < pool->served && i < ARRAY_LEN(pool->recent_ms); i++) {
+        if (pool->recent_ms[i][phase] < quickest)
+            quickest = pool->recent_ms[i][phase];
+    }
+    return (phase == SITE_STARTING ? STALL_MS : SLOW_MS) + 2 * quickest;
+}
+
+static bool occupies_job(const struct site_pool *pool, const struct site_process *p, int64_t now)
+{
+    if (p->stopped_at != 0)
+        return now - p->stopped_at < STALL_MS;
+    if (p->phase > SITE_CONNECTED)
+        return can_yield(p);
+    return !p->retry && now - p->phase_since < slow_after(pool, p->phase);
+}
+
+/* Returns whether a turn may start. retry: for a site whose previous turn failed. */
+static bool site_pool_has_room(const struct site_pool *pool, bool retry)
+{
+    int64_t now = clock_ms();
+    int jobs = 0, connected = 0, retrying = 0;
+
+    for (const struct site_process *p = pool->of; p < pool->of + pool->count; p++) {
+        jobs += occupies_job(pool, p, now);
+        connected += p->phase != SITE_STARTING && !is_retrying(p);
+        retrying += is_retrying(p);
+    }
+    if (pool->count == SITE_POOL_MAX)
+        return false;
+    return retry ? retrying < RETRYING_MAX
+                 : jobs < pool->jobs && connected < pool->jobs + pool->spare;
+}
+
+/* A lingering turn yields at once; a working one after its slice, however its phases alternate. */
+static int64_t yields_at(const struct site_process *p)
+{
+    return p->phase == SITE_LINGERING ? 0 : p->started + SLICE_MS;
+}
+
+/* Ends a turn that is idle or has had its time, for the sake of a waiting site. */
+static void site_pool_make_room(struct site_pool *pool)
+{
+    struct site_process *first = NULL;
+    int64_t now = clock_ms();
+
+    for (struct site_process *p = pool->of; p < pool->of + pool->count; p++) {
+        if (p->stopped_at != 0 && occupies_job(pool, p, now))
+            return;
+        if (p->stopped_at == 0 && can_yield(p) &&
+            (first == NULL || yields_at(p) < yields_at(first)))
+            first = p;
+    }
+    if (first != NULL && yields_at(first) <= now)
+        site_process_stop(first);
+}
+
+/* Relays output for at most ms, and kills the processes that are overdue. */
+static void site_pool_wait(struct site_pool *pool, int ms)
+{
+    struct pollfd fds[SITE_POOL_MAX * SITE_PIPES + 1];
+    struct signalfd_siginfo info;
+    int count = pool->count * SITE_PIPES;
+
+    for (int i = 0; i < count; i++)
+        fds[i] = (struct pollfd){pool->of[i / SITE_PIPES].pipes[i % SITE_PIPES], POLLIN, 0};
+    fds[count] = (struct pollfd){pool->signal_fd, POLLIN, 0};
+    if (poll(fds, (nfds_t)count + 1, ms) < 0)
+        return;
+    if (fds[count].revents != 0)
+        (void)!read(pool->signal_fd, &info, sizeof(info));
+    for (int i = 0; i < count; i++) {
+        if (fds[i].revents != 0)
+            site_process_read(&pool->of[i / SITE_PIPES], i % SITE_PIPES);
+    }
+    for (int i = 0; i < pool->count; i++) {
+        if (clock_left(pool->of[i].kill_at) == 0)
+            site_process_kill(&pool->of[i]);
+    }
+}
+
+static void note_duration(struct site_pool *pool, const struct site_process *p)
+{
+    enum status status = p->result.status;
+
+    if (p->phase == SITE_DONE && p->lasted_ms[SITE_CONNECTED] > 0 && !status_of_database(status) &&
+        status != ST_CHECK_UNKNOWN)
+        memcpy(pool->recent_ms[pool->served++ % ARRAY_LEN(pool->recent_ms)], p->lasted_ms,
+               sizeof(pool->recent_ms[0]));
+}
+
+/* Removes a process that has ended, and copies it to *ended. Returns false if there is none. A
+ * site's user can suspend its process, which would then never end. */
+static bool site_pool_reap(struct site_pool *pool, struct site_process *ended)
+{
+    pid_t pid;
+    int code;
+
+    while ((pid = waitpid(-1, &code, WNOHANG | WUNTRACED)) > 0) {
+        struct site_process *p = pool->of;
+
+        while (p < pool->of + pool->count && p->pid != pid)
+            p++;
+        if (p == pool->of + pool->count)
+            continue;
+        if (WIFSTOPPED(code)) {
+            site_process_kill(p);
+            continue;
+        }
+        site_process_ended(p, code);
+        note_duration(pool, p);
+        *ended = *p;
+        *p = pool->of[--pool->count];
+        return true;
+    }
+    return false;
+}
 
 enum {
     SCAN_MS = 2000,
@@ -23,10 +211,11 @@ enum {
     IDLE_MIN_MS = 2000,
     IDLE_MAX_MS = 60000,
     RETRY_FIRST_MS = 1000,
-    RETRY_MAX_MS = 5000,   /* or the idle interval */
-    DENIED_MAX_MS = 60000, /* hosts ban clients that keep failing to log in */
-    FAREWELL_MS = 5000,    /* for the last turns of all sites */
-    FAREWELL_TURN_MS = 5000,
+    RETRY_MAX_MS = 5000,    /* or the idle interval */
+    DENIED_FIRST_MS = 4000, /* after a rejected login: hosts ban clients that retry often */
+    DENIED_MAX_MS = 60000,
+    SHUTDOWN_MS = 5000, /* for the last turns of all sites */
+    SHUTDOWN_TURN_MS = 5000,
 };
 
 struct turns {
@@ -48,15 +237,12 @@ static int idle_interval(const struct turns *t)
 
 static int64_t retry_delay(const struct turns *t, const struct site_entry *site)
 {
-    int failures = site->schedule->failures;
-    int64_t delay = (int64_t)RETRY_FIRST_MS << (failures < 8 ? failures - 1 : 7);
-    int most = idle_interval(t) > RETRY_MAX_MS ? idle_interval(t) : RETRY_MAX_MS;
+    int earlier_failures = site->schedule->failures - 1;
+    int max_ms = idle_interval(t) > RETRY_MAX_MS ? idle_interval(t) : RETRY_MAX_MS;
 
-    if (site->result.status == ST_DB_DENIED) {
-        delay *= 4;
-        most = DENIED_MAX_MS;
-    }
-    return delay < most ? delay : most;
+    return site->result.status == ST_DB_DENIED
+               ? backoff_ms(DENIED_FIRST_MS, DENIED_MAX_MS, earlier_failures)
+               : backoff_ms(RETRY_FIRST_MS, max_ms, earlier_failures);
 }
 
 /* The pause equals the time since the site last had work. The first is spread, so that sites which
@@ -216,10 +402,10 @@ static void finish_turns(struct turns *t)
 /* Lets each working site record that this process has exited. Heartbeats expire in any case. */
 static void run_last_turns(struct turns *t)
 {
-    int64_t until = clock_ms() + FAREWELL_MS;
+    int64_t until = clock_ms() + SHUTDOWN_MS;
 
     t->last = true;
-    t->plan.start_ms = FAREWELL_TURN_MS;
+    t->plan.start_ms = SHUTDOWN_TURN_MS;
     for (int i = 0; i < t->list->count && clock_left(until) > 0; i++) {
         struct site_entry *site = t->list->of[i];
 

@@ -65,6 +65,7 @@ enum status signer_shape(struct signer *signer, const char *provider)
  * ps. */
 static enum status given_secret(const char *provider, const char *secret, struct signer *signer)
 {
+    const char *file = conf_file_of(secret), *variable = conf_env_of(secret);
     struct buf text;
     const char *wrong;
     enum status status = known_policy(provider, signer);
@@ -73,10 +74,10 @@ static enum status given_secret(const char *provider, const char *secret, struct
     if (status != ST_OK)
         return status;
     buf_init(&text, SCHEME_SECRET_MAX + 1);
-    if (strncmp(secret, "file:", 5) == 0)
-        status = read_secret(secret + 5, &text);
-    else if (strncmp(secret, "env:", 4) == 0)
-        buf_text(&text, getenv(secret + 4) != NULL ? getenv(secret + 4) : "");
+    if (file != NULL)
+        status = read_secret(file, &text);
+    else if (variable != NULL)
+        buf_text(&text, getenv(variable) != NULL ? getenv(variable) : "");
     else
         buf_text(&text, secret);
     if (status == ST_OK && text.data != NULL) {

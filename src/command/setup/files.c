@@ -1,14 +1,155 @@
-/* The configuration and the secret's file. */
+/* Writes the configuration file, the secret file of its endpoint, and the spool directory. */
 #include "setup.h"
 
 #include "cli/cmd.h"
 #include "common/charset.h"
+#include "common/digest.h"
+#include "spool/spool.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
+
+/* Returns the length of the configuration's path without .conf. */
+static int conf_stem_length(const struct setup *s)
+{
+    size_t len = strlen(s->conf);
+
+    return (int)(len > 5 && strcmp(s->conf + len - 5, ".conf") == 0 ? len - 5 : len);
+}
+
+/* Writes the path of the endpoint's secret, a file beside the configuration. */
+static void secret_path(const struct setup *s, char path[CONF_PATH_MAX])
+{
+    snprintf(path, CONF_PATH_MAX, "%.*s.%s.secret", conf_stem_length(s), s->conf, s->name);
+}
+
+bool setup_has_secret(const struct setup *s)
+{
+    char path[CONF_PATH_MAX];
+
+    secret_path(s, path);
+    return access(path, F_OK) == 0 ||
+           (s->existing != NULL && !conf_reads_secret(s->existing, path));
+}
+
+enum status setup_use_endpoint(struct setup *s, const struct conf_endpoint *e)
+{
+    if (e->wrong != NULL)
+        return cmd_fail(ST_CONF, "%s", e->wrong);
+    s->existing = e;
+    s->name = e->name;
+    s->path = e->path;
+    return ST_OK;
+}
+
+/* A new endpoint must not take another's name or secret file. */
+static enum status check_new(const struct setup *s, const struct conf *conf)
+{
+    const struct conf_endpoint *e = conf_endpoint(conf, s->name);
+    char path[CONF_PATH_MAX];
+
+    if (e != NULL && e->wrong != NULL)
+        return cmd_fail(ST_CONF, "%s", e->wrong);
+    if (e != NULL)
+        return cmd_fail(ST_USAGE,
+                        "%s already has an endpoint %s on another path: choose a different name "
+                        "with --endpoint",
+                        s->conf, s->name);
+    secret_path(s, path);
+    for (e = conf->endpoints; e < conf->endpoints + conf->count; e++) {
+        if (conf_reads_secret(e, path))
+            return cmd_fail(ST_USAGE,
+                            "%s is the secret of the endpoint %s: choose a different name with "
+                            "--endpoint",
+                            path, e->name);
+    }
+    return ST_OK;
+}
+
+enum status setup_match_endpoint(struct setup *s, const struct conf *conf, bool named)
+{
+    const struct conf_endpoint *e = conf_route(conf, s->path);
+
+    if (e == NULL || e->has_tenants || !conf_has_path(e))
+        return check_new(s, conf);
+    if (e->wrong == NULL && (e->preset != s->provider || (named && strcmp(e->name, s->name) != 0)))
+        return cmd_fail(ST_USAGE,
+                        "the path %s belongs to the %s endpoint %s: choose another with --path",
+                        s->path, e->policy.scheme->provider, e->name);
+    return setup_use_endpoint(s, e);
+}
+
+/* The units' StateDirectory, or what systemd's variable of that name says. */
+static const char *state_dir(void)
+{
+    const char *named = getenv("STATE_DIRECTORY");
+
+    return named != NULL && named[0] == '/' ? named : "/var/lib/hookonce";
+}
+
+/* Each configuration gets its own spool, because replay stores into that file's database. */
+static void choose_spool_path(const struct setup *s, char path[CONF_PATH_MAX])
+{
+    if (!s->root)
+        snprintf(path, CONF_PATH_MAX, "%.*s.spool", conf_stem_length(s), s->conf);
+    else if (s->named)
+        snprintf(path, CONF_PATH_MAX, "%s/spool-%016" PRIx64, state_dir(), digest_quick(s->conf));
+    else
+        snprintf(path, CONF_PATH_MAX, "%s/spool", state_dir());
+}
+
+/* Creates a directory for the programs' user; an existing one is left as it is. */
+static bool create_owned(const struct setup *s, const char *path, mode_t mode)
+{
+    const struct passwd *user = s->root ? getpwnam(s->user) : NULL;
+    bool owned;
+    int fd;
+
+    if (mkdir(path, mode) != 0)
+        return errno == EEXIST;
+    fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    owned = fchmod(fd, mode) == 0 && (user == NULL || fchown(fd, user->pw_uid, user->pw_gid) == 0);
+    close(fd);
+    return owned;
+}
+
+static bool skip_spool(const char *path, const char *why)
+{
+    (void)cmd_fail(ST_OK, "no spool is configured: %s: %s", path, why);
+    return false;
+}
+
+static bool create_spool(const struct setup *s, const char *path)
+{
+    const struct conf_spool conf = {.path = path};
+    struct spool spool;
+    bool usable;
+
+    if ((s->root && !create_owned(s, state_dir(), 0755)) || !create_owned(s, path, 0700))
+        return skip_spool(path, strerror(errno));
+    usable = spool_open(&spool, &conf, SPOOL_INSPECT) || skip_spool(path, spool.error);
+    spool_close(&spool);
+    if (!usable)
+        rmdir(path);
+    return usable;
+}
+
+/* Creates the spool of a new configuration and writes its path; "" after a warning. */
+static void prepare_spool(const struct setup *s, char path[CONF_PATH_MAX])
+{
+    choose_spool_path(s, path);
+    if (!s->dry && !create_spool(s, path))
+        path[0] = '\0';
+}
 
 enum { TEXT_MAX = 1 << 20 };
 
@@ -128,9 +269,9 @@ static enum status add_endpoint(const struct setup *s, struct buf *text)
     bool fresh = text->len == 0, new;
     enum status status;
 
-    setup_secret_path(s, secret);
+    secret_path(s, secret);
     if (fresh)
-        setup_spool(s, spool);
+        prepare_spool(s, spool);
     write_section(s, secret, spool, text);
     status = buf_failed(text) ? ST_NOMEM : write_secret(s, secret, &new);
     if (status == ST_OK && !s->dry) {
@@ -171,7 +312,7 @@ static enum status renew_secret(const struct setup *s, const struct conf_endpoin
 
     if (s->secret.len == 0)
         return ST_OK;
-    setup_secret_path(s, secret);
+    secret_path(s, secret);
     if (!conf_reads_secret(e, secret))
         return cmd_fail(ST_OK, "to use the new secret, change the secret of the endpoint %s in %s",
                         e->name, s->conf);

@@ -304,19 +304,20 @@ static enum status take_database(const struct command *c, struct setup *s,
  * and in the shell's history. */
 static enum status read_secret(const char *from, struct buf *secret)
 {
-    const char *value = strncmp(from, "env:", 4) == 0 ? getenv(from + 4) : NULL;
+    const char *file = conf_file_of(from), *variable = conf_env_of(from);
+    const char *value = variable != NULL ? getenv(variable) : NULL;
 
-    if (strncmp(from, "file:", 5) == 0) {
-        enum status status = cmd_read(from + 5, secret);
+    if (file != NULL) {
+        enum status status = cmd_read(file, secret);
 
         return status == ST_OK ? charset_plain(secret) : status;
     }
-    if (strncmp(from, "env:", 4) != 0)
+    if (variable == NULL)
         return cmd_fail(ST_USAGE,
                         "--secret takes file:PATH or env:NAME, because other users can read "
                         "command lines; omit it to be prompted");
     if (value == NULL)
-        return cmd_fail(ST_USAGE, "environment variable %s is not set", from + 4);
+        return cmd_fail(ST_USAGE, "environment variable %s is not set", variable);
     buf_text(secret, value);
     return ST_OK;
 }

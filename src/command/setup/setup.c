@@ -41,13 +41,6 @@ void setup_kept(const struct setup *s UNUSED, const char *format, ...)
     va_end(args);
 }
 
-int setup_conf_stem(const struct setup *s)
-{
-    size_t len = strlen(s->conf);
-
-    return (int)(len > 5 && strcmp(s->conf + len - 5, ".conf") == 0 ? len - 5 : len);
-}
-
 /* Runs a program of the system, without a shell. */
 static enum status run_program(const char *const *argv)
 {

@@ -40,18 +40,12 @@ void setup_kept(const struct setup *s, const char *format, ...) PRINTF_LIKE(2, 3
 /* Makes the system user of the programs, unless the user exists. */
 enum status setup_user(const struct setup *s) MUST_CHECK;
 
-/* Returns the length of the configuration's path without .conf. */
-int setup_conf_stem(const struct setup *s);
-/* Creates the spool of a new configuration and writes its path; "" after a warning. */
-void setup_spool(const struct setup *s, char path[CONF_PATH_MAX]);
-
 /* Makes an endpoint of the existing configuration the one to extend. */
 enum status setup_use_endpoint(struct setup *s, const struct conf_endpoint *e) MUST_CHECK;
 /* Does so with the endpoint on s->path, if there is one. Refuses answers that would change another
  * endpoint than they describe. named: the user chose s->name. */
 enum status setup_match_endpoint(struct setup *s, const struct conf *conf, bool named) MUST_CHECK;
-/* Writes the path of the endpoint's secret, a file beside the configuration. */
-void setup_secret_path(const struct setup *s, char path[CONF_PATH_MAX]);
+/* Returns whether the endpoint has a secret already, in setup's file or elsewhere. */
 bool setup_has_secret(const struct setup *s) MUST_CHECK;
 
 /* Reads the existing configuration, which the caller frees. Leaves *conf alone if there is none. */

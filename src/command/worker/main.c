@@ -1,14 +1,155 @@
-/* The two loops: hookonce worker and hookonce dispatch. */
+/* hookonce worker and hookonce dispatch: their options, processes and configuration reloads. */
+#include "cli/as_user.h"
 #include "cli/cmd.h"
 #include "cli/supervise.h"
 #include "common/clock.h"
+#include "common/log.h"
 #include "common/stop.h"
-#include "worker_job.h"
-#include "worker_reload.h"
-#include "worker_sites.h"
-#include "worker_spool.h"
+#include "job.h"
+#include "sites.h"
 
 #include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+/* A running worker or dispatcher follows changes of its configuration and of its secret files. A
+ * file may be read while it is being written, so a change is used only once it is valid and has
+ * stayed the same for half a second. A source is the configuration, or the value of --database. It
+ * owns the configurations that it loads. */
+struct reload_source {
+    struct conf *used; /* NULL: the job has its first one */
+    struct conf *next; /* loaded since; NULL: none */
+    enum status status;
+    char error[CONF_ERROR_MAX];
+    bool checked, accepted; /* next */
+};
+
+struct worker_reload {
+    struct job *job;
+    struct queue_observer observer;
+    struct reload_source conf, url;
+    int64_t next_check; /* clock_ms */
+};
+
+enum { CHECK_MS = 450 };
+
+static const struct conf_lookup lookup = {.need = CONF_SINKS_SECRETS};
+
+/* Returns whether the files have changed since they were last read, and prepares to read them. */
+static bool is_outdated(struct reload_source *s, const struct conf *used)
+{
+    if (used == NULL || !conf_changed(s->next != NULL ? s->next : used))
+        return false;
+    conf_free(s->next);
+    s->next = NULL;
+    s->checked = false;
+    return true;
+}
+
+static bool same_sink_names(const struct conf *a, const struct conf *b)
+{
+    int same = 0;
+
+    for (int i = 0; i < a->sink_count; i++) {
+        for (int n = 0; n < b->sink_count; n++)
+            same += strcmp(a->sinks[i].name, b->sinks[n].name) == 0;
+    }
+    return same == a->sink_count && same == b->sink_count;
+}
+
+/* Returns why the job cannot switch to s->next; NULL if it can. Removing a sink drops its
+ * deliveries, so that waits for a restart, unless the old session is given up anyway. */
+static const char *reload_obstacle(const struct job *job, const struct reload_source *s)
+{
+    if (s->status != ST_OK)
+        return s->error;
+    if (!job->dispatches)
+        return NULL;
+    if (conf_wrong_sink(s->next) != NULL)
+        return conf_wrong_sink(s->next);
+    if (s->next->sink_count == 0 ||
+        conf_has_sink(s->next, SINK_STDOUT) != conf_has_sink(job->conf, SINK_STDOUT) ||
+        (!same_sink_names(s->next, job->conf) && conf_same_session(s->next, job->conf)))
+        return "sinks were added or removed: restart the dispatcher to use it";
+    return NULL;
+}
+
+static void check_conf(struct reload_source *s, const struct job *job)
+{
+    const char *why;
+
+    if (is_outdated(s, job->conf)) {
+        s->status = conf_load(job->conf->source, &lookup, &s->next, s->error);
+    } else if (s->next != NULL && !s->checked) {
+        why = reload_obstacle(job, s);
+        if (why != NULL)
+            log_say("keeping the previous configuration: %s", why);
+        s->checked = true;
+        s->accepted = why == NULL;
+    }
+}
+
+/* An invalid value leaves no configuration to watch, so it is read again each time. */
+static void check_url(struct reload_source *s, const struct conf *used)
+{
+    if (is_outdated(s, used))
+        s->status = conf_database(used->written_database.text, &lookup, &s->next, s->error);
+    else
+        s->accepted = s->next != NULL;
+}
+
+static bool has_change(void *self)
+{
+    struct worker_reload *r = self;
+
+    if (!r->conf.accepted && !r->url.accepted && clock_left(r->next_check) == 0) {
+        check_conf(&r->conf, r->job);
+        check_url(&r->url, r->job->url_source);
+        r->next_check = clock_ms() + CHECK_MS;
+    }
+    return r->conf.accepted || r->url.accepted;
+}
+
+/* Has the job's queues end when there is a change to apply. A drain is left alone. */
+static void worker_reload_init(struct worker_reload *reload, struct job *job)
+{
+    *reload = (struct worker_reload){.job = job, .observer = {has_change, NULL, reload}};
+    if (!job->drain)
+        job->observer = &reload->observer;
+}
+
+static bool adopt(struct reload_source *s, const struct conf **into)
+{
+    if (!s->accepted)
+        return false;
+    conf_free(s->used);
+    *s = (struct reload_source){.used = s->next};
+    *into = s->used;
+    return true;
+}
+
+/* Changes the job, which must not be running. Returns false if there is no change. */
+static bool worker_reload_apply(struct worker_reload *reload)
+{
+    struct job *job = reload->job;
+    bool conf = adopt(&reload->conf, &job->conf), url = adopt(&reload->url, &job->url_source);
+
+    if (url)
+        job->url = job->url_source->database;
+    if (conf)
+        log_open(job->conf->log != NULL ? job->conf->log : "stderr");
+    if (conf || url)
+        log_say("reloaded the configuration");
+    return conf || url;
+}
+
+static void worker_reload_release(struct worker_reload *reload)
+{
+    conf_free(reload->conf.used);
+    conf_free(reload->conf.next);
+    conf_free(reload->url.used);
+    conf_free(reload->url.next);
+}
 
 #define SITES_HELP "If --config names a directory, its sites take turns, 4 at a time unless --jobs."
 
@@ -140,11 +281,21 @@ static enum status start_sites(struct command *c)
     return status == ST_OK ? worker_sites_run(&job, c->directory, jobs) : status;
 }
 
+/* Restarts the program as the configuration's user, unless the spool belongs to root. */
+static void drop_root(const struct conf *conf)
+{
+    struct stat st;
+
+    if (conf != NULL && conf->spool.path != NULL &&
+        (lstat(conf->spool.path, &st) != 0 || st.st_uid != 0))
+        as_user_again();
+}
+
 static enum status worker_run(struct command *c)
 {
     struct job job = {.works = true};
 
-    worker_spool_drop_root(c->conf);
+    drop_root(c->conf);
     return start_job(c, &job);
 }
 

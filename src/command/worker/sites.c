@@ -1,9 +1,8 @@
-#include "worker_sites.h"
+#include "sites.h"
 
 #include "cli/cmd.h"
 #include "common/clock.h"
 #include "common/stop.h"
-#include "worker_spool.h"
 
 #include <poll.h>
 #include <sys/stat.h>

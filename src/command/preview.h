@@ -1,6 +1,6 @@
-/* preview_print.h: the output of hookonce preview and hookonce handlers test. */
-#ifndef HOOKONCE_PREVIEW_PRINT_H
-#define HOOKONCE_PREVIEW_PRINT_H
+/* preview.h: the output of hookonce preview and hookonce handlers test. */
+#ifndef HOOKONCE_COMMAND_PREVIEW_H
+#define HOOKONCE_COMMAND_PREVIEW_H
 
 #include "admin/preview.h"
 

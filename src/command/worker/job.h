@@ -1,9 +1,11 @@
-/* worker_job.h: what hookonce worker or dispatch does for one configuration, in one process. */
-#ifndef HOOKONCE_WORKER_JOB_H
-#define HOOKONCE_WORKER_JOB_H
+/* job.h: what hookonce worker or dispatch does for one configuration, in one process. */
+#ifndef HOOKONCE_COMMAND_WORKER_JOB_H
+#define HOOKONCE_COMMAND_WORKER_JOB_H
 
 #include "outbox/dispatch.h"
+#include "spool/spool_replay.h"
 #include "worker/claim.h"
+#include "worker/worker.h"
 
 struct job {
     const struct conf *conf; /* NULL with --database alone */
@@ -31,5 +33,19 @@ struct db *job_session(const struct job *job) MUST_CHECK;
 /* Work the job's queues, or only its messages, as queue_run does. Database errors are reported. */
 enum status job_run(const struct job *job, struct db *db) MUST_CHECK;
 enum status job_send_messages(const struct job *job, struct db *db) MUST_CHECK;
+
+/* A queue of receipts that also replays the spool between claims. */
+struct worker_spool {
+    struct worker worker; /* first: the queue's self points to both */
+    const struct queue_kind *receipts;
+    struct queue_kind kind;
+    const struct conf *conf; /* the worker's own */
+    struct conf *reloaded;   /* NULL until the file changes; the caller frees it */
+    struct spool_replay replay;
+};
+
+/* Returns the queue; w must outlive it. conf NULL, or without a spool: nothing is replayed. */
+struct queue worker_spool_queue(struct worker_spool *w, const struct claim_policy *policy,
+                                const struct conf *conf, struct db *db);
 
 #endif
