@@ -1,12 +1,12 @@
-/* as_user.h: starts hookonce again as the user who has a role in the database. Many people type
- * sudo hookonce, and the database seldom has a role root. */
+/* as_user.h: restarts hookonce as the user who has a database role. People often run "sudo
+ * hookonce", but the database seldom has a role named root. */
 #ifndef HOOKONCE_AS_USER_H
 #define HOOKONCE_AS_USER_H
 
 /* Keeps the program's arguments for as_user_again. */
 void as_user_init(char **argv);
 
-/* Names the configuration file for as_user_again: that of --config. */
+/* Tells as_user_again the value of --config. */
 void as_user_config(const char *path);
 
 /* Starts the program again as the owner of the configuration file, or, when root owns the file, as

@@ -1,4 +1,4 @@
-/* completion.h: the script that completes commands in bash, made from the table of commands. */
+/* completion.h: generates the bash completion script from the table of commands. */
 #ifndef HOOKONCE_COMPLETION_H
 #define HOOKONCE_COMPLETION_H
 

@@ -1,11 +1,11 @@
-/* names.h: finds the command that a person typed, or may have meant. */
+/* names.h: finds the command that the user typed, or may have meant. */
 #ifndef HOOKONCE_NAMES_H
 #define HOOKONCE_NAMES_H
 
 #include "cli/cmd.h"
 
-/* Returns the command whose name was typed, or another word of its row, in any case or in the
- * plural. Without a match returns NULL, and *near is the most similar command, or NULL. */
+/* Returns the command with this name or alias, ignoring case and a plural s. Without a match
+ * returns NULL, and *near is the most similar command, or NULL. */
 const struct cmd *names_find(const struct cmd *const *commands, size_t count, const char *typed,
                              const struct cmd **near);
 

@@ -5,10 +5,10 @@
 #include "admin/view.h"
 #include "cli/cmd.h"
 
-/* Prints the rows, as one JSON array of objects or as a table that fits. */
+/* Print the rows as one JSON array of objects, or as a table that fits the terminal. */
 void view_print_json(const struct view *view, const struct db_rows *rows);
 void view_print_table(const struct view *view, const struct db_rows *rows);
-/* Prints as the command line wants, and says if there may be a further page. */
+/* Prints JSON with --json, else a table and, if it is full, a hint that more rows may follow. */
 void view_print(const struct command *c, const struct view *view, const struct db_rows *rows);
 
 #endif

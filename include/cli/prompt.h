@@ -1,4 +1,4 @@
-/* prompt.h: questions on the terminal. */
+/* prompt.h: reads the user's input from the terminal. */
 #ifndef HOOKONCE_CLI_PROMPT_H
 #define HOOKONCE_CLI_PROMPT_H
 
@@ -6,16 +6,15 @@
 #include "common/compiler.h"
 #include <stdbool.h>
 
-#define ASK_MAX 1024
+#define PROMPT_MAX 1024
 
-/* Returns whether somebody at a terminal can answer. */
-bool ask_can(void) MUST_CHECK;
-/* Asks for a line. An empty line means the usual answer, which may be NULL. Returns false at the
+/* Returns whether standard input and output are a terminal. */
+bool prompt_possible(void) MUST_CHECK;
+/* Prompts for a line. An empty line selects the default, which may be NULL. Returns false at the
  * end of the input. */
-bool ask_text(const char *question, const char *usual, char out[ASK_MAX]) MUST_CHECK;
-/* Asks for a secret without showing the typed text; the caller wipes out. An empty line means the
- * usual answer. Returns false at the end of the input, after Ctrl-C, and for an empty line when
- * usual is NULL. */
-bool ask_secret(const char *question, const char *usual, struct buf *out) MUST_CHECK;
+bool prompt_text(const char *prompt, const char *fallback, char out[PROMPT_MAX]) MUST_CHECK;
+/* Prompts for a secret without echoing it; the caller wipes out. An empty line selects the default.
+ * Returns false at the end of the input, after Ctrl-C, and for an empty line without a default. */
+bool prompt_secret(const char *prompt, const char *fallback, struct buf *out) MUST_CHECK;
 
 #endif

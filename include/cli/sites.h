@@ -1,7 +1,8 @@
-/* sites.h: runs a command for each site of a configuration directory. The calling process only
- * lists the directory and schedules turns. Each turn is a child process that has become the site's
- * user before it opens the site's file, and that talks to the parent through pipes alone. What a
- * child wrote is kept in memory that later children do not inherit. */
+/* sites.h: runs a command for each site of a configuration directory. One run for one site is
+ * called a turn. The calling process only lists the directory and schedules turns. Each turn is a
+ * child process that switches to the site's user before it opens the site's file, and that talks to
+ * the parent only through pipes. A child's output is kept in memory that later children do not
+ * inherit. */
 #ifndef HOOKONCE_CLI_SITES_H
 #define HOOKONCE_CLI_SITES_H
 
@@ -25,7 +26,7 @@ enum site_phase {
     SITE_DONE
 };
 
-/* What a child tells about its turn. */
+/* What a child reports about its turn. */
 struct site_result {
     enum status status;
     bool skipped; /* the command does not apply to this site */

@@ -1,6 +1,7 @@
-/* supervise.h: keeps several equal processes running. The parent forks the children, restarts a
- * dead child after a delay that doubles while the child keeps dying, and on a stop ends all
- * children and waits. The parent opens no session: children open their own after the fork. */
+/* supervise.h: keeps several identical processes running. The parent forks the children and
+ * restarts those that die, with exponential backoff. On a stop signal it terminates all children
+ * and waits for them. The parent opens no database session: each child opens its own after the
+ * fork. */
 #ifndef HOOKONCE_SUPERVISE_H
 #define HOOKONCE_SUPERVISE_H
 

@@ -1,10 +1,11 @@
-/* router.h: answers a browser: finds the page, who asks, and the rights of that person. */
+/* router.h: handles a request to the dashboard: finds the page, the user and the user's
+ * permissions. */
 #ifndef HOOKONCE_DASHBOARD_ROUTER_H
 #define HOOKONCE_DASHBOARD_ROUTER_H
 
 #include "http/http.h"
 
-/* Answers one request completely. self is not used. */
+/* Writes the complete response to one request. self is not used. */
 void router_handle(void *self, struct http_request *request, struct http_reply *reply);
 
 #endif

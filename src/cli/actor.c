@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Names the person: the web server's login, the user behind sudo, or the process's user. */
+/* Finds the user's name: the web server's login, the user who ran sudo, or the process's user. */
 static void name_person(char out[ACTOR_NAME_MAX])
 {
     const char *name = getenv("GATEWAY_INTERFACE") != NULL ? getenv("REMOTE_USER") : NULL;
@@ -25,8 +25,8 @@ static void name_person(char out[ACTOR_NAME_MAX])
         snprintf(out, ACTOR_NAME_MAX, "uid %d", (int)getuid());
 }
 
-/* Returns whether hookonce log shows an option: of the command's own all but --note, which has a
- * column, and of the common options --since and --until. */
+/* Returns whether an option is recorded in the audit log. The command's own options are, except
+ * --note, which has its own column. Of the common options, only --since and --until are. */
 static bool option_is_logged(const struct cmd_option *o, int place)
 {
     return place < CMD_OPTIONS_MAX ? strcmp(o->name, "note") != 0 : o->kind == CMD_MOMENT;

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 static char **arguments;
-static const char *config; /* NULL: the usual one */
+static const char *config; /* NULL: the default file */
 
 void as_user_init(char **argv)
 {

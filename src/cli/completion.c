@@ -36,7 +36,7 @@ static void print_names(const char *name, const char *aliases)
         printf(" %s", aliases);
 }
 
-/* Prints the values of an option as a shell's words; bash itself completes file names. */
+/* Prints the values to complete for an option. Bash itself completes file names. */
 static void print_values(const struct cmd_option *o)
 {
     if (o->kind == CMD_WORD)

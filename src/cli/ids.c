@@ -14,8 +14,8 @@ struct id_list {
     const char *const *titles; /* of the id's column or member, best first; ends with NULL */
     struct buf ids;
     /* Without a header, "a,b" is either a row that begins with the id a, or one id. */
-    struct buf whole_lines; /* the ids in the second reading */
-    struct buf ambiguous;   /* those that differ from the first reading */
+    struct buf whole_lines; /* the ids if each line is one id */
+    struct buf ambiguous;   /* the whole lines that could also be rows */
 };
 
 enum { HEADER_LINES = 10, JSON_DEPTH = 1024 };
@@ -92,7 +92,7 @@ static const char *next_line(const char *at)
     return *at == '\0' ? at : at + 1;
 }
 
-/* Returns the quote that closes the one at at, where "" is a literal quote; NULL: none. */
+/* Returns the closing quote of the cell that begins at at, or NULL. "" is a literal quote. */
 static const char *closing_quote(const char *at)
 {
     at = strchr(at + 1, '"');
@@ -170,8 +170,8 @@ static int find_column(const char *line, char separator, const char *title)
     return -1;
 }
 
-/* Returns where the rows begin. Below the first line, only the best title makes a header: words
- * like "event" also occur as values. */
+/* Finds the header, and returns where the rows begin. Below the first line, only the best title
+ * counts as a header, because words like "event" also occur as values. */
 static const char *read_header(const char *text, const char *const *titles, struct layout *layout)
 {
     for (int t = 0; titles[t] != NULL; t++) {
@@ -316,8 +316,8 @@ static enum status read_text(struct buf *text)
     return status == ST_OK ? buf_status(text, ST_NOMEM) : status;
 }
 
-/* Adds the ids of a list. Its lines are whole ids if the database knows one that looks like a row.
- */
+/* Adds the ids of a list. A line such as "a,b" may be a row or a single id: if the database has
+ * such an id, all lines are taken as whole ids. */
 static enum status add_list(struct db *db, enum ids_kind kind, const struct id_list *list,
                             struct buf *ids)
 {

@@ -28,9 +28,8 @@ static bool read_age(const char *text, int64_t now, int64_t *seconds)
     return true;
 }
 
-/* Returns the text behind a word, whatever the case; NULL when text does not begin with the
- * word. */
-static const char *behind(const char *text, const char *word)
+/* Returns the text after a word, ignoring case; NULL if text does not begin with the word. */
+static const char *after_word(const char *text, const char *word)
 {
     size_t len = strlen(word);
 
@@ -38,7 +37,7 @@ static const char *behind(const char *text, const char *word)
                                                                                        : NULL;
 }
 
-/* Returns whether the calendar has the day: not 30 February, nor a day 0. */
+/* Returns whether the date exists, unlike 30 February or day 0. */
 static bool is_day(int year, int month, int day)
 {
     struct tm tm = {.tm_year = year - 1900, .tm_mon = month - 1, .tm_mday = day};
@@ -47,17 +46,17 @@ static bool is_day(int year, int month, int day)
     return tm.tm_mon == month - 1 && tm.tm_mday == day;
 }
 
-/* Reads a day into tm, which has today. Returns the text behind the day, or text itself without a
- * day. */
+/* Reads a day into tm, which holds today's date on entry. Returns the rest of the text; all of it
+ * if it does not begin with a day. */
 static const char *read_day(const char *text, struct tm *tm, bool *named)
 {
     const char *rest;
     int year, month, day, len = 0;
 
     *named = true;
-    if ((rest = behind(text, "today")) != NULL)
+    if ((rest = after_word(text, "today")) != NULL)
         return rest;
-    if ((rest = behind(text, "yesterday")) != NULL) {
+    if ((rest = after_word(text, "yesterday")) != NULL) {
         tm->tm_mday--;
         return rest;
     }
@@ -72,8 +71,8 @@ static const char *read_day(const char *text, struct tm *tm, bool *named)
     return text;
 }
 
-/* Reads 17:05, 17:05:30 or 17:05:30.123. Returns the text behind the time, or text itself without a
- * time. */
+/* Reads 17:05, 17:05:30 or 17:05:30.123. Returns the rest of the text; all of it if it does not
+ * begin with a time. */
 static const char *read_clock(const char *text, struct tm *tm)
 {
     int hour, minute, len = 0, more = 0;
@@ -108,7 +107,7 @@ static bool read_zone(const char *text, long *east)
     return true;
 }
 
-/* Turns a broken-down time into seconds. Returns false for a wrong zone or second. */
+/* Converts a broken-down time to seconds. Returns false for an invalid zone or second. */
 static bool to_seconds(struct tm tm, const char *zone, int64_t *seconds)
 {
     struct tm same = tm;

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
-enum { NAME_MAX_LEN = 24, MISTAKES = 2 };
+enum { NAME_MAX_LEN = 24, DISTANCE_MAX = 2 };
 
 /* Returns the length of a word without the s of a plural. */
 static size_t stem(const char *word, size_t len)
@@ -32,7 +32,7 @@ bool names_is_alias(const struct cmd *cmd, const char *typed)
     return false;
 }
 
-static bool is_called(const struct cmd *cmd, const char *typed)
+static bool has_name(const struct cmd *cmd, const char *typed)
 {
     return same_word(cmd->name, strlen(cmd->name), typed) || names_is_alias(cmd, typed);
 }
@@ -42,8 +42,9 @@ static int least_of(int a, int b, int c)
     return a < b ? (a < c ? a : c) : (b < c ? b : c);
 }
 
-/* Counts the mistakes: letters to add, take away, change, or swap with the next letter. */
-static int mistakes(const char *name, const char *typed)
+/* Returns the edit distance: the number of letters to insert, delete, replace, or swap with the
+ * next one. */
+static int edit_distance(const char *name, const char *typed)
 {
     int rows[3][NAME_MAX_LEN + 1], *before = rows[0], *last = rows[1], *row = rows[2];
     int len = (int)strlen(name);
@@ -71,18 +72,18 @@ static int mistakes(const char *name, const char *typed)
 const struct cmd *names_find(const struct cmd *const *commands, size_t count, const char *typed,
                              const struct cmd **near)
 {
-    int fewest = MISTAKES + 1;
+    int fewest = DISTANCE_MAX + 1;
 
     *near = NULL;
     for (size_t i = 0; i < count; i++) {
-        if (is_called(commands[i], typed))
+        if (has_name(commands[i], typed))
             return commands[i];
     }
     for (size_t i = 0; i < count; i++) {
         size_t len = strlen(typed);
         int found = len > 1 && strncmp(commands[i]->name, typed, len) == 0
                         ? 1
-                        : mistakes(commands[i]->name, typed);
+                        : edit_distance(commands[i]->name, typed);
 
         if (found < fewest && len > 2) {
             fewest = found;

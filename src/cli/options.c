@@ -12,12 +12,12 @@
 #include <string.h>
 #include <time.h>
 
-/* The common options, which a command gets by its needs. In a struct command, common options stand
- * behind the command's own. */
+/* The common options. A command's CMD_ flags decide which ones it has. In struct command, their
+ * values follow those of the command's own options. */
 enum { SINCE, UNTIL, CONFIG, DATABASE, LIMIT, PAGE, JSON, YES, DRY_RUN, COMMON };
 _Static_assert(COMMON <= CMD_COMMON_MAX, "struct command has no place for them");
 static const struct {
-    unsigned needs; /* any of these brings the option */
+    unsigned needs; /* a command with any of these flags has the option */
     struct cmd_option option;
 } common[COMMON] = {
     [SINCE] = {CMD_PERIOD,
@@ -116,7 +116,7 @@ void cmd_help(const struct cmd *cmd)
     }
 }
 
-/* Reads words, separated by commas or blanks, into c->words, separated by blanks. */
+/* Reads words, separated by commas or spaces, into c->words, separated by spaces. */
 static enum status read_words(struct command *c, const struct cmd_option *o, const char **text)
 {
     const char *unknown = states_parse(o->words, *text, c->words);

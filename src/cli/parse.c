@@ -149,7 +149,7 @@ static bool spells(const char *text, const char *name)
     return name != NULL && strlen(name) == len && strncmp(name, text, len) == 0;
 }
 
-/* Returns the place of the option that the text names, or -1. */
+/* Returns the index of the option that the text names, or -1. */
 static int find_option(const struct cmd_option *const *options, const char *text)
 {
     for (int i = 0; i < CMD_ALL; i++) {
@@ -173,8 +173,8 @@ static void collect_options(const struct cmd *cmd, struct line *line)
         collect_options(cmd_subcommand(cmd, i), line);
 }
 
-/* Reads the value of --database as the configuration does: env:NAME and file:PATH too. The text
- * lives until the next call. */
+/* Resolves env:NAME and file:PATH in the value of --database, as in the configuration. The result
+ * is valid until the next call. */
 static enum status take_database(struct command *c, const char **value)
 {
     static struct conf *conf;
@@ -191,8 +191,8 @@ static enum status take_database(struct command *c, const char **value)
     return ST_OK;
 }
 
-/* The options for getopt_long: long names have numbers from LONG on, letters stand for
- * themselves. */
+/* The options for getopt_long. It returns LONG plus the index for a long option, and the letter for
+ * a short one. */
 enum { LONG = 256, HELP = LONG + CMD_ALL };
 struct getopt_table {
     struct option longs[CMD_ALL + 2];
@@ -234,7 +234,7 @@ static void fill_table(const struct cmd_option *const *options, const char *word
     table->longs[count] = (struct option){"help", no_argument, NULL, HELP};
 }
 
-/* Returns the place of the option that getopt_long found; CMD_ALL: --help, -1: unknown. */
+/* Returns the index of the option that getopt_long found; CMD_ALL: --help, -1: unknown. */
 static int place_of(int got, const struct cmd_option *const *options)
 {
     if (got == 'h' || got == HELP)
@@ -248,7 +248,7 @@ static int place_of(int got, const struct cmd_option *const *options)
     return -1;
 }
 
-/* Cuts the blanks around arguments: an id may be copied with blanks. */
+/* Trims the white space around arguments, which often comes along with a pasted id. */
 static void trim_args(char **args, int count)
 {
     for (int i = 0; i < count; i++) {

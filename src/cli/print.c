@@ -36,7 +36,7 @@ void view_print_json(const struct view *view, const struct db_rows *rows)
                 continue;
             printf("%s\"%s\":", before, c->name);
             before = ",";
-            /* JSON from the database stays unchanged: json-c does not hold every value. */
+            /* JSON from the database is printed as it is: json-c cannot represent every value. */
             if (value != NULL && is_text(c->kind))
                 print_text(value);
             else
@@ -47,7 +47,7 @@ void view_print_json(const struct view *view, const struct db_rows *rows)
     puts("\n]");
 }
 
-/* The columns with a title, and their places in the view. */
+/* The columns that have a title, and their indexes in the view. */
 struct table {
     const struct view *view;
     const struct db_rows *rows;

@@ -7,7 +7,7 @@
 
 enum { INTERRUPT = 3 }; /* Ctrl-C as a character, while ISIG is off */
 
-bool ask_can(void)
+bool prompt_possible(void)
 {
     return isatty(STDIN_FILENO) != 0 && isatty(STDOUT_FILENO) != 0;
 }
@@ -29,41 +29,42 @@ static bool read_line(char *out, size_t room)
     return got == 1 || len > 0;
 }
 
-/* Asks, and takes the usual answer for an empty line. hint: how the line is read. */
-static bool ask_line(const char *question, const char *usual, const char *hint, char out[ASK_MAX])
+/* Prompts for a line; an empty one selects the default. hint is appended to the prompt. */
+static bool prompt_line(const char *prompt, const char *fallback, const char *hint,
+                        char out[PROMPT_MAX])
 {
-    if (usual != NULL)
-        printf("%s [%s]%s: ", question, usual, hint);
+    if (fallback != NULL)
+        printf("%s [%s]%s: ", prompt, fallback, hint);
     else
-        printf("%s%s: ", question, hint);
+        printf("%s%s: ", prompt, hint);
     fflush(stdout);
-    if (!read_line(out, ASK_MAX))
+    if (!read_line(out, PROMPT_MAX))
         return false;
-    if (out[0] == '\0' && usual != NULL)
-        snprintf(out, ASK_MAX, "%s", usual);
+    if (out[0] == '\0' && fallback != NULL)
+        snprintf(out, PROMPT_MAX, "%s", fallback);
     return true;
 }
 
-bool ask_text(const char *question, const char *usual, char out[ASK_MAX])
+bool prompt_text(const char *prompt, const char *fallback, char out[PROMPT_MAX])
 {
-    return ask_line(question, usual, "", out);
+    return prompt_line(prompt, fallback, "", out);
 }
 
-bool ask_secret(const char *question, const char *usual, struct buf *out)
+bool prompt_secret(const char *prompt, const char *fallback, struct buf *out)
 {
     struct termios shown, hidden;
-    char text[ASK_MAX] = "";
+    char text[PROMPT_MAX] = "";
     bool typed;
 
     if (tcgetattr(STDIN_FILENO, &shown) != 0)
         return false;
     hidden = shown;
     hidden.c_lflag &= ~(tcflag_t)(ECHO | ISIG); /* a signal would leave the terminal without echo */
-    /* before the question, and without discarding typed input: some people paste all answers at
-     * once */
+    /* Turns echo off before the prompt, and keeps pending input: users may paste the input for all
+     * prompts at once. */
     if (tcsetattr(STDIN_FILENO, TCSADRAIN, &hidden) != 0)
         return false;
-    typed = ask_line(question, usual, " (input is hidden)", text) && text[0] != '\0' &&
+    typed = prompt_line(prompt, fallback, " (input is hidden)", text) && text[0] != '\0' &&
             strchr(text, INTERRUPT) == NULL;
     tcsetattr(STDIN_FILENO, TCSADRAIN, &shown);
     puts("");

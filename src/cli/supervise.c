@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { LOOK_MS = 200, DELAY_FIRST_MS = 1000, DELAY_MAX_MS = 30000, STEADY_MS = 60000 };
+enum { POLL_MS = 200, DELAY_FIRST_MS = 1000, DELAY_MAX_MS = 30000, STEADY_MS = 60000 };
 
 struct child {
     pid_t pid;     /* 0: none runs */
@@ -75,7 +75,7 @@ static void reap(const struct supervisor *s, struct child *children, enum status
 }
 
 /* Starts the children that are due. Returns whether any child runs or is still to be started. */
-static bool tend(const struct supervisor *s, struct child *children)
+static bool start_due(const struct supervisor *s, struct child *children)
 {
     bool any = false;
 
@@ -93,19 +93,19 @@ enum status supervise(const struct supervisor *s)
 {
     struct child children[SUPERVISE_JOBS_MAX];
     enum status worst = ST_OK;
-    bool told = false;
+    bool signalled = false;
 
     memset(children, 0, sizeof(children));
-    while (tend(s, children)) {
+    while (start_due(s, children)) {
         if (stop_requested()) {
-            for (int job = 0; job < s->jobs && !told; job++) {
+            for (int job = 0; job < s->jobs && !signalled; job++) {
                 if (children[job].pid != 0)
                     kill(children[job].pid, SIGTERM);
             }
-            told = true;
+            signalled = true;
             clock_jitter(20, 50, INT64_MAX);
         } else {
-            (void)!stop_wait(-1, LOOK_MS);
+            (void)!stop_wait(-1, POLL_MS);
         }
         reap(s, children, &worst);
     }

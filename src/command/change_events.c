@@ -32,7 +32,8 @@ void change_events_check_dispatcher(struct db *db)
             "no dispatcher is running: to send the forwards now, run hookonce dispatch --drain");
 }
 
-/* Also with --yes, so that a repeated effect is never silent. */
+/* Warns about forwards that will be resent or discarded. Also warns with --yes, so that a repeated
+ * effect is never silent. */
 static void warn_forwards(const struct events_change *change)
 {
     int64_t replays = change->forwards.replays, count = change->forwards.count;

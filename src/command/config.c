@@ -22,7 +22,8 @@ static enum status config_explain(const struct command *c)
     return status;
 }
 
-/* Only warnings: deliveries do not depend on api_key, and a slip may be intended. */
+/* These are only warnings: deliveries do not depend on api_key, and what looks like a paste error
+ * may be intended. */
 static void warn_of_credentials(const struct conf *conf)
 {
     char error[RECONCILE_ERROR_MAX], paste_error[CONF_ERROR_MAX];

@@ -93,7 +93,7 @@ static void print_matches(const struct erase_plan *plan)
         text_table(stdout, columns, ARRAY_LEN(columns), &rows, text_width(stdout));
 }
 
-/* Counts the records with the verdict first or a later one. */
+/* Prints how many records remain, and why, for the verdicts from first on. */
 static void print_remaining(const struct erase_plan *plan, enum erase_verdict first,
                             const char *verb)
 {

@@ -36,7 +36,8 @@ static bool is_interrupted(void)
     return interrupted != 0;
 }
 
-/* Unlike with stop_install, a signal ends a write to a full pipe, and a second one the process. */
+/* Does not use stop_install, because here a signal must interrupt a write to a full pipe, and a
+ * second signal must end the process. */
 static void catch_signals(void)
 {
     struct sigaction action = {.sa_handler = on_stop, .sa_flags = (int)SA_RESETHAND};
@@ -89,7 +90,7 @@ static enum status export_to(const struct command *c, int fd, const char *name, 
         return status;
     if (interrupted)
         return cmd_fail(ST_IO, "interrupted: the export is incomplete");
-    /* A reader such as head has all it wants. */
+    /* EPIPE is no error: a reader such as head has all that it wants. */
     return to.error == EPIPE ? ST_OK : cmd_fail(ST_IO, "%s: %s", name, strerror(to.error));
 }
 
@@ -115,7 +116,8 @@ static enum status export_file(const struct command *c, const char *path)
     return status;
 }
 
-/* Whoever runs this can read the table anyway, so a standby is no reason to refuse. */
+/* Records the export in the audit log. A standby cannot do that, but the export continues, because
+ * the user can read the table anyway. */
 static enum status audit_payloads(struct command *c)
 {
     bool standby;

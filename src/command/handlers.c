@@ -36,7 +36,8 @@ static enum status try_event(struct db *db, const struct receipt *receipt,
     return status;
 }
 
-/* Reads a payload as a delivery's body is read: characters unfit for jsonb are replaced. */
+/* Reads a payload the way a delivery's body is read: characters that jsonb cannot store are
+ * replaced. */
 static enum status read_payload(const char *path, struct buf *payload)
 {
     const char *fault = NULL;
@@ -46,7 +47,7 @@ static enum status read_payload(const char *path, struct buf *payload)
 
     if (status != ST_OK)
         return status;
-    buf_text(payload, ""); /* an empty file has a text, too */
+    buf_text(payload, ""); /* allocates data for an empty file, too */
     status = charset_plain(payload);
     buf_init(&fixed, payload->len);
     if (status == ST_OK)
@@ -69,7 +70,7 @@ static enum status read_payload(const char *path, struct buf *payload)
                                                           : "is not valid JSON");
 }
 
-/* Counts the members of $1 that do not belong in a request context. */
+/* Counts the members of the JSON object $1 that do not belong in a request context. */
 static const char check_request_sql[] =
     "SELECT count(*) FROM jsonb_each($1::jsonb)\n"
     " WHERE key NOT IN ('headers', 'query') OR jsonb_typeof(value) <> 'object'";
@@ -139,8 +140,8 @@ static const struct view handlers = {
     .columns = columns,
 };
 
-/* Prints the bindings whose events fail, now or after the next upgrade of PostgreSQL, as a table
- * alone is easily overlooked. */
+/* Lists the bindings whose events fail, or will fail after the next PostgreSQL upgrade. In the
+ * table alone they are easily overlooked. */
 static void print_problems(const struct db_rows *rows)
 {
     for (int row = 0; row < db_rows_count(rows); row++) {
@@ -180,8 +181,8 @@ static enum status handlers_list(const struct command *c)
     return ST_OK;
 }
 
-/* Reads the configuration for its endpoints, also beside --database. The list can do without: the
- * tables' owner may not be allowed to read the file. */
+/* Reads the configuration for its endpoints, even with --database. Listing works without it,
+ * because the tables' owner may not be allowed to read the file. */
 static enum status read_endpoints(struct command *c)
 {
     const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};

@@ -292,7 +292,7 @@ static enum status check_sink_name(struct command *c)
                : cmd_fail(ST_USAGE, "%s needs one sink name", c->cmd->name);
 }
 
-/* Finds whether the sink would change on its way to the wanted state. */
+/* For --dry-run: finds out whether the sink is not yet in the wanted state. */
 static enum status preview_sink(const struct command *c, enum sink_state wanted, int64_t *changed)
 {
     struct sink_holds holds = {0};

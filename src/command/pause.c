@@ -30,7 +30,7 @@ static enum status check_name(struct command *c)
                : cmd_fail(ST_USAGE, "%s needs one endpoint name", c->cmd->name);
 }
 
-/* A misspelled name must not look like a pause. */
+/* Rejects an unknown endpoint, so that a misspelled name does not look like a successful pause. */
 static enum status check_known(struct command *c)
 {
     struct db_rows *others = NULL;
@@ -49,7 +49,7 @@ static enum status check_known(struct command *c)
     return status;
 }
 
-/* *held is -1 unless the endpoint is paused. */
+/* Finds the number of events that the endpoint's pause holds; -1 if it is not paused. */
 static enum status look_up(struct command *c, int64_t *held)
 {
     struct db_rows *pauses;

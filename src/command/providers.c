@@ -26,7 +26,7 @@ static const struct scheme *scheme_shown(const struct provider *p)
     return endpoint(p)->policy.scheme;
 }
 
-/* Returns whether the provider repeats a failed delivery: "yes", "some", "never", or "?" if
+/* Returns whether the provider retries a failed delivery: "yes", "some", "never", or "?" if
  * unknown. */
 static const char *repeats(const struct provider *p)
 {
@@ -60,8 +60,8 @@ static void describe_defaults(const struct conf_endpoint *e, struct buf *out)
     buf_format(out, "; %d during a database outage without a spool", conf_failure_code(e, 503));
 }
 
-/* Calls add for each unsigned part of a delivery: whoever records a delivery can change such
- * parts. */
+/* Calls add for each part of a delivery that the signature does not cover. Anyone who captures a
+ * delivery can change these parts. */
 static void add_unsigned(const struct scheme *s, void (*add)(void *to, const char *part), void *to)
 {
     const char *type = s->type[0].where;
@@ -177,7 +177,7 @@ static void print_text(const char *label, const char *text)
         if (len > width) {
             for (len = width; len > 0 && text[len] != ' ';)
                 len--;
-            len = len > 0 ? len : strcspn(text, " "); /* such as a long address */
+            len = len > 0 ? len : strcspn(text, " "); /* such as a long URL */
         }
         end = len + strspn(text + len, " ");
         printf("%-*s%.*s\n", LABEL, label, (int)len, text);

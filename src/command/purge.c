@@ -97,7 +97,7 @@ static enum status purge(struct command *c)
     struct progress progress = {clock_ms(), clock_ms(), isatty(STDOUT_FILENO) != 0,
                                 c->site != NULL};
     struct purge p = {.batch_blocks = (int)c->number[BLOCKS],
-                      .logs_options = c->value[PURGE_PAYLOADS] != NULL, /* doctor reads it there */
+                      .logs_options = c->value[PURGE_PAYLOADS] != NULL, /* for doctor */
                       .progress = show_progress,
                       .context = &progress,
                       .index_progress = isatty(STDERR_FILENO) != 0 ? index_progress : NULL};

@@ -67,7 +67,7 @@ static void report_event(void *to, const char *id, const char *type, const char 
         printf("%s %s %s\n", clean[0], clean[1], clean[2]);
 }
 
-static void say_sentence(void *to, const char *sentence)
+static void print_warning(void *to, const char *sentence)
 {
     char clean[1024];
 
@@ -104,7 +104,7 @@ static void print_json(const struct report *t)
         puts(text);
 }
 
-static void sum_up(const struct report *t)
+static void print_totals(const struct report *t)
 {
     clear_line(t);
     if (t->json != NULL)
@@ -115,7 +115,7 @@ static void sum_up(const struct report *t)
                t->found, t->missing, t->done, t->failed);
 }
 
-/* Says why reconcile ended early, and how to go on. */
+/* Reports why reconcile ended early, and how to continue. */
 static enum status end_early(const struct reconcile *r, enum status status)
 {
     bool again = status != ST_USAGE && status != ST_CONF;
@@ -157,7 +157,7 @@ static enum status reconcile_endpoint(struct command *c, const struct conf_endpo
         .all = c->value[ALL] != NULL,
         .dry_run = c->value[DRY_RUN] != NULL,
         .report = report_event,
-        .say = say_sentence,
+        .say = print_warning,
         .progress = progress,
         .to = report,
     };
@@ -168,7 +168,7 @@ static enum status reconcile_endpoint(struct command *c, const struct conf_endpo
     report->done += r.done;
     report->failed += r.failed;
     if (last || stop_requested())
-        sum_up(report);
+        print_totals(report);
     return conclude(c, &r, status);
 }
 

@@ -18,7 +18,7 @@ static const struct cmd_option options[] = {
     {0},
 };
 
-/* Returns why retry --state does not give back receipts of a state; "" for failing and resting. */
+/* Returns why retry --state selects no events in this state; "" for failing and resting. */
 static const char *why_not(const char *state)
 {
     static const struct {

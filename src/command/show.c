@@ -41,7 +41,7 @@ static const struct cmd_option options[] = {
     {0},
 };
 
-/* Prints a text of any length, without characters that could drive the terminal. */
+/* Prints a text of any length, without control characters. */
 static void print_clean(const char *text)
 {
     size_t room = strlen(text) * 4 + 8;
@@ -54,7 +54,7 @@ static void print_clean(const char *text)
     free(clean);
 }
 
-/* A line for each step: "2026-12-16 19:07:51  attempt 1 failed: ...". */
+/* Prints one line of the timeline: "2026-12-16 19:07:51  attempt 1 failed: ...". */
 static void print_step(void *to UNUSED, const struct timeline_step *step)
 {
     printf("  %s  ", step->at);

@@ -19,7 +19,7 @@ static const struct cmd_option options[] = {
     {0},
 };
 
-/* A reader that has left is no error, and is not reported. */
+/* Writes the rest of a line. A closed pipe is not reported as an error. */
 static enum status end_line(const char *rest)
 {
     if (fputs(rest, stdout) >= 0 && fflush(stdout) == 0)
@@ -66,7 +66,7 @@ static enum status print_line(void *self UNUSED, const struct db_rows *rows, int
     return end_line("\n");
 }
 
-/* Returns false as soon as standard output has no reader. */
+/* Waits until the next poll. Returns false as soon as standard output has no reader. */
 static bool pause_after(int64_t poll_ms)
 {
     struct pollfd out = {.fd = STDOUT_FILENO};

@@ -33,8 +33,8 @@ static const char *obstacle(const struct db_rows *row, bool force)
     return NULL;
 }
 
-/* Finds the endpoint and applies its filters. It may stay NULL unless it has filters or forwards.
- */
+/* Finds the endpoint and applies its filters. *endpoint may stay NULL, unless the event could be
+ * filtered or has forwards. */
 static enum status check_endpoint(struct command *c, const struct receipt *receipt,
                                   const struct conf_endpoint **endpoint)
 {
@@ -86,7 +86,7 @@ static enum status apply_receipt(struct command *c, int64_t id, const struct rec
     if (status != ST_OK ||
         !cmd_confirmed(c, 1, "variant", "be applied as a separate event", &status))
         return status;
-    if (endpoint != NULL) { /* a tenant's section */
+    if (endpoint != NULL) { /* a tenant's receipt has its own endpoint name, not the section's */
         named = *endpoint;
         named.name = receipt->endpoint;
         endpoint = &named;

@@ -14,7 +14,7 @@
 #include <time.h>
 
 enum { ROWS = 50, INVOICES = 500 };
-enum { INDEX_MS = 50, INDEX_ALL_MS = 600 }; /* spent on indexing: usually, and when asked to */
+enum { INDEX_MS = 50, INDEX_ALL_MS = 600 }; /* spent on indexing: by default, and with "all" */
 
 static const struct view receipts = {.columns = events_columns};
 
@@ -42,7 +42,7 @@ static int count_invoices(const struct db_rows *rows)
     return count;
 }
 
-/* Adds the rows, if any. limit: the most things that the database gives. */
+/* Adds a card with the rows, if there are any. limit: the query's LIMIT. */
 static void add_rows(struct page *p, const char *heading, const struct view *view,
                      const struct db_rows *rows, int limit)
 {
@@ -57,7 +57,7 @@ static void add_rows(struct page *p, const char *heading, const struct view *vie
     ui_card_end(&p->html);
 }
 
-/* Adds a table of the rows that the ids lead to, if any. */
+/* Adds a table of the rows that are related to the ids, if there are any. */
 static enum status add_view(struct page *p, const char *heading, const struct view *view,
                             const struct buf *ids, int limit, struct db_rows **rows)
 {
@@ -84,7 +84,7 @@ static enum status add_all(struct page *p, const char *word, const struct search
     buf_text(&ids, word);
     status = search_receipts(p->db, &filter, receipts.columns, &events);
     if (status == ST_OK) {
-        if (strchr(word, '@') != NULL) /* only the events name an address's owner */
+        if (strchr(word, '@') != NULL) /* only events link an e-mail address to a customer */
             collect(&receipts, events, "about", &ids);
         status =
             add_view(p, "Invoices and payments", &search_invoices_view, &ids, INVOICES, &booked);
@@ -138,9 +138,9 @@ static void add_coverage(struct page *p, const struct search_window *window, boo
     add_time(p, " or before ", window->indexed_until);
     buf_text(&p->html, ". An export covers everything.</p>\n");
     if (can_index)
-        table_further(p, "Search all events", all, ARRAY_LEN(all));
+        table_link(p, "Search all events", all, ARRAY_LEN(all));
     else if (window->since != 0)
-        table_further(p, "Search older events", older, ARRAY_LEN(older));
+        table_link(p, "Search older events", older, ARRAY_LEN(older));
 }
 
 static enum status show_progress(struct page *p, const char *word, int64_t left)

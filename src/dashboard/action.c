@@ -76,21 +76,21 @@ static bool action_confirmed(struct page *p, const struct selection *selection, 
                              const char *effect)
 {
     const char *shown = fields_get(&p->form, "selection");
-    char question[160];
+    char heading[160];
 
     if (selection->count == 0) {
         page_begin(p, NULL, "Nothing was changed", 0);
         return false;
     }
-    /* A script sends yes, like --yes, and has been shown nothing. */
+    /* A script has seen no selection. It confirms with the field "yes", like --yes. */
     if (shown != NULL ? strcmp(shown, selection->fingerprint) == 0
                       : fields_get(&p->form, "yes") != NULL) {
         page_begin(p, NULL, "Done", 0);
         return true;
     }
-    snprintf(question, sizeof(question), "%" PRId64 " %s%s will %s.", selection->count, noun,
+    snprintf(heading, sizeof(heading), "%" PRId64 " %s%s will %s.", selection->count, noun,
              selection->count == 1 ? "" : "s", effect);
-    page_begin(p, NULL, question, 0);
+    page_begin(p, NULL, heading, 0);
     if (shown != NULL)
         buf_format(
             &p->html,

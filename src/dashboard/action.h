@@ -7,7 +7,7 @@
 #include "admin/selection.h"
 #include "page.h"
 
-/* Which checked rows one call gets. */
+/* How the checked rows are grouped into calls of an action. */
 enum action_batch {
     BATCH_ONE,
     BATCH_ALL,      /* "ID\nID" */
@@ -20,7 +20,7 @@ struct action {
     /* value: the checked rows; NULL for an action without a field. */
     enum status (*run)(struct page *p, const struct action *action, const char *value);
     int variant;       /* for run: an enum events_action or message_action; 1: pause */
-    const char *field; /* that names the rows; NULL: the form's filter selects them */
+    const char *field; /* the form field with the rows; NULL: the form's filter selects them */
     enum action_batch batch;
     bool needs_note;
     bool without_database; /* works during an outage */

@@ -18,8 +18,8 @@ static void add_output(struct page *p, struct child *child)
                child->code == 0 ? "Finished" : "Failed", "Output");
     ui_row_end(&p->html);
     buf_text(&p->html, "<pre>");
-    if (child->said.data != NULL)
-        html_lines(&p->html, child->said.data);
+    if (child->output.data != NULL)
+        html_lines(&p->html, child->output.data);
     buf_text(&p->html, "</pre>\n");
     if (child->code == CHILD_RUNNING || child->code == CHILD_KILLED)
         buf_format(&p->html,
@@ -28,7 +28,7 @@ static void add_output(struct page *p, struct child *child)
                        ? "The command continues in the background"
                        : "The command was terminated before it finished: run it again");
     ui_card_end(&p->html);
-    buf_release(&child->said);
+    buf_release(&child->output);
 }
 
 /* Adds an option if the form has a field of that name. */

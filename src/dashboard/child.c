@@ -11,7 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { SAID_MAX = 1 << 20 };
+enum { OUTPUT_MAX = 1 << 20 };
 
 void child_add(struct child *child, const char *arg)
 {
@@ -45,9 +45,9 @@ static void export_request(struct page *p)
     conf_free(conf);
 }
 
-/* Turns the process into the command. to: where the output goes. Closes all files of the parent:
- * the web server would wait for them. */
-static void become(struct page *p, const struct cmd *cmd, struct child *child, int to)
+/* Runs the command in the child process, with its output going to the descriptor to. Closes all of
+ * the parent's files, because the web server would wait for them. */
+static void run_in_child(struct page *p, const struct cmd *cmd, struct child *child, int to)
 {
     const char *args[CHILD_ARGS_MAX + 4] = {cmd->name};
     int count = 1, null = open("/dev/null", O_RDWR);
@@ -74,7 +74,7 @@ static void become(struct page *p, const struct cmd *cmd, struct child *child, i
 
 /* Reads the output until the command ends, or for as long as a browser waits. Returns whether the
  * command ended. */
-static bool listen_to(struct child *child, int from)
+static bool read_output(struct child *child, int from)
 {
     int64_t end = clock_ms() + CHILD_SECONDS * 1000;
     struct pollfd p = {from, POLLIN, 0};
@@ -84,12 +84,12 @@ static bool listen_to(struct child *child, int from)
 
     while (got != 0) {
         ready = poll(&p, 1, clock_left(end));
-        to = buf_space(&child->said, 4096);
+        to = buf_space(&child->output, 4096);
         if (ready == 0 || to == NULL)
             return false;
         got = ready < 0 ? -1 : read(from, to, 4096);
         if (got > 0)
-            buf_grew(&child->said, (size_t)got);
+            buf_grew(&child->output, (size_t)got);
         else if (got < 0 && errno != EINTR)
             return false;
     }
@@ -102,7 +102,7 @@ enum status child_run(struct page *p, const struct cmd *cmd, struct child *child
     bool ended;
     pid_t pid;
 
-    buf_init(&child->said, SAID_MAX);
+    buf_init(&child->output, OUTPUT_MAX);
     child->code = CHILD_RUNNING;
     while (waitpid(-1, NULL, WNOHANG) > 0) /* reaps commands that outlasted a page */
         ;
@@ -110,9 +110,9 @@ enum status child_run(struct page *p, const struct cmd *cmd, struct child *child
         return ST_INTERNAL;
     pid = fork();
     if (pid == 0)
-        become(p, cmd, child, ends[1]);
+        run_in_child(p, cmd, child, ends[1]);
     close(ends[1]);
-    ended = pid > 0 && listen_to(child, ends[0]);
+    ended = pid > 0 && read_output(child, ends[0]);
     close(ends[0]);
     if (pid < 0)
         return ST_INTERNAL;

@@ -7,21 +7,21 @@
 #include "page.h"
 
 #define CHILD_ARGS_MAX 8
-#define CHILD_SECONDS  15 /* how long a browser waits; the command goes on */
+#define CHILD_SECONDS  15 /* how long a request waits; the command then continues */
 #define CHILD_RUNNING  (-1)
 #define CHILD_KILLED   256
 
 struct child {
-    const char *args[CHILD_ARGS_MAX]; /* behind the command's name */
+    const char *args[CHILD_ARGS_MAX]; /* after the command's name */
     int count;
-    bool machine;    /* takes standard output alone, without stderr */
-    struct buf said; /* the output; the caller releases it */
-    int code;        /* exit code, CHILD_RUNNING, or CHILD_KILLED by a signal */
+    bool machine;      /* collects only standard output, not stderr */
+    struct buf output; /* the output; the caller releases it */
+    int code;          /* exit code, CHILD_RUNNING, or CHILD_KILLED by a signal */
 };
 
-/* Adds an argument. With more than CHILD_ARGS_MAX, child_run refuses. */
+/* Adds an argument. child_run fails if there are more than CHILD_ARGS_MAX. */
 void child_add(struct child *child, const char *arg);
-/* Runs the command as the person who asked for the page. ST_OK: the command was started. */
+/* Runs the command in the name of the logged-in user. ST_OK: the command was started. */
 enum status child_run(struct page *p, const struct cmd *cmd, struct child *child) MUST_CHECK;
 
 #endif

@@ -44,18 +44,18 @@ static const struct action *find_action(const char *name)
     return NULL;
 }
 
-/* Adds a link back to the button's page. The form's fields may be anybody's text, so the link leads
- * to a page of ours only. */
+/* Adds a link back to the page that had the form. The form's fields are untrusted, so the link can
+ * only lead to a page of the dashboard. */
 static void add_back(struct page *p)
 {
-    const char *name = fields_get(&p->form, "page"), *asked = fields_get(&p->form, "asked");
+    const char *name = fields_get(&p->form, "page"), *raw_query = fields_get(&p->form, "asked");
 
     if (name == NULL || name[strspn(name, "abcdefghijklmnopqrstuvwxyz")] != '\0')
         name = "";
     buf_format(&p->html, "<p><a class=\"button\" href=\"./%s", name);
-    if (asked != NULL && strcmp(name, "do") != 0) {
+    if (raw_query != NULL && strcmp(name, "do") != 0) {
         buf_text(&p->html, "?");
-        html_value(&p->html, asked);
+        html_value(&p->html, raw_query);
     }
     buf_text(&p->html, "\">Back</a></p>\n");
 }
@@ -65,7 +65,7 @@ static bool names_row(const struct action *action, const struct field *field)
     return strcmp(field->name, action->field) == 0 && field->value[0] != '\0';
 }
 
-/* Returns the length of the beginning that the rows of a batch share. */
+/* Returns the length of the prefix that the rows of a batch share. */
 static size_t prefix_length(const struct action *action, const char *value)
 {
     const char *space = action->batch == BATCH_ENDPOINT ? strchr(value, ' ') : NULL;

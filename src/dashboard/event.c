@@ -17,7 +17,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The kinds of timeline_steps.sql. Any other is a state, and gets the badge of that. */
+/* The kinds of steps that timeline_steps reports. Any other kind is a state, and gets that state's
+ * badge. */
 static const struct kind {
     const char *name, *note, *badge;
     enum tone tone;
@@ -120,7 +121,7 @@ static void add_actions(struct page *p, const struct shown *e)
     buf_text(&p->html, "</form>\n");
 }
 
-/* Ends the timeline of an event that was not applied with why, and what can be done. */
+/* Ends the timeline of an event that was not applied with the reason and the possible actions. */
 static void add_outlook(struct page *p, const struct shown *e)
 {
     const char *title = has_state(e, "resting")   ? "No further attempt is scheduled"
@@ -303,7 +304,7 @@ enum status event_payload_page(struct page *p)
 {
     const char *given = fields_get(&p->form, "id"),
                *blank = given == NULL ? NULL : strchr(given, ' ');
-    const char *id = blank == NULL ? given : blank + 1; /* behind the endpoint */
+    const char *id = blank == NULL ? given : blank + 1; /* after the endpoint */
     struct actor actor = {.note = "payload viewed in the dashboard"};
     enum status status;
 

@@ -68,8 +68,7 @@ static void add_field(struct page *p, const char *title, const char *name, const
     buf_text(&p->html, "\"></label>\n");
 }
 
-/* Adds the fields of the filter. An endpoint that the configuration lacks may be typed all the
- * same. */
+/* Adds the filter's form. The user may also type an endpoint that is not configured. */
 static void add_filter(struct page *p)
 {
     static const char *const periods[][2] = {
@@ -143,7 +142,7 @@ static void add_cursor_link(struct page *p, const char *text, int64_t until, con
     const char *const values[][2] = {
         {"before", events_format_time(until, time)}, {"id", id}, {"ago", NULL}};
 
-    table_further(p, text, values, ARRAY_LEN(values));
+    table_link(p, text, values, ARRAY_LEN(values));
 }
 
 static enum status add_events(struct page *p, const struct events_filter *filter)

@@ -1,5 +1,5 @@
-/* events.h: lists receipts, newest first, chosen by the values in the address. A table of millions
- * is read backwards in pieces of time, until a page is full or 0.3 seconds are over. */
+/* events.h: /events lists receipts, newest first, filtered by the URL's query. A large table is
+ * scanned backwards in time ranges, until the page is full or 0.3 seconds have passed. */
 #ifndef HOOKONCE_EVENTS_H
 #define HOOKONCE_EVENTS_H
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Copies a text to *to with a NUL behind, and moves *to on. */
+/* Copies a text and a terminating NUL to *to, and advances *to. */
 static const char *copy(const struct form_text *text, char **to)
 {
     char *copied = *to;
@@ -60,7 +60,7 @@ const char *fields_get(const struct fields *fields, const char *name)
     return NULL;
 }
 
-/* Returns the bytes of the white space character at text; 0 for any other. */
+/* Returns the length in bytes of the white space character at text; 0 for any other character. */
 static size_t space_length(const char *text)
 {
     static const char *const spaces[] = {" ", "\t", "\r", "\n", u8"\u00a0", u8"\u200b", u8"\u3000"};

@@ -1,5 +1,5 @@
-/* fields.h: the query of an address, or a form that was sent, as names and values. Owns the texts;
- * releasing a zeroed struct is legal. */
+/* fields.h: a URL's query or a posted form, as names and values. Owns the texts; releasing a zeroed
+ * struct is legal. */
 #ifndef HOOKONCE_FIELDS_H
 #define HOOKONCE_FIELDS_H
 

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { TEXT_MAX = 300 }; /* characters of a text from outside */
+enum { TEXT_MAX = 300 }; /* characters shown of an untrusted text */
 
 extern const char style_css[];
 

@@ -99,7 +99,7 @@ void origin_endpoint_url(const struct origin *origin, const struct http_request 
     for (bool above = beside != NULL && is_above(request); above && beside > script;
          above = *beside != '/')
         beside--;
-    if (beside != NULL) /* where programs are called by name, the responder is, too */
+    if (beside != NULL) /* if the URL names this program, it must name the responder too */
         buf_format(out, "%.*s/hookonce.fcgi", (int)(beside - script), script);
     buf_text(out, path);
 }

@@ -75,7 +75,8 @@ static void add_endpoint(struct page *p, const struct health *health, const stru
     buf_text(out, "</tr>\n");
 }
 
-/* Returns the smaller of best and name, among those after previous. Either may be NULL. */
+/* Returns name if it sorts after previous and before best, else best. previous and best may be
+ * NULL. */
 static const char *closer(const char *previous, const char *best, const char *name)
 {
     bool follows = previous == NULL || strcmp(name, previous) > 0;
@@ -83,7 +84,8 @@ static const char *closer(const char *previous, const char *best, const char *na
     return follows && (best == NULL || strcmp(name, best) < 0) ? name : best;
 }
 
-/* Walks the names of the configuration, the events and the responses in order, each once. */
+/* Returns the endpoint name that follows previous alphabetically, among those in the configuration,
+ * the events and the response counts. */
 static const char *next_name(const struct health *health, const struct db_rows *rows,
                              const char *previous)
 {
@@ -143,7 +145,7 @@ enum status overview_render(struct page *p, const struct health *health)
 
     if (p->who == NULL || page_value(p, "refresh") != NULL) {
         p->refresh = REFRESH_SECONDS;
-        p->changes = false; /* a reload would wipe a form */
+        p->changes = false; /* a reload would clear a half-filled form */
     }
     add_heading(p, &health->findings);
     add_verdict(p, health);

@@ -1,6 +1,6 @@
-/* overview.h: the first page: what is wrong, since when, how many, and what to do; then each
- * endpoint with the last two days, and the newest events. Asks bounded questions alone, so the page
- * is quick at any size. */
+/* overview.h: the start page. It shows the current problems with their remedies, each endpoint's
+ * last two days, and the newest events. All its queries are bounded, so it is fast at any database
+ * size. */
 #ifndef HOOKONCE_DASHBOARD_OVERVIEW_H
 #define HOOKONCE_DASHBOARD_OVERVIEW_H
 

@@ -130,7 +130,7 @@ void page_form(struct page *p, const char *class)
     page_hidden(p, "token", p->token);
     /* A confirmation leads back to the page of the first form. */
     page_hidden(p, "page", p->form.count > 0 ? fields_get(&p->form, "page") : p->name);
-    page_hidden(p, "asked", p->form.count > 0 ? fields_get(&p->form, "asked") : p->asked);
+    page_hidden(p, "asked", p->form.count > 0 ? fields_get(&p->form, "asked") : p->raw_query);
     p->has_button = false;
 }
 
@@ -143,8 +143,9 @@ void page_hidden(struct page *p, const char *name, const char *value)
     buf_text(&p->html, "\">");
 }
 
-/* Enter in a field presses the form's first button. This one does nothing outside a dialog. A
- * disabled or undisplayed button would not do: browsers may go on to the next one. */
+/* Pressing Enter in a field submits the form with its first button. This button comes first and
+ * does nothing outside a dialog. A disabled or hidden button would not work, because browsers may
+ * then use the next one. */
 static const char inert_button[] =
     "<input type=\"submit\" class=\"unseen\" formmethod=\"dialog\" formnovalidate tabindex=\"-1\" aria-hidden=\"true\">";
 

@@ -1,6 +1,6 @@
-/* page.h: one page while it is made: who asks, for what, and the HTML so far; with the parts that
- * all pages share. A page that is written into a file has no person who asks, no links and no
- * buttons. Owns the HTML alone. */
+/* page.h: the state of a page while it is rendered (the user, the request and the HTML so far), and
+ * the elements that all pages share. A snapshot, which hookonce page writes to a file, has no user,
+ * no links and no buttons. Owns only the HTML. */
 #ifndef HOOKONCE_PAGE_H
 #define HOOKONCE_PAGE_H
 
@@ -29,11 +29,11 @@ struct page {
     bool sent;        /* the response was streamed */
     bool has_button;  /* in the form being written */
 
-    const char *who;   /* the name that the web server knows; NULL: a file is written */
-    bool changes;      /* the person may change things */
-    const char *token; /* for each form that changes things */
-    const char *name;  /* the last part of the page's address */
-    const char *asked; /* the query of the address, as it came */
+    const char *who;       /* the logged-in user; NULL in a snapshot */
+    bool changes;          /* the user may make changes */
+    const char *token;     /* the CSRF token, for every form that is posted */
+    const char *name;      /* the last segment of the URL's path */
+    const char *raw_query; /* the URL's query, not decoded */
     struct fields query;
     struct fields form;      /* of a POST */
     char states[STATES_MAX]; /* the requested states, with aliases resolved */
@@ -44,7 +44,7 @@ struct page {
     const char *wrong;  /* why there is no configuration, or no database */
 };
 
-/* Returns the value in the address; NULL when absent or empty. */
+/* Returns a value of the URL's query; NULL if it is absent or empty. */
 const char *page_value(const struct page *p, const char *name);
 
 /* Begins the page with the heading and the links to all pages. title: for the browser's tab; NULL:
@@ -55,17 +55,17 @@ void page_subtitle(struct page *p, const char *text);
 /* Writes a whole page that explains an HTTP error. */
 void page_error(struct page *p, int code, const char *heading, const char *why);
 
-/* Adds a link to a page with one value in the address. text NULL: shows the value. In a file there
- * is the text alone. */
+/* Adds a link to a page with one query value; to is "PAGE?NAME". text NULL: shows the value. A
+ * snapshot gets only the text. */
 void page_link(struct page *p, const char *to, const char *value, const char *text);
 
-/* The same in the shape of a button; nothing in a file. */
+/* The same, styled as a button; nothing in a snapshot. */
 void page_link_button(struct page *p, const char *to, const char *value, const char *text);
 
 /* Adds the state of this host's spool, if there is one. Needs no database. */
 void page_spool(struct page *p);
 
-/* Begins a form for an action (action.h); class "" or of the style's. */
+/* Begins a form for an action (action.h). class is a CSS class, or "". */
 void page_form(struct page *p, const char *class);
 void page_hidden(struct page *p, const char *name, const char *value);
 /* Adds a button. without_note: the form's note is for another button, so it is not required, and

@@ -58,7 +58,7 @@ static void add_summary(struct page *p, const struct review_filter *group, int64
         const char *const values[][2] = {
             {"endpoint", group->endpoint}, {"reason", group->reason}, {"page", NULL}};
 
-        table_further(p, html_phrase("Show all #", count, NULL, text), values, ARRAY_LEN(values));
+        table_link(p, html_phrase("Show all #", count, NULL, text), values, ARRAY_LEN(values));
     }
     ui_row_end(&p->html);
 }

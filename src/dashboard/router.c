@@ -20,7 +20,7 @@
 
 enum { PAGE_SECONDS = 20, FORM_MAX = 1 << 18, NAME_MAX = 32 };
 
-/* The characters of a file's or program's name that stay as they are in an address. */
+/* The characters that need no escaping in a URL's path segment. */
 #define PLAIN "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
 
 static const char no_login[] =
@@ -29,9 +29,9 @@ static const char no_login[] =
     "(guides/dashboard.md, or src/doc/dashboard.md in the source tree).";
 
 static const struct route {
-    const char *name; /* the last part of the address */
+    const char *name; /* the last segment of the URL's path */
     enum status (*show)(struct page *p);
-    bool alone; /* needs no database */
+    bool without_database; /* needs no database */
 } routes[] = {
     {"", overview_page, true},        {"events", events_page, false},
     {"export", export_page, false},   {"event", event_page, false},
@@ -47,7 +47,7 @@ struct visit {
     struct page page;
     char name[NAME_MAX], config[CONF_PATH_MAX], wrong[CONF_ERROR_MAX], token[GUARD_TOKEN_MAX];
     bool new_token;
-    const char *moved; /* the address to which the browser is sent; NULL: none */
+    const char *redirect; /* the target of a redirect; NULL: none */
     char to[NAME_MAX + 4];
 };
 
@@ -60,7 +60,8 @@ static const struct route *find_route(const char *name)
     return NULL;
 }
 
-/* Takes the last part of the address as the browser has it: relative links begin there. */
+/* Takes the last path segment of the URL as the browser sent it, because relative links resolve
+ * against that URL. */
 static void take_name(struct visit *v, const struct http_request *request)
 {
     const char *path = http_param(request, "REQUEST_URI"), *last;
@@ -76,8 +77,8 @@ static void take_name(struct visit *v, const struct http_request *request)
     snprintf(v->name, sizeof(v->name), "%.*s", (int)(path + len - last), last);
 }
 
-/* Refuses a request with a reason, and shows nothing else. */
-static void refuse(struct page *p, int code, const char *heading, const char *why)
+/* Rejects a request with a reason, and shows nothing else. */
+static void reject(struct page *p, int code, const char *heading, const char *why)
 {
     p->who = NULL;
     page_error(p, code, heading, why);
@@ -110,8 +111,8 @@ static void open_database(struct visit *v)
     p->db = NULL;
 }
 
-/* Shows a failure in place of a page that was begun. */
-static void tell_failure(struct page *p, enum status status)
+/* Replaces a partly rendered page with an error page. */
+static void show_failure(struct page *p, enum status status)
 {
     buf_release(&p->html);
     p->type = NULL;
@@ -132,19 +133,19 @@ static void show_page(struct visit *v)
 
     if (route == NULL)
         return;
-    status = p->db == NULL && !route->alone ? ST_DB_DOWN : route->show(p);
+    status = p->db == NULL && !route->without_database ? ST_DB_DOWN : route->show(p);
     if (status != ST_OK && p->db == NULL)
         status = overview_page(p); /* explains the outage */
     if (status != ST_OK)
-        tell_failure(p, status);
+        show_failure(p, status);
 }
 
-/* Does what a form says, if the form is ours and this person may change things. */
+/* Runs a posted form's action, if the form passes the CSRF check and the user may make changes. */
 static void take_form(struct visit *v)
 {
     struct page *p = &v->page;
-    const char *doubt = csrf_check(p->request, &p->form, v->token);
-    const char *deed = fields_get(&p->form, "deed");
+    const char *csrf_error = csrf_check(p->request, &p->form, v->token);
+    const char *action = fields_get(&p->form, "deed");
     enum status status;
 
     if (p->standby) {
@@ -152,47 +153,47 @@ static void take_form(struct visit *v)
         return;
     }
     if (!p->changes) {
-        refuse(p, 403, "Read-only access",
+        reject(p, 403, "Read-only access",
                "Only users listed in dashboard_operators (page_operators) in the "
                "configuration can make changes.");
         return;
     }
-    if (doubt != NULL) {
-        refuse(p, 403, "Nothing was changed", doubt);
+    if (csrf_error != NULL) {
+        reject(p, 403, "Nothing was changed", csrf_error);
         return;
     }
-    if (deed != NULL && strcmp(deed, "export") == 0)
+    if (action != NULL && strcmp(action, "export") == 0)
         status = export_payloads_page(p);
-    else if (deed != NULL && strcmp(deed, "payload") == 0 && p->db != NULL)
+    else if (action != NULL && strcmp(action, "payload") == 0 && p->db != NULL)
         status = event_payload_page(p);
     else
         status = do_page(p);
     if (status != ST_OK)
-        tell_failure(p, status);
+        show_failure(p, status);
 }
 
-/* Returns whether the address has a page. Links are relative, so the first page's address must end
- * with a slash: without a slash the browser is sent there. */
-static bool is_address(struct visit *v, bool posted)
+/* Returns whether the URL has a page; otherwise prepares a redirect or a 404. Links are relative,
+ * so the overview's URL must end with a slash, and one without it is redirected. */
+static bool has_page(struct visit *v, bool posted)
 {
     const char *info = http_param(v->page.request, "PATH_INFO");
 
     if (strcmp(v->name, "do") == 0 && !posted) {
-        v->moved = "./"; /* the browser loads a form's result again */
+        v->redirect = "./"; /* a GET of a form's result */
         return false;
     }
     if (posted || find_route(v->name) != NULL)
         return true;
     if (info == NULL && v->name[strspn(v->name, PLAIN)] == '\0') {
         snprintf(v->to, sizeof(v->to), "./%s/", v->name);
-        v->moved = v->to;
+        v->redirect = v->to;
     } else {
-        refuse(&v->page, 404, "Page not found", "The dashboard has no page at this URL.");
+        reject(&v->page, 404, "Page not found", "The dashboard has no page at this URL.");
     }
     return false;
 }
 
-/* Reads the query of the address and the form. */
+/* Reads the URL's query and the posted form. */
 static enum status read_request(struct visit *v, bool posted)
 {
     struct page *p = &v->page;
@@ -201,7 +202,7 @@ static enum status read_request(struct visit *v, bool posted)
     enum status status = ST_OK;
 
     buf_init(&body, 0);
-    p->asked = http_param(p->request, "QUERY_STRING");
+    p->raw_query = http_param(p->request, "QUERY_STRING");
     if (posted)
         status = http_length(p->request, &length);
     if (posted && status == ST_OK)
@@ -210,8 +211,8 @@ static enum status read_request(struct visit *v, bool posted)
         http_discard(p->request);
     if (status == ST_OK && body.len > 0)
         status = fields_read(body.data, body.len, &p->form);
-    if (status == ST_OK && p->asked != NULL)
-        status = fields_read(p->asked, strlen(p->asked), &p->query);
+    if (status == ST_OK && p->raw_query != NULL)
+        status = fields_read(p->raw_query, strlen(p->raw_query), &p->query);
     buf_release(&body);
     return status;
 }
@@ -223,17 +224,17 @@ static void visit(struct visit *v, const char *method)
     enum status status = read_request(v, posted);
 
     if (guard_who(p->request) == NULL) {
-        refuse(p, 403, "Authentication required", no_login);
+        reject(p, 403, "Authentication required", no_login);
         return;
     }
     if (!posted && strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0)
         status = ST_METHOD;
     if (status != ST_OK) {
-        refuse(p, status_http(status), "Invalid request", status_text(status));
+        reject(p, status_http(status), "Invalid request", status_text(status));
         return;
     }
     take_name(v, p->request);
-    if (!is_address(v, posted))
+    if (!has_page(v, posted))
         return;
     p->who = guard_who(p->request);
     p->name = v->name;
@@ -254,14 +255,14 @@ static void send_page(struct visit *v, bool head, struct buf *out)
 {
     struct page *p = &v->page;
 
-    if (p->type == NULL && v->moved == NULL)
+    if (p->type == NULL && v->redirect == NULL)
         html_end(&p->html);
     if (buf_failed(&p->html))
         buf_starve(out);
-    buf_format(out, "Status: %d %s\r\n", v->moved != NULL ? 303 : p->code,
-               http_phrase(v->moved != NULL ? 303 : p->code));
-    if (v->moved != NULL)
-        buf_format(out, "Location: %s\r\n", v->moved);
+    buf_format(out, "Status: %d %s\r\n", v->redirect != NULL ? 303 : p->code,
+               http_phrase(v->redirect != NULL ? 303 : p->code));
+    if (v->redirect != NULL)
+        buf_format(out, "Location: %s\r\n", v->redirect);
     buf_format(out, "Content-Type: %s\r\n", p->type == NULL ? "text/html; charset=utf-8" : p->type);
     if (p->refresh > 0)
         buf_format(out, "Refresh: %d\r\n", p->refresh);

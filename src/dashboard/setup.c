@@ -102,9 +102,10 @@ static void add_tables(struct page *p, const struct health *health)
     ui_row_end(&p->html);
 }
 
-/* Adds when and why a delivery was refused or failed last. seconds and reason are columns. */
-static void add_answer(struct page *p, const struct db_rows *rows, int row, const char *what,
-                       int seconds, int reason)
+/* Adds when and why a delivery was last rejected or failed. seconds and reason are column
+ * numbers. */
+static void add_last_error(struct page *p, const struct db_rows *rows, int row, const char *what,
+                           int seconds, int reason)
 {
     const char *last = db_value(rows, row, seconds);
     char age[TEXT_AGE_MAX];
@@ -117,9 +118,9 @@ static void add_answer(struct page *p, const struct db_rows *rows, int row, cons
     buf_text(&p->html, "</b>");
 }
 
-/* Adds how deliveries to an endpoint were answered; name "": to no endpoint. Returns whether an
- * event ever came. */
-static bool add_answers(struct page *p, const struct health *health, const char *name)
+/* Adds the latest results of deliveries to an endpoint; name "": to unknown paths. Returns whether
+ * an event was ever received. */
+static bool add_deliveries(struct page *p, const struct health *health, const char *name)
 {
     const struct db_rows *rows = health->endpoints;
     char age[TEXT_AGE_MAX];
@@ -131,8 +132,8 @@ static bool add_answers(struct page *p, const struct health *health, const char 
             continue;
         if (last != NULL)
             buf_format(&p->html, "<br>last event %s ago", text_age(strtoll(last, NULL, 10), age));
-        add_answer(p, rows, row, "rejected", HEALTH_REFUSED_LAST, HEALTH_REFUSED_FOR);
-        add_answer(p, rows, row, "failed", HEALTH_FAILED_LAST, HEALTH_FAILED_FOR);
+        add_last_error(p, rows, row, "rejected", HEALTH_REFUSED_LAST, HEALTH_REFUSED_FOR);
+        add_last_error(p, rows, row, "failed", HEALTH_FAILED_LAST, HEALTH_FAILED_FOR);
         return last != NULL;
     }
     return false;
@@ -154,7 +155,7 @@ static void add_url(struct page *p, struct origin origin, const struct conf_endp
     buf_init(&url, 4096);
     origin_endpoint_url(&origin, p->request,
                         conf_has_path(endpoint) ? endpoint->path : "/webhooks/", &url);
-    if (!conf_has_path(endpoint)) /* web servers hand over what is below /webhooks */
+    if (!conf_has_path(endpoint)) /* the shipped configurations route paths below /webhooks */
         buf_text(&url, endpoint->name);
     html_value(&p->html, url.data);
     buf_release(&url);
@@ -183,7 +184,7 @@ static void add_endpoint(struct page *p, const struct health *health,
     buf_text(&p->html, "register this URL with the provider: <code class=\"copy\">");
     add_url(p, origin_public(p->request), endpoint);
     buf_text(&p->html, "</code>");
-    if (!add_answers(p, health, endpoint->name))
+    if (!add_deliveries(p, health, endpoint->name))
         buf_text(&p->html, "<br>no events from the provider yet");
     ui_row_actions(&p->html);
     if (p->changes && !endpoint->has_tenants)
@@ -208,7 +209,7 @@ static void add_database(struct page *p, const struct health *health)
         add_endpoint(p, health, &p->conf->endpoints[i]);
     begin_line(p, "other paths", true);
     buf_text(&p->html, "deliveries to unknown paths are rejected");
-    (void)add_answers(p, health, "");
+    (void)add_deliveries(p, health, "");
     ui_row_end(&p->html);
 }
 
@@ -240,9 +241,9 @@ static enum status add_checks(struct page *p)
 
     child_add(&child, "--json");
     status = child_run(p, &cmd_doctor, &child);
-    if (status == ST_OK && child.said.data != NULL)
-        lines = json_tokener_parse(child.said.data);
-    buf_release(&child.said);
+    if (status == ST_OK && child.output.data != NULL)
+        lines = json_tokener_parse(child.output.data);
+    buf_release(&child.output);
     if (!json_object_is_type(lines, json_type_array)) {
         json_object_put(lines);
         return status;

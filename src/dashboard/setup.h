@@ -1,6 +1,6 @@
-/* setup.h: what is in place and what is missing, for hosts without a shell: the configuration, the
- * database, the tables, the address for the provider, and the last refused delivery. The page works
- * without any of them. */
+/* setup.h: /setup, a checklist for hosts without a shell: the configuration, the database, the
+ * tables, the URL to give to the provider, and the last rejected delivery. The page works even if
+ * all of them are missing. */
 #ifndef HOOKONCE_DASHBOARD_SETUP_H
 #define HOOKONCE_DASHBOARD_SETUP_H
 
@@ -8,7 +8,7 @@
 #include "page.h"
 
 enum status setup_page(struct page *p) MUST_CHECK;
-/* Adds the table of what is in place. */
+/* Adds the checklist. */
 void setup_checklist(struct page *p, const struct health *health);
 
 #endif

@@ -7,7 +7,7 @@
 #include "admin/findings.h"
 
 bool page_has_alerts(const struct page *p) MUST_CHECK;
-/* subject NULL: any. */
+/* Adds the form that snoozes the alerts with a code. subject NULL: any subject. */
 void snooze_form(struct page *p, const char *opener, const char *code, const char *subject);
 /* Adds the form for a finding, or a link to its snooze. state NULL: unreadable. */
 void snooze_control(struct page *p, const struct alert_state *state, const struct finding *finding);

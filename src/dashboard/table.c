@@ -66,11 +66,11 @@ static struct style style_of(const struct view *view, int i)
     return style;
 }
 
-static void add_head(struct page *p, const char *caption, const struct view *view, bool ticks)
+static void add_head(struct page *p, const char *caption, const struct view *view, bool checkboxes)
 {
     char titles[TITLES_MAX];
 
-    snprintf(titles, sizeof(titles), "%s", ticks ? "_select|" : "");
+    snprintf(titles, sizeof(titles), "%s", checkboxes ? "_select|" : "");
     for (int i = 0; i < view_count(view); i++) {
         const struct style style = style_of(view, i);
         size_t len = strlen(titles);
@@ -88,7 +88,7 @@ static bool is_short(const char *text)
     return strlen(text) < 28 && (strchr(text, ' ') == NULL || (text[0] >= '0' && text[0] <= '9'));
 }
 
-/* Returns whether a row gets a box: not when processed, ignored or published. */
+/* Returns whether a row gets a checkbox: not if it is processed, ignored or published. */
 static bool row_is_open(const struct view *view, const struct db_rows *rows, int row)
 {
     int state = table_column(view, "state");
@@ -141,7 +141,7 @@ static void add_cell(struct page *p, const struct view *view, const struct db_ro
     }
 }
 
-static void add_tick(struct page *p, const char *id, bool open)
+static void add_checkbox(struct page *p, const char *id, bool open)
 {
     html_cell(&p->html, "", "tick");
     if (!open)
@@ -154,14 +154,14 @@ static void add_tick(struct page *p, const char *id, bool open)
 }
 
 static void add_rows(struct page *p, const struct view *view, const struct db_rows *rows,
-                     const char *tick)
+                     const char *checkbox)
 {
-    int id = tick == NULL ? -1 : table_column(view, tick);
+    int id = checkbox == NULL ? -1 : table_column(view, checkbox);
 
     for (int row = 0; row < db_rows_count(rows); row++) {
         buf_text(&p->html, "<tr>");
         if (id >= 0)
-            add_tick(p, db_value(rows, row, id), row_is_open(view, rows, row));
+            add_checkbox(p, db_value(rows, row, id), row_is_open(view, rows, row));
         for (int i = 0; i < view_count(view); i++)
             add_cell(p, view, rows, row, i);
         buf_text(&p->html, "</tr>\n");
@@ -198,7 +198,7 @@ static void add_url(struct page *p, const char *const (*values)[2], int count)
         add_value(p, &mark, values[v][0], values[v][1]);
 }
 
-void table_further(struct page *p, const char *text, const char *const (*values)[2], int count)
+void table_link(struct page *p, const char *text, const char *const (*values)[2], int count)
 {
     buf_text(&p->html, "<p><a class=\"button\" href=\"");
     add_url(p, values, count);
@@ -238,7 +238,7 @@ void table_next(struct page *p, const struct db_rows *rows, int limit)
 
     snprintf(page, sizeof(page), "%d", table_page(p) + 1);
     if (db_rows_count(rows) == limit)
-        table_further(p, "Next page", values, 1);
+        table_link(p, "Next page", values, 1);
 }
 
 int table_offset(const struct page *p)
@@ -247,13 +247,13 @@ int table_offset(const struct page *p)
 }
 
 void table_list(struct page *p, const char *caption, const struct view *view,
-                const struct db_rows *rows, const char *tick)
+                const struct db_rows *rows, const char *checkbox)
 {
     if (db_rows_count(rows) == 0) {
         ui_empty(&p->html, view->none);
         return;
     }
-    add_head(p, caption, view, tick != NULL);
-    add_rows(p, view, rows, tick);
+    add_head(p, caption, view, checkbox != NULL);
+    add_rows(p, view, rows, checkbox);
     html_table_end(&p->html);
 }

@@ -78,16 +78,16 @@ static const struct cmd *find_command(const char *name)
 
 static enum status help(struct command *c)
 {
-    const struct cmd *asked;
+    const struct cmd *requested;
 
     if (c->count == 0) {
         usage(stdout);
         return ST_OK;
     }
-    asked = find_command(c->args[0]);
-    if (asked == NULL)
+    requested = find_command(c->args[0]);
+    if (requested == NULL)
         return ST_USAGE;
-    cmd_help(c->count > 1 ? cmd_find_verb(asked, c->args[1]) : asked);
+    cmd_help(c->count > 1 ? cmd_find_verb(requested, c->args[1]) : requested);
     return ST_OK;
 }
 
@@ -117,7 +117,8 @@ static void print_version(void)
 #endif
 }
 
-/* Returns whether the reader of the output, a pager or head, has ended. That is no failure. */
+/* Returns whether the reader of standard output, such as a pager or head, has exited. That is no
+ * failure. */
 static bool reader_left(void)
 {
     struct pollfd out = {.fd = STDOUT_FILENO, .events = POLLOUT};

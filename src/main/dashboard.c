@@ -1,11 +1,10 @@
-/* hookonce-page.cgi: the pages for a browser, as plain CGI or as FastCGI, behind the web server's
- * login. A separate program, because strangers reach hookonce.fcgi, which does one thing with few
- * rights. */
+/* hookonce-page.cgi: the dashboard, as plain CGI or FastCGI, behind the web server's login. It is a
+ * separate program, so that the public hookonce.fcgi does only one thing, with few privileges. */
 #include "common/confine.h"
 #include "dashboard/router.h"
 #include "http/http.h"
 
-/* Answers the request at once: nothing is left to store. */
+/* Responds at once: there is nothing to store later. */
 static void *browser_take(void *self, struct http_request *request, struct http_reply *reply)
 {
     router_handle(self, request, reply);

@@ -8,10 +8,10 @@
 #include "sites/breaker.h"
 #include "worker/worker.h"
 
-/* Deliveries wait while a FastCGI process drains. */
-enum { CONNECT_MS = 1000, TIMEOUT_MAX_MS = 60000 /* of the sinks that it sends to */ };
+/* Deliveries wait while a FastCGI process drains, so its timeouts are limited. */
+enum { CONNECT_MS = 1000, TIMEOUT_MAX_MS = 60000 /* for a sink */ };
 
-/* Small batches, so that the process soon takes deliveries again. */
+/* Batches are small, so that the process soon accepts deliveries again. */
 static const struct claim_policy receipts = {
     .max_attempts = 10,
     .lease_seconds = 120,
@@ -19,8 +19,9 @@ static const struct claim_policy receipts = {
     .limits = {.statement_ms = 4000, .lock_ms = 1000},
 };
 
-/* Returns whether messages are sent too. False without a sink, with a wrong sink, with a sink of
- * type stdout, as this process has no standard output, and with a command that it may not run. */
+/* Returns whether the drain also sends messages. It does not if there is no sink, or if one is
+ * invalid, is of type stdout (this process has no standard output), or runs a command that this
+ * process may not run. */
 static bool sends_messages(const struct site *site)
 {
     return site->conf->sink_count > 0 && !conf_has_sink(site->conf, SINK_STDOUT) &&

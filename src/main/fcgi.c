@@ -1,5 +1,5 @@
-/* hookonce.fcgi: takes deliveries, as FastCGI or as plain CGI. Ignores all arguments: web servers
- * turn a query string into arguments (RFC 3875 section 4.4). */
+/* hookonce.fcgi: receives deliveries, as FastCGI or plain CGI. Ignores all arguments, because web
+ * servers turn a query string into arguments (RFC 3875 section 4.4). */
 #include "common/confine.h"
 #include "common/digest.h"
 #include "common/log.h"
@@ -46,8 +46,9 @@ int main(void)
     int code;
 
 #ifdef M_MXFAST
-    /* An event's JSON is hundreds of small pieces. glibc would set freed pieces aside and merge
-     * them at the next large allocation, which takes a sixth of the parsing time. */
+    /* Parsing an event's JSON makes hundreds of small allocations. glibc would keep the freed ones
+     * in its fastbins and merge them at the next large allocation, which takes a sixth of the
+     * parsing time. */
     mallopt(M_MXFAST, 0);
 #endif
     if (rx == NULL) {

@@ -15,7 +15,7 @@ MUTANTS = {
          ["dashboard/test_keyboard.py::Keyboard::test_enter"]),
         ("a child process uses its own variables", [("src/dashboard/child.c", "setenv(name, value, 1)", "setenv(name, value, 0)")],
          ["dashboard/test_dashboard_actions.py::Actions::test_variables_of_the_request"]),
-        ("a form from another site counts", [("src/dashboard/router.c", "if (doubt != NULL) {", "if (false) {")], ["dashboard/test_dashboard.py::Guard::test_forms_of_others"]),
+        ("a form from another site counts", [("src/dashboard/router.c", "if (csrf_error != NULL) {", "if (false) {")], ["dashboard/test_dashboard.py::Guard::test_forms_of_others"]),
         ("test events go to a forwarded host", [("src/dashboard/action_command.c", "origin_served(", "origin_public(")],
          ["dashboard/test_topologies.py::Proxy::test_forwarded_headers_weaken_nothing"]),
         ("a standby offers actions", [("src/dashboard/router.c", "!p->standby && guard", "guard")], ["dashboard/test_topologies.py::Standby::test_every_view"]),

@@ -83,7 +83,8 @@ static void drop_entry(struct site_entry *site, struct site_list *merged)
         free_entry(site);
 }
 
-/* Both are sorted. Returns false if an entry is missing for lack of memory. */
+/* Merges the old list with the directory's files; both are sorted by name. Returns false if an
+ * entry is missing for lack of memory. */
 static bool merge(const struct site_list *old, struct dirent **files, int count, int directory,
                   struct site_list *merged)
 {

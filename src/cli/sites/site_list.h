@@ -8,7 +8,7 @@
 
 #define SITE_LINES_REMEMBERED 16
 
-/* Times are clock_ms. */
+/* The scheduler's state of one site. Times are from clock_ms. */
 struct site_schedule {
     int64_t due;       /* of the next turn */
     int64_t worked_at; /* 0: never */

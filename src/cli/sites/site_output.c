@@ -101,7 +101,7 @@ static bool is_repeated(struct site_schedule *s, const char *text)
     return false;
 }
 
-/* As in log.h, a log that is not being read loses lines: it must not stop the sites. */
+/* Drops the line if stderr is full, as log.h does: a blocked log must not stop the sites. */
 static void write_line(const char *name, int level, const char *text)
 {
     struct pollfd log = {STDERR_FILENO, POLLOUT, 0};
@@ -128,7 +128,8 @@ void site_log(struct site_entry *site, int level, const char *text)
     explicit_bzero(clean, sizeof(clean));
 }
 
-/* The child marks each line with its level, as for systemd's journal. */
+/* Logs a line of the child's stderr. The child prefixes it with its level, as for systemd's
+ * journal. */
 static void relay(struct site_entry *site, const char *line)
 {
     static const char program[] = "hookonce: ";

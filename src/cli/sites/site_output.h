@@ -1,5 +1,6 @@
-/* site_output.h: what a site's process writes. It is read straight into memory that fork leaves
- * out, so that no site's process holds another site's data. */
+/* site_output.h: collects the output of a site's process. The output is read directly into memory
+ * that child processes do not inherit (MADV_DONTFORK), so that no site's process holds another
+ * site's data. */
 #ifndef HOOKONCE_SITE_OUTPUT_H
 #define HOOKONCE_SITE_OUTPUT_H
 

@@ -46,7 +46,7 @@ static const char *table_cell(const void *list, int row, int column)
     return site->result.status != ST_OK ? site_error(site) : last_line(site_stdout(site));
 }
 
-/* Also removes the final newline. */
+/* Prints all but the last line of a site's output, and removes the final newline. */
 static void print_earlier_lines(const struct site_entry *site)
 {
     char *line = site_stdout(site), *end, clean[SITE_LINE_MAX];

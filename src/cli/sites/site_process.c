@@ -32,7 +32,8 @@ enum { NO_GROUP = 65534 };
 
 extern char **environ;
 
-/* As in as_user.h, a file of root's that a user's own group can read is meant for that user. */
+/* Returns the user that a site runs as: the owner of its file. As in as_user.h, a file that root
+ * owns and a user's own group can read is meant for that user. */
 static uid_t user_for(const char *path, const struct stat *file)
 {
     char name[USER_NAME_MAX];
@@ -110,7 +111,8 @@ static enum status become_site_user(const char *path)
 
 enum { REPORT_FD = SITE_REPORTS + 1, LAST_READS_MAX = 1024 };
 
-/* Smaller than PIPE_BUF, so it arrives whole. It has only integers, because any bytes may come. */
+/* A child's message to the parent. It is smaller than PIPE_BUF, so it arrives in one piece. It has
+ * only integers, because the child is untrusted and may send any bytes. */
 struct report {
     int phase, limit_ms;
     int status, skipped, worked, more, next_ms;
@@ -136,7 +138,7 @@ static void close_from(int first)
         close((int)fd);
 }
 
-/* Has log_mark put the level before each line of stderr. */
+/* Makes log_mark prefix each line of stderr with its level. */
 static bool mark_levels(void)
 {
     char stream[48];
@@ -294,7 +296,7 @@ void site_process_kill(struct site_process *p)
     kill(p->pid, SIGKILL);
 }
 
-/* For a process that ended without a result. */
+/* Sets the result of a process that ended without reporting one, and logs why. */
 static void explain_end(struct site_process *p, int code)
 {
     int sig = WIFSIGNALED(code) ? WTERMSIG(code) : 0;

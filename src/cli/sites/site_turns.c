@@ -36,9 +36,9 @@ struct site_pool {
 };
 
 enum {
-    SLICE_MS = 500,    /* of work, before a turn must yield to a waiting site */
-    STALL_MS = 100,    /* to connect or to yield, before a turn no longer occupies a job */
-    SLOW_MS = 1000,    /* the same for a turn that is connected, at least */
+    SLICE_MS = 500,    /* how long a turn may work before it yields to a waiting site */
+    STALL_MS = 100,    /* a turn that takes longer to connect or yield frees its job */
+    SLOW_MS = 1000,    /* the same limit for a connected turn that has found no work */
     SAMPLES_MIN = 3,   /* one slow site says nothing about its server */
     RETRYING_MAX = 32, /* turns of failed sites, which occupy no job until they find work */
 };
@@ -81,7 +81,9 @@ static bool is_retrying(const struct site_process *p)
     return p->retry && !can_yield(p);
 }
 
-/* If all sites are slow, their server is busy, and more turns at once would only time out. */
+/* Returns after how many milliseconds in a phase a turn counts as slow. The limit grows with the
+ * quickest recent turn: if all sites are slow, their server is busy, and more concurrent turns
+ * would only time out. */
 static int64_t slow_after(const struct site_pool *pool, enum site_phase phase)
 {
     int64_t quickest = pool->served >= SAMPLES_MIN ? INT64_MAX : 0;
@@ -119,13 +121,14 @@ static bool site_pool_has_room(const struct site_pool *pool, bool retry)
                  : jobs < pool->jobs && connected < pool->jobs + pool->spare;
 }
 
-/* A lingering turn yields at once; a working one after its slice, however its phases alternate. */
+/* Returns when a turn must yield to a waiting site: at once if it is only polling, else SLICE_MS
+ * after its start. */
 static int64_t yields_at(const struct site_process *p)
 {
     return p->phase == SITE_LINGERING ? 0 : p->started + SLICE_MS;
 }
 
-/* Ends a turn that is idle or has had its time, for the sake of a waiting site. */
+/* Stops one turn that is idle or has used up its time slice, so that a waiting site can start. */
 static void site_pool_make_room(struct site_pool *pool)
 {
     struct site_process *first = NULL;
@@ -207,7 +210,7 @@ enum {
     SCAN_MS = 2000,
     WAIT_MS = 250,    /* between two checks for a stop signal */
     CROWDED_MS = 25,  /* between two checks for room */
-    PER_SITE_MS = 60, /* of the default idle interval, so that idle sites cost the same in sum */
+    PER_SITE_MS = 60, /* added to the idle interval per site, to keep the total load constant */
     IDLE_MIN_MS = 2000,
     IDLE_MAX_MS = 60000,
     RETRY_FIRST_MS = 1000,
@@ -245,8 +248,9 @@ static int64_t retry_delay(const struct turns *t, const struct site_entry *site)
                : backoff_ms(RETRY_FIRST_MS, max_ms, earlier_failures);
 }
 
-/* The pause equals the time since the site last had work. The first is spread, so that sites which
- * started together are not polled together ever after. */
+/* Returns the delay until an idle site's next turn. It grows with the time since the site last had
+ * work. The first delay is jittered, so that sites that started together are not always polled
+ * together. */
 static int64_t idle_delay(const struct site_entry *site)
 {
     int64_t worked_at = site->schedule->worked_at, delay = site->result.next_ms;
@@ -311,7 +315,8 @@ static void start_turn(struct turns *t, struct site_entry *site)
     end_turn(t, site, (struct site_result){.status = ST_IO});
 }
 
-/* Finds the next site among the working ones, and among the failed ones. */
+/* Finds the site that is due first among the healthy ones (next[0]) and among the failed ones
+ * (next[1]). */
 static void find_next(const struct site_list *list, struct site_entry *next[2])
 {
     next[0] = next[1] = NULL;
@@ -350,7 +355,8 @@ static void wait_for_turns(struct turns *t, int ms)
         end_turn(t, ended.site, ended.result);
 }
 
-/* Changed sites are due at once. Turns that use an outdated file are ended. */
+/* Rescans the directory. Changed sites become due at once, and turns that use an outdated file are
+ * stopped. */
 static void scan(struct turns *t)
 {
     bool failed = !site_list_scan(t->list, t->directory);
@@ -389,7 +395,8 @@ static void run_turns(struct turns *t)
     }
 }
 
-/* Children watch until_ms themselves. */
+/* Waits for the running turns. It stops them only in a daemon or after a stop signal: the children
+ * watch until_ms themselves. */
 static void finish_turns(struct turns *t)
 {
     while (t->pool.count > 0) {
@@ -418,7 +425,8 @@ static void run_last_turns(struct turns *t)
     finish_turns(t);
 }
 
-/* With a time limit the order starts anywhere, or the same sites would be left out of each run. */
+/* With a time limit, the first site is chosen at random. Otherwise the same sites would be left out
+ * of each run. */
 static void order_first_turns(const struct turns *t)
 {
     int count = t->list->count;

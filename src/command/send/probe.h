@@ -1,5 +1,5 @@
-/* probe.h: an event for trying an endpoint out. No handler takes the type, so the receipt stays in
- * the inbox as ignored. */
+/* probe.h: a test event for an endpoint. Its type has no handler, so its receipt is stored as
+ * ignored. */
 #ifndef HOOKONCE_PROBE_H
 #define HOOKONCE_PROBE_H
 
@@ -10,10 +10,10 @@
 
 struct json_object;
 
-/* Returns the first place of an id or a type; "": there is none. */
+/* Returns where the provider puts an id or a type, such as "body:id"; "" if nowhere. */
 const char *probe_place(const struct scheme_place *places);
-/* Writes the event as the provider would, with pad bytes more. The text lives as long as *event,
- * which the caller releases by json_object_put. Returns NULL without memory. */
+/* Builds the event as the provider would, padded by pad bytes. The text is valid as long as *event,
+ * which the caller releases with json_object_put. Returns NULL without memory. */
 const char *probe_write(const struct scheme *scheme, const char *id, int pad,
                         struct json_object **event) MUST_CHECK;
 

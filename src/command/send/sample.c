@@ -22,7 +22,7 @@ static const char *first_place(const struct scheme_place *places)
     return "";
 }
 
-/* Returns the member called name, or the element of a list with the number name. */
+/* Returns the object's member with this name, or the array's element with this index. */
 static struct json_object *sample_step(struct json_object *event, const char *name)
 {
     return json_object_is_type(event, json_type_array)
@@ -30,7 +30,7 @@ static struct json_object *sample_step(struct json_object *event, const char *na
                : field_get(event, name);
 }
 
-/* Sets the member at a path such as event.type. Missing objects are made, missing lists are not. */
+/* Sets the member at a path such as event.type. Creates missing objects, but not missing arrays. */
 static void fill_member(struct json_object *event, const char *path, const char *value)
 {
     struct json_object *inner;
@@ -67,8 +67,8 @@ void sample_fill(struct json_object *event, const struct scheme_place *places, c
     }
 }
 
-/* Puts an event at a path such as data.events, without a list: event_list.h reads a lone event as
- * the only element. */
+/* Nests an event at a path such as data.events. No array is needed: event_list.h reads a single
+ * event as a list of one. */
 static struct json_object *nest(const char *path, struct json_object *event)
 {
     struct json_object *whole = json_object_new_object();
@@ -110,7 +110,7 @@ static const char *find_body(const char *provider, const char *type)
     return "{}";
 }
 
-/* Appends a template with the parts in braces filled in. */
+/* Appends a template, with its placeholders filled in. */
 static void fill_in(const char *body, const char *id, int64_t time, struct buf *out)
 {
     char now[32] = "", seconds[32];
@@ -137,7 +137,7 @@ static void fill_in(const char *body, const char *id, int64_t time, struct buf *
     }
 }
 
-/* Puts id and type into the JSON, if the provider has either there. */
+/* Adds the id and the type to the JSON, if the provider sends them in the body. */
 static enum status complete_event(const struct scheme *scheme, const char *type, const char *id,
                                   struct buf *body)
 {
@@ -151,7 +151,8 @@ static enum status complete_event(const struct scheme *scheme, const char *type,
             sample_fill(event, scheme->id, id);
         sample_fill(event, scheme->type, type);
         if (strncmp(first_place(scheme->id), "body:", 5) != 0)
-            json_object_object_add(event, "sample", json_object_new_string(id)); /* no two alike */
+            json_object_object_add(event, "sample",
+                                   json_object_new_string(id)); /* makes each body unique */
         event = sample_wrap(scheme, event);
     }
     buf_text(body, json_object_to_json_string_ext(event, JSON_C_TO_STRING_PRETTY |

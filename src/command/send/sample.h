@@ -1,5 +1,4 @@
-/* sample.h: made-up events for trying out, as a provider would write them, with the provider's own
- * members where known. */
+/* sample.h: sample events for testing, in each provider's format as far as it is known. */
 #ifndef HOOKONCE_SAMPLE_H
 #define HOOKONCE_SAMPLE_H
 
@@ -12,20 +11,20 @@
 struct sample {
     const char *provider;
     const char *types; /* types with the same body, separated by "|" */
-    const char *body; /* JSON with ' for ", or a form; {id}, {time} (seconds) and {now} (a text) are
-                       * filled in. Id and type are put where the provider has them. NULL: only the
-                       * types are known */
+    const char *body;  /* A template: JSON with ' for ", or a form. {id}, {time} (seconds) and {now}
+                          (ISO 8601) are filled in, and the id and type are added where the provider
+                          has them. NULL: only the types are known. */
 };
 
-/* Returns the n-th row of the provider; NULL behind the last. */
+/* Returns the provider's sample number n; NULL after the last. */
 const struct sample *sample_at(const char *provider, size_t n);
 
-/* Sets the value at the first of the places, if that is in the body. If a place joins several, each
- * gets a part of "a:b", or the whole. */
+/* Sets the value at the first of the places, if that is in the body. If the place joins several
+ * fields, the value "a:b" is split among them; without a colon, each gets all of it. */
 void sample_fill(struct json_object *event, const struct scheme_place *places, const char *value);
 
-/* Returns the body in which the provider sends an event: the event itself, or an object around the
- * event. Takes the event over. */
+/* Returns the body in which the provider sends an event: the event itself, or an object around it.
+ * Takes ownership of the event. */
 struct json_object *sample_wrap(const struct scheme *scheme, struct json_object *event) MUST_CHECK;
 
 /* Writes an event of the type to out, which the caller releases. *form: out is a form. ST_NOMEM. */

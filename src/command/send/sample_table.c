@@ -1,5 +1,4 @@
-/* The events of each provider that are worth a try, with the provider's types and members, and
- * made-up values. */
+/* Each provider's most common events, with its real types and members and made-up values. */
 #include "conf/preset.h"
 #include "sample.h"
 

@@ -23,7 +23,7 @@ static const struct cmd_option options[] = {
 
 enum how { SIGNED, FORGED, UNSIGNED, GET, AT_ONCE };
 
-/* A test: the request, and the right answer. */
+/* A test: its request, and the expected response. */
 struct test {
     const char *what;
     enum how how;
@@ -47,30 +47,30 @@ static const struct test tests[] = {
     {"GET instead of POST", GET, 4, 0, 0, 405, NULL, NULL},
 };
 
-/* The address, the signer, and the result of the last test. */
+/* The URL, the signing policy, and the result of the last test. */
 struct trial {
     const char *url;
     struct scheme_policy *policy;
     struct web *web;
-    char run[48];    /* begins the ids of the run's events */
-    bool is_reached; /* hookonce has answered a short event */
+    char run[48];    /* prefix of this run's event ids */
+    bool is_reached; /* hookonce has responded to a short event */
     int code;
-    const char *foreign; /* meaning of the web server's own answer; NULL: hookonce answered */
+    const char *foreign; /* explains a response from the web server itself; else NULL */
     char got[WEB_ERROR_MAX];
 };
 
 /* Sends the request of a test, signed only if the test says so. */
-static enum status selftest_ask(const struct trial *t, const struct test *test,
-                                const struct scheme_signing *signing, struct web_response *answer)
+static enum status send_request(const struct trial *t, const struct test *test,
+                                const struct scheme_signing *signing, struct web_response *response)
 {
     struct web_call bare = {.url = t->url, .timeout_ms = 30000, .response_max = 65536};
     struct buf lines;
     enum status status;
 
     if (test->how == SIGNED || test->how == FORGED || test->how == AT_ONCE)
-        return signer_post(t->web, t->url, signing, answer);
+        return signer_post(t->web, t->url, signing, response);
     if (test->how == GET)
-        return web_call(t->web, &bare, answer);
+        return web_call(t->web, &bare, response);
     buf_init(&lines, 1024);
     buf_text(&lines, "Content-Type: application/json\n");
     status = test_mark_write(t->policy, signing->body, signing->len, &lines);
@@ -78,14 +78,14 @@ static enum status selftest_ask(const struct trial *t, const struct test *test,
     bare.body = signing->body;
     bare.len = signing->len;
     if (status == ST_OK)
-        status = web_call(t->web, &bare, answer);
+        status = web_call(t->web, &bare, response);
     buf_release(&lines);
     return status;
 }
 
 static void selftest_post(struct trial *t, const struct test *test)
 {
-    struct web_response answer = {.error = "out of memory"};
+    struct web_response response = {.error = "out of memory"};
     struct json_object *event;
     char id[64];
     struct scheme_signing signing = {.policy = t->policy,
@@ -100,32 +100,33 @@ static void selftest_post(struct trial *t, const struct test *test)
     signing.body = probe_write(t->policy->scheme, id, test->pad, &event);
     if (signing.body != NULL && t->web != NULL) {
         signing.len = strlen(signing.body);
-        status = selftest_ask(t, test, &signing, &answer);
+        status = send_request(t, test, &signing, &response);
     }
-    t->code = answer.code;
+    t->code = response.code;
     t->foreign =
-        status == ST_OK ? server_error_answer(&answer, test->pad > 0 && t->is_reached) : NULL;
+        status == ST_OK ? server_error_answer(&response, test->pad > 0 && t->is_reached) : NULL;
     t->is_reached = t->is_reached || (status == ST_OK && t->foreign == NULL);
     if (t->foreign != NULL)
-        snprintf(t->got, sizeof(t->got), "%d, but not from hookonce", answer.code);
+        snprintf(t->got, sizeof(t->got), "%d, but not from hookonce", response.code);
     else if (status == ST_OK)
-        snprintf(t->got, sizeof(t->got), "%d %s", answer.code, signer_answer(&answer));
+        snprintf(t->got, sizeof(t->got), "%d %s", response.code, signer_answer(&response));
     else
-        snprintf(t->got, sizeof(t->got), "%s", answer.error);
-    buf_release(&answer.body);
+        snprintf(t->got, sizeof(t->got), "%s", response.error);
+    buf_release(&response.body);
     json_object_put(event);
 }
 
 static bool has_outcome(const struct trial *t, const char *outcome)
 {
-    /* accepted: a worker will see; processed: a handler is bound to all types */
+    /* "accepted" (left to a worker) and "processed" (a handler for all types) count as
+     * "ignored". */
     return strstr(t->got, outcome) != NULL ||
            (strcmp(outcome, "ignored") == 0 &&
             (strstr(t->got, "accepted") != NULL || strstr(t->got, "processed") != NULL));
 }
 
-/* Posts an event from several processes at once. Returns whether exactly one is new, and the rest
- * duplicates. */
+/* Posts an event from several processes at once. Returns whether exactly one delivery was new and
+ * the others were duplicates. */
 static bool post_at_once(struct trial *t, const struct test *test)
 {
     enum { PROCESSES = 8 };
@@ -148,9 +149,9 @@ static bool post_at_once(struct trial *t, const struct test *test)
     return of[0] == 1 && of[1] == PROCESSES - 1;
 }
 
-/* Returns whether a test applies: some providers sign no time, few bound the future, and an
- * endpoint may allow more. */
-static bool test_concerns(const struct scheme_policy *policy, const struct test *test)
+/* Returns whether a test applies to the endpoint. Some providers sign no timestamp, few reject one
+ * in the future, and an endpoint may have a larger tolerance. */
+static bool test_applies(const struct scheme_policy *policy, const struct test *test)
 {
     const struct scheme *scheme = policy->scheme;
 
@@ -191,7 +192,7 @@ static void print_json(const struct test *test, bool passed, const char *got, in
     json_object_put(row);
 }
 
-/* Explains an answer of the web server itself, unless the last explanation was the same. */
+/* Explains a response from the web server itself, unless the last explanation was the same. */
 static void explain_server(const struct trial *t, const char **said)
 {
     if (t->foreign != NULL && t->foreign != *said)
@@ -207,7 +208,7 @@ static enum status run_tests(struct trial *t, bool json)
     bool passed;
 
     for (size_t i = 0; i < ARRAY_LEN(tests); i++) {
-        if (!test_concerns(t->policy, &tests[i]))
+        if (!test_applies(t->policy, &tests[i]))
             continue;
         began = clock_ms();
         passed = run_test(t, &tests[i]);

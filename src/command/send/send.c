@@ -104,19 +104,19 @@ static enum status call_target(const struct conf_sink *target, const struct web_
                                const char *id)
 {
     struct web *web = web_new();
-    struct web_response answer = {0};
+    struct web_response response = {0};
     enum status status;
 
     if (web == NULL)
         return cmd_fail(ST_NOMEM, "out of memory");
-    status = web_call(web, call, &answer);
+    status = web_call(web, call, &response);
     if (status == ST_OK) {
-        printf("%d %s %s\n", answer.code, signer_answer(&answer), id);
-        status = conf_sink_succeeds(target, answer.code) ? ST_OK : ST_REFUSED;
+        printf("%d %s %s\n", response.code, signer_answer(&response), id);
+        status = conf_sink_succeeds(target, response.code) ? ST_OK : ST_REFUSED;
     } else {
-        (void)cmd_fail(status, "could not send %s: %s", id, answer.error);
+        (void)cmd_fail(status, "could not send %s: %s", id, response.error);
     }
-    buf_release(&answer.body);
+    buf_release(&response.body);
     web_free(web);
     return status;
 }
@@ -205,7 +205,7 @@ static enum status send_file(struct sender *s, const char *path)
     if (status == ST_OK) {
         status = signer_send(s->web, s->url, &s->signing, path);
         if (status == ST_REFUSED)
-            signer_doubt(path, &file);
+            signer_warn_malformed(path, &file);
     }
     buf_release(&file);
     return status;
@@ -271,7 +271,7 @@ static enum status run_files(const struct command *c)
     status =
         signer_init(&signer, c->value[PROVIDER], c->value[SECRET], c->value[ENDPOINT], c->config);
     if (status == ST_OK)
-        status = signer_where(&signer, c->value[URL], &url);
+        status = signer_target_url(&signer, c->value[URL], &url);
     s.url = url.data;
     if (status == ST_OK) {
         signer_warn_unused(&signer, c);

@@ -42,23 +42,23 @@ static const struct meaning meanings[] = {
     {504, DOWN},
 };
 
-const char *server_error_answer(const struct web_response *answer, bool is_long)
+const char *server_error_answer(const struct web_response *response, bool is_long)
 {
-    const char *body = answer->body.data;
+    const char *body = response->body.data;
 
-    if (answer->outcome[0] != '\0' || (body != NULL && body[0] == '{'))
+    if (response->outcome[0] != '\0' || (body != NULL && body[0] == '{'))
         return NULL;
-    if (is_long && answer->code >= 400)
+    if (is_long && response->code >= 400)
         return TOO_LONG;
     for (size_t i = 0; i < ARRAY_LEN(meanings); i++)
-        if (meanings[i].code == answer->code)
+        if (meanings[i].code == response->code)
             return meanings[i].says;
     return "the response came from the web server: see its error log";
 }
 
-bool server_error_program(const struct web_response *answer)
+bool server_error_program(const struct web_response *response)
 {
     static const char elf[] = {0x7f, 'E', 'L', 'F'};
 
-    return answer->body.len >= sizeof(elf) && memcmp(answer->body.data, elf, sizeof(elf)) == 0;
+    return response->body.len >= sizeof(elf) && memcmp(response->body.data, elf, sizeof(elf)) == 0;
 }

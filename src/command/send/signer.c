@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { POST_SECONDS = 30, ANSWER_MAX = 65536 };
+enum { POST_SECONDS = 30, RESPONSE_MAX = 65536 };
 
 static enum status read_secret(const char *path, struct buf *text)
 {
@@ -32,7 +32,7 @@ void signer_unknown(const char *provider)
     buf_release(&wrong);
 }
 
-/* Reads how the provider signs. Secret and URL are left to the caller. */
+/* Loads the provider's signature scheme. The caller sets the secret and the URL. */
 static enum status known_policy(const char *provider, struct signer *signer)
 {
     const struct preset *preset = preset_find(provider);
@@ -61,7 +61,7 @@ enum status signer_shape(struct signer *signer, const char *provider)
     return status;
 }
 
-/* Reads the secret: a text, file:PATH or env:NAME. In the command line, a text would be visible in
+/* Reads the value of --secret: the secret itself, or file:PATH or env:NAME, which keep it out of
  * ps. */
 static enum status given_secret(const char *provider, const char *secret, struct signer *signer)
 {
@@ -93,15 +93,15 @@ static enum status given_secret(const char *provider, const char *secret, struct
     return status;
 }
 
-/* Returns whether an endpoint is of a provider, by either of the provider's names. */
+/* Returns whether an endpoint uses the provider, under either of the provider's names. */
 static bool is_of(const struct conf_endpoint *e, const char *provider)
 {
     return e->wrong == NULL && (preset_same(provider, e->policy.scheme->provider) ||
                                 (e->preset != NULL && preset_same(provider, e->preset->name)));
 }
 
-/* Returns the endpoint called endpoint; for NULL the first, or the provider's first if provider is
- * given. */
+/* Returns the endpoint with this name. Without a name, returns the first one, or the provider's
+ * first one if provider is given. */
 static const struct conf_endpoint *choose_endpoint(struct conf *conf, const char *provider,
                                                    const char *endpoint)
 {
@@ -196,16 +196,16 @@ void signer_release(struct signer *signer)
 }
 
 enum status signer_post(struct web *web, const char *to, const struct scheme_signing *signing,
-                        struct web_response *answer)
+                        struct web_response *response)
 {
     struct web_call call = {.body = signing->body,
                             .len = signing->len,
                             .timeout_ms = POST_SECONDS * 1000,
-                            .response_max = ANSWER_MAX};
+                            .response_max = RESPONSE_MAX};
     struct buf url, lines;
     enum status status;
 
-    memset(answer, 0, sizeof(*answer));
+    memset(response, 0, sizeof(*response));
     buf_init(&lines, 16384);
     buf_init(&url, 8192);
     buf_text(&url, to);
@@ -218,15 +218,15 @@ enum status signer_post(struct web *web, const char *to, const struct scheme_sig
     call.url = url.data;
     call.headers = lines.data;
     if (status == ST_OK)
-        status = web_call(web, &call, answer);
+        status = web_call(web, &call, response);
     else
-        snprintf(answer->error, sizeof(answer->error), "%s", status_text(status));
+        snprintf(response->error, sizeof(response->error), "%s", status_text(status));
     buf_release(&lines);
     buf_release(&url);
     return status;
 }
 
-enum status signer_where(struct signer *signer, const char *given, struct buf *url)
+enum status signer_target_url(struct signer *signer, const char *given, struct buf *url)
 {
     if (given != NULL)
         buf_text(url, given);
@@ -242,25 +242,25 @@ enum status signer_where(struct signer *signer, const char *given, struct buf *u
 enum status signer_send(struct web *web, const char *url, const struct scheme_signing *signing,
                         const char *what)
 {
-    struct web_response answer = {.code = 0};
-    enum status status = signer_post(web, url, signing, &answer);
+    struct web_response response = {.code = 0};
+    enum status status = signer_post(web, url, signing, &response);
 
     if (status != ST_OK) {
-        (void)cmd_fail(status, "%s: %s", url, answer.error);
-    } else if (server_error_program(&answer)) {
+        (void)cmd_fail(status, "%s: %s", url, response.error);
+    } else if (server_error_program(&response)) {
         status = cmd_fail(ST_REFUSED,
                           "%s: the web server serves the program as a file, so events are lost: "
                           "use cgi-bin, or the .htaccess from httpd-conf",
                           url);
     } else {
-        printf("%d %s %s\n", answer.code, signer_answer(&answer), what);
-        status = answer.code == 200 || answer.code == 204 ? ST_OK : ST_REFUSED;
+        printf("%d %s %s\n", response.code, signer_answer(&response), what);
+        status = response.code == 200 || response.code == 204 ? ST_OK : ST_REFUSED;
     }
-    buf_release(&answer.body);
+    buf_release(&response.body);
     return status;
 }
 
-void signer_doubt(const char *path, const struct buf *file)
+void signer_warn_malformed(const char *path, const struct buf *file)
 {
     const char *text = file->data == NULL ? "" : file->data;
     const char *fault = charset_fault(text, file->len);
@@ -274,7 +274,7 @@ void signer_doubt(const char *path, const struct buf *file)
                        error.column);
 }
 
-/* Keeps the first line, with ? for characters that could drive a terminal. */
+/* Keeps only the first line, and replaces control and non-ASCII characters with ?. */
 static void clean(char *text)
 {
     text[strcspn(text, "\r\n")] = '\0';
@@ -284,10 +284,10 @@ static void clean(char *text)
     }
 }
 
-const char *signer_answer(struct web_response *answer)
+const char *signer_answer(struct web_response *response)
 {
-    char *outcome = answer->outcome + strspn(answer->outcome, " ");
-    char *body = answer->body.data;
+    char *outcome = response->outcome + strspn(response->outcome, " ");
+    char *body = response->body.data;
 
     clean(outcome);
     if (body == NULL)

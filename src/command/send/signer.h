@@ -1,4 +1,4 @@
-/* signer.h: events signed and posted by hand: sign, send, trigger, selftest. */
+/* signer.h: signs and posts events for the commands sign, send, trigger and selftest. */
 #ifndef HOOKONCE_SIGNER_H
 #define HOOKONCE_SIGNER_H
 
@@ -23,32 +23,32 @@ enum status signer_init(struct signer *signer, const char *provider, const char 
  * first endpoint. */
 enum status signer_of(struct signer *signer, const char *provider, const char *secret,
                       const char *endpoint, const char *config) MUST_CHECK;
-/* Says on stderr why an endpoint has no secret to sign with, if so. */
+/* Fails, with the reason on stderr, if the endpoint has no secret to sign with. */
 enum status signer_check(const struct conf_endpoint *e) MUST_CHECK;
 /* Says on stderr that the provider is unknown, and which provider may be meant. */
 void signer_unknown(const char *provider);
-/* Reads how a known provider writes events, without any secret. */
+/* Loads a known provider's event format, without a secret. */
 enum status signer_shape(struct signer *signer, const char *provider) MUST_CHECK;
 /* Warns about --id, --type and --time if the provider has no use for them. */
 void signer_warn_unused(const struct signer *signer, const struct command *c);
 void signer_release(struct signer *signer);
-/* Writes the address to url: given, or the endpoint's path on this machine. url must live as long
- * as the signer, for some providers sign the address. Says on stderr if both are missing. */
-enum status signer_where(struct signer *signer, const char *given, struct buf *url) MUST_CHECK;
+/* Writes the target to url: given, or else the endpoint's path on this host. url must live as long
+ * as the signer, because some providers sign the URL. Reports on stderr if there is neither. */
+enum status signer_target_url(struct signer *signer, const char *given, struct buf *url) MUST_CHECK;
 
-/* Signs a body and posts it. Returns ST_OK for any answer; else answer->error says the reason. The
- * caller releases answer->body. */
+/* Signs a body and posts it. Returns ST_OK for any response; otherwise response->error has the
+ * reason. The caller releases response->body. */
 enum status signer_post(struct web *web, const char *url, const struct scheme_signing *signing,
-                        struct web_response *answer) MUST_CHECK;
-/* Like signer_post, but also prints the answer, followed by what. ST_REFUSED: neither 200 nor
- * 204. */
+                        struct web_response *response) MUST_CHECK;
+/* Like signer_post, but also prints the response, followed by what. ST_REFUSED: the status is
+ * neither 200 nor 204. */
 enum status signer_send(struct web *web, const char *url, const struct scheme_signing *signing,
                         const char *what) MUST_CHECK;
-/* Returns the first line of the answer's body, or the outcome if the provider wants another body;
- * without characters that could drive a terminal. */
-const char *signer_answer(struct web_response *answer);
-/* Warns on stderr if a file is not plain UTF-8, which receivers refuse. The file is signed and sent
- * unchanged, for a signature is over the bytes. */
-void signer_doubt(const char *path, const struct buf *file);
+/* Returns the first line of the response's body, or the outcome if the provider requires another
+ * body. Control characters are replaced. */
+const char *signer_answer(struct web_response *response);
+/* Warns on stderr if a file is not plain UTF-8 or is invalid JSON, which receivers reject. The file
+ * is still sent unchanged, because the signature covers its exact bytes. */
+void signer_warn_malformed(const char *path, const struct buf *file);
 
 #endif

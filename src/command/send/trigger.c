@@ -39,7 +39,7 @@ static void list_types(const char *provider)
     }
 }
 
-/* Lists the event types that sample_table.c has of the provider. */
+/* Lists the event types of the provider's samples. */
 static enum status trigger_list(const char *provider)
 {
     if (preset_find(provider) == NULL) {
@@ -74,8 +74,8 @@ static enum status send(const struct trigger *t, const struct buf *body, bool fo
     return status;
 }
 
-/* Makes an event and sends it as the provider does, or with --print prints it as a handler gets
- * it. */
+/* Builds an event and sends it as the provider would or, with --print, prints it as a handler would
+ * receive it. */
 static enum status trigger(const struct command *c, struct trigger *t)
 {
     struct scheme scheme = *t->signer.policy.scheme;
@@ -90,7 +90,7 @@ static enum status trigger(const struct command *c, struct trigger *t)
     if (status == ST_OK && print)
         fwrite(body.data, 1, body.len, stdout);
     else if (status == ST_OK)
-        status = signer_where(&t->signer, c->value[URL], &url);
+        status = signer_target_url(&t->signer, c->value[URL], &url);
     if (status == ST_OK && !print)
         status = send(t, &body, form, url.data);
     buf_release(&body);

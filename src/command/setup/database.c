@@ -1,4 +1,4 @@
-/* Role, database, tables and rights. */
+/* Creates the role, the database and the tables, and grants the privileges. */
 #include "setup.h"
 
 #include "admin/privileges.h"
@@ -26,7 +26,7 @@ static enum status connect_to(struct db *db)
     return db_ready(db);
 }
 
-/* Opens a session for making things. Reports failures unless quiet. */
+/* Opens a session. Reports failures unless quiet. */
 static enum status open_url(const char *url, const char *schema, struct db **db, bool quiet)
 {
     enum status status = ST_NOMEM;
@@ -60,7 +60,8 @@ static enum status open_place(const struct db_place *place, const char *schema, 
     return status;
 }
 
-/* Runs the statement that the query sql answers with. Without a row, the thing exists already. */
+/* Creates a role or a database. The query sql returns the CREATE statement, or no row if the object
+ * exists. */
 static enum status make(const struct setup *s, struct db *db, const char *sql, const char *what,
                         const char *name)
 {
@@ -79,7 +80,7 @@ static enum status make(const struct setup *s, struct db *db, const char *sql, c
     if (status != ST_OK)
         (void)cmd_db_fail(db, status);
     else if (db_rows_count(rows) > 0)
-        setup_made(s, "the %s %s", what, name);
+        setup_created(s, "the %s %s", what, name);
     db_rows_free(rows);
     return status;
 }
@@ -90,8 +91,8 @@ static const char database_sql[] =
     "SELECT format('CREATE DATABASE %I ENCODING ''UTF8'' TEMPLATE template0', $1)\n"
     " WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = $1)";
 
-/* Makes the tables, and gives role its rights unless NULL. The session's role must be allowed
- * to. */
+/* Creates or migrates the tables, and grants role its privileges unless it is NULL. The session's
+ * role must be allowed to do both. */
 static enum status make_tables(const struct setup *s, struct db *db, const char *role)
 {
     int version = schema_version(db), newest = migrations[migrations_count - 1].version;
@@ -106,7 +107,7 @@ static enum status make_tables(const struct setup *s, struct db *db, const char 
     if (version == newest)
         setup_kept(s, "the tables, at version %d", version);
     else if (s->dry)
-        setup_made(s, "the tables, at version %d", newest);
+        setup_created(s, "the tables, at version %d", newest);
     else
         status = migrate_tables(db, &cmd_migrate, false);
     if (role == NULL || s->dry || status != ST_OK)
@@ -114,11 +115,11 @@ static enum status make_tables(const struct setup *s, struct db *db, const char 
     status = privileges_grant(db, ROLE_OPERATOR | ROLE_PURGE, role);
     if (status != ST_OK)
         return cmd_db_fail(db, status);
-    setup_made(s, "the privileges of the role %s (db/roles.sql)", role);
+    setup_created(s, "the privileges of the role %s (db/roles.sql)", role);
     return ST_OK;
 }
 
-/* Makes everything, as the server's administrator. */
+/* Creates the role, the database and the tables, as the server's administrator. */
 static enum status make_all(const struct setup *s, const struct db_place *wanted,
                             const char *schema)
 {
@@ -139,8 +140,8 @@ static enum status make_all(const struct setup *s, const struct db_place *wanted
         return status;
     snprintf(place.dbname, sizeof(place.dbname), "%s", wanted->dbname);
     status = open_place(&place, schema, &db, s->dry);
-    if (status != ST_OK && s->dry) { /* the database is still to be made */
-        setup_made(s, "its tables, and the privileges of the role %s", wanted->user);
+    if (status != ST_OK && s->dry) { /* a dry run has not created the database */
+        setup_created(s, "its tables, and the privileges of the role %s", wanted->user);
         return ST_OK;
     }
     if (status == ST_OK)
@@ -149,8 +150,8 @@ static enum status make_all(const struct setup *s, const struct db_place *wanted
     return status;
 }
 
-/* Runs make_all in a child process as the administrator's system user: a local server knows people
- * by their system user. */
+/* Runs make_all in a child process as the administrator's system user, because a local server uses
+ * peer authentication. */
 static enum status make_as_admin(const struct setup *s, const struct db_place *place,
                                  const char *schema)
 {
@@ -173,7 +174,7 @@ static enum status make_as_admin(const struct setup *s, const struct db_place *p
                : ST_INTERNAL;
 }
 
-/* Reads a connection string, and fills in what libpq would: user and database. */
+/* Parses a connection string, and fills in libpq's defaults for the user and the database. */
 static bool read_place(const struct setup *s, const char *url, struct db_place *place)
 {
     if (!db_place_read(url, place))
@@ -218,7 +219,8 @@ static bool is_socket(const struct db_place *place)
     return place->host[0] == '\0' || place->host[0] == '/';
 }
 
-/* make deps leaves a PostgreSQL that it installed disabled. */
+/* Enables and starts a local server, because "make deps" installs PostgreSQL without enabling
+ * it. */
 static bool start_server(const struct setup *s, const struct conf *conf)
 {
     if (!s->root || s->dry || conf != NULL || !setup_database_is_local(s, conf) ||

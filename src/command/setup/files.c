@@ -86,7 +86,7 @@ enum status setup_match_endpoint(struct setup *s, const struct conf *conf, bool 
     return setup_use_endpoint(s, e);
 }
 
-/* The units' StateDirectory, or what systemd's variable of that name says. */
+/* Returns $STATE_DIRECTORY, or else the StateDirectory of the shipped systemd units. */
 static const char *state_dir(void)
 {
     const char *named = getenv("STATE_DIRECTORY");
@@ -166,7 +166,7 @@ static bool file_holds(const char *path, const struct buf *text)
     return same;
 }
 
-/* Writes the secret's file, unless the file holds the secret already. *new: there was no file. */
+/* Writes the secret's file, unless it already holds the secret. *new: there was no file. */
 static enum status write_secret(const struct setup *s, const char *path, bool *new)
 {
     enum status status = ST_OK;
@@ -179,12 +179,12 @@ static enum status write_secret(const struct setup *s, const char *path, bool *n
     if (!s->dry)
         status = setup_write(s, path, &s->secret, s->root ? 0640 : 0600);
     if (status == ST_OK)
-        setup_made(s, "%s, %sreadable only by %s", path, *new ? "" : "replacing the old secret, ",
-                   s->user);
+        setup_created(s, "%s, %sreadable only by %s", path,
+                      *new ? "" : "replacing the old secret, ", s->user);
     return status;
 }
 
-/* Appends the endpoint's section, and in a new file first the keys for all endpoints. */
+/* Appends the endpoint's section. In a new file, the global keys come first. */
 static void write_section(const struct setup *s, const char *secret, const char *spool,
                           struct buf *text)
 {
@@ -208,8 +208,8 @@ static void write_section(const struct setup *s, const char *secret, const char 
         buf_format(text, "forward = %s\n", s->forward);
 }
 
-/* Checks whether the configuration has the endpoint as wanted. */
-static enum status judge_endpoint(const struct setup *s, const struct conf *conf)
+/* Checks that the configuration has the endpoint as it was requested. */
+static enum status check_endpoint(const struct setup *s, const struct conf *conf)
 {
     const struct conf_endpoint *e = conf_endpoint(conf, s->name);
 
@@ -220,9 +220,9 @@ static enum status judge_endpoint(const struct setup *s, const struct conf *conf
     return ST_OK;
 }
 
-/* Tries the text out in a file beside the configuration, read as the programs will read: a text
- * with mistakes never replaces the configuration. */
-static enum status try_out(const struct setup *s, const struct buf *text)
+/* Loads the text from a temporary file beside the configuration, as the programs would, so that an
+ * invalid text never replaces the configuration. */
+static enum status validate(const struct setup *s, const struct buf *text)
 {
     /* An existing endpoint's env: secret may be set for the web server only. */
     const struct conf_lookup lookup = {.need = s->existing != NULL ? CONF_NO_SECRETS
@@ -237,19 +237,19 @@ static enum status try_out(const struct setup *s, const struct buf *text)
         return status;
     status = conf_load(trial, &lookup, &conf, error);
     unlink(trial);
-    status = status == ST_OK ? judge_endpoint(s, conf) : cmd_fail(status, "%s", error);
+    status = status == ST_OK ? check_endpoint(s, conf) : cmd_fail(status, "%s", error);
     conf_free(conf);
     return status;
 }
 
 static enum status write_conf(const struct setup *s, const struct buf *text)
 {
-    enum status status = try_out(s, text);
+    enum status status = validate(s, text);
 
     return status == ST_OK ? setup_write(s, s->conf, text, s->root ? 0640 : 0600) : status;
 }
 
-/* Reads the existing configuration as UTF-8; an empty text: there is none. */
+/* Reads the existing configuration as UTF-8. The text is empty if there is none. */
 static enum status read_old(const struct setup *s, struct buf *text)
 {
     enum status status;
@@ -280,17 +280,17 @@ static enum status add_endpoint(const struct setup *s, struct buf *text)
             unlink(secret);
     }
     if (status == ST_OK && spool[0] != '\0')
-        setup_made(s, "%s, the spool for database outages", spool);
+        setup_created(s, "%s, the spool for database outages", spool);
     else if (spool[0] != '\0' && !s->dry)
         rmdir(spool);
     if (status == ST_OK && fresh)
-        setup_made(s, "%s, with the endpoint %s", s->conf, s->name);
+        setup_created(s, "%s, with the endpoint %s", s->conf, s->name);
     else if (status == ST_OK)
-        setup_made(s, "the endpoint %s in %s", s->name, s->conf);
+        setup_created(s, "the endpoint %s in %s", s->name, s->conf);
     return status;
 }
 
-enum status setup_there(const struct setup *s, struct conf **conf)
+enum status setup_load_conf(const struct setup *s, struct conf **conf)
 {
     const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
     char error[CONF_ERROR_MAX];
@@ -302,7 +302,8 @@ enum status setup_there(const struct setup *s, struct conf **conf)
     return status == ST_OK ? ST_OK : cmd_fail(status, "%s", error);
 }
 
-/* Replaces the endpoint's secret with a valid one, if setup made the endpoint. */
+/* Replaces the endpoint's secret, if the new one is valid and the endpoint reads it from setup's
+ * file. */
 static enum status renew_secret(const struct setup *s, const struct conf_endpoint *e)
 {
     struct scheme_policy trial = e->policy;
@@ -352,7 +353,7 @@ static enum status add_forward(const struct setup *s, const struct conf_endpoint
     if (status == ST_OK && !s->dry)
         status = write_conf(s, &text);
     if (status == ST_OK)
-        setup_made(s, "the forward of the endpoint %s; restart running services", e->name);
+        setup_created(s, "the forward of the endpoint %s; restart running services", e->name);
     buf_wipe(&text);
     return status;
 }
@@ -416,14 +417,14 @@ static enum status add_operator(const struct setup *s)
 enum status setup_operator(const struct setup *s)
 {
     struct conf *conf = NULL;
-    enum status status = setup_there(s, &conf);
+    enum status status = setup_load_conf(s, &conf);
 
     if (status == ST_OK && conf != NULL && conf->page_operators != NULL) {
         setup_kept(s, "dashboard_operators = %s; other logins are read-only", conf->page_operators);
     } else if (status == ST_OK) {
         status = s->dry ? ST_OK : add_operator(s);
         if (status == ST_OK)
-            setup_made(s, "dashboard_operators = %s in %s", s->login, s->conf);
+            setup_created(s, "dashboard_operators = %s in %s", s->login, s->conf);
     }
     conf_free(conf);
     return status;

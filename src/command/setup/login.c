@@ -41,7 +41,8 @@ static enum status read_users(struct buf *users)
     return buf_status(users, ST_NOMEM);
 }
 
-/* All three servers read {SHA}. 128 random bits need neither a salt nor a slow hash. */
+/* Generates a password and appends its htpasswd line. All three servers support {SHA}, and 128
+ * random bits need neither a salt nor a slow hash. */
 static enum status append_login(const char *login, struct buf *password, struct buf *users)
 {
     unsigned char bytes[PASSWORD_BYTES], digest[DIGEST_MAX];
@@ -71,8 +72,8 @@ static enum status create_login(const struct setup *s, struct buf *users)
     if (status == ST_OK)
         status = setup_write(&for_web, SETUP_USERS, users, 0640);
     if (status == ST_OK)
-        setup_made(s, "the dashboard login %s with the password %s (shown only now)", s->login,
-                   password.data);
+        setup_created(s, "the dashboard login %s with the password %s (shown only now)", s->login,
+                      password.data);
     buf_wipe(&password);
     return status;
 }
@@ -85,7 +86,7 @@ enum status setup_login(const struct setup *s)
     if (status == ST_OK && users.len > 0 && has_login(users.data, s->login))
         setup_kept(s, "the dashboard login %s in %s", s->login, SETUP_USERS);
     else if (status == ST_OK && s->dry)
-        setup_made(s, "the dashboard login %s in %s", s->login, SETUP_USERS);
+        setup_created(s, "the dashboard login %s in %s", s->login, SETUP_USERS);
     else if (status == ST_OK)
         status = create_login(s, &users);
     buf_release(&users);

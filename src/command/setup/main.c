@@ -31,31 +31,31 @@ static const struct cmd_option options[] = {
 enum { LOGIN_MAX = 64 };
 
 /* Holds the texts to which struct setup points. */
-struct response_counts {
-    char provider[ASK_MAX], path[ASK_MAX], database[2 * ASK_MAX], server[ASK_MAX];
-    char conf[CONF_PATH_MAX], user[USER_NAME_MAX], forward[ASK_MAX];
+struct inputs {
+    char provider[PROMPT_MAX], path[PROMPT_MAX], database[2 * PROMPT_MAX], server[PROMPT_MAX];
+    char conf[CONF_PATH_MAX], user[USER_NAME_MAX], forward[PROMPT_MAX];
 };
 
-/* Refuses an answer that could add lines to the configuration. */
-static enum status check_answer(const char *question, const char *answer)
+/* Rejects input that could add lines to the configuration. */
+static enum status check_input(const char *prompt, const char *input)
 {
-    for (const char *p = answer; *p != '\0'; p++) {
+    for (const char *p = input; *p != '\0'; p++) {
         if (iscntrl((unsigned char)*p))
             return cmd_fail(ST_USAGE, "%s: must not contain newlines or other control characters",
-                            question);
+                            prompt);
     }
     return ST_OK;
 }
 
-/* Takes an option's value, or asks, or with --yes takes the usual answer. */
-static enum status setup_answer(const struct command *c, int option, const char *question,
-                                const char *usual, char out[ASK_MAX])
+/* Takes the option's value if it was given, else the default with --yes, else prompts for it. */
+static enum status take_input(const struct command *c, int option, const char *prompt,
+                              const char *fallback, char out[PROMPT_MAX])
 {
     if (c->value[option] != NULL || c->yes)
-        snprintf(out, ASK_MAX, "%s", c->value[option] != NULL ? c->value[option] : usual);
-    else if (!ask_text(question, usual, out))
+        snprintf(out, PROMPT_MAX, "%s", c->value[option] != NULL ? c->value[option] : fallback);
+    else if (!prompt_text(prompt, fallback, out))
         return cmd_fail(ST_REFUSED, "nothing was changed");
-    return check_answer(question, out);
+    return check_input(prompt, out);
 }
 
 static bool describes_endpoint(const struct command *c)
@@ -63,7 +63,7 @@ static bool describes_endpoint(const struct command *c)
     return c->value[PROVIDER] != NULL || c->value[PATH] != NULL;
 }
 
-/* Returns whether the options leave open which endpoint is meant, and bring no secret for one. */
+/* Returns whether the options neither identify an endpoint nor give a secret. */
 static bool omits_endpoint(const struct command *c)
 {
     return !describes_endpoint(c) && c->value[ENDPOINT] == NULL && c->value[SECRET] == NULL;
@@ -86,20 +86,20 @@ static bool is_plain(const struct conf_endpoint *e)
     return e->wrong == NULL && e->preset != NULL && conf_has_path(e) && !e->has_tenants;
 }
 
-static enum status take_provider(const struct command *c, struct setup *s,
-                                 struct response_counts *a, const char *usual)
+static enum status take_provider(const struct command *c, struct setup *s, struct inputs *in,
+                                 const char *fallback)
 {
     struct buf why;
-    enum status status = setup_answer(c, PROVIDER, "Provider", usual, a->provider);
+    enum status status = take_input(c, PROVIDER, "Provider", fallback, in->provider);
 
     if (status != ST_OK)
         return status;
-    s->provider = preset_find(a->provider);
+    s->provider = preset_find(in->provider);
     if (s->provider == NULL) {
         buf_init(&why, 1024);
-        preset_unknown(a->provider, &why);
+        preset_unknown(in->provider, &why);
         status =
-            cmd_fail(ST_USAGE, "%s %s", a->provider, buf_failed(&why) ? "is unknown" : why.data);
+            cmd_fail(ST_USAGE, "%s %s", in->provider, buf_failed(&why) ? "is unknown" : why.data);
         buf_release(&why);
         return status;
     }
@@ -110,60 +110,61 @@ static enum status take_provider(const struct command *c, struct setup *s,
                           CONF_NAME_MAX);
 }
 
-static enum status take_forward(const struct command *c, struct setup *s, struct response_counts *a)
+static enum status take_forward(const struct command *c, struct setup *s, struct inputs *in)
 {
     enum status status =
-        setup_answer(c, FORWARD, "Your application's webhook URL", "none", a->forward);
+        take_input(c, FORWARD, "Your application's webhook URL", "none", in->forward);
 
-    if (status != ST_OK || strcmp(a->forward, "none") == 0)
+    if (status != ST_OK || strcmp(in->forward, "none") == 0)
         return status;
-    if (!conf_is_url(a->forward) || strchr(a->forward, ' ') != NULL ||
-        strlen(a->forward) == ASK_MAX - 1)
+    if (!conf_is_url(in->forward) || strchr(in->forward, ' ') != NULL ||
+        strlen(in->forward) == PROMPT_MAX - 1)
         return cmd_fail(
             ST_USAGE,
             "the forward must be a URL such as http://127.0.0.1:3000/webhook, shorter than %d bytes",
-            ASK_MAX - 1);
-    s->forward = a->forward;
+            PROMPT_MAX - 1);
+    s->forward = in->forward;
     return ST_OK;
 }
 
-/* Asks for a forward only on request, because scripts answer a fixed sequence of prompts. */
-static enum status take_path(const struct command *c, struct setup *s, struct response_counts *a,
+/* Reads the endpoint's path. Prompts for a forward only if the user types "forward", because
+ * scripts rely on a fixed sequence of prompts. */
+static enum status take_path(const struct command *c, struct setup *s, struct inputs *in,
                              const struct conf_endpoint *meant)
 {
     bool offers = !c->yes && c->value[PATH] == NULL && c->value[FORWARD] == NULL;
-    char usual[ASK_MAX];
+    char fallback[PROMPT_MAX];
     enum status status;
 
     if (meant != NULL && meant->preset == s->provider)
-        snprintf(usual, sizeof(usual), "%s", meant->path);
+        snprintf(fallback, sizeof(fallback), "%s", meant->path);
     else
-        snprintf(usual, sizeof(usual), "/webhooks/%s", s->provider->name);
-    s->path = a->path;
+        snprintf(fallback, sizeof(fallback), "/webhooks/%s", s->provider->name);
+    s->path = in->path;
     if (offers)
         puts("To forward events to your application, enter \"forward\" at the next prompt.");
-    status = setup_answer(c, PATH, "URL path", usual, a->path);
-    if (status == ST_OK && offers && strcmp(a->path, "forward") == 0) {
-        status = take_forward(c, s, a);
+    status = take_input(c, PATH, "URL path", fallback, in->path);
+    if (status == ST_OK && offers && strcmp(in->path, "forward") == 0) {
+        status = take_forward(c, s, in);
         if (status == ST_OK)
-            status = setup_answer(c, PATH, "URL path for hookonce", usual, a->path);
+            status = take_input(c, PATH, "URL path for hookonce", fallback, in->path);
     }
-    return status != ST_OK || a->path[0] == '/'
+    return status != ST_OK || in->path[0] == '/'
                ? status
-               : cmd_fail(ST_USAGE, "the path must begin with /, as in %s", usual);
+               : cmd_fail(ST_USAGE, "the path must begin with /, as in %s", fallback);
 }
 
-/* meant: supplies the defaults; may be NULL. */
-static enum status ask_for_endpoint(const struct command *c, struct setup *s,
-                                    struct response_counts *a, const struct conf_endpoint *meant)
+/* Reads the provider and the path. meant supplies the defaults, and may be NULL. */
+static enum status prompt_for_endpoint(const struct command *c, struct setup *s, struct inputs *in,
+                                       const struct conf_endpoint *meant)
 {
-    enum status status = take_provider(c, s, a, meant != NULL ? meant->preset->name : "stripe");
+    enum status status = take_provider(c, s, in, meant != NULL ? meant->preset->name : "stripe");
 
-    return status == ST_OK ? take_path(c, s, a, meant) : status;
+    return status == ST_OK ? take_path(c, s, in, meant) : status;
 }
 
-static enum status take_endpoint(const struct command *c, struct setup *s,
-                                 struct response_counts *a, const struct conf *conf)
+static enum status take_endpoint(const struct command *c, struct setup *s, struct inputs *in,
+                                 const struct conf *conf)
 {
     const struct conf_endpoint *meant = meant_endpoint(c, conf);
     const bool adds_login = c->value[LOGIN] != NULL && strcmp(c->value[LOGIN], "none") != 0;
@@ -173,26 +174,26 @@ static enum status take_endpoint(const struct command *c, struct setup *s,
         return ST_OK;
     if (meant != NULL && !is_plain(meant) && !describes_endpoint(c))
         return setup_use_endpoint(s, meant);
-    status = ask_for_endpoint(c, s, a, meant != NULL && is_plain(meant) ? meant : NULL);
+    status = prompt_for_endpoint(c, s, in, meant != NULL && is_plain(meant) ? meant : NULL);
     if (status != ST_OK || conf == NULL)
         return status;
     return setup_match_endpoint(s, conf, c->value[ENDPOINT] != NULL);
 }
 
-static enum status take_server(const struct command *c, struct setup *s, struct response_counts *a)
+static enum status take_server(const struct command *c, struct setup *s, struct inputs *in)
 {
     const struct web_server *detected = web_server_detect();
-    const char *usual = detected != NULL ? detected->name : "none";
+    const char *fallback = detected != NULL ? detected->name : "none";
     enum status status =
-        setup_answer(c, SERVER, "Web server (lighttpd, apache, nginx, none)", usual, a->server);
+        take_input(c, SERVER, "Web server (lighttpd, apache, nginx, none)", fallback, in->server);
 
     if (status != ST_OK)
         return status;
-    s->server = web_server_named(a->server);
-    return s->server != NULL || strcmp(a->server, "none") == 0
+    s->server = web_server_named(in->server);
+    return s->server != NULL || strcmp(in->server, "none") == 0
                ? ST_OK
                : cmd_fail(ST_USAGE, "unknown server %s: use lighttpd, apache, nginx or none",
-                          a->server);
+                          in->server);
 }
 
 /* Returns a path that the dashboard's snippet would put behind its login, or NULL. */
@@ -257,46 +258,45 @@ static void write_database(const char *text, char *out, size_t room)
             (unsigned char)*text);
 }
 
-/* Asks for the database without showing the answer: a connection string may hold a password. Only
- * root, who can make a database, may give a name alone. */
-static enum status type_database(const struct setup *s, char text[ASK_MAX])
+/* Prompts for the database without echo, because a connection string may hold a password. Only
+ * root, who can create a database, may give just a name. */
+static enum status prompt_for_database(const struct setup *s, char text[PROMPT_MAX])
 {
     struct buf typed;
     enum status status;
 
-    buf_init(&typed, ASK_MAX);
-    if (ask_secret(s->root ? "Database, a name or postgresql://USER:PASSWORD@HOST/NAME"
-                           : "Database, as postgresql://USER:PASSWORD@HOST/NAME",
-                   s->root ? "billing" : NULL, &typed))
-        status = check_answer("Database", typed.data);
+    buf_init(&typed, PROMPT_MAX);
+    if (prompt_secret(s->root ? "Database, a name or postgresql://USER:PASSWORD@HOST/NAME"
+                              : "Database, as postgresql://USER:PASSWORD@HOST/NAME",
+                      s->root ? "billing" : NULL, &typed))
+        status = check_input("Database", typed.data);
     else
         status = cmd_fail(ST_USAGE, "setup needs a database: --database");
-    snprintf(text, ASK_MAX, "%s", status == ST_OK ? typed.data : "");
+    snprintf(text, PROMPT_MAX, "%s", status == ST_OK ? typed.data : "");
     buf_wipe(&typed);
     return status;
 }
 
-/* Takes the database from --database or a person; asks nothing if the configuration exists. */
-static enum status take_database(const struct command *c, struct setup *s,
-                                 struct response_counts *a)
+/* Takes the database from --database or a prompt. Does not prompt if the configuration exists. */
+static enum status take_database(const struct command *c, struct setup *s, struct inputs *in)
 {
-    char text[ASK_MAX] = "";
+    char text[PROMPT_MAX] = "";
     enum status status;
 
     s->schema = c->value[SCHEMA];
-    if (s->schema != NULL && check_answer("Schema", s->schema) != ST_OK)
+    if (s->schema != NULL && check_input("Schema", s->schema) != ST_OK)
         return ST_USAGE;
     if (c->value[DATABASE] == NULL && access(s->conf, F_OK) == 0)
         return ST_OK;
     if (c->value[DATABASE] != NULL || (c->yes && s->root))
-        status = setup_answer(c, DATABASE, "Database", "billing", text);
+        status = take_input(c, DATABASE, "Database", "billing", text);
     else if (c->yes)
         status = cmd_fail(ST_USAGE, "setup needs a database: --database");
     else
-        status = type_database(s, text);
-    write_database(text, a->database, sizeof(a->database));
+        status = prompt_for_database(s, text);
+    write_database(text, in->database, sizeof(in->database));
     explicit_bzero(text, sizeof(text));
-    s->database = a->database;
+    s->database = in->database;
     return status;
 }
 
@@ -322,20 +322,20 @@ static enum status read_secret(const char *from, struct buf *secret)
     return ST_OK;
 }
 
-static enum status ask_for_secret(const struct command *c, struct setup *s)
+static enum status prompt_for_secret(const struct command *c, struct setup *s)
 {
-    char question[ASK_MAX];
+    char prompt[PROMPT_MAX];
 
-    snprintf(question, sizeof(question), "Signing secret that %s shows for https://YOUR-HOST%s",
+    snprintf(prompt, sizeof(prompt), "Signing secret that %s shows for https://YOUR-HOST%s",
              s->provider->title, s->path);
-    if (c->yes ||
-        !ask_secret(s->provider->prompt != NULL ? s->provider->prompt : question, NULL, &s->secret))
+    if (c->yes || !prompt_secret(s->provider->prompt != NULL ? s->provider->prompt : prompt, NULL,
+                                 &s->secret))
         return cmd_fail(ST_USAGE, "setup needs the signing secret: --secret file:PATH or env:NAME");
     printf("Read a secret of %zu characters.\n", s->secret.len);
     return ST_OK;
 }
 
-/* Never prompts for a secret that exists: the answer would replace it. */
+/* Never prompts for a secret that exists, because the input would replace it. */
 static enum status take_secret(const struct command *c, struct setup *s)
 {
     const char *paste_error;
@@ -343,8 +343,8 @@ static enum status take_secret(const struct command *c, struct setup *s)
 
     if (c->value[SECRET] == NULL && (s->provider == NULL || setup_has_secret(s)))
         return ST_OK;
-    status =
-        c->value[SECRET] != NULL ? read_secret(c->value[SECRET], &s->secret) : ask_for_secret(c, s);
+    status = c->value[SECRET] != NULL ? read_secret(c->value[SECRET], &s->secret)
+                                      : prompt_for_secret(c, s);
     if (status != ST_OK)
         return status;
     paste_error = s->secret.len > 0 ? paste_error_in_value(s->secret.data) : "is empty";
@@ -353,43 +353,44 @@ static enum status take_secret(const struct command *c, struct setup *s)
 
 /* Chooses the configuration: --config, else the file found by conf_find if writable, else a new
  * file. */
-static void take_conf(const struct command *c, struct setup *s, struct response_counts *a)
+static void take_conf(const struct command *c, struct setup *s, struct inputs *in)
 {
     const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
     const struct passwd *user = getpwuid(geteuid());
-    char usual[CONF_PATH_MAX];
-    bool others; /* belongs to the host: not ours to change */
+    char fallback[CONF_PATH_MAX];
+    bool others; /* the file exists, but this user may not change it */
     char *real;
 
-    snprintf(usual, sizeof(usual), "%s/%shookonce.conf",
+    snprintf(fallback, sizeof(fallback), "%s/%shookonce.conf",
              s->root || user == NULL ? "/etc" : user->pw_dir, s->root ? "" : ".");
     if (c->config != NULL)
-        snprintf(a->conf, sizeof(a->conf), "%s", c->config);
+        snprintf(in->conf, sizeof(in->conf), "%s", c->config);
     else
-        conf_find(&lookup, a->conf);
-    others = c->config == NULL && access(a->conf, F_OK) == 0 && access(a->conf, W_OK) != 0;
-    if (a->conf[0] == '\0' || others)
-        snprintf(a->conf, sizeof(a->conf), "%s", usual);
-    s->named = strcmp(a->conf, usual) != 0 && strcmp(a->conf, "/etc/hookonce.conf") != 0;
-    real = realpath(a->conf, NULL); /* keep a symbolic link: write to the target */
+        conf_find(&lookup, in->conf);
+    others = c->config == NULL && access(in->conf, F_OK) == 0 && access(in->conf, W_OK) != 0;
+    if (in->conf[0] == '\0' || others)
+        snprintf(in->conf, sizeof(in->conf), "%s", fallback);
+    s->named = strcmp(in->conf, fallback) != 0 && strcmp(in->conf, "/etc/hookonce.conf") != 0;
+    real = realpath(in->conf, NULL); /* keep a symbolic link: write to the target */
     if (real != NULL)
-        snprintf(a->conf, sizeof(a->conf), "%s", real);
+        snprintf(in->conf, sizeof(in->conf), "%s", real);
     free(real);
-    s->conf = a->conf;
+    s->conf = in->conf;
 }
 
-/* Chooses the user of the programs: for root whoever reads the existing configuration already.
- * Refuses another user, because the files cannot be for both. */
-static enum status take_user(const struct command *c, struct setup *s, struct response_counts *a)
+/* Chooses the user that the programs run as. For root, that is the user who can already read the
+ * existing configuration. Another user is rejected, because the files can be private to only
+ * one. */
+static enum status take_user(const struct command *c, struct setup *s, struct inputs *in)
 {
     const char *wanted = c->value[USER];
 
     if (!s->root)
-        s->user = wanted != NULL ? wanted : user_name(a->user);
-    else if (!user_of_file(s->conf, a->user))
+        s->user = wanted != NULL ? wanted : user_name(in->user);
+    else if (!user_of_file(s->conf, in->user))
         s->user = wanted != NULL ? wanted : "hookonce";
     else
-        s->user = a->user;
+        s->user = in->user;
     return !s->root || wanted == NULL || strcmp(wanted, s->user) == 0
                ? ST_OK
                : cmd_fail(
@@ -413,37 +414,37 @@ static enum status make_all(const struct setup *s, const struct conf *conf)
     if (status == ST_OK && s->login != NULL)
         status = setup_login(s);
     if (status == ST_OK)
-        setup_left(s, conf);
+        setup_print_next_steps(s, conf);
     return status;
 }
 
 static enum status setup_run(struct command *c)
 {
-    static struct response_counts answers;
+    static struct inputs inputs;
     struct setup setup = {0};
     struct conf *conf = NULL;
     enum status status;
 
-    if (!c->yes && !ask_can())
+    if (!c->yes && !prompt_possible())
         return cmd_fail(ST_USAGE, "cannot prompt without a terminal: use --yes and --secret");
-    as_user_init(NULL); /* setup is root's work: never start again as another user */
+    as_user_init(NULL); /* setup needs root: never restart as another user */
     buf_init(&setup.secret, SCHEME_SECRET_MAX + 1);
     setup.root = geteuid() == 0;
     setup.dry = c->value[DRY_RUN] != NULL;
-    take_conf(c, &setup, &answers);
-    status = take_user(c, &setup, &answers);
+    take_conf(c, &setup, &inputs);
+    status = take_user(c, &setup, &inputs);
     if (status == ST_OK)
-        status = setup_there(&setup, &conf);
+        status = setup_load_conf(&setup, &conf);
     if (status == ST_OK && c->value[FORWARD] != NULL)
-        status = take_forward(c, &setup, &answers);
+        status = take_forward(c, &setup, &inputs);
     if (status == ST_OK)
-        status = take_endpoint(c, &setup, &answers, conf);
+        status = take_endpoint(c, &setup, &inputs, conf);
     if (status == ST_OK)
-        status = take_server(c, &setup, &answers);
+        status = take_server(c, &setup, &inputs);
     if (status == ST_OK)
         status = take_login(c, &setup, conf);
     if (status == ST_OK)
-        status = take_database(c, &setup, &answers);
+        status = take_database(c, &setup, &inputs);
     if (status == ST_OK)
         status = setup_reach_database(&setup, conf);
     if (status == ST_OK)
@@ -452,7 +453,7 @@ static enum status setup_run(struct command *c)
         status = make_all(&setup, conf);
     conf_free(conf);
     buf_wipe(&setup.secret);
-    explicit_bzero(&answers, sizeof(answers));
+    explicit_bzero(&inputs, sizeof(inputs));
     return status;
 }
 

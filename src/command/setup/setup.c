@@ -13,9 +13,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-static void say_marked(const char *mark, const char *format, va_list args) PRINTF_LIKE(2, 0);
+static void print_marked(const char *mark, const char *format, va_list args) PRINTF_LIKE(2, 0);
 
-static void say_marked(const char *mark, const char *format, va_list args)
+static void print_marked(const char *mark, const char *format, va_list args)
 {
     printf("%-14s", mark);
     vprintf(format, args);
@@ -23,12 +23,12 @@ static void say_marked(const char *mark, const char *format, va_list args)
     fflush(stdout);
 }
 
-void setup_made(const struct setup *s, const char *format, ...)
+void setup_created(const struct setup *s, const char *format, ...)
 {
     va_list args;
 
     va_start(args, format);
-    say_marked(s->dry ? "would create" : "created", format, args);
+    print_marked(s->dry ? "would create" : "created", format, args);
     va_end(args);
 }
 
@@ -37,7 +37,7 @@ void setup_kept(const struct setup *s UNUSED, const char *format, ...)
     va_list args;
 
     va_start(args, format);
-    say_marked("exists", format, args);
+    print_marked("exists", format, args);
     va_end(args);
 }
 
@@ -77,12 +77,12 @@ enum status setup_user(const struct setup *s)
     if (!s->dry && run_program(argv) != ST_OK)
         return cmd_fail(ST_REFUSED, "could not create the user %s: run useradd --system %s",
                         s->user, s->user);
-    setup_made(s, "the user %s", s->user);
+    setup_created(s, "the user %s", s->user);
     return ST_OK;
 }
 
-/* Returns whether the user is to own the files: the configuration is the user's already, or others
- * are in the user's group. */
+/* Returns whether the user, instead of root, should own the files: the user already owns the
+ * configuration, or has no private group. */
 static bool user_owns(const struct setup *s, const struct passwd *user)
 {
     const struct group *group = getgrgid(user->pw_gid);
@@ -92,8 +92,8 @@ static bool user_owns(const struct setup *s, const struct passwd *user)
            (stat(s->conf, &st) == 0 && st.st_uid == user->pw_uid);
 }
 
-/* Gives a new file the text and the mode. If not everybody may read the file, gives it to the
- * user, or better to root and the user's group. */
+/* Writes the text to a new file and sets its mode. A file that is not world-readable gets root as
+ * its owner and the user's group or, if user_owns says so, the user as its owner. */
 static bool fill(const struct setup *s, int fd, const struct buf *text, int mode)
 {
     const struct passwd *user = s->root && (mode & 4) == 0 ? getpwnam(s->user) : NULL;

@@ -1,5 +1,5 @@
-/* setup.h: the parts of hookonce setup. Each part keeps existing things, so that setup can be
- * repeated. With dry, each part only says the changes. */
+/* setup.h: the steps of hookonce setup. Each step keeps what exists, so that setup can be repeated.
+ * In a dry run, a step only prints what it would change. */
 #ifndef HOOKONCE_SETUP_H
 #define HOOKONCE_SETUP_H
 
@@ -17,8 +17,8 @@
 
 struct setup {
     bool dry;
-    bool root;        /* for the whole host: makes a user, a role and a database too */
-    const char *user; /* the user of the programs */
+    bool root;        /* for the whole host: also creates a user, a role and a database */
+    const char *user; /* the user that the programs run as */
     const char *conf; /* the configuration's path */
     bool named;       /* the programs read conf only if HOOKONCE_CONF names it */
     const char *name; /* the endpoint's name; NULL: no endpoint is set up */
@@ -33,28 +33,29 @@ struct setup {
     struct buf secret;               /* wiped by the caller; empty: keep the existing file */
 };
 
-/* Say what was made, or would be made with dry, and what existed already. */
-void setup_made(const struct setup *s, const char *format, ...) PRINTF_LIKE(2, 3);
+/* Print what was created (in a dry run: what would be), and what already existed. */
+void setup_created(const struct setup *s, const char *format, ...) PRINTF_LIKE(2, 3);
 void setup_kept(const struct setup *s, const char *format, ...) PRINTF_LIKE(2, 3);
 
-/* Makes the system user of the programs, unless the user exists. */
+/* Creates the system user that the programs run as, unless it exists. */
 enum status setup_user(const struct setup *s) MUST_CHECK;
 
-/* Makes an endpoint of the existing configuration the one to extend. */
+/* Selects an endpoint of the existing configuration to be extended. */
 enum status setup_use_endpoint(struct setup *s, const struct conf_endpoint *e) MUST_CHECK;
-/* Does so with the endpoint on s->path, if there is one. Refuses answers that would change another
- * endpoint than they describe. named: the user chose s->name. */
+/* Selects the endpoint on s->path, if there is one. Rejects input that would change a different
+ * endpoint than it describes. named: the user chose s->name. */
 enum status setup_match_endpoint(struct setup *s, const struct conf *conf, bool named) MUST_CHECK;
 /* Returns whether the endpoint has a secret already, in setup's file or elsewhere. */
 bool setup_has_secret(const struct setup *s) MUST_CHECK;
 
 /* Reads the existing configuration, which the caller frees. Leaves *conf alone if there is none. */
-enum status setup_there(const struct setup *s, struct conf **conf) MUST_CHECK;
+enum status setup_load_conf(const struct setup *s, struct conf **conf) MUST_CHECK;
 /* Writes the secret and the configuration. Writes no configuration that hookonce could not read. */
 enum status setup_files(const struct setup *s) MUST_CHECK;
 
-/* Makes the tables; for root on a local server also role, database and rights. conf NULL: as s
- * says. Refuses a conf with another database than s. */
+/* Creates the tables and, for root on a local server, also the role, the database and the
+ * privileges. Uses the database of conf, or of s if conf is NULL. Fails if the two name different
+ * databases. */
 enum status setup_database(const struct setup *s, const struct conf *conf) MUST_CHECK;
 
 /* Returns whether the database is on libpq's default socket. */
@@ -70,10 +71,10 @@ enum status setup_operator(const struct setup *s) MUST_CHECK;
 
 /* Writes the web server's snippets, if it has a directory for them. */
 enum status setup_web(const struct setup *s) MUST_CHECK;
-/* Prints the remaining steps. conf: from setup_there. */
-void setup_left(const struct setup *s, const struct conf *conf);
+/* Prints the remaining steps. conf: from setup_load_conf. */
+void setup_print_next_steps(const struct setup *s, const struct conf *conf);
 
-/* Writes a file whole or not at all. The user alone may read what is not for everybody. Reports
+/* Writes a file atomically. Unless the mode is world-readable, only s->user can read it. Reports
  * failures. */
 enum status setup_write(const struct setup *s, const char *path, const struct buf *text,
                         int mode) MUST_CHECK;

@@ -1,4 +1,4 @@
-/* The web server's part, and the steps left to a person. */
+/* Writes the web server's configuration, and prints the steps that are left to the user. */
 #include "setup.h"
 
 #include "cli/cmd.h"
@@ -16,8 +16,9 @@
 #define EXAMPLES        "share/doc/hookonce/httpd-conf"
 #define DASHBOARD_UNITS "hookonce-page.socket hookonce-page@1 hookonce-page@2"
 
-/* Finds a shipped file, in a folder beside the program's folder. */
-static bool shipped(const char *folder, const char *name, char path[CONF_PATH_MAX])
+/* Finds an installed file. directory is relative to the installation prefix, the parent of the
+ * program's directory. */
+static bool shipped(const char *directory, const char *name, char path[CONF_PATH_MAX])
 {
     char self[CONF_PATH_MAX / 2];
     ssize_t len = readlink("/proc/self/exe", self, sizeof(self) - 1);
@@ -25,11 +26,12 @@ static bool shipped(const char *folder, const char *name, char path[CONF_PATH_MA
     if (len <= 0)
         return false;
     self[len] = '\0';
-    snprintf(path, CONF_PATH_MAX, "%s/%s/%s", dirname(dirname(self)), folder, name);
+    snprintf(path, CONF_PATH_MAX, "%s/%s/%s", dirname(dirname(self)), directory, name);
     return access(path, R_OK) == 0;
 }
 
-/* Copies the text below the mark of a shipped file, without the tail. */
+/* Copies a shipped file's snippet: the text between the line "# --- hookonce" and the server's
+ * tail. */
 static enum status cut_example(const struct web_server *server, const char *path, struct buf *part)
 {
     static const char mark[] = "# --- hookonce\n";
@@ -71,7 +73,7 @@ static enum status write_snippet(const struct setup *s, const struct web_snippet
             buf_release(&part);
         }
         if (status == ST_OK)
-            setup_made(s, "%s", snippet->file);
+            setup_created(s, "%s", snippet->file);
     }
     return status;
 }
@@ -98,7 +100,7 @@ static bool is_placed(const struct setup *s, const struct web_snippet *snippet)
     return false;
 }
 
-static void say_web(const struct setup *s)
+static void print_web_steps(const struct setup *s)
 {
     const struct web_server *server = s->server;
     bool responder = is_placed(s, &server->responder);
@@ -110,7 +112,7 @@ static void say_web(const struct setup *s)
            server->unit);
 }
 
-static void say_units(const struct setup *s, const struct conf *conf)
+static void print_unit_steps(const struct setup *s, const struct conf *conf)
 {
     if (strcmp(s->user, "hookonce") != 0)
         printf("   printf '[Service]\\nUser=%s\\nGroup=\\n' |\n"
@@ -127,7 +129,7 @@ static void say_units(const struct setup *s, const struct conf *conf)
 
 /* Says how to start the programs on the host. The shipped files start them as hookonce, with
  * /etc/hookonce.conf. */
-static void say_start(const struct setup *s, const struct conf *conf)
+static void print_start_steps(const struct setup *s, const struct conf *conf)
 {
     bool other = strcmp(s->user, "hookonce") != 0;
     char path[CONF_PATH_MAX];
@@ -136,7 +138,7 @@ static void say_start(const struct setup *s, const struct conf *conf)
         puts("   configure the web server for hookonce.fcgi, and cron for the "
              "worker: see guides/install.md");
     else if (service_has_systemd())
-        say_units(s, conf);
+        print_unit_steps(s, conf);
     else
         printf("   sudo %s%s%s%s, and hookonce worker, from your init system\n",
                other ? "HOOKONCE_USER=" : "", other ? s->user : "", other ? " " : "",
@@ -148,10 +150,10 @@ static void say_start(const struct setup *s, const struct conf *conf)
                "   %s for this site, and run hookonce worker --config %s)\n",
                s->conf, s->conf);
     if (s->root && s->server != NULL)
-        say_web(s);
+        print_web_steps(s);
 }
 
-static void say_dispatcher(const struct setup *s)
+static void print_dispatcher_steps(const struct setup *s)
 {
     const char *option = s->named ? " --config " : "", *file = s->named ? s->conf : "";
 
@@ -166,19 +168,20 @@ static void say_dispatcher(const struct setup *s)
         printf("   hookonce dispatch%s%s, as %s, from your init system\n", option, file, s->user);
 }
 
-/* Returns whether the shipped files hand the path on: /webhooks, and what is below. */
-static bool handed_on(const char *path)
+/* Returns whether the shipped snippets route the path to hookonce: /webhooks and everything
+ * below. */
+static bool is_routed(const char *path)
 {
     size_t len = strlen("/webhooks");
 
     return strncmp(path, "/webhooks", len) == 0 && (path[len] == '/' || path[len] == '\0');
 }
 
-static void say_endpoint(const struct setup *s)
+static void print_endpoint_steps(const struct setup *s)
 {
     const char *path = s->path;
 
-    if (s->server != NULL && s->root && !handed_on(path))
+    if (s->server != NULL && s->root && !is_routed(path))
         printf("   (%s routes only /webhooks: add %s there)\n", s->server->responder.file, path);
     if (s->provider->yours != NULL)
         printf("   Complete these lines in %s first:\n%s", s->conf, s->provider->yours);
@@ -191,14 +194,14 @@ static void say_endpoint(const struct setup *s)
            s->provider->title);
 }
 
-void setup_left(const struct setup *s, const struct conf *conf)
+void setup_print_next_steps(const struct setup *s, const struct conf *conf)
 {
     printf("\nNext steps:\n1. Start the services:\n");
-    say_start(s, conf);
+    print_start_steps(s, conf);
     if (s->forward != NULL)
-        say_dispatcher(s);
+        print_dispatcher_steps(s);
     if (s->provider != NULL)
-        say_endpoint(s);
+        print_endpoint_steps(s);
     if (s->login != NULL)
         printf("%d. Log in to the dashboard as %s: https://YOUR.SITE/hooks/\n",
                s->provider != NULL ? 4 : 2, s->login);

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* Returns the configuration as the responders have it: they spool for endpoints added since the
- * worker started. */
+/* Returns the current configuration, because responders also spool for endpoints that were added
+ * after the worker started. */
 static const struct conf *current_conf(struct worker_spool *w)
 {
     static const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
@@ -149,7 +149,7 @@ enum status job_run(const struct job *job, struct db *db)
         status = replay_and_work(job, db, shared ? clock_half(job->until_ms) : job->until_ms);
     if (status == ST_OK && job->dispatches)
         status = job_send_messages(job, db);
-    if (status == ST_OK && shared) /* the time that messages left over */
+    if (status == ST_OK && shared) /* uses the time that sending has left */
         status = replay_and_work(job, db, job->until_ms);
     return status;
 }

@@ -1,4 +1,4 @@
-/* job.h: what hookonce worker or dispatch does for one configuration, in one process. */
+/* job.h: the work of hookonce worker or dispatch for one configuration, in one process. */
 #ifndef HOOKONCE_COMMAND_WORKER_JOB_H
 #define HOOKONCE_COMMAND_WORKER_JOB_H
 
@@ -13,8 +13,8 @@ struct job {
     const struct conf *url_source;
     struct claim_policy receipts;
     struct outbox_policy messages;
-    bool works;      /* receipts */
-    bool dispatches; /* messages */
+    bool works;      /* processes receipts */
+    bool dispatches; /* sends messages */
     bool drain;
     bool replays_all; /* tries each spooled file first */
     int64_t until_ms;
@@ -30,13 +30,14 @@ int job_idle_poll(const struct job *job);
 /* Returns a session that is not connected yet; NULL without memory. */
 struct db *job_session(const struct job *job) MUST_CHECK;
 
-/* Work the job's queues, or only its messages, as queue_run does. Database errors are reported. */
+/* Run the job's queues, or only that of its messages, as queue_run does. Database errors are
+ * reported. */
 enum status job_run(const struct job *job, struct db *db) MUST_CHECK;
 enum status job_send_messages(const struct job *job, struct db *db) MUST_CHECK;
 
 /* A queue of receipts that also replays the spool between claims. */
 struct worker_spool {
-    struct worker worker; /* first: the queue's self points to both */
+    struct worker worker; /* must be first: the queue's self points to both structs */
     const struct queue_kind *receipts;
     struct queue_kind kind;
     const struct conf *conf; /* the worker's own */

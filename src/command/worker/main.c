@@ -21,7 +21,7 @@ struct reload_source {
     struct conf *next; /* loaded since; NULL: none */
     enum status status;
     char error[CONF_ERROR_MAX];
-    bool checked, accepted; /* next */
+    bool checked, accepted; /* whether next has been validated, and is usable */
 };
 
 struct worker_reload {
@@ -58,7 +58,8 @@ static bool same_sink_names(const struct conf *a, const struct conf *b)
 }
 
 /* Returns why the job cannot switch to s->next; NULL if it can. Removing a sink drops its
- * deliveries, so that waits for a restart, unless the old session is given up anyway. */
+ * deliveries, so a change to the set of sinks needs a restart, unless the database session changes
+ * too. */
 static const char *reload_obstacle(const struct job *job, const struct reload_source *s)
 {
     if (s->status != ST_OK)
@@ -89,7 +90,8 @@ static void check_conf(struct reload_source *s, const struct job *job)
     }
 }
 
-/* An invalid value leaves no configuration to watch, so it is read again each time. */
+/* Checks the value of --database. An invalid value leaves no configuration to watch, so it is read
+ * again at each check. */
 static void check_url(struct reload_source *s, const struct conf *used)
 {
     if (is_outdated(s, used))
@@ -110,7 +112,7 @@ static bool has_change(void *self)
     return r->conf.accepted || r->url.accepted;
 }
 
-/* Has the job's queues end when there is a change to apply. A drain is left alone. */
+/* Makes the job's queues stop when there is a change to apply. A drain is never reloaded. */
 static void worker_reload_init(struct worker_reload *reload, struct job *job)
 {
     *reload = (struct worker_reload){.job = job, .observer = {has_change, NULL, reload}};
@@ -238,7 +240,8 @@ static enum status run_jobs(struct job *job, int64_t jobs)
                                    .run = run_job,
                                    .self = job,
                                    .restart = !job->drain && job->until_ms == INT64_MAX};
-    /* processes that sleep do not take turns: each wakes for the retries that it knows */
+    /* Idle processes share a lock so that only one polls. With an idle poll interval they do not:
+     * each must wake up for the retries that it knows of. */
     FILE *lock = jobs > 1 && !job->drain && job_idle_poll(job) == 0 ? tmpfile() : NULL;
     enum status status;
 
@@ -251,7 +254,7 @@ static enum status run_jobs(struct job *job, int64_t jobs)
     return status;
 }
 
-/* Runs either command: the job says whose queue is worked. */
+/* Runs worker or dispatch; the job says which. */
 static enum status start_job(const struct command *c, struct job *job)
 {
     int64_t jobs = c->number[JOBS];

@@ -9,10 +9,10 @@
 #include <unistd.h>
 
 enum {
-    LINGER_MS = 5000,  /* of polling after work, which spares a busy site new connections */
+    LINGER_MS = 5000,  /* how long to poll after work, to spare a busy site reconnects */
     CHECK_MS = 1000,   /* between two checks of the site's files */
-    SETTLE_MS = 300,   /* for which a file must be unchanged: it may be half written */
-    SLACK_MS = 120000, /* for the steps around a piece of work */
+    SETTLE_MS = 300,   /* a newer file may be half written */
+    SLACK_MS = 120000, /* allowance for the steps around an event or message */
 };
 
 struct turn {
@@ -27,7 +27,7 @@ struct turn {
     int64_t next_check, next_sweep, worked_at; /* clock_ms */
 };
 
-/* Returns a time that no step between two calls of the observer can take. */
+/* Returns an upper bound for the time between two calls of the observer; 0: none. */
 static int longest_step(const struct job *job)
 {
     int64_t sink = 0, ms;
@@ -76,7 +76,8 @@ static bool must_end(struct turn *t)
     return stop_requested() || clock_left(t->job.until_ms) == 0 || is_outdated(t);
 }
 
-/* Turns may be cut short, so receipts and messages go first in alternation. */
+/* Drains a site's queues. A turn may be cut short, so receipts and messages take turns at going
+ * first. */
 static enum status drain_site(struct turn *t)
 {
     enum status status = ST_OK;
@@ -101,7 +102,8 @@ static const char first_due_sql[] =
     "  FROM webhook_inbox WHERE processed_at IS NULL AND available_at < 'infinity'\n"
     "HAVING min(available_at) IS NOT NULL";
 
-/* Spares an idle site the sweep and the claim. After a failure they run, and report it. */
+/* Returns whether no receipt is due, which spares an idle site the sweep and the claim. Returns
+ * false after an error, so that those run and report it. */
 static bool has_no_receipts(struct turn *t)
 {
     struct db_rows *rows = NULL;
@@ -116,7 +118,7 @@ static bool has_no_receipts(struct turn *t)
     return due > 0;
 }
 
-/* Drains the queue once. Sets *over, and when to come back, if the turn ends with that. */
+/* Drains the queue once. If that ends the turn, sets *over and the time of the next poll. */
 static enum status poll_queue(struct turn *t, struct queue queue, bool *over)
 {
     enum status status;
