@@ -19,7 +19,7 @@ enum status diagnose_livemodes(struct db *db, struct db_rows **rows) MUST_CHECK;
 /* *days: the age of the oldest payload that a nightly purge should have removed; 0: none. */
 enum status diagnose_purge(struct db *db, int64_t *days) MUST_CHECK;
 
-/* *standby is false after a failure. */
+/* Finds out whether the server is a read-only standby. *standby is false after a failure. */
 enum status diagnose_standby(struct db *db, bool *standby) MUST_CHECK;
 
 bool diagnose_has_inbox(struct db *db) MUST_CHECK;

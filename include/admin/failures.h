@@ -1,5 +1,5 @@
 /* failures.h: verified events that got a 5xx response and have no receipt (webhook_open_failures).
- * Before schema version 15, and without the privilege to read them, there are none. */
+ */
 #ifndef HOOKONCE_ADMIN_FAILURES_H
 #define HOOKONCE_ADMIN_FAILURES_H
 

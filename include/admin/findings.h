@@ -7,7 +7,7 @@
 #include "common/buf.h"
 #include "common/text.h"
 
-#define FINDINGS_SHOWN     20  /* in views for people */
+#define FINDINGS_SHOWN     20  /* at most, in output for people */
 #define FINDINGS_PER_RULE  200 /* the LIMIT of the queries for causes and reasons */
 #define FINDING_DETAIL_MAX 2048
 #define FINDING_LINE_MAX   4096
@@ -89,7 +89,7 @@ enum remedy {
 struct finding_kind {
     const char *code;
     const char *state; /* follows the count: "3 failed" */
-    const char *check; /* the line of hookonce doctor; NULL: the subject */
+    const char *check; /* the check under which doctor lists it; NULL: the subject */
     enum remedy remedy;
     const char *advice;
     const char *label;          /* replaces state in prose; may be NULL */
@@ -108,8 +108,8 @@ struct finding {
     const char *event_type; /* NULL: none, or several */
 
     const char *advice;             /* what to do before the remedy */
-    bool lacks_api_key;             /* which the remedy or its alternative needs */
-    char steps[FINDING_DETAIL_MAX]; /* both as one text, set by findings_add */
+    bool lacks_api_key;             /* reconcile is advised, but api_key is not set */
+    char steps[FINDING_DETAIL_MAX]; /* the two above as one text; set by findings_add */
     enum remedy remedy, alternative;
     const char *cause;       /* for --cause */
     const char *reason;      /* for --reason */
@@ -120,10 +120,10 @@ struct finding {
 /* The most severe first, then the oldest. A zeroed struct is empty. */
 struct findings {
     struct finding *of;
-    int count, room;
-    enum severity verdict;
-    bool truncated; /* findings with a cause or reason may be missing */
-    bool starved;   /* a finding is missing for lack of memory */
+    int count, capacity;
+    enum severity verdict; /* the highest severity */
+    bool truncated;        /* findings with a cause or reason may be missing */
+    bool starved;          /* a finding is missing for lack of memory */
 };
 
 /* Adds a copy with the formatted detail. Advice and remedy default to those of the code. */

@@ -1,7 +1,7 @@
-/* health.h: one snapshot of a site's figures, and the findings derived from them. status, causes,
- * doctor, the metrics and the dashboard render it and judge nothing themselves. What an older
- * schema or the role cannot show is left out. Points into the configuration. No transaction may be
- * open on entry. */
+/* health.h: one snapshot of a site's figures, and the findings derived from them.
+ * status, causes, doctor, the alerts, the metrics and the dashboard all render this struct and
+ * apply no rules of their own, so they always agree. The monitoring role of db/roles.sql has enough
+ * privileges to load it. It points into the configuration. No transaction may be open on entry. */
 #ifndef HOOKONCE_HEALTH_H
 #define HOOKONCE_HEALTH_H
 
@@ -14,22 +14,22 @@
 #include "conf/conf.h"
 #include "postgres/db.h"
 
-/* Columns of an endpoint. */
+/* The columns of health.endpoints (activity.sql). */
 enum {
-    HEALTH_ENDPOINT,  /* "": requests to a path that no endpoint has */
-    HEALTH_LAST,      /* seconds since the last event; NULL: none, or too long ago */
-    HEALTH_USUAL,     /* events usual in so much time, from earlier weeks; NULL: too young to say */
-    HEALTH_SILENT,    /* t: so long without an event is unusual */
-    HEALTH_SUCCEEDED, /* answers within a day, with 2xx */
-    HEALTH_REFUSED,   /* with 4xx */
-    HEALTH_FAILED,    /* with 5xx */
-    HEALTH_REFUSED_NOW, /* 4xx in counts that grew within the last hour */
-    HEALTH_REFUSED_FOR,
-    HEALTH_REFUSED_LAST, /* seconds since the last 4xx */
-    HEALTH_FAILED_NOW,
+    HEALTH_ENDPOINT,     /* "": requests to a path that no endpoint has */
+    HEALTH_LAST,         /* seconds since the last event; NULL: none, or too long ago */
+    HEALTH_USUAL,        /* events expected in that time, from earlier weeks; NULL: no history */
+    HEALTH_SILENT,       /* whether that time without an event is unusual */
+    HEALTH_SUCCEEDED,    /* 2xx responses within a day */
+    HEALTH_REFUSED,      /* 4xx responses within a day */
+    HEALTH_FAILED,       /* 5xx responses within a day */
+    HEALTH_REFUSED_NOW,  /* 4xx responses in about the last hour */
+    HEALTH_REFUSED_FOR,  /* reason and error of the last 4xx response */
+    HEALTH_REFUSED_LAST, /* seconds since the last 4xx response */
+    HEALTH_FAILED_NOW,   /* the same three for 5xx responses */
     HEALTH_FAILED_FOR,
     HEALTH_FAILED_LAST,
-    HEALTH_REFUSED_FIRST, /* the day's first 4xx; before schema 14, its hour */
+    HEALTH_REFUSED_FIRST, /* time of the day's first 4xx response */
     HEALTH_FAILED_FIRST,
     HEALTH_LAST_AT,   /* time of the last event, in seconds since 1970 */
     HEALTH_GAP_SINCE, /* an unusual silence that ended recently */
@@ -45,12 +45,12 @@ struct thresholds {
     int64_t warn_age, crit_age;         /* of due events, unsent messages and spool files */
     int64_t warn_reviews, crit_reviews; /* open reviews, or dead letters */
     int64_t warn_failed, crit_failed;   /* an endpoint's 5xx responses */
-    int64_t warn_refused;               /* its 4xx responses within an hour; -1: judge by share */
-    int64_t warn_silent;                /* 0: compare with earlier weeks */
-    int64_t warn_ignored;               /* messages that match no sink */
+    int64_t warn_refused; /* its 4xx responses within an hour; -1: decide by their share */
+    int64_t warn_silent;  /* 0: compare with earlier weeks */
+    int64_t warn_ignored; /* messages that match no sink */
 };
 
-#define HEALTH_REJECTED_MIN 3 /* fewer rejections are strays */
+#define HEALTH_REJECTED_MIN 3 /* fewer rejections are never reported */
 #define HEALTH_RESULTS_MAX  (28 + CONF_SINKS_MAX)
 
 struct queue_stats {
@@ -70,7 +70,7 @@ struct queue_stats {
     int64_t poll_seconds; /* since a running worker was last seen; -1: unknown */
     struct {
         int64_t dead, seconds, unrouted;
-    } judged; /* outbox_dead, unsent_seconds and outbox_ignored without test traffic */
+    } real; /* outbox_dead, unsent_seconds and outbox_ignored without test messages */
 };
 
 struct health {
@@ -87,7 +87,7 @@ struct health {
     int sink_count;
     struct sink_holds holds;
     struct spool_health spools;
-    struct db_rows *endpoints; /* NULL: responses are not counted, or not readable */
+    struct db_rows *endpoints; /* a row for each endpoint; NULL after a failure */
     struct db_rows *pauses;    /* of pauses_list; may be NULL */
     struct db_rows *open;      /* unexpected roles with table privileges; NULL: none */
     int64_t responders;        /* persistent processes; -1: unknown, or none in 7 days */
@@ -96,10 +96,11 @@ struct health {
 
     struct db_rows *response_times; /* for response_times.h; may be NULL */
 
+    /* What the role may read beyond the privileges of the monitoring role. */
     struct {
-        bool responses, signals, payloads, livemode, handlers, message_ids, durations;
+        bool payloads;
     } readable;
-    struct db_rows *results[HEALTH_RESULTS_MAX]; /* own the texts */
+    struct db_rows *results[HEALTH_RESULTS_MAX]; /* own the texts that the members above point to */
     int result_count;
 };
 
@@ -132,8 +133,8 @@ enum {
     TRAFFIC_RESTING,
     TRAFFIC_BARS, /* "HOURS_AGO EVENTS UNPROCESSED" for each hour, separated by commas */
 };
-/* Lists each endpoint's last 48 hours. The caller frees the rows. */
-/* Tenants count as their section, except the given endpoint, which may be NULL. */
+/* Lists each endpoint's last 48 hours. Tenants are added up under their section, except the one
+ * that endpoint names; it may be NULL. The caller frees the rows. */
 enum status health_traffic(struct db *db, const char *endpoint, struct db_rows **rows) MUST_CHECK;
 
 #endif

@@ -1,12 +1,11 @@
 /* metrics.h: the figures of hookonce status in Prometheus' text format, for the command's textfile
- * and for /metrics. Every query has a time limit. Figures are missing where the tables are of an
- * older release, or where the role may not read them. */
+ * and for /metrics. Every query has a time limit. */
 #ifndef HOOKONCE_METRICS_H
 #define HOOKONCE_METRICS_H
 
 #include "admin/health.h"
 
-#define METRICS_TYPE "text/plain; version=0.0.4; charset=utf-8" /* Content-Type of an answer */
+#define METRICS_TYPE "text/plain; version=0.0.4; charset=utf-8" /* Content-Type of the response */
 
 /* Appends all metrics. After a failure of health, db is unused and may be NULL: only the verdict,
  * the findings and the local spool are known. */

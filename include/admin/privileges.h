@@ -25,7 +25,7 @@ struct privilege {
 /* The rows of one object are adjacent. */
 extern const struct privilege privileges[];
 
-/* Lets every grantee use the tables' schema. */
+/* Grants USAGE on the tables' schema to every role that has a privilege in it. */
 extern const char schema_usage_sql[];
 
 /* Appends the GRANT statements for a set of roles. grantee: a quoted name. */

@@ -30,7 +30,7 @@ enum {
 };
 extern const struct view rejected_view;
 
-/* Lists samples, newest first. ST_DB_SCHEMA before schema version 22, or without the privilege.
+/* Lists samples, newest first. ST_DB_SCHEMA if the role lacks the privilege.
  * The caller frees the rows. */
 enum status rejected_list(struct db *db, const struct rejected_filter *filter,
                           struct db_rows **rows) MUST_CHECK;

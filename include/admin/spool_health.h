@@ -12,15 +12,15 @@
 struct spool_state {
     const char *name; /* DIRECTORY, or HOST:DIRECTORY for a reported one */
     struct spool_usage usage;
-    char error[SPOOL_ERROR_MAX]; /* why it takes no deliveries; "": it does, or it is reported */
+    char error[SPOOL_ERROR_MAX]; /* why a local spool accepts no deliveries; else "" */
 };
 
 struct spool_health {
     struct spool_state local; /* name NULL: no spool, or hidden from this user */
-    struct db_rows *reported; /* NULL: not asked */
+    struct db_rows *reported; /* the other hosts' spools; NULL: not loaded */
 };
 
-/* Reads the local spool; conf may be NULL. Needs no release by itself. */
+/* Reads the local spool; conf may be NULL. Needs no spool_health_release. */
 void spool_health_local(const struct conf *conf, struct spool_health *health);
 /* Reads the local spool and the reported ones. spool_health_release must follow in any case. */
 enum status spool_health_load(struct db *db, const struct conf *conf,

@@ -1,27 +1,22 @@
 #include "admin/diagnostics.h"
 
-#include "admin/forwards.h"
 #include "common/clock.h"
 #include "conf/conf.h"
 
-extern const char server_settings_sql[];
-
-/* $1: the machine's clock, in seconds since 1970. */
-static const char clock_sql[] =
-    "SELECT round(extract(epoch FROM clock_timestamp()) - $1)::bigint, current_setting('server_version'),\n"
-    "       current_database(), current_user";
+extern const char diagnostics_server_sql[], diagnostics_settings_sql[], diagnostics_livemodes_sql[],
+    diagnostics_purge_ages_sql[], diagnostics_unpurged_sql[];
 
 enum status diagnose_server(struct db *db, struct db_rows **rows)
 {
     struct db_params params = {0};
 
     db_int(&params, clock_wall());
-    return db_query(db, clock_sql, &params, rows);
+    return db_query(db, diagnostics_server_sql, &params, rows);
 }
 
 enum status diagnose_settings(struct db *db, struct db_rows **rows)
 {
-    return db_query(db, server_settings_sql, NULL, rows);
+    return db_query(db, diagnostics_settings_sql, NULL, rows);
 }
 
 bool diagnose_has_inbox(struct db *db)
@@ -32,36 +27,26 @@ bool diagnose_has_inbox(struct db *db)
            count > 0;
 }
 
-static const char livemodes_sql[] =
-    "SELECT endpoint, bool_or(livemode) FROM webhook_inbox\n"
-    " WHERE received_at > now() - interval '7 days' AND event_type <> 'hookonce.selftest'\n"
-    " GROUP BY endpoint HAVING bool_or(livemode) = bool_and(livemode)";
-
 enum status diagnose_livemodes(struct db *db, struct db_rows **rows)
 {
-    return db_query(db, livemodes_sql, NULL, rows);
+    return db_query(db, diagnostics_livemodes_sql, NULL, rows);
 }
 
 enum {
-    PURGE_DAYS = 30, /* purge without --payload */
+    PURGE_DAYS = 30, /* the default of purge --payload */
     LATE_DAYS = 3,   /* how late a nightly purge may be */
 };
 
-/* The --payload of the last purges, as hookonce log has them. */
-static const char limits_sql[] =
-    "SELECT trim('''' FROM substring(command FROM '--payload (''[^'']*''|\\S+)'))\n"
-    "  FROM hookonce_actions WHERE command LIKE 'purge%' ORDER BY id DESC LIMIT 10";
-
-/* Returns the age in seconds at which purge blanks a payload: the longest of the last purges, for
- * one by hand may have taken more. */
+/* Returns the age in seconds at which the scheduled purge redacts a payload. That is the longest
+ * --payload of the recent purges, because a manual one may have used a shorter age. */
 static int64_t purge_age(struct db *db)
 {
     struct db_rows *rows;
     int64_t longest = 0;
     long ms;
 
-    if (db_query(db, limits_sql, NULL, &rows) != ST_OK)
-        return PURGE_DAYS * INT64_C(86400); /* no right to read, or tables before version 11 */
+    if (db_query(db, diagnostics_purge_ages_sql, NULL, &rows) != ST_OK)
+        return PURGE_DAYS * INT64_C(86400); /* the role may not read the audit log */
     for (int row = 0; row < db_rows_count(rows); row++) {
         const char *text = db_value(rows, row, 0);
 
@@ -73,17 +58,6 @@ static int64_t purge_age(struct db *db)
     return longest > 0 ? longest : PURGE_DAYS * INT64_C(86400);
 }
 
-/* Payloads overdue for a nightly purge, $1 seconds after they were processed. The oldest lie in the
- * table's first blocks, which are enough to tell. */
-static const char purge_sql[] =
-    "SELECT extract(days FROM now() - min(processed_at))::bigint\n"
-    "  FROM webhook_inbox\n"
-    " WHERE ctid < '(512,0)'::tid AND processed_at < now() - make_interval(secs => $1)\n"
-    "   AND (pg_column_size(payload) > 12 OR raw_body IS NOT NULL)\n"
-    "   AND concat_ws(' ', provider, endpoint, event_id) NOT IN (SELECT unnest(ARRAY(\n"
-    "         SELECT concat_ws(' ', provider, endpoint, event_id)\n"
-    "           FROM hookonce_forwards WHERE finished_at IS NULL)))";
-
 enum status diagnose_purge(struct db *db, int64_t *days)
 {
     struct db_params params = {0};
@@ -91,7 +65,7 @@ enum status diagnose_purge(struct db *db, int64_t *days)
     enum status status;
 
     db_int(&params, purge_age(db) + LATE_DAYS * INT64_C(86400));
-    status = forwards_query(db, purge_sql, &params, &rows);
+    status = db_query(db, diagnostics_unpurged_sql, &params, &rows);
     *days = status == ST_OK ? db_number(rows, 0, 0) : 0;
     db_rows_free(rows);
     return status;

@@ -1,4 +1,5 @@
-/* After a change run make roles. A migration grants the same to roles that already exist. */
+/* The privileges of each role. After a change, run make roles to regenerate db/roles.sql, and grant
+ * the same to existing roles in a migration. */
 #include "admin/privileges.h"
 
 const struct privilege privileges[] = {

@@ -1,6 +1,5 @@
 #include "admin/rejected.h"
 
-#include "admin/receipts.h"
 #include "common/text.h"
 
 #include <inttypes.h>
@@ -8,31 +7,27 @@
 
 enum { TEXT_BYTES = 1024 };
 
+extern const char rejected_list_sql[];
+
 static const struct view_column columns[] = {
-    [SAMPLE_AT] = {VIEW_MOMENT("received_at"), "received_at", "received", VIEW_TIME},
-    [SAMPLE_ENDPOINT] = {"nullif(endpoint, '')", "endpoint", "endpoint", VIEW_TEXT},
-    [SAMPLE_KIND] = {"kind", "kind", "kind", VIEW_WORD},
-    [SAMPLE_ADDRESS] = {"address", "address", "sender", VIEW_TEXT},
-    [SAMPLE_FORWARDED_FOR] = {"request #>> '{headers,x-forwarded-for}'", "forwarded_for", NULL,
-                              VIEW_TEXT},
-    [SAMPLE_BYTES] = {"bytes", "bytes", "bytes", VIEW_NUMBER},
-    [SAMPLE_STATUS] = {"status", "status", NULL, VIEW_NUMBER},
-    [SAMPLE_REASON] = {"reason", "reason", "reason", VIEW_WORD},
-    [SAMPLE_SKEW] = {"skew_seconds", "skew_seconds", "skew", VIEW_NUMBER},
-    [SAMPLE_URL] = {"request ->> 'url'", "url", NULL, VIEW_TEXT},
-    [SAMPLE_HEADERS] = {"(SELECT coalesce(json_object_agg(key, value ORDER BY key), '{}')\n"
-                        "   FROM jsonb_each_text(request -> 'headers'))",
-                        "headers", NULL, VIEW_JSON},
-    [SAMPLE_OMITTED] = {"(request -> 'omitted')::int", "omitted_headers", NULL, VIEW_NUMBER},
-    [SAMPLE_HINT] = {"hint", "hint", "hint", VIEW_LINE},
+    [SAMPLE_AT] = {.name = "received_at", .title = "received", .kind = VIEW_TIME},
+    [SAMPLE_ENDPOINT] = {.name = "endpoint", .title = "endpoint", .kind = VIEW_TEXT},
+    [SAMPLE_KIND] = {.name = "kind", .title = "kind", .kind = VIEW_WORD},
+    [SAMPLE_ADDRESS] = {.name = "address", .title = "sender", .kind = VIEW_TEXT},
+    [SAMPLE_FORWARDED_FOR] = {.name = "forwarded_for", .kind = VIEW_TEXT},
+    [SAMPLE_BYTES] = {.name = "bytes", .title = "bytes", .kind = VIEW_NUMBER},
+    [SAMPLE_STATUS] = {.name = "status", .kind = VIEW_NUMBER},
+    [SAMPLE_REASON] = {.name = "reason", .title = "reason", .kind = VIEW_WORD},
+    [SAMPLE_SKEW] = {.name = "skew_seconds", .title = "skew", .kind = VIEW_NUMBER},
+    [SAMPLE_URL] = {.name = "url", .kind = VIEW_TEXT},
+    [SAMPLE_HEADERS] = {.name = "headers", .kind = VIEW_JSON},
+    [SAMPLE_OMITTED] = {.name = "omitted_headers", .kind = VIEW_NUMBER},
+    [SAMPLE_HINT] = {.name = "hint", .title = "hint", .kind = VIEW_LINE},
     {0},
 };
 
 const struct view rejected_view = {
     .columns = columns,
-    .from = "  FROM hookonce_rejections AS r\n"
-            " WHERE " ENDPOINT_CHOSEN " AND ($2 IS NULL OR received_at <@ $2::tstzrange)\n"
-            " ORDER BY r.received_at DESC, id LIMIT nullif($3, 0) OFFSET $4",
     .none = "no rejected requests",
     .spare = "|kind|bytes|",
 };
@@ -46,7 +41,7 @@ enum status rejected_list(struct db *db, const struct rejected_filter *filter,
     db_text(&params, filter->period);
     db_int(&params, filter->limit);
     db_int(&params, filter->offset);
-    return view_select(db, &rejected_view, &params, rows);
+    return view_query(db, rejected_list_sql, &params, rows);
 }
 
 static void add_clean(struct buf *out, const char *before, const char *text)

@@ -20,7 +20,8 @@ static bool is_conf_user(const struct conf *conf)
     return user_of_file(conf->source, owner) && strcmp(owner, user_name(self)) == 0;
 }
 
-/* EROFS is no fault: the caller's sandbox may be stricter than the responder's. */
+/* Tells whether the responder could create the spool. A read-only file system is not an error,
+ * because this process may run in a stricter sandbox than the responder. */
 static bool can_create(struct spool *s)
 {
     char path[CONF_PATH_MAX];
@@ -42,7 +43,8 @@ void spool_health_local(const struct conf *conf, struct spool_health *health)
         !spool_measure(&s, &local->usage) || !spool_was_outside(&s) ||
         !spool_fits(&s, &local->usage, SPOOL_SMALL_FILE))
         memcpy(local->error, s.error, sizeof(local->error));
-    if (s.error_number != EACCES || is_conf_user(conf)) /* a monitoring user sees the report */
+    /* A monitoring user may not read the directory, and sees the spool as this host reported it. */
+    if (s.error_number != EACCES || is_conf_user(conf))
         local->name = conf->spool.path;
     spool_close(&s);
 }

@@ -7,24 +7,31 @@
 
 #include <inttypes.h>
 
-enum { DELIVERY_DELAY = 3600 }; /* seconds: providers list events by creation, not by delivery */
+/* Providers list events by the time of creation, which precedes the delivery. The advised reconcile
+ * therefore begins this many seconds before the problem. */
+enum { DELIVERY_DELAY = 3600 };
+
+/* The further columns of deliveries_rejected. */
 enum { REJECTED_REASON = RULE_COLUMNS, REJECTED_MISROUTED };
 
-extern const char deliveries_failed_sql[], deliveries_rejected_sql[], events_filtered_sql[];
+extern const char deliveries_successes_sql[], deliveries_failed_sql[], deliveries_rejected_sql[],
+    deliveries_filtered_sql[];
 
-/* Sets the period, and returns REMEDY_RECONCILE unless the provider is known to have no list. */
+/* Returns REMEDY_RECONCILE and sets its --since, unless the endpoint is known not to support
+ * reconcile. */
 static enum remedy offer_reconcile(const struct health *h, struct finding *f)
 {
     const struct conf_endpoint *e = health_endpoint(h, f->subject);
 
     if (e != NULL && e->has_tenants && tenant_of(f->subject) == NULL)
-        return REMEDY_NONE; /* reconcile takes one tenant */
+        return REMEDY_NONE; /* reconcile needs one tenant, not a whole section */
     f->remedy_since = f->since - DELIVERY_DELAY;
     f->lacks_api_key = e != NULL && reconcile_asks(e) && e->written_key.count == 0;
     return h->conf == NULL || (e != NULL && reconcile_asks(e)) ? REMEDY_RECONCILE : REMEDY_NONE;
 }
 
-static void judge_failed(struct health *h, struct finding *f, const struct db_rows *rows, int row)
+static void classify_failed(struct health *h, struct finding *f, const struct db_rows *rows,
+                            int row)
 {
     const struct conf_endpoint *e = health_endpoint(h, f->subject);
     bool lost = e != NULL && e->sends_once && !reconcile_asks(e);
@@ -38,24 +45,25 @@ static void judge_failed(struct health *h, struct finding *f, const struct db_ro
 }
 
 /* Never critical, because anyone can cause rejections. */
-static void judge_rejected(struct health *h, struct finding *f, const struct db_rows *rows, int row)
+static void classify_rejected(struct health *h, struct finding *f, const struct db_rows *rows,
+                              int row)
 {
     bool misrouted = db_true(rows, row, REJECTED_MISROUTED);
 
     if (conf_lacks(h->conf, f->subject) || (!misrouted && f->count < h->thresholds.warn_refused))
         return;
     f->code = misrouted ? FINDING_DELIVERIES_MISROUTED : FINDING_DELIVERIES_REJECTED;
-    if (h->readable.durations) /* the samples have the same schema version */
-        f->remedy = REMEDY_REJECTED;
+    f->remedy = REMEDY_REJECTED;
     f->alternative = offer_reconcile(h, f);
     f->advice = rejection_advice(db_value(rows, row, REJECTED_REASON));
     findings_add(&h->findings, f, "%s", db_value(rows, row, RULE_DETAIL));
 }
 
-static void judge_filtered(struct health *h, struct finding *f, const struct db_rows *rows, int row)
+static void classify_filtered(struct health *h, struct finding *f, const struct db_rows *rows,
+                              int row)
 {
     f->code = FINDING_EVENTS_FILTERED;
-    f->remedy_since = f->since - 1; /* since is rounded */
+    f->remedy_since = f->since - 1; /* f->since may have been rounded up */
     if (!conf_lacks(h->conf, f->subject))
         findings_add(&h->findings, f, "%s", db_value(rows, row, RULE_DETAIL));
 }
@@ -70,7 +78,7 @@ static struct finding endpoint_warning(const struct health *h, int row, enum fin
 }
 
 /* An explicit --warn-refused counts every 4xx response, whatever its share. */
-static void judge_rejected_count(struct health *h, int row)
+static void evaluate_rejected_count(struct health *h, int row)
 {
     struct finding f = endpoint_warning(h, row, FINDING_DELIVERIES_REJECTED, HEALTH_LAST_AT);
     int64_t limit = h->thresholds.warn_refused;
@@ -81,7 +89,8 @@ static void judge_rejected_count(struct health *h, int row)
         findings_add(&h->findings, &f, "%s", db_value(h->endpoints, row, HEALTH_REFUSED_FOR));
 }
 
-/* A silence is only a symptom if deliveries have been turned away since its beginning. */
+/* If deliveries have been failing or rejected for most of a silent period, that finding explains
+ * the silence, which is not reported as well. */
 static bool is_explained(const struct health *h, const struct finding *silence)
 {
     static const enum finding_code causes[] = {
@@ -98,7 +107,7 @@ static bool is_explained(const struct health *h, const struct finding *silence)
     return false;
 }
 
-static void judge_silence(struct health *h, int row)
+static void evaluate_silence(struct health *h, int row)
 {
     struct finding f = endpoint_warning(h, row, FINDING_ENDPOINT_SILENT, HEALTH_LAST_AT);
     int64_t seconds = db_number(h->endpoints, row, HEALTH_LAST), limit = h->thresholds.warn_silent;
@@ -113,8 +122,8 @@ static void judge_silence(struct health *h, int row)
                      text_age(seconds, age), db_number(h->endpoints, row, HEALTH_USUAL));
 }
 
-/* Only where reconcile is set up: nothing else could clear the finding. */
-static void judge_gap(struct health *h, int row)
+/* Only reconcile can clear this finding, so it is limited to endpoints that have an API key. */
+static void evaluate_gap(struct health *h, int row)
 {
     struct finding f = endpoint_warning(h, row, FINDING_ENDPOINT_GAP, HEALTH_GAP_SINCE);
     const struct conf_endpoint *e = health_endpoint(h, f.subject);
@@ -130,7 +139,7 @@ static void judge_gap(struct health *h, int row)
                      text_age(f.latest - f.since, age));
 }
 
-static void judge_activity(struct health *h)
+static void evaluate_activity(struct health *h)
 {
     for (int row = 0; row < db_rows_count(h->endpoints); row++) {
         const char *name = db_value(h->endpoints, row, HEALTH_ENDPOINT);
@@ -139,24 +148,25 @@ static void judge_activity(struct health *h)
             continue;
         h->hour_failed += db_number(h->endpoints, row, HEALTH_FAILED_NOW);
         h->hour_rejected += db_number(h->endpoints, row, HEALTH_REFUSED_NOW);
-        judge_rejected_count(h, row);
-        judge_silence(h, row);
-        judge_gap(h, row);
+        evaluate_rejected_count(h, row);
+        evaluate_silence(h, row);
+        evaluate_gap(h, row);
     }
 }
 
-enum status judge_deliveries(struct health *h, struct db *db)
+enum status evaluate_deliveries(struct health *h, struct db *db)
 {
     struct db_params params = {0};
-    enum status status =
-        h->readable.livemode ? rule_run(h, db, events_filtered_sql, NULL, judge_filtered) : ST_OK;
+    enum status status = rule_run(h, db, deliveries_filtered_sql, NULL, classify_filtered);
 
-    if (status != ST_OK || !h->readable.responses)
-        return status;
     db_int(&params, HEALTH_REJECTED_MIN);
-    status = rule_run(h, db, deliveries_rejected_sql, &params, judge_rejected);
     if (status == ST_OK)
-        status = rule_run(h, db, deliveries_failed_sql, NULL, judge_failed);
-    judge_activity(h);
+        status = rule_run_parts(h, db, deliveries_successes_sql, deliveries_rejected_sql, &params,
+                                classify_rejected);
+    if (status == ST_OK)
+        status = rule_run_parts(h, db, deliveries_successes_sql, deliveries_failed_sql, NULL,
+                                classify_failed);
+    if (status == ST_OK)
+        evaluate_activity(h);
     return status;
 }

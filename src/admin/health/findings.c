@@ -1,23 +1,26 @@
+/* The list of findings, and the texts that all views of a finding share. */
 #include "admin/findings.h"
 
 #include "common/audience.h"
 
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
-static bool make_room(struct findings *list)
+static bool reserve_one(struct findings *list)
 {
-    int room = 2 * list->room + 4;
+    int capacity = 2 * list->capacity + 4;
     struct finding *larger;
 
-    if (list->count < list->room)
+    if (list->count < list->capacity)
         return true;
-    larger = realloc(list->of, (size_t)room * sizeof(*larger));
+    larger = realloc(list->of, (size_t)capacity * sizeof(*larger));
     if (larger == NULL)
         return false;
     list->of = larger;
-    list->room = room;
+    list->capacity = capacity;
     return true;
 }
 
@@ -34,7 +37,7 @@ void findings_add(struct findings *list, const struct finding *finding, const ch
 
     if (finding->severity > list->verdict)
         list->verdict = finding->severity;
-    if (!make_room(list)) {
+    if (!reserve_one(list)) {
         list->starved = true;
         return;
     }
@@ -71,4 +74,115 @@ void findings_release(struct findings *list)
 {
     free(list->of);
     *list = (struct findings){0};
+}
+
+enum { ARGUMENT_MAX = 1024 };
+
+enum argument { NO_ARGUMENT, SUBJECT, CAUSE, REASON };
+
+/* The command line of each remedy, without the program's name. */
+static const struct {
+    const char *words;
+    enum argument argument;
+    const char *suffix;
+} commands[REMEDIES] = {
+    [REMEDY_DOCTOR] = {"doctor", NO_ARGUMENT, ""},
+    [REMEDY_CONFIG] = {"config", NO_ARGUMENT, ""},
+    [REMEDY_ALERTS] = {"alerts run", NO_ARGUMENT, ""},
+    [REMEDY_MIGRATE] = {"migrate", NO_ARGUMENT, ""},
+    [REMEDY_HANDLERS] = {"handlers", NO_ARGUMENT, ""},
+    [REMEDY_REJECTED] = {"rejected --endpoint ", SUBJECT, ""},
+    [REMEDY_RESPONSE_TIMES] = {"status", NO_ARGUMENT, ""},
+    [REMEDY_WORKER] = {"worker --drain", NO_ARGUMENT, ""},
+    [REMEDY_DISPATCH] = {"dispatch --drain", NO_ARGUMENT, ""},
+    [REMEDY_RECONCILE] = {"reconcile ", SUBJECT, ""},
+    [REMEDY_RETRY] = {"retry --cause ", CAUSE, ""},
+    [REMEDY_RETRY_IGNORED] = {"retry --ignored --endpoint ", SUBJECT, ""},
+    [REMEDY_SKIP] = {"skip --cause ", CAUSE, " --note TEXT"},
+    [REMEDY_REVIEW] = {"review --reason ", REASON, ""},
+    [REMEDY_VARIANTS] = {"variants", NO_ARGUMENT, ""},
+    [REMEDY_OUTBOX_RETRY] = {"outbox retry --cause ", CAUSE, ""},
+    [REMEDY_OUTBOX_UNROUTED] = {"outbox --state ignored", NO_ARGUMENT, ""},
+    [REMEDY_FORWARD] = {"forward ", SUBJECT, ""},
+    [REMEDY_SINK_SKIP] = {"outbox skip --sink ", SUBJECT, ""},
+    [REMEDY_RESUME] = {"outbox resume ", SUBJECT, ""},
+    [REMEDY_RESUME_ENDPOINT] = {"resume ", SUBJECT, ""},
+};
+
+const char *severity_name(enum severity severity)
+{
+    static const char *const names[] = {
+        [SEVERITY_OK] = "ok", [SEVERITY_WARNING] = "warning", [SEVERITY_CRITICAL] = "critical"};
+
+    return names[severity];
+}
+
+const char *finding_time(int64_t seconds, char out[TEXT_TIME_MAX])
+{
+    time_t at = (time_t)seconds;
+    struct tm tm;
+
+    if (seconds == 0 || gmtime_r(&at, &tm) == NULL)
+        return NULL;
+    return strftime(out, TEXT_TIME_MAX, "%Y-%m-%dT%H:%M:%SZ", &tm) > 0 ? out : NULL;
+}
+
+const char *finding_label(const struct finding *finding)
+{
+    const struct finding_kind *kind = &finding_kinds[finding->code];
+
+    return kind->label != NULL ? kind->label : kind->state;
+}
+
+const char *finding_summary(const struct finding *finding, char out[FINDING_LINE_MAX])
+{
+    const char *type = finding->event_type;
+    char line[FINDING_LINE_MAX];
+
+    if (finding->count == 0)
+        snprintf(line, sizeof(line), "%.200s: %s", finding->subject, finding->detail);
+    else
+        snprintf(line, sizeof(line), "%.200s%s%.200s: %" PRId64 " %s (%s)", finding->subject,
+                 type != NULL ? " " : "", type != NULL ? type : "", finding->count,
+                 finding_label(finding), finding->detail);
+    text_clean(out, FINDING_LINE_MAX, line, FINDING_LINE_MAX, 0);
+    return out;
+}
+
+/* Handlers choose the reasons of reviews, so an argument may contain anything. */
+static const char *shell_quote(const char *text, char out[ARGUMENT_MAX])
+{
+    static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-";
+    char clean[ARGUMENT_MAX / 4], *to = out;
+
+    if (text[strspn(text, plain)] == '\0')
+        return text;
+    text_clean(clean, sizeof(clean), text, sizeof(clean), 0);
+    *to++ = '\'';
+    for (const char *c = clean; *c != '\0'; c++) {
+        if (*c == '\'')
+            to = stpcpy(to, "'\\'");
+        *to++ = *c;
+    }
+    memcpy(to, "'", 2);
+    return out;
+}
+
+const char *finding_command(const struct finding *finding, enum remedy remedy,
+                            char out[FINDING_LINE_MAX])
+{
+    const char *const arguments[] = {[NO_ARGUMENT] = "",
+                                     [SUBJECT] = finding->subject,
+                                     [CAUSE] = finding->cause,
+                                     [REASON] = finding->reason};
+    char quoted[ARGUMENT_MAX], time[TEXT_TIME_MAX];
+    bool since =
+        commands[remedy].argument == SUBJECT && finding_time(finding->remedy_since, time) != NULL;
+
+    if (remedy == REMEDY_NONE)
+        return NULL;
+    snprintf(out, FINDING_LINE_MAX, "%s%s%s%s%s", commands[remedy].words,
+             shell_quote(arguments[commands[remedy].argument], quoted), since ? " --since " : "",
+             since ? time : "", commands[remedy].suffix);
+    return out;
 }

@@ -1,7 +1,6 @@
-/* Loads the figures, then runs the rules. */
+/* Loads a site's figures (health.sql, activity.sql), then runs the rules of rules.h on them. */
 #include "rules.h"
 
-#include "admin/forwards.h"
 #include "admin/schema.h"
 #include "admin/view.h"
 #include "common/clock.h"
@@ -9,8 +8,9 @@
 
 enum { NAMES_MAX = 1 << 20 };
 
-extern const char api_versions_sql[], endpoint_activity_sql[], endpoint_traffic_sql[],
-    queue_stats_sql[], responder_status_sql[];
+extern const char health_session_sql[], health_queues_sql[], health_real_messages_sql[],
+    health_api_versions_sql[], health_responders_sql[], health_event_types_sql[],
+    health_traffic_sql[], activity_sql[];
 
 void health_init(struct health *health)
 {
@@ -30,37 +30,20 @@ void health_init(struct health *health)
     };
 }
 
-/* Also turns JIT off: after large estimates, compiling takes longer than the queries. */
-static const char session_sql[] =
-    "SELECT extract(epoch FROM now())::bigint, current_database(),\n"
-    "       has_table_privilege(to_regclass('webhook_answers'), 'SELECT')\n"
-    "       AND has_table_privilege(to_regclass('webhook_responders'), 'SELECT'),\n"
-    "       has_table_privilege(to_regclass('webhook_reconciled'), 'SELECT'),\n"
-    "       has_column_privilege('webhook_inbox', 'payload', 'SELECT'),\n"
-    "       has_column_privilege('webhook_inbox', 'livemode', 'SELECT'),\n"
-    "       has_table_privilege(to_regclass('webhook_handlers'), 'SELECT'),\n"
-    "       has_column_privilege('outbox', 'id', 'SELECT'),\n"
-    "       has_table_privilege(to_regclass('hookonce_durations'), 'SELECT'),\n"
-    "       set_config('jit', 'off', true)";
-
 static enum status load_session(struct health *h, struct db *db)
 {
-    bool *const flags[] = {&h->readable.responses, &h->readable.signals,  &h->readable.payloads,
-                           &h->readable.livemode,  &h->readable.handlers, &h->readable.message_ids,
-                           &h->readable.durations};
     struct db_rows *rows;
-    enum status status = health_query(h, db, session_sql, NULL, &rows);
+    enum status status = health_query(h, db, health_session_sql, NULL, &rows);
 
     if (status != ST_OK)
         return status;
     h->now = db_number(rows, 0, 0);
     h->database = db_value(rows, 0, 1);
-    for (int i = 0; i < (int)ARRAY_LEN(flags); i++)
-        *flags[i] = db_true(rows, 0, 2 + i);
+    h->readable.payloads = db_true(rows, 0, 2);
     return ST_OK;
 }
 
-/* columns ends with NULL. */
+/* Stores the numbers of a one-row result through the pointers in columns, which ends with NULL. */
 static enum status load_numbers(struct health *h, struct db *db, const char *sql,
                                 int64_t *const *columns)
 {
@@ -71,15 +54,6 @@ static enum status load_numbers(struct health *h, struct db *db, const char *sql
         *columns[i] = db_number(rows, 0, i);
     return status;
 }
-
-static const char judged_messages_sql[] =
-    "SELECT * FROM\n"
-    "  (SELECT count(*) FILTER (WHERE " MESSAGE_DEAD "),\n"
-    "          extract(epoch FROM now() - min(created_at) FILTER (WHERE " MESSAGE_SCHEDULED
-    "))::bigint\n"
-    "     FROM outbox WHERE published_at IS NULL AND " MESSAGE_JUDGED
-    ") AS unsent (dead, seconds),\n"
-    "  (SELECT count(*) FROM outbox WHERE " MESSAGE_UNROUTED " AND NOT test) AS unrouted";
 
 static enum status load_queues(struct health *h, struct db *db)
 {
@@ -104,13 +78,14 @@ static enum status load_queues(struct health *h, struct db *db)
                                 &q->dispatchers,
                                 NULL};
     int64_t *const versions[] = {&q->other_versions, NULL};
-    int64_t *const judged[] = {&q->judged.dead, &q->judged.seconds, &q->judged.unrouted, NULL};
-    enum status status = load_numbers(h, db, queue_stats_sql, columns);
+    int64_t *const real[] = {&q->real.dead, &q->real.seconds, &q->real.unrouted, NULL};
+    enum status status = load_numbers(h, db, health_queues_sql, columns);
 
     if (status == ST_OK)
-        status = load_numbers(h, db, judged_messages_sql, judged);
-    return status == ST_OK && h->readable.payloads ? load_numbers(h, db, api_versions_sql, versions)
-                                                   : status;
+        status = load_numbers(h, db, health_real_messages_sql, real);
+    return status == ST_OK && h->readable.payloads
+               ? load_numbers(h, db, health_api_versions_sql, versions)
+               : status;
 }
 
 static enum status load_sinks(struct health *h, struct db *db)
@@ -123,7 +98,9 @@ static enum status load_sinks(struct health *h, struct db *db)
         return status;
     status = sinks_backlog(db, h->conf, h->sinks);
     h->sink_count = h->conf->sink_count;
-    h->queues.unsent_seconds = 0; /* a message that matches no sink is not late */
+    /* With a configuration, a message is late only if it waits for a sink that no pause holds up.
+     */
+    h->queues.unsent_seconds = 0;
     for (int i = 0; i < h->sink_count; i++) {
         const struct conf_endpoint *source = h->conf->sinks[i].forwarded;
 
@@ -142,26 +119,25 @@ static enum status load_responses(struct health *h, struct db *db)
     struct buf names;
     enum status status;
 
-    if (!h->readable.responses)
-        return ST_OK;
     buf_init(&names, NAMES_MAX);
     for (int i = 0; h->conf != NULL && i < h->conf->count; i++)
         buf_format(&names, "%s%s", i > 0 ? " " : "", h->conf->endpoints[i].name);
     db_text(&params, names.data);
     status = buf_status(&names, ST_NOMEM);
     if (status == ST_OK)
-        status = health_query(h, db, endpoint_activity_sql, &params, &h->endpoints);
+        status = health_query(h, db, activity_sql, &params, &h->endpoints);
     buf_release(&names);
-    return status == ST_OK ? load_numbers(h, db, responder_status_sql, responders) : status;
+    return status == ST_OK ? load_numbers(h, db, health_responders_sql, responders) : status;
 }
 
 /* Runs in one snapshot, so that figures and findings agree. A rule may depend on earlier ones. */
 static enum status run_steps(struct health *h, struct db *db)
 {
     static enum status (*const steps[])(struct health *, struct db *) = {
-        load_session,       load_queues,      load_sinks,           load_responses,
-        judge_installation, judge_deliveries, judge_causes,         judge_forwarding,
-        judge_pauses,       judge_queues,     judge_response_times, judge_daemons,
+        load_session,     load_queues,           load_sinks,
+        load_responses,   evaluate_installation, evaluate_deliveries,
+        evaluate_causes,  evaluate_queues,       evaluate_response_times,
+        evaluate_daemons,
     };
     static const struct db_limits limits = {.statement_ms = 60000, .trial = true};
     enum status status = db_begin(db, &limits);
@@ -196,8 +172,8 @@ void health_fail(struct health *health, const struct conf *conf, enum status fai
     health->conf = conf;
     health->failure = failure;
     spool_health_local(conf, &health->spools);
-    judge_failure(health, error);
-    judge_host(health);
+    evaluate_failure(health, error);
+    evaluate_host(health);
 }
 
 void health_release(struct health *health)
@@ -213,14 +189,9 @@ void health_release(struct health *health)
     findings_release(&health->findings);
 }
 
-static const char event_types_sql[] = "SELECT event_type, count(*), sum(deliveries - 1)\n"
-                                      "  FROM webhook_inbox\n"
-                                      " WHERE received_at > now() - interval '1 hour'\n"
-                                      " GROUP BY event_type ORDER BY 2 DESC, 1 LIMIT 20";
-
 enum status health_event_types(struct db *db, struct db_rows **rows)
 {
-    return view_query(db, event_types_sql, NULL, rows);
+    return view_query(db, health_event_types_sql, NULL, rows);
 }
 
 enum status health_traffic(struct db *db, const char *endpoint, struct db_rows **rows)
@@ -229,6 +200,5 @@ enum status health_traffic(struct db *db, const char *endpoint, struct db_rows *
     enum status status = view_begin(db);
 
     db_text(&params, endpoint);
-    return db_end(db, status == ST_OK ? forwards_query(db, endpoint_traffic_sql, &params, rows)
-                                      : status);
+    return db_end(db, status == ST_OK ? db_query(db, health_traffic_sql, &params, rows) : status);
 }

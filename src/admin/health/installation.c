@@ -1,18 +1,21 @@
-/* Findings about the configuration, the spool, the database and the responders. */
+/* Findings about the installation: the configuration, the alerts, the spool, the database, the
+ * handlers, and the processes that should be running. */
 #include "rules.h"
 
+#include "admin/alert_state.h"
 #include "common/audience.h"
+#include "common/clock.h"
 #include "conf/tenant.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 enum {
-    OLDEST_SCHEMA = 6, /* deliveries fail on an older one */
-    NAMED_HANDLERS_SCHEMA = 7,
+    RESTART_SECONDS = 15,        /* a process that is absent for less may be restarting */
+    ALERTS_STALE_SECONDS = 4500, /* some hosts run cron jobs only hourly */
 };
 
-extern const char handlers_missing_sql[];
+extern const char installation_missing_handlers_sql[], installation_daemons_sql[];
 
 /* Returns advice for a failed connection, by SQLSTATE or by status; NULL if there is none. */
 static const char *connection_advice(enum status failure, const char *error)
@@ -53,7 +56,7 @@ static void add_critical(struct health *h, enum finding_code code, const char *s
     findings_add(&h->findings, &f, "%s", detail);
 }
 
-void judge_failure(struct health *h, const char *error)
+void evaluate_failure(struct health *h, const char *error)
 {
     struct finding f = {.severity = SEVERITY_CRITICAL, .subject = "database"};
 
@@ -68,7 +71,7 @@ void judge_failure(struct health *h, const char *error)
                  error);
 }
 
-static void judge_tenants(struct health *h, const struct conf_endpoint *section)
+static void evaluate_tenants(struct health *h, const struct conf_endpoint *section)
 {
     struct tenant_survey survey;
 
@@ -77,7 +80,7 @@ static void judge_tenants(struct health *h, const struct conf_endpoint *section)
         add_critical(h, FINDING_SECRET_FILE, section->name, survey.error);
 }
 
-static void judge_config(struct health *h, const struct conf *conf)
+static void evaluate_config(struct health *h, const struct conf *conf)
 {
     char error[CONF_ERROR_MAX];
 
@@ -91,7 +94,7 @@ static void judge_config(struct health *h, const struct conf *conf)
         else if (!conf_endpoint_files_ok(e, error))
             add_critical(h, FINDING_SECRET_FILE, e->name, error);
         else if (e->has_tenants)
-            judge_tenants(h, e);
+            evaluate_tenants(h, e);
     }
     for (const struct conf_sink *s = conf->sinks; s < conf->sinks + conf->sink_count; s++) {
         if (s->wrong != NULL)
@@ -101,7 +104,47 @@ static void judge_config(struct health *h, const struct conf *conf)
     }
 }
 
-static void judge_spool(struct health *h, const struct spool_state *state)
+static void evaluate_channel(struct health *h, const char *name, const struct alert_channel *c)
+{
+    const struct finding f = {.code = FINDING_ALERTS_FAILING,
+                              .severity = SEVERITY_WARNING,
+                              .subject = name,
+                              .since = c->failing_since,
+                              .latest = c->failed_at};
+
+    if (c->failing_since != 0)
+        findings_add(&h->findings, &f, "the alert channel fails: %s", c->error);
+}
+
+static void evaluate_schedule(struct health *h, int64_t ran_at)
+{
+    const struct finding f = {.code = FINDING_ALERTS_STALE,
+                              .severity = SEVERITY_WARNING,
+                              .subject = "alerts",
+                              .since = ran_at};
+    int64_t seconds = clock_wall() - ran_at;
+    char age[TEXT_AGE_MAX];
+
+    if (ran_at != 0 && seconds >= ALERTS_STALE_SECONDS)
+        findings_add(&h->findings, &f, "the last run was %s ago", text_age(seconds, age));
+}
+
+/* A missing or unreadable state is no finding: another host or user may send the alerts. */
+static void evaluate_alerts(struct health *h)
+{
+    struct alert_state state;
+
+    if (h->conf == NULL)
+        return;
+    if (alert_state_load(h->conf, &state) == ST_NOMEM)
+        h->findings.starved = true;
+    for (int i = 0; i < h->conf->alerts.count; i++)
+        evaluate_channel(h, h->conf->alerts.channels[i].name, &state.channels[i]);
+    evaluate_schedule(h, state.ran_at);
+    alert_state_release(&state);
+}
+
+static void evaluate_spool(struct health *h, const struct spool_state *state)
 {
     const struct spool_usage *usage = &state->usage;
     struct finding f = {.subject = "spool", .count = usage->files + usage->bad};
@@ -122,15 +165,15 @@ static void judge_spool(struct health *h, const struct spool_state *state)
         findings_add(&h->findings, &f, "%s", spool_state_summary(state, summary));
 }
 
-void judge_host(struct health *h)
+void evaluate_host(struct health *h)
 {
     struct spool_state state;
 
     if (h->conf != NULL)
-        judge_config(h, h->conf);
-    judge_alerts(h);
+        evaluate_config(h, h->conf);
+    evaluate_alerts(h);
     for (int n = 0; spool_health_at(&h->spools, n, &state); n++)
-        judge_spool(h, &state);
+        evaluate_spool(h, &state);
 }
 
 static bool uses_provider(const struct conf *conf, const char *provider)
@@ -142,7 +185,8 @@ static bool uses_provider(const struct conf *conf, const char *provider)
     return false;
 }
 
-static void judge_handlers(struct health *h, struct finding *f, const struct db_rows *rows, int row)
+static void classify_handlers(struct health *h, struct finding *f, const struct db_rows *rows,
+                              int row)
 {
     const char *provider = f->subject;
 
@@ -154,19 +198,17 @@ static void judge_handlers(struct health *h, struct finding *f, const struct db_
                      db_value(rows, row, RULE_DETAIL));
 }
 
-enum status judge_installation(struct health *h, struct db *db)
+enum status evaluate_installation(struct health *h, struct db *db)
 {
-    const struct finding outdated = {.code = FINDING_SCHEMA_OUTDATED,
-                                     .subject = "database",
-                                     .severity = h->tables < OLDEST_SCHEMA ? SEVERITY_CRITICAL
-                                                                           : SEVERITY_WARNING};
+    const struct finding outdated = {
+        .code = FINDING_SCHEMA_OUTDATED, .subject = "database", .severity = SEVERITY_WARNING};
     const struct finding down = {.code = FINDING_RESPONDER_DOWN,
                                  .subject = "inbox",
                                  .severity = SEVERITY_CRITICAL,
                                  .since = h->now - h->gone_seconds};
     char age[TEXT_AGE_MAX];
 
-    judge_host(h);
+    evaluate_host(h);
     if (h->tables > 0 && h->tables < h->needed)
         findings_add(&h->findings, &outdated,
                      "the schema version is %" PRId64 ", %" PRId64 " is required%s", h->tables,
@@ -174,7 +216,31 @@ enum status judge_installation(struct health *h, struct db *db)
     if (h->gone_seconds >= RESTART_SECONDS)
         findings_add(&h->findings, &down, "no responder has run for %s",
                      text_age(h->gone_seconds, age));
-    if (!h->readable.handlers || h->tables < NAMED_HANDLERS_SCHEMA)
+    return rule_run(h, db, installation_missing_handlers_sql, NULL, classify_handlers);
+}
+
+static void classify_daemon(struct health *h, struct finding *f, const struct db_rows *rows UNUSED,
+                            int row UNUSED)
+{
+    bool worker = strcmp(f->subject, "receipts") == 0;
+    int64_t absent = h->now - f->latest;
+
+    if (worker ? h->queues.workers > 0 : h->queues.dispatchers > 0 || h->sink_count == 0)
+        return;
+    f->code = worker ? FINDING_WORKER_DOWN : FINDING_DISPATCHER_DOWN;
+    f->subject = worker ? "inbox" : "outbox";
+    if (absent < RESTART_SECONDS && absent < h->thresholds.warn_age)
+        f->severity = SEVERITY_OK;
+    findings_add(&h->findings, f, "%s",
+                 worker ? "no worker is running, so queued events and retries wait"
+                        : "no dispatcher is running, so messages and forwards wait");
+}
+
+/* Reports a stopped worker or dispatcher before any work is overdue, but only for a site with
+ * [alerts]. Other sites rely on status --check being OK while they are idle and run no worker. */
+enum status evaluate_daemons(struct health *h, struct db *db)
+{
+    if (h->conf == NULL || h->conf->alerts.line == 0)
         return ST_OK;
-    return rule_run(h, db, handlers_missing_sql, NULL, judge_handlers);
+    return rule_run(h, db, installation_daemons_sql, NULL, classify_daemon);
 }

@@ -1,6 +1,5 @@
 #include "admin/metrics.h"
 
-#include "admin/receipts.h"
 #include "admin/response_times.h"
 #include "admin/view.h"
 
@@ -9,55 +8,37 @@
 
 enum { LABELS_MAX = 3 };
 
-/* A metric and its statement, which answers with the value first, then the labels in order. */
+extern const char metrics_responses_sql[], metrics_receipts_sql[], metrics_reviews_sql[],
+    metrics_table_sizes_sql[], metrics_durations_sql[];
+
+/* A metric and its query, which returns the value first, then the labels in order. */
 struct family {
     const char *name, *type, *help;
     const char *labels[LABELS_MAX + 1];
-    bool of_responses; /* needs webhook_answers */
     const char *sql;
 };
 
-/* Every endpoint has every state, so that a line in a graph falls to 0 and does not break off. */
 static const struct family families[] = {
     {"hookonce_answers_total",
      "counter",
      "Responses to deliveries, by HTTP status and reason.",
      {"endpoint", "status", "reason"},
-     true,
-     "SELECT sum(answers), split_part(endpoint, '/', 1), status, reason FROM webhook_answers\n"
-     " GROUP BY 2, 3, 4 ORDER BY 2, 3, 4"},
+     metrics_responses_sql},
     {"hookonce_receipts",
      "gauge",
      "Unprocessed receipts.",
      {"endpoint", "state"},
-     false,
-     RECEIPT_PLACES
-     ", undone AS (\n"
-     "  SELECT split_part(endpoint, '/', 1) AS endpoint,\n"
-     "         " RECEIPT_STATE " AS state, count(*) AS n\n"
-     "    FROM webhook_inbox WHERE processed_at IS NULL GROUP BY 1, 2\n"
-     ")\n"
-     "SELECT coalesce(max(n), 0), endpoint, state\n"
-     "  FROM (SELECT DISTINCT split_part(endpoint, '/', 1) FROM places) AS sections (endpoint) CROSS JOIN\n"
-     "       unnest('{waiting,working,failing,resting,paused}'::text[]) AS state\n"
-     "       LEFT JOIN undone USING (endpoint, state)\n"
-     " GROUP BY 2, 3 ORDER BY 2, 3"},
+     metrics_receipts_sql},
     {"hookonce_reviews",
      "gauge",
      "Items awaiting manual review.",
      {"endpoint", "reason"},
-     false,
-     "SELECT count(*) FILTER (WHERE resolved_at IS NULL), split_part(endpoint, '/', 1), reason\n"
-     "  FROM webhook_reviews GROUP BY 2, 3 ORDER BY 2, 3"},
+     metrics_reviews_sql},
     {"hookonce_table_bytes",
      "gauge",
      "Size of a table with its indexes.",
      {"table"},
-     false,
-     "SELECT pg_total_relation_size(to_regclass(name)), name\n"
-     "  FROM unnest('{hookonce_actions,hookonce_history,hookonce_index,invoices,ledger_entries,\n"
-     "                outbox,webhook_answers,webhook_inbox,webhook_reviews}'::text[]) AS name\n"
-     " WHERE to_regclass(name) IS NOT NULL"},
+     metrics_table_sizes_sql},
 };
 
 static void add_head(struct buf *out, const char *name, const char *type, const char *help)
@@ -145,8 +126,8 @@ static void add_programs(struct buf *out, const struct queue_stats *s, const str
     }
 }
 
-/* Adds a metric of all endpoints whose last event is known. An endpoint that the configuration
- * lacks is not silent. */
+/* Adds a series for each endpoint whose last event is known. An endpoint that was removed from the
+ * configuration is never reported as silent. */
 static void add_endpoints(struct buf *out, const struct health *health, const char *name,
                           const char *help, int column)
 {
@@ -169,7 +150,7 @@ static void add_endpoints(struct buf *out, const struct health *health, const ch
 
 #define HISTOGRAM "hookonce_response_duration_seconds"
 
-/* Adds a series up to its last label. */
+/* Adds a series' name and endpoint label, and leaves the braces open. */
 static void begin_series(struct buf *out, const char *name, const char *endpoint)
 {
     buf_text(out, name);
@@ -204,17 +185,11 @@ static bool has_endpoint(const struct db_rows *rows, const char *name)
     return false;
 }
 
-static const char histograms_sql[] =
-    "SELECT endpoint, string_agg(bucket_ms || ' ' || responses, ' '), round(sum(ms) / 1000, 3)\n"
-    "  FROM (SELECT endpoint, bucket_ms, sum(responses) AS responses, sum(total_ms) AS ms\n"
-    "          FROM hookonce_durations GROUP BY 1, 2) AS buckets\n"
-    " GROUP BY 1 ORDER BY 1";
-
 /* A configured endpoint starts at 0, so that rate() sees its first deliveries. */
 static enum status add_histograms(struct db *db, const struct conf *conf, struct buf *out)
 {
     struct db_rows *rows;
-    enum status status = view_query(db, histograms_sql, NULL, &rows);
+    enum status status = view_query(db, metrics_durations_sql, NULL, &rows);
 
     if (status != ST_OK)
         return status;
@@ -288,7 +263,8 @@ static bool same_series(const struct finding *a, const struct finding *b)
     return a->code == b->code && a->severity == b->severity && strcmp(a->subject, b->subject) == 0;
 }
 
-/* Adds the series of f, if f is its first finding. */
+/* Findings with the same code, severity and subject share a series, whose value is their number.
+ * Only the first of them adds it. */
 static void add_finding(struct buf *out, const struct findings *list, const struct finding *f)
 {
     int count = 0;
@@ -320,11 +296,9 @@ static enum status add_figures(struct db *db, const struct health *health, struc
 {
     enum status status = ST_OK;
 
-    for (size_t i = 0; i < ARRAY_LEN(families) && status == ST_OK; i++) {
-        if (!families[i].of_responses || health->readable.responses)
-            status = add_family(db, &families[i], out);
-    }
-    if (status == ST_OK && health->readable.durations)
+    for (size_t i = 0; i < ARRAY_LEN(families) && status == ST_OK; i++)
+        status = add_family(db, &families[i], out);
+    if (status == ST_OK)
         status = add_histograms(db, health->conf, out);
     add_timeouts(out, health->conf);
     add_numbers(out, &health->queues, health);

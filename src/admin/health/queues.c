@@ -1,10 +1,115 @@
-/* Findings about work that waits: for a worker, a sink or a person. */
+/* Findings about work that waits: events for a worker or the end of a pause, messages and forwards
+ * for a sink, and reviews for a person. */
 #include "rules.h"
 
 #include <inttypes.h>
 #include <string.h>
 
-extern const char reviews_open_sql[];
+extern const char queues_unsent_forwards_sql[], queues_missing_forward_sql[],
+    queues_unpaused_age_sql[], queues_open_reviews_sql[];
+
+/* Tells whether the configuration has stopped forwarding from the endpoint, which may be NULL, to
+ * the sink. No dispatcher sends such a forward. */
+static bool is_orphan(const struct conf_endpoint *endpoint, const char *sink)
+{
+    if (endpoint != NULL && endpoint->wrong != NULL)
+        return false; /* the broken section has a finding of its own */
+    for (int i = 0; endpoint != NULL && i < endpoint->forwards.count; i++) {
+        if (strcmp(endpoint->forwards.sinks[i]->name, sink) == 0)
+            return false;
+    }
+    return true;
+}
+
+static void classify_unsent(struct health *h, struct finding *f, const struct db_rows *rows,
+                            int row)
+{
+    const char *endpoint = db_value(rows, row, RULE_DETAIL);
+
+    if (h->conf == NULL) { /* a forward needs a dispatcher, even if none has ever run */
+        if (h->queues.unsent_seconds == 0)
+            h->queues.unsent_seconds = h->queues.real.seconds;
+    } else if (endpoint != NULL && is_orphan(conf_endpoint(h->conf, endpoint), f->subject)) {
+        f->code = FINDING_FORWARDS_ORPHANED;
+        f->severity = severity_of(h->now - f->since, INT64_MIN, h->thresholds.crit_age);
+        f->alternative = REMEDY_SINK_SKIP;
+        findings_add(&h->findings, f, "endpoint %s no longer forwards to this sink", endpoint);
+    }
+}
+
+static void classify_missing(struct health *h, struct finding *f, const struct db_rows *rows,
+                             int row)
+{
+    f->code = FINDING_FORWARD_MISSING;
+    f->remedy_since = f->since;
+    findings_add(&h->findings, f,
+                 "event_type names events of endpoint %s, which lacks forward = %s",
+                 db_value(rows, row, RULE_DETAIL), f->subject);
+}
+
+/* Looks for a sink that filters by event type as if it got forwards, but that no endpoint names. */
+static enum status evaluate_sink(struct health *h, struct db *db, const struct conf_sink *sink)
+{
+    struct db_params params = {0};
+    struct buf patterns;
+    enum status status;
+
+    if (sink->wrong != NULL || sink->forwarded != NULL || sink->event_types.count == 0 ||
+        sink->aggregate_types.count > 0)
+        return ST_OK;
+    buf_init(&patterns, INT32_MAX);
+    for (int i = 0; i < sink->event_types.count; i++)
+        buf_format(&patterns, "%s\n", sink->event_types.of[i]);
+    db_text(&params, sink->name);
+    db_text(&params, patterns.data);
+    status = buf_failed(&patterns)
+                 ? ST_NOMEM
+                 : rule_run(h, db, queues_missing_forward_sql, &params, classify_missing);
+    buf_release(&patterns);
+    return status;
+}
+
+static enum status evaluate_forwarding(struct health *h, struct db *db)
+{
+    enum status status = rule_run(h, db, queues_unsent_forwards_sql, NULL, classify_unsent);
+
+    for (int i = 0; status == ST_OK && i < h->sink_count; i++)
+        status = evaluate_sink(h, db, &h->conf->sinks[i]);
+    return status;
+}
+
+/* A pause is deliberate, so it never becomes critical. */
+static void evaluate_pause(struct health *h, int row)
+{
+    const char *note = db_value(h->pauses, row, PAUSED_NOTE);
+    const struct finding f = {.code = FINDING_ENDPOINT_PAUSED,
+                              .severity = SEVERITY_WARNING,
+                              .subject = db_value(h->pauses, row, PAUSED_ENDPOINT),
+                              .since = db_number(h->pauses, row, PAUSED_SINCE),
+                              .count = db_number(h->pauses, row, PAUSED_HELD)};
+
+    h->queues.held += f.count;
+    findings_add(&h->findings, &f, "%spaused by %s%s%s",
+                 db_true(h->pauses, row, PAUSED_RESUMING) ? "a resume has not finished; " : "",
+                 db_value(h->pauses, row, PAUSED_BY), note != NULL ? ": " : "",
+                 note != NULL ? note : "");
+}
+
+/* Forwards that a pause holds are not late, so this also lowers unsent_seconds. */
+static enum status evaluate_pauses(struct health *h, struct db *db)
+{
+    int64_t seconds = 0;
+    enum status status;
+
+    if (h->pauses == NULL || db_rows_count(h->pauses) == 0)
+        return ST_OK;
+    for (int row = 0; row < db_rows_count(h->pauses); row++)
+        evaluate_pause(h, row);
+    status = db_count(db, queues_unpaused_age_sql, NULL, &seconds);
+    if (seconds < h->queues.unsent_seconds)
+        h->queues.unsent_seconds = seconds;
+    return status;
+}
 
 static const struct {
     const char *reason; /* NULL: any other */
@@ -16,7 +121,8 @@ static const struct {
     {NULL, FINDING_REVIEWS_OPEN, ""},
 };
 
-static void judge_reviews(struct health *h, struct finding *f, const struct db_rows *rows, int row)
+static void classify_reviews(struct health *h, struct finding *f, const struct db_rows *rows,
+                             int row)
 {
     size_t i = 0;
 
@@ -28,7 +134,7 @@ static void judge_reviews(struct health *h, struct finding *f, const struct db_r
     findings_add(&h->findings, f, "%s%s", f->reason, review_kinds[i].explanation);
 }
 
-static void judge_due_events(struct health *h)
+static void evaluate_due_events(struct health *h)
 {
     const struct queue_stats *q = &h->queues;
     const struct finding f = {.code = FINDING_EVENTS_OVERDUE,
@@ -42,14 +148,8 @@ static void judge_due_events(struct health *h)
                      q->workers == 0 ? "and no worker is running" : "although a worker is running");
 }
 
-bool sink_is_stopped(const struct health *h, const char *name)
-{
-    enum sink_state state = sink_holds_find(&h->holds, name).state;
-
-    return state == SINK_PAUSED || state == SINK_GONE;
-}
-
-/* Such a site has no use for its handlers' messages, like one without sinks. */
+/* Tells whether all sinks take only forwards. As on a site without sinks, the messages that
+ * handlers write are then expected to match no sink. */
 static bool only_forwards(const struct health *h)
 {
     for (int i = 0; i < h->sink_count; i++) {
@@ -69,28 +169,30 @@ static struct sink_backlog backlog_of(const struct health *h, const char *name)
     return (struct sink_backlog){.oldest_seconds = h->conf == NULL ? h->queues.unsent_seconds : 0};
 }
 
-/* A backlog's age may be that of a test message. */
+/* A backlog's oldest message may be a test, so its age counts only up to that of the oldest real
+ * message. */
 static enum severity severity_of_backlog(const struct health *h, int64_t seconds)
 {
-    int64_t oldest = h->queues.judged.seconds;
+    int64_t oldest = h->queues.real.seconds;
 
     return severity_of_age(h, seconds < oldest ? seconds : oldest);
 }
 
-static void judge_hold(struct health *h, const struct sink_hold *hold)
+static void evaluate_hold(struct health *h, const struct sink_hold *hold)
 {
     const struct sink_backlog backlog = backlog_of(h, hold->name);
     struct finding f = {.subject = hold->name, .since = hold->since, .count = backlog.waiting};
 
     f.code = hold->state == SINK_PAUSED ? FINDING_SINK_PAUSED : FINDING_SINK_GONE;
     f.severity = severity_of_backlog(h, backlog.oldest_seconds);
-    if (f.severity == SEVERITY_OK) /* a hold counts as one review */
+    if (f.severity == SEVERITY_OK) /* a stopped sink counts as one review */
         f.severity = severity_of_reviews(h);
     findings_add(&h->findings, &f, "the sink is %s%s%s", sink_state_name(hold->state),
                  hold->detail != NULL ? ": " : "", hold->detail != NULL ? hold->detail : "");
 }
 
-/* Late messages are only a symptom if a failing or stopped sink is reported as severely. */
+/* A failing or stopped sink explains why messages are late. They get no finding of their own if the
+ * sink's is at least as severe. */
 static bool delay_is_explained(const struct health *h, enum severity severity)
 {
     static const enum finding_code causes[] = {FINDING_MESSAGES_RETRYING, FINDING_SINK_PAUSED,
@@ -105,7 +207,7 @@ static bool delay_is_explained(const struct health *h, enum severity severity)
     return false;
 }
 
-static void judge_outbox(struct health *h)
+static void evaluate_outbox(struct health *h)
 {
     const struct queue_stats *q = &h->queues;
     const struct finding late = {.code = FINDING_MESSAGES_OVERDUE,
@@ -116,8 +218,8 @@ static void judge_outbox(struct health *h)
     const struct finding unrouted = {
         .code = FINDING_MESSAGES_UNROUTED,
         .subject = "outbox",
-        .count = q->judged.unrouted,
-        .severity = severity_of(q->judged.unrouted, h->thresholds.warn_ignored, INT64_MAX),
+        .count = q->real.unrouted,
+        .severity = severity_of(q->real.unrouted, h->thresholds.warn_ignored, INT64_MAX),
         .since = h->now - q->ignored_seconds};
 
     if (late.count > 0 && late.severity != SEVERITY_OK && !delay_is_explained(h, late.severity))
@@ -127,15 +229,21 @@ static void judge_outbox(struct health *h)
         findings_add(&h->findings, &unrouted, "messages that match no sink");
 }
 
-enum status judge_queues(struct health *h, struct db *db)
+enum status evaluate_queues(struct health *h, struct db *db)
 {
-    judge_due_events(h);
+    enum status status = evaluate_forwarding(h, db);
+
+    if (status == ST_OK)
+        status = evaluate_pauses(h, db);
+    if (status != ST_OK)
+        return status;
+    evaluate_due_events(h);
     for (int i = 0; i < h->holds.count; i++) {
         const struct sink_hold hold = sink_holds_at(&h->holds, i);
 
         if (sink_is_stopped(h, hold.name))
-            judge_hold(h, &hold);
+            evaluate_hold(h, &hold);
     }
-    judge_outbox(h);
-    return rule_run(h, db, reviews_open_sql, NULL, judge_reviews);
+    evaluate_outbox(h);
+    return rule_run(h, db, queues_open_reviews_sql, NULL, classify_reviews);
 }

@@ -5,10 +5,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+/* The columns of response_times_percentiles, and the last two of response_times_slow. */
 enum { ENDPOINT, RESPONSES, SLOW, P50, P95, P99, LONGEST, HISTOGRAM };
 enum { SLOW_AMONG = RULE_DETAIL, SLOW_LONGEST };
 
-extern const char response_percentiles_sql[], responses_slow_sql[];
+extern const char response_times_percentiles_sql[], response_times_slow_sql[];
 
 const char *response_time_text(int64_t ms, char out[TEXT_AGE_MAX])
 {
@@ -50,7 +51,7 @@ bool response_times_at(const struct health *health, int n, struct response_times
 }
 
 /* Never critical: a delivery that does time out is reported as failed. */
-static void judge_slow(struct health *h, struct finding *f, const struct db_rows *rows, int row)
+static void classify_slow(struct health *h, struct finding *f, const struct db_rows *rows, int row)
 {
     const struct conf_endpoint *e = health_endpoint(h, f->subject);
     char longest[TEXT_AGE_MAX], timeout[TEXT_AGE_MAX];
@@ -66,12 +67,10 @@ static void judge_slow(struct health *h, struct finding *f, const struct db_rows
                      e != NULL ? response_time_text(e->patience_ms, timeout) : "");
 }
 
-enum status judge_response_times(struct health *h, struct db *db)
+enum status evaluate_response_times(struct health *h, struct db *db)
 {
-    enum status status;
+    enum status status =
+        health_query(h, db, response_times_percentiles_sql, NULL, &h->response_times);
 
-    if (!h->readable.durations)
-        return ST_OK;
-    status = health_query(h, db, response_percentiles_sql, NULL, &h->response_times);
-    return status == ST_OK ? rule_run(h, db, responses_slow_sql, NULL, judge_slow) : status;
+    return status == ST_OK ? rule_run(h, db, response_times_slow_sql, NULL, classify_slow) : status;
 }

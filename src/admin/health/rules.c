@@ -2,39 +2,28 @@
 
 enum { SQL_MAX = 65536 };
 
-extern const char signals_fallback_sql[];
-
 enum status health_query(struct health *h, struct db *db, const char *sql,
                          const struct db_params *params, struct db_rows **rows)
 {
-    struct buf statement;
     enum status status;
 
     if (h->result_count == HEALTH_RESULTS_MAX)
         return ST_INTERNAL;
-    buf_init(&statement, SQL_MAX);
-    if (h->readable.signals)
-        buf_text(&statement, sql);
-    else
-        buf_format(&statement, "%s, LATERAL (%s) AS statement", signals_fallback_sql, sql);
-    status = buf_status(&statement, ST_INTERNAL);
-    if (status == ST_OK)
-        status = db_query(db, statement.data, params, rows);
+    status = db_query(db, sql, params, rows);
     if (status == ST_OK)
         h->results[h->result_count++] = *rows;
-    buf_release(&statement);
     return status;
 }
 
-enum status
-rule_run(struct health *h, struct db *db, const char *sql, const struct db_params *params,
-         void (*judge)(struct health *h, struct finding *f, const struct db_rows *rows, int row))
+enum status rule_run(struct health *h, struct db *db, const char *sql,
+                     const struct db_params *params, rule_classify *classify)
 {
     struct db_rows *rows = NULL;
     enum status status = health_query(h, db, sql, params, &rows);
-    int most = h->findings.count + FINDINGS_PER_RULE; /* a rule may have a row for each tenant */
+    /* A query may return a row for each of many tenants. */
+    int limit = h->findings.count + FINDINGS_PER_RULE;
 
-    for (int row = 0; status == ST_OK && row < db_rows_count(rows) && h->findings.count < most;
+    for (int row = 0; status == ST_OK && row < db_rows_count(rows) && h->findings.count < limit;
          row++) {
         struct finding f = {.severity = SEVERITY_WARNING,
                             .subject = db_value(rows, row, RULE_SUBJECT),
@@ -42,10 +31,26 @@ rule_run(struct health *h, struct db *db, const char *sql, const struct db_param
                             .latest = db_number(rows, row, RULE_LATEST),
                             .count = db_number(rows, row, RULE_COUNT)};
 
-        judge(h, &f, rows, row);
+        classify(h, &f, rows, row);
     }
-    if (status == ST_OK && (db_rows_count(rows) == FINDINGS_PER_RULE || h->findings.count >= most))
+    if (status == ST_OK && (db_rows_count(rows) == FINDINGS_PER_RULE || h->findings.count >= limit))
         h->findings.truncated = true;
+    return status;
+}
+
+enum status rule_run_parts(struct health *h, struct db *db, const char *first, const char *second,
+                           const struct db_params *params, rule_classify *classify)
+{
+    struct buf sql;
+    enum status status;
+
+    buf_init(&sql, SQL_MAX);
+    buf_text(&sql, first);
+    buf_text(&sql, second);
+    status = buf_status(&sql, ST_INTERNAL);
+    if (status == ST_OK)
+        status = rule_run(h, db, sql.data, params, classify);
+    buf_release(&sql);
     return status;
 }
 
@@ -68,12 +73,20 @@ enum severity severity_of_age(const struct health *h, int64_t seconds)
     return severity_of(seconds, h->thresholds.warn_age, h->thresholds.crit_age);
 }
 
+/* A dead letter usually has a review too, so the total is the larger number, not the sum. */
 enum severity severity_of_reviews(const struct health *h)
 {
     int64_t dead = h->queues.dead + h->queues.outbox_dead;
-    int64_t tests = h->queues.test_dead + h->queues.outbox_dead - h->queues.judged.dead;
+    int64_t tests = h->queues.test_dead + h->queues.outbox_dead - h->queues.real.dead;
     int64_t count = (dead > h->queues.reviews ? dead : h->queues.reviews) - tests;
 
     return severity_of(count > 0 ? count : 1, h->thresholds.warn_reviews,
                        h->thresholds.crit_reviews);
+}
+
+bool sink_is_stopped(const struct health *h, const char *name)
+{
+    enum sink_state state = sink_holds_find(&h->holds, name).state;
+
+    return state == SINK_PAUSED || state == SINK_GONE;
 }

@@ -1,5 +1,8 @@
--- The privileges that the session lacks. $1: a line KIND|OBJECT|ACTION|COLUMNS for each.
--- The list is cut short, so that the remedy fits after it.
+-- name: privileges_missing
+-- The privileges that the session lacks, as a list, and the role's name; no row if it has all. The list
+-- ends after 20 entries, so that the remedy still fits into the message. An object that only a later
+-- migration creates yields NULL, and is not listed.
+-- $1: a line KIND|OBJECT|ACTION|COLUMNS for each required privilege.
 WITH wanted (kind, object, action, columns, n) AS (
   SELECT field[1], field[2], field[3], string_to_array(nullif(field[4], ''), ', '), n
     FROM unnest(string_to_array($1, chr(10))) WITH ORDINALITY AS lines (line, n), string_to_array(line, '|') AS field

@@ -1,0 +1,144 @@
+-- The queries of deliveries.c. Each result begins with the columns RULE_* of rules.h.
+-- webhook_answers counts responses by hour, endpoint, status and reason. Its first_at is NULL in rows
+-- that older releases wrote.
+
+-- name: deliveries_successes
+-- The beginning of deliveries_failed and of deliveries_rejected: the 2xx responses of 30 days, and the
+-- time of the last one for each endpoint in "affected", which both define. RECURSIVE permits that
+-- forward reference.
+WITH RECURSIVE successes AS NOT MATERIALIZED (
+  SELECT * FROM webhook_answers WHERE hour > now() - interval '30 days' AND NOT test AND status < 300
+), last_success AS MATERIALIZED (
+  SELECT endpoint,
+         (SELECT max(last_at) FROM successes
+           WHERE endpoint = e.endpoint
+             AND hour = (SELECT max(hour) FROM successes WHERE endpoint = e.endpoint)) AS accepted_at
+    FROM affected AS e
+),
+
+-- name: deliveries_failed
+-- Deliveries that got a 5xx response and may still be missing, by section.
+errors AS (
+  SELECT endpoint, reason, last_error, answers, coalesce(first_at, hour) AS first_at, last_at
+    FROM webhook_answers
+   WHERE hour > now() - interval '30 days' AND NOT test AND endpoint <> '' AND status >= 500
+), affected AS (
+  SELECT DISTINCT endpoint FROM errors
+), identified AS (
+  -- Until this time, webhook_failures names the events behind the 5xx responses.
+  SELECT split_part(endpoint, '/', 1) AS endpoint, max(last_at) + interval '3 seconds' AS identified_at
+    FROM webhook_failures GROUP BY 1
+), failed AS (
+  -- A known event counts until it has a receipt or is skipped.
+  SELECT split_part(endpoint, '/', 1) AS endpoint, reason, last_error, deliveries, first_at, last_at,
+         event_id || coalesce(' of ' || substring(endpoint FROM '/(.*)'), '') AS event_id
+    FROM webhook_open_failures
+   UNION ALL
+  -- Any other response counts until its period is reconciled, or until it is an hour old and a later
+  -- delivery has succeeded.
+  SELECT endpoint, reason, last_error, answers, first_at, last_at, NULL
+    FROM errors
+         LEFT JOIN last_success USING (endpoint)
+         LEFT JOIN identified USING (endpoint)
+         LEFT JOIN webhook_reconciled USING (endpoint)
+   WHERE (last_at <= identified_at
+          OR covered_from <= first_at AND covered_until >= last_at
+          OR last_at < accepted_at AND last_at < now() - interval '1 hour') IS NOT TRUE
+)
+SELECT endpoint, extract(epoch FROM min(first_at))::bigint, extract(epoch FROM max(last_at))::bigint,
+       sum(deliveries),
+       concat((array_agg(concat_ws(': ', reason, last_error) ORDER BY last_at DESC))[1],
+              '; events: ' || array_to_string((array_agg(event_id ORDER BY first_at)
+                                               FILTER (WHERE event_id IS NOT NULL))[:3], ', '),
+              CASE WHEN count(event_id) > 3 THEN format(' and %s more', count(event_id) - 3) END)
+  FROM failed GROUP BY endpoint
+
+-- name: deliveries_rejected
+-- Anyone can cause a 4xx response, so this selects only those that probably went to the provider, by
+-- endpoint. Two more columns give the latest reason, and whether the deliveries were misrouted (404).
+-- $1: the least number of rejections that is reported.
+counted AS (
+  SELECT endpoint, hour, status, reason, last_error, answers, coalesce(first_at, last_at) AS first_at, last_at
+    FROM webhook_answers
+   WHERE hour > now() - interval '30 days' AND NOT test AND endpoint <> ''
+     AND status BETWEEN 400 AND 499 AND status <> 405
+), tenants AS (
+  -- Successes are not counted by tenant, so a tenant's last success must be read from its receipts.
+  -- That is slow, and is done only for the 20 tenants that were rejected last.
+  SELECT endpoint FROM counted WHERE strpos(endpoint, '/') > 0 AND last_at > now() - interval '3 days'
+   GROUP BY 1 HAVING sum(answers) >= $1 ORDER BY max(last_at) DESC LIMIT 20
+), errors AS (
+  SELECT * FROM counted WHERE strpos(endpoint, '/') = 0 OR endpoint IN (TABLE tenants)
+), affected AS (
+  SELECT endpoint FROM errors EXCEPT TABLE tenants
+), providers (name) AS (
+  -- The inbox's key begins with the provider. A loose index scan lists them all.
+  SELECT min(provider) FROM webhook_inbox
+   UNION ALL
+  SELECT (SELECT min(provider) FROM webhook_inbox WHERE provider > name) FROM providers WHERE name IS NOT NULL
+), accepted AS MATERIALIZED (
+  SELECT endpoint, accepted_at FROM last_success
+   UNION ALL
+  SELECT endpoint, (SELECT max(last_delivery_at) FROM webhook_inbox
+                     WHERE provider = ANY (ARRAY(TABLE providers)) AND endpoint = t.endpoint AND NOT test)
+    FROM tenants AS t
+), rejected AS (
+  -- Totals for three periods: since the last success (NULL), the last hour and the last day.
+  SELECT endpoint, status = 404 AS misrouted, period, accepted_at, min(first_at) AS first, max(last_at) AS last,
+         sum(answers) AS total, count(DISTINCT hour) AS hours,
+         sum(answers) FILTER (WHERE reason NOT IN ('signature_missing', 'length_required')) AS signed,
+         (array_agg(concat_ws(': ', reason, last_error) ORDER BY last_at DESC))[1] AS error,
+         (array_agg(reason ORDER BY last_at DESC))[1] AS reason
+    FROM errors JOIN accepted USING (endpoint), unnest('{NULL,1 hour,1 day}'::interval[]) AS period
+   WHERE last_at >= coalesce(now() - period, accepted_at, '-infinity')
+   GROUP BY 1, 2, 3, 4
+)
+SELECT DISTINCT ON (endpoint, misrouted)
+       endpoint, extract(epoch FROM first)::bigint, extract(epoch FROM last)::bigint, total, error, reason, misrouted
+  FROM rejected AS r,
+       LATERAL (SELECT total >= 0.2 * (total + coalesce(sum(answers), 0)) AS large_share,
+                       bool_or(coalesce(first_at, last_at) < r.last) AS interleaved
+                  FROM successes AS a
+                 WHERE a.endpoint = r.endpoint AND hour >= r.first - interval '1 hour' AND last_at >= r.first
+                   AND last_at >= least(accepted_at, now() - interval '1 day')) AS meanwhile
+ WHERE CASE
+         -- Some deliveries succeed, as when one of two secrets is wrong: the rejections must be a large
+         -- share, recent, and spread over the period.
+         WHEN period IS NOT NULL
+         THEN signed >= $1 AND large_share AND interleaved
+              AND last > now() - period / 4 AND last > first + period / 4
+         -- A misrouted delivery had a valid signature, so one is enough.
+         WHEN misrouted THEN true
+         WHEN signed >= $1 THEN large_share OR last > greatest(first, accepted_at) + interval '1 minute'
+         -- Unsigned requests count if no delivery has succeeded, or if they go on for hours.
+         ELSE total >= $1 AND accepted_at IS NULL OR total >= 3 * $1 AND hours >= $1
+       END
+ ORDER BY endpoint, misrouted, total DESC
+
+-- name: deliveries_filtered
+-- Events that an endpoint's livemode or account key excluded, and that no other endpoint applied,
+-- among the newest 5000 of 30 days. They suggest a wrong key if a test endpoint got a live event, or
+-- if an endpoint has excluded all of its events for a day or from the start.
+WITH newest AS (
+  SELECT provider, endpoint, event_id, received_at, livemode, last_error,
+         erased_at IS NULL AND purged_digest IS NULL AS has_payload,
+         (outcome = 'ignored' AND last_error IN ('not for this endpoint: livemode',
+                                                 'not for this endpoint: account')) IS TRUE AS filtered
+    FROM webhook_inbox
+   WHERE received_at > now() - interval '30 days' AND NOT test AND event_type <> 'hookonce.selftest'
+   ORDER BY received_at DESC LIMIT 5000
+), marked AS (
+  SELECT *, livemode AND last_error = 'not for this endpoint: livemode' AS live_at_test,
+         bool_and(filtered) OVER (PARTITION BY provider, event_id) AS unapplied,
+         max(received_at) FILTER (WHERE NOT filtered) OVER (PARTITION BY endpoint) AS applied_at
+    FROM newest WHERE EXISTS (SELECT FROM newest WHERE filtered)
+)
+SELECT endpoint, extract(epoch FROM min(received_at))::bigint, extract(epoch FROM max(received_at))::bigint,
+       count(*), max(last_error)
+  FROM marked
+ WHERE unapplied AND (live_at_test OR applied_at IS NULL OR received_at > applied_at)
+   -- An event without its payload cannot be retried, so nothing could clear its finding.
+   AND has_payload
+ GROUP BY endpoint, applied_at
+HAVING bool_or(live_at_test)
+    OR count(*) >= 3 AND (applied_at IS NULL OR max(received_at) > min(received_at) + interval '1 day')

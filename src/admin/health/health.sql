@@ -1,0 +1,127 @@
+-- The figures of a site. health.c runs these statements in one snapshot, and the monitoring role
+-- must be able to run all but health_api_versions.
+--
+-- available_at encodes a state. 'infinity' is a dead letter or, for a message without attempts, one
+-- that is blocked by an earlier message of its aggregate. A receipt that is due after the year 9000
+-- is held by a pause. A message with published_at = 'infinity' matches no sink.
+
+-- name: health_session
+-- The database's clock and name, and whether the role may read payloads. Also turns JIT off for the
+-- transaction: with large row estimates, compiling takes longer than the queries themselves.
+SELECT extract(epoch FROM now())::bigint,
+       current_database(),
+       has_column_privilege('webhook_inbox', 'payload', 'SELECT'),
+       set_config('jit', 'off', true)
+
+-- name: health_queues
+-- One row with the sizes and ages of the queues, in the order of load_queues in health.c.
+SELECT inbox.*, hour.*,
+       (SELECT count(*) FROM webhook_reviews WHERE resolved_at IS NULL),
+       unsent.*, unrouted.*, workers.*,
+       (SELECT running FROM webhook_worker_status WHERE queue = 'messages')
+  FROM (SELECT count(*) AS unprocessed,
+               count(*) FILTER (WHERE available_at = 'infinity') AS dead,
+               count(*) FILTER (WHERE available_at = 'infinity'
+                                  AND (test OR event_type = 'hookonce.selftest')) AS test_dead,
+               extract(epoch FROM now() - min(received_at) FILTER (WHERE available_at < '9000-01-01'))::bigint
+                 AS oldest_seconds,
+               count(*) FILTER (WHERE last_error IS NOT NULL AND attempts > 0
+                                  AND available_at < '9000-01-01') AS failing,
+               count(*) FILTER (WHERE due) AS due,
+               extract(epoch FROM now() - min(available_at) FILTER (WHERE due))::bigint AS due_seconds
+          FROM webhook_inbox,
+               LATERAL (SELECT available_at <= now() AND NOT test AND event_type <> 'hookonce.selftest') AS d (due)
+         WHERE processed_at IS NULL) AS inbox,
+
+       (SELECT count(*) AS events, sum(deliveries - 1) AS duplicates
+          FROM webhook_inbox
+         WHERE received_at > now() - interval '1 hour' AND event_type <> 'hookonce.selftest') AS hour,
+
+       -- A site need not run a dispatcher, so messages count as late only once one has taken a lease.
+       (SELECT count(*) AS waiting,
+               count(*) FILTER (WHERE available_at = 'infinity' AND attempts > 0) AS dead,
+               extract(epoch FROM now() - min(created_at) FILTER (
+                 WHERE available_at < 'infinity'
+                   AND (SELECT pg_sequence_last_value('outbox_lease_tokens') > 0)))::bigint AS seconds
+          FROM outbox WHERE published_at IS NULL) AS unsent,
+
+       (SELECT count(*), extract(epoch FROM now() - min(created_at))::bigint AS seconds
+          FROM outbox WHERE published_at = 'infinity') AS unrouted,
+
+       (SELECT running,
+               coalesce(CASE WHEN running > 0 THEN extract(epoch FROM now() - seen_at) END, -1)::bigint AS poll_seconds
+          FROM webhook_worker_status WHERE queue = 'receipts') AS workers
+
+-- name: health_real_messages
+-- The outbox without test traffic, which must not raise findings: the dead letters, the age of the
+-- oldest message that can be sent, and the messages that match no sink. Test messages do count while
+-- a real message is blocked, because one of them may be what blocks it.
+SELECT *
+  FROM (SELECT count(*) FILTER (WHERE available_at = 'infinity' AND attempts > 0) AS dead,
+               extract(epoch FROM now() - min(created_at) FILTER (WHERE available_at < 'infinity'))::bigint AS seconds
+          FROM outbox
+         WHERE published_at IS NULL
+           AND (NOT test OR EXISTS (SELECT FROM outbox
+                                     WHERE published_at IS NULL AND available_at = 'infinity' AND attempts = 0
+                                       AND NOT test))) AS unsent,
+       (SELECT count(*) FROM outbox WHERE published_at = 'infinity' AND NOT test) AS unrouted
+
+-- name: health_api_versions
+-- Counts the events whose API version is not the most common one of their endpoint, among the newest
+-- 1000 of the last hour.
+SELECT coalesce(sum(events - usual), 0)
+  FROM (SELECT sum(n) AS events, max(n) AS usual
+          FROM (SELECT endpoint, count(*) AS n
+                  FROM (SELECT endpoint, payload FROM webhook_inbox
+                         WHERE received_at > now() - interval '1 hour'
+                         ORDER BY received_at DESC LIMIT 1000) AS newest
+                 WHERE payload ? 'api_version'
+                 GROUP BY endpoint, payload ->> 'api_version') AS by_version
+         GROUP BY endpoint) AS by_endpoint
+
+-- name: health_responders
+-- The number of running responders, and the seconds since the last one exited; -1 means unknown.
+-- A killed process records no exit, so its last heartbeat counts as one. If any response was sent
+-- after that, deliveries are still accepted (by plain CGI, for example) and no exit is reported.
+SELECT CASE WHEN count(*) > 0 THEN count(*) FILTER (WHERE running) ELSE -1 END,
+       CASE WHEN NOT bool_or(running)
+             AND max(last) >= (SELECT coalesce(max(last_at), '-infinity') FROM webhook_answers
+                                WHERE hour = (SELECT max(hour) FROM webhook_answers))
+            THEN extract(epoch FROM now() - max(last))::bigint ELSE -1 END
+  FROM (SELECT coalesce(ended_at, seen_at) AS last,
+               ended_at IS NULL AND seen_at > now() - interval '150 seconds' AS running
+          FROM webhook_responders WHERE seen_at > now() - interval '7 days') AS responders
+
+-- name: health_event_types
+-- The 20 most frequent event types of the last hour, with their numbers of events and duplicates.
+SELECT event_type, count(*), sum(deliveries - 1)
+  FROM webhook_inbox
+ WHERE received_at > now() - interval '1 hour'
+ GROUP BY event_type ORDER BY 2 DESC, 1 LIMIT 20
+
+-- name: health_traffic
+-- A row for each endpoint that has a receipt from the last 48 hours, or an unprocessed one. The
+-- columns are TRAFFIC_* of health.h. Tenants are added up under their section.
+-- $1: a tenant that gets a row of its own, or NULL.
+WITH hours AS (
+  SELECT CASE WHEN endpoint = $1 THEN endpoint ELSE split_part(endpoint, '/', 1) END AS endpoint,
+         provider, ago, count(*) AS events, sum(deliveries - 1) AS repeats,
+         count(*) FILTER (WHERE processed_at IS NULL) AS unprocessed
+    FROM generate_series(0, 47) AS ago
+         JOIN webhook_inbox ON received_at > now() - (ago + 1) * interval '1 hour'
+                           AND received_at <= now() - ago * interval '1 hour'
+   GROUP BY 1, 2, 3
+), days AS (
+  SELECT endpoint, provider, sum(events) FILTER (WHERE ago < 24) AS events,
+         sum(repeats) FILTER (WHERE ago < 24) AS repeats,
+         string_agg(concat_ws(' ', ago, events, unprocessed), ',') AS bars
+    FROM hours GROUP BY 1, 2
+), backlog AS (
+  SELECT CASE WHEN endpoint = $1 THEN endpoint ELSE split_part(endpoint, '/', 1) END AS endpoint,
+         provider, count(*) FILTER (WHERE state <> 'resting') AS waiting,
+         count(*) FILTER (WHERE state = 'resting') AS dead
+    FROM hookonce_receipts WHERE processed_at IS NULL GROUP BY 1, 2
+)
+SELECT endpoint, provider, events, repeats, waiting, dead, bars
+  FROM days FULL JOIN backlog USING (endpoint, provider)
+ ORDER BY endpoint, provider

@@ -1,0 +1,27 @@
+-- The queries of installation.c. Each begins with the columns RULE_* of rules.h.
+
+-- name: installation_missing_handlers
+-- The bindings whose function was dropped, by provider. A renamed function is still found by its oid.
+-- Reads the catalog directly, because the monitoring role may use neither the function's schema nor
+-- webhook_renamed.
+WITH functions AS (
+  SELECT format('%I.%I(%s)', nspname, proname, array_to_string(proargtypes::regtype[], ',')) AS name,
+         d.oid || '/' || p.oid AS oids
+    FROM pg_proc AS p JOIN pg_namespace AS n ON n.oid = pronamespace, pg_database AS d
+   WHERE proargtypes[0] = 'jsonb'::regtype AND datname = current_database()
+)
+SELECT provider, 0, 0, 0, string_agg(event_type, ', ' ORDER BY event_type)
+  FROM webhook_handlers
+ WHERE NOT EXISTS (SELECT FROM functions WHERE name = handler OR oids = substring(known_as FROM '/(.*)'))
+ GROUP BY provider
+
+-- name: installation_daemons
+-- The queues whose latest heartbeat came from a daemon rather than from a cron job. The first time is
+-- that heartbeat, and the second is when the daemon's absence begins. A daemon that recorded no exit
+-- may be reconnecting after a database restart, so its absence begins no earlier than that restart.
+SELECT queue,
+       extract(epoch FROM seen_at)::bigint,
+       extract(epoch FROM greatest(seen_at, CASE WHEN alive_until > seen_at THEN pg_postmaster_start_time() END))::bigint,
+       0
+  FROM (SELECT DISTINCT ON (queue) * FROM webhook_workers ORDER BY queue, seen_at DESC) AS last
+ WHERE daemon

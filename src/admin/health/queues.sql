@@ -1,0 +1,58 @@
+-- The queries of queues.c. All but queues_unpaused_age begin with the columns RULE_* of rules.h.
+
+-- name: queues_unsent_forwards
+-- The unsent forwards, by sink and endpoint.
+SELECT sink, extract(epoch FROM min(created_at))::bigint, extract(epoch FROM max(created_at))::bigint, count(*),
+       endpoint
+  FROM hookonce_forwards
+ WHERE finished_at IS NULL AND NOT test
+ GROUP BY sink, endpoint
+
+-- name: queues_missing_forward
+-- Detects a sink that was meant to get forwards, although no endpoint names it: its event_type patterns
+-- match recent events that no handler takes. There is no row if a pattern also matches a recent message
+-- or a handled event, because the sink is then meant for messages. Unlike a sink's filter, the match
+-- with events is case-sensitive: Invoice* is meant for InvoicePaid, not for invoice.created.
+-- $1: the sink's name. $2: its patterns, one per line.
+WITH patterns AS (
+  SELECT replace(replace(replace(replace(p, '\', '\\'), '%', '\%'), '_', '\_'), '*', '%')
+    FROM unnest(string_to_array($2, E'\n')) AS p WHERE p NOT IN ('', '*')
+)
+SELECT $1, floor(extract(epoch FROM min(received_at)))::bigint, extract(epoch FROM max(received_at))::bigint, count(*),
+       min(endpoint)
+  FROM (SELECT received_at, endpoint, event_type, outcome, last_error, test FROM webhook_inbox
+         WHERE received_at > now() - interval '1 day' ORDER BY received_at DESC LIMIT 1000) AS recent
+ WHERE event_type LIKE ANY (ARRAY(TABLE patterns)) AND last_error IS NULL AND NOT test
+HAVING bool_and(outcome = 'ignored')
+   AND NOT EXISTS (SELECT FROM (SELECT event_type, sink FROM outbox ORDER BY id DESC LIMIT 1000) AS messages
+                    WHERE coalesce(sink = $1, event_type ILIKE ANY (ARRAY(TABLE patterns))))
+
+-- name: queues_unpaused_age
+-- The age in seconds of the oldest message that can be sent, not counting the forwards that a pause
+-- holds. The sink of a paused tenant still serves the other tenants, so their forwards do count.
+WITH forwards AS (
+  SELECT *, endpoint IN (SELECT endpoint FROM hookonce_pauses)
+            OR split_part(endpoint, '/', 1) IN (SELECT endpoint FROM hookonce_pauses) AS held
+    FROM (SELECT sink, endpoint, created_at, available_at FROM hookonce_forwards WHERE finished_at IS NULL) AS unsent
+)
+SELECT extract(epoch FROM now() - least(
+         min(created_at),
+         (SELECT min(created_at) FROM forwards WHERE NOT held AND available_at < 'infinity')))::bigint
+  FROM outbox
+ WHERE published_at IS NULL AND available_at < 'infinity'
+   AND (sink = ANY (ARRAY(SELECT DISTINCT sink FROM forwards WHERE held))) IS NOT TRUE
+
+-- name: queues_open_reviews
+-- Open reviews by endpoint and reason. A review that mirrors a sink's state or a dead letter is left out,
+-- because those have findings of their own.
+SELECT endpoint, extract(epoch FROM since)::bigint, extract(epoch FROM latest)::bigint, count, reason
+  FROM (SELECT endpoint, reason, provider = 'outbox' AS of_message,
+               min(created_at) AS since, max(created_at) AS latest, count(*)
+          FROM webhook_reviews WHERE resolved_at IS NULL AND provider <> 'sink' GROUP BY 1, 2, 3) AS r
+ WHERE CASE WHEN of_message
+            THEN NOT EXISTS (SELECT FROM outbox WHERE published_at IS NULL AND available_at = 'infinity' AND attempts > 0)
+            WHEN reason IN ('parked', 'attempts_exhausted')
+            THEN endpoint NOT IN (SELECT DISTINCT endpoint FROM webhook_inbox
+                                   WHERE processed_at IS NULL AND available_at = 'infinity')
+            ELSE true END
+ ORDER BY since LIMIT 200
