@@ -31,7 +31,8 @@ struct alert {
     int64_t event;     /* the latest: an enum alert_event */
     int64_t opened_at, absent_since, resolved_at;
     int64_t flapping, snoozed;     /* 0 or 1 */
-    int64_t pending, notified;     /* a bit for each channel: lacks the latest event; has had one */
+    int64_t pending;               /* a bit for each channel that has yet to get the latest event */
+    int64_t notified;              /* a bit for each channel that got any event */
     const struct finding *finding; /* not stored: the most severe in this run, or NULL */
     int findings;                  /* not stored: their number */
 };
@@ -51,7 +52,7 @@ struct snooze {
 /* A growing array. A zeroed struct is empty. */
 struct alert_list {
     void *of;
-    int count, room;
+    int count, capacity;
 };
 
 struct alert_state {

@@ -15,8 +15,9 @@ struct alert_errors {
 };
 
 /* Loads the findings in a session of its own, and sends each channel one message with the changes
- * it lacks. Does nothing while another run is active. conf_error: why conf_load failed, or NULL.
- * health must be initialised, and is released. ST_REFUSED: see errors. ST_NOMEM. */
+ * that it has not received yet. Does nothing while another run is active. conf_error: why conf_load
+ * failed, or NULL. health must be initialised, and is released. ST_REFUSED: see errors. ST_NOMEM.
+ */
 enum status alerts_run(const struct conf *conf, const char *conf_error, struct health *health,
                        struct alert_errors *errors) MUST_CHECK;
 /* Does the same in a detached process, at most about once a minute. */

@@ -1,5 +1,5 @@
-/* health_report.h: what status, causes and page share. For them a broken configuration or database
- * is a result too, so they open both themselves. */
+/* health_report.h: what the commands status, causes and page share. They report a broken
+ * configuration or database as a finding instead of stopping, so they open both themselves. */
 #ifndef HOOKONCE_CLI_HEALTH_REPORT_H
 #define HOOKONCE_CLI_HEALTH_REPORT_H
 

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-/* cmd_conf only prints its error, so the file is read again. */
+/* The finding needs the error's text, which cmd_conf only prints, so the file is read again. */
 static void record_config_error(const char *path, struct health *health)
 {
     const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};

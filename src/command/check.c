@@ -25,7 +25,7 @@ static struct plugin_state state_of(const struct health *h)
     return states[h->findings.verdict];
 }
 
-/* A | would begin the performance data. */
+/* Replaces |, which begins the performance data in a monitoring plugin's output. */
 static void print_finding(const struct finding *f)
 {
     char summary[FINDING_LINE_MAX], shortened[FINDING_LINE_MAX];
@@ -48,8 +48,8 @@ static void print_findings(const struct findings *list)
         printf("%d more findings, ", count - FINDINGS_IN_LINE);
 }
 
-static void print_limited(const char *label, int64_t value, const char *unit, int64_t warning,
-                          int64_t critical)
+static void print_with_thresholds(const char *label, int64_t value, const char *unit,
+                                  int64_t warning, int64_t critical)
 {
     printf(" %s=%" PRId64 "%s;%" PRId64 ";%" PRId64, label, value, unit, warning, critical);
 }
@@ -65,12 +65,12 @@ static void print_figures(const struct health *h)
     printf("%" PRId64 " resting, %" PRId64 " open reviews, ", q->dead, q->reviews);
     printf("messages unsent for %s |", text_age(q->unsent_seconds, age));
     printf(" waiting=%" PRId64, q->unprocessed - q->dead);
-    print_limited("due", q->due_seconds, "s", t->warn_age, t->crit_age);
+    print_with_thresholds("due", q->due_seconds, "s", t->warn_age, t->crit_age);
     printf(" failing=%" PRId64 " resting=%" PRId64, q->failing, q->dead);
-    print_limited("reviews", q->reviews, "", t->warn_reviews, t->crit_reviews);
+    print_with_thresholds("reviews", q->reviews, "", t->warn_reviews, t->crit_reviews);
     printf(" outbox=%" PRId64, q->outbox_waiting);
-    print_limited("unsent", q->unsent_seconds, "s", t->warn_age, t->crit_age);
-    print_limited("failed", h->hour_failed, "", t->warn_failed, t->crit_failed);
+    print_with_thresholds("unsent", q->unsent_seconds, "s", t->warn_age, t->crit_age);
+    print_with_thresholds("failed", h->hour_failed, "", t->warn_failed, t->crit_failed);
     printf(" refused=%" PRId64 ";%" PRId64, h->hour_rejected,
            t->warn_refused < 0 ? HEALTH_REJECTED_MIN : t->warn_refused);
 }

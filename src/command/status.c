@@ -26,11 +26,11 @@ enum {
     CRIT_REVIEWS,
     WARN_FAILED,
     CRIT_FAILED,
-    WARN_REFUSED,
+    WARN_REJECTED,
     WARN_SILENT,
     WARN_IGNORED
 };
-#define MANY 1000000
+#define COUNT_MAX 1000000
 static const struct cmd_option options[] = {
     [CONFIG] = {"config", "FILE", "configuration file to read"},
     [DATABASE] = {"database", "URL", "connection string (default: from the configuration)"},
@@ -43,18 +43,19 @@ static const struct cmd_option options[] = {
                   .letter = 'c'},
     [TIMEOUT] = {"timeout", "SECONDS", "timeout for --check, in seconds", CMD_NUMBER, "8", 1, 600,
                  .letter = 't'},
-    [WARN_REVIEWS] = {"warn-reviews", "N", "warn at N open reviews", CMD_NUMBER, "1", 0, MANY},
-    [CRIT_REVIEWS] = {"crit-reviews", "N", "critical at N open reviews", CMD_NUMBER, "10", 0, MANY},
+    [WARN_REVIEWS] = {"warn-reviews", "N", "warn at N open reviews", CMD_NUMBER, "1", 0, COUNT_MAX},
+    [CRIT_REVIEWS] = {"crit-reviews", "N", "critical at N open reviews", CMD_NUMBER, "10", 0,
+                      COUNT_MAX},
     [WARN_FAILED] = {"warn-failed", "N", "warn at N failed deliveries (5xx)", CMD_NUMBER, "1", 0,
-                     MANY},
+                     COUNT_MAX},
     [CRIT_FAILED] = {"crit-failed", "N", "critical at N failed deliveries (5xx)", CMD_NUMBER, "10",
-                     0, MANY},
-    [WARN_REFUSED] = {"warn-refused", "N", "warn at N 4xx responses an hour (default: by ratio)",
-                      CMD_NUMBER, NULL, 0, MANY, .also = "warn-rejected"},
+                     0, COUNT_MAX},
+    [WARN_REJECTED] = {"warn-refused", "N", "warn at N 4xx responses an hour (default: by ratio)",
+                       CMD_NUMBER, NULL, 0, COUNT_MAX, .also = "warn-rejected"},
     [WARN_SILENT] = {"warn-silent", "TIME", "warn after TIME without events (default: by baseline)",
                      CMD_TIME},
     [WARN_IGNORED] = {"warn-ignored", "N", "warn at N messages that match no sink", CMD_NUMBER, "1",
-                      0, MANY},
+                      0, COUNT_MAX},
     {0},
 };
 
@@ -95,9 +96,9 @@ static void print_types(const struct db_rows *types)
         text_table(stdout, columns, (int)ARRAY_LEN(columns), &cells, text_width(stdout));
 }
 
-/* Prints the reason and the age of the last refusal or failure. */
-static void print_trouble(const struct db_rows *rows, int row, const char *word, int reason,
-                          int last)
+/* Prints the reason and the age of an endpoint's last rejected or failed delivery. */
+static void print_last_error(const struct db_rows *rows, int row, const char *word, int reason,
+                             int last)
 {
     char cause[4 * CAUSE_MAX + 5], age[TEXT_AGE_MAX];
 
@@ -124,8 +125,8 @@ static void print_endpoints(const struct db_rows *rows)
                db_value(rows, row, HEALTH_SUCCEEDED), db_value(rows, row, HEALTH_REFUSED),
                db_value(rows, row, HEALTH_FAILED),
                db_value(rows, row, HEALTH_SILENT)[0] == 't' ? "   unusually silent" : "");
-        print_trouble(rows, row, "rejected", HEALTH_REFUSED_FOR, HEALTH_REFUSED_LAST);
-        print_trouble(rows, row, "failed", HEALTH_FAILED_FOR, HEALTH_FAILED_LAST);
+        print_last_error(rows, row, "rejected", HEALTH_REFUSED_FOR, HEALTH_REFUSED_LAST);
+        print_last_error(rows, row, "failed", HEALTH_FAILED_FOR, HEALTH_FAILED_LAST);
     }
 }
 
@@ -159,8 +160,8 @@ static void print_programs(const struct health *health)
     puts("");
 }
 
-/* Prints which roles a host let at the tables, and the REVOKE that shuts them out. */
-static void print_open(const struct db_rows *open)
+/* Prints the unexpected roles that have table privileges, and the REVOKE that removes them. */
+static void print_unexpected_roles(const struct db_rows *open)
 {
     const char *roles = open == NULL ? NULL : db_value(open, 0, OPEN_ROLES);
 
@@ -209,17 +210,18 @@ static void print_figures(const struct health *health, const struct db_rows *typ
     if (health->hour_rejected > 0)
         puts("    to inspect rejected requests: hookonce rejected");
     print_response_times(health);
-    print_open(health->open);
+    print_unexpected_roles(health->open);
 }
 
-/* Prints the state unknown and the reason on standard output, where monitoring plugins answer. */
+/* Prints UNKNOWN and the reason on stdout, where a monitoring system reads a plugin's result. */
 static enum status status_unknown(enum status status)
 {
     printf("HOOKONCE UNKNOWN - %s\n", status_text(status));
     return ST_CHECK_UNKNOWN;
 }
 
-/* Returns whether an unreadable command line is a monitor's: has --check. */
+/* Tells whether a command line that could not be parsed has --check. The caller is then a
+ * monitoring system, which expects UNKNOWN. */
 static bool wants_check(int argc, char **argv)
 {
     for (int i = 1; i < argc; i++) {
@@ -232,10 +234,10 @@ static bool wants_check(int argc, char **argv)
 static void read_thresholds(const struct command *c, struct thresholds *t)
 {
     int64_t *const targets[] = {
-        [WARN_AGE] = &t->warn_age,         [CRIT_AGE] = &t->crit_age,
-        [WARN_REVIEWS] = &t->warn_reviews, [CRIT_REVIEWS] = &t->crit_reviews,
-        [WARN_FAILED] = &t->warn_failed,   [CRIT_FAILED] = &t->crit_failed,
-        [WARN_REFUSED] = &t->warn_refused, [WARN_SILENT] = &t->warn_silent,
+        [WARN_AGE] = &t->warn_age,          [CRIT_AGE] = &t->crit_age,
+        [WARN_REVIEWS] = &t->warn_reviews,  [CRIT_REVIEWS] = &t->crit_reviews,
+        [WARN_FAILED] = &t->warn_failed,    [CRIT_FAILED] = &t->crit_failed,
+        [WARN_REJECTED] = &t->warn_refused, [WARN_SILENT] = &t->warn_silent,
         [WARN_IGNORED] = &t->warn_ignored,
     };
 

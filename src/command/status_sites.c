@@ -1,9 +1,10 @@
 #include "status_sites.h"
 
+#include "admin/metrics.h"
 #include "check.h"
 #include "cli/cmd.h"
+#include "cli/health_report.h"
 #include "common/stop.h"
-#include "status_metrics.h"
 
 #include <inttypes.h>
 #include <json-c/json_tokener.h>
@@ -12,14 +13,14 @@
 
 enum { SITES_IN_LINE = 8, FINDING_COLUMNS = 200 };
 
-/* A row has the columns from VERDICT on, separated by tabs. */
-enum { SITE, VERDICT, WAITING, FAILING, RESTING, REVIEWS, OUTBOX, WORKERS, FINDING, COLUMNS };
+/* A site's process prints the columns from VERDICT on, separated by tabs. */
+enum { SITE, VERDICT, WAITING, FAILING, DEAD, REVIEWS, OUTBOX, WORKERS, FINDING, COLUMNS };
 static const struct text_column columns[COLUMNS] = {
     [SITE] = {.title = "site"},
     [VERDICT] = {.title = "status"},
     [WAITING] = {.title = "waiting", .right = 1},
     [FAILING] = {.title = "failing", .right = 1},
-    [RESTING] = {.title = "resting", .right = 1},
+    [DEAD] = {.title = "resting", .right = 1},
     [REVIEWS] = {.title = "reviews", .right = 1},
     [OUTBOX] = {.title = "outbox", .right = 1},
     [WORKERS] = {.title = "workers", .right = 1},
@@ -28,7 +29,7 @@ static const struct text_column columns[COLUMNS] = {
 
 struct row {
     const char *cells[COLUMNS];
-    enum status state; /* of a check */
+    enum status state; /* for --check: ST_OK or ST_CHECK_* */
 };
 
 /* Worst first. As for one site, a failure to measure outranks a warning. */
@@ -94,7 +95,7 @@ static const char *table_cell(const void *rows, int row, int column)
     return ((const struct row *)rows)[row].cells[column];
 }
 
-/* A | would begin the performance data. */
+/* Replaces |, which begins the performance data in a monitoring plugin's output. */
 static void print_in_check(const char *text)
 {
     char clean[SITE_LINE_MAX];
@@ -197,11 +198,101 @@ static enum status print_json(const struct site_list *list)
     return sites_print_json(list, severity_name(worst), severity_name(SEVERITY_CRITICAL));
 }
 
+enum { FAMILIES_MAX = 256 };
+
+#define HELP "# HELP "
+
+struct family {
+    const char *name; /* points into its HELP line, where a space ends it */
+    struct buf text;
+    bool typed; /* text has the TYPE line */
+};
+
+struct families {
+    struct family of[FAMILIES_MAX];
+    int count;
+};
+
+/* Returns the family of a HELP line, which must outlive it; NULL if there are too many. */
+static struct family *family_of(struct families *all, const char *help)
+{
+    const char *name = help + strlen(HELP);
+    struct family *f = all->of;
+
+    while (f < all->of + all->count && strncmp(f->name, name, strcspn(name, " ") + 1) != 0)
+        f++;
+    if (f < all->of + all->count)
+        return f;
+    if (all->count == FAMILIES_MAX)
+        return NULL;
+    all->count++;
+    *f = (struct family){.name = name};
+    buf_init(&f->text, INT32_MAX);
+    buf_format(&f->text, "%s\n", help);
+    return f;
+}
+
+static void add_series(struct buf *out, const char *site, const char *series)
+{
+    size_t len = strcspn(series, "{ ");
+
+    buf_add(out, series, len);
+    metrics_add_label(out, true, "site", site);
+    buf_format(out, series[len] == '{' ? ",%s\n" : "}%s\n", series + len + (series[len] == '{'));
+}
+
+static void add_lines(struct families *all, const char *site, char *text)
+{
+    struct family *f = NULL;
+    char *end;
+
+    for (char *line = text; (end = strchr(line, '\n')) != NULL; line = end + 1) {
+        *end = '\0';
+        if (strncmp(line, HELP, strlen(HELP)) == 0) {
+            f = family_of(all, line);
+        } else if (f != NULL && line[0] != '#') {
+            add_series(&f->text, site, line);
+        } else if (f != NULL && !f->typed) {
+            buf_format(&f->text, "%s\n", line);
+            f->typed = true;
+        }
+    }
+}
+
+/* A site that could not be measured prints no metrics. This one keeps it from going unnoticed. */
+static enum status print_site_up(const struct site_list *list)
+{
+    struct buf out;
+
+    buf_init(&out, INT32_MAX);
+    buf_text(&out, HELP "hookonce_site_up 0 if the site could not be measured.\n"
+                        "# TYPE hookonce_site_up gauge\n");
+    for (int i = 0; i < list->count; i++)
+        add_series(&out, list->of[i]->name,
+                   list->of[i]->result.status == ST_OK ? "hookonce_site_up 1"
+                                                       : "hookonce_site_up 0");
+    return health_report_write(&out, sites_worst(list));
+}
+
+/* Prometheus requires the series of a metric family to be adjacent, so the sites' outputs are
+ * merged. Every series gets the label site. Returns sites_worst. */
+static enum status print_metrics(const struct site_list *list)
+{
+    struct families all = {0};
+    enum status status = print_site_up(list);
+
+    for (int i = 0; i < list->count; i++)
+        add_lines(&all, list->of[i]->name, site_stdout(list->of[i]));
+    for (int i = 0; i < all.count; i++)
+        status = health_report_write(&all.of[i].text, status);
+    return status;
+}
+
 enum status status_print_sites(const struct site_list *list, enum status_format format)
 {
     if (stop_requested())
         return cmd_fail(format == STATUS_CHECK ? ST_CHECK_UNKNOWN : ST_REFUSED, "interrupted");
     if (format == STATUS_PROMETHEUS)
-        return status_print_metrics(list);
+        return print_metrics(list);
     return format == STATUS_JSON ? print_json(list) : print_rows(list, format);
 }

@@ -28,7 +28,8 @@ static void close_quietly(int fd)
     errno = saved;
 }
 
-/* Copies the model's group, and as root its owner. Returns whether the group is the model's. */
+/* Gives a file the group of another, the model, and its owner too if root created the file. Returns
+ * whether the file then has the model's group. */
 static bool copy_owner(int fd, const struct stat *model)
 {
     struct stat st;
@@ -65,7 +66,7 @@ static int create_file(int dir, const char *name)
     return fd;
 }
 
-/* Closes dir, which may be -1. */
+/* Returns a descriptor for the file, or -1. Closes dir, which may be -1. */
 static int open_or_create(int dir, const char *name, bool *created)
 {
     int fd = dir < 0 ? -1 : create_file(dir, name);

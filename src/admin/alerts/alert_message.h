@@ -4,11 +4,10 @@
 
 #include "admin/alerts.h"
 
-#define MESSAGE_MAX       (16 << 20)
-#define MESSAGE_TITLE_MAX 512
-#define MESSAGE_ID_MAX    80
+#define MESSAGE_MAX    (16 << 20)
+#define MESSAGE_ID_MAX 80
 
-/* Reports the alerts that are due for the channel. */
+/* A message reports all alerts that are due for one channel. */
 struct alert_message {
     const struct conf_alerts *conf;
     const struct alert_state *state;
@@ -16,19 +15,12 @@ struct alert_message {
     const char *tester; /* who asked for this test alert; NULL: it is real */
 };
 
+/* Returns the number of alerts that the message reports. */
 int message_count(const struct alert_message *m);
-/* These return out. */
-const char *message_title(const struct alert_message *m, char out[MESSAGE_TITLE_MAX]);
-const char *message_summary(const struct alert_message *m, const struct alert *a,
-                            char out[FINDING_LINE_MAX]);
-/* To a channel that has not had the alert, any event but its resolution is its opening. */
-enum alert_event message_event(const struct alert_message *m, const struct alert *a);
 
-enum message_style { STYLE_PLAIN, STYLE_CHAT };
-void message_text(const struct alert_message *m, enum message_style style, struct buf *out);
 /* Appends the body for a webhook or a command. */
 void message_json(const struct alert_message *m, struct buf *out);
-/* Appends an RFC 5322 message. */
+/* Appends a 7-bit email (RFC 5322), whose lines end with newline. */
 void message_mail(const struct alert_message *m, const char *id, const char *newline,
                   struct buf *out);
 

@@ -6,17 +6,32 @@
 
 #include <errno.h>
 #include <json-c/json_tokener.h>
+#include <stdlib.h>
 #include <string.h>
+
+void *alert_list_add(struct alert_list *list, size_t size)
+{
+    if (list->count == list->capacity) {
+        int capacity = 2 * list->capacity + 4;
+        void *larger = realloc(list->of, (size_t)capacity * size);
+
+        if (larger == NULL)
+            return NULL;
+        list->of = larger;
+        list->capacity = capacity;
+    }
+    return memset((char *)list->of + (size_t)list->count++ * size, 0, size);
+}
 
 static bool read_field(struct json_object *item, const struct record_field *field, char *record)
 {
     struct json_object *value = json_object_object_get(item, field->name);
     int64_t number;
 
-    if (!json_object_is_type(value, field->room > 0 ? json_type_string : json_type_int))
+    if (!json_object_is_type(value, field->size > 0 ? json_type_string : json_type_int))
         return false;
-    if (field->room > 0) {
-        text_clean(record + field->offset, field->room, json_object_get_string(value), field->room,
+    if (field->size > 0) {
+        text_clean(record + field->offset, field->size, json_object_get_string(value), field->size,
                    0);
         return true;
     }
@@ -84,7 +99,7 @@ static void write_record(struct jsonbuild array, const struct record_field *fiel
     int64_t number;
 
     for (; field->name != NULL; field++) {
-        if (field->room > 0) {
+        if (field->size > 0) {
             jsonbuild_text(item, field->name, record + field->offset);
         } else {
             memcpy(&number, record + field->offset, sizeof(number));

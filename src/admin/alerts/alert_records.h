@@ -4,10 +4,11 @@
 
 #include "admin/alert_state.h"
 
+/* One member of a struct, which is stored under the same name. */
 struct record_field {
     const char *name; /* NULL ends a table */
     size_t offset;
-    size_t room; /* of a char array; 0: an int64_t from 0 to max */
+    size_t size; /* of a char array; 0: the field is an int64_t from 0 to max */
     int64_t max;
 };
 
@@ -18,10 +19,11 @@ struct record_field {
 #define RECORD_TIME(type, field)        RECORD_NUMBER(type, field, INT64_C(1) << 37)
 /* clang-format on */
 
+/* One array of the file. */
 struct record_set {
     const char *name; /* NULL ends a table */
     const struct record_field *fields;
-    size_t size;
+    size_t size; /* of one record */
     struct alert_list *list;
 };
 

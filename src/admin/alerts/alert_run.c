@@ -1,5 +1,5 @@
-/* One run: lock, load the findings, update the state, notify each channel, request the heartbeat.
- */
+/* One run of the alerts takes the lock, loads the findings, updates the state, notifies each
+ * channel, and finally requests the heartbeat URL. */
 #include "alert_files.h"
 #include "alert_message.h"
 #include "alert_store.h"
@@ -15,12 +15,12 @@
 #include <unistd.h>
 
 enum {
-    HEALTH_MS = 30000,
-    EAGER_SECONDS = 300, /* a failing channel is retried by every run for this long */
-    BACKOFF_SECONDS = 900,
-    STATELESS_SECONDS = 3600,
-    HEALTHZ_SECONDS = 50,
-    DETACHED_SECONDS = 600,
+    HEALTH_MS = 30000,        /* to load the findings */
+    EAGER_SECONDS = 300,      /* a failing channel is retried by every run for this long */
+    BACKOFF_SECONDS = 900,    /* and then at this interval */
+    STATELESS_SECONDS = 3600, /* between messages while the state cannot be saved */
+    HEALTHZ_SECONDS = 50,     /* between runs that healthz starts */
+    DETACHED_SECONDS = 600,   /* the time limit of such a run */
 };
 
 struct run {
@@ -39,7 +39,8 @@ static void save_state(struct run *r)
     }
 }
 
-/* Saves at once, to learn before sending whether the messages can be recorded. */
+/* If the state cannot be saved, every run would repeat its messages. Saving it at once finds that
+ * out before anything is sent. */
 static enum status open_state(struct run *r)
 {
     enum status status = alert_state_load(r->conf, &r->state);
@@ -89,7 +90,8 @@ static enum status load_findings(struct run *r, const char *conf_error)
     return r->health->findings.starved || r->health->failure == ST_NOMEM ? ST_NOMEM : ST_OK;
 }
 
-/* A channel may deliver and still fail, as by a timeout, so retries must slow down. */
+/* A send that timed out may have been delivered. Retries slow down so that they do not flood the
+ * recipient. */
 static bool is_backing_off(const struct alert_channel *c, int64_t now)
 {
     return c->failing_since != 0 && c->failed_at - c->failing_since >= EAGER_SECONDS &&
@@ -111,8 +113,8 @@ static void attempt(struct run *r, const struct alert_message *m)
     save_state(r);
 }
 
-/* Returns whether the channel is up to date. Unreadable settings fail before an alert needs them.
- */
+/* Returns whether the channel is up to date. A channel with unusable settings is tried even with
+ * nothing to send, so that it is reported before an alert depends on it. */
 static bool notify(struct run *r, int i)
 {
     const struct alert_message m = {&r->conf->alerts, &r->state, i, NULL};
@@ -181,7 +183,8 @@ static void drop_line(void *to UNUSED, const char *line UNUSED, size_t len UNUSE
 {
 }
 
-/* The log's descriptors are closed. Failures appear as findings, and withhold the heartbeat. */
+/* A detached process has closed the log's descriptors, so it cannot log. Its failures appear as
+ * findings, and withhold the heartbeat. */
 static void run_silently(void *conf)
 {
     struct alert_errors errors;

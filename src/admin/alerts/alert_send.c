@@ -24,7 +24,7 @@ static struct conf_sink sink_for(const struct conf_alerts *conf, const struct co
     if (channel->type == CHANNEL_WEBHOOK) {
         sink.type = SINK_HTTP;
         sink.policy.url = channel->target.text;
-        sink.url.text = "env:"; /* makes the whole URL a secret, which errors mask */
+        sink.url.text = "env:"; /* marks the whole URL as a secret, so that errors mask it */
     } else {
         sink.command = channel->type == CHANNEL_EMAIL ? conf->sendmail : channel->target.text;
     }
@@ -66,14 +66,14 @@ static bool send_by_smtp(const struct alert_message *m, const struct buf *body, 
 static bool send_heartbeat(const char *url, int timeout_ms, char *error)
 {
     const struct web_call call = {.url = url, .timeout_ms = timeout_ms};
-    struct web_response answer = {.error = "out of memory"};
+    struct web_response response = {.error = "out of memory"};
     struct web *web = web_new();
 
-    if (web != NULL && web_call(web, &call, &answer) == ST_OK)
-        snprintf(answer.error, sizeof(answer.error), "HTTP %d", answer.code);
+    if (web != NULL && web_call(web, &call, &response) == ST_OK)
+        snprintf(response.error, sizeof(response.error), "HTTP %d", response.code);
     web_free(web);
-    buf_release(&answer.body);
-    return answer.code / 100 == 2 || fail(error, answer.error);
+    buf_release(&response.body);
+    return response.code / 100 == 2 || fail(error, response.error);
 }
 
 static bool send_body(const struct alert_message *m, bool mail, char *error)

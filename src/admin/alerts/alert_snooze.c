@@ -1,5 +1,6 @@
-/* Snoozes. A change and its audit entry are saved in one file; the entry then moves to the
- * database. */
+/* Snoozes must work while the database is down, and must still reach the audit log. A change and
+ * its audit entry are therefore saved in one file, from which the entry moves to the database
+ * later. */
 #include "admin/alerts.h"
 #include "alert_files.h"
 #include "alert_records.h"
@@ -36,7 +37,7 @@ static const struct record_field entry_fields[] = {
     {0},
 };
 
-/* action: records_load or records_save. */
+/* Loads or saves the file: action is records_load or records_save. */
 static enum status transfer(__typeof__(records_load) *action, const struct conf *conf,
                             struct snooze_file *file, char *error)
 {
@@ -128,9 +129,9 @@ void snoozes_maintain(const struct conf *conf, struct db *db)
     close_file(&file, lock);
 }
 
-static void copy_text(char *to, size_t room, const char *text)
+static void copy_text(char *to, size_t size, const char *text)
 {
-    text_clean(to, room, text != NULL ? text : "", room, 0);
+    text_clean(to, size, text != NULL ? text : "", size, 0);
 }
 
 static bool add_entry(struct alert_list *entries, const struct actor *actor)

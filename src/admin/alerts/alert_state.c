@@ -33,7 +33,7 @@ static const struct record_field channel_fields[] = {
 };
 static const struct record_field run_fields[] = {{RECORD_TIME(alert_state, ran_at)}, {0}};
 
-/* action: records_load or records_save. */
+/* Loads or saves the file: action is records_load or records_save. */
 static enum status transfer(__typeof__(records_load) *action, const struct conf *conf,
                             struct alert_state *state, struct alert_list *channels,
                             struct alert_list *runs)
@@ -58,8 +58,8 @@ struct snooze *snooze_at(const struct alert_state *state, int i)
     return (struct snooze *)state->snoozes.of + i;
 }
 
-/* origin: each configured channel's stored position, or -1 for a new one, which lacks the open
- * alerts. */
+/* Renumbers an alert's channel bits. origin has each configured channel's position in the stored
+ * state, or -1 for a new channel, which has yet to be told about every open alert. */
 static void move_bits(struct alert *a, const int *origin, int count)
 {
     int64_t pending = 0, notified = 0;

@@ -11,7 +11,7 @@
 
 enum { RECONNECT_SECONDS = 15 };
 
-/* A stopped daemon, and the finding that follows from it. */
+/* The finding for a stopped daemon, and the finding that it soon causes as well. */
 static const struct {
     enum finding_code down, overdue;
 } daemons[] = {
@@ -92,7 +92,8 @@ static bool opens_alert(const struct conf_alerts *conf, const struct health *h,
     return !conf->critical_only && !is_symptom(h, f);
 }
 
-/* No heartbeat is written during a database outage, so each process gets time for its next one. */
+/* No process can write its heartbeat during a database outage, so afterwards all seem to be down.
+ * Tells whether the finding is of that kind, and the process should get more time. */
 static bool awaits_heartbeat(const struct alert_state *state, const struct finding *f)
 {
     int seconds = RECONNECT_SECONDS;
@@ -139,7 +140,8 @@ static enum status track_finding(const struct conf_alerts *conf, const struct he
     return ST_OK;
 }
 
-/* A daemon that is given time to restart or reconnect is not back yet. */
+/* While a daemon is given time to restart or reconnect, its finding has severity ok. That must not
+ * resolve its alert, because the daemon is not back yet. */
 static bool awaits_daemon(const struct health *h, const struct alert *a)
 {
     for (size_t i = 0; i < ARRAY_LEN(daemons); i++) {
@@ -187,7 +189,8 @@ static void track_snooze(const struct alert_state *state, struct alert *a)
     }
 }
 
-/* A channel is not notified of its own failure, which would be over on arrival. */
+/* Returns a bit for each channel that gets the alert. A channel is not told about its own failure:
+ * by the time the message arrived, the failure would be over. */
 static int64_t recipients(const struct conf_alerts *conf, const struct alert *a)
 {
     int64_t bits = 0;

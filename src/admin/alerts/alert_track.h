@@ -1,5 +1,5 @@
-/* alert_track.h: decides when alerts open, escalate and resolve, and which channel lacks what. No
- * I/O. */
+/* alert_track.h: decides when alerts open, escalate and resolve, and which channels have yet to be
+ * told. Does no I/O. */
 #ifndef HOOKONCE_ALERT_TRACK_H
 #define HOOKONCE_ALERT_TRACK_H
 
@@ -9,7 +9,9 @@
  * into health. ST_NOMEM. */
 enum status alerts_track(const struct conf_alerts *conf, const struct health *health,
                          struct alert_state *state) MUST_CHECK;
+/* Tells whether the channel's next message must report the alert. */
 bool alert_is_due(const struct alert *alert, int channel) MUST_CHECK;
+/* Records that the channel has received all alerts that were due for it. */
 void alerts_mark_sent(struct alert_state *state, int channel);
 
 #endif

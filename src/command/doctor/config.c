@@ -1,4 +1,4 @@
-/* The configuration, as the user of the programs reads the file. */
+/* Checks of the configuration, which is read as the user that the services run as. */
 #include "doctor.h"
 
 #include "common/user.h"
@@ -8,50 +8,51 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The forms of secrets made by providers: a text of another form cannot be the secret. */
-static const struct shape {
-    const char *provider, *begins;
+/* The formats of the secrets that providers generate. A text in another format is not the secret.
+ */
+static const struct secret_format {
+    const char *provider, *prefix;
     size_t hex; /* number of hexadecimal digits; 0: any text */
-    const char *name;
-} shapes[] = {
+    const char *description;
+} secret_formats[] = {
     {"stripe", "whsec_", 0, "the endpoint's signing secret begins with whsec_"},
     {"paddle", "pdl_ntfset_", 0, "the destination's secret key begins with pdl_ntfset_"},
     {"slack", "", 32, "the app's signing secret has 32 hexadecimal digits"},
     {"twilio", "", 32, "the account's auth token has 32 hexadecimal digits"},
 };
 
-static bool has_shape(const struct shape *shape, const char *text, size_t len)
+static bool has_format(const struct secret_format *format, const char *text, size_t len)
 {
-    return strncmp(text, shape->begins, strlen(shape->begins)) == 0 &&
-           (shape->hex == 0 ||
-            (len == shape->hex && strspn(text, "0123456789abcdefABCDEF") == len));
+    return strncmp(text, format->prefix, strlen(format->prefix)) == 0 &&
+           (format->hex == 0 ||
+            (len == format->hex && strspn(text, "0123456789abcdefABCDEF") == len));
 }
 
-/* Says which secret of an endpoint cannot be the provider's. conf_load has refused texts unfit for
- * any provider. */
-static void look_at_secrets(struct doctor *d, const struct conf_endpoint *e)
+/* Reports a secret that does not have the format of the endpoint's provider. conf_load has already
+ * rejected those that no provider could have issued. */
+static void check_secrets(struct doctor *d, const struct conf_endpoint *e)
 {
     const struct secrets *secrets = &e->policy.secrets;
 
-    for (size_t n = 0; n < ARRAY_LEN(shapes); n++) {
-        if (strcmp(e->policy.scheme->provider, shapes[n].provider) != 0)
+    for (size_t n = 0; n < ARRAY_LEN(secret_formats); n++) {
+        if (strcmp(e->policy.scheme->provider, secret_formats[n].provider) != 0)
             continue;
         for (int i = 0; i < secrets->count; i++) {
-            if (!has_shape(&shapes[n], secrets->of[i].text, secrets->of[i].len)) {
-                doctor_say(d, DOCTOR_FAILED, e->name,
-                           "secret %d has the wrong format for %s: %s; copy it again", i + 1,
-                           e->policy.scheme->provider, shapes[n].name);
+            if (!has_format(&secret_formats[n], secrets->of[i].text, secrets->of[i].len)) {
+                doctor_report(d, DOCTOR_FAILED, e->name,
+                              "secret %d has the wrong format for %s: %s; copy it again", i + 1,
+                              e->policy.scheme->provider, secret_formats[n].description);
                 return;
             }
         }
     }
-    doctor_say(d, DOCTOR_OK, e->name, "%s on %s, with %d secret%s", e->policy.scheme->provider,
-               strcmp(e->path, "*") == 0 ? "every path" : e->path, secrets->count,
-               secrets->count == 1 ? "" : "s");
+    doctor_report(d, DOCTOR_OK, e->name, "%s on %s, with %d secret%s", e->policy.scheme->provider,
+                  strcmp(e->path, "*") == 0 ? "every path" : e->path, secrets->count,
+                  secrets->count == 1 ? "" : "s");
 }
 
-/* Returns the variable for an endpoint's secret if missing in this process, else NULL. The web
- * server may have the variable all the same. */
+/* Returns the name of an environment variable that holds one of the endpoint's secrets and is not
+ * set, or NULL. That need not be an error: the web server may set it for the responder. */
 static const char *absent_variable(const struct conf_endpoint *e)
 {
     for (int i = 0; i < e->written.count; i++) {
@@ -79,41 +80,40 @@ static bool sink_has_finding(const struct conf_sink *plain)
     return plain->wrong != NULL || !conf_sink_files_ok(plain, error);
 }
 
-static void look_at_tenants(struct doctor *d, const struct conf *conf,
-                            const struct conf_endpoint *e)
+static void check_tenants(struct doctor *d, const struct conf *conf, const struct conf_endpoint *e)
 {
     struct tenant_survey survey;
 
     tenant_survey(conf, e, &survey);
     if (survey.error[0] != '\0')
-        doctor_say(d, DOCTOR_FAILED, e->name, "%s", survey.error);
+        doctor_report(d, DOCTOR_FAILED, e->name, "%s", survey.error);
     else
-        doctor_say(d, DOCTOR_OK, e->name, "%s on %s, with %d tenant%s", e->policy.scheme->provider,
-                   e->path, survey.count, survey.count == 1 ? "" : "s");
+        doctor_report(d, DOCTOR_OK, e->name, "%s on %s, with %d tenant%s",
+                      e->policy.scheme->provider, e->path, survey.count,
+                      survey.count == 1 ? "" : "s");
     if (survey.paste_error[0] != '\0')
-        doctor_say(d, DOCTOR_NOTE, e->name, "%s", survey.paste_error);
+        doctor_report(d, DOCTOR_NOTE, e->name, "%s", survey.paste_error);
     if (survey.stray[0] != '\0')
-        doctor_say(d, DOCTOR_NOTE, e->name, TENANT_STRAY, survey.stray);
+        doctor_report(d, DOCTOR_NOTE, e->name, TENANT_STRAY, survey.stray);
 }
 
-static void look_at_endpoint(struct doctor *d, const struct conf *conf,
-                             const struct conf_endpoint *e)
+static void check_endpoint(struct doctor *d, const struct conf *conf, const struct conf_endpoint *e)
 {
     const char *variable = absent_variable(e);
     char paste_error[CONF_ERROR_MAX];
 
     if (e->wrong == NULL && e->has_tenants)
-        look_at_tenants(d, conf, e);
+        check_tenants(d, conf, e);
     else if (e->wrong == NULL)
-        look_at_secrets(d, e);
+        check_secrets(d, e);
     else if (variable != NULL)
-        doctor_say(d, DOCTOR_NOTE, e->name,
-                   "secret not checked: set the environment variable %s and run doctor again",
-                   variable);
+        doctor_report(d, DOCTOR_NOTE, e->name,
+                      "secret not checked: set the environment variable %s and run doctor again",
+                      variable);
     else if (!endpoint_has_finding(d, e->name))
-        doctor_say(d, DOCTOR_FAILED, e->name, "%s", e->wrong);
+        doctor_report(d, DOCTOR_FAILED, e->name, "%s", e->wrong);
     if (paste_error_in_endpoint(e, paste_error))
-        doctor_say(d, DOCTOR_NOTE, e->name, "%s", paste_error);
+        doctor_report(d, DOCTOR_NOTE, e->name, "%s", paste_error);
 }
 
 struct conf *doctor_conf(struct doctor *d, const char *path)
@@ -134,14 +134,15 @@ struct conf *doctor_conf(struct doctor *d, const char *path)
         conf_free(conf);
         return NULL;
     }
-    doctor_say(d, DOCTOR_OK, "configuration", "%s, read as %s", conf->source, user_name(name));
+    doctor_report(d, DOCTOR_OK, "configuration", "%s, read as %s", conf->source, user_name(name));
     if (conf->notes != NULL)
-        doctor_say(d, DOCTOR_NOTE, "configuration", "%s", conf->notes + strspn(conf->notes, "# "));
+        doctor_report(d, DOCTOR_NOTE, "configuration", "%s",
+                      conf->notes + strspn(conf->notes, "# "));
     for (int i = 0; i < conf->count; i++)
-        look_at_endpoint(d, conf, &conf->endpoints[i]);
+        check_endpoint(d, conf, &conf->endpoints[i]);
     for (int i = 0; i < conf->sink_count; i++) {
         if (conf->sinks[i].wrong != NULL && !sink_has_finding(&d->plain_conf->sinks[i]))
-            doctor_say(d, DOCTOR_FAILED, conf->sinks[i].name, "%s", conf->sinks[i].wrong);
+            doctor_report(d, DOCTOR_FAILED, conf->sinks[i].name, "%s", conf->sinks[i].wrong);
     }
     return conf;
 }

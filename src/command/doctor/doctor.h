@@ -9,10 +9,10 @@
 #include "postgres/db.h"
 #include <stdbool.h>
 
-enum doctor_how {
+enum doctor_result {
     DOCTOR_OK,
-    DOCTOR_NOTE,  /* works, but a person may want to know */
-    DOCTOR_FAILED /* data is lost, refused or open to others until mended */
+    DOCTOR_NOTE,  /* works, but deserves attention */
+    DOCTOR_FAILED /* data is lost, rejected or exposed until this is fixed */
 };
 
 struct doctor {
@@ -20,12 +20,12 @@ struct doctor {
     int lines, failed;
     struct conf *plain_conf; /* without secrets, for health */
     struct health health;    /* loaded by doctor_db */
-    bool responder_only;     /* the role is not meant to read health */
+    bool responder_only;     /* the role is a responder's, which may not load health */
 };
 
-/* Prints a line: the thing checked, and its state. Texts from outside cannot drive a terminal. */
-void doctor_say(struct doctor *d, enum doctor_how how, const char *what, const char *format, ...)
-    PRINTF_LIKE(4, 5);
+/* Prints one check's result. Removes control characters, because the text may be untrusted. */
+void doctor_report(struct doctor *d, enum doctor_result result, const char *check,
+                   const char *format, ...) PRINTF_LIKE(4, 5);
 /* Prints a line for each finding. */
 void doctor_findings(struct doctor *d);
 /* Ends the JSON array. */
@@ -35,8 +35,8 @@ void doctor_end(const struct doctor *d);
  * which the caller frees, or NULL if unusable. path: as from conf_find. */
 struct conf *doctor_conf(struct doctor *d, const char *path) MUST_CHECK;
 
-/* Checks the server, its settings, its clock, and the role's rights. Returns a session for the
- * caller to free, or NULL when the tables cannot be read. */
+/* Checks the server, its settings, its clock, the tables and the role's privileges. Returns a
+ * session for the caller to free, or NULL when the tables cannot be read. */
 struct db *doctor_db(struct doctor *d, const struct conf *conf) MUST_CHECK;
 /* Checks whether the machine's clock follows a time server. */
 void doctor_clock(struct doctor *d);
@@ -57,7 +57,7 @@ void doctor_alerts(struct doctor *d, const struct conf *conf);
 
 /* Checks whether the sinks of type http can be reached. */
 void doctor_sinks(struct doctor *d, const struct conf *conf);
-/* Posts a signed event to url, the address that the provider has. */
-void doctor_address(struct doctor *d, const struct conf *conf, const char *url);
+/* Posts a signed test event to the URL that the provider uses. */
+void doctor_url(struct doctor *d, const struct conf *conf, const char *url);
 
 #endif

@@ -1,4 +1,4 @@
-/* Handlers, running programs, the API key and the purge. */
+/* Checks that read the tables: the handlers, the running processes, the API keys and the purge. */
 #include "doctor.h"
 
 #include "admin/bindings.h"
@@ -21,60 +21,60 @@ static bool needs_worker(const struct conf *conf)
     return false;
 }
 
-static void say_programs(struct doctor *d, const struct conf *conf, const struct queue_stats *s,
-                         const struct health *health)
+static void report_programs(struct doctor *d, const struct conf *conf, const struct queue_stats *s,
+                            const struct health *health)
 {
     if (health->responders > 0)
-        doctor_say(d, DOCTOR_OK, "responders", "%" PRId64 " running", health->responders);
+        doctor_report(d, DOCTOR_OK, "responders", "%" PRId64 " running", health->responders);
     else if (health->gone_seconds < 0)
-        doctor_say(d, DOCTOR_NOTE, "responders",
-                   "none seen recently, which is normal with plain CGI or just after startup");
+        doctor_report(d, DOCTOR_NOTE, "responders",
+                      "none seen recently, which is normal with plain CGI or just after startup");
     if (s->workers > 0)
-        doctor_say(d, DOCTOR_OK, "workers", "%" PRId64 " running", s->workers);
+        doctor_report(d, DOCTOR_OK, "workers", "%" PRId64 " running", s->workers);
     else if (needs_worker(conf))
-        doctor_say(d, DOCTOR_NOTE, "workers",
-                   ADVICE("none running, but modes async and auto need one: run hookonce worker "
-                          "from systemd or cron",
-                          "none running, but modes async and auto need one"));
+        doctor_report(d, DOCTOR_NOTE, "workers",
+                      ADVICE("none running, but modes async and auto need one: run hookonce worker "
+                             "from systemd or cron",
+                             "none running, but modes async and auto need one"));
     else if (conf_spools(conf))
-        doctor_say(d, DOCTOR_NOTE, "workers",
-                   ADVICE("none running, but spooled events whose handler fails need one: run "
-                          "hookonce worker from systemd or cron",
-                          "none running, but spooled events whose handler fails need one"));
+        doctor_report(d, DOCTOR_NOTE, "workers",
+                      ADVICE("none running, but spooled events whose handler fails need one: run "
+                             "hookonce worker from systemd or cron",
+                             "none running, but spooled events whose handler fails need one"));
     if (conf->sink_count > 0 && s->dispatchers == 0)
-        doctor_say(
+        doctor_report(
             d, DOCTOR_NOTE, "dispatchers",
             ADVICE(
                 "none running, but the sinks need one: run hookonce dispatch from systemd or cron",
                 "none running, but the sinks need one"));
     else if (s->dispatchers > 0)
-        doctor_say(d, DOCTOR_OK, "dispatchers", "%" PRId64 " running", s->dispatchers);
+        doctor_report(d, DOCTOR_OK, "dispatchers", "%" PRId64 " running", s->dispatchers);
 }
 
-static void say_open(struct doctor *d, const struct db_rows *open)
+static void report_unexpected_roles(struct doctor *d, const struct db_rows *open)
 {
     const char *roles = open == NULL ? NULL : db_value(open, 0, OPEN_ROLES);
 
     if (roles != NULL)
-        doctor_say(d, DOCTOR_FAILED, "rights",
-                   "%s may read or write these tables: REVOKE ALL ON %s FROM %s", roles,
-                   db_value(open, 0, OPEN_TABLES), roles);
+        doctor_report(d, DOCTOR_FAILED, "rights",
+                      "%s may read or write these tables: REVOKE ALL ON %s FROM %s", roles,
+                      db_value(open, 0, OPEN_TABLES), roles);
     else
-        doctor_say(d, DOCTOR_OK, "rights", "no unexpected roles have table privileges");
+        doctor_report(d, DOCTOR_OK, "rights", "no unexpected roles have table privileges");
 }
 
-static void say_figures(struct doctor *d, const struct conf *conf)
+static void report_figures(struct doctor *d, const struct conf *conf)
 {
     const struct health *h = &d->health;
 
     if (h->failure != ST_OK)
         return;
-    say_open(d, h->open);
-    say_programs(d, conf, &h->queues, h);
+    report_unexpected_roles(d, h->open);
+    report_programs(d, conf, &h->queues, h);
     if (h->findings.verdict == SEVERITY_OK)
-        doctor_say(d, DOCTOR_OK, "inbox",
-                   "%" PRId64 " events in the last hour, %" PRId64 " waiting",
-                   h->queues.hour_events, h->queues.unprocessed);
+        doctor_report(d, DOCTOR_OK, "inbox",
+                      "%" PRId64 " events in the last hour, %" PRId64 " waiting",
+                      h->queues.hour_events, h->queues.unprocessed);
 }
 
 static bool forwards(const struct conf *conf, const char *name)
@@ -84,54 +84,54 @@ static bool forwards(const struct conf *conf, const char *name)
     return endpoint != NULL && endpoint->forwards.count > 0;
 }
 
-static void look_at_handlers(struct doctor *d, struct db *db, const struct conf *conf)
+static void check_handlers(struct doctor *d, struct db *db, const struct conf *conf)
 {
     struct db_rows *rows;
     bool reported = findings_find(&d->health.findings, FINDING_HANDLER_MISSING, NULL) != NULL;
     int count = 0;
 
     if (bindings_list(db, conf, NULL, &rows) != ST_OK) {
-        doctor_say(d, DOCTOR_NOTE, "handlers", "cannot be checked: %s", db_error(db));
+        doctor_report(d, DOCTOR_NOTE, "handlers", "cannot be checked: %s", db_error(db));
         return;
     }
     for (int row = 0; row < db_rows_count(rows); row++) {
         const char *endpoint = db_value(rows, row, BINDING_ENDPOINT);
         const char *type = db_value(rows, row, BINDING_TYPE),
-                   *trouble = bindings_trouble(rows, row);
+                   *problem = bindings_trouble(rows, row);
 
-        count += endpoint != NULL && type != NULL && trouble == NULL;
-        if (trouble != NULL && !reported)
-            doctor_say(d, DOCTOR_FAILED, "handlers", "%s %s: %s",
-                       db_value(rows, row, BINDING_PROVIDER), type, trouble);
+        count += endpoint != NULL && type != NULL && problem == NULL;
+        if (problem != NULL && !reported)
+            doctor_report(d, DOCTOR_FAILED, "handlers", "%s %s: %s",
+                          db_value(rows, row, BINDING_PROVIDER), type, problem);
         else if (type == NULL && !forwards(conf, endpoint))
-            doctor_say(d, DOCTOR_NOTE, "handlers",
-                       "%s has no handler, so its events are only stored: bind a function (see "
-                       "guides/handlers.md)",
-                       endpoint);
+            doctor_report(d, DOCTOR_NOTE, "handlers",
+                          "%s has no handler, so its events are only stored: bind a function (see "
+                          "guides/handlers.md)",
+                          endpoint);
     }
     if (count > 0)
-        doctor_say(d, DOCTOR_OK, "handlers", "%d bound, none missing", count);
+        doctor_report(d, DOCTOR_OK, "handlers", "%d bound, none missing", count);
     db_rows_free(rows);
 }
 
-static void look_at_purge(struct doctor *d, struct db *db)
+static void check_purge(struct doctor *d, struct db *db)
 {
     int64_t days;
 
     if (diagnose_purge(db, &days) != ST_OK)
-        doctor_say(d, DOCTOR_NOTE, "purge", "cannot be checked: %s", db_error(db));
+        doctor_report(d, DOCTOR_NOTE, "purge", "cannot be checked: %s", db_error(db));
     else if (days > 0)
-        doctor_say(d, DOCTOR_FAILED, "purge",
-                   "payloads from %" PRId64
-                   " days ago are still stored and may contain personal data: run hookonce "
-                   "purge daily from cron or hookonce-purge.timer",
-                   days);
+        doctor_report(d, DOCTOR_FAILED, "purge",
+                      "payloads from %" PRId64
+                      " days ago are still stored and may contain personal data: run hookonce "
+                      "purge daily from cron or hookonce-purge.timer",
+                      days);
     else
-        doctor_say(d, DOCTOR_OK, "purge", "no payloads are overdue for purging");
+        doctor_report(d, DOCTOR_OK, "purge", "no payloads are overdue for purging");
 }
 
 /* Finds a Stripe test key where live events arrive, or the reverse. */
-static void look_at_modes(struct doctor *d, struct db *db, const struct conf *conf)
+static void check_livemodes(struct doctor *d, struct db *db, const struct conf *conf)
 {
     struct db_rows *rows;
 
@@ -142,14 +142,15 @@ static void look_at_modes(struct doctor *d, struct db *db, const struct conf *co
         bool live = db_true(rows, row, LIVEMODE_LIVE);
 
         if (e != NULL && e->api_key != NULL && (strstr(e->api_key, "_test_") != NULL) == live)
-            doctor_say(d, DOCTOR_FAILED, e->name,
-                       "api_key is a %s key, but the events are in %s mode: use the matching key",
-                       live ? "test" : "live", live ? "live" : "test");
+            doctor_report(
+                d, DOCTOR_FAILED, e->name,
+                "api_key is a %s key, but the events are in %s mode: use the matching key",
+                live ? "test" : "live", live ? "live" : "test");
     }
     db_rows_free(rows);
 }
 
-static void look_at_api_keys(struct doctor *d, const struct conf *conf)
+static void check_api_keys(struct doctor *d, const struct conf *conf)
 {
     char error[RECONCILE_ERROR_MAX];
 
@@ -157,15 +158,15 @@ static void look_at_api_keys(struct doctor *d, const struct conf *conf)
         const struct conf_endpoint *e = &conf->endpoints[i];
 
         if (e->wrong == NULL && e->api_key != NULL && !reconcile_configured(e, error))
-            doctor_say(d, DOCTOR_FAILED, e->name, "%s", error);
+            doctor_report(d, DOCTOR_FAILED, e->name, "%s", error);
     }
 }
 
 void doctor_inbox(struct doctor *d, struct db *db, const struct conf *conf)
 {
-    look_at_handlers(d, db, conf);
-    say_figures(d, conf);
-    look_at_modes(d, db, conf);
-    look_at_api_keys(d, conf);
-    look_at_purge(d, db);
+    check_handlers(d, db, conf);
+    report_figures(d, conf);
+    check_livemodes(d, db, conf);
+    check_api_keys(d, conf);
+    check_purge(d, db);
 }

@@ -13,8 +13,9 @@ static const struct cmd_option options[] = {
     {0},
 };
 
-/* Becomes the user of the programs, because root can read and reach more than the programs. */
-static enum status take_user(struct doctor *d, const struct command *c, const char *path)
+/* Root can read files that the services cannot, which would hide errors. So doctor switches to the
+ * services' user. */
+static enum status switch_user(struct doctor *d, const struct command *c, const char *path)
 {
     char found[USER_NAME_MAX];
     const char *name = c->value[USER];
@@ -26,7 +27,7 @@ static enum status take_user(struct doctor *d, const struct command *c, const ch
     if (name != NULL && !user_become(name))
         return cmd_fail(ST_USAGE, "user %s does not exist", name);
     if (name == NULL && path[0] != '\0')
-        doctor_say(
+        doctor_report(
             d, DOCTOR_NOTE, "configuration",
             ADVICE(
                 "checking as root can hide permission errors: specify the service user with --user",
@@ -34,7 +35,7 @@ static enum status take_user(struct doctor *d, const struct command *c, const ch
     return ST_OK;
 }
 
-static enum status examine(struct command *c)
+static enum status run_checks(struct command *c)
 {
     const struct conf_lookup lookup = {.need = CONF_ALL_SECRETS};
     struct doctor d = {.json = c->json};
@@ -48,7 +49,7 @@ static enum status examine(struct command *c)
         path = found;
     }
     doctor_services(&d, path);
-    if (take_user(&d, c, path) != ST_OK)
+    if (switch_user(&d, c, path) != ST_OK)
         return ST_USAGE;
     health_init(&d.health);
     conf = doctor_conf(&d, path);
@@ -65,7 +66,7 @@ static enum status examine(struct command *c)
     if (conf != NULL && c->value[SINKS] != NULL)
         doctor_sinks(&d, conf);
     if (conf != NULL && c->count > 0)
-        doctor_address(&d, conf, c->args[0]);
+        doctor_url(&d, conf, c->args[0]);
     doctor_end(&d);
     health_release(&d.health);
     conf_free(d.plain_conf);
@@ -94,5 +95,5 @@ const struct cmd cmd_doctor = {
     .options = options,
     .needs = CMD_CONFIG | CMD_JSON,
     .check = doctor_options,
-    .run = examine,
+    .run = run_checks,
 };

@@ -1,4 +1,4 @@
-/* Checks through the network: the address that the provider has, and the sinks. */
+/* Checks over the network: of the URL that the provider posts to, and of the sinks. */
 #include "doctor.h"
 
 #include "command/send/probe.h"
@@ -13,21 +13,23 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { SINK_MS = 10000, SINK_ANSWER = 4096 };
+enum { SINK_MS = 10000, SINK_RESPONSE_MAX = 4096 };
 
-/* Asks with GET, which gives the receiver no message. Any answer shows a running server. */
-static void look_at_sink(struct doctor *d, struct web *web, const struct conf_sink *sink)
+/* Sends a GET, which the receiver cannot mistake for a message. Any response shows that it is
+ * running. */
+static void check_sink(struct doctor *d, struct web *web, const struct conf_sink *sink)
 {
     const struct web_call call = {
-        .url = sink->policy.url, .timeout_ms = SINK_MS, .response_max = SINK_ANSWER};
-    struct web_response answer;
+        .url = sink->policy.url, .timeout_ms = SINK_MS, .response_max = SINK_RESPONSE_MAX};
+    struct web_response response;
 
-    if (web_call(web, &call, &answer) == ST_OK)
-        doctor_say(d, DOCTOR_OK, sink->name, "the sink is reachable");
+    if (web_call(web, &call, &response) == ST_OK)
+        doctor_report(d, DOCTOR_OK, sink->name, "the sink is reachable");
     else
-        doctor_say(d, DOCTOR_FAILED, sink->name,
-                   "the sink cannot be reached: %s: check its url and the firewall", answer.error);
-    buf_release(&answer.body);
+        doctor_report(d, DOCTOR_FAILED, sink->name,
+                      "the sink cannot be reached: %s: check its url and the firewall",
+                      response.error);
+    buf_release(&response.body);
 }
 
 void doctor_sinks(struct doctor *d, const struct conf *conf)
@@ -36,41 +38,41 @@ void doctor_sinks(struct doctor *d, const struct conf *conf)
 
     for (int i = 0; web != NULL && i < conf->sink_count; i++) {
         if (conf->sinks[i].wrong == NULL && conf->sinks[i].type == SINK_HTTP)
-            look_at_sink(d, web, &conf->sinks[i]);
+            check_sink(d, web, &conf->sinks[i]);
     }
     web_free(web);
 }
 
-static void say_answer(struct doctor *d, struct web_response *answer, enum status status,
-                       int64_t ms)
+static void report_response(struct doctor *d, struct web_response *response, enum status status,
+                            int64_t ms)
 {
-    const char *foreign = status == ST_OK ? server_error_answer(answer, false) : NULL;
-    const char *says = status == ST_OK ? signer_answer(answer) : answer->error;
+    const char *foreign = status == ST_OK ? server_error_answer(response, false) : NULL;
+    const char *text = status == ST_OK ? signer_answer(response) : response->error;
 
     if (status != ST_OK)
-        doctor_say(d, DOCTOR_FAILED, "address", "%s: %s", says,
-                   answer->untrusted
-                       ? "providers will reject the certificate too: install one for this host "
-                         "name, with its chain"
-                       : "check the host name, and that the firewall admits the provider");
+        doctor_report(d, DOCTOR_FAILED, "address", "%s: %s", text,
+                      response->untrusted
+                          ? "providers will reject the certificate too: install one for this host "
+                            "name, with its chain"
+                          : "check the host name, and that the firewall admits the provider");
     else if (foreign != NULL)
-        doctor_say(d, DOCTOR_FAILED, "address", "%d, but not from hookonce: %s", answer->code,
-                   foreign);
-    else if (answer->code == 200 || answer->code == 204)
-        doctor_say(d, DOCTOR_OK, "address",
-                   "a signed event was accepted (%s) in %" PRId64
-                   " ms; only a delivery from the provider proves the secret",
-                   says, ms);
+        doctor_report(d, DOCTOR_FAILED, "address", "%d, but not from hookonce: %s", response->code,
+                      foreign);
+    else if (response->code == 200 || response->code == 204)
+        doctor_report(d, DOCTOR_OK, "address",
+                      "a signed event was accepted (%s) in %" PRId64
+                      " ms; only a delivery from the provider proves the secret",
+                      text, ms);
     else
-        doctor_say(d, DOCTOR_FAILED, "address", "%d %s: see the log for details", answer->code,
-                   says);
+        doctor_report(d, DOCTOR_FAILED, "address", "%d %s: see the log for details", response->code,
+                      text);
 }
 
 /* Posts an event, signed as the endpoint's provider would sign. */
-static void doctor_post(struct doctor *d, const struct conf_endpoint *e, const char *url)
+static void post_test_event(struct doctor *d, const struct conf_endpoint *e, const char *url)
 {
     struct scheme_policy policy = e->policy; /* points into the configuration */
-    struct web_response answer = {.error = "out of memory"};
+    struct web_response response = {.error = "out of memory"};
     struct json_object *event = NULL;
     struct web *web = web_new();
     char id[64];
@@ -85,15 +87,15 @@ static void doctor_post(struct doctor *d, const struct conf_endpoint *e, const c
     signing.body = probe_write(policy.scheme, id, 0, &event);
     if (signing.body != NULL && web != NULL) {
         signing.len = strlen(signing.body);
-        status = signer_post(web, url, &signing, &answer);
+        status = signer_post(web, url, &signing, &response);
     }
-    say_answer(d, &answer, status, clock_ms() - began);
-    buf_release(&answer.body);
+    report_response(d, &response, status, clock_ms() - began);
+    buf_release(&response.body);
     json_object_put(event);
     web_free(web);
 }
 
-void doctor_address(struct doctor *d, const struct conf *conf, const char *url)
+void doctor_url(struct doctor *d, const struct conf *conf, const char *url)
 {
     const struct conf_endpoint *e = conf_route_url(conf, url);
     struct tenant *tenant = NULL;
@@ -101,16 +103,18 @@ void doctor_address(struct doctor *d, const struct conf *conf, const char *url)
     if (e != NULL && e->wrong == NULL && e->has_tenants)
         e = tenant_at(e, conf_url_path(conf, url), &tenant) == ST_OK ? &tenant->endpoint : NULL;
     if (e == NULL)
-        doctor_say(d, DOCTOR_FAILED, "address",
-                   "no endpoint matches this URL: correct the URL or the endpoint's path setting");
+        doctor_report(
+            d, DOCTOR_FAILED, "address",
+            "no endpoint matches this URL: correct the URL or the endpoint's path setting");
     else if (e->wrong != NULL || !scheme_can_sign(&e->policy))
-        doctor_say(d, DOCTOR_NOTE, "address", "cannot sign a test event for endpoint %s", e->name);
+        doctor_report(d, DOCTOR_NOTE, "address", "cannot sign a test event for endpoint %s",
+                      e->name);
     else if (strncmp(probe_place(e->policy.scheme->type), "is:", 3) == 0)
-        doctor_say(d, DOCTOR_NOTE, "address",
-                   "not tested: all events of %s have the same type, so its handler would "
-                   "process the test event",
-                   e->name);
+        doctor_report(d, DOCTOR_NOTE, "address",
+                      "not tested: all events of %s have the same type, so its handler would "
+                      "process the test event",
+                      e->name);
     else
-        doctor_post(d, e, url);
+        post_test_event(d, e, url);
     tenant_free(tenant);
 }

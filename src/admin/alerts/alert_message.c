@@ -1,0 +1,394 @@
+/* Writes alerts in each format: as text for people and chat, as JSON, and as email. */
+#include "alert_message.h"
+
+#include "alert_track.h"
+#include "common/encode.h"
+#include "common/jsonbuild.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <string.h>
+#include <time.h>
+
+enum {
+    SUMMARY_COLUMNS = 400,
+    CHAT_BUDGET = 1500,   /* bytes of a chat message after which further alerts are only counted */
+    MAIL_WORD_BYTES = 39, /* of text in one encoded word of a subject */
+    MAIL_LINE_COLUMNS = 72,
+    MESSAGE_TITLE_MAX = 512,
+};
+
+enum message_style { STYLE_PLAIN, STYLE_CHAT };
+
+int message_count(const struct alert_message *m)
+{
+    int count = 0;
+
+    for (int i = 0; i < m->state->alerts.count; i++)
+        count += alert_is_due(alert_at(m->state, i), m->channel);
+    return count;
+}
+
+/* A channel that was never told about the alert gets any event but its resolution as its opening.
+ */
+static enum alert_event message_event(const struct alert_message *m, const struct alert *a)
+{
+    return a->event == ALERT_RESOLVED || (a->notified & (1 << m->channel)) != 0
+               ? (enum alert_event)a->event
+               : ALERT_OPENED;
+}
+
+static const char *level(const struct alert *a)
+{
+    if (a->event == ALERT_RESOLVED)
+        return "RESOLVED";
+    return a->severity == SEVERITY_CRITICAL ? "CRITICAL" : "WARNING";
+}
+
+const char *alert_headline(const char *code, const char *subject, char out[ALERT_HEADLINE_MAX])
+{
+    size_t len = strlen(subject);
+
+    if (strncmp(code, subject, len) == 0 && code[len] == '_') /* as in database_unavailable */
+        subject = "";
+    snprintf(out, ALERT_HEADLINE_MAX, "%s%s%s", subject, subject[0] != '\0' ? ": " : "", code);
+    for (char *c = out + strlen(subject); (c = strchr(c, '_')) != NULL;)
+        *c = ' ';
+    return out;
+}
+
+static const char *message_title(const struct alert_message *m, char out[MESSAGE_TITLE_MAX])
+{
+    char title[2 * FINDING_LINE_MAX], line[FINDING_LINE_MAX], more[32] = "";
+    int count = message_count(m);
+
+    if (count > 1)
+        snprintf(more, sizeof(more), ", and %d more", count - 1);
+    snprintf(title, sizeof(title), "[hookonce %s] Test alert", m->conf->name);
+    for (int i = 0; i < m->state->alerts.count; i++) {
+        const struct alert *a = alert_at(m->state, i);
+
+        if (alert_is_due(a, m->channel)) {
+            snprintf(title, sizeof(title), "[hookonce %s] %s %s%s", m->conf->name, level(a),
+                     alert_headline(a->code, a->subject, line), more);
+            break;
+        }
+    }
+    text_clean(out, MESSAGE_TITLE_MAX, title, MESSAGE_TITLE_MAX, 0);
+    return out;
+}
+
+static const char *message_summary(const struct alert_message *m, const struct alert *a,
+                                   char out[FINDING_LINE_MAX])
+{
+    char line[FINDING_LINE_MAX];
+
+    if (a->finding == NULL || !m->conf->details)
+        return alert_headline(a->code, a->subject, out);
+    text_clean(out, FINDING_LINE_MAX, finding_summary(a->finding, line), SUMMARY_COLUMNS, 0);
+    return out;
+}
+
+/* Chat services turn text into links and mentions, and an error may contain anything. In chat,
+ * untrusted text is therefore put into a code span, with every character replaced that could end
+ * the span or be interpreted. */
+static void add_literal(const char *text, enum message_style style, struct buf *out)
+{
+    static const char special[] = "&<>`@";
+    static const char *const replacements[] = {"&amp;", "&lt;", "&gt;", "'", "@\u200b"};
+
+    if (style == STYLE_PLAIN) {
+        buf_text(out, text);
+        return;
+    }
+    buf_text(out, "`");
+    for (; *text != '\0'; text++) {
+        const char *found = strchr(special, *text);
+
+        if (found != NULL)
+            buf_text(out, replacements[found - special]);
+        else
+            buf_add(out, text, 1);
+    }
+    buf_text(out, "`");
+}
+
+static void add_alert(const struct alert_message *m, const struct alert *a,
+                      enum message_style style, struct buf *out)
+{
+    static const char *const remarks[ALERT_EVENTS] = {[ALERT_OPENED] = "",
+                                                      [ALERT_ESCALATED] = " (escalated)",
+                                                      [ALERT_NEW_CAUSE] = " (new cause)",
+                                                      [ALERT_REMINDER] = " (snooze ended)",
+                                                      [ALERT_RESOLVED] = ""};
+    char line[FINDING_LINE_MAX], age[TEXT_AGE_MAX], time[TEXT_TIME_MAX] = "";
+
+    buf_format(out, style == STYLE_CHAT ? "*%s*%s " : "%s%s ", level(a),
+               remarks[message_event(m, a)]);
+    add_literal(message_summary(m, a, line), style, out);
+    if (a->findings > 1)
+        buf_format(out, ", and %d more of this kind", a->findings - 1);
+    finding_time(a->opened_at, time);
+    buf_format(out, "\nAlert %s, opened %s", a->code, time);
+    if (a->event == ALERT_RESOLVED)
+        buf_format(out, ", lasted %s", text_age(a->absent_since - a->opened_at, age));
+    else if (a->flapping)
+        buf_format(out, ", flapping: it resolves after %s without the problem",
+                   text_age(m->conf->flap_window, age));
+    if (a->finding != NULL)
+        buf_format(out, ".\nWhat to do: %s", a->finding->steps);
+    buf_text(out, ".\n\n");
+}
+
+/* Adds the alerts that are due. Returns whether any of them is unresolved. */
+static bool add_alerts(const struct alert_message *m, enum message_style style, struct buf *out)
+{
+    int shown = 0, omitted = 0;
+    bool open = false;
+
+    for (int i = 0; i < m->state->alerts.count; i++) {
+        const struct alert *a = alert_at(m->state, i);
+
+        if (!alert_is_due(a, m->channel))
+            continue;
+        open = open || a->event != ALERT_RESOLVED;
+        if (shown++ < FINDINGS_SHOWN && (style != STYLE_CHAT || out->len < CHAT_BUDGET))
+            add_alert(m, a, style, out);
+        else
+            omitted++;
+    }
+    if (omitted > 0)
+        buf_format(out, "And %d more.\n\n", omitted);
+    return open;
+}
+
+static void add_links(const char *dashboard, bool open, struct buf *out)
+{
+    const char *slash;
+
+    if (dashboard == NULL) {
+        buf_text(out,
+                 open ? "Details: hookonce causes\nSnooze: hookonce alerts snooze CODE --for 1d\n"
+                      : "");
+        return;
+    }
+    slash = dashboard[strlen(dashboard) - 1] == '/' ? "" : "/";
+    buf_format(out, "Dashboard: %s%s\n", dashboard, slash);
+    if (open)
+        buf_format(out, "Snooze: %s%salerts\n", dashboard, slash);
+}
+
+static void message_text(const struct alert_message *m, enum message_style style, struct buf *out)
+{
+    char clean[MESSAGE_TITLE_MAX];
+
+    if (style == STYLE_CHAT) {
+        text_clean(clean, sizeof(clean), m->conf->name, sizeof(clean), 0);
+        buf_text(out, "hookonce on ");
+        add_literal(clean, style, out);
+        buf_text(out, "\n");
+    }
+    if (m->tester != NULL) {
+        text_clean(clean, sizeof(clean), m->tester, sizeof(clean), 0);
+        buf_text(out, "Test alert from ");
+        add_literal(clean, style, out);
+        buf_text(out, ". This channel works.\n\n");
+    }
+    add_links(m->conf->dashboard, add_alerts(m, style, out), out);
+}
+
+static void add_time(struct jsonbuild item, const char *name, int64_t seconds)
+{
+    char time[TEXT_TIME_MAX];
+
+    jsonbuild_text(item, name, finding_time(seconds, time));
+}
+
+static struct jsonbuild add_alert_object(struct jsonbuild list, const struct alert *a)
+{
+    struct jsonbuild item = jsonbuild_add(list, NULL, json_object_new_object());
+
+    jsonbuild_text(item, "code", a->code);
+    jsonbuild_text(item, "subject", a->subject);
+    jsonbuild_text(item, "severity", severity_name((enum severity)a->severity));
+    add_time(item, "opened_at", a->opened_at);
+    jsonbuild_add(item, "flapping", json_object_new_boolean(a->flapping != 0));
+    return item;
+}
+
+static void add_change(struct jsonbuild list, const struct alert_message *m, const struct alert *a)
+{
+    static const char *const events[ALERT_EVENTS] = {[ALERT_OPENED] = "opened",
+                                                     [ALERT_ESCALATED] = "escalated",
+                                                     [ALERT_NEW_CAUSE] = "new_cause",
+                                                     [ALERT_REMINDER] = "reminder",
+                                                     [ALERT_RESOLVED] = "resolved"};
+    struct jsonbuild item = add_alert_object(list, a);
+    char line[FINDING_LINE_MAX];
+
+    jsonbuild_text(item, "event", events[message_event(m, a)]);
+    jsonbuild_text(item, "summary", message_summary(m, a, line));
+    jsonbuild_text(item, "advice", a->finding != NULL ? a->finding->steps : NULL);
+}
+
+static void add_command_members(struct jsonbuild root, const struct alert_message *m)
+{
+    struct jsonbuild list = jsonbuild_add(root, "alerts", json_object_new_array());
+    char title[MESSAGE_TITLE_MAX];
+
+    for (int i = 0; i < m->state->alerts.count; i++) {
+        if (alert_is_due(alert_at(m->state, i), m->channel))
+            add_change(list, m, alert_at(m->state, i));
+    }
+    jsonbuild_text(root, "title", message_title(m, title));
+    jsonbuild_text(root, "site", m->conf->name);
+    jsonbuild_text(root, "dashboard", m->conf->dashboard);
+    jsonbuild_add(root, "test", json_object_new_boolean(m->tester != NULL));
+}
+
+/* A webhook gets only the member "text", as chat services expect. A command gets the details too.
+ */
+void message_json(const struct alert_message *m, struct buf *out)
+{
+    const struct jsonbuild root = {json_object_new_object(), out};
+    bool chat = m->conf->channels[m->channel].type == CHANNEL_WEBHOOK;
+    struct buf text;
+
+    buf_init(&text, MESSAGE_MAX);
+    message_text(m, chat ? STYLE_CHAT : STYLE_PLAIN, &text);
+    if (buf_failed(&text))
+        buf_starve(out);
+    jsonbuild_text(root, "text", text.data);
+    buf_release(&text);
+    if (!chat)
+        add_command_members(root, m);
+    jsonbuild_finish(root);
+    if (!buf_failed(out))
+        out->data[--out->len] = '\0'; /* the exec transport ends the line itself */
+}
+
+static void add_channel(struct jsonbuild list, const char *name, const struct alert_channel *c)
+{
+    struct jsonbuild item = jsonbuild_add(list, NULL, json_object_new_object());
+
+    jsonbuild_text(item, "name", name);
+    add_time(item, "sent_at", c->sent_at);
+    add_time(item, "failing_since", c->failing_since);
+    jsonbuild_text(item, "error", c->failing_since != 0 ? c->error : NULL);
+}
+
+static void add_snooze(struct jsonbuild list, const struct snooze *s)
+{
+    struct jsonbuild item = jsonbuild_add(list, NULL, json_object_new_object());
+
+    jsonbuild_text(item, "code", s->code);
+    jsonbuild_text(item, "subject", s->subject[0] != '\0' ? s->subject : NULL);
+    jsonbuild_text(item, "who", s->who);
+    add_time(item, "until", s->until);
+}
+
+void alert_state_json(const struct conf *conf, const struct alert_state *state, struct buf *out)
+{
+    const struct jsonbuild root = {json_object_new_object(), out};
+    struct jsonbuild channels = jsonbuild_add(root, "channels", json_object_new_array());
+    struct jsonbuild alerts = jsonbuild_add(root, "alerts", json_object_new_array());
+    struct jsonbuild snoozes = jsonbuild_add(root, "snoozes", json_object_new_array());
+
+    for (int i = 0; i < conf->alerts.count; i++)
+        add_channel(channels, conf->alerts.channels[i].name, &state->channels[i]);
+    for (int i = 0; i < state->alerts.count; i++) {
+        if (alert_at(state, i)->event != ALERT_RESOLVED)
+            add_alert_object(alerts, alert_at(state, i));
+    }
+    for (int i = 0; i < state->snoozes.count; i++)
+        add_snooze(snoozes, snooze_at(state, i));
+    add_time(root, "ran_at", state->ran_at);
+    jsonbuild_finish(root);
+}
+
+static bool needs_encoding(const char *text)
+{
+    for (const char *c = text; *c != '\0'; c++) {
+        if (!isascii(*c))
+            return true;
+    }
+    return strstr(text, "=?") != NULL;
+}
+
+/* Adds the Subject header, in the encoded words of RFC 2047 unless it is plain ASCII. A word must
+ * not split a character. text is valid UTF-8 without control characters. */
+static void add_subject(const char *text, const char *newline, struct buf *out)
+{
+    buf_text(out, "Subject:");
+    if (!needs_encoding(text)) {
+        buf_format(out, " %s%s", text, newline);
+        return;
+    }
+    for (size_t len; *text != '\0'; text += len) {
+        for (len = strnlen(text, MAIL_WORD_BYTES); (text[len] & 0xc0) == 0x80;)
+            len--;
+        buf_text(out, " =?UTF-8?B?");
+        encode(ENCODE_BASE64, text, len, out);
+        buf_format(out, "?=%s", newline);
+    }
+}
+
+/* Encodes the body as in RFC 2045. A dot at the start of a line is encoded too, because sendmail
+ * without -i stops reading at a line that is only a dot. */
+static void add_quoted_printable(const char *text, const char *newline, struct buf *out)
+{
+    int column = 0;
+
+    for (; *text != '\0'; text++) {
+        unsigned char c = (unsigned char)*text;
+        bool plain;
+
+        if (c == '\n' || column >= MAIL_LINE_COLUMNS) {
+            buf_format(out, "%s%s", c == '\n' ? "" : "=", newline);
+            column = 0;
+        }
+        if (c == '\n')
+            continue;
+        plain = c >= ' ' && c <= '~' && c != '=' && !(c == ' ' && text[1] == '\n') &&
+                !(c == '.' && column == 0);
+        buf_format(out, plain ? "%c" : "=%02X", c);
+        column += plain ? 1 : 3;
+    }
+}
+
+/* The addresses need no escaping: the configuration has validated them. */
+static void add_headers(const struct alert_message *m, const char *id, const char *newline,
+                        struct buf *out)
+{
+    const char *to = m->conf->channels[m->channel].target.text, *from = m->conf->from;
+    char title[MESSAGE_TITLE_MAX], date[64];
+    time_t now = time(NULL);
+    struct tm tm;
+
+    if (gmtime_r(&now, &tm) != NULL &&
+        strftime(date, sizeof(date), "%a, %d %b %Y %T +0000", &tm) > 0)
+        buf_format(out, "Date: %s%s", date, newline);
+    if (from != NULL) /* otherwise sendmail adds the user's address */
+        buf_format(out, "From: hookonce <%s>%s", from, newline);
+    buf_format(out, "To: %s%s", to, newline);
+    add_subject(message_title(m, title), newline, out);
+    buf_format(out, "Message-ID: <%s%s>%s", id, strchr(from != NULL ? from : to, '@'), newline);
+    buf_format(out, "Auto-Submitted: auto-generated%sMIME-Version: 1.0%s", newline, newline);
+    buf_format(out, "Content-Type: text/plain; charset=utf-8%s", newline);
+    buf_format(out, "Content-Transfer-Encoding: quoted-printable%s%s", newline, newline);
+}
+
+void message_mail(const struct alert_message *m, const char *id, const char *newline,
+                  struct buf *out)
+{
+    struct buf text;
+
+    buf_init(&text, MESSAGE_MAX);
+    message_text(m, STYLE_PLAIN, &text);
+    add_headers(m, id, newline, out);
+    if (buf_failed(&text))
+        buf_starve(out);
+    else
+        add_quoted_printable(text.data, newline, out);
+    buf_release(&text);
+}

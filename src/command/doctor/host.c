@@ -1,0 +1,210 @@
+/* Checks of this host, none of which needs the database: its services, its clock, the spool and the
+ * alerts. */
+#include "doctor.h"
+
+#include "admin/alerts.h"
+#include "admin/spool_health.h"
+#include "command/setup/servers.h"
+#include "command/setup/service.h"
+#include "common/audience.h"
+#include "common/clock.h"
+
+#include <errno.h>
+#include <linux/magic.h>
+#include <string.h>
+#include <sys/timex.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+/* A unit must be enabled if the one in its second column is running. */
+static const struct {
+    const char *name, *running;
+} units[] = {
+    {"postgresql", SERVICE_CLUSTERS},
+    {"hookonce-fcgi.socket", "hookonce-fcgi.socket"},
+    {"hookonce-page.socket", "hookonce-page.socket"},
+    {"hookonce-worker", "hookonce-worker"},
+    {"hookonce-dispatch", "hookonce-dispatch"},
+    {"hookonce-drain.timer", "hookonce-drain.timer"},
+    {"hookonce-purge.timer", "hookonce-purge.timer"},
+    {"hookonce-check.timer", "hookonce-check.timer"},
+};
+
+static void fail_stopped(struct doctor *d, const struct web_server *server)
+{
+    doctor_report(d, DOCTOR_FAILED, "web server",
+                  "%s is not running, so no delivery arrives: sudo systemctl enable --now %s",
+                  server->unit, server->unit);
+}
+
+static void fail_disabled(struct doctor *d, const char *check, const char *unit)
+{
+    doctor_report(d, DOCTOR_FAILED, check,
+                  "%s is disabled and will not start after a reboot: sudo systemctl enable %s",
+                  unit, unit);
+}
+
+/* Of the servers that are configured for hookonce, prefers one that runs. */
+static const struct web_server *configured_server(void)
+{
+    const struct web_server *server, *found = NULL;
+
+    for (size_t i = 0; (server = web_server_at(i)) != NULL; i++) {
+        if (web_server_is_installed(server) && web_server_has_hookonce(server) &&
+            (found == NULL || service_is_running(server->unit)))
+            found = server;
+    }
+    return found;
+}
+
+static void check_socket(struct doctor *d, const struct web_server *server,
+                         const struct web_snippet *snippet, const char *socket, const char *unit)
+{
+    if (access(socket, F_OK) != 0 && errno == ENOENT && web_server_uses(server, snippet, socket))
+        doctor_report(
+            d, DOCTOR_FAILED, "services",
+            "%s passes requests to %s, which does not exist: sudo systemctl enable --now %s",
+            server->unit, socket, unit);
+}
+
+static void check_web_server(struct doctor *d, const struct web_server *configured)
+{
+    const struct web_server *server = configured != NULL ? configured : web_server_detect();
+
+    if (server == NULL)
+        doctor_report(d, DOCTOR_NOTE, "web server", "Apache, lighttpd and nginx are not installed");
+    else if (configured == NULL && access(server->responder.file, F_OK) != 0)
+        doctor_report(d, DOCTOR_NOTE, "web server",
+                      "%s is not set up for hookonce: see guides/install.md", server->unit);
+    else if (service_is_stopped(server->unit))
+        fail_stopped(d, server);
+    else if (service_is_disabled(server->unit))
+        fail_disabled(d, "web server", server->unit);
+    else if (configured == NULL)
+        doctor_report(d, DOCTOR_NOTE, "web server",
+                      "the configuration of %s does not mention hookonce: %s, then reload it",
+                      server->unit, server->responder.enable);
+    else if (service_is_running(server->unit))
+        doctor_report(d, DOCTOR_OK, "web server", "%s is running and enabled", server->unit);
+    else
+        doctor_report(d, DOCTOR_NOTE, "web server", "systemd did not report its state: use sudo");
+}
+
+void doctor_services(struct doctor *d, const char *path)
+{
+    const struct web_server *server;
+
+    if (!service_has_systemd() || strncmp(path, "/etc/", strlen("/etc/")) != 0)
+        return;
+    server = configured_server();
+    check_web_server(d, server);
+    if (server != NULL) {
+        check_socket(d, server, &server->responder, "/run/hookonce/hookonce.sock",
+                     "hookonce-fcgi.socket");
+        check_socket(d, server, &server->dashboard, "/run/hookonce/page.sock",
+                     "hookonce-page.socket");
+    }
+    for (size_t i = 0; i < ARRAY_LEN(units); i++) {
+        if (service_is_running(units[i].running) && service_is_disabled(units[i].name))
+            fail_disabled(d, "services", units[i].name);
+    }
+}
+
+void doctor_clock(struct doctor *d)
+{
+    struct timex state = {0};
+
+    if (adjtimex(&state) == TIME_ERROR || (state.status & STA_UNSYNC) != 0)
+        doctor_report(d, DOCTOR_NOTE, "clock",
+                      "not synchronized, and clock drift causes rejected signatures: run "
+                      "timedatectl set-ntp true");
+    else
+        doctor_report(d, DOCTOR_OK, "clock", "synchronized with a time server");
+}
+
+static void suggest_spool(struct doctor *d, const struct conf *conf)
+{
+    for (int i = 0; i < conf->count; i++) {
+        const struct conf_endpoint *e = &conf->endpoints[i];
+
+        if (e->wrong == NULL && !conf_outlasts_outage(e) && e->spools) {
+            doctor_report(d, DOCTOR_NOTE, "spool",
+                          "the provider of %s %s, so a database outage loses its events: "
+                          "set spool = DIR",
+                          e->name, e->sends_once ? "never retries" : "may stop retrying early");
+            return;
+        }
+    }
+}
+
+static bool is_variable(const char *written)
+{
+    return written != NULL && strncmp(written, "env:", 4) == 0;
+}
+
+static void check_placement(struct doctor *d, const struct conf *conf)
+{
+    struct statfs fs;
+
+    if (is_variable(conf->written_database.text) && !is_variable(conf->spool.written))
+        doctor_report(
+            d, DOCTOR_NOTE, "spool",
+            "if several sites share this file, each needs its own spool: spool = env:NAME");
+    if (statfs(conf->spool.path, &fs) == 0 && fs.f_type == OVERLAYFS_SUPER_MAGIC)
+        doctor_report(d, DOCTOR_NOTE, "spool",
+                      "%s is deleted with its container: mount a volume there", conf->spool.path);
+}
+
+void doctor_spool(struct doctor *d, const struct conf *conf)
+{
+    const struct spool_health *spools = &d->health.spools;
+    char summary[SPOOL_SUMMARY_MAX];
+    struct spool_state state;
+
+    for (int n = 0; spool_health_at(spools, n, &state); n++) {
+        if (spool_state_level(&state) == ST_OK) /* the others have findings */
+            doctor_report(d, DOCTOR_OK, "spool", "%s", spool_state_summary(&state, summary));
+    }
+    if (conf->spool.path == NULL)
+        suggest_spool(d, conf);
+    else if (spools->local.name == NULL)
+        doctor_report(d, DOCTOR_FAILED, "spool", "%s: %s", conf->spool.path, spools->local.error);
+    else
+        check_placement(d, conf);
+}
+
+static void check_alert_state(struct doctor *d, const struct conf *conf)
+{
+    struct alert_state state;
+    char age[TEXT_AGE_MAX];
+
+    if (alert_state_load(conf, &state) != ST_OK || !alerts_writable(conf, state.error))
+        doctor_report(d, DOCTOR_FAILED, "alerts", "%s", state.error);
+    else if (state.ran_at == 0)
+        doctor_report(
+            d, DOCTOR_NOTE, "alerts",
+            ADVICE(
+                "never run on this host: add hookonce alerts run to cron, or enable hookonce-alerts.timer",
+                "never run on this host: see the monitoring guide"));
+    else if (findings_find(&d->health.findings, FINDING_ALERTS_STALE, NULL) == NULL)
+        doctor_report(d, DOCTOR_OK, "alerts", "last run %s ago, %d snoozed",
+                      text_age(clock_wall() - state.ran_at, age), state.snoozes.count);
+    alert_state_release(&state);
+}
+
+/* Failing channels and a stopped schedule are findings, and are printed with those. */
+void doctor_alerts(struct doctor *d, const struct conf *conf)
+{
+    if (conf->alerts.line == 0) {
+        doctor_report(d, DOCTOR_NOTE, "alerts",
+                      "nobody is notified of problems: add [alerts] with email = ADDRESS");
+        return;
+    }
+    for (int i = 0; i < conf->alerts.count; i++) {
+        const char *error = conf_channel_error(&conf->alerts, &conf->alerts.channels[i]);
+
+        if (error != NULL && error != conf->alerts.wrong)
+            doctor_report(d, DOCTOR_FAILED, "alerts", "%s", error);
+    }
+    check_alert_state(d, conf);
+}
