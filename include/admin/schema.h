@@ -1,4 +1,5 @@
-/* schema.h: migrations, and queries about the schema. Sessions as in db.h. */
+/* schema.h: migrations, and queries about the schema. Sessions as in db.h, with the schema gate
+ * off (db_require_schema) unless the schema is known to be current. */
 #ifndef HOOKONCE_ADMIN_SCHEMA_H
 #define HOOKONCE_ADMIN_SCHEMA_H
 

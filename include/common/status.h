@@ -43,15 +43,16 @@ enum status {
     ST_PROVIDER_API, /* the object that the event names could not be fetched */
 
     /* The database. */
-    ST_DB_DOWN,    /* cannot be reached, or is full or out of memory */
-    ST_DB_DENIED,  /* refuses the login: a wrong password, no such database */
-    ST_DB_LOST,    /* the connection went away, or the server is read-only now */
-    ST_DB_RETRY,   /* serialization failure or deadlock */
-    ST_DB_TIMEOUT, /* a time limit of the transaction, or of the whole request */
-    ST_DB_SQL,     /* any other SQL error: the handler failed */
-    ST_DB_SCHEMA,  /* a table or a right is missing: migrate, or grant */
-    ST_DB_CHARSET, /* the database is not in UTF8 */
-    ST_DB_OLD,     /* the server's version is too old */
+    ST_DB_DOWN,       /* cannot be reached, or is full or out of memory */
+    ST_DB_DENIED,     /* refuses the login: a wrong password, no such database */
+    ST_DB_LOST,       /* the connection went away, or the server is read-only now */
+    ST_DB_RETRY,      /* serialization failure or deadlock */
+    ST_DB_TIMEOUT,    /* a time limit of the transaction, or of the whole request */
+    ST_DB_SQL,        /* any other SQL error: the handler failed */
+    ST_DB_SCHEMA,     /* a table or a right is missing: migrate, or grant */
+    ST_DB_CHARSET,    /* the database is not in UTF8 */
+    ST_DB_OLD,        /* the server's version is too old */
+    ST_DB_SCHEMA_OLD, /* the schema version is too old: migrate */
 
     /* A verified event that no repeat can help: parked, not refused. */
     ST_PARK,

@@ -15,11 +15,14 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define DB_PARAMS_MAX 27
+#define DB_PARAMS_MAX 32
 #define DB_ERROR_MAX  512
 #define DB_WHY_MAX    480
 #define DB_BATCH_MAX  16
 #define DB_STALL_MS   250
+
+/* The oldest schema version that these programs work on: that of the previous release. */
+#define DB_SCHEMA_OLDEST 24
 
 struct db;
 struct db_rows; /* a result's rows; freed by the caller with db_rows_free */
@@ -71,6 +74,11 @@ bool db_set_schema(struct db *db, const char *name);
 /* Sets whether transactions fail with ST_DB_SCHEMA while that schema has no inbox. By default they
  * find one later in the search_path, which among many sites would be another site's. */
 void db_require_inbox(struct db *db, bool required);
+/* Turns the schema gate off or on; it is on by default. While it is on, transactions run nothing on
+ * an unusable schema, and fail with ST_DB_SCHEMA_OLD if its version is below DB_SCHEMA_OLDEST, or
+ * with ST_DB_SCHEMA if there is no inbox. Only callers that create, migrate or diagnose the schema
+ * turn it off, and they may then assume nothing about the tables. Returns the previous setting. */
+bool db_require_schema(struct db *db, bool required);
 /* Returns the schema that comes first, NULL when none was set. */
 const char *db_schema(const struct db *db);
 /* Ends the session without waiting; NULL is legal. */
@@ -98,7 +106,7 @@ void db_close(struct db *db);
 int db_close_idle(struct db *db, int idle_ms);
 
 /* Moves an idle connection to a db without one. Both must have the same connection string; each
- * keeps its schema. */
+ * keeps its schema, and what the schema gate knows about that schema. */
 void db_take_connection(struct db *db, struct db *from);
 
 /* Returns whether there is a session, which may be dead all the same. */

@@ -121,18 +121,13 @@ enum status cmd_conf(const char *path, enum conf_need need, struct conf **out)
     return status;
 }
 
-enum status cmd_elsewhere(struct db *db, enum status status, const char *more)
+/* Reports and frees the row of schema_find_elsewhere. */
+static enum status report_elsewhere(const struct db *db, struct db_rows *rows, enum status status,
+                                    const char *more)
 {
-    struct db_rows *rows;
-    enum status asked = schema_find_elsewhere(db, &rows);
-    const char *schemas, *choice, *ours = db_schema(db);
+    const char *schemas = db_value(rows, 0, ELSEWHERE_SCHEMAS), *ours = db_schema(db);
+    const char *choice = strchr(schemas, ',') != NULL ? "NAME" : schemas;
 
-    if (asked != ST_OK)
-        return cmd_db_fail(db, asked);
-    if (rows == NULL)
-        return ST_OK;
-    schemas = db_value(rows, 0, ELSEWHERE_SCHEMAS);
-    choice = strchr(schemas, ',') != NULL ? "NAME" : schemas;
     status = cmd_fail(
         status,
         "this database has its inbox in the schema %s, %s%s%s. To use it, set " CMD_SCHEMA "%s",
@@ -143,9 +138,33 @@ enum status cmd_elsewhere(struct db *db, enum status status, const char *more)
     return status;
 }
 
+enum status cmd_elsewhere(struct db *db, enum status status, const char *more)
+{
+    struct db_rows *rows;
+    enum status lookup = schema_find_elsewhere(db, &rows);
+
+    if (lookup != ST_OK)
+        return cmd_db_fail(db, lookup);
+    return rows != NULL ? report_elsewhere(db, rows, status, more) : ST_OK;
+}
+
+/* A table may be missing because the inbox is in another schema. Returns the row of
+ * schema_find_elsewhere, or NULL. The schema gate would block this query too. */
+static struct db_rows *find_other_inbox(struct db *db)
+{
+    bool required = db_require_schema(db, false);
+    struct db_rows *rows = NULL;
+
+    db_roll_back(db);
+    (void)!schema_find_elsewhere(db, &rows);
+    db_require_schema(db, required);
+    return rows;
+}
+
 enum status cmd_db_fail(struct db *db, enum status status)
 {
     char error[DB_ERROR_MAX];
+    struct db_rows *rows;
 
     snprintf(error, sizeof(error), "%s", db_error(db));
     if (status == ST_DB_DENIED && db_denied_root(db))
@@ -161,11 +180,8 @@ enum status cmd_db_fail(struct db *db, enum status status)
     if (strncmp(error, "22021 ", 6) == 0)
         return cmd_fail(status, "a value is not valid UTF-8: check the input's encoding: %s",
                         error);
-    if (strncmp(error, "42P01 ", 6) == 0) {
-        db_roll_back(db);
-        if (cmd_elsewhere(db, status, "") != ST_OK)
-            return status;
-    }
+    if (strncmp(error, "42P01 ", 6) == 0 && (rows = find_other_inbox(db)) != NULL)
+        return report_elsewhere(db, rows, status, "");
     return cmd_fail(status, "%s: %s", status_text(status), error);
 }
 

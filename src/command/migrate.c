@@ -15,6 +15,7 @@ static enum status migrate_run(struct command *c)
     bool shares = c->site != NULL && db_schema(c->db) != NULL;
 
     db_require_inbox(c->db, false);
+    db_require_schema(c->db, false);
     return migrate_tables(c->db, c->cmd, c->value[SECOND] != NULL || shares);
 }
 

@@ -76,6 +76,8 @@ static const struct status_row rows[ST_COUNT] = {
     [ST_DB_CHARSET] = {"database_not_utf8", "the database's encoding is not UTF8", 500, EXIT_DB,
                        false},
     [ST_DB_OLD] = {"database_too_old", "the PostgreSQL server is too old", 500, EXIT_DB, false},
+    [ST_DB_SCHEMA_OLD] = {"schema_too_old", "the schema is too old (run: hookonce migrate)", 503,
+                          EXIT_DB, false},
 
     [ST_PARK] = {"parked", "the event failed with a non-retryable error", 200, EXIT_FAILED, false},
 

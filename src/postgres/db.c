@@ -1,6 +1,7 @@
 #include "db_pipeline.h"
 
 #include "common/clock.h"
+#include "db_gate.h"
 #include "db_prepared.h"
 
 #include <stdio.h>
@@ -82,7 +83,7 @@ static const char plain_sql[] = "SELECT set_config('TimeZone', 'UTC', true),\n"
 struct round_trip {
     struct db_step steps[DB_STEPS_MAX];
     size_t count;
-    struct db_params limits, schema;
+    struct db_params limits, schema, gate;
     char statement_ms[16], lock_ms[16];
 };
 
@@ -133,7 +134,7 @@ static void round_trip_init(struct round_trip *t, const struct db *db,
                             const struct db_limits *limits)
 {
     t->count = 0; /* the steps are too many to clear each time */
-    t->limits = t->schema = (struct db_params){0};
+    t->limits = t->schema = t->gate = (struct db_params){0};
     db_text(&t->schema, db->schema);
     snprintf(t->statement_ms, sizeof(t->statement_ms), "%d", statement_ms(db, limits));
     snprintf(t->lock_ms, sizeof(t->lock_ms), "%d", limits->lock_ms);
@@ -146,12 +147,16 @@ static void round_trip_init(struct round_trip *t, const struct db *db,
 /* Behind a pooler BEGIN is not prepared: it may be sent before the prepared names are known. */
 static void add_begin(struct round_trip *t, const struct db *db, const struct db_limits *limits)
 {
+    bool first = t->count == 0;
+
     add_step(t, begin_sql(db, limits->trial), NULL, "BEGIN")->often = !db->shared;
     if (!db->warm)
         add_step(t, no_limit_sql, NULL, NULL);
     add_step(t, limits->by_index ? by_index_sql : settings_sql, &t->limits, NULL);
     if (db->schema[0] != '\0')
         add_step(t, db->needs_inbox ? own_schema_sql : schema_sql, &t->schema, NULL);
+    if (first)
+        t->count += gate_steps(db, &t->steps[t->count], &t->gate);
 }
 
 /* A failed transaction answers COMMIT with ROLLBACK. more: another transaction follows, which must
@@ -262,16 +267,13 @@ static enum status transact_once(struct db *db, struct batch *b)
 static enum status transact(struct db *db, struct batch *b)
 {
     enum status status;
-    bool standby;
 
     for (int i = 0; i < b->count; i++)
         b->rows[i] = NULL;
-    if (db->conn == NULL)
-        return ST_DB_LOST;
     do { /* a transaction that is repeated has changed nothing */
-        standby = db->standby;
-        status = transact_once(db, b);
-    } while (status == ST_DB_SQL && ((db->standby && !standby) || prepared_mistaken(db)));
+        db->resend = false;
+        status = db->conn != NULL ? transact_once(db, b) : ST_DB_LOST;
+    } while (db->resend || (status == ST_DB_SQL && prepared_mistaken(db)));
     return b->committed == b->count ? ST_OK : status;
 }
 
@@ -322,13 +324,15 @@ static enum status begin_once(struct db *db, const struct db_limits *limits)
 
 enum status db_begin(struct db *db, const struct db_limits *limits)
 {
-    bool standby = db->standby;
-    enum status status = begin_once(db, limits);
+    enum status status;
 
-    if (standby || !db->standby)
-        return status;
-    db_roll_back(db);
-    return begin_once(db, limits);
+    do {
+        db->resend = false;
+        status = begin_once(db, limits);
+        if (db->resend)
+            db_roll_back(db);
+    } while (db->resend);
+    return status;
 }
 
 enum status db_commit(struct db *db)

@@ -79,8 +79,8 @@ static enum status judge_result(struct db *db, const PGresult *result, const cha
     if (got != PGRES_COMMAND_OK && got != PGRES_TUPLES_OK) {
         status = judge_failure(db, result);
         if (status == ST_DB_SQL && tag != NULL && strcmp(tag, "BEGIN") == 0 &&
-            strncmp(db->error, "0A000 ", 6) == 0)
-            db->standby = true;
+            strncmp(db->error, "0A000 ", 6) == 0 && !db->standby)
+            db->standby = db->resend = true;
         return status;
     }
     said = db->pq->PQcmdStatus((PGresult *)result);
@@ -205,6 +205,8 @@ static enum status read_results(struct db *db, const struct db_step *steps, size
             fresh[i] = NULL;
         if (status == ST_OK)
             status = read_result(db, steps[i].tag, steps[i].rows != NULL ? *steps[i].rows : NULL);
+        if (steps[i].on_result != NULL)
+            status = steps[i].on_result(db, status);
         if (status == ST_OK && steps[i].tag != NULL && strcmp(steps[i].tag, "COMMIT") == 0)
             ++*commits;
         if (status == ST_OK)

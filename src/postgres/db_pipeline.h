@@ -14,10 +14,13 @@ struct db_step {
     bool often;            /* sql is worth preparing, and stays unchanged for the process's life */
     bool flush;            /* the server sends the results so far before it runs the next step */
     struct db_rows **rows; /* receives the result; NULL: the result is discarded */
+    /* Is told how the step ended, and returns the status that counts; may be NULL. */
+    enum status (*on_result)(struct db *db, enum status status);
 };
 
-/* For each transaction: BEGIN, the settings, a statement, COMMIT. */
-enum { DB_STEPS_MAX = DB_BATCH_MAX * 8 };
+/* Each transaction takes up to 8 steps for BEGIN, the settings, a statement and COMMIT. The schema
+ * gate adds its steps to the first. */
+enum { DB_GATE_STEPS = 2, DB_STEPS_MAX = DB_BATCH_MAX * 8 + DB_GATE_STEPS };
 
 /* Runs all steps. Returns the first failure; the server skips the steps behind a failure. *commits
  * counts the confirmed COMMITs. The caller frees the steps' rows, also after a failure. */

@@ -92,6 +92,7 @@ bool db_set_schema(struct db *db, const char *name)
     if (strlen(name) >= sizeof(db->schema))
         return false;
     memcpy(db->schema, name, strlen(name) + 1);
+    db->gate.passed = false;
     return true;
 }
 
@@ -250,6 +251,7 @@ void db_take_connection(struct db *db, struct db *from)
 
     moved.conninfo = db->conninfo;
     moved.shared |= db->shared;
+    moved.gate = db->gate;
     memcpy(moved.schema, db->schema, sizeof(moved.schema));
     *db = moved;
     db->pq->PQsetNoticeReceiver(db->conn, receive_notice, db);
@@ -397,6 +399,7 @@ static enum status finish_connection(struct db *db)
     db->pq->PQsetErrorVerbosity(db->conn, PQERRORS_DEFAULT);
     db->pq->PQsetNoticeReceiver(db->conn, receive_notice, db);
     db->marker = new_marker();
+    db->gate.passed = false; /* this may be another server, or a restored backup */
     return db->pq->PQsetnonblocking(db->conn, 1) == 0 ? ST_OK : session_lost(db);
 }
 

@@ -18,6 +18,13 @@ struct prepared {
     int seen;        /* number of answers in a row that had the name: see db_prepared.c */
 };
 
+/* The state of the schema gate (db_gate.h). It describes a schema, not a connection. */
+struct gate {
+    bool off;          /* see db_require_schema */
+    bool passed;       /* the version was checked since the last login */
+    bool by_catalogue; /* the role may not read hookonce_versions */
+};
+
 struct db {
     const struct pq *pq; /* NULL until the first connection */
     PGconn *conn;        /* NULL: no session */
@@ -26,6 +33,8 @@ struct db {
     int64_t marker;      /* random key of the advisory lock that the session's transactions hold */
     bool unreplicated;   /* the server stopped waiting for the synchronous standby */
     bool standby;        /* the server rejected BEGIN READ WRITE */
+    bool resend; /* the transaction failed on a wrong assumption, which has been corrected */
+    struct gate gate;
     char *conninfo;
     const char *name;   /* application_name, unless the connection string has one */
     int64_t deadline;   /* clock.h, milliseconds */

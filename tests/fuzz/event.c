@@ -28,6 +28,7 @@ static void compare(const struct event *event, const struct scheme *scheme)
         return;
     if (db == NULL)
         db = db_new(getenv("DATABASE_URL"));
+    db_require_schema(db, false);
     db_until(db, clock_ms() + 10000);
     db_json(&params, event->text, event->len);
     MUST(db != NULL && db_ready(db) == ST_OK);

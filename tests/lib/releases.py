@@ -375,10 +375,6 @@ class Stays(Old):
         messages = [["OfNobody", "f", str(unrouted)] if row[0] == "OfNobody" else row for row in expected["messages"]]
         self.assertEqual(list(lost({**expected, "messages": messages}, self.said_to_senders())), [])
 
-    def test_deliveries_before_migrate(self):
-        """The same on the tables of the release: between an upgrade and migrate nothing is refused."""
-        self.assertKept("deliveries", self.said_to_senders())
-
 
 # How each provider signs, by the endpoint in hookonce.conf.
 SIGNERS = {

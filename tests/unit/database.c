@@ -40,7 +40,9 @@ struct db *test_session(void)
     snprintf(conninfo, sizeof(conninfo), "%s options='-c search_path=unit_%ld'", server,
              (long)getpid());
     db = open_session(conninfo);
+    db_require_schema(db, false);
     cr_assert_eq(schema_migrate(db, &applied), ST_OK, "%s", db_error(db));
+    db_require_schema(db, true);
     return db;
 }
 

@@ -137,6 +137,7 @@ struct db *doctor_db(struct doctor *d, const struct conf *conf)
     enum status status = ST_NOMEM;
 
     if (db != NULL) {
+        db_require_schema(db, false);
         db_until(db, clock_ms() + TIMEOUT_SECONDS * 1000);
         status = db_ready(db);
     }

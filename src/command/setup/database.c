@@ -35,6 +35,7 @@ static enum status open_url(const char *url, const char *schema, struct db **db,
     if (*db == NULL)
         return cmd_fail(status, "out of memory");
     db_set_schema(*db, schema);
+    db_require_schema(*db, false);
     status = connect_to(*db);
     if (status == ST_OK)
         return ST_OK;

@@ -39,6 +39,7 @@ Test(schema, migrate_from_several_hosts)
             struct db *own = test_session();
             int applied = 99;
 
+            db_require_schema(own, false);
             if (schema_migrate(own, &applied) != ST_OK)
                 applied = 99;
             db_free(own);
@@ -63,10 +64,12 @@ Test(schema, migrate_is_all_or_nothing)
     int applied;
 
     test_run(db, empty_sql);
+    db_require_schema(db, false);
     test_run(db, "CREATE TABLE invoices (id text)"); /* 002 fails at it */
     cr_expect_neq(schema_migrate(db, &applied), ST_OK);
     db_free(db);
     again = test_session();
+    db_require_schema(again, false);
     cr_expect_str_eq(test_text(again, "SELECT to_regclass('webhook_inbox') IS NULL"), "t");
     db_free(again);
 }

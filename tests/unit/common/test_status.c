@@ -46,6 +46,7 @@ static const struct {
     {ST_DB_SCHEMA, 500, 4, false},
     {ST_DB_CHARSET, 500, 4, false},
     {ST_DB_OLD, 500, 4, false},
+    {ST_DB_SCHEMA_OLD, 503, 4, false},
     {ST_PARK, 200, 1, false},
     {ST_CONF, 500, 3, false},
     {ST_NOMEM, 500, 1, false},

@@ -250,6 +250,7 @@ static struct db *session_with(const char *options)
 
     snprintf(info, sizeof(info), "%s options='%s'", getenv("DATABASE_URL"), options);
     db = db_new(info);
+    db_require_schema(db, false);
     db_until(db, clock_ms() + TEST_BUDGET_MS);
     cr_assert_eq(db_ready(db), ST_OK, "%s", db_error(db));
     return db;
@@ -527,6 +528,7 @@ Test(db, silent_host_is_passed_over)
     for (size_t i = 0; i < ARRAY_LEN(info); i++) {
         struct db *db = db_new(info[i]);
 
+        db_require_schema(db, false);
         if (i == 2) {
             setenv("PGHOST", hosts, 1);
             setenv("PGPORT", ports, 1);

@@ -1,0 +1,51 @@
+#include "db_gate.h"
+
+#include <stdio.h>
+#include <string.h>
+
+extern const char db_gate_installed_sql[], db_gate_version_sql[], db_gate_catalogue_sql[];
+
+bool db_require_schema(struct db *db, bool required)
+{
+    bool previous = !db->gate.off;
+
+    db->gate.off = !required;
+    return previous;
+}
+
+static bool failed_with(const struct db *db, const char *sqlstate)
+{
+    return strncmp(db->error, sqlstate, 5) == 0;
+}
+
+/* Records the result of the version check, and returns the status for the caller. */
+static enum status take_result(struct db *db, enum status status)
+{
+    db->gate.passed = status == ST_OK;
+    if (status != ST_DB_SQL && status != ST_DB_SCHEMA)
+        return status;
+    if (failed_with(db, "42501") && !db->gate.by_catalogue) {
+        db->gate.by_catalogue = true;
+        db->resend = true;
+    }
+    /* 22P02 is the failing cast; 42P01 is an inbox without hookonce_versions, before version 9 */
+    if (!failed_with(db, "22P02") && !failed_with(db, "42P01"))
+        return status;
+    snprintf(db->error, sizeof(db->error),
+             "----- version %d or later is required: run hookonce migrate", DB_SCHEMA_OLDEST);
+    return ST_DB_SCHEMA_OLD;
+}
+
+size_t gate_steps(const struct db *db, struct db_step *steps, struct db_params *params)
+{
+    if (db->gate.off || db->gate.passed)
+        return 0;
+    db_int(params, DB_SCHEMA_OLDEST);
+    steps[0] = (struct db_step){.sql = db_gate_installed_sql};
+    steps[1] = (struct db_step){
+        .sql = db->gate.by_catalogue ? db_gate_catalogue_sql : db_gate_version_sql,
+        .params = params,
+        .on_result = take_result,
+    };
+    return DB_GATE_STEPS;
+}

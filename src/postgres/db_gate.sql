@@ -1,0 +1,27 @@
+-- The statements of the schema gate (db_gate.h). Each fails if the schema is unusable, which aborts
+-- the transaction that was sent behind it. SQL has no RAISE, so a failing cast stands in for it, and
+-- leaves its text in the server's log.
+
+-- name: db_gate_installed
+-- Fails with 42P01 if the search_path reaches no inbox at all.
+SELECT 'webhook_inbox'::regclass
+
+-- name: db_gate_version
+-- Fails unless version $1 or a later one was applied. Before version 9 the table had another name,
+-- so one that the search_path finds in a different schema than the inbox does not count.
+SELECT CASE WHEN EXISTS (SELECT FROM hookonce_versions
+                          WHERE version >= $1
+                            AND (pg_identify_object('pg_class'::regclass, tableoid, 0)).schema
+                              = (pg_identify_object('pg_class'::regclass, 'webhook_inbox'::regclass, 0)).schema)
+            THEN '0' ELSE 'the schema is too old: run hookonce migrate' END::integer
+
+-- name: db_gate_catalogue
+-- The same check for a role that may not read hookonce_versions, such as the purge role of
+-- db/roles.sql. It recognizes version 24 in the catalogue, and must change with DB_SCHEMA_OLDEST:
+-- version 23 added padding, and version 24 replaced this line of hookonce_hold.
+SELECT CASE WHEN EXISTS (SELECT FROM pg_class AS inbox JOIN pg_attribute ON attrelid = inbox.oid
+                          WHERE inbox.oid = 'webhook_inbox'::regclass AND attname = 'padding'
+                            AND NOT EXISTS (SELECT FROM pg_proc
+                                             WHERE proname = 'hookonce_hold' AND pronamespace = relnamespace
+                                               AND strpos(prosrc, 'INTO draining FROM hookonce_pauses WHERE endpoint = NEW.endpoint;') > 0))
+            THEN '0' ELSE 'the schema is too old: run hookonce migrate' END::integer
