@@ -33,7 +33,6 @@ const char *sink_hold_text(const struct sink_hold *hold, char out[SINK_HOLD_TEXT
 struct sink_holds {
     int count;
     struct db_rows *rows;
-    const struct sink_store *store; /* chosen by the first load */
 };
 
 /* Loads or refreshes the list. A failure leaves the previous one. */
@@ -53,5 +52,9 @@ enum status sink_state_pause(struct db *db, const char *name, const char *note,
 /* Ends every hold of a sink or, with name NULL, all sinks' holds except pauses. */
 enum status sink_state_resume(struct db *db, const char *name, const char *note,
                               int64_t *changed) MUST_CHECK;
+
+/* After ST_DB_SCHEMA: if a privilege was missing, logs a request to run db/roles.sql and returns
+ * true. The functions above do this themselves. */
+bool sink_state_request_privileges(const struct db *db);
 
 #endif

@@ -5,11 +5,13 @@
 #include "common/log.h"
 #include "common/stop.h"
 #include "flight.h"
+#include "outbox/sink_state.h"
 #include "routing.h"
-#include "single_queue.h"
 #include "sink_queue.h"
 
 #include <stdlib.h>
+
+extern const char dispatch_probe_sql[], dispatch_next_due_sql[];
 
 enum {
     ROUTING_SHARE = 10, /* while all sinks have work, routing takes a tenth of the time */
@@ -24,19 +26,23 @@ const struct outbox_policy outbox_policy_default = {
 
 struct dispatcher {
     struct flight flight;
-    bool checked, has_queues; /* the schema; without queues single_queue.h does the work */
-    bool refreshed;           /* routing_refresh has run */
+    bool permitted; /* the role has the privileges to dispatch */
+    bool warned;    /* the log has asked for them */
+    bool refreshed; /* routing_refresh has run */
     struct routing_cursor routing;
     bool advanced; /* a round has moved the cursors */
     bool more_to_route;
     int64_t started, next_route, next_tidy; /* clock_ms */
 };
 
-static enum status check_schema(struct dispatcher *d)
+/* A role that could claim a message but not record the result would send it again and again. */
+static enum status check_privileges(struct dispatcher *d)
 {
-    enum status status = d->has_queues ? ST_OK : sink_queue_usable(d->flight.db, &d->has_queues);
+    enum status status = d->permitted ? ST_OK : sink_queue_check_privileges(d->flight.db);
 
-    d->checked = status == ST_OK;
+    d->permitted = status == ST_OK;
+    if (status == ST_DB_SCHEMA && !d->warned)
+        d->warned = sink_state_request_privileges(d->flight.db);
     return status;
 }
 
@@ -128,12 +134,11 @@ static enum status next_round(struct dispatcher *d, int batch, bool drain, bool 
 static enum status dispatch_claim(const struct queue *q, int most, int *count)
 {
     struct dispatcher *d = q->self;
-    enum status status = d->checked ? ST_OK : check_schema(d);
+    enum status status = check_privileges(d);
     bool again = false;
 
     if (status == ST_OK)
-        status = d->has_queues ? next_round(d, most, q->drain, &again)
-                               : single_queue_send(&d->flight, &again);
+        status = next_round(d, most, q->drain, &again);
     *count = again;
     return status;
 }
@@ -189,26 +194,19 @@ static enum status dispatch_sweep(const struct queue *q, int *dead)
 
     db_until(f->db, deadline);
     if (status == ST_OK)
-        status = check_schema(d);
-    if (status == ST_OK && d->has_queues && !d->refreshed) {
+        status = check_privileges(d);
+    if (status == ST_OK && !d->refreshed) {
         status = routing_refresh(f->db, f->conf);
         d->refreshed = status == ST_OK;
     }
     if (status == ST_OK)
-        status = sink_queue_sweep(
-            f->db, d->has_queues ? sink_queue_sweep_sql : single_queue_sweep_sql, f->policy, dead);
+        status = sink_queue_sweep(f->db, f->policy, dead);
     return status == ST_OK ? routing_adopt(f->db, f->conf) : status;
 }
 
-static const char *dispatch_next_due(const struct queue *q)
+static const char *dispatch_next_due(const struct queue *q UNUSED)
 {
-    const struct dispatcher *d = q->self;
-
-    if (!d->has_queues)
-        return QUEUE_NEXT_DUE("outbox", "published_at IS NULL AND attempts >= 0");
-    return QUEUE_NEXT_DUE("(SELECT available_at, blocked FROM hookonce_queue UNION ALL\n"
-                          " SELECT throttled_until, false FROM hookonce_sinks) AS times",
-                          "NOT blocked");
+    return dispatch_next_due_sql;
 }
 
 static const struct queue_kind messages = {
@@ -217,7 +215,7 @@ static const struct queue_kind messages = {
     .work = dispatch_work,
     .release = dispatch_release,
     .sweep = dispatch_sweep,
-    .probe_sql = QUEUE_PROBE("outbox", "published_at IS NULL AND attempts >= 0"),
+    .probe_sql = dispatch_probe_sql,
     .next_due_sql = dispatch_next_due,
     .wait = dispatch_wait,
     .finish = dispatch_finish,

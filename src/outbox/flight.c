@@ -42,7 +42,8 @@ bool flight_is_stalled(const struct flight *f)
     return f->unrecorded && !any_in_state(f, ATTEMPT_RUNNING) && !any_in_state(f, ATTEMPT_CLAIMED);
 }
 
-bool flight_serves(const struct flight *f, const struct conf_sink *sink)
+/* Returns whether the policy allows sending to the sink. */
+static bool serves(const struct flight *f, const struct conf_sink *sink)
 {
     return f->policy->timeout_max_ms == 0 || sink->timeout_ms <= f->policy->timeout_max_ms;
 }
@@ -53,7 +54,7 @@ static bool count_wanted(const struct flight *f, int batch, int *wanted)
     bool any = false;
 
     for (int i = 0; i < f->conf->sink_count; i++) {
-        wanted[i] = flight_serves(f, &f->conf->sinks[i]) ? lane_wants(&f->lanes[i], batch) : 0;
+        wanted[i] = serves(f, &f->conf->sinks[i]) ? lane_wants(&f->lanes[i], batch) : 0;
         any = any || wanted[i] > 0;
     }
     return any;

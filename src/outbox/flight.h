@@ -19,8 +19,6 @@ struct flight {
     bool unrecorded;          /* the last flight_record left results */
 };
 
-/* Returns whether the policy allows sending to the sink. */
-bool flight_serves(const struct flight *f, const struct conf_sink *sink);
 /* Claims up to batch messages for each sink that has room, and starts them. *starved is set if a
  * sink is left without work, *again if another claim may find more. */
 enum status flight_claim(struct flight *f, int batch, bool *starved, bool *again) MUST_CHECK;

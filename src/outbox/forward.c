@@ -7,26 +7,57 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
-/* A row for each id of $1, in their order. $2: read the receipts; $3: some are elements of lists;
- * $4: look for newer forwards. */
-/* clang-format off */
-static const char forwards_sql[] =
-    "SELECT " FORWARD_REQUEST_COLUMNS("$3") ",\n"
-    "       o.source_endpoint, (SELECT true FROM hookonce_applied WHERE message = o.id),\n"
-    "       (SELECT true FROM outbox\n"
-    "         WHERE $4 AND published_at IS NULL AND aggregate_type = o.aggregate_type\n"
-    "           AND aggregate_id = o.aggregate_id AND id + 0 > o.id LIMIT 1)\n"
-    "  FROM unnest(string_to_array($1, ',')::bigint[]) WITH ORDINALITY AS given (id, n)\n"
-    "  LEFT JOIN LATERAL (SELECT * FROM outbox WHERE id = given.id OFFSET 0) AS o ON true\n"
-    "  LEFT JOIN LATERAL (SELECT * FROM webhook_inbox\n"
-    "                      WHERE $2 AND provider = source_provider AND endpoint = source_endpoint\n"
-    "                        AND event_id = source_event_id OFFSET 0) AS w ON true\n"
-    " ORDER BY n";
-/* clang-format on */
+extern const char forward_messages_sql[], forward_receipt_sql[];
 
-enum { EVENT_ID, ENDPOINT = FORWARD_REQUEST_WIDTH, APPLIED, NEWER };
+/* The columns of forward_messages_sql. forward_receipt_sql has the first five. */
+enum { EVENT_ID, EVENT_TYPE, REQUEST, RAW_HEX, PAYLOAD, ENDPOINT, APPLIED, NEWER };
+
+/* Builds the request from the receipt in a row. Errors as in forward_request. */
+static enum status request_from_row(const struct db_rows *rows, int row,
+                                    const struct conf_endpoint *endpoint, const char *url,
+                                    struct signed_request *out)
+{
+    struct stored_event event = {.id = db_value(rows, row, EVENT_ID),
+                                 .type = db_value(rows, row, EVENT_TYPE),
+                                 .request = db_value(rows, row, REQUEST),
+                                 .payload = db_value(rows, row, PAYLOAD)};
+    const char *hex = db_value(rows, row, RAW_HEX);
+    size_t len = hex == NULL ? 0 : strlen(hex);
+    enum status status = ST_NOMEM;
+    unsigned char *raw;
+
+    memset(out, 0, sizeof(*out));
+    if (hex == NULL)
+        return event.payload == NULL ? ST_REFUSED : resign(&endpoint->policy, &event, url, out);
+    raw = calloc(len / 2 + 1, 1);
+    event.raw = (const char *)raw;
+    if (raw != NULL && (len == 0 || decode(ENCODE_HEX, hex, len, raw, len / 2, &event.raw_len)))
+        status = resign(&endpoint->policy, &event, url, out);
+    free(raw);
+    return status;
+}
+
+enum status forward_request(struct db *db, const struct conf_endpoint *endpoint,
+                            const char *event_id, const char *url, struct signed_request *out)
+{
+    struct db_params params = {0};
+    struct db_rows *rows = NULL;
+    enum status status;
+
+    memset(out, 0, sizeof(*out));
+    db_text(&params, endpoint->policy.scheme->provider);
+    db_text(&params, endpoint->name);
+    db_text(&params, event_id);
+    status = db_query(db, forward_receipt_sql, &params, &rows);
+    if (status == ST_OK)
+        status =
+            db_rows_count(rows) == 0 ? ST_REFUSED : request_from_row(rows, 0, endpoint, url, out);
+    db_rows_free(rows);
+    return status;
+}
 
 static bool concerns(const struct attempt *a, enum attempt_state state)
 {
@@ -61,7 +92,7 @@ static enum status read_forwards(struct db *db, const struct attempt *list,
     db_bool(&params, latest);
     status = buf_status(&ids, ST_INTERNAL);
     if (status == ST_OK && ids.len > 0)
-        status = sink_queue_query(db, forwards_sql, &params, rows);
+        status = sink_queue_query(db, forward_messages_sql, &params, rows);
     buf_release(&ids);
     return status;
 }
@@ -91,8 +122,7 @@ static bool settle(struct attempt *a, const struct db_rows *rows, int row)
 static void build(struct attempt *a, const struct conf_endpoint *endpoint,
                   const struct db_rows *rows, int row)
 {
-    enum status status =
-        forward_request_from(rows, row, endpoint, a->sink->policy.url, &a->request);
+    enum status status = request_from_row(rows, row, endpoint, a->sink->policy.url, &a->request);
 
     if (status == ST_REFUSED) {
         fail(a, "the event cannot be forwarded", "it was purged or erased");

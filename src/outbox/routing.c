@@ -2,10 +2,10 @@
 
 #include "common/clock.h"
 #include "common/jsonbuild.h"
-#include "outbox/message_sql.h"
 #include "sink_queue.h"
 
-extern const char sink_queue_route_sql[], sink_queue_orphans_sql[];
+extern const char routing_new_sql[], routing_enqueue_sql[], routing_ignored_sql[],
+    routing_refresh_sql[], routing_orphans_sql[], routing_unrouted_sql[], routing_adopt_sql[];
 
 /* FNV-1a, including the final NUL. */
 static uint64_t hash_text(uint64_t hash, const char *text)
@@ -102,13 +102,10 @@ static enum status route_kinds(struct db *db, const struct conf *conf, const str
     db_json(&params, json.data, json.len);
     db_int(&params, routing_hash(conf));
     if (!buf_failed(&json))
-        status = count_with_sinks(db, conf, sink_queue_route_sql, &params, count);
+        status = count_with_sinks(db, conf, routing_enqueue_sql, &params, count);
     buf_release(&json);
     return status;
 }
-
-static const char ignored_sql[] = "SELECT " MESSAGE_ID ", event_type, aggregate_id FROM outbox\n"
-                                  " WHERE id = ANY ($1::bigint[]) AND NOT isfinite(published_at)";
 
 static enum status log_ignored(struct db *db, const char *ids)
 {
@@ -117,23 +114,12 @@ static enum status log_ignored(struct db *db, const char *ids)
     enum status status;
 
     db_text(&params, ids);
-    status = sink_queue_query(db, ignored_sql, &params, &rows);
+    status = sink_queue_query(db, routing_ignored_sql, &params, &rows);
     for (int i = 0; status == ST_OK && i < db_rows_count(rows); i++)
         attempt_log_ignored(db_value(rows, i, 0), db_value(rows, i, 1), db_value(rows, i, 2));
     db_rows_free(rows);
     return status;
 }
-
-/* Finds nothing unless a message is newer than the id $2, if that is not 0. The scan then starts at
- * the beginning all the same: no message may overtake one that was committed late. */
-static const char new_sql[] =
-    "SELECT aggregate_type, event_type, array_agg(id), bool_and(sink IS NOT NULL), max(id)\n"
-    "  FROM (SELECT id, aggregate_type, event_type, sink FROM outbox\n"
-    "         WHERE published_at IS NULL AND coalesce(routing, 0) = 0\n"
-    "           AND ($2 = 0 OR (SELECT min(id) FROM outbox WHERE published_at IS NULL\n"
-    "                              AND coalesce(routing, 0) = 0 AND id > $2) IS NOT NULL)\n"
-    "         ORDER BY id LIMIT $1) AS new\n"
-    " GROUP BY 1, 2";
 
 static enum status find_new(struct db *db, struct routing_cursor *cursor, struct db_rows **kinds)
 {
@@ -144,7 +130,7 @@ static enum status find_new(struct db *db, struct routing_cursor *cursor, struct
 
     db_int(&params, ROUTING_BATCH);
     db_int(&params, full ? 0 : cursor->newest);
-    status = sink_queue_query(db, new_sql, &params, kinds);
+    status = sink_queue_query(db, routing_new_sql, &params, kinds);
     if (full && status == ST_OK)
         rescan_done(&cursor->rescan, began);
     for (int row = 0; status == ST_OK && row < db_rows_count(*kinds); row++) {
@@ -171,15 +157,6 @@ enum status routing_next(struct db *db, const struct conf *conf, struct routing_
     return status;
 }
 
-static const char refresh_sql[] =
-    "WITH stale AS (\n"
-    "  UPDATE outbox SET routing = 0\n"
-    "   WHERE id = ANY (ARRAY(SELECT id FROM outbox\n"
-    "                          WHERE published_at IS NULL AND sink IS NULL AND routing NOT IN (0, $1)\n"
-    "                          ORDER BY id + 0 LIMIT $2 FOR NO KEY UPDATE))\n"
-    "  RETURNING 1)\n"
-    "SELECT count(*) FROM stale";
-
 enum status routing_refresh(struct db *db, const struct conf *conf)
 {
     enum { BATCH = 10000 };
@@ -191,7 +168,7 @@ enum status routing_refresh(struct db *db, const struct conf *conf)
     db_int(&params, BATCH);
     do {
         count = 0;
-        status = sink_queue_count(db, refresh_sql, &params, &count);
+        status = sink_queue_count(db, routing_refresh_sql, &params, &count);
     } while (count == BATCH);
     return status;
 }
@@ -201,41 +178,13 @@ enum status routing_drop_orphans(struct db *db, const struct conf *conf, int64_t
     struct db_params params = {0};
 
     db_int(&params, age_ms);
-    return count_with_sinks(db, conf, sink_queue_orphans_sql, &params, count);
+    return count_with_sinks(db, conf, routing_orphans_sql, &params, count);
 }
-
-/* Before schema version 8 there is no index for the search, which then finds nothing. */
-#define UNROUTED MESSAGE_UNROUTED " AND to_regclass('outbox_nobodys') IS NOT NULL"
-
-/* Finds the kinds of messages that no sink took, each by one look into the index. */
-static const char unrouted_sql[] =
-    "WITH RECURSIVE kind AS (\n"
-    "  (SELECT aggregate_type, event_type FROM outbox\n"
-    "    WHERE " UNROUTED "\n"
-    "    ORDER BY aggregate_type, event_type LIMIT 1)\n"
-    "  UNION ALL\n"
-    "  SELECT next.* FROM kind, LATERAL (\n"
-    "    SELECT aggregate_type, event_type FROM outbox\n"
-    "     WHERE " UNROUTED "\n"
-    "       AND (aggregate_type, event_type) > (kind.aggregate_type, kind.event_type)\n"
-    "     ORDER BY aggregate_type, event_type LIMIT 1) AS next\n"
-    ")\n"
-    "SELECT aggregate_type, event_type FROM kind";
-
-/* Not all at once: there may be years of messages. */
-static const char adopt_sql[] =
-    "WITH adopted AS (\n"
-    "  UPDATE outbox SET published_at = NULL, available_at = now(), attempts = 0\n"
-    "   WHERE id = ANY (ARRAY(SELECT id FROM outbox\n"
-    "                          WHERE " UNROUTED " AND aggregate_type = $1 AND event_type = $2\n"
-    "                          ORDER BY id + 0 LIMIT 10000 FOR NO KEY UPDATE))\n"
-    "  RETURNING 1)\n"
-    "SELECT count(*) FROM adopted";
 
 enum status routing_adopt(struct db *db, const struct conf *conf)
 {
     struct db_rows *kinds;
-    enum status status = sink_queue_query(db, unrouted_sql, NULL, &kinds);
+    enum status status = sink_queue_query(db, routing_unrouted_sql, NULL, &kinds);
 
     for (int row = 0, count = 0; status == ST_OK && row < db_rows_count(kinds); row++) {
         struct db_params params = {0};
@@ -243,7 +192,7 @@ enum status routing_adopt(struct db *db, const struct conf *conf)
         db_text(&params, db_value(kinds, row, AGGREGATE_TYPE));
         db_text(&params, db_value(kinds, row, EVENT_TYPE));
         if (any_takes(conf, kinds, row))
-            status = sink_queue_count(db, adopt_sql, &params, &count);
+            status = sink_queue_count(db, routing_adopt_sql, &params, &count);
     }
     db_rows_free(kinds);
     return status;

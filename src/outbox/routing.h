@@ -24,8 +24,7 @@ enum status routing_refresh(struct db *db, const struct conf *conf) MUST_CHECK;
  * age_ms: how long ago conf was read. */
 enum status routing_drop_orphans(struct db *db, const struct conf *conf, int64_t age_ms,
                                  int *count) MUST_CHECK;
-/* Makes messages due that no sink took, if conf has a sink for them. Works on any schema version.
- */
+/* Makes messages due that no sink took, if conf has a sink for them. */
 enum status routing_adopt(struct db *db, const struct conf *conf) MUST_CHECK;
 
 #endif

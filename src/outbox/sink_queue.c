@@ -3,21 +3,17 @@
 #include "common/jsonbuild.h"
 #include "common/jsontext.h"
 #include "common/log.h"
-#include "outbox/message_sql.h"
 #include "outbox/sink_state.h"
 
-extern const char sink_queue_claim_sql[], sink_queue_record_sql[], sink_queue_held_sql[];
-
-/* With sequential and bitmap scans off, an ORDER BY that an index serves needs no sort. */
-static const char plan_sql[] = "SELECT set_config('enable_bitmapscan', 'off', true),\n"
-                               "       set_config('plan_cache_mode', 'force_generic_plan', true)";
+extern const char sink_queue_plan_sql[], sink_queue_privileges_sql[], sink_queue_claim_sql[],
+    sink_queue_record_sql[], sink_queue_held_sql[], sink_queue_sweep_sql[];
 
 enum status sink_queue_query(struct db *db, const char *sql, const struct db_params *params,
                              struct db_rows **rows)
 {
     static const struct db_limits limits = {
         .statement_ms = 5000, .lock_ms = 2000, .by_index = true};
-    const struct db_statement statements[] = {{plan_sql, NULL}, {sql, params}};
+    const struct db_statement statements[] = {{sink_queue_plan_sql, NULL}, {sql, params}};
     struct db_rows *results[] = {NULL, NULL};
     enum status status = db_batch(db, &limits, statements, 2, results);
 
@@ -38,21 +34,12 @@ enum status sink_queue_count(struct db *db, const char *sql, const struct db_par
     return status;
 }
 
-static const char usable_sql[] =
-    "SELECT count(*) FROM pg_attribute\n"
-    " WHERE attrelid = 'outbox'::regclass AND attname IN ('routing', 'seen_by')\n"
-    "   AND has_column_privilege(attrelid, attnum, 'UPDATE')\n"
-    "   AND " OUTBOX_HAS_QUEUES(
-        "DELETE") "\n"
-                  "   AND has_table_privilege(to_regclass('hookonce_sinks'), 'SELECT')\n"
-                  "   AND has_table_privilege(to_regclass('hookonce_pauses'), 'SELECT')";
-
-enum status sink_queue_usable(struct db *db, bool *usable)
+enum status sink_queue_check_privileges(struct db *db)
 {
-    int columns = 0;
-    enum status status = sink_queue_count(db, usable_sql, NULL, &columns);
+    struct db_rows *rows;
+    enum status status = sink_queue_query(db, sink_queue_privileges_sql, NULL, &rows);
 
-    *usable = columns == 2;
+    db_rows_free(rows);
     return status;
 }
 
@@ -186,8 +173,7 @@ enum status sink_queue_explain_holds(struct db *db)
     return status;
 }
 
-enum status sink_queue_sweep(struct db *db, const char *sql, const struct outbox_policy *policy,
-                             int *dead)
+enum status sink_queue_sweep(struct db *db, const struct outbox_policy *policy, int *dead)
 {
     static const struct db_limits limits = {.statement_ms = 25000, .lock_ms = 2000};
     struct db_params params = {0};
@@ -196,7 +182,7 @@ enum status sink_queue_sweep(struct db *db, const char *sql, const struct outbox
 
     db_int(&params, policy->max_attempts);
     if (status == ST_OK)
-        status = db_end(db, db_count(db, sql, &params, &count));
+        status = db_end(db, db_count(db, sink_queue_sweep_sql, &params, &count));
     *dead = (int)count;
     return status;
 }

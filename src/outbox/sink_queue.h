@@ -17,8 +17,8 @@ enum status sink_queue_query(struct db *db, const char *sql, const struct db_par
 enum status sink_queue_count(struct db *db, const char *sql, const struct db_params *params,
                              int *count) MUST_CHECK;
 
-/* Tells whether the schema has the queues, and the role may use them. */
-enum status sink_queue_usable(struct db *db, bool *usable) MUST_CHECK;
+/* Changes nothing. ST_DB_SCHEMA: the role may not use the queues. */
+enum status sink_queue_check_privileges(struct db *db) MUST_CHECK;
 
 /* Claims up to wanted[i] deliveries for each sink of conf that is not held. A row whose CLAIM_ROW
  * is NULL means that more may be due. */
@@ -38,9 +38,8 @@ enum status sink_queue_hold(struct db *db, const struct attempt *a) MUST_CHECK;
 /* Notes in the due deliveries of paused and gone sinks why they wait. */
 enum status sink_queue_explain_holds(struct db *db) MUST_CHECK;
 
-/* Runs sink_queue_sweep.sql or its like; *dead counts what was dead-lettered. */
-enum status sink_queue_sweep(struct db *db, const char *sql, const struct outbox_policy *policy,
+/* Dead-letters the deliveries whose process died during their last attempt; *dead counts them. */
+enum status sink_queue_sweep(struct db *db, const struct outbox_policy *policy,
                              int *dead) MUST_CHECK;
-extern const char sink_queue_sweep_sql[];
 
 #endif

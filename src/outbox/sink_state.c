@@ -1,65 +1,33 @@
 #include "outbox/sink_state.h"
 
 #include "common/jsontext.h"
-#include "outbox/message_sql.h"
-#include "sink_store.h"
+#include "common/log.h"
 
 #include <stdio.h>
 #include <string.h>
 
-static const struct sink_store sink_store_table = {
-    .list = "SELECT name, paused_at IS NOT NULL, gone,\n"
-            "       floor(extract(epoch FROM coalesce(paused_at, failed_at, now()))),\n"
-            "       floor(extract(epoch FROM now())),\n"
-            "       extract(epoch FROM throttled_until - now())::bigint + 1,\n"
-            "       CASE WHEN paused_at IS NULL THEN error ELSE pause_note END\n"
-            "  FROM hookonce_sinks\n"
-            " WHERE paused_at IS NOT NULL OR gone OR throttled_until > now()\n"
-            " ORDER BY name",
-    .fail =
-        "INSERT INTO hookonce_sinks AS s (name, error, message, gone, throttled_until, failed_at)\n"
-        "VALUES ($1, $2, $3, $4 = 0, now() + make_interval(secs => nullif($4, 0)), now())\n"
-        "ON CONFLICT (name) DO UPDATE\n"
-        "  SET error = $2, message = $3, gone = excluded.gone,\n"
-        "      throttled_until = CASE WHEN $4 > 0 THEN greatest(s.throttled_until, excluded.throttled_until) END,\n"
-        "      failed_at = now()\n"
-        "  WHERE NOT s.gone\n"
-        "RETURNING 1",
-    .pause = "INSERT INTO hookonce_sinks AS s (name, paused_at, pause_note)\n"
-             "VALUES ($1, now(), $2)\n"
-             "ON CONFLICT (name) DO UPDATE SET paused_at = now(), pause_note = $2\n"
-             "  WHERE s.paused_at IS NULL\n"
-             "RETURNING 1",
-    .resume = "UPDATE hookonce_sinks\n"
-              "   SET gone = false, throttled_until = NULL, error = NULL, message = NULL,\n"
-              "       paused_at = CASE WHEN $1 IS NULL THEN paused_at END,\n"
-              "       pause_note = CASE WHEN $1 IS NULL THEN pause_note END, resume_note = $2\n"
-              " WHERE coalesce(name = $1, true) AND (gone OR throttled_until > now())\n"
-              "    OR name = $1 AND paused_at IS NOT NULL\n"
-              "RETURNING 1",
-};
+extern const char sink_state_list_sql[], sink_state_fail_sql[], sink_state_pause_sql[],
+    sink_state_resume_sql[];
 
-/* Which store can the role use with the privilege $1? */
-static const char store_sql[] =
-    "SELECT " OUTBOX_HAS_V16 " AND has_table_privilege(to_regclass('hookonce_sinks'), $1),\n"
-    "       has_column_privilege('webhook_reviews', 'detail', 'SELECT')";
+enum { HOLD_NAME, HOLD_PAUSED, HOLD_GONE, HOLD_SINCE, HOLD_NOW, HOLD_SECONDS_LEFT, HOLD_DETAIL };
 
-static enum status choose_store(struct db *db, const char *privilege,
-                                const struct sink_store **store)
+bool sink_state_request_privileges(const struct db *db)
 {
-    struct db_params params = {0};
-    struct db_rows *rows;
-    enum status status;
+    bool denied = strncmp(db_error(db), "42501 ", 6) == 0;
 
-    db_text(&params, privilege);
-    status = db_query(db, store_sql, &params, &rows);
-    if (status != ST_OK)
-        return status;
-    *store = db_true(rows, 0, 0)   ? &sink_store_table
-             : db_true(rows, 0, 1) ? &sink_store_reviews
-                                   : &sink_store_reviews_monitor;
-    db_rows_free(rows);
-    return ST_OK;
+    if (denied)
+        log_say("the role lacks privileges on the outbox: run db/roles.sql as the tables' owner");
+    return denied;
+}
+
+static enum status query(struct db *db, const char *sql, const struct db_params *params,
+                         struct db_rows **rows)
+{
+    enum status status = db_query(db, sql, params, rows);
+
+    if (status == ST_DB_SCHEMA)
+        sink_state_request_privileges(db);
+    return status;
 }
 
 const char *sink_state_name(enum sink_state state)
@@ -88,14 +56,10 @@ const char *sink_hold_text(const struct sink_hold *hold, char out[SINK_HOLD_TEXT
 enum status sink_holds_load(struct db *db, struct sink_holds *holds)
 {
     struct db_rows *rows = NULL;
-    enum status status = holds->store != NULL ? ST_OK : choose_store(db, "SELECT", &holds->store);
+    enum status status = query(db, sink_state_list_sql, NULL, &rows);
 
-    if (status == ST_OK)
-        status = db_query(db, holds->store->list, NULL, &rows);
-    if (status != ST_OK) {
-        holds->store = NULL;
+    if (status != ST_OK)
         return status;
-    }
     sink_holds_release(holds);
     holds->rows = rows;
     holds->count = db_rows_count(rows);
@@ -138,7 +102,7 @@ static enum status change_state(struct db *db, const char *sql, const struct db_
                                 int64_t *changed)
 {
     struct db_rows *rows = NULL;
-    enum status status = db_query(db, sql, params, &rows);
+    enum status status = query(db, sql, params, &rows);
 
     *changed = status == ST_OK ? db_rows_count(rows) : 0;
     db_rows_free(rows);
@@ -149,35 +113,29 @@ enum status sink_state_fail(struct db *db, const char *name, const char *error, 
                             int seconds)
 {
     struct db_params params = {0};
-    const struct sink_store *store;
     int64_t changed;
-    enum status status = choose_store(db, "UPDATE", &store);
 
     db_text(&params, name);
     db_text(&params, error);
     db_text(&params, message);
     db_int(&params, seconds);
-    return status == ST_OK ? change_state(db, store->fail, &params, &changed) : status;
+    return change_state(db, sink_state_fail_sql, &params, &changed);
 }
 
 enum status sink_state_pause(struct db *db, const char *name, const char *note, int64_t *changed)
 {
     struct db_params params = {0};
-    const struct sink_store *store;
-    enum status status = choose_store(db, "UPDATE", &store);
 
     db_text(&params, name);
     db_text(&params, note);
-    return status == ST_OK ? change_state(db, store->pause, &params, changed) : status;
+    return change_state(db, sink_state_pause_sql, &params, changed);
 }
 
 enum status sink_state_resume(struct db *db, const char *name, const char *note, int64_t *changed)
 {
     struct db_params params = {0};
-    const struct sink_store *store;
-    enum status status = choose_store(db, "UPDATE", &store);
 
     db_text(&params, name);
     db_text(&params, note);
-    return status == ST_OK ? change_state(db, store->resume, &params, changed) : status;
+    return change_state(db, sink_state_resume_sql, &params, changed);
 }

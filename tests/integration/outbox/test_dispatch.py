@@ -183,16 +183,12 @@ class Sinks(HeldRetries):
         self.db.sql("DROP INDEX outbox_nobodys; ALTER TABLE outbox DROP COLUMN seen_by; DELETE FROM hookonce_versions WHERE version = 8")
         put(self.db, "in_1", "Sent", "Paid")
         put(self.db, "in_2", "Paid")
-        self.drain()
-        self.assertEqual(self.db.sql("SELECT last_error, first_sent_at IS NULL FROM outbox WHERE event_type = 'Paid'"), [("HTTP 500", "f")] * 2)
-        self.assertEqual(subprocess.run([hook.OPERATOR, "status", "--config", self.conf], stdout=subprocess.DEVNULL).returncode, 0)
+        self.db.sql("UPDATE outbox SET published_at = 'infinity' WHERE event_type = 'Sent';"
+                    "UPDATE outbox SET attempts = 1, last_error = 'HTTP 500', first_sent_at = now() WHERE event_type = 'Paid'")
         env, role = self.role()
         self.db.sql("GRANT UPDATE (first_sent_at) ON outbox TO " + role)
         subprocess.run([hook.OPERATOR, "migrate", "--config", self.conf], check=True, stdout=subprocess.DEVNULL)
         self.assertEqual(self.db.one("SELECT has_column_privilege('%s', 'outbox', 'seen_by', 'UPDATE')" % role), "t")
-        self.again()
-        self.configure(all=self.http(r))
-        r.answer = lambda request: 200
         self.drain()
         self.assertEqual(self.db.count("outbox", "delivered_to = '{all}' AND published_at <= now()"), 3)
 

@@ -2,6 +2,7 @@
 import glob
 import json
 import os
+import pathlib
 import pty
 import subprocess
 
@@ -74,19 +75,62 @@ class Messages(Outbox):
         self.db.sql("UPDATE outbox SET published_at = NULL")  # as the previous release replays
         self.assertEqual(self.sent(), ["Empty"])
 
-    def test_schema_12_and_its_rows(self):
+    def test_rows_of_schema_12(self):
+        """Skips, redactions and pauses had no columns of their own."""
         self.use_schema_12()
         put(self.db, "1", "Skipped", "Redacted", "Kept")
-        self.cli("outbox skip -n 1 --yes")
-        self.sent()
-        self.db.sql("UPDATE outbox SET payload = '{}' WHERE event_type = 'Redacted'")
-        for step in "outbox", "migrate":
-            self.cli("outbox pause out")
-            self.cli(step)
-            self.cli("outbox retry --state published --yes")
-            self.assertEqual((self.listed("skipped"), self.sent()), (["Skipped"], []))
-            self.cli("outbox resume out")
-            self.assertEqual(self.sent(), ["Kept"])
+        self.db.sql("UPDATE outbox SET published_at = now(), last_error = 'skipped' WHERE event_type = 'Skipped';"
+                    "UPDATE outbox SET published_at = now(), delivered_to = '{out}' WHERE event_type <> 'Skipped';"
+                    "UPDATE outbox SET payload = '{}' WHERE event_type = 'Redacted';"
+                    "INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)"
+                    " VALUES ('sink', 'out', 'out', 'sink_paused', jsonb_build_object('error', 'paused'))")
+        self.cli("migrate")
+        self.cli("outbox retry --state published --yes")
+        self.assertEqual((self.listed("skipped"), self.sent()), (["Skipped"], []))
+        self.cli("outbox resume out")
+        self.assertEqual(self.sent(), ["Kept"])
+
+
+class Privileges(Outbox):
+    """A role that lacks part of what db/roles.sql grants is asked to run it, and changes nothing until then."""
+
+    def setUp(self):
+        super().setUp()
+        env, self.name = self.role()
+        self.grant(self.name)
+        conf = pathlib.Path(self.conf)
+        conf.write_text(conf.read_text().replace(self.db.url, env["DATABASE_URL"]))
+
+    def assertAsksForRoles(self, line, privilege):
+        self.db.sql("REVOKE %s FROM %s" % (privilege, self.name))
+        run = subprocess.run([hook.OPERATOR, *line.split()], env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
+        self.assertNotEqual(run.returncode, 0, privilege)
+        self.assertEqual((run.stdout, run.stderr.count("run db/roles.sql as the tables' owner")), ("", 1), run.stderr)
+        self.assertIn("permission denied for table " + privilege.split()[-1], run.stderr)
+        self.grant(self.name)
+
+    def test_dispatch(self):
+        put(self.db, "1", "A")
+        for privilege in ("DELETE ON hookonce_queue", "ALL ON hookonce_queue", "UPDATE (routing) ON outbox",
+                          "UPDATE (seen_by) ON outbox", "SELECT ON hookonce_sinks", "SELECT ON hookonce_pauses"):
+            self.assertAsksForRoles("dispatch --drain", privilege)
+        self.assertEqual(self.db.one("SELECT attempts FROM outbox"), "0")
+        self.assertEqual(self.sent(), ["A"])
+
+    def test_daemon_waits_for_the_grant(self):
+        put(self.db, "1", "A")
+        self.db.sql("REVOKE DELETE ON hookonce_queue FROM " + self.name)
+        p = self.start()
+        self.assertTrue(any("run db/roles.sql" in line for line in p.stderr))
+        self.grant(self.name)
+        hook.wait_for(lambda: self.published() == 1, hook.PATIENCE)
+
+    def test_pause_and_resume(self):
+        for line, paused in ("outbox pause out", 1), ("outbox resume out", 0):
+            self.assertAsksForRoles(line, "UPDATE ON hookonce_sinks")
+            self.assertEqual(self.db.count("hookonce_sinks", "paused_at IS NOT NULL"), 1 - paused)
+            self.cli(line)
+            self.assertEqual(self.db.count("hookonce_sinks", "paused_at IS NOT NULL"), paused)
 
 
 class Sinks(Outbox):

@@ -9,20 +9,21 @@ from dispatch_case import put
 
 
 def statement(name, types, *values):
-    text = pathlib.Path(hook.ROOT, "src/outbox/sink_queue_%s.sql" % name).read_text()
+    queries = "".join(pathlib.Path(hook.ROOT, "src/outbox", file).read_text() for file in ("routing.sql", "sink_queue.sql"))
+    text = queries.split("-- name: %s\n" % name)[1].split("-- name: ")[0]
     return "PREPARE s (%s) AS %s; EXECUTE s (%s); DEALLOCATE s" % (types, text, ", ".join("'%s'" % json.dumps(v) for v in values))
 
 
 def route(*ids, sinks=("crm",)):
-    return statement("route", "jsonb, bigint, jsonb", [{"ids": ids, "sinks": sinks}], 1, ["crm"])
+    return statement("routing_enqueue", "jsonb, bigint, jsonb", [{"ids": ids, "sinks": sinks}], 1, ["crm"])
 
 
 def record(leases):
-    return statement("record", "jsonb", {token: {"row": row, "outcome": "delivered"} for row, token in leases.items()})
+    return statement("sink_queue_record", "jsonb", {token: {"row": row, "outcome": "delivered"} for row, token in leases.items()})
 
 
 def sweep(max_attempts=100):
-    return statement("sweep", "bigint", max_attempts)
+    return statement("sink_queue_sweep", "bigint", max_attempts)
 
 
 class QueueLocks(hook.Case):
@@ -49,7 +50,7 @@ class QueueLocks(hook.Case):
 
     def claim(self, most=9):
         """Returns {message: lease token}."""
-        return {int(row[6]): row[1] for row in self.db.sql(statement("claim", "jsonb, bigint, bigint, text", {"crm": {"most": most}}, 3600, 100, "")) if row[6]}
+        return {int(row[6]): row[1] for row in self.db.sql(statement("sink_queue_claim", "jsonb, bigint, bigint, text", {"crm": {"most": most}}, 3600, 100, "")) if row[6]}
 
     def deliver_all(self):
         """Returns the messages of each round. Without a sweep, a lost wake-up shows."""

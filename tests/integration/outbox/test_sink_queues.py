@@ -221,7 +221,7 @@ class EarlierRelease(Queues):
         good, bad = self.receiver(), self.receiver(lambda request: 500 if len(bad.requests) == 2 else 200)
         self.configure(good=self.http(good), bad=self.http(bad))
         put(self.db, "1", *"ABC")
-        self.drain("--max-attempts", "1")
+        self.cli("dispatch --drain --max-attempts 1", program=self.old())
         self.assertEqual(self.db.sql("SELECT delivered_to, seen_by ? 'bad' FROM outbox WHERE last_error = 'HTTP 500'"), [("{good}", "t")])
         self.assertIn("migrate", subprocess.run([hook.OPERATOR, "outbox", "--sink", "bad"], env=self.env, capture_output=True, text=True).stderr)
         self.cli("migrate")

@@ -1,0 +1,30 @@
+-- Both statements begin with the same five columns of a receipt, from which forward.c builds the request. The payload
+-- is read only if the raw body is missing, or if it may hold a list of which the event is one element.
+
+-- name: forward_messages
+-- Returns a row for each forward in $1, a comma-separated list of message ids, in that order: the receipt, its
+-- endpoint, whether the application has called hookonce_once, and whether the aggregate has a newer unsent forward.
+--   $2 read the receipts
+--   $3 some of the endpoints split lists
+--   $4 look for newer forwards
+SELECT w.event_id, w.event_type, w.request, encode(w.raw_body, 'hex'),
+       CASE WHEN w.raw_body IS NULL THEN nullif(w.payload, '{}')
+            WHEN $3 THEN w.payload END,
+       o.source_endpoint,
+       (SELECT true FROM hookonce_applied WHERE message = o.id),
+       (SELECT true FROM outbox
+         WHERE $4 AND published_at IS NULL AND aggregate_type = o.aggregate_type
+           AND aggregate_id = o.aggregate_id AND id + 0 > o.id LIMIT 1)
+  FROM unnest(string_to_array($1, ',')::bigint[]) WITH ORDINALITY AS given (id, n)
+  LEFT JOIN LATERAL (SELECT * FROM outbox WHERE id = given.id OFFSET 0) AS o ON true
+  LEFT JOIN LATERAL (SELECT * FROM webhook_inbox
+                      WHERE $2 AND provider = source_provider AND endpoint = source_endpoint
+                        AND event_id = source_event_id OFFSET 0) AS w ON true
+ ORDER BY n
+
+-- name: forward_receipt
+-- Returns the receipt of provider $1, endpoint $2 and event id $3.
+SELECT event_id, event_type, request, encode(raw_body, 'hex'),
+       CASE WHEN raw_body IS NULL THEN nullif(payload, '{}') ELSE payload END
+  FROM webhook_inbox
+ WHERE provider = $1 AND endpoint = $2 AND event_id = $3

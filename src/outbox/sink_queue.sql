@@ -1,0 +1,193 @@
+-- The dispatcher's statements on hookonce_queue, which has a row for each message that a sink still needs: a delivery.
+-- db/018_queues.sql states the lock rules. Expressions such as "message_id + 0" and "~order_key" look redundant, but
+-- each makes a condition fit exactly one index, because a queue's statistics are always stale.
+
+-- name: sink_queue_plan
+-- Settings for the rest of the transaction. With sequential and bitmap scans off, an ORDER BY that an index serves
+-- needs no sort.
+SELECT set_config('enable_bitmapscan', 'off', true),
+       set_config('plan_cache_mode', 'force_generic_plan', true)
+
+-- name: sink_queue_privileges
+-- Fails unless the role may both claim and record. EXPLAIN checks the privileges and changes nothing.
+EXPLAIN
+WITH routed AS (UPDATE outbox SET routing = NULL, seen_by = NULL WHERE false),
+     recorded AS (DELETE FROM hookonce_queue WHERE false)
+SELECT FROM hookonce_sinks, hookonce_pauses
+
+-- name: sink_queue_claim
+-- Leases due deliveries, and blocks those that turn out to have an earlier delivery in their aggregate.
+--   $1 {sink: {most, and the members of its struct sink_cursor}}
+--   $2 the lease in seconds
+--   $3 the attempt limit
+--   $4 the forwarding sinks, as lines "SINK ENDPOINT"
+-- Returns the CLAIM_ columns of attempt.h, or a single row of nulls if deliveries were blocked but none was leased.
+WITH due AS MATERIALIZED (
+  SELECT due.*
+    FROM jsonb_each($1) AS wanted (name, options),
+         jsonb_to_record(options) AS given (most integer, due_us bigint, after_id bigint, caught_up boolean), LATERAL (
+         SELECT message_id, sink, head, available_at
+           FROM hookonce_queue AS q, LATERAL (
+                -- A delivery is the head of its aggregate if the sink has no earlier one to send.
+                SELECT CASE WHEN q.follows
+                       THEN (SELECT true FROM hookonce_queue
+                              WHERE (order_key, message_id * 1) < (q.order_key, q.message_id) AND order_key >= q.order_key
+                              ORDER BY order_key DESC, message_id * 1 DESC LIMIT 1)
+                       ELSE (SELECT true FROM hookonce_queue
+                              WHERE (~order_key) = (~q.order_key) AND blocked::integer = 0 AND message_id + 0 < q.message_id
+                              LIMIT 1) END IS NULL OFFSET 0) AS place (head)
+          WHERE sink = wanted.name AND NOT blocked AND isfinite(available_at) AND available_at <= now() AND attempts < $3
+            -- Start after the sink's cursor.
+            AND (available_at, message_id) > (
+                  greatest('-infinity', timestamptz 'epoch' + due_us * interval '1 microsecond',
+                           CASE WHEN caught_up THEN now() - interval '5 seconds' END), coalesce(after_id, 0))
+            -- A replayed message waits while a later one of its aggregate is in flight.
+            AND (SELECT true FROM hookonce_queue
+                  WHERE (~order_key) = (~q.order_key) AND blocked::integer = 0 AND message_id + 0 > q.message_id
+                    AND lease_token IS NOT NULL AND available_at > now() AND available_at < 'infinity' LIMIT 1) IS NULL
+            -- Blocking a delivery needs a lock on an earlier one. FOR UPDATE on the message skips it while an
+            -- application's transaction that called hookonce_once is open. A paused tenant's forwards are skipped too.
+            AND CASE WHEN head OR (SELECT true FROM hookonce_queue
+                                    WHERE (~order_key) = (~q.order_key) AND blocked::integer = 0
+                                      AND message_id + 0 < q.message_id LIMIT 1 FOR SHARE SKIP LOCKED)
+                     THEN (SELECT true FROM outbox
+                            WHERE (outbox.sink IS NULL OR strpos(source_endpoint, '/') = 0
+                                   OR source_endpoint NOT IN (SELECT endpoint FROM hookonce_pauses))
+                              AND id = message_id FOR UPDATE SKIP LOCKED) END
+          ORDER BY available_at, message_id
+          -- A sink gets nothing while it is held, or while the endpoint that forwards to it is paused.
+          LIMIT CASE WHEN EXISTS (SELECT FROM hookonce_sinks WHERE name = wanted.name
+                                     AND (paused_at IS NOT NULL OR gone OR throttled_until > now()))
+                       OR EXISTS (SELECT FROM hookonce_pauses WHERE wanted.name || ' ' || endpoint = ANY (string_to_array($4, E'\n')))
+                     THEN 0 ELSE most END
+            FOR NO KEY UPDATE OF q SKIP LOCKED) AS due
+), behind AS (
+  UPDATE hookonce_queue SET blocked = true, attempts = 0, lease_token = NULL
+   WHERE message_id = ANY (ARRAY(SELECT message_id FROM due WHERE NOT head))
+     AND ((message_id, sink) IN (SELECT message_id, sink FROM due WHERE NOT head)) IS TRUE
+  RETURNING message_id
+), claimed AS (
+  UPDATE hookonce_queue
+     SET attempts = attempts + 1, available_at = now() + make_interval(secs => $2),
+         lease_token = nextval('outbox_lease_tokens'), first_sent_at = coalesce(first_sent_at, now())
+   WHERE message_id = ANY (ARRAY(SELECT message_id FROM due WHERE head))
+     AND ((message_id, sink) IN (SELECT message_id, sink FROM due WHERE head)) IS TRUE
+  RETURNING *
+), changed AS MATERIALIZED (
+  SELECT hookonce_queue_summarize(array_agg(message_id))
+    FROM (SELECT message_id FROM claimed UNION SELECT message_id FROM behind) AS ids HAVING count(*) > 0
+)
+SELECT key, lease_token, event_type, aggregate_type, aggregate_id,
+       json_build_object('id', key, 'type', event_type,
+                         'timestamp', to_char(created_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
+                         'aggregate_type', aggregate_type, 'aggregate_id', aggregate_id, 'data', payload),
+       message_id, attempts, extract(epoch FROM now() - nullif(first_sent_at, now()))::bigint, forward, sink,
+       (SELECT (extract(epoch FROM available_at) * 1000000)::bigint FROM due
+         WHERE (message_id, sink) = (claimed.message_id, claimed.sink))
+  FROM changed LEFT JOIN claimed ON true
+       LEFT JOIN LATERAL (SELECT coalesce(idempotency_key, 'outbox:' || id) AS key, event_type, aggregate_type,
+                                 aggregate_id, created_at, payload, sink IS NOT NULL AS forward
+                            FROM outbox WHERE id = message_id OFFSET 0) AS o ON true
+
+-- name: sink_queue_record
+-- Records the results of attempts, and opens a review for each delivery that is dead-lettered.
+--   $1 {lease token: {row, outcome, wait, seen, error, reason}}
+--      outcome: delivered, failed, dead, skipped, returned (never started) or running (the lease is renewed)
+--      wait: the seconds until the delivery is due again
+--      seen: the sink may have the message
+-- Returns {token: whether the lease still held}. A token is missing if its message or delivery is locked: try again.
+WITH result AS MATERIALIZED (
+  SELECT key AS token, (value ->> 'row')::bigint AS id FROM jsonb_each($1)
+), locked AS MATERIALIZED (
+  SELECT id FROM outbox WHERE id = ANY (ARRAY(SELECT id FROM result)) FOR NO KEY UPDATE SKIP LOCKED
+), ours AS MATERIALIZED (
+  -- The deliveries that still have our lease token and could be locked.
+  SELECT message_id, sink, lease_token, attempts, $1 -> lease_token::text AS result FROM hookonce_queue
+   WHERE message_id = ANY (ARRAY(TABLE locked)) AND $1 ? lease_token::text
+     FOR UPDATE SKIP LOCKED
+), delivered AS (
+  DELETE FROM hookonce_queue
+   WHERE message_id = ANY (ARRAY(SELECT message_id FROM ours WHERE result ->> 'outcome' = 'delivered'))
+     AND $1 -> lease_token::text ->> 'outcome' = 'delivered' AND (lease_token IN (SELECT lease_token FROM ours)) IS TRUE
+  RETURNING message_id, sink, order_key
+), kept AS (
+  UPDATE hookonce_queue
+     SET (lease_token, attempts, available_at, first_sent_at, last_error) = (
+         SELECT CASE WHEN outcome = 'running' THEN lease_token END, attempts - (outcome = 'returned')::integer,
+                CASE WHEN outcome = 'dead' THEN 'infinity' ELSE now() + make_interval(secs => wait) END,
+                CASE WHEN seen THEN first_sent_at END, coalesce(error, last_error)
+           FROM jsonb_to_record($1 -> lease_token::text) AS r (outcome text, wait float8, seen boolean, error text))
+   WHERE message_id = ANY (ARRAY(SELECT message_id FROM ours WHERE result ->> 'outcome' <> 'delivered'))
+     AND $1 -> lease_token::text ->> 'outcome' NOT IN ('delivered', 'skipped')
+     AND (lease_token IN (SELECT lease_token FROM ours)) IS TRUE
+  RETURNING message_id
+), skipped AS (
+  UPDATE outbox SET published_at = now(), skipped_at = now(), last_error = 'superseded by a newer event', lease_token = NULL
+   WHERE id = ANY (ARRAY(SELECT message_id FROM ours WHERE result ->> 'outcome' = 'skipped'))
+), reviewed AS (
+  INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)
+  SELECT 'outbox', sink, (SELECT coalesce(idempotency_key, 'outbox:' || id) FROM outbox WHERE id = message_id),
+         result ->> 'reason', jsonb_build_object('error', result -> 'error', 'attempts', attempts, 'message', message_id)
+    FROM ours WHERE result ->> 'outcome' = 'dead'
+  ON CONFLICT (provider, endpoint, event_id, reason)
+    DO UPDATE SET detail = excluded.detail, created_at = now(), resolved_at = NULL, note = NULL
+  RETURNING 1
+)
+SELECT (SELECT coalesce(json_object_agg(token, recorded), '{}')
+          FROM result, LATERAL (SELECT token::bigint IN (SELECT lease_token FROM ours) OFFSET 0) AS r (recorded)
+         WHERE recorded OR (SELECT true FROM hookonce_queue WHERE message_id = id AND lease_token = token::bigint) IS NULL),
+       (SELECT count(*) FROM reviewed),
+       hookonce_queue_summarize(
+         ARRAY(SELECT message_id FROM delivered UNION ALL TABLE kept),
+         (SELECT jsonb_object_agg(message_id, sinks)
+            FROM (SELECT message_id, array_agg(sink)::text AS sinks FROM delivered GROUP BY 1) AS by_message)),
+       (SELECT hookonce_queue_advance(array_agg(order_key), array_agg(message_id)) FROM delivered HAVING count(*) > 0)
+
+-- name: sink_queue_held
+-- Writes the reason $2 into the due deliveries of the held sink $1, so that an operator sees why they wait.
+-- Returns how many were changed.
+WITH noted AS (
+  UPDATE hookonce_queue SET last_error = $2
+   WHERE sink = $1 AND message_id = ANY (ARRAY(
+           SELECT message_id FROM hookonce_queue
+            WHERE sink = $1 AND NOT blocked AND isfinite(available_at) AND available_at <= now()
+              AND last_error IS DISTINCT FROM $2
+              AND (SELECT true FROM outbox WHERE id = message_id FOR NO KEY UPDATE SKIP LOCKED)
+            LIMIT 1000 FOR NO KEY UPDATE SKIP LOCKED))
+  RETURNING message_id
+)
+SELECT count(*), hookonce_queue_summarize(array_agg(message_id)) FROM noted
+
+-- name: sink_queue_sweep
+-- A process that dies during a delivery's last attempt records no result. Dead-letters such deliveries, and returns
+-- their number. Also unblocks the deliveries that hookonce_queue_advance skipped because they were locked.
+--   $1 the attempt limit
+WITH locked AS MATERIALIZED (
+  SELECT id FROM outbox
+   WHERE id = ANY (ARRAY(SELECT message_id FROM hookonce_queue
+                          WHERE NOT blocked AND available_at <= now() AND attempts >= $1 LIMIT 10000))
+     FOR UPDATE SKIP LOCKED
+), exhausted AS MATERIALIZED (
+  SELECT message_id, sink FROM hookonce_queue
+   WHERE message_id = ANY (ARRAY(TABLE locked)) AND NOT blocked AND available_at <= now() AND attempts >= $1
+     FOR NO KEY UPDATE SKIP LOCKED
+), dead AS (
+  UPDATE hookonce_queue
+     SET available_at = 'infinity', lease_token = NULL,
+         last_error = coalesce(last_error, 'the process ended during the last attempt')
+   WHERE message_id = ANY (ARRAY(TABLE locked)) AND ((message_id, sink) IN (TABLE exhausted)) IS TRUE
+  RETURNING *
+), reviewed AS (
+  INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)
+  SELECT 'outbox', sink, (SELECT coalesce(idempotency_key, 'outbox:' || id) FROM outbox WHERE id = message_id),
+         'message_undelivered', jsonb_build_object('error', last_error, 'attempts', attempts, 'message', message_id)
+    FROM dead
+  ON CONFLICT (provider, endpoint, event_id, reason)
+    DO UPDATE SET detail = excluded.detail, created_at = now(), resolved_at = NULL, note = NULL
+)
+SELECT count(*), hookonce_queue_summarize(array_agg(message_id)),
+       -- Aggregates whose first delivery is blocked, although no earlier one is left.
+       (SELECT hookonce_queue_advance(array_agg(order_key), array_agg(head - 1))
+          FROM (SELECT order_key, min(message_id) AS head FROM hookonce_queue
+                 GROUP BY 1 HAVING min(message_id) = min(message_id) FILTER (WHERE blocked)) AS stuck)
+  FROM dead
