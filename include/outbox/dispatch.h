@@ -14,7 +14,7 @@ struct outbox_policy {
     int max_attempts;   /* per sink, before dead-lettering */
     int lease_seconds;  /* renewed while an attempt runs */
     int batch;          /* most messages per sink in one claim */
-    int grace_ms;       /* how long to retry recording a result after the time is up */
+    int grace_ms;       /* at shutdown, how long to retry recording a result */
     int timeout_max_ms; /* sinks with a longer timeout are left to other dispatchers; 0: none */
 };
 extern const struct outbox_policy outbox_policy_default;
@@ -25,7 +25,8 @@ struct dispatcher *dispatch_new(const struct outbox_policy *policy, const struct
 /* NULL is legal. */
 void dispatch_free(struct dispatcher *d);
 
-/* Makes the queue, set to run until nothing is due. */
+/* Returns the queue, set to run until nothing is due. A role that lacks privileges claims nothing:
+ * the queue fails with ST_DB_SCHEMA, and logs a request to run db/roles.sql. */
 struct queue dispatch_queue(struct dispatcher *d);
 
 #endif

@@ -27,7 +27,7 @@ struct sink_message {
     const void *body; /* any bytes */
     size_t len;
     /* The clock_ms() by which a command is killed unless sink_pool_renew moves it; 0: never. Count
-     * the lease from before the claim was sent, so that it ends here before it does there. */
+     * from before the claim was sent, so that the command ends before the database's lease does. */
     int64_t lease_until;
 
     /* Forwards only, else NULL. */
@@ -45,20 +45,18 @@ struct sink_result {
     bool delivered;
     bool seen;                  /* if not delivered: the sink may have the message all the same */
     int retry_after;            /* seconds that the receiver asks to wait, 0 when it names none */
-    bool slow;                  /* the receiver wants fewer messages, of any kind */
-    bool late;                  /* the attempt timed out */
-    bool stop;                  /* the receiver wants no more messages */
+    bool overloaded;            /* the receiver is overloaded or limits the rate */
+    bool timed_out;             /* the attempt timed out */
+    bool gone;                  /* the receiver wants no more messages: HTTP 410 */
     const char *dead_reason;    /* the reason to dead-letter it at once, or NULL */
     char error[SINK_ERROR_MAX]; /* one line of UTF-8 */
 };
 
 /* Returns NULL without memory. Loads and opens nothing yet. */
 struct sink_pool *sink_pool_new(void) MUST_CHECK;
-/* Cancels what is in flight. NULL is legal. */
+/* Aborts the running attempts, whose sinks may have the message. Each command's process group has
+ * been killed on return. NULL is legal. */
 void sink_pool_free(struct sink_pool *pool);
-
-/* Returns the sink's concurrency minus its attempts that were started and not yet collected. */
-int sink_pool_room(const struct sink_pool *pool, const struct conf_sink *sink);
 
 /* Starts an attempt. tag is not NULL and unique in the pool; sink must outlive the attempt.
  * ST_NOMEM: nothing was started. Any other failure is a result of sink_pool_wait. */
@@ -70,11 +68,8 @@ enum status sink_pool_start(struct sink_pool *pool, const struct conf_sink *sink
  * once from an empty pool. A stop signal does not end the wait. */
 void *sink_pool_wait(struct sink_pool *pool, int timeout_ms, struct sink_result *result) MUST_CHECK;
 
-/* Moves an attempt's lease_until, after the database has renewed the lease. */
+/* Moves an attempt's lease_until, after the database has renewed the lease. Unknown tags are
+ * ignored. */
 void sink_pool_renew(struct sink_pool *pool, const void *tag, int64_t lease_until);
-
-/* Aborts an attempt, which yields no result; the sink may have the message. A command's process
- * group has been killed on return. Unknown tags are ignored, as in sink_pool_renew. */
-void sink_pool_cancel(struct sink_pool *pool, const void *tag);
 
 #endif

@@ -9,10 +9,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* Seconds. */
 enum {
-    RETRY_AFTER_MAX = 86400, /* seconds */
+    RETRY_AFTER_MAX = 86400,
     BACKOFF_MAX = 3600,
-    THROTTLE_MAX = 60, /* when the receiver names no time */
+    THROTTLE_MAX = 60, /* without Retry-After */
     GONE_BACKOFF = 60,
 };
 
@@ -119,26 +120,32 @@ static int retry_after(const struct attempt *a)
     return a->result.retry_after < RETRY_AFTER_MAX ? a->result.retry_after : RETRY_AFTER_MAX;
 }
 
-/* Exponential, less a jitter of up to half. Multiplying by the golden ratio spreads consecutive
- * lease tokens evenly. */
+/* Returns 2 seconds for the first attempt, and twice as many for each further one. */
+static int backoff_seconds(const struct attempt *a, int max)
+{
+    return (int)(backoff_ms(1000, max * INT64_C(1000), a->number) / 1000);
+}
+
+/* Exponential backoff, shortened by a jitter of up to half. The jitter comes from the lease token:
+ * multiplying by the golden ratio spreads consecutive tokens evenly. */
 double attempt_backoff(const struct attempt *a)
 {
     uint32_t spread = (uint32_t)strtoull(a->message.token, NULL, 10) * 0x9e3779b9U;
-    double seconds = (a->number < 12 ? 1 << a->number : BACKOFF_MAX) * (1 - spread / 0x1p33);
-    int least = a->result.stop ? GONE_BACKOFF : retry_after(a);
+    double seconds = backoff_seconds(a, BACKOFF_MAX) * (1 - spread / 0x1p33);
+    int least = a->result.gone ? GONE_BACKOFF : retry_after(a);
 
     return seconds > least ? seconds : least;
 }
 
 int attempt_hold_seconds(const struct attempt *a)
 {
-    if (a->result.delivered || !(a->result.stop || a->result.slow || a->result.late))
+    if (a->result.delivered || !(a->result.gone || a->result.overloaded || a->result.timed_out))
         return 0;
-    if (a->result.stop)
+    if (a->result.gone)
         return HOLD_GONE_SECONDS;
     if (retry_after(a) > 0)
         return retry_after(a);
-    return a->number < 6 ? 1 << a->number : THROTTLE_MAX;
+    return backoff_seconds(a, THROTTLE_MAX);
 }
 
 static void log_message(struct log_line *line, const char *outcome, const struct sink_message *m,

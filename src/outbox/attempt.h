@@ -7,7 +7,7 @@
 #include "postgres/db.h"
 #include "provider/resign.h"
 
-/* The columns of a claim. */
+/* The columns of sink_queue_claim (sink_queue.sql). */
 enum {
     CLAIM_ID,
     CLAIM_TOKEN,
@@ -38,8 +38,8 @@ struct attempt {
     int64_t row;  /* outbox.id */
     int number;   /* from 1 */
     bool forward; /* outbox.sink is set */
-    int64_t
-        seen_seconds; /* for how long the sink may have had the message; -1: it cannot have it */
+    /* Seconds since an earlier attempt may have reached the sink; -1: none did. */
+    int64_t seen_seconds;
     enum attempt_state state;
     int64_t since; /* clock_ms of the claim, then of the start */
     int ms;        /* how long it ran */
@@ -67,8 +67,8 @@ bool attempt_seen(const struct attempt *a);
 const char *attempt_dead_reason(const struct attempt *a, int max_attempts);
 /* Returns the seconds until a failed attempt is retried. */
 double attempt_backoff(const struct attempt *a);
-/* Returns for how many seconds the result holds the sink: 0, not at all; HOLD_GONE_SECONDS, until
- * an operator resumes it. */
+/* Returns for how many seconds the sink must get no messages after this result. 0: it is not held.
+ * HOLD_GONE_SECONDS: it is held until an operator resumes it. */
 int attempt_hold_seconds(const struct attempt *a);
 #define HOLD_GONE_SECONDS INT32_MAX
 

@@ -1,10 +1,11 @@
-/* A dispatcher's round: record results, route new messages, claim, and let the sinks work. */
+/* The dispatcher's loop. Each round records results, routes new messages, claims deliveries, and
+ * then lets the sinks work. */
 #include "outbox/dispatch.h"
 
+#include "active_attempts.h"
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/stop.h"
-#include "flight.h"
 #include "outbox/sink_state.h"
 #include "routing.h"
 #include "sink_queue.h"
@@ -15,8 +16,8 @@ extern const char dispatch_probe_sql[], dispatch_next_due_sql[];
 
 enum {
     ROUTING_SHARE = 10, /* while all sinks have work, routing takes a tenth of the time */
-    TIDY_MS = 2000,     /* least time between two calls of tidy that find nothing */
-    TIDY_SHARE = 20,
+    TIDY_MS = 2000,     /* least time between two calls of tidy that drop nothing */
+    TIDY_SHARE = 20,    /* tidy takes at most a twentieth of the time */
     RECORD_RETRY_MS = 20,
 };
 
@@ -25,7 +26,7 @@ const struct outbox_policy outbox_policy_default = {
     .max_attempts = 100, .lease_seconds = 250, .batch = 16, .grace_ms = 5000};
 
 struct dispatcher {
-    struct flight flight;
+    struct active_attempts active;
     bool permitted; /* the role has the privileges to dispatch */
     bool warned;    /* the log has asked for them */
     bool refreshed; /* routing_refresh has run */
@@ -38,87 +39,89 @@ struct dispatcher {
 /* A role that could claim a message but not record the result would send it again and again. */
 static enum status check_privileges(struct dispatcher *d)
 {
-    enum status status = d->permitted ? ST_OK : sink_queue_check_privileges(d->flight.db);
+    enum status status = d->permitted ? ST_OK : sink_queue_check_privileges(d->active.db);
 
     d->permitted = status == ST_OK;
     if (status == ST_DB_SCHEMA && !d->warned)
-        d->warned = sink_state_request_privileges(d->flight.db);
+        d->warned = sink_state_request_privileges(d->active.db);
     return status;
 }
 
-/* Ends all waiting times. */
+/* Lets routing and all sinks poll at once, without their usual pause. */
 static void wake(struct dispatcher *d)
 {
     d->next_route = 0;
-    for (int i = 0; i < d->flight.conf->sink_count; i++)
-        d->flight.lanes[i].next_claim = 0;
+    for (int i = 0; i < d->active.conf->sink_count; i++)
+        d->active.schedulers[i].next_claim = 0;
 }
 
 static enum status route(struct dispatcher *d, bool *again)
 {
-    struct flight *f = &d->flight;
+    struct active_attempts *active = &d->active;
     int64_t began = clock_ms();
     int count;
     enum status status;
 
     if (began < d->next_route)
         return ST_OK;
-    db_until(f->db, began + SINK_QUEUE_MS);
-    status = routing_next(f->db, f->conf, &d->routing, &count);
+    db_until(active->db, began + SINK_QUEUE_MS);
+    status = routing_next(active->db, active->conf, &d->routing, &count);
     d->more_to_route = count == ROUTING_BATCH;
     d->next_route =
         began + (d->more_to_route ? (clock_ms() - began) * ROUTING_SHARE : QUEUE_POLL_MS);
-    for (int i = 0; count > 0 && i < f->conf->sink_count; i++)
-        lane_notify(&f->lanes[i]);
+    for (int i = 0; count > 0 && i < active->conf->sink_count; i++)
+        sink_scheduler_notify(&active->schedulers[i]);
     *again = count > 0;
     return status;
 }
 
-/* Looks after the deliveries that no claim takes. */
+/* Handles the deliveries that no claim takes: drops those of removed sinks, and notes in those of
+ * held sinks why they wait. */
 static enum status tidy(struct dispatcher *d, bool *again)
 {
-    const struct flight *f = &d->flight;
+    const struct active_attempts *active = &d->active;
     int64_t began = clock_ms();
     int dropped = 0;
     enum status status = ST_OK;
 
-    db_until(f->db, began + SINK_QUEUE_MS);
-    if (!conf_changed(f->conf))
-        status = routing_drop_orphans(f->db, f->conf, began - d->started, &dropped);
+    db_until(active->db, began + SINK_QUEUE_MS);
+    if (!conf_changed(active->conf))
+        status = routing_drop_orphans(active->db, active->conf, began - d->started, &dropped);
     if (dropped > 0)
         log_say("dropped %d deliveries to sinks that are no longer configured", dropped);
     else if (status == ST_OK)
-        status = sink_queue_explain_holds(f->db);
+        status = sink_queue_explain_holds(active->db);
     d->next_tidy = dropped > 0 ? 0 : began + TIDY_MS + (clock_ms() - began) * TIDY_SHARE;
     *again = *again || dropped > 0;
     return status == ST_DB_TIMEOUT ? ST_OK : status;
 }
 
-/* Has the next round scan the queues from their beginning. */
+/* Makes the next round scan the queues from their beginning. */
 static void rewind_cursors(struct dispatcher *d)
 {
     d->routing = (struct routing_cursor){0};
-    for (int i = 0; i < d->flight.conf->sink_count; i++)
-        d->flight.cursors[i] = (struct sink_cursor){0};
+    for (int i = 0; i < d->active.conf->sink_count; i++)
+        d->active.cursors[i] = (struct sink_cursor){0};
     d->advanced = false;
 }
 
-/* *again stays false only if nothing is in flight, and nothing is due for any sink. */
+/* Sets *again unless nothing is in flight and nothing is due for any sink. The cursors can skip
+ * messages that were committed late, so a drain ends only after a scan from the beginning. */
 static enum status next_round(struct dispatcher *d, int batch, bool drain, bool *again)
 {
-    struct flight *f = &d->flight;
-    bool starved = false, was_idle = f->attempts == NULL;
-    enum status status = flight_record(f);
+    struct active_attempts *active = &d->active;
+    bool starved = false, was_idle = active->list == NULL;
+    enum status status = active_attempts_record(active);
 
     if (was_idle)
         wake(d);
     if (status == ST_OK)
         status = route(d, again);
     if (status == ST_OK)
-        status = flight_claim(f, batch, &starved, again);
+        status = active_attempts_claim(active, batch, &starved, again);
     if (starved && d->more_to_route)
         d->next_route = 0;
-    *again = *again || !was_idle || f->attempts != NULL;
+    *again = *again || !was_idle || active->list != NULL;
     if (drain && !*again && d->advanced) {
         rewind_cursors(d);
         *again = true;
@@ -130,7 +133,8 @@ static enum status next_round(struct dispatcher *d, int batch, bool drain, bool 
     return status;
 }
 
-/* For queue.h a round is one piece of work. */
+/* The loop of queue.h sees a round as a claim of one item, or of none when the dispatcher is idle.
+ */
 static enum status dispatch_claim(const struct queue *q, int most, int *count)
 {
     struct dispatcher *d = q->self;
@@ -146,15 +150,15 @@ static enum status dispatch_claim(const struct queue *q, int most, int *count)
 static int dispatch_work(const struct queue *q, int i UNUSED)
 {
     struct dispatcher *d = q->self;
-    struct flight *f = &d->flight;
+    struct active_attempts *active = &d->active;
     int64_t until = clock_ms() + QUEUE_POLL_MS;
 
     if (d->next_route < until)
         until = d->next_route;
-    if (flight_is_stalled(f))
+    if (active_attempts_are_stalled(active))
         (void)!stop_wait(-1, RECORD_RETRY_MS);
-    else if (f->attempts != NULL)
-        flight_run(f, flight_has_room(f) ? 0 : until, q->until_ms);
+    else if (active->list != NULL)
+        active_attempts_run(active, active_attempts_have_room(active) ? 0 : until, q->until_ms);
     return 1;
 }
 
@@ -165,14 +169,15 @@ static void dispatch_release(const struct queue *q UNUSED, int i UNUSED)
 /* Attempts in flight go on while the database is unavailable. */
 static void dispatch_wait(const struct queue *q, int ms)
 {
-    struct flight *f = &((struct dispatcher *)q->self)->flight;
+    struct active_attempts *active = &((struct dispatcher *)q->self)->active;
     int64_t until = clock_ms() + ms;
 
-    while (f->attempts != NULL && clock_left(until) > 0 && !stop_requested()) {
+    while (active->list != NULL && clock_left(until) > 0 && !stop_requested()) {
         int64_t step = clock_ms() + QUEUE_POLL_MS;
 
-        flight_run(f, step, 0);
-        if (db_denied(f->db) || flight_record(f) != ST_OK || flight_is_stalled(f))
+        active_attempts_run(active, step, 0);
+        if (db_denied(active->db) || active_attempts_record(active) != ST_OK ||
+            active_attempts_are_stalled(active))
             (void)!stop_wait(-1, clock_left(step));
     }
     (void)!stop_wait(-1, clock_left(until));
@@ -180,28 +185,29 @@ static void dispatch_wait(const struct queue *q, int ms)
 
 static void dispatch_finish(const struct queue *q)
 {
-    flight_finish(&((struct dispatcher *)q->self)->flight, q->until_ms);
+    active_attempts_finish(&((struct dispatcher *)q->self)->active, q->until_ms);
 }
 
-/* Results are recorded first, so that a last attempt that succeeded is not dead-lettered. Messages
- * are routed again only once: dispatchers with different configurations must not take turns. */
+/* Results are recorded first, so that a last attempt that succeeded is not dead-lettered. The
+ * routing is refreshed only once, or dispatchers with different configurations would keep undoing
+ * each other's. */
 static enum status dispatch_sweep(const struct queue *q, int *dead)
 {
     struct dispatcher *d = q->self;
-    struct flight *f = &d->flight;
-    int64_t deadline = db_deadline(f->db);
-    enum status status = flight_record(f);
+    struct active_attempts *active = &d->active;
+    int64_t deadline = db_deadline(active->db);
+    enum status status = active_attempts_record(active);
 
-    db_until(f->db, deadline);
+    db_until(active->db, deadline);
     if (status == ST_OK)
         status = check_privileges(d);
     if (status == ST_OK && !d->refreshed) {
-        status = routing_refresh(f->db, f->conf);
+        status = routing_refresh(active->db, active->conf);
         d->refreshed = status == ST_OK;
     }
     if (status == ST_OK)
-        status = sink_queue_sweep(f->db, f->policy, dead);
-    return status == ST_OK ? routing_adopt(f->db, f->conf) : status;
+        status = sink_queue_sweep(active->db, active->policy, dead);
+    return status == ST_OK ? routing_adopt(active->db, active->conf) : status;
 }
 
 static const char *dispatch_next_due(const struct queue *q UNUSED)
@@ -228,9 +234,9 @@ struct dispatcher *dispatch_new(const struct outbox_policy *policy, const struct
 
     if (d == NULL)
         return NULL;
-    d->flight = (struct flight){.conf = conf, .policy = policy, .pool = pool, .db = db};
+    d->active = (struct active_attempts){.conf = conf, .policy = policy, .pool = pool, .db = db};
     for (int i = 0; i < conf->sink_count; i++)
-        d->flight.lanes[i].sink = &conf->sinks[i];
+        d->active.schedulers[i].sink = &conf->sinks[i];
     d->started = clock_ms();
     d->next_tidy = d->started + TIDY_MS;
     return d;
@@ -245,9 +251,9 @@ struct queue dispatch_queue(struct dispatcher *d)
 {
     return (struct queue){.kind = &messages,
                           .self = d,
-                          .db = d->flight.db,
-                          .batch = d->flight.policy->batch,
-                          .lease_ms = INT32_MAX, /* each attempt watches its own */
+                          .db = d->active.db,
+                          .batch = d->active.policy->batch,
+                          .lease_ms = INT32_MAX, /* each attempt tracks its own lease */
                           .turn_fd = -1,
                           .drain = true,
                           .until_ms = INT64_MAX};

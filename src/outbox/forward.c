@@ -59,7 +59,8 @@ enum status forward_request(struct db *db, const struct conf_endpoint *endpoint,
     return status;
 }
 
-static bool concerns(const struct attempt *a, enum attempt_state state)
+/* Returns whether the attempt is a forward in the given state that needs a row of read_forwards. */
+static bool needs_row(const struct attempt *a, enum attempt_state state)
 {
     if (!a->forward || a->state != state)
         return false;
@@ -67,7 +68,7 @@ static bool concerns(const struct attempt *a, enum attempt_state state)
            (a->message.event_id != NULL && (a->sink->once || a->sink->latest));
 }
 
-/* *rows stays NULL if no attempt is concerned. */
+/* Reads a row for each attempt that needs one, in list order. *rows stays NULL if none does. */
 static enum status read_forwards(struct db *db, const struct attempt *list,
                                  enum attempt_state state, struct db_rows **rows)
 {
@@ -80,7 +81,7 @@ static enum status read_forwards(struct db *db, const struct attempt *list,
     for (const struct attempt *a = list; a != NULL; a = a->next) {
         const struct conf_endpoint *e = a->sink->forwarded;
 
-        if (!concerns(a, state))
+        if (!needs_row(a, state))
             continue;
         buf_format(&ids, "%s%" PRId64, ids.len == 0 ? "" : ",", a->row);
         lists |= e != NULL && e->wrong == NULL && e->policy.scheme->each != NULL;
@@ -108,7 +109,7 @@ static void fail(struct attempt *a, const char *what, const char *cause)
 }
 
 /* Ends a forward that needs no further attempt. Returns false for any other. */
-static bool settle(struct attempt *a, const struct db_rows *rows, int row)
+static bool end_if_obsolete(struct attempt *a, const struct db_rows *rows, int row)
 {
     if (db_true(rows, row, APPLIED)) {
         a->result = (struct sink_result){.delivered = true};
@@ -142,7 +143,7 @@ static void build(struct attempt *a, const struct conf_endpoint *endpoint,
     a->message.query = a->request.query.data;
 }
 
-/* Signs with the secret that the tenant has now. */
+/* Reads the tenant's secret for each forward, because the secret may have been rotated. */
 static void build_for_tenant(struct attempt *a, const char *name, const struct db_rows *rows,
                              int row)
 {
@@ -166,7 +167,7 @@ static void prepare(struct attempt *a, const struct db_rows *rows, int row)
     const struct conf_endpoint *endpoint = a->sink->forwarded;
     const char *source = db_value(rows, row, ENDPOINT);
 
-    if (settle(a, rows, row))
+    if (end_if_obsolete(a, rows, row))
         return;
     if (endpoint == NULL || source == NULL || !tenant_same_section(source, endpoint->name) ||
         (endpoint->wrong == NULL && endpoint->has_tenants != (tenant_of(source) != NULL)))
@@ -189,7 +190,7 @@ enum status forward_prepare(struct db *db, struct attempt *list)
     if (status != ST_OK && status != ST_DB_SCHEMA && status != ST_DB_SQL)
         return status;
     for (struct attempt *a = list; a != NULL; a = a->next) {
-        if (!concerns(a, ATTEMPT_CLAIMED))
+        if (!needs_row(a, ATTEMPT_CLAIMED))
             continue;
         if (status == ST_OK)
             prepare(a, rows, row++);
@@ -207,14 +208,14 @@ enum status forward_confirm(struct db *db, struct attempt *list)
     int row = 0;
 
     for (struct attempt *a = list; status == ST_OK && a != NULL; a = a->next) {
-        if (!concerns(a, ATTEMPT_ENDED))
+        if (!needs_row(a, ATTEMPT_ENDED))
             continue;
         if (a->sink->once && a->result.delivered) {
             fail(a, "the application reported success but committed no hookonce_once",
                  "look for a rollback, or an event type for which it is not called");
             a->result.seen = true;
         }
-        settle(a, rows, row++);
+        end_if_obsolete(a, rows, row++);
     }
     db_rows_free(rows);
     return status;

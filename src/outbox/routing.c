@@ -56,7 +56,8 @@ static enum status count_with_sinks(struct db *db, const struct conf *conf, cons
     return status;
 }
 
-/* The columns of a list of kinds of messages. */
+/* The columns of routing_new_sql, with one row for each kind of message. routing_unrouted_sql has
+ * the first two. */
 enum { AGGREGATE_TYPE, EVENT_TYPE, IDS, ALL_FORWARDS, NEWEST };
 
 static bool takes(const struct conf_sink *sink, const struct db_rows *kinds, int row)

@@ -18,7 +18,7 @@ struct routing_cursor {
 /* Routes up to ROUTING_BATCH new messages, oldest first; *count says how many. */
 enum status routing_next(struct db *db, const struct conf *conf, struct routing_cursor *cursor,
                          int *count) MUST_CHECK;
-/* Has the unsent messages routed again that were routed by other sinks or filters. */
+/* Marks unsent messages for routing again, if they were routed under other sinks or filters. */
 enum status routing_refresh(struct db *db, const struct conf *conf) MUST_CHECK;
 /* Drops some deliveries to sinks that are no longer configured, and adds their number to *count.
  * age_ms: how long ago conf was read. */

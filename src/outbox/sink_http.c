@@ -1,9 +1,12 @@
 /* The http sink: posts a message and interprets the response. */
+#include "common/jsontext.h"
 #include "outbox/sink_request.h"
-#include "sink_attempt.h"
-#include "sink_words.h"
+#include "sink_driver.h"
 
+#include <ctype.h>
 #include <stdio.h>
+#include <string.h>
+#include <strings.h>
 
 enum { RESPONSE_MAX = 65536 };
 
@@ -12,6 +15,177 @@ struct http_attempt {
     struct web_transfer *transfer;
     bool forward;
 };
+
+enum {
+    EXCERPT_MAX = 200,
+    WORD_MAX = 15,   /* a longer run of lowercase letters may be a token */
+    SECRET_MIN = 6,  /* shorter parts of a URL or a secret are not masked */
+    OPAQUE_MIN = 40, /* so many base64 characters in a row may be a signature or a token */
+};
+
+static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+static const char base64[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_+/=";
+
+/* Replaces len bytes by ***; len is at least 3. */
+static void mask(char *at, size_t len)
+{
+    memset(at, '*', 3);
+    memmove(at + 3, at + len, strlen(at + len) + 1);
+}
+
+static void mask_all(char *text, const char *secret, size_t len)
+{
+    for (char *at = text; *at != '\0'; at++) {
+        if (strncmp(at, secret, len) == 0)
+            mask(at, len);
+    }
+}
+
+static bool is_ordinary_word(const char *part, size_t len)
+{
+    return len <= WORD_MAX && strspn(part, "abcdefghijklmnopqrstuvwxyz-_") >= len;
+}
+
+/* Masks a word only where it is quoted as a path segment. */
+static void mask_segment(char *text, const char *word, size_t len)
+{
+    for (char *at = text; (at = strchr(at, '/')) != NULL; at++) {
+        if (strncmp(at + 1, word, len) == 0)
+            mask(at + 1, len);
+    }
+}
+
+/* What happens to the parts of a secret that look like ordinary words. */
+enum words { WORDS_MASKED, WORDS_MASKED_IN_PATHS, WORDS_KEPT };
+
+/* Masks the parts of a secret, up to the first of the characters in ends. Only letters, digits, -
+ * and _ count: the receiver may have escaped the rest (%2F, &#x2F;). */
+static void mask_parts(char *text, const char *secret, const char *ends, enum words words)
+{
+    const char *end = secret + strcspn(secret, ends);
+    size_t len;
+
+    for (; secret < end; secret += len) {
+        len = strspn(secret, plain);
+        if (len == 0)
+            len = secret[0] == '%' && end - secret > 2 ? 3 : 1;
+        if (len < SECRET_MIN)
+            continue;
+        if (words == WORDS_MASKED || !is_ordinary_word(secret, len))
+            mask_all(text, secret, len);
+        else if (words == WORDS_MASKED_IN_PATHS)
+            mask_segment(text, secret, len);
+    }
+}
+
+/* Masks the credentials, the query and the tokens in the path. */
+static void mask_url(const struct conf_sink *sink, char *text)
+{
+    const char *host = strstr(sink->policy.url, "://") + 3, *path = host + strcspn(host, "/?#");
+
+    if (memchr(host, '@', (size_t)(path - host)) != NULL)
+        mask_parts(text, host, "@", WORDS_MASKED);
+    mask_parts(text, path + strcspn(path, "?#"), "", WORDS_MASKED);
+    mask_parts(text, path, "?#",
+               conf_sink_url_is_secret(sink) ? WORDS_MASKED_IN_PATHS : WORDS_KEPT);
+}
+
+/* Masks the sink's secrets, the request's credentials, and long tokens. */
+static void mask_secrets(const struct conf_sink *sink, const char *credentials, char *text)
+{
+    const char *key;
+    size_t len;
+
+    mask_parts(text, credentials, "", WORDS_MASKED);
+    mask_url(sink, text);
+    for (int i = 0; i < sink->policy.secrets.count; i++) {
+        key = sink->policy.secrets.of[i].text;
+        mask_parts(text, strncmp(key, "whsec_", 6) == 0 ? key + 6 : key, "", WORDS_MASKED);
+    }
+    for (char *at = text; *at != '\0'; at += len > 0 ? len : 1) {
+        len = strspn(at, base64);
+        if (len >= OPAQUE_MIN) {
+            mask(at, len);
+            len = 3;
+        }
+    }
+}
+
+/* Returns the end of the tag that a text begins with; for a style sheet or script, the end of the
+ * content. */
+static char *tag_end(char *text)
+{
+    bool invisible = strncasecmp(text, "<style", 6) == 0 || strncasecmp(text, "<script", 7) == 0;
+    char *end = invisible ? strstr(text, "</") : strchr(text, '>');
+
+    return end == NULL ? text + strlen(text) : end + !invisible;
+}
+
+/* Overwrites each HTML tag with line feeds. */
+static void drop_tags(char *text)
+{
+    for (char *at = text; (at = strchr(at, '<')) != NULL; at++)
+        memset(at, '\n', (size_t)(tag_end(at) - at));
+}
+
+/* Returns the first line with a letter or a digit, and ends the text there. */
+static char *first_line(char *text)
+{
+    char *line = text, *end;
+
+    for (;; line = end + 1) {
+        end = line + strcspn(line, "\r\n");
+        for (char *at = line; at < end; at++) {
+            if (isalnum((unsigned char)*at) || (unsigned char)*at >= 0x80) {
+                *end = '\0';
+                return line;
+            }
+        }
+        if (*end == '\0')
+            return end;
+    }
+}
+
+/* Copies a line, and replaces each run of spaces and control characters by one space. */
+static void write_plain(const char *line, char *out, size_t room)
+{
+    size_t len = 0, step;
+
+    for (; *line != '\0'; line += step) {
+        step = jsontext_utf8(line, strlen(line));
+        step = step == 0 ? 1 : step;
+        if (len + step >= room)
+            break;
+        if ((unsigned char)*line > ' ' && *line != 0x7f) {
+            memcpy(out + len, line, step);
+            len += step;
+        } else if (len > 0 && out[len - 1] != ' ') {
+            out[len++] = ' ';
+        }
+    }
+    while (len > 0 && out[len - 1] == ' ')
+        len--;
+    out[len] = '\0';
+}
+
+/* Extracts one readable line from an error response, for last_error and the log; "" if there is
+ * none. A receiver may echo the request, so secrets and credentials are masked. Modifies body. */
+static void excerpt_of(const struct conf_sink *sink, const char *credentials, struct buf *body,
+                       char *out, size_t room)
+{
+    char *text = body->data;
+
+    out[0] = '\0';
+    if (body->len == 0)
+        return;
+    for (size_t i = 0; i < body->len; i++)
+        text[i] = text[i] == '\0' ? ' ' : text[i];
+    if (text[strspn(text, " \t\r\n")] == '<')
+        drop_tags(text);
+    text = first_line(text);
+    mask_secrets(sink, credentials, text);
+    write_plain(text, out, room < EXCERPT_MAX ? room : EXCERPT_MAX);
+}
 
 /* Returns what a status code means for the user; "" for most codes. */
 static const char *hint(const struct conf_sink *sink, int code)
@@ -25,55 +199,55 @@ static const char *hint(const struct conf_sink *sink, int code)
     return code < 300 ? ": not listed in success_codes" : "";
 }
 
-/* Returns whether the receiver may have acted on the message. A refusal or 503 means no; 409 may
- * come from an earlier attempt that is still at work. */
-static bool may_have_it(const struct web_response *answer)
+/* Returns whether the receiver may have acted on the message. 4xx and 503 mean that it has not,
+ * except 409, which may come from an earlier attempt that is still running. */
+static bool may_have_acted(const struct web_response *response)
 {
-    int code = answer->code;
+    int code = response->code;
 
-    return answer->sent && (code < 400 || code == 409 || (code >= 500 && code != 503));
+    return response->sent && (code < 400 || code == 409 || (code >= 500 && code != 503));
 }
 
 /* 410 stops the sink; 429, 502, 504 and Retry-After throttle it. */
-static void read_failure(struct sink_attempt *a, struct web_response *answer)
+static void read_failure(struct sink_attempt *a, struct web_response *response)
 {
     const struct http_attempt *http = a->state;
     struct sink_result *result = &a->result;
-    char words[SINK_ERROR_MAX / 2];
-    int code = answer->code;
+    char excerpt[SINK_ERROR_MAX / 2];
+    int code = response->code;
 
-    result->seen = may_have_it(answer);
-    result->retry_after = answer->retry_after;
-    result->late = answer->timed_out;
-    result->stop = code == 410;
-    result->slow = code == 429 || code == 502 || code == 504 || answer->retry_after > 0;
-    /* Some receivers act and then redirect, so each retry could repeat the effect. A forward's
-     * route was written for a provider, which would retry. */
+    result->seen = may_have_acted(response);
+    result->retry_after = response->retry_after;
+    result->timed_out = response->timed_out;
+    result->gone = code == 410;
+    result->overloaded = code == 429 || code == 502 || code == 504 || response->retry_after > 0;
+    /* Some receivers act and then redirect, so each retry could repeat the effect. Forwards are
+     * retried all the same: their route was written for a provider, which would retry too. */
     if ((code == 302 || code == 303) && !http->forward)
         result->dead_reason = "message_may_be_there";
-    sink_words(a->sink, http->request.credentials.data, &answer->body, words, sizeof(words));
+    excerpt_of(a->sink, http->request.credentials.data, &response->body, excerpt, sizeof(excerpt));
     if (code == 0)
-        snprintf(result->error, SINK_ERROR_MAX, "%s", answer->error);
+        snprintf(result->error, SINK_ERROR_MAX, "%s", response->error);
     else
         snprintf(result->error, SINK_ERROR_MAX, "HTTP %d%s%s%s", code, hint(a->sink, code),
-                 words[0] == '\0' ? "" : ": ", words);
+                 excerpt[0] == '\0' ? "" : ": ", excerpt);
 }
 
 static bool http_advance(struct sink_attempt *a)
 {
     struct http_attempt *http = a->state;
-    struct web_response *answer = web_transfer_response(http->transfer);
+    struct web_response *response = web_transfer_response(http->transfer);
 
-    if (answer == NULL)
+    if (response == NULL)
         return false;
-    if (http->forward && answer->outcome[0] != '\0')
+    if (http->forward && response->outcome[0] != '\0')
         snprintf(a->result.error, SINK_ERROR_MAX,
                  "HTTP %d from hookonce itself: forward to the application's URL instead",
-                 answer->code);
-    else if (conf_sink_succeeds(a->sink, answer->code))
+                 response->code);
+    else if (conf_sink_succeeds(a->sink, response->code))
         a->result.delivered = true;
     else
-        read_failure(a, answer);
+        read_failure(a, response);
     return true;
 }
 

@@ -2,7 +2,7 @@
 
 #include "common/clock.h"
 #include "common/jsontext.h"
-#include "sink_attempt.h"
+#include "sink_driver.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -70,15 +70,6 @@ void sink_pool_free(struct sink_pool *pool)
     free(pool);
 }
 
-int sink_pool_room(const struct sink_pool *pool, const struct conf_sink *sink)
-{
-    int room = sink->concurrency;
-
-    for (const struct entry *e = pool->entries; e != NULL; e = e->next)
-        room -= e->attempt.sink == sink;
-    return room;
-}
-
 enum status sink_pool_start(struct sink_pool *pool, const struct conf_sink *sink,
                             const struct sink_message *message, void *tag)
 {
@@ -131,7 +122,7 @@ static void *collect(struct sink_pool *pool, struct sink_result *result)
     return tag;
 }
 
-/* No attempt has ended on entry. */
+/* Waits for activity, then advances every attempt. Call it only while none has ended. */
 static void advance_all(struct sink_pool *pool, int timeout_ms)
 {
     struct pollfd fds[WEB_WAIT_FDS_MAX];
@@ -166,12 +157,4 @@ void sink_pool_renew(struct sink_pool *pool, const void *tag, int64_t lease_unti
 
     if (e != NULL && !e->ended && e->driver->renew != NULL)
         e->driver->renew(&e->attempt, lease_until);
-}
-
-void sink_pool_cancel(struct sink_pool *pool, const void *tag)
-{
-    struct entry **link = find(pool, tag);
-
-    if (*link != NULL)
-        remove_entry(link);
 }

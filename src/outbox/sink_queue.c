@@ -43,17 +43,39 @@ enum status sink_queue_check_privileges(struct db *db)
     return status;
 }
 
-static void add_lane(struct jsonbuild root, const char *sink, int most,
-                     const struct sink_cursor *cursor)
+void sink_cursor_begin(struct sink_cursor *c)
 {
-    const struct jsonbuild lane = jsonbuild_add(root, sink, json_object_new_object());
+    if (!c->partial || rescan_due(&c->rescan, !c->caught_up))
+        *c = (struct sink_cursor){.rescan = c->rescan};
+}
 
-    jsonbuild_number(lane, "most", most);
+void sink_cursor_pass(struct sink_cursor *c, int64_t due_us, int64_t message_id)
+{
+    if (due_us > c->due_us || (due_us == c->due_us && message_id > c->message_id)) {
+        c->due_us = due_us;
+        c->message_id = message_id;
+    }
+}
+
+void sink_cursor_end(struct sink_cursor *c, int64_t began, bool caught_up)
+{
+    if (!c->partial)
+        rescan_done(&c->rescan, began);
+    c->partial = true;
+    c->caught_up = caught_up;
+}
+
+static void add_claim_options(struct jsonbuild root, const char *sink, int most,
+                              const struct sink_cursor *cursor)
+{
+    const struct jsonbuild options = jsonbuild_add(root, sink, json_object_new_object());
+
+    jsonbuild_number(options, "most", most);
     if (!cursor->partial)
         return;
-    jsonbuild_number(lane, "due_us", cursor->due_us);
-    jsonbuild_number(lane, "after_id", cursor->message_id);
-    jsonbuild_add(lane, "caught_up", json_object_new_boolean(cursor->caught_up));
+    jsonbuild_number(options, "due_us", cursor->due_us);
+    jsonbuild_number(options, "after_id", cursor->message_id);
+    jsonbuild_add(options, "caught_up", json_object_new_boolean(cursor->caught_up));
 }
 
 enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
@@ -69,7 +91,7 @@ enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
     buf_init(&sources, INT32_MAX);
     for (int i = 0; i < conf->sink_count; i++) {
         if (wanted[i] > 0)
-            add_lane(root, conf->sinks[i].name, wanted[i], &cursors[i]);
+            add_claim_options(root, conf->sinks[i].name, wanted[i], &cursors[i]);
         if (conf->sinks[i].forwarded != NULL)
             buf_format(&sources, "%s %s\n", conf->sinks[i].name, conf->sinks[i].forwarded->name);
     }

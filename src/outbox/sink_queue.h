@@ -6,11 +6,28 @@
 
 #include "attempt.h"
 #include "outbox/dispatch.h"
-#include "sink_cursor.h"
+#include "postgres/rescan.h"
 
-#define SINK_QUEUE_MS 10000 /* the deadline for one step */
+#define SINK_QUEUE_MS 10000 /* the time limit of one step at the database */
 
-/* Runs a statement with the plan that its author meant, whatever the statistics say. */
+/* Where the next claim starts in a sink's queue; postgres/rescan.h says why. The order within an
+ * aggregate does not depend on it. Zeroed, the claim starts at the beginning. */
+struct sink_cursor {
+    bool partial;   /* the claim starts after the position */
+    bool caught_up; /* the last claim got less than it wanted: only recent rows are read */
+    int64_t due_us, message_id; /* the position: Unix microseconds, then the id */
+    struct rescan rescan;
+};
+
+/* Call before a claim. Resets the cursor if a full scan is due. */
+void sink_cursor_begin(struct sink_cursor *c);
+/* Moves the cursor past a claimed delivery. */
+void sink_cursor_pass(struct sink_cursor *c, int64_t due_us, int64_t message_id);
+/* Call after a successful claim. began: the clock_ms at which the claim started. */
+void sink_cursor_end(struct sink_cursor *c, int64_t began, bool caught_up);
+
+/* Runs a statement with planner settings that force index scans, because the statistics of a queue
+ * are always stale. The caller frees *rows. */
 enum status sink_queue_query(struct db *db, const char *sql, const struct db_params *params,
                              struct db_rows **rows) MUST_CHECK;
 /* The same for a statement whose first value is a count, which is added to *count. */
@@ -27,15 +44,15 @@ enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
                              const struct sink_cursor *cursors, struct db_rows **rows) MUST_CHECK;
 
 /* Records the attempts of a list that have ended or were returned and, with renew, extends the
- * leases of running ones. Sets their member record, which stays pending if the message is locked.
- */
+ * leases of running ones. Sets each one's a->record, which stays RECORD_PENDING if another
+ * transaction has locked the message. */
 enum status sink_queue_record(struct db *db, const struct outbox_policy *policy,
                               struct attempt *list, bool renew) MUST_CHECK;
 
 /* Throttles an attempt's sink, or marks it as gone, if the result asks for that. */
 enum status sink_queue_hold(struct db *db, const struct attempt *a) MUST_CHECK;
 
-/* Notes in the due deliveries of paused and gone sinks why they wait. */
+/* Writes the reason for the hold into the due deliveries of paused and gone sinks. */
 enum status sink_queue_explain_holds(struct db *db) MUST_CHECK;
 
 /* Dead-letters the deliveries whose process died during their last attempt; *dead counts them. */

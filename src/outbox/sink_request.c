@@ -40,7 +40,8 @@ struct standard_headers {
     int64_t time;
 };
 
-/* Returns whether the lines have a signature list that the sink's signature can join. */
+/* A forward may already have Standard Webhooks headers. The sink's signature is then added to their
+ * list, which requires the same id and a recent timestamp. Returns whether that is possible. */
 static bool find_fresh_signature(const char *lines, struct standard_headers *found)
 {
     struct sink_header time;
@@ -96,7 +97,8 @@ static enum status sign(struct sink_request *r, const struct conf_sink *sink,
     return status;
 }
 
-/* A token may be in a header of any name, so only descriptive headers are exempt. */
+/* Returns whether a header's value must be masked in errors. A token may be in a header of any
+ * name, so only descriptive headers are exempt. */
 static bool may_be_credential(const struct sink_header *h)
 {
     static const char *const endings[] = {"accept", "agent",     "domain", "event", "host",   "-id",

@@ -1,6 +1,6 @@
 /* The stdout sink: a message is delivered once its whole line is written. Writes only what the
  * reader has room for, so that a full pipe does not block other sinks. */
-#include "sink_attempt.h"
+#include "sink_driver.h"
 
 #include <errno.h>
 #include <limits.h>

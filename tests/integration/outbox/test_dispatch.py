@@ -176,10 +176,9 @@ class Sinks(HeldRetries):
         told(1)
 
     def test_tables_of_before(self):
-        """It works on the tables of the release before, until somebody migrates them, and then goes on."""
-        down = "http://127.0.0.1:%d/" % hook.free_port()
-        r = self.receiver(lambda request: 500)
-        self.configure(paid=self.http(r, "event_type = Paid"), down=["type = http", "url = " + down, SECRET, "event_type = Paid"])
+        """After migrate, it sends the messages that a release without the column seen_by left behind."""
+        r = self.receiver()
+        self.configure(all=self.http(r))
         self.db.sql("DROP INDEX outbox_nobodys; ALTER TABLE outbox DROP COLUMN seen_by; DELETE FROM hookonce_versions WHERE version = 8")
         put(self.db, "in_1", "Sent", "Paid")
         put(self.db, "in_2", "Paid")

@@ -111,15 +111,11 @@ Test(sink_pool, requests_overlap_and_reuse_connections)
 
     accept_request(0);
     fd = accept_request(1);
-    cr_expect_eq(sink_pool_room(pool, &http), 0);
-    cr_expect_eq(sink_pool_room(pool, &exec), 1);
     dprintf(fd, OK "\r\n");
     finish(1);
     cr_expect(result.delivered);
     start(&http, 1);
     read_request(fd);
-    sink_pool_cancel(pool, &tags[0]);
-    cr_expect_eq(sink_pool_room(pool, &http), 1);
 }
 
 Test(sink_pool, blocked_caller_causes_no_timeout)
@@ -134,7 +130,7 @@ Test(sink_pool, blocked_caller_causes_no_timeout)
     cr_expect(result.delivered, "%s", result.error);
     finish(1);
     cr_expect_str_eq(result.error, "timed out after 3000 ms while waiting for the response");
-    cr_expect(result.late && result.seen);
+    cr_expect(result.timed_out && result.seen);
 }
 
 Test(sink_pool, forward_request)
@@ -215,13 +211,13 @@ static pid_t start_job(void)
     return (pid_t)strtol(line, NULL, 10);
 }
 
-Test(sink_pool, cancel_kills_the_process_group)
+Test(sink_pool, free_kills_the_process_group)
 {
     pid_t job = start_job();
 
-    sink_pool_cancel(pool, &tags[0]);
+    sink_pool_free(pool);
+    pool = NULL;
     cr_expect_eq(kill(job, 0), -1);
-    cr_expect_null(sink_pool_wait(pool, LONG_MS, &result));
 }
 
 Test(sink_pool, command_ends_with_its_lease)

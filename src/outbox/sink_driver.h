@@ -1,6 +1,6 @@
-/* sink_attempt.h: the interface between the pool and the driver of each sink type. */
-#ifndef HOOKONCE_SINK_ATTEMPT_H
-#define HOOKONCE_SINK_ATTEMPT_H
+/* sink_driver.h: the interface between the pool and the driver of each sink type. */
+#ifndef HOOKONCE_SINK_DRIVER_H
+#define HOOKONCE_SINK_DRIVER_H
 
 #include "http/web_multi.h"
 #include "outbox/sink_pool.h"
@@ -19,7 +19,7 @@ struct sink_driver {
     const char *(*start)(struct sink_attempt *attempt, const struct sink_message *message);
     /* Never blocks. Returns true when the attempt has ended and its result is set. */
     bool (*advance)(struct sink_attempt *attempt);
-    /* Optional. */
+    /* Moves the end of the attempt's lease. May be NULL. */
     void (*renew)(struct sink_attempt *attempt, int64_t lease_until);
     /* Aborts the attempt if it is running. Also called after a failed start. */
     void (*release)(struct sink_attempt *attempt);

@@ -1,0 +1,40 @@
+/* active_attempts.h: the attempts that a dispatcher holds leases for. Claims them, runs them in the
+ * sink pool, renews their leases, and records their results in batches. A result that cannot be
+ * recorded is kept and tried again, so that a database outage causes no duplicate. */
+#ifndef HOOKONCE_OUTBOX_ACTIVE_ATTEMPTS_H
+#define HOOKONCE_OUTBOX_ACTIVE_ATTEMPTS_H
+
+#include "outbox/dispatch.h"
+#include "sink_queue.h"
+#include "sink_scheduler.h"
+
+struct active_attempts {
+    const struct conf *conf;
+    const struct outbox_policy *policy;
+    struct sink_pool *pool;
+    struct db *db;
+    struct sink_scheduler schedulers[CONF_SINKS_MAX]; /* indexed like conf->sinks */
+    struct sink_cursor cursors[CONF_SINKS_MAX];
+    struct attempt *list; /* oldest first */
+    bool unrecorded;      /* the last active_attempts_record left some results unrecorded */
+};
+
+/* Claims up to batch messages for each sink that has room, and starts them. *starved is set if a
+ * sink is left without work, *again if another claim may find more. */
+enum status active_attempts_claim(struct active_attempts *active, int batch, bool *starved,
+                                  bool *again) MUST_CHECK;
+/* Returns whether active_attempts_claim would query the database. */
+bool active_attempts_have_room(const struct active_attempts *active);
+/* Returns whether nothing is left but results that could not be recorded. */
+bool active_attempts_are_stalled(const struct active_attempts *active);
+/* Runs the attempts until there are results to record, but not past until. Starts no further
+ * attempt after close_at or a request to stop. Both times are clock_ms. */
+void active_attempts_run(struct active_attempts *active, int64_t until, int64_t close_at);
+/* Records the results and renews the leases that are due. Connects if necessary. */
+enum status active_attempts_record(struct active_attempts *active) MUST_CHECK;
+/* Waits for the running attempts and records all results. Retries the recording while the leases
+ * last; after until (clock_ms) or a request to stop, only for the policy's grace_ms. No attempt is
+ * left on return. */
+void active_attempts_finish(struct active_attempts *active, int64_t until);
+
+#endif
