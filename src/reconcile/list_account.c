@@ -1,21 +1,154 @@
-/* Checks that a list is the endpoint's. The events name neither account nor environment, so the
- * evidence is the webhook's secret, or else that the list has events which the endpoint received.
- */
+/* Checks that api_key's account is the endpoint's. Listed events name neither the account nor the
+ * environment, so other evidence is needed: one of the account's webhooks has the endpoint's
+ * secret, or else the list has events that the endpoint received. A URL alone proves nothing,
+ * because a sandbox or another account may have a webhook with the same one. */
 #include "list_api.h"
 
 #include "common/audience.h"
 #include "common/clock.h"
+#include "common/digest.h"
+#include "common/jsonpath.h"
 
 #include <string.h>
+
+enum match { MATCH_NONE, MATCH_URL, MATCH_SECRET };
+
+static bool is_forbidden(int code)
+{
+    return code == 403 || code == 404;
+}
+
+/* Leaves *match unchanged if the provider does not show the secret. */
+static void match_secret(const struct reconcile *r, const char *json, enum match *match)
+{
+    const struct secrets *own = &r->endpoint->policy.secrets;
+    char secret[512];
+
+    if (!list_text(list_find(json, r->provider->list->webhooks.secret), secret, sizeof(secret)))
+        return;
+    *match = MATCH_NONE;
+    for (int i = 0; i < own->count; i++) {
+        if (digest_compare(secret, strlen(secret), own->of[i].text, own->of[i].len) == ST_OK)
+            *match = MATCH_SECRET;
+    }
+    explicit_bzero(secret, sizeof(secret));
+}
+
+static enum status match_detail(struct reconcile *r, const char *id, enum match *match)
+{
+    struct web_response response = {.code = 0};
+    struct buf url;
+    enum status status;
+
+    buf_init(&url, 8192);
+    buf_format(&url, "%s%s", r->api, r->provider->list->webhooks.detail_path);
+    list_escape(id, &url);
+    status = buf_failed(&url) ? ST_NOMEM : list_request(r, url.data, NULL, &response);
+    if (status == ST_OK)
+        match_secret(r, response.body.data, match);
+    buf_wipe(&response.body);
+    buf_release(&url);
+    return is_forbidden(response.code) ? ST_OK : status;
+}
+
+static enum status match_webhook(struct reconcile *r, const char *id, const char *item,
+                                 enum match *match)
+{
+    const struct list_webhooks *w = &r->provider->list->webhooks;
+    char url[4096];
+
+    list_text(list_find(item, w->url), url, sizeof(url));
+    url[strcspn(url, "?#")] = '\0';
+    *match = conf_url_reaches(r->conf, url, r->endpoint) ? MATCH_URL : MATCH_NONE;
+    match_secret(r, item, match);
+    return w->detail_path == NULL ? ST_OK : match_detail(r, id, match);
+}
+
+/* Returns an array of the subscribed types; NULL without memory. */
+static struct json_object *read_types(const struct list_webhooks *w, const char *item)
+{
+    struct json_object *types = json_object_new_array(), *name;
+    const char *type = list_first(list_find(item, w->types));
+    char text[256];
+
+    for (; types != NULL && type != NULL; type = jsonpath_next(type)) {
+        list_text(jsonpath_find(type, w->type_name), text, sizeof(text));
+        name = json_object_new_string(text);
+        if (name == NULL || json_object_array_add(types, name) != 0) {
+            json_object_put(name);
+            json_object_put(types);
+            return NULL;
+        }
+    }
+    return types;
+}
+
+static enum status keep_webhook(struct reconcile *r, const char *item)
+{
+    const struct list_webhooks *w = &r->provider->list->webhooks;
+    struct subscription d = {.types = read_types(w, item)};
+    char text[64];
+    enum status status;
+
+    list_text(list_find(item, w->traffic), text, sizeof(text));
+    d.own = strcmp(text, "simulation") != 0;
+    list_text(list_find(item, w->changed), text, sizeof(text));
+    d.changed = reconcile_read_time(text);
+    d.undated = d.changed == 0;
+    list_text(list_find(item, w->version), r->usual_version, sizeof(r->usual_version));
+    status = d.types == NULL ? ST_NOMEM : subscriptions_add(r, &d);
+    json_object_put(d.types);
+    return status;
+}
+
+static enum status visit_webhook(struct list_walk *walk, const char *id, const char *item)
+{
+    enum match *best = walk->self, match;
+    enum status status = match_webhook(walk->r, id, item, &match);
+
+    if (status != ST_OK || match == MATCH_NONE)
+        return status;
+    if (match > *best)
+        *best = match;
+    return keep_webhook(walk->r, item);
+}
+
+/* Reads the endpoint's subscriptions into r->subscriptions. *proven: a webhook has the endpoint's
+ * secret. ST_CONF: no webhook is the endpoint's. ST_OK also if the key may not read the webhooks.
+ */
+static enum status read_webhooks(struct reconcile *r, bool *proven)
+{
+    enum match best = MATCH_NONE;
+    struct list_walk walk = {
+        .r = r, .format = &r->provider->list->webhooks.list, .visit = visit_webhook, .self = &best};
+    enum status status;
+
+    *proven = false;
+    if (walk.format->path == NULL)
+        return ST_OK;
+    status = subscriptions_reset(r);
+    if (status == ST_OK)
+        status = list_walk(&walk);
+    if (is_forbidden(walk.code))
+        return subscriptions_reset(r);
+    *proven = best == MATCH_SECRET;
+    if (status == ST_OK && best == MATCH_NONE)
+        return reconcile_fail(r, ST_CONF,
+                              "no webhook of api_key's account has this endpoint's secret: check "
+                              "that api_key, api and secret belong to the same account and "
+                              "environment (sandbox or live)");
+    return status;
+}
 
 enum { SAMPLE_ID, SAMPLE_CREATED, SAMPLE_PARTNER };
 
 extern const char list_samples_sql[];
 
+/* A few events that the endpoint has received. */
 struct samples {
     struct db_rows *rows;
     bool expected; /* the list should have one of them */
-    bool listed;
+    bool listed;   /* the list has one of them */
 };
 
 static enum status read_samples(struct reconcile *r, int64_t before, struct samples *s)
@@ -41,6 +174,7 @@ static enum status visit_sample(struct list_walk *walk, const char *id, const ch
     return ST_OK;
 }
 
+/* Looks for the samples in the provider's list. */
 static enum status find_samples(struct reconcile *r, struct samples *s)
 {
     struct list_walk walk = {.r = r, .visit = visit_sample, .self = s};
@@ -58,7 +192,7 @@ static enum status find_samples(struct reconcile *r, struct samples *s)
     return s->expected ? list_walk(&walk) : ST_OK;
 }
 
-static enum status judge_samples(struct reconcile *r, struct samples *s)
+static enum status check_samples(struct reconcile *r, struct samples *s)
 {
     enum status status;
 
@@ -86,13 +220,13 @@ enum status list_check_account(struct reconcile *r)
 {
     struct samples s = {0};
     bool proven;
-    enum status status = list_read_webhooks(r, &proven);
+    enum status status = read_webhooks(r, &proven);
 
     if (status != ST_OK || proven)
         return status;
     status = read_samples(r, clock_wall() + 1, &s);
     if (status == ST_OK)
-        status = judge_samples(r, &s);
+        status = check_samples(r, &s);
     db_rows_free(s.rows);
     return status;
 }

@@ -4,7 +4,7 @@
 #ifndef HOOKONCE_LIST_API_H
 #define HOOKONCE_LIST_API_H
 
-#include "reconcile/reconcile.h"
+#include "reconcile_internal.h"
 
 enum list_paging {
     PAGING_NONE,
@@ -21,7 +21,7 @@ struct list_format {
     enum list_paging paging;
     const char *next, *more;
     const char *cursor;  /* the parameter or member that takes the cursor */
-    const char *expired; /* errors.0.code for an expired cursor; NULL: cursors last */
+    const char *expired; /* errors.0.code for an expired cursor; NULL: they do not expire */
     const char *version; /* the API version of a page's items; may be NULL */
 };
 
@@ -29,7 +29,7 @@ struct list_format {
 struct list_webhooks {
     struct list_format list; /* path NULL: every webhook receives every type */
     const char *url;
-    const char *secret; /* equals the endpoint's secret */
+    const char *secret; /* the member to compare with the endpoint's secret */
     const char *types;
     const char *type_name;   /* in an element of types; NULL: the element is the name */
     const char *detail_path; /* followed by the id, returns the secret that the list omits */
@@ -66,19 +66,18 @@ struct list_walk {
 
 /* Visits the items of all pages. ST_OK also after a request to stop. */
 enum status list_walk(struct list_walk *walk) MUST_CHECK;
-/* Requests a JSON object; body NULL: by GET. The caller releases answer->body. */
+/* Requests a JSON object; body NULL: by GET. The caller releases response->body. */
 enum status list_request(struct reconcile *r, const char *url, const char *body,
-                         struct web_response *answer) MUST_CHECK;
+                         struct web_response *response) MUST_CHECK;
 /* Returns the value at a path; NULL if there is none, or json or path is NULL. */
 const char *list_find(const char *json, const char *path);
 /* Returns an array's first element; NULL if there is none, or the value is no array. */
 const char *list_first(const char *value);
-/* Decodes a string. false, and out is "": it is NULL, empty, too long or no plain text. */
+/* Decodes a JSON string. Returns false and writes "" if the value is NULL, empty, too long or not
+ * plain text. */
 bool list_text(const char *value, char *out, size_t size);
 /* Appends a text, percent-encoded. */
 void list_escape(const char *text, struct buf *out);
-
-/* list_period.c */
 
 #define LIST_MICROS 1000000 /* in a second */
 
@@ -88,19 +87,14 @@ bool list_period(struct list_walk *walk, int64_t from, int64_t to) MUST_CHECK;
  * period. */
 int64_t list_event_time(struct list_walk *walk, const char *item);
 
-/* list_webhooks.c */
-
-/* Reads the endpoint's subscriptions into r->sent. *proven: a webhook has the endpoint's secret.
- * ST_CONF: none is the endpoint's. ST_OK also if the key may not read the webhooks. */
-enum status list_read_webhooks(struct reconcile *r, bool *proven) MUST_CHECK;
-
 /* list_account.c */
 
 /* ST_CONF: api_key belongs to another account or environment. Sets r->unlisted for an endpoint
  * that receives other accounts' events. */
 enum status list_check_account(struct reconcile *r) MUST_CHECK;
-/* After the list was read: sets r->unlisted if it was not enabled when the period began. ST_CONF:
- * and it is still empty. */
+/* Some providers list events only from the time when the list was enabled. Call this after reading
+ * the list: it sets r->unlisted if the list may not cover the period. ST_CONF: the list is empty
+ * although the endpoint has received events. */
 enum status list_check_enabled(struct reconcile *r) MUST_CHECK;
 
 #endif

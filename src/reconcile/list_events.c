@@ -2,7 +2,6 @@
  * applied: Square's cursors expire, and PayPal documents no order. */
 #include "list_api.h"
 
-#include "backlog.h"
 #include "common/jsontext.h"
 #include "common/stop.h"
 #include "provider/event_list.h"

@@ -2,6 +2,7 @@
  * response that cannot be followed is an error, so that no partial list counts as covered. */
 #include "list_api.h"
 
+#include "common/clock.h"
 #include "common/encode.h"
 #include "common/jsonpath.h"
 #include "common/jsonquote.h"
@@ -10,6 +11,7 @@
 #include "common/stop.h"
 #include "provider/field.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 enum { NEXT_MAX = 4096, REQUEST_MAX = 65536, RESTARTS = 2, IDLE_PAGES = 1000 };
@@ -75,11 +77,11 @@ static enum status not_a_list(struct reconcile *r)
 }
 
 enum status list_request(struct reconcile *r, const char *url, const char *body,
-                         struct web_response *answer)
+                         struct web_response *response)
 {
-    enum status status = reconcile_request(r, url, r->provider->list->headers, body, answer);
+    enum status status = reconcile_request(r, url, r->provider->list->headers, body, response);
 
-    return status == ST_OK && !is_object(&answer->body) ? not_a_list(r) : status;
+    return status == ST_OK && !is_object(&response->body) ? not_a_list(r) : status;
 }
 
 static void expand(const struct list_walk *walk, const char *pattern, struct buf *out)
@@ -126,7 +128,7 @@ static void write_body(const struct pager *p, struct buf *body)
     buf_text(body, "}");
 }
 
-static enum status fetch_page(struct pager *p, struct web_response *answer)
+static enum status fetch_page(struct pager *p, struct web_response *response)
 {
     enum status status = ST_NOMEM;
     struct buf url, body;
@@ -137,8 +139,8 @@ static enum status fetch_page(struct pager *p, struct web_response *answer)
     if (p->walk->format->body != NULL)
         write_body(p, &body);
     if (!buf_failed(&url) && !buf_failed(&body))
-        status = list_request(p->walk->r, url.data, body.data, answer);
-    p->walk->code = answer->code;
+        status = list_request(p->walk->r, url.data, body.data, response);
+    p->walk->code = response->code;
     buf_release(&url);
     buf_release(&body);
     return status;
@@ -236,16 +238,49 @@ enum status list_walk(struct list_walk *walk)
     enum status status = ST_OK;
 
     while (status == ST_OK && !p.ended && !stop_requested()) {
-        struct web_response answer = {.code = 0};
+        struct web_response response = {.code = 0};
 
-        status = fetch_page(&p, &answer);
+        status = fetch_page(&p, &response);
         if (status == ST_OK)
-            status = take_page(&p, answer.body.data);
-        else if (restart(&p, &answer.body))
+            status = take_page(&p, response.body.data);
+        else if (restart(&p, &response.body))
             status = ST_OK;
-        buf_wipe(&answer.body); /* a list of webhooks holds secrets */
+        buf_wipe(&response.body); /* a list of webhooks holds secrets */
     }
     json_object_put(p.ids);
     json_object_put(p.pages);
     return status;
+}
+
+enum {
+    RETENTION_MARGIN_S = 60, /* keeps a request within the retention by the provider's clock too */
+    DISORDER_S = 3600        /* Paddle sorts by id, not by time */
+};
+
+bool list_period(struct list_walk *walk, int64_t from, int64_t to)
+{
+    int64_t oldest = reconcile_oldest_listed(walk->r) + RETENTION_MARGIN_S, now = clock_wall();
+
+    walk->format = &walk->r->provider->list->events;
+    walk->from = from > oldest ? from - 1 : oldest; /* a bound may be exclusive */
+    walk->to = to < now ? to + 1 : now;
+    return walk->from < walk->to;
+}
+
+int64_t list_event_time(struct list_walk *walk, const char *item)
+{
+    const struct list_api *api = walk->r->provider->list;
+    char text[64];
+    const char *fraction;
+    int64_t time;
+
+    list_text(list_find(item, api->created), text, sizeof(text));
+    time = reconcile_read_time(text);
+    if (time == 0)
+        return 0;
+    if (api->unfiltered)
+        walk->done = time < walk->from - DISORDER_S; /* the page's last event decides */
+    fraction = strchr(text, '.');
+    return time * LIST_MICROS +
+           (fraction == NULL ? 0 : (int64_t)(strtod(fraction, NULL) * LIST_MICROS));
 }

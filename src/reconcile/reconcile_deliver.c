@@ -1,43 +1,48 @@
-/* Delivers an event of the provider's list through the responder. */
-#include "reconcile/reconcile.h"
+/* Delivers missing events through the responder: at once, or from a backlog in the order of time.
+ */
+#include "reconcile_internal.h"
 
 #include "common/log.h"
+#include "common/stop.h"
 
+#include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-struct own_request {
+/* An event of the list, presented to the responder as a POST to the endpoint. */
+struct local_request {
     const struct reconcile *r;
     const char *body;
     size_t left;
     char length[24];
 };
 
-static const char *own_param(void *io, const char *name)
+static const char *local_param(void *io, const char *name)
 {
-    struct own_request *own = io;
+    struct local_request *local = io;
 
     if (strcmp(name, "REQUEST_METHOD") == 0)
         return "POST";
     if (strcmp(name, "SCRIPT_NAME") == 0)
-        return strcmp(own->r->endpoint->path, "*") == 0 ? "/" : own->r->endpoint->path;
+        return strcmp(local->r->endpoint->path, "*") == 0 ? "/" : local->r->endpoint->path;
     if (strcmp(name, "CONTENT_LENGTH") == 0)
-        return own->length;
+        return local->length;
     if (strcmp(name, "HOOKONCE_CONF") == 0)
-        return own->r->file;
+        return local->r->file;
     return NULL;
 }
 
-static ssize_t own_read(void *io, void *to, size_t len)
+static ssize_t local_read(void *io, void *to, size_t len)
 {
-    struct own_request *own = io;
+    struct local_request *local = io;
 
-    if (len > own->left)
-        len = own->left;
-    memcpy(to, own->body, len);
-    own->body += len;
-    own->left -= len;
+    if (len > local->left)
+        len = local->left;
+    memcpy(to, local->body, len);
+    local->body += len;
+    local->left -= len;
     return (ssize_t)len;
 }
 
@@ -49,12 +54,12 @@ static void keep_line(void *to, const char *line, size_t len)
 
 void reconcile_deliver(struct reconcile *r, const struct provider_event *event)
 {
-    struct own_request own = {.r = r, .body = event->text, .left = event->len};
-    struct http_request request = {&own, own_param, own_read, true, NULL, NULL};
+    struct local_request local = {.r = r, .body = event->text, .left = event->len};
+    struct http_request request = {&local, local_param, local_read, true, NULL, NULL};
     struct http_reply reply = {.outcome = ""};
     char line[LOG_LINE_MAX] = "";
 
-    snprintf(own.length, sizeof(own.length), "%zu", event->len);
+    snprintf(local.length, sizeof(local.length), "%zu", event->len);
     log_to(keep_line, line);
     responder_recover(r->responder, &request, &reply);
     log_to(NULL, NULL);
@@ -67,4 +72,108 @@ void reconcile_deliver(struct reconcile *r, const struct provider_event *event)
     r->report(r->to, event->id, event->type,
               reply.status == ST_OK ? reply.outcome : status_word(reply.status));
     buf_release(&reply.body);
+}
+
+enum { BATCH = 100 /* events compared in one query */ };
+
+struct backlog_entry {
+    int64_t time;
+    off_t offset; /* of a struct provider_event, which its text follows */
+    size_t len;   /* of the text */
+};
+
+static enum status file_failed(struct reconcile *r)
+{
+    return reconcile_fail(r, ST_REFUSED, "could not use a temporary file in /tmp: %s",
+                          strerror(errno));
+}
+
+enum status backlog_add(struct reconcile *r, struct backlog *b, const struct provider_event *event,
+                        int64_t time)
+{
+    struct backlog_entry entry = {.time = time, .len = event->len};
+
+    if (b->file == NULL) {
+        buf_init(&b->index, SIZE_MAX - 1);
+        b->file = tmpfile();
+    }
+    if (b->file == NULL)
+        return file_failed(r);
+    entry.offset = ftello(b->file);
+    if (entry.offset < 0 || fwrite(event, sizeof(*event), 1, b->file) != 1 ||
+        fwrite(event->text, event->len, 1, b->file) != 1)
+        return file_failed(r);
+    buf_add(&b->index, &entry, sizeof(entry));
+    return buf_status(&b->index, ST_NOMEM);
+}
+
+static int oldest_first(const void *left, const void *right)
+{
+    const struct backlog_entry *a = left, *b = right;
+
+    if (a->time != b->time)
+        return a->time < b->time ? -1 : 1;
+    return (a->offset < b->offset) - (a->offset > b->offset);
+}
+
+static enum status read_at(struct reconcile *r, FILE *file, off_t offset, void *out, size_t len)
+{
+    return fseeko(file, offset, SEEK_SET) == 0 && fread(out, len, 1, file) == 1 ? ST_OK
+                                                                                : file_failed(r);
+}
+
+static enum status deliver_entry(struct reconcile *r, FILE *file, const struct backlog_entry *entry,
+                                 struct provider_event event)
+{
+    char *text = malloc(entry->len);
+    enum status status;
+
+    if (text == NULL)
+        return ST_NOMEM;
+    status = read_at(r, file, entry->offset + (off_t)sizeof(event), text, entry->len);
+    event.text = text;
+    if (status == ST_OK)
+        reconcile_deliver(r, &event);
+    r->progress(r->to, r);
+    free(text);
+    return status;
+}
+
+/* Compares the events again: another endpoint may have received one since it was listed. */
+static enum status deliver_batch(struct reconcile *r, FILE *file,
+                                 const struct backlog_entry *entries, int count)
+{
+    struct provider_event events[BATCH] = {0};
+    enum status status = ST_OK;
+
+    for (int i = 0; i < count && status == ST_OK; i++)
+        status = read_at(r, file, entries[i].offset, &events[i], sizeof(events[i]));
+    if (status == ST_OK)
+        status = reconcile_compare(r, events, count);
+    for (int i = 0; i < count && status == ST_OK && !stop_requested(); i++) {
+        if (events[i].state == EVENT_MISSING)
+            status = deliver_entry(r, file, &entries[i], events[i]);
+    }
+    return status;
+}
+
+enum status backlog_deliver(struct reconcile *r, struct backlog *b)
+{
+    struct backlog_entry *entries = (struct backlog_entry *)b->index.data;
+    size_t count = b->index.len / sizeof(*entries);
+    enum status status = ST_OK;
+
+    if (count > 0)
+        qsort(entries, count, sizeof(*entries), oldest_first);
+    for (size_t i = 0; i < count && status == ST_OK && !stop_requested(); i += BATCH)
+        status =
+            deliver_batch(r, b->file, &entries[i], count - i < BATCH ? (int)(count - i) : BATCH);
+    return status;
+}
+
+void backlog_release(struct backlog *b)
+{
+    if (b->file != NULL)
+        fclose(b->file);
+    buf_release(&b->index);
 }

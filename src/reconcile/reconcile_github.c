@@ -1,8 +1,8 @@
-/* Reads the deliveries of one GitHub hook, newest first. GitHub itself sends the missing events
- * again, because the list has no raw bytes; they reach the endpoint like any delivery. api is the
- * hook's address: https://api.github.com/repos/OWNER/REPO/hooks/ID, or an organisation's. (GitHub
+/* Reads the deliveries of one GitHub hook, newest first. The list has no raw bodies, so GitHub is
+ * asked to redeliver the missing events, which then reach the endpoint like any delivery. api is
+ * the hook's URL: https://api.github.com/repos/OWNER/REPO/hooks/ID, or an organisation's. (GitHub
  * REST API: repository webhook deliveries, best practices.) */
-#include "reconcile/reconcile.h"
+#include "reconcile_internal.h"
 
 #include "common/clock.h"
 #include "common/stop.h"
@@ -23,7 +23,7 @@ static const char headers[] =
 struct missing_events {
     int count;
     struct provider_event *events;
-    struct json_object *seen; /* event ids so far, as members: deliveries may share an event */
+    struct json_object *seen; /* a set of event ids: an event may have several deliveries */
 };
 
 /* Reads the deliveries on a page, each event once. *past: whether a delivery was too old. */
@@ -71,8 +71,8 @@ static enum status keep_missing(struct reconcile *r, struct missing_events *m,
     return ST_OK;
 }
 
-static enum status work_page(struct reconcile *r, struct provider_event *events, int count,
-                             struct missing_events *m)
+static enum status compare_page(struct reconcile *r, struct provider_event *events, int count,
+                                struct missing_events *m)
 {
     enum status status = reconcile_compare(r, events, count);
 
@@ -94,7 +94,7 @@ static bool is_same_host(const char *api, const char *url)
     return len > 0 && strncmp(api, url, len) == 0 && url[len] == '/';
 }
 
-/* Writes the address behind rel="next". Returns false without a next page. */
+/* Writes the URL of the link with rel="next". Returns false without a next page. */
 static bool next_page(const char *link, struct buf *url)
 {
     const char *end = strstr(link, ">; rel=\"next\""), *at = end;
@@ -111,10 +111,10 @@ static bool next_page(const char *link, struct buf *url)
 }
 
 /* Reads the list, down to the oldest delivery that counts, and collects the missing events. */
-static enum status github_look(struct reconcile *r, struct missing_events *m)
+static enum status find_missing(struct reconcile *r, struct missing_events *m)
 {
     struct provider_event events[PAGE];
-    struct web_response answer = {.code = 0};
+    struct web_response response = {.code = 0};
     struct json_object *list, *visited = NULL;
     struct buf url;
     enum status status = ST_OK;
@@ -123,51 +123,51 @@ static enum status github_look(struct reconcile *r, struct missing_events *m)
     buf_init(&url, 4096);
     buf_format(&url, "%s/deliveries?per_page=%d", r->api, PAGE);
     while (status == ST_OK && more && !past && !stop_requested()) {
-        status = reconcile_ask(r, url.data, headers, false, &answer);
+        status = reconcile_request(r, url.data, headers, NULL, &response);
         if (status == ST_OK) {
-            list = json_tokener_parse(answer.body.data == NULL ? "" : answer.body.data);
+            list = json_tokener_parse(response.body.data == NULL ? "" : response.body.data);
             status =
                 json_object_is_type(list, json_type_array)
-                    ? work_page(r, events, read_page(r, list, m, events, &past), m)
+                    ? compare_page(r, events, read_page(r, list, m, events, &past), m)
                     : reconcile_fail(
                           r, ST_REFUSED,
                           "the provider's response is not a list of deliveries: check the api setting");
             json_object_put(list);
         }
-        more = next_page(answer.link, &url);
+        more = next_page(response.link, &url);
         if (status == ST_OK && more && !past)
             status = url.len > 0 && is_same_host(r->api, url.data)
                          ? reconcile_visit_page(r, &visited, url.data)
                          : reconcile_bad_paging(r);
-        buf_release(&answer.body);
+        buf_release(&response.body);
     }
     json_object_put(visited);
     buf_release(&url);
     return status;
 }
 
-/* Has one event sent again. Returns ST_OK unless GitHub would refuse the rest too. */
-static enum status send_again(struct reconcile *r, const struct provider_event *event)
+/* Requests one redelivery. Returns ST_OK unless GitHub would reject the other requests too. */
+static enum status redeliver(struct reconcile *r, const struct provider_event *event)
 {
-    struct web_response answer = {.code = 0};
+    struct web_response response = {.code = 0};
     struct buf url;
     enum status status;
 
     buf_init(&url, 4096);
     buf_format(&url, "%s/deliveries/%" PRId64 "/attempts", r->api, event->delivery);
-    status = buf_failed(&url) ? ST_NOMEM : reconcile_ask(r, url.data, headers, true, &answer);
+    status = buf_failed(&url) ? ST_NOMEM : reconcile_request(r, url.data, headers, "", &response);
     r->done += status == ST_OK;
     r->failed += status != ST_OK;
     r->report(r->to, event->id, event->type, status == ST_OK ? "asked for" : r->error);
-    if (status == ST_REFUSED && answer.code != 403 && !reconcile_refused(&answer))
-        status = ST_OK; /* GitHub has forgotten this delivery */
-    buf_release(&answer.body);
+    if (status == ST_REFUSED && response.code != 403 && !reconcile_failure_is_general(&response))
+        status = ST_OK; /* this delivery has expired at GitHub */
+    buf_release(&response.body);
     buf_release(&url);
     return status;
 }
 
-/* Has the missing events sent again, oldest first: GitHub forgets in that order. */
-static enum status github_send(struct reconcile *r, const struct missing_events *m)
+/* Requests the redeliveries oldest first, because those are the first to expire at GitHub. */
+static enum status redeliver_all(struct reconcile *r, const struct missing_events *m)
 {
     enum status status = ST_OK;
 
@@ -176,7 +176,7 @@ static enum status github_send(struct reconcile *r, const struct missing_events 
             r->report(r->to, m->events[i].id, m->events[i].type, "missing");
             continue;
         }
-        status = send_again(r, &m->events[i]);
+        status = redeliver(r, &m->events[i]);
         if (i > 0 && status == ST_OK)
             reconcile_wait(r, PAUSE_MS);
     }
@@ -186,10 +186,10 @@ static enum status github_send(struct reconcile *r, const struct missing_events 
 enum status reconcile_github(struct reconcile *r)
 {
     struct missing_events m = {.seen = json_object_new_object()};
-    enum status status = github_look(r, &m);
+    enum status status = find_missing(r, &m);
 
     if (status == ST_OK)
-        status = github_send(r, &m);
+        status = redeliver_all(r, &m);
     json_object_put(m.seen);
     free(m.events);
     return status;

@@ -1,7 +1,7 @@
-/* Compares listed events with the inbox: which are missing, and which of the missing events are
- * surely the endpoint's. A doubtful event is left alone: if another program has handled the event,
- * or another endpoint will get it, applying it would be a second effect. */
-#include "reconcile/reconcile.h"
+/* Compares listed events with the inbox: which are missing, and which of those were certainly meant
+ * for the endpoint. An ambiguous event is left alone, because another program may have handled it
+ * or another endpoint may get it. Applying it here would then be a second effect. */
+#include "reconcile_internal.h"
 
 #include "common/clock.h"
 #include "inbox/handler.h"
@@ -9,6 +9,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+extern const char reconcile_compare_sql[], reconcile_seen_types_sql[],
+    reconcile_usual_version_sql[];
 
 enum { DB_MS = 120000 /* a month of receipts may be read */ };
 
@@ -30,22 +33,13 @@ void reconcile_bind(const struct reconcile *r, struct db_params *params)
     db_text(params, r->endpoint->name);
 }
 
-/* The event types that came to an endpoint for the endpoint's own account, and when first, from 30
- * days before r->since on. */
+/* The rows of reconcile_seen_types_sql. */
 struct reconcile_seen_types {
     struct db_rows *rows;
     int count;
 };
 
-static const char came_sql[] = "SELECT event_type, coalesce(livemode::int, -1),\n"
-                               "       floor(extract(epoch FROM min(received_at)))::bigint\n"
-                               "  FROM " RECONCILE_RECEIPTS "\n"
-                               " WHERE provider = $1 AND endpoint = $2 AND account IS NULL\n"
-                               "   AND received_at > to_timestamp($3) - interval '30 days'\n"
-                               "   AND NOT test\n"
-                               " GROUP BY event_type, livemode";
-
-static enum status read_came(struct reconcile *r)
+static enum status read_seen_types(struct reconcile *r)
 {
     struct db_params params = {0};
     struct db_rows *rows = NULL;
@@ -55,7 +49,7 @@ static enum status read_came(struct reconcile *r)
         return ST_OK;
     reconcile_bind(r, &params);
     db_int(&params, r->since);
-    status = reconcile_query(r, came_sql, &params, &rows);
+    status = reconcile_query(r, reconcile_seen_types_sql, &params, &rows);
     if (status != ST_OK)
         return status;
     r->seen_types = malloc(sizeof(*r->seen_types));
@@ -76,17 +70,17 @@ void reconcile_seen_types_free(struct reconcile_seen_types *seen_types)
 
 enum status reconcile_had_thin(struct reconcile *r, bool *had)
 {
-    enum status status = read_came(r);
+    enum status status = read_seen_types(r);
 
     *had = false;
     for (int i = 0; status == ST_OK && i < r->seen_types->count; i++)
-        *had = *had || reconcile_thin(db_value(r->seen_types->rows, i, 0));
+        *had = *had || reconcile_is_thin(db_value(r->seen_types->rows, i, 0));
     return status;
 }
 
-/* Returns whether the event's type came to the endpoint before the event; with since_given, at any
- * time. */
-static bool came_before(const struct reconcile *r, const struct provider_event *event)
+/* Returns whether the endpoint received the event's type before the event was created or, with
+ * since_given, at any time. */
+static bool type_seen_before(const struct reconcile *r, const struct provider_event *event)
 {
     const struct db_rows *rows = r->seen_types->rows;
 
@@ -98,17 +92,15 @@ static bool came_before(const struct reconcile *r, const struct provider_event *
     return false;
 }
 
-extern const char reconcile_compare_sql[];
-
 /* Returns whether the provider may have sent the event to the endpoint at all. */
-static enum reconcile_sending sends(const struct reconcile *r, const struct provider_event *event)
+static enum subscribed is_subscribed(const struct reconcile *r, const struct provider_event *event)
 {
     if (r->endpoint->livemode >= 0 && event->livemode >= 0 &&
         r->endpoint->livemode != event->livemode)
-        return SENDS_NOT;
-    if (r->sent == NULL)
-        return SENDS;
-    return reconcile_sends(r->sent, event->type, event->created, r->since_given);
+        return SUBSCRIBED_NO;
+    if (r->subscriptions == NULL)
+        return SUBSCRIBED_YES;
+    return subscriptions_cover(r->subscriptions, event->type, event->created, r->since_given);
 }
 
 static struct json_object *as_json(const struct reconcile *r, struct provider_event *events,
@@ -118,7 +110,7 @@ static struct json_object *as_json(const struct reconcile *r, struct provider_ev
 
     for (int i = 0; i < count; i++) {
         events[i].state = EVENT_SETTLED;
-        if (sends(r, &events[i]) == SENDS_NOT)
+        if (is_subscribed(r, &events[i]) == SUBSCRIBED_NO)
             continue;
         event = json_object_new_object();
         json_object_object_add(event, "n", json_object_new_int(i));
@@ -140,7 +132,8 @@ static void types_in_c(const char *provider, struct buf *out)
     }
 }
 
-/* GitHub gives an event one id at all hooks, so another hook's receipt proves nothing. */
+/* Lists the endpoints of other hooks. GitHub gives an event the same id at all hooks, so their
+ * receipts say nothing about this one. */
 static void other_hooks(const struct reconcile *r, struct buf *out)
 {
     for (int i = 0; r->provider->lists_one_hook && i < r->conf->count; i++) {
@@ -151,19 +144,19 @@ static void other_hooks(const struct reconcile *r, struct buf *out)
     }
 }
 
-/* Judges an event without a receipt. A person who names the type and how far to go back has decided
- * that the event is the endpoint's. */
-static enum status judge_missing(struct reconcile *r, struct provider_event *event, bool wanted)
+/* Sets the state of an event that has no receipt. A user who gives both --since and an exact --type
+ * has decided that the event is the endpoint's. */
+static enum status classify_missing(struct reconcile *r, struct provider_event *event, bool wanted)
 {
     bool named = r->since_given && r->type != NULL && strchr(r->type, '*') == NULL;
     enum status status;
 
     wanted = wanted || conf_forwards_type(r->endpoint, event->type);
     event->state = wanted ? EVENT_MISSING : EVENT_UNHANDLED;
-    if (!wanted || named || sends(r, event) == SENDS)
+    if (!wanted || named || is_subscribed(r, event) == SUBSCRIBED_YES)
         return ST_OK;
-    status = read_came(r);
-    if (status == ST_OK && !came_before(r, event))
+    status = read_seen_types(r);
+    if (status == ST_OK && !type_seen_before(r, event))
         event->state = EVENT_AMBIGUOUS;
     return status;
 }
@@ -192,8 +185,8 @@ enum status reconcile_compare(struct reconcile *r, struct provider_event *events
                  ? reconcile_fail(r, ST_NOMEM, "out of memory")
                  : reconcile_query(r, reconcile_compare_sql, &params, &rows);
     for (int i = 0; status == ST_OK && i < db_rows_count(rows); i++)
-        status =
-            judge_missing(r, &events[(int)db_number(rows, i, 0)], db_value(rows, i, 1)[0] == 't');
+        status = classify_missing(r, &events[(int)db_number(rows, i, 0)],
+                                  db_value(rows, i, 1)[0] == 't');
     db_rows_free(rows);
     json_object_put(json);
     buf_release(&types);
@@ -210,15 +203,6 @@ void reconcile_count(struct reconcile *r, const struct provider_event *event)
         snprintf(r->ambiguous_type, sizeof(r->ambiguous_type), "%s", event->type);
 }
 
-/* Finds the most frequent API version among the endpoint's newest receipts: $1 provider, $2
- * endpoint, $3 since. */
-static const char version_sql[] =
-    "SELECT mode() WITHIN GROUP (ORDER BY version)\n"
-    "  FROM (SELECT payload ->> 'api_version' AS version FROM webhook_inbox\n"
-    "         WHERE provider = $1 AND endpoint = $2\n"
-    "           AND received_at > to_timestamp($3) - interval '30 days'\n"
-    "         ORDER BY received_at DESC LIMIT 100) AS newest";
-
 enum status reconcile_check_version(struct reconcile *r, const struct provider_event *event)
 {
     struct db_params params = {0};
@@ -231,7 +215,7 @@ enum status reconcile_check_version(struct reconcile *r, const struct provider_e
     if (r->usual_version[0] == '\0') {
         reconcile_bind(r, &params);
         db_int(&params, r->since);
-        status = reconcile_query(r, version_sql, &params, &rows);
+        status = reconcile_query(r, reconcile_usual_version_sql, &params, &rows);
         if (status != ST_OK)
             return status;
         usual = db_value(rows, 0, 0);

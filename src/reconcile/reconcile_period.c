@@ -1,5 +1,5 @@
 /* Chooses the period of a run, and records it afterwards. */
-#include "reconcile/reconcile.h"
+#include "reconcile_internal.h"
 
 #include "common/audience.h"
 #include "common/clock.h"
@@ -7,11 +7,11 @@
 
 enum { HOUR = 3600, DAY = 86400 };
 
-extern const char reconcile_gap_sql[], reconcile_record_sql[];
+extern const char reconcile_receipts_sql[], reconcile_gap_sql[], reconcile_record_sql[];
 
 /* Seconds since 1970; 0: none. */
 struct history {
-    int64_t first; /* the first whole second in which the provider surely sent to the endpoint */
+    int64_t first; /* the endpoint's first receipt, rounded up */
     int64_t gap;   /* from when events may be missing */
     int64_t kept;  /* purge has deleted no receipt since then */
 };
@@ -33,16 +33,6 @@ int64_t reconcile_oldest_listed(const struct reconcile *r)
     return clock_wall() - (int64_t)r->provider->listed_days * DAY;
 }
 
-/* Finds the endpoint's first receipt, its last one up to $3, and the earliest processing. */
-static const char receipts_sql[] =
-    "SELECT ceil(extract(epoch FROM min(received_at)))::bigint,\n"
-    "       ceil(extract(epoch FROM max(received_at)\n"
-    "                    FILTER (WHERE received_at <= to_timestamp($3))))::bigint,\n"
-    "       ceil(extract(epoch FROM coalesce(min(processed_at), now())))::bigint,\n"
-    "       has_table_privilege(to_regclass('webhook_reconciled'), 'INSERT')\n"
-    "  FROM " RECONCILE_RECEIPTS "\n"
-    " WHERE provider = $1 AND endpoint = $2 AND NOT test";
-
 static enum status read_receipts(struct reconcile *r, struct history *h)
 {
     struct db_params params = {0};
@@ -51,10 +41,10 @@ static enum status read_receipts(struct reconcile *r, struct history *h)
 
     reconcile_bind(r, &params);
     db_int(&params, r->since);
-    status = reconcile_query(r, receipts_sql, &params, &rows);
+    status = reconcile_query(r, reconcile_receipts_sql, &params, &rows);
     if (status == ST_OK) {
         *h = (struct history){db_number(rows, 0, 0), db_number(rows, 0, 1), db_number(rows, 0, 2)};
-        r->records = db_true(rows, 0, 3);
+        r->may_record = db_true(rows, 0, 3);
     }
     db_rows_free(rows);
     return status;
@@ -84,7 +74,7 @@ static void start_at_first_receipt(struct reconcile *r, int64_t first)
 
     if (first == 0) {
         r->since = clock_wall();
-        r->records = false;
+        r->may_record = false;
         reconcile_say(r,
                       "the endpoint has no receipt yet, so none of the provider's events counts "
                       "as missing: if no other program has handled them, %s %dd",
@@ -116,7 +106,8 @@ static void start_at_kept_keys(struct reconcile *r, int64_t kept)
     r->since = start;
 }
 
-/* Less than an hour is the usual pause between two events. */
+/* Warns if events may be missing that this run cannot fetch. A gap of less than an hour is an
+ * ordinary pause between two events. */
 static void say_uncovered(const struct reconcile *r, int64_t start)
 {
     char from[RECONCILE_TIME_MAX], to[RECONCILE_TIME_MAX];
@@ -141,7 +132,7 @@ enum status reconcile_begin(struct reconcile *r)
     enum status status = read_receipts(r, &h);
     int64_t start, safe;
 
-    if (status == ST_OK && r->records)
+    if (status == ST_OK && r->may_record)
         status = refine_gap(r, &h);
     if (status != ST_OK)
         return status;
@@ -167,7 +158,7 @@ enum status reconcile_record(struct reconcile *r)
     struct db_rows *rows = NULL;
     enum status status;
 
-    if (!r->records || partial || r->failed > 0 || r->ambiguous > 0 || from > until)
+    if (!r->may_record || partial || r->failed > 0 || r->ambiguous > 0 || from > until)
         return ST_OK;
     reconcile_bind(r, &params);
     db_int(&params, from);

@@ -1,13 +1,17 @@
-/* Stripe: GET /v1/events lists the account's events of 30 days, GET /v2/core/events the thin
- * events; newest first, a hundred a page. The program reads a list twice: to the end, marking the
- * pages with missing events, and then back over the marked pages. So the oldest event is applied
- * first, and no more than one page is ever held. (Stripe API reference: events, v2/core/events.) */
-#include "reconcile/reconcile.h"
+/* Stripe: GET /v1/events lists the account's events of 30 days, and GET /v2/core/events the thin
+ * events, newest first and a hundred a page. Each list is read twice: first to its end, marking the
+ * pages with missing events, and then backwards over the marked pages. So the oldest event is
+ * applied first, and only one page is in memory. (Stripe API reference: events, event
+ * destinations.) */
+#include "reconcile_internal.h"
 
+#include "common/audience.h"
 #include "common/clock.h"
 #include "common/jsontext.h"
 #include "common/stop.h"
+#include "inbox/apply.h"
 #include "provider/field.h"
+#include "worker/worker.h"
 
 #include <inttypes.h>
 #include <json-c/json_tokener.h>
@@ -15,13 +19,113 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { PAGE = 100 };
+extern const char reconcile_parked_sql[], reconcile_store_object_sql[];
+
+enum { PAGE = 100, DB_MS = 30000 };
+
+/* Returns the header that selects the API version for a path. The shipped handlers were written for
+ * the v1 objects of 2025-03-31. Objects of API v2 were added later, and the newest version has them
+ * all. Events of /v1/events keep their own version. */
+static const char *version_header(const char *path)
+{
+    return strncmp(path, "/v2/", 4) == 0 ? "Stripe-Version: 2026-09-30.endive\n"
+                                         : "Stripe-Version: 2025-03-31.basil\n";
+}
+
+static bool contains_either(struct json_object *list, const char *text, const char *other)
+{
+    size_t len = json_object_is_type(list, json_type_array) ? json_object_array_length(list) : 0;
+    const char *item;
+
+    for (size_t i = 0; i < len; i++) {
+        item = json_object_get_string(json_object_array_get_idx(list, i));
+        if (item != NULL && (strcmp(item, text) == 0 || strcmp(item, other) == 0))
+            return true;
+    }
+    return false;
+}
+
+/* Subscriptions. This list has the account's webhook endpoints, each with its types and the time of
+ * its last change. A restricted key needs a permission to read it. */
+
+static const char destinations_path[] =
+    "/v2/core/event_destinations?include%5B0%5D=webhook_endpoint.url&limit=100";
+
+static bool leads_here(const struct reconcile *r, struct json_object *json)
+{
+    struct json_object *member = field_walk(json, "webhook_endpoint.url");
+    const char *text =
+        json_object_is_type(member, json_type_string) ? json_object_get_string(member) : "";
+    char url[1024];
+
+    snprintf(url, sizeof(url), "%.*s", (int)strcspn(text, "?#"), text);
+    return conf_url_reaches(r->conf, url, r->endpoint);
+}
+
+static void read_destination(struct json_object *json, struct subscription *d)
+{
+    const char *text;
+
+    memset(d, 0, sizeof(*d));
+    d->thin = field_text(json, "event_payload", 32, &text) == FIELD_OK && strcmp(text, "thin") == 0;
+    d->own = contains_either(field_get(json, "events_from"), "self", "@self");
+    if (field_text(json, "updated", 64, &text) == FIELD_OK)
+        d->changed = reconcile_read_time(text);
+    d->types = field_get(json, "enabled_events");
+}
+
+/* Keeps the destinations that lead to the endpoint; none without a list. */
+static enum status keep_destinations(struct reconcile *r, struct json_object *list)
+{
+    size_t len = json_object_is_type(list, json_type_array) ? json_object_array_length(list) : 0;
+    enum status status = subscriptions_reset(r);
+
+    for (size_t i = 0; i < len && status == ST_OK; i++) {
+        struct json_object *json = json_object_array_get_idx(list, i);
+        struct subscription d;
+
+        read_destination(json, &d);
+        if (leads_here(r, json))
+            status = subscriptions_add(r, &d);
+    }
+    return status;
+}
+
+/* Fills r->subscriptions. Also returns ST_OK if the key may not read the list. */
+static enum status read_subscriptions(struct reconcile *r)
+{
+    struct web_response response = {.code = 0};
+    struct json_object *json = NULL;
+    struct buf url;
+    enum status status;
+
+    buf_init(&url, 4096);
+    buf_format(&url, "%s%s", r->api, destinations_path);
+    status = buf_failed(&url) ? reconcile_fail(r, ST_NOMEM, "out of memory")
+                              : reconcile_request(r, url.data, version_header(destinations_path),
+                                                  NULL, &response);
+    if (status == ST_OK && response.body.data != NULL)
+        json = json_tokener_parse(response.body.data);
+    if (status == ST_REFUSED && !reconcile_failure_is_general(&response))
+        status = ST_OK; /* the key may not read the list */
+    /* An incomplete list is ignored, because a destination on another page may have the same URL.
+     */
+    if (status == ST_OK)
+        status = keep_destinations(
+            r, field_get(json, "next_page_url") == NULL ? field_get(json, "data") : NULL);
+    json_object_put(json);
+    buf_release(&response.body);
+    buf_release(&url);
+    return status;
+}
+
+/* Events. */
 
 struct page {
-    struct web_response answer;
+    struct web_response response;
     struct provider_event events[PAGE];
     int count;
-    struct buf next; /* the next page's path and query, empty behind the last */
+    struct buf next; /* the next page's path and query, empty after the last page */
 };
 
 /* The pages with missing events, for the second pass. */
@@ -68,8 +172,8 @@ static void read_event(struct json_object *json, struct provider_event *event)
     event->livemode = field_bool(json, "livemode", &live) == FIELD_OK ? live : -1;
 }
 
-/* Finds the events as they stand in the answer: nothing is written anew, so no number loses a
- * digit. */
+/* Points each event at its own bytes in the response. Serialising the parsed JSON again could
+ * change its numbers. */
 static void read_events(struct json_object *data, const char *at, struct page *page)
 {
     size_t len = json_object_array_length(data);
@@ -89,7 +193,7 @@ static void read_events(struct json_object *data, const char *at, struct page *p
     }
 }
 
-/* Writes where the next page is: v2 names the page, v1 wants the last event's id. */
+/* Sets page->next. API v2 names the next page; v1 takes the id of this page's last event. */
 static void read_next(struct json_object *json, const char *first, struct page *page)
 {
     const char *next;
@@ -104,7 +208,7 @@ static void read_next(struct json_object *json, const char *first, struct page *
 
 static bool read_page(const char *first, struct page *page)
 {
-    const struct buf *body = &page->answer.body;
+    const struct buf *body = &page->response.body;
     struct json_object *json, *data;
     struct buf fixed;
     bool valid;
@@ -130,12 +234,12 @@ static enum status get_page(struct reconcile *r, const char *first, const char *
     struct buf url;
     enum status status;
 
-    buf_release(&page->answer.body);
+    buf_release(&page->response.body);
     buf_init(&url, 65536);
     buf_format(&url, "%s%s", r->api, path);
     status = buf_failed(&url)
                  ? reconcile_fail(r, ST_NOMEM, "out of memory")
-                 : reconcile_ask(r, url.data, reconcile_version(path), false, &page->answer);
+                 : reconcile_request(r, url.data, version_header(path), NULL, &page->response);
     buf_release(&url);
     if (status == ST_OK && !read_page(first, page))
         status = reconcile_fail(r, ST_REFUSED, "the provider's response is not a list of events");
@@ -163,8 +267,8 @@ static int count_page(struct reconcile *r, const struct page *page, enum status 
 }
 
 /* First pass: reads to the list's end, and marks the pages on which events are missing. */
-static enum status stripe_look(struct reconcile *r, const char *first, struct page *page,
-                               struct marks *marks)
+static enum status find_missing(struct reconcile *r, const char *first, struct page *page,
+                                struct marks *marks)
 {
     enum status status = ST_OK;
     struct json_object *visited = NULL;
@@ -178,7 +282,8 @@ static enum status stripe_look(struct reconcile *r, const char *first, struct pa
         if (status == ST_OK && count_page(r, page, &status) > 0 && !mark_page(marks, path.data))
             status = ST_NOMEM;
         more = page->next.len > 0;
-        if (status == ST_OK && more) /* a path alone: the key goes to no other host */
+        if (status == ST_OK &&
+            more) /* only a path is followed, so that the key goes to no other host */
             status = page->next.data[0] == '/' ? reconcile_visit_page(r, &visited, page->next.data)
                                                : reconcile_bad_paging(r);
         buf_release(&path);
@@ -190,8 +295,8 @@ static enum status stripe_look(struct reconcile *r, const char *first, struct pa
 }
 
 /* Second pass: delivers the missing events, oldest first. */
-static enum status apply(struct reconcile *r, const char *first, struct page *page,
-                         const struct marks *marks)
+static enum status deliver_missing(struct reconcile *r, const char *first, struct page *page,
+                                   const struct marks *marks)
 {
     enum status status = ST_OK;
 
@@ -207,16 +312,16 @@ static enum status apply(struct reconcile *r, const char *first, struct page *pa
     return status;
 }
 
-static enum status work_list(struct reconcile *r, const char *first)
+static enum status recover_list(struct reconcile *r, const char *first)
 {
     struct page *page = calloc(1, sizeof(*page));
     struct marks marks = {0};
-    enum status status = page == NULL ? ST_NOMEM : stripe_look(r, first, page, &marks);
+    enum status status = page == NULL ? ST_NOMEM : find_missing(r, first, page, &marks);
 
     if (status == ST_OK && !r->dry_run)
-        status = apply(r, first, page, &marks);
+        status = deliver_missing(r, first, page, &marks);
     if (page != NULL) {
-        buf_release(&page->answer.body);
+        buf_release(&page->response.body);
         buf_release(&page->next);
     }
     marks_release(&marks);
@@ -224,7 +329,7 @@ static enum status work_list(struct reconcile *r, const char *first)
     return status;
 }
 
-static enum status work_snapshots(struct reconcile *r)
+static enum status recover_snapshots(struct reconcile *r)
 {
     char path[1024];
     int len =
@@ -235,12 +340,11 @@ static enum status work_snapshots(struct reconcile *r)
     if (r->type != NULL)
         snprintf(path + len, sizeof(path) - (size_t)len, "&%s=%s",
                  strchr(r->type, '*') != NULL ? "type" : "types%5B%5D", r->type);
-    return work_list(r, path);
+    return recover_list(r, path);
 }
 
-/* Works the list of thin events. Stripe takes whole types alone there; reconcile_compare leaves out
- * the rest. */
-static enum status work_thin(struct reconcile *r)
+/* The list of thin events cannot be filtered by a wildcard, so reconcile_compare does that. */
+static enum status recover_thin(struct reconcile *r)
 {
     char path[1024], from[RECONCILE_TIME_MAX], to[RECONCILE_TIME_MAX];
     int len = snprintf(path, sizeof(path),
@@ -249,20 +353,20 @@ static enum status work_thin(struct reconcile *r)
 
     if (r->type != NULL && strchr(r->type, '*') == NULL)
         snprintf(path + len, sizeof(path) - (size_t)len, "&types%%5B0%%5D=%s", r->type);
-    return work_list(r, path);
+    return recover_list(r, path);
 }
 
-/* Tells whether the list of thin events is worth asking for. */
+/* Tells whether the endpoint may get thin events that this run should cover. */
 static enum status wants_thin(struct reconcile *r, bool *wanted)
 {
     bool any = r->type == NULL || r->type[0] == '*';
 
-    *wanted = any ? reconcile_sends_thin(r->sent) : reconcile_thin(r->type);
+    *wanted = any ? subscriptions_have_thin(r->subscriptions) : reconcile_is_thin(r->type);
     return any && !*wanted ? reconcile_had_thin(r, wanted) : ST_OK;
 }
 
-/* Works the account's lists, which lack the events of connected accounts. */
-static enum status work_lists(struct reconcile *r)
+/* Reconciles the account's lists, which lack the events of connected accounts. */
+static enum status recover_lists(struct reconcile *r)
 {
     enum status status;
     bool thin = false;
@@ -273,19 +377,128 @@ static enum status work_lists(struct reconcile *r)
     r->unlisted = strncmp(r->endpoint->account, "acct_", 5) == 0;
     if (r->unlisted)
         return ST_OK;
-    status = reconcile_sent_read(r);
-    if (status == ST_OK && (r->type == NULL || !reconcile_thin(r->type)))
-        status = work_snapshots(r);
+    status = read_subscriptions(r);
+    if (status == ST_OK && (r->type == NULL || !reconcile_is_thin(r->type)))
+        status = recover_snapshots(r);
     if (status == ST_OK)
         status = wants_thin(r, &thin);
-    return status == ST_OK && thin && !stop_requested() ? work_thin(r) : status;
+    return status == ST_OK && thin && !stop_requested() ? recover_thin(r) : status;
+}
+
+/* Objects. A thin event only names its object, which is fetched if a handler has asked for it. */
+
+/* Sets r->error after an object could not be stored. A role that was set up by an older
+ * db/roles.sql may not write a payload. */
+static enum status not_stored(struct reconcile *r, enum status status)
+{
+    const char *error = db_error(r->db);
+
+    if (strncmp(error, "42501 ", 6) != 0)
+        return reconcile_fail(r, status, "%s", error);
+    return reconcile_fail(
+        r, status,
+        ADVICE("the role lacks the privilege to update the event's payload: run "
+               "db/roles.sql again, as the tables' owner (psql -v role=ROLE -f roles.sql): "
+               "%s",
+               "the role lacks the privilege to update the event's payload: %s"),
+        error);
+}
+
+static enum status store_object(struct reconcile *r, const char *event_id, const struct buf *body)
+{
+    struct db_params params = {0};
+    struct db_rows *rows = NULL;
+    struct buf fixed;
+    enum status status;
+
+    buf_init(&fixed, body->len + 1);
+    status = jsontext_check(body->data == NULL ? "" : body->data, body->len, &fixed);
+    if (status != ST_OK) {
+        buf_release(&fixed);
+        return reconcile_fail(r, ST_REFUSED, "the provider's response is not JSON");
+    }
+    db_text(&params, r->endpoint->policy.scheme->provider);
+    db_text(&params, r->endpoint->name);
+    db_text(&params, event_id);
+    if (fixed.len > 0)
+        db_json(&params, fixed.data, fixed.len);
+    else
+        db_json(&params, body->data, body->len);
+    db_until(r->db, clock_ms() + DB_MS);
+    status = db_ready(r->db);
+    if (status == ST_OK)
+        status = db_query(r->db, reconcile_store_object_sql, &params, &rows);
+    db_rows_free(rows);
+    buf_release(&fixed);
+    return status == ST_OK ? ST_OK : not_stored(r, status);
+}
+
+/* Fetches one object. Returns ST_OK unless the other requests would fail in the same way. */
+static enum status fetch_object(struct reconcile *r, const struct db_rows *rows, int i)
+{
+    const char *id = db_value(rows, i, 0), *path = db_value(rows, i, 2);
+    const char *context = db_value(rows, i, 3);
+    struct web_response response = {.code = 0};
+    struct buf url, headers;
+    enum status status;
+
+    buf_init(&url, 4096);
+    buf_init(&headers, 4096);
+    buf_format(&url, "%s%s", r->api, path);
+    buf_text(&headers, version_header(path));
+    if (context != NULL && strpbrk(context, "\r\n") == NULL)
+        buf_format(&headers, "Stripe-Context: %s\n", context);
+    status = buf_failed(&url) || buf_failed(&headers)
+                 ? ST_NOMEM
+                 : reconcile_request(r, url.data, headers.data, NULL, &response);
+    if (status == ST_OK)
+        status = store_object(r, id, &response.body);
+    r->done += status == ST_OK;
+    r->failed += status != ST_OK;
+    r->report(r->to, id, db_value(rows, i, 1), status == ST_OK ? "fetched" : r->error);
+    if (status == ST_REFUSED && !reconcile_failure_is_general(&response))
+        status = ST_OK;
+    buf_release(&response.body);
+    buf_release(&headers);
+    buf_release(&url);
+    return status;
+}
+
+/* Fetches the objects that parked events wait for, then processes all receipts that are due. */
+static enum status fetch_objects(struct reconcile *r)
+{
+    struct db_params params = {0};
+    struct db_rows *rows = NULL;
+    struct worker worker;
+    struct queue queue;
+    enum status status;
+
+    db_text(&params, r->endpoint->policy.scheme->provider);
+    db_text(&params, r->endpoint->name);
+    db_text(&params, APPLY_WANTS_OBJECT);
+    db_until(r->db, clock_ms() + DB_MS);
+    status = db_ready(r->db);
+    if (status == ST_OK)
+        status = db_query(r->db, reconcile_parked_sql, &params, &rows);
+    if (status != ST_OK)
+        return reconcile_fail(r, status, "%s", db_error(r->db));
+    for (int i = 0; status == ST_OK && i < db_rows_count(rows) && !stop_requested(); i++)
+        status = fetch_object(r, rows, i);
+    if (status == ST_OK && db_rows_count(rows) > 0) {
+        queue = worker_queue(&worker, &claim_policy_default, r->db);
+        status = queue_run(&queue);
+        if (status != ST_OK)
+            status = reconcile_fail(r, status, "%s", db_error(r->db));
+    }
+    db_rows_free(rows);
+    return status;
 }
 
 enum status reconcile_stripe(struct reconcile *r)
 {
-    enum status status = work_lists(r);
+    enum status status = recover_lists(r);
 
     if (status == ST_OK && !r->dry_run && !stop_requested())
-        status = reconcile_objects(r);
+        status = fetch_objects(r);
     return status;
 }

@@ -1,5 +1,5 @@
 /* reconcile: an event of the provider's list comes in like a delivery. Guarantee 1. */
-#include "reconcile/reconcile.h"
+#include "reconcile/reconcile_internal.h"
 
 #include "common/clock.h"
 #include "database.h"

@@ -1,0 +1,307 @@
+/* Requests to a provider's API: retries and rate limits, error messages, authentication, and the
+ * detection of pagination that does not advance. */
+#include "reconcile_internal.h"
+
+#include "common/clock.h"
+#include "common/encode.h"
+#include "common/stop.h"
+#include "common/text.h"
+#include "provider/field.h"
+
+#include <json-c/json_tokener.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+enum {
+    CALL_MS = 30000,
+    RESPONSE_MAX = 64 << 20,
+    TRIES = 6,
+    WAIT_MAX_S = 3700, /* GitHub's limits are renewed each hour */
+    DETAIL_MAX = 200,
+    REPORTED_WAIT_S = 5, /* a shorter wait is not reported */
+    TOKEN_MAX = 8000,
+    HEADERS_MAX = 16384,
+};
+
+enum status reconcile_fail(struct reconcile *r, enum status status, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(r->error, sizeof(r->error), format, args);
+    va_end(args);
+    return status;
+}
+
+void reconcile_say(const struct reconcile *r, const char *format, ...)
+{
+    char sentence[1024];
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(sentence, sizeof(sentence), format, args);
+    va_end(args);
+    r->say(r->to, sentence);
+}
+
+int64_t reconcile_read_time(const char *text)
+{
+    char date[11], time[19], zone[7] = "Z", rfc3339[40];
+    int64_t seconds = 0;
+
+    /* Square also writes "2022-04-26T10:08:40.454726" and "2022-01-10 23:29:48 +0000 UTC". */
+    if (sscanf(text, "%10s%*1[T ]%18[0-9:.] %6s", date, time, zone) < 2)
+        return 0;
+    snprintf(rfc3339, sizeof(rfc3339), "%sT%s%s", date, time, zone);
+    return clock_read(rfc3339, strlen(rfc3339), &seconds) ? seconds : 0;
+}
+
+const char *reconcile_write_time(int64_t seconds, char out[RECONCILE_TIME_MAX])
+{
+    time_t t = (time_t)seconds;
+    struct tm tm;
+
+    if (gmtime_r(&t, &tm) == NULL || strftime(out, RECONCILE_TIME_MAX, "%FT%TZ", &tm) == 0)
+        snprintf(out, RECONCILE_TIME_MAX, "?");
+    return out;
+}
+
+void reconcile_wait(struct reconcile *r, int ms)
+{
+    int64_t until = clock_ms() + ms;
+    int left;
+
+    while ((left = clock_left(until)) > 0 && !stop_requested()) {
+        r->progress(r->to, r);
+        (void)!stop_wait(-1, left < 1000 ? left : 1000);
+    }
+}
+
+/* Returns whether the request hit a rate limit. GitHub sometimes says so only in the body. */
+static bool is_limited(const struct web_response *response)
+{
+    return response->limited || (response->code == 403 && response->body.data != NULL &&
+                                 strstr(response->body.data, "rate limit") != NULL);
+}
+
+/* Returns whether a retry of the request may succeed. */
+static bool is_transient(const struct web_response *response)
+{
+    return is_limited(response) || response->code >= 500 || response->code == 0 ||
+           (response->code < 300 && !response->whole);
+}
+
+bool reconcile_failure_is_general(const struct web_response *response)
+{
+    return response->code == 401 || is_transient(response);
+}
+
+/* Returns whether a text contains api_key's secret or the current credential. */
+static bool quotes_key(const struct reconcile *r, const char *text)
+{
+    const char *key = r->endpoint->api_key, *colon = strchr(key, ':');
+
+    return strstr(text, colon == NULL ? key : colon + 1) != NULL ||
+           (r->credential.len > 0 && strstr(text, r->credential.data) != NULL);
+}
+
+/* Copies the provider's error message, which may name a permission that the key lacks. A message
+ * that quotes the key is left out. */
+static void copy_error_detail(const struct reconcile *r, const struct web_response *response,
+                              char detail[DETAIL_MAX + 8])
+{
+    static const char *const paths[] = {"error.message", "message", "error.detail",
+                                        "errors.0.detail", "error_description"};
+    struct json_object *json =
+        response->body.data == NULL ? NULL : json_tokener_parse(response->body.data);
+    struct json_object *message = NULL;
+    const char *text;
+
+    for (size_t i = 0; message == NULL && i < ARRAY_LEN(paths); i++)
+        message = field_walk(json, paths[i]);
+    text = json_object_is_type(message, json_type_string) ? json_object_get_string(message) : "";
+    detail[0] = '\0';
+    if (text[0] != '\0' && !quotes_key(r, text)) {
+        memcpy(detail, ": ", 3);
+        text_clean(detail + 2, DETAIL_MAX + 6, text, DETAIL_MAX / 2, 0);
+    }
+    json_object_put(json);
+}
+
+/* Returns ST_OK for a complete 2xx response; otherwise r->error says what is wrong. */
+static enum status check_response(struct reconcile *r, const struct web_response *response)
+{
+    char detail[DETAIL_MAX + 8], until[RECONCILE_TIME_MAX];
+
+    r->error[0] = '\0';
+    if (response->code >= 200 && response->code < 300 && response->whole)
+        return ST_OK;
+    if (response->code == 0)
+        return reconcile_fail(r, ST_REFUSED, "no response from the provider: %s", response->error);
+    copy_error_detail(r, response, detail);
+    if (is_limited(response) && response->retry_after > 0)
+        return reconcile_fail(r, ST_REFUSED, "rate limited by the provider until %s",
+                              reconcile_write_time(clock_wall() + response->retry_after, until));
+    if (is_limited(response))
+        return reconcile_fail(r, ST_REFUSED, "rate limited by the provider (HTTP %d)%s",
+                              response->code, detail);
+    if (response->code == 401 || response->code == 403)
+        return reconcile_fail(
+            r, ST_REFUSED, "the provider rejected the API key (HTTP %d): check api_key%s%s",
+            response->code, r->provider->sandbox == NULL ? "" : " and api (sandbox or live)",
+            detail);
+    return reconcile_fail(r, ST_REFUSED, "the provider returned HTTP %d%s%s", response->code,
+                          response->whole ? "" : " with a truncated body", detail);
+}
+
+/* Waits before a retry: exponential backoff, but at least as long as Retry-After. Returns false
+ * after a request to stop, or if the wait would be too long. */
+static bool wait_to_retry(struct reconcile *r, const struct web_response *response,
+                          int earlier_failures)
+{
+    char until[RECONCILE_TIME_MAX];
+    int64_t first =
+        is_limited(response) && response->retry_after == 0 ? r->provider->rate_limit_wait : 1;
+    int wait = (int)(backoff_ms(first * 1000, INT32_MAX, earlier_failures) / 1000);
+
+    if (response->retry_after > wait)
+        wait = response->retry_after;
+    if (wait > WAIT_MAX_S)
+        return false;
+    r->waits_until = clock_wall() + wait;
+    if (is_limited(response) || wait >= REPORTED_WAIT_S)
+        reconcile_say(r, "%s: waiting until %s",
+                      is_limited(response) ? "rate limited by the provider" : r->error,
+                      reconcile_write_time(r->waits_until, until));
+    reconcile_wait(r, wait * 1000);
+    r->waits_until = 0;
+    return !stop_requested();
+}
+
+static enum status send_with_retries(struct reconcile *r, struct web_call call,
+                                     struct web_response *response)
+{
+    enum status status = ST_OK;
+
+    call.len = call.body == NULL ? 0 : strlen(call.body);
+    call.timeout_ms = CALL_MS;
+    call.response_max = RESPONSE_MAX;
+    call.stoppable = true;
+    for (int try = 1; status == ST_OK; try++) {
+        status = web_call(r->web, &call, response);
+        if (status == ST_NOMEM)
+            break;
+        status = check_response(r, response);
+        if (status == ST_OK || !is_transient(response) || try == TRIES || stop_requested() ||
+            !wait_to_retry(r, response, try - 1))
+            break;
+        buf_release(&response->body);
+        status = ST_OK;
+    }
+    return status == ST_NOMEM ? reconcile_fail(r, status, "out of memory") : status;
+}
+
+/* Sends a request with an Authorization header: r->credential if there is one, else api_key. */
+static enum status send_as(struct reconcile *r, const char *scheme, struct web_call call,
+                           struct web_response *response)
+{
+    struct buf lines;
+    enum status status;
+
+    if (buf_failed(&r->credential))
+        return ST_NOMEM;
+    buf_init_secret(&lines, HEADERS_MAX);
+    buf_format(&lines, "Authorization: %s %s\n%s", scheme,
+               r->credential.len > 0 ? r->credential.data : r->endpoint->api_key, call.headers);
+    call.headers = lines.data;
+    status = buf_failed(&lines) ? ST_NOMEM : send_with_retries(r, call, response);
+    buf_wipe(&lines);
+    return status;
+}
+
+static void clear_credential(struct reconcile *r)
+{
+    buf_wipe(&r->credential);
+    buf_init_secret(&r->credential, TOKEN_MAX);
+}
+
+static enum status keep_token(struct reconcile *r, const struct buf *body)
+{
+    struct json_object *json = body->data == NULL ? NULL : json_tokener_parse(body->data);
+    const char *token;
+    enum status status = ST_OK;
+
+    if (field_text(json, "access_token", TOKEN_MAX, &token) == FIELD_OK)
+        buf_text(&r->credential, token);
+    else
+        status = reconcile_fail(r, ST_REFUSED,
+                                "the provider returned no access token: check the api setting");
+    json_object_put(json);
+    return status;
+}
+
+/* Exchanges api_key for an access token (OAuth 2.0 client credentials, RFC 6749 section 4.4). */
+static enum status fetch_token(struct reconcile *r)
+{
+    struct web_call call = {.headers = "Content-Type: application/x-www-form-urlencoded\n",
+                            .body = "grant_type=client_credentials"};
+    struct web_response response = {.code = 0};
+    struct buf url;
+    enum status status;
+
+    buf_init(&url, 8192);
+    buf_format(&url, "%s%s", r->api, r->provider->token_path);
+    call.url = url.data;
+    clear_credential(r);
+    encode(ENCODE_BASE64, r->endpoint->api_key, strlen(r->endpoint->api_key), &r->credential);
+    status = buf_failed(&url) ? ST_NOMEM : send_as(r, "Basic", call, &response);
+    clear_credential(r);
+    if (status == ST_OK)
+        status = keep_token(r, &response.body);
+    buf_wipe(&response.body);
+    buf_release(&url);
+    return status;
+}
+
+enum status reconcile_request(struct reconcile *r, const char *url, const char *headers,
+                              const char *body, struct web_response *response)
+{
+    const struct web_call call = {.url = url, .headers = headers, .body = body};
+    bool exchanges = r->provider->token_path != NULL;
+    enum status status = exchanges && r->credential.len == 0 ? fetch_token(r) : ST_OK;
+
+    if (status != ST_OK)
+        return status;
+    status = send_as(r, "Bearer", call, response);
+    if (!exchanges || status != ST_REFUSED || response->code != 401)
+        return status;
+    buf_release(&response->body);
+    status = fetch_token(r); /* the token has expired */
+    return status == ST_OK ? send_as(r, "Bearer", call, response) : status;
+}
+
+enum status reconcile_set_add(struct json_object **set, const char *text, bool *added)
+{
+    if (*set == NULL)
+        *set = json_object_new_object();
+    *added = !json_object_object_get_ex(*set, text, NULL);
+    return *set != NULL && json_object_object_add(*set, text, NULL) == 0 ? ST_OK : ST_NOMEM;
+}
+
+enum status reconcile_bad_paging(struct reconcile *r)
+{
+    return reconcile_fail(r, ST_REFUSED,
+                          "the provider's list is incomplete: its next page is invalid or repeats "
+                          "an earlier one");
+}
+
+enum status reconcile_visit_page(struct reconcile *r, struct json_object **visited,
+                                 const char *page)
+{
+    bool added;
+    enum status status = reconcile_set_add(visited, page, &added);
+
+    return status == ST_OK && !added ? reconcile_bad_paging(r) : status;
+}

@@ -1,0 +1,161 @@
+/* reconcile_internal.h: what the files of src/reconcile share. A function that takes a struct
+ * reconcile and fails leaves the reason in r->error. Times are seconds since 1970. */
+#ifndef HOOKONCE_RECONCILE_INTERNAL_H
+#define HOOKONCE_RECONCILE_INTERNAL_H
+
+#include "reconcile/reconcile.h"
+#include <json-c/json_object.h>
+#include <stdio.h>
+
+struct reconcile_provider {
+    const char *name;
+    const char *api;     /* NULL: the configuration must name it */
+    int rate_limit_wait; /* seconds of the first backoff at a rate limit without Retry-After */
+    int listed_days;     /* how far back the provider lists events */
+    bool lists_one_hook; /* the list has one webhook's deliveries, not the account's events */
+    enum status (*run)(struct reconcile *r);
+
+    /* These may be NULL. */
+    const struct list_api *list;        /* for reconcile_list */
+    const char *sandbox;                /* api of the test environment */
+    const char *live_key, *sandbox_key; /* prefixes of api_key */
+    const char *token_path;             /* exchanges api_key for an access token */
+};
+
+/* An event in the provider's list. */
+struct provider_event {
+    char id[256];
+    char type[256];
+    char version[64]; /* the event's api_version; "": none */
+    int64_t created;  /* seconds since 1970 */
+    int livemode;     /* 1, 0, or -1 if unknown */
+    const char *text; /* the event's bytes in the response; NULL: the list has none */
+    size_t len;
+    int64_t delivery; /* GitHub's delivery id, to request a redelivery */
+    enum provider_event_state {
+        EVENT_SETTLED,   /* has a receipt, or is not wanted here */
+        EVENT_UNHANDLED, /* missing, and has no handler */
+        EVENT_AMBIGUOUS, /* missing, and perhaps not for this endpoint */
+        EVENT_MISSING    /* missing, and to be applied */
+    } state;
+};
+
+/* reconcile_api.c */
+
+/* Sends an authenticated request; body NULL: GET. Retries with backoff, and renews an expired
+ * access token. ST_REFUSED: there was no complete 2xx response. The caller releases response->body.
+ */
+enum status reconcile_request(struct reconcile *r, const char *url, const char *headers,
+                              const char *body, struct web_response *response) MUST_CHECK;
+
+/* Adds a text to a set, which starts as NULL and ends with json_object_put. ST_NOMEM. */
+enum status reconcile_set_add(struct json_object **set, const char *text, bool *added) MUST_CHECK;
+/* Adds a cursor or URL to such a set. ST_REFUSED: the page was visited before. */
+enum status reconcile_visit_page(struct reconcile *r, struct json_object **visited,
+                                 const char *page) MUST_CHECK;
+/* Fails with ST_REFUSED because the next page cannot be followed. */
+enum status reconcile_bad_paging(struct reconcile *r) MUST_CHECK;
+
+/* After a failed request, returns whether further requests would fail too. */
+bool reconcile_failure_is_general(const struct web_response *response) MUST_CHECK;
+/* Waits and shows the progress. A request to stop ends the wait at once. */
+void reconcile_wait(struct reconcile *r, int ms);
+/* Reads and writes a time in UTC, "2026-12-17T05:53:37Z", as seconds since 1970. 0: no time was
+ * read. */
+int64_t reconcile_read_time(const char *text) MUST_CHECK;
+const char *reconcile_write_time(int64_t seconds, char out[RECONCILE_TIME_MAX]);
+/* Writes a reason into r->error and returns the status. */
+enum status reconcile_fail(struct reconcile *r, enum status status, const char *format, ...)
+    PRINTF_LIKE(3, 4);
+/* Formats a notice for r->say. */
+void reconcile_say(const struct reconcile *r, const char *format, ...) PRINTF_LIKE(2, 3);
+
+/* reconcile_period.c */
+
+/* Unless since_given, moves r->since back to the start of a gap, but not to before the endpoint's
+ * first receipt. Warns about the part of the gap that the run cannot cover. */
+enum status reconcile_begin(struct reconcile *r) MUST_CHECK;
+/* Returns the time of the oldest event that the provider still lists. */
+int64_t reconcile_oldest_listed(const struct reconcile *r);
+/* Returns the days for a --since that reaches back to a time: at least the default. */
+int reconcile_days(int64_t since);
+/* Records the period in webhook_reconciled, if the run has left nothing missing. */
+enum status reconcile_record(struct reconcile *r) MUST_CHECK;
+
+/* reconcile_inbox.c */
+
+/* Runs a query. Reconnects if necessary: a rate limit may have left the session idle for an hour.
+ */
+enum status reconcile_query(struct reconcile *r, const char *sql, const struct db_params *params,
+                            struct db_rows **rows) MUST_CHECK;
+/* Adds two parameters: provider and endpoint. */
+void reconcile_bind(const struct reconcile *r, struct db_params *params);
+/* Sets the state of each event. */
+enum status reconcile_compare(struct reconcile *r, struct provider_event *events,
+                              int count) MUST_CHECK;
+/* Counts the event as found, and by its state. */
+void reconcile_count(struct reconcile *r, const struct provider_event *event);
+/* Tells whether the endpoint has received thin events, from 30 days before r->since on. */
+enum status reconcile_had_thin(struct reconcile *r, bool *had) MUST_CHECK;
+/* Warns once if the event's API version is not the usual one of the endpoint's deliveries. */
+enum status reconcile_check_version(struct reconcile *r,
+                                    const struct provider_event *event) MUST_CHECK;
+void reconcile_seen_types_free(struct reconcile_seen_types *seen_types);
+
+/* reconcile_deliver.c */
+
+/* Delivers a missing event through the responder, and reports the outcome. */
+void reconcile_deliver(struct reconcile *r, const struct provider_event *event);
+
+/* Holds missing events until their list has been read, to deliver them oldest first. The events
+ * wait in an unlinked temporary file; memory holds only their times and offsets. Zeroed, it is
+ * empty. */
+struct backlog {
+    FILE *file;
+    struct buf index;
+};
+
+/* Copies an event with its text. Of events with equal times, the last added is the oldest. */
+enum status backlog_add(struct reconcile *r, struct backlog *b, const struct provider_event *event,
+                        int64_t time) MUST_CHECK;
+/* Delivers the events that are still missing. */
+enum status backlog_deliver(struct reconcile *r, struct backlog *b) MUST_CHECK;
+void backlog_release(struct backlog *b);
+
+/* reconcile_subscriptions.c */
+
+enum subscribed {
+    SUBSCRIBED_NO,
+    SUBSCRIBED_MAYBE, /* the provider does not say */
+    SUBSCRIBED_YES
+};
+/* A webhook at the provider whose URL or secret matches the endpoint. */
+struct subscription {
+    bool thin; /* gets Stripe's thin events */
+    bool own;  /* gets the account's own events, not only connected accounts' or simulated ones */
+    bool undated;    /* the provider does not say when it was changed */
+    int64_t changed; /* seconds since 1970 */
+    struct json_object *types;
+};
+/* Makes r->subscriptions an empty list, which means that they are unknown. ST_NOMEM. */
+enum status subscriptions_reset(struct reconcile *r) MUST_CHECK;
+/* Adds a copy to that list, with its own reference to types. ST_NOMEM. */
+enum status subscriptions_add(struct reconcile *r, const struct subscription *d) MUST_CHECK;
+/* Returns whether the provider sent events of the type to the endpoint at the time created.
+ * trusted: the user vouches that no other program has handled the events, so a later change of the
+ * subscription does not matter. */
+enum subscribed subscriptions_cover(const struct subscriptions *subscriptions, const char *type,
+                                    int64_t created, bool trusted);
+/* Returns whether Stripe says that the endpoint gets thin events. */
+bool subscriptions_have_thin(const struct subscriptions *subscriptions);
+/* Returns whether a type belongs to thin events: v1.… or v2.…. */
+bool reconcile_is_thin(const char *type);
+void subscriptions_free(struct subscriptions *subscriptions);
+
+/* The providers' run functions: reconcile_stripe.c, list_events.c and reconcile_github.c */
+
+enum status reconcile_stripe(struct reconcile *r) MUST_CHECK;
+enum status reconcile_list(struct reconcile *r) MUST_CHECK;
+enum status reconcile_github(struct reconcile *r) MUST_CHECK;
+
+#endif

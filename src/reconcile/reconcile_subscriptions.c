@@ -1,0 +1,95 @@
+/* A provider lists the events of the whole account, but sends each webhook only the types that it
+ * subscribes to. This file decides from those subscriptions whether an event was for the endpoint.
+ */
+#include "reconcile_internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+struct subscriptions {
+    int count; /* 0: unknown */
+    struct subscription of[];
+};
+
+bool reconcile_is_thin(const char *type)
+{
+    return strncmp(type, "v1.", 3) == 0 || strncmp(type, "v2.", 3) == 0;
+}
+
+/* A subscribed type may end in a wildcard. */
+static bool subscribes(struct json_object *types, const char *type)
+{
+    size_t count =
+        json_object_is_type(types, json_type_array) ? json_object_array_length(types) : 0;
+
+    for (size_t i = 0; i < count; i++) {
+        const char *name = json_object_get_string(json_object_array_get_idx(types, i));
+        size_t len = name == NULL ? 0 : strcspn(name, "*");
+
+        if (name != NULL && strncmp(name, type, len + (name[len] != '*')) == 0)
+            return true;
+    }
+    return false;
+}
+
+enum status subscriptions_reset(struct reconcile *r)
+{
+    subscriptions_free(r->subscriptions);
+    r->subscriptions = calloc(1, sizeof(*r->subscriptions));
+    return r->subscriptions == NULL ? ST_NOMEM : ST_OK;
+}
+
+enum status subscriptions_add(struct reconcile *r, const struct subscription *d)
+{
+    struct subscriptions *subscriptions =
+        realloc(r->subscriptions,
+                sizeof(*subscriptions) + (size_t)(r->subscriptions->count + 1) * sizeof(*d));
+
+    if (subscriptions == NULL)
+        return ST_NOMEM;
+    r->subscriptions = subscriptions;
+    subscriptions->of[subscriptions->count++] = *d;
+    json_object_get(d->types);
+    return ST_OK;
+}
+
+/* Several webhooks may match the endpoint, because other hosts can have the same path. The result
+ * is certain only if all of them agree, and none was changed after the event: before a change, the
+ * type may have gone to another program, or to this endpoint although it goes elsewhere today. */
+enum subscribed subscriptions_cover(const struct subscriptions *subscriptions, const char *type,
+                                    int64_t created, bool trusted)
+{
+    int of_kind = 0, sending = 0, sure = 0, changed = 0;
+
+    for (int i = 0; i < subscriptions->count; i++) {
+        const struct subscription *d = &subscriptions->of[i];
+
+        if (d->thin != reconcile_is_thin(type))
+            continue;
+        of_kind++;
+        changed += d->changed > created;
+        if (!d->own || !subscribes(d->types, type))
+            continue;
+        sending++;
+        sure += trusted || (!d->undated && d->changed <= created);
+    }
+    if (of_kind > 0 && sending == 0 && changed == 0)
+        return SUBSCRIBED_NO;
+    return of_kind > 0 && sure == of_kind ? SUBSCRIBED_YES : SUBSCRIBED_MAYBE;
+}
+
+bool subscriptions_have_thin(const struct subscriptions *subscriptions)
+{
+    for (int i = 0; i < subscriptions->count; i++) {
+        if (subscriptions->of[i].thin)
+            return true;
+    }
+    return false;
+}
+
+void subscriptions_free(struct subscriptions *subscriptions)
+{
+    for (int i = 0; subscriptions != NULL && i < subscriptions->count; i++)
+        json_object_put(subscriptions->of[i].types);
+    free(subscriptions);
+}
