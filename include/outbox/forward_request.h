@@ -9,7 +9,7 @@
 #include "provider/resign.h"
 
 /* Reads a receipt and builds its request. The endpoint need not forward. url: where the request
- * goes, or NULL. ST_REFUSED: the receipt is missing, purged or erased. Other errors as in resign.
+ * goes, or NULL. ST_REFUSED: the receipt is missing, purged or erased. Otherwise fails like resign.
  */
 enum status forward_request(struct db *db, const struct conf_endpoint *endpoint,
                             const char *event_id, const char *url,

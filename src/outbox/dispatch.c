@@ -21,7 +21,7 @@ enum {
     RECORD_RETRY_MS = 20,
 };
 
-/* 100 attempts take almost four days. */
+/* 100 attempts take about three days. */
 const struct outbox_policy outbox_policy_default = {
     .max_attempts = 100, .lease_seconds = 250, .batch = 16, .grace_ms = 5000};
 
@@ -133,8 +133,7 @@ static enum status next_round(struct dispatcher *d, int batch, bool drain, bool 
     return status;
 }
 
-/* The loop of queue.h sees a round as a claim of one item, or of none when the dispatcher is idle.
- */
+/* To the loop of queue.h, a round is a claim of one item, or of none if the dispatcher is idle. */
 static enum status dispatch_claim(const struct queue *q, int most, int *count)
 {
     struct dispatcher *d = q->self;

@@ -28,8 +28,7 @@ static const char *stdout_start(struct sink_attempt *a, const struct sink_messag
     return buf_failed(&line->text) ? status_text(ST_NOMEM) : NULL;
 }
 
-/* A writable pipe takes PIPE_BUF bytes without blocking. Returns false and sets errno on failure.
- */
+/* A writable pipe takes PIPE_BUF bytes without blocking. On failure, errno is set. */
 static bool write_chunk(struct line *line)
 {
     size_t left = line->text.len - line->written;

@@ -114,8 +114,7 @@ static enum status visit_webhook(struct list_walk *walk, const char *id, const c
 }
 
 /* Reads the endpoint's subscriptions into r->subscriptions. *proven: a webhook has the endpoint's
- * secret. ST_CONF: no webhook is the endpoint's. ST_OK also if the key may not read the webhooks.
- */
+ * secret. ST_CONF: no webhook is the endpoint's. ST_OK also if the key may not list them. */
 static enum status read_webhooks(struct reconcile *r, bool *proven)
 {
     enum match best = MATCH_NONE;

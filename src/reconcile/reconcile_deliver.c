@@ -1,5 +1,4 @@
-/* Delivers missing events through the responder: at once, or from a backlog in the order of time.
- */
+/* Delivers missing events through the responder: at once, or oldest first from a backlog. */
 #include "reconcile_internal.h"
 
 #include "common/log.h"

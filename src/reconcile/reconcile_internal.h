@@ -43,8 +43,8 @@ struct provider_event {
 /* reconcile_api.c */
 
 /* Sends an authenticated request; body NULL: GET. Retries with backoff, and renews an expired
- * access token. ST_REFUSED: there was no complete 2xx response. The caller releases response->body.
- */
+ * access token. ST_REFUSED: there was no complete 2xx response. The caller releases response->body,
+ * also after a failure. */
 enum status reconcile_request(struct reconcile *r, const char *url, const char *headers,
                               const char *body, struct web_response *response) MUST_CHECK;
 
@@ -84,8 +84,7 @@ enum status reconcile_record(struct reconcile *r) MUST_CHECK;
 
 /* reconcile_inbox.c */
 
-/* Runs a query. Reconnects if necessary: a rate limit may have left the session idle for an hour.
- */
+/* Runs a query, and reconnects first if the session was lost during a long wait. */
 enum status reconcile_query(struct reconcile *r, const char *sql, const struct db_params *params,
                             struct db_rows **rows) MUST_CHECK;
 /* Adds two parameters: provider and endpoint. */
@@ -140,7 +139,7 @@ struct subscription {
 /* Makes r->subscriptions an empty list, which means that they are unknown. ST_NOMEM. */
 enum status subscriptions_reset(struct reconcile *r) MUST_CHECK;
 /* Adds a copy to that list, with its own reference to types. ST_NOMEM. */
-enum status subscriptions_add(struct reconcile *r, const struct subscription *d) MUST_CHECK;
+enum status subscriptions_add(struct reconcile *r, const struct subscription *s) MUST_CHECK;
 /* Returns whether the provider sent events of the type to the endpoint at the time created.
  * trusted: the user vouches that no other program has handled the events, so a later change of the
  * subscription does not matter. */

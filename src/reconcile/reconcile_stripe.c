@@ -108,8 +108,7 @@ static enum status read_subscriptions(struct reconcile *r)
         json = json_tokener_parse(response.body.data);
     if (status == ST_REFUSED && !reconcile_failure_is_general(&response))
         status = ST_OK; /* the key may not read the list */
-    /* An incomplete list is ignored, because a destination on another page may have the same URL.
-     */
+    /* An incomplete list is ignored: a destination on another page may have the same URL. */
     if (status == ST_OK)
         status = keep_destinations(
             r, field_get(json, "next_page_url") == NULL ? field_get(json, "data") : NULL);

@@ -1,6 +1,5 @@
 /* A provider lists the events of the whole account, but sends each webhook only the types that it
- * subscribes to. This file decides from those subscriptions whether an event was for the endpoint.
- */
+ * subscribes to. The subscriptions therefore tell whether an event was for the endpoint. */
 #include "reconcile_internal.h"
 
 #include <stdlib.h>
@@ -39,17 +38,17 @@ enum status subscriptions_reset(struct reconcile *r)
     return r->subscriptions == NULL ? ST_NOMEM : ST_OK;
 }
 
-enum status subscriptions_add(struct reconcile *r, const struct subscription *d)
+enum status subscriptions_add(struct reconcile *r, const struct subscription *s)
 {
     struct subscriptions *subscriptions =
         realloc(r->subscriptions,
-                sizeof(*subscriptions) + (size_t)(r->subscriptions->count + 1) * sizeof(*d));
+                sizeof(*subscriptions) + (size_t)(r->subscriptions->count + 1) * sizeof(*s));
 
     if (subscriptions == NULL)
         return ST_NOMEM;
     r->subscriptions = subscriptions;
-    subscriptions->of[subscriptions->count++] = *d;
-    json_object_get(d->types);
+    subscriptions->of[subscriptions->count++] = *s;
+    json_object_get(s->types);
     return ST_OK;
 }
 
@@ -62,16 +61,16 @@ enum subscribed subscriptions_cover(const struct subscriptions *subscriptions, c
     int of_kind = 0, sending = 0, sure = 0, changed = 0;
 
     for (int i = 0; i < subscriptions->count; i++) {
-        const struct subscription *d = &subscriptions->of[i];
+        const struct subscription *s = &subscriptions->of[i];
 
-        if (d->thin != reconcile_is_thin(type))
+        if (s->thin != reconcile_is_thin(type))
             continue;
         of_kind++;
-        changed += d->changed > created;
-        if (!d->own || !subscribes(d->types, type))
+        changed += s->changed > created;
+        if (!s->own || !subscribes(s->types, type))
             continue;
         sending++;
-        sure += trusted || (!d->undated && d->changed <= created);
+        sure += trusted || (!s->undated && s->changed <= created);
     }
     if (of_kind > 0 && sending == 0 && changed == 0)
         return SUBSCRIBED_NO;
