@@ -1,5 +1,6 @@
 """pytest set-up: a fresh private PostgreSQL cluster for each test file, and the order in which files start."""
 import contextlib
+import fcntl
 import glob
 import os
 import pathlib
@@ -71,6 +72,8 @@ def pytest_configure(config):
         os.environ["PATH"] = os.path.dirname(psql) + ":" + os.environ["PATH"]
     directory, config.storage = private_directories(config)
     server = directory + "/pg"
+    if not hasattr(config, "workerinput"):  # xdist's workers inherit this from the first process
+        os.environ["TEST_RUN_DIRECTORY"] = config.storage
     os.environ.update(B=BUILD, TEST_CLUSTER=server, TEST_CONNINFO="host=%s/sock user=postgres dbname=postgres" % server)
     unittest.TestCase.subTest = sub_test
 
@@ -98,23 +101,49 @@ def pytest_collection_modifyitems(items):
     items.sort(key=lambda item: (rank.get(item.path.stem, len(rank)), -item.path.stat().st_size, item.path))
 
 
-@pytest.fixture(scope="session")
-def empty_cluster():
-    """initdb runs once per worker; copying its result is cheaper."""
-    directory = os.path.dirname(os.environ["TEST_CLUSTER"]) + "/.empty"
-    cluster_sh("empty", directory)
+def create_once(directory, create):
+    """Calls create(path) in the first process that needs the directory, while the others wait. Returns the directory."""
+    with open(directory + ".lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not os.path.exists(directory):
+            create(directory + ".new")
+            os.rename(directory + ".new", directory)
     return directory
 
 
-@pytest.fixture(scope="module", autouse=True)
-def cluster(empty_cluster, pytestconfig):
-    """The connection string of this file's cluster. No role, setting or database outlives the file."""
+def create_base_cluster(directory):
+    """A stopped cluster that has hook.TEMPLATE. With TEST_INITDB_CACHE, a directory, several runs share one initdb."""
     import hook
-    yield cluster_sh("start", hook.SERVER, "fsync = off", "max_wal_size = 256MB",  # a killed server loses nothing without fsync
-                     EMPTY_CLUSTER=empty_cluster, CLUSTER_DATA=pytestconfig.storage + "/data")
+    cache = os.environ.get("TEST_INITDB_CACHE")
+    empty = create_once(cache + "/empty", lambda path: cluster_sh("empty", path)) if cache else ""
+    server = cluster_sh("start", hook.SERVER, "fsync = off", EMPTY_CLUSTER=empty, CLUSTER_DATA=directory + "/data")
+    try:
+        hook.with_tables(server)
+        cluster_sh("stop", hook.SERVER)
+    finally:
+        remove_cluster()
+
+
+def remove_cluster():
+    import hook
     hook.with_tables.cache_clear()
     hook.server_session.cache_clear()
     cluster_sh("remove", hook.SERVER)
+
+
+@pytest.fixture(scope="session")
+def base_cluster():
+    """initdb and hookonce migrate run once per test run; each file copies their result, which is much cheaper."""
+    return create_once(os.environ["TEST_RUN_DIRECTORY"] + "/base", create_base_cluster)
+
+
+@pytest.fixture(scope="module", autouse=True)
+def cluster(base_cluster, pytestconfig):
+    """The connection string of this file's cluster. No role, setting or database outlives the file."""
+    import hook
+    yield cluster_sh("start", hook.SERVER, "fsync = off", "max_wal_size = 256MB",  # a killed server loses nothing without fsync
+                     EMPTY_CLUSTER=base_cluster, CLUSTER_DATA=pytestconfig.storage + "/data")
+    remove_cluster()
 
 
 @pytest.fixture(scope="class", autouse=True)

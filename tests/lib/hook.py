@@ -32,6 +32,7 @@ FIXTURES = os.path.join(TESTS, "data/fixtures")
 REPORTS = os.path.join(TESTS, "data/reports")
 SERVER = os.environ.get("TEST_CLUSTER", "")  # folder of the private cluster
 CONNINFO = os.environ.get("TEST_CONNINFO", "")  # its connection string, dbname last
+TEMPLATE = "migrated"  # the database that each test copies
 SECRET = "whsec_test_secret"
 PATH = "/stripe/billing"
 SANITIZED = "asan" in BUILD  # slower, and larger in memory
@@ -117,13 +118,17 @@ class Database:
 
 @functools.lru_cache(None)
 def with_tables(server):
-    """The options that make a database a copy of one with the tables, which hookonce migrate made once."""
-    db = Database(migrate=False, server=server)
-    subprocess.run([OPERATOR, "migrate", "--database", db.url], check=True, stdout=subprocess.DEVNULL)
-    # the way that takes least; before PostgreSQL 15 it is the only one
-    strategy = "STRATEGY file_copy" if int(db.one("SHOW server_version_num")) >= 150000 else ""
-    db.session.close()  # nobody may be in a template
-    return "TEMPLATE %s %s" % (db.name, strategy)
+    """The options of CREATE DATABASE that copy TEMPLATE, which is created and migrated if the server lacks it."""
+    session = server_session(server)
+    if not session.run("SELECT FROM pg_database WHERE datname = '%s'" % TEMPLATE):
+        session.run("DROP DATABASE IF EXISTS %s_new" % TEMPLATE)  # the final name is given only after a successful migration
+        session.run("CREATE DATABASE %s_new" % TEMPLATE)
+        subprocess.run([OPERATOR, "migrate", "--database", "%sdbname=%s_new" % (server.rsplit("dbname=", 1)[0], TEMPLATE)],
+                       check=True, stdout=subprocess.DEVNULL)
+        session.run("ALTER DATABASE {0}_new RENAME TO {0}".format(TEMPLATE))
+    # file_copy is the faster strategy here; before PostgreSQL 15 it is the only one
+    strategy = "STRATEGY file_copy" if int(session.run("SHOW server_version_num")[0][0]) >= 150000 else ""
+    return "TEMPLATE %s %s" % (TEMPLATE, strategy)
 
 
 def psql(url, text):

@@ -6,12 +6,13 @@
 #   cluster.sh standby DIR PRIMARY   a hot standby of the cluster in the folder PRIMARY
 #   cluster.sh promote DIR
 #   cluster.sh upgrade DIR OLD       pg_upgrade: takes over the databases of the folder OLD; both are stopped
-#   cluster.sh empty DIR     makes an empty one there, to be copied by those who name DIR in EMPTY_CLUSTER;
-#                            CLUSTER_DATA names another place for the copy
+#   cluster.sh empty DIR     creates a cluster without starting it
 #   cluster.sh folder DIR    makes the folder alone, for servers of any user; prints where it is
+# EMPTY_CLUSTER names the DIR of a stopped cluster to copy instead of running initdb. CLUSTER_DATA is another place for the data.
 # PGBIN names the folder of the server's programs; otherwise the newest of Debian's serves.
 # PostgreSQL refuses to run as root: then it runs as the user postgres.
 set -eu
+uid=$(id -u)
 
 # Makes DIR, or a link in its place to a folder in /var/tmp: where other users have no way to it,
 # as in a closed home, and where its path is no name for a socket or in a configuration.
@@ -30,7 +31,7 @@ folder() {
 serves() {
     case $1 in *[!A-Za-z0-9/._+-]*) return 1 ;; esac
     [ ${#1} -le 75 ] || return 1
-    [ "$(id -u)" != 0 ] || setpriv --reuid nobody --regid nogroup --clear-groups test -x "${1%/*}"
+    [ "$uid" != 0 ] || setpriv --reuid nobody --regid nogroup --clear-groups test -x "${1%/*}"
 }
 
 case $1 in start | standby | folder) folder "$2" ;; esac
@@ -45,7 +46,7 @@ bin=${PGBIN:-$(ls -d /usr/lib/postgresql/*/bin 2>/dev/null | sort -V | tail -n 1
 bin=${bin%/initdb}
 
 as_pg() {
-    if [ "$(id -u)" = 0 ]; then
+    if [ "$uid" = 0 ]; then
         setpriv --reuid postgres --regid postgres --clear-groups "$@"
     else
         "$@"
@@ -60,12 +61,16 @@ ctl() {
 }
 
 make_empty() {
+    place=${CLUSTER_DATA:-$data}
+    rm -rf "$place"
+    mkdir -p "${place%/*}"
+    [ -z "${CLUSTER_DATA:-}" ] || ln -s "$CLUSTER_DATA" "$data"
     if [ -n "${EMPTY_CLUSTER:-}" ]; then
-        rm -rf "${CLUSTER_DATA:-$data}"
-        cp -a "$EMPTY_CLUSTER/data" "${CLUSTER_DATA:-$data}"
-        [ -z "${CLUSTER_DATA:-}" ] || ln -s "$CLUSTER_DATA" "$data"
+        cp -a "$EMPTY_CLUSTER/data" "$place"
         return
     fi
+    mkdir "$place"
+    [ "$uid" != 0 ] || chown postgres "$place"
     as_pg "$bin/initdb" -D "$data" -U postgres -A trust -E UTF8 --locale=C.UTF-8 --no-sync \
         >"$dir/initdb.log" 2>&1 || {
         cat "$dir/initdb.log" >&2
@@ -75,7 +80,7 @@ make_empty() {
 
 create() {
     mkdir -p "$sock"
-    [ "$(id -u)" != 0 ] || chown postgres "$dir" "$sock"
+    [ "$uid" != 0 ] || chown postgres "$dir" "$sock"
     ! grep -qs '^unix_socket_directories' "$data/postgresql.conf" || return 0 # written last
     rm -rf "$data"
     make_empty
@@ -95,7 +100,7 @@ CONF
 # A copy of the running cluster in $1, which then follows it.
 follow() {
     mkdir -p "$sock"
-    [ "$(id -u)" != 0 ] || chown postgres "$dir" "$sock"
+    [ "$uid" != 0 ] || chown postgres "$dir" "$sock"
     as_pg "$bin/pg_basebackup" -h "$1/sock" -U postgres -D "$data" -R -X stream -c fast --no-sync
     echo "unix_socket_directories = '$sock'" >>"$data/postgresql.conf"
 }
@@ -110,7 +115,7 @@ case $1 in
 folder) echo "$dir" ;;
 empty)
     mkdir -p "$dir"
-    [ "$(id -u)" != 0 ] || chown postgres "$dir"
+    [ "$uid" != 0 ] || chown postgres "$dir"
     make_empty
     ;;
 start)
