@@ -1,23 +1,28 @@
 #!/usr/bin/env python3
-"""Takes out the code that keeps a guarantee, one piece after the other, in a copy of the sources, and
-expects the tests named beside it to fail. Those that pass all the same guard nothing: exit code 1.
+"""Mutation tests. Each mutant removes code that keeps a guarantee, in a copy of the sources, and the tests named
+beside it must then fail. If one of them still passes, the mutant survives and the exit status is 1.
 
     mutants.py BUILD [WORD...]  starts from the objects in BUILD. A number selects a group; any other word
                                 selects the mutants that have it in their group, description, files or tests
     mutants.py --check          only whether each mutant still applies, compiles and names existing tests
 
 A test is a pytest node id below tests/integration, or Criterion's SUITE/NAME.
+JOBS is the number of mutants judged in parallel. Each job has its own copy of the sources.
 """
+import concurrent.futures
 import glob
 import os
+import queue
 import re
 import runpy
 import shutil
 import subprocess
 import sys
+import tempfile
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 COPY = os.path.join(ROOT, "build-mutants")
+JOBS = int(os.environ.get("JOBS") or 6)
 
 GUARANTEES = {
     1: "Never lost",
@@ -51,29 +56,6 @@ class Broken(Exception):
     """A mutant cannot be judged: it does not apply or build, or its test does not run."""
 
 
-def run(*command, **more):
-    return subprocess.run(command, cwd=COPY, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **more)
-
-
-def build():
-    made = run("make", "-s", "WERROR=", "all", "build/tests")
-    if made.returncode != 0:
-        raise Broken("it does not build:\n" + made.stdout)
-
-
-def passes(test):
-    """Whether the test passes. One that is unknown or skipped neither passes nor fails."""
-    env = {**os.environ, "B": "build"}
-    if "::" in test:
-        node = "tests/integration/" + test
-    else:
-        node, env["UNIT"] = "tests/unit", test
-    result = run("pytest-3", "-q", "--color=no", node, env=env)
-    if result.returncode not in (0, 1) or not re.search(r"^\d+ (passed|failed|error)", result.stdout, re.M):
-        raise Broken("%s did not run:\n%s" % (test, result.stdout))
-    return result.returncode == 0
-
-
 def edit(edits, folder=COPY):
     """The files that the edits concern, as they are and with the edits."""
     before, after = {}, {}
@@ -87,9 +69,9 @@ def edit(edits, folder=COPY):
     return before, after
 
 
-def write(files):
+def write(files, folder=None):
     for name, text in files.items():
-        with open(os.path.join(COPY, name), "w") as f:
+        with open(os.path.join(folder or COPY, name), "w") as f:
             f.write(text)
 
 
@@ -104,18 +86,20 @@ def known_tests():
     return names
 
 
+def compiles(name, text, flags):
+    compiler = ["gcc", "-std=c11", "-D_DEFAULT_SOURCE", "-fsyntax-only", "-Werror=implicit-function-declaration", "-Iinclude", "-Isrc",
+                "-iquote", os.path.dirname(name), *flags, "-x", "c", "-"]
+    return subprocess.run(compiler, cwd=ROOT, input=text, text=True).returncode == 0
+
+
 def check():
     unknown = {test for _, _, _, tests in select(()) for test in tests} - known_tests()
     if unknown:
         sys.exit("tests/tools/mutants.py: no such test: " + ", ".join(sorted(unknown)))
     flags = subprocess.check_output(["pkg-config", "--cflags", "libpq", "json-c"], text=True).split()
-    for mutants in MUTANTS.values():
-        for what, edits, _ in mutants:
-            for name, text in edit(edits, ROOT)[1].items():
-                compiler = ["gcc", "-std=c11", "-D_DEFAULT_SOURCE", "-fsyntax-only", "-Werror=implicit-function-declaration", "-Iinclude", "-Isrc",
-                            "-iquote", os.path.dirname(name), *flags, "-x", "c", "-"]
-                if name.endswith(".c") and subprocess.run(compiler, cwd=ROOT, input=text, text=True).returncode != 0:
-                    sys.exit("tests/tools/mutants.py: this mutant does not compile: " + what)
+    for _, what, edits, _ in select(()):
+        if not all(compiles(name, text, flags) for name, text in edit(edits, ROOT)[1].items() if name.endswith(".c")):
+            sys.exit("tests/tools/mutants.py: this mutant does not compile: " + what)
 
 
 def select(words):
@@ -126,33 +110,92 @@ def select(words):
                 yield group, what, edits, tests
 
 
-def copy_tree(binaries):
-    shutil.rmtree(COPY, ignore_errors=True)
-    for name in ("src", "include", "db", "tests", "httpd-conf"):
-        shutil.copytree(os.path.join(ROOT, name), os.path.join(COPY, name), ignore=shutil.ignore_patterns("__pycache__"))
-    for name in ("Makefile", ".pytest.ini"):
-        shutil.copy2(os.path.join(ROOT, name), COPY)
-    shutil.copytree(os.path.join(ROOT, binaries), os.path.join(COPY, "build"))
+class Tree:
+    """A copy of the sources and objects, in which one job judges one mutant at a time."""
+
+    def __init__(self, job, binaries, initdb_cache):
+        self.path = os.path.join(COPY, str(job))
+        for name in ("src", "include", "db", "tests", "httpd-conf"):
+            shutil.copytree(os.path.join(ROOT, name), os.path.join(self.path, name), ignore=shutil.ignore_patterns("__pycache__"))
+        for name in ("Makefile", ".pytest.ini"):
+            shutil.copy2(os.path.join(ROOT, name), self.path)
+        shutil.copytree(os.path.join(ROOT, binaries), os.path.join(self.path, "build"))
+        releases = os.path.join(ROOT, "build-release")  # built once, for the upgrade tests
+        os.makedirs(releases, exist_ok=True)
+        os.symlink(releases, os.path.join(self.path, "build-release"))
+        # With xdist's variables, hook.free_port gives each job its own ports.
+        self.env = {**os.environ, "B": "build", "MAKEFLAGS": "", "TEST_INITDB_CACHE": initdb_cache, "PYTHONDONTWRITEBYTECODE": "",
+                    "PYTEST_XDIST_WORKER": "gw%d" % job, "PYTEST_XDIST_WORKER_COUNT": str(JOBS)}
+
+    def run(self, *command, **env):
+        return subprocess.run(command, cwd=self.path, env={**self.env, **env}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              text=True, errors="replace")
+
+    def build(self, tests):
+        made = self.run("make", "-s", "WERROR=", "OPT=-O2", "all", *(["build/tests"] if any(map(is_unit, tests)) else []))
+        if made.returncode != 0:
+            raise Broken("it does not build:\n" + made.stdout)
+
+    def passes(self, test):
+        """Whether the test passes. One that is unknown or skipped neither passes nor fails."""
+        node, env = ("tests/unit", {"UNIT": test}) if is_unit(test) else ("tests/integration/" + test, {})
+        result = self.run("pytest-3", "-q", "--color=no", "--tb=line", node, **env)
+        if result.returncode not in (0, 1) or not re.search(r"^\d+ (passed|failed|error)", result.stdout, re.M):
+            raise Broken("%s did not run:\n%s" % (test, result.stdout))
+        return result.returncode == 0
+
+    def passing(self, tests):
+        """The integration tests among these that pass, found in a single run of pytest."""
+        nodes = ["tests/integration/" + test for test in sorted(tests & known_tests()) if not is_unit(test)]
+        result = self.run("pytest-3", "-q", "--color=no", "-rp", "-n", str(JOBS), *nodes).stdout if nodes else ""
+        return set(re.findall(r"^PASSED tests/integration/(.*)$", result, re.M))
+
+    def judge(self, edits, tests, verified):
+        """The verdict and its detail. verified collects the tests that pass on the unchanged code."""
+        before = {}
+        try:
+            for test in sorted(set(tests) - verified):
+                self.build([test])
+                if not self.passes(test):
+                    raise Broken("%s fails without the mutant" % test)
+                verified.add(test)
+            before, after = edit(edits, self.path)
+            write(after, self.path)
+            self.build(tests)
+            passing = [test for test in tests if self.passes(test)]
+            return "SURVIVED" if passing else "killed", " ".join(passing or tests)
+        except Broken as error:
+            return "ERROR", error
+        finally:
+            write(before, self.path)
 
 
-def judge(edits, tests, verified):
-    """The verdict and its detail. verified collects the tests that pass on the unchanged code."""
-    before = {}
-    try:
-        for test in sorted(set(tests) - verified):
-            build()
-            if not passes(test):
-                raise Broken("%s fails without the mutant" % test)
-            verified.add(test)
-        before, after = edit(edits)
-        write(after)
-        build()
-        passing = [test for test in tests if passes(test)]
-        return "SURVIVED" if passing else "killed", " ".join(passing or tests)
-    except Broken as error:
-        return "ERROR", error
-    finally:
-        write(before)
+def is_unit(test):
+    return "::" not in test
+
+
+def judge_all(mutants, trees):
+    """Prints each verdict when it is reached, and returns all of them."""
+    verified = set()
+    if len(mutants) > len(trees):  # starting pytest and a cluster takes longer than most tests
+        trees[0].build(())
+        verified = trees[0].passing({test for _, _, _, tests in mutants for test in tests})
+    idle = queue.SimpleQueue()
+    for tree in trees:
+        idle.put(tree)
+
+    def judge(mutant):
+        group, what, edits, tests = mutant
+        tree = idle.get()
+        try:
+            verdict, detail = tree.judge(edits, tests, verified)
+        finally:
+            idle.put(tree)
+        print("%-8s %s: %s: %s\n" % (verdict, group, what, detail), end="", flush=True)
+        return verdict
+
+    with concurrent.futures.ThreadPoolExecutor(len(trees)) as pool:
+        return list(pool.map(judge, mutants))
 
 
 def main(binaries, *words):
@@ -161,13 +204,12 @@ def main(binaries, *words):
     for word in words:
         if not any(select([word])):
             sys.exit("tests/tools/mutants.py: no mutant matches " + word)
-    verdicts, verified = [], set()
+    mutants = list(select(words))
+    shutil.rmtree(COPY, ignore_errors=True)
     try:
-        copy_tree(binaries)
-        for group, what, edits, tests in select(words):
-            verdict, detail = judge(edits, tests, verified)
-            verdicts.append(verdict)
-            print("%-8s %s: %s: %s" % (verdict, group, what, detail), flush=True)
+        with tempfile.TemporaryDirectory(prefix="hookonce-mutants.") as initdb_cache:
+            os.chmod(initdb_cache, 0o755)
+            verdicts = judge_all(mutants, [Tree(job, binaries, initdb_cache) for job in range(min(JOBS, len(mutants)))])
     finally:
         shutil.rmtree(COPY, ignore_errors=True)
     print("%d killed, %d survived, %d errors" % tuple(map(verdicts.count, ("killed", "SURVIVED", "ERROR"))))
