@@ -81,6 +81,8 @@ TEST_OBJ = $(patsubst tests/%.c,$(B)/%.o,$(wildcard tests/unit/*.c tests/unit/*/
 .PHONY: all run test test-slow test-all test-boot slow-deps test-programs hosting dist faults unit soak fuzz coverage matrix debian mutants bench lint check-format check-headers check-layers check-man check-scripts check-types check-php check-javascript check-tidy check-paths check-words asan \
 	install uninstall deb clean deps test-deps lint-deps help
 .DELETE_ON_ERROR:
+# No built-in rule is used, and searching them for every file takes most of an up-to-date build's time.
+MAKEFLAGS += --no-builtin-rules
 
 all: $(B)/hookonce.fcgi $(B)/hookonce $(B)/hookonce-page.cgi ## build the programs
 
@@ -140,6 +142,10 @@ roles: $(B)/roles.sql ## regenerate db/roles.sql from src/admin/privilege_table.
 check-roles: $(B)/roles.sql
 	diff -u db/roles.sql $<
 
+.PHONY: schema
+schema: all ## regenerate db/schema.sql from a migrated database
+	@B=$(B) python3 tests/tools/schema_sql.py
+
 .PHONY: docs
 docs: all ## regenerate the provider list and the SQL statement in src/doc
 	@B=$(B) RECORD=1 pytest-3 -q tests/integration/docs/test_guides.py -k test_generated
@@ -168,7 +174,7 @@ run-cluster: deps ## run a Patroni cluster on loopback, kill its leader under lo
 
 # SUITES narrows a run to these files or directories, TESTS=quick|slow narrows make asan. Tests mostly wait,
 # so there are more JOBS than cores.
-JOBS ?= 5
+JOBS ?= 8
 PYTEST = pytest-3 -n $(JOBS)
 SELECT_quick = -m 'not slow'
 SELECT_slow = -m slow
