@@ -106,7 +106,8 @@ struct health {
 
 /* Sets the default thresholds. health_release must follow. */
 void health_init(struct health *health);
-/* Loads the figures and the findings. A failure is also recorded, as by health_fail. conf may be
+/* Loads the figures and the findings. A failure is also recorded, as by health_fail; after
+ * ST_DB_SCHEMA_OLD the schema versions are valid too. Leaves the schema gate on (db.h). conf may be
  * NULL; load it with CONF_NO_SECRETS, so that every caller gets the same verdict. */
 enum status health_load(struct health *health, struct db *db, const struct conf *conf);
 /* In place of health_load: records why the configuration (ST_CONF) or the database is unusable,

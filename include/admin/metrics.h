@@ -8,11 +8,12 @@
 #define METRICS_TYPE "text/plain; version=0.0.4; charset=utf-8" /* Content-Type of the response */
 
 /* Appends all metrics. After a failure of health, db is unused and may be NULL: only the verdict,
- * the findings and the local spool are known. */
+ * the findings, the local spool and the version of a schema that is too old are known. */
 enum status metrics_add(struct db *db, const struct health *health, struct buf *out) MUST_CHECK;
 /* Appends name="value", escaped, after a brace or a comma. */
 void metrics_add_label(struct buf *out, bool first, const char *name, const char *value);
-/* Tells whether a scrape counts as successful: the database or the spool was measured. */
+/* Tells whether a scrape counts as successful: the database, its schema version or the spool was
+ * measured. */
 bool metrics_have_figures(const struct health *health);
 
 #endif

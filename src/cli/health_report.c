@@ -28,7 +28,6 @@ static void load_from_database(struct command *c, struct health *health, int sec
         health_fail(health, c->conf, cmd_fail(ST_NOMEM, "out of memory"), "");
         return;
     }
-    db_require_schema(c->db, false);
     db_until(c->db, clock_ms() + (int64_t)seconds * 1000);
     status = db_ready(c->db);
     if (status == ST_OK && c->site != NULL)

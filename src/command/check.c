@@ -13,14 +13,15 @@ static const struct plugin_state {
     [SEVERITY_CRITICAL] = {"CRITICAL", ST_CHECK_CRITICAL},
 };
 
-/* A plugin that cannot measure reports UNKNOWN, unless something else is known to be critical. */
+/* A plugin that cannot measure reports UNKNOWN, unless something else is known to be critical. A
+ * schema that is too old is such knowledge: no delivery can be stored. */
 static struct plugin_state state_of(const struct health *h)
 {
     int critical = 0;
 
     for (int i = 0; i < h->findings.count; i++)
         critical += h->findings.of[i].severity == SEVERITY_CRITICAL;
-    if (h->failure != ST_OK && critical <= 1)
+    if (h->failure != ST_OK && h->failure != ST_DB_SCHEMA_OLD && critical <= 1)
         return (struct plugin_state){"UNKNOWN", ST_CHECK_UNKNOWN};
     return states[h->findings.verdict];
 }

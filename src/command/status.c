@@ -145,13 +145,17 @@ static void print_response_times(const struct health *health)
     }
 }
 
-static void print_programs(const struct health *health)
+static void print_outdated_schema(const struct health *health)
 {
-    char age[TEXT_AGE_MAX];
-
     if (health->tables > 0 && health->tables < health->needed)
         printf("schema      %8" PRId64 "   %" PRId64 " is required: run hookonce migrate\n",
                health->tables, health->needed);
+}
+
+static void print_responders(const struct health *health)
+{
+    char age[TEXT_AGE_MAX];
+
     if (health->responders < 0)
         return;
     printf("responders  %8" PRId64, health->responders);
@@ -186,7 +190,8 @@ static void print_figures(const struct health *health, const struct db_rows *typ
     printf("resting     %8" PRId64 "   dead-lettered: hookonce list --state resting\n", s->dead);
     printf("reviews     %8" PRId64 "   open: hookonce review\n", s->reviews);
     print_spools(&health->spools);
-    print_programs(health);
+    print_outdated_schema(health);
+    print_responders(health);
     printf("workers     %8" PRId64 "   ", s->workers);
     if (s->workers == 0)
         puts("none running");
@@ -272,6 +277,7 @@ static enum status print_table(struct db *db, const struct health *health)
         health_report_findings(health, NULL);
     } else {
         print_spools(&health->spools);
+        print_outdated_schema(health);
     }
     db_rows_free(types);
     return status;

@@ -148,16 +148,25 @@ static enum status run_steps(struct health *h, struct db *db)
     return h->findings.starved ? ST_NOMEM : status;
 }
 
+/* Bypasses the schema gate, because the version must be reported even if it is too old. */
+static void load_version(struct health *h, struct db *db)
+{
+    db_require_schema(db, false);
+    h->tables = schema_version(db);
+    db_require_schema(db, true);
+}
+
 enum status health_load(struct health *health, struct db *db, const struct conf *conf)
 {
     enum status status;
 
     health->conf = conf;
-    response_counts_flush(conf, db);
-    health->tables = schema_version(db);
+    load_version(health, db);
     status = spool_health_load(db, conf, &health->spools);
-    if (status == ST_OK)
+    if (status == ST_OK) {
+        response_counts_flush(conf, db);
         status = run_steps(health, db);
+    }
     if (status == ST_OK)
         status = schema_unexpected_roles(db, &health->open);
     if (status != ST_OK)

@@ -56,12 +56,31 @@ static void add_critical(struct health *h, enum finding_code code, const char *s
     findings_add(&h->findings, &f, "%s", detail);
 }
 
+static void add_outdated_schema(struct health *h, enum severity severity)
+{
+    const struct finding f = {
+        .code = FINDING_SCHEMA_OUTDATED, .severity = severity, .subject = "database"};
+    const char *advice = ADVICE(": run hookonce migrate", "");
+
+    if (h->tables > 0)
+        findings_add(&h->findings, &f,
+                     "the schema version is %" PRId64 ", %" PRId64 " is required%s", h->tables,
+                     h->needed, advice);
+    else /* the role may not read the version */
+        findings_add(&h->findings, &f, "schema version %" PRId64 " is required%s", h->needed,
+                     advice);
+}
+
 void evaluate_failure(struct health *h, const char *error)
 {
     struct finding f = {.severity = SEVERITY_CRITICAL, .subject = "database"};
 
     if (h->failure == ST_CONF) {
         add_critical(h, FINDING_CONFIG_UNUSABLE, "configuration", error);
+        return;
+    }
+    if (h->failure == ST_DB_SCHEMA_OLD) { /* no delivery can be stored */
+        add_outdated_schema(h, SEVERITY_CRITICAL);
         return;
     }
     f.code = h->failure == ST_DB_SCHEMA ? FINDING_SCHEMA_UNUSABLE : FINDING_DATABASE_UNAVAILABLE;
@@ -200,8 +219,6 @@ static void classify_handlers(struct health *h, struct finding *f, const struct 
 
 enum status evaluate_installation(struct health *h, struct db *db)
 {
-    const struct finding outdated = {
-        .code = FINDING_SCHEMA_OUTDATED, .subject = "database", .severity = SEVERITY_WARNING};
     const struct finding down = {.code = FINDING_RESPONDER_DOWN,
                                  .subject = "inbox",
                                  .severity = SEVERITY_CRITICAL,
@@ -210,9 +227,7 @@ enum status evaluate_installation(struct health *h, struct db *db)
 
     evaluate_host(h);
     if (h->tables > 0 && h->tables < h->needed)
-        findings_add(&h->findings, &outdated,
-                     "the schema version is %" PRId64 ", %" PRId64 " is required%s", h->tables,
-                     h->needed, ADVICE(": run hookonce migrate", ""));
+        add_outdated_schema(h, SEVERITY_WARNING);
     if (h->gone_seconds >= RESTART_SECONDS)
         findings_add(&h->findings, &down, "no responder has run for %s",
                      text_age(h->gone_seconds, age));

@@ -65,6 +65,10 @@ static void add_figures(struct jsonbuild root, const struct health *h)
     jsonbuild_number(root, "other_versions", q->other_versions);
     jsonbuild_number(root, "dispatchers", q->dispatchers);
     jsonbuild_number(root, "responders", h->responders);
+}
+
+static void add_versions(struct jsonbuild root, const struct health *h)
+{
     jsonbuild_number(root, "tables", h->tables);
     jsonbuild_number(root, "tables_needed", h->needed);
 }
@@ -153,8 +157,11 @@ void health_json(const struct health *health, struct buf *out)
 
     if (health->failure != ST_OK) {
         jsonbuild_text(root, "error", status_word(health->failure));
+        if (health->failure == ST_DB_SCHEMA_OLD)
+            add_versions(root, health);
     } else {
         add_figures(root, health);
+        add_versions(root, health);
         add_sinks(add_array(root, "sinks"), health);
         add_endpoints(add_array(root, "endpoints"), health->endpoints);
         add_response_times(add_array(root, "response_times"), health);

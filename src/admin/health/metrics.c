@@ -91,7 +91,7 @@ static void add_number(struct buf *out, const char *name, const char *help, int6
     buf_format(out, "%s %" PRId64 "\n", name, value);
 }
 
-static void add_numbers(struct buf *out, const struct queue_stats *s, const struct health *health)
+static void add_queues(struct buf *out, const struct queue_stats *s)
 {
     add_number(out, "hookonce_due_seconds", "How long the oldest unclaimed receipt has been due.",
                s->due_seconds);
@@ -99,6 +99,10 @@ static void add_numbers(struct buf *out, const struct queue_stats *s, const stru
     add_number(out, "hookonce_messages_ignored", "Messages that match no sink.", s->outbox_ignored);
     add_number(out, "hookonce_unsent_seconds", "Age of the oldest unsent message.",
                s->unsent_seconds);
+}
+
+static void add_versions(struct buf *out, const struct health *health)
+{
     if (health->tables > 0)
         add_number(out, "hookonce_tables_version", "Schema version of the database.",
                    health->tables);
@@ -301,7 +305,8 @@ static enum status add_figures(struct db *db, const struct health *health, struc
     if (status == ST_OK)
         status = add_histograms(db, health->conf, out);
     add_timeouts(out, health->conf);
-    add_numbers(out, &health->queues, health);
+    add_queues(out, &health->queues);
+    add_versions(out, health);
     add_programs(out, &health->queues, health);
     add_endpoints(out, health, "hookonce_last_event_timestamp_seconds",
                   "Time of an endpoint's latest event.", HEALTH_LAST_AT);
@@ -316,6 +321,8 @@ enum status metrics_add(struct db *db, const struct health *health, struct buf *
 {
     enum status status = health->failure == ST_OK ? add_figures(db, health, out) : ST_OK;
 
+    if (health->failure == ST_DB_SCHEMA_OLD)
+        add_versions(out, health);
     add_spools(out, &health->spools, health->failure == ST_OK);
     add_verdict(out, &health->findings);
     return status == ST_OK ? buf_status(out, ST_NOMEM) : status;
@@ -323,5 +330,6 @@ enum status metrics_add(struct db *db, const struct health *health, struct buf *
 
 bool metrics_have_figures(const struct health *health)
 {
-    return health->failure == ST_OK || health->spools.local.name != NULL;
+    return health->failure == ST_OK || health->failure == ST_DB_SCHEMA_OLD ||
+           health->spools.local.name != NULL;
 }

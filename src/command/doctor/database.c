@@ -118,17 +118,20 @@ static void report_no_tables(struct doctor *d, struct db *db)
     db_rows_free(rows);
 }
 
-/* Returns whether the inbox exists and can be read. */
+/* Returns whether the inbox exists and can be used. */
 static bool check_tables(struct doctor *d, struct db *db, const char *schema)
 {
-    int version = (int)d->health.tables;
-    bool exists = diagnose_has_inbox(db);
-
-    if (!exists)
+    if (d->health.failure == ST_DB_SCHEMA_OLD)
+        return false; /* a finding names the version */
+    db_require_schema(db, false);
+    if (!diagnose_has_inbox(db)) {
         report_no_tables(d, db);
-    else if (version > 0)
-        doctor_report(d, DOCTOR_OK, "tables", "schema version %d", version);
-    return exists && check_privileges(d, db, schema);
+        return false;
+    }
+    if (d->health.tables > 0)
+        doctor_report(d, DOCTOR_OK, "tables", "schema version %" PRId64, d->health.tables);
+    db_require_schema(db, true);
+    return check_privileges(d, db, schema);
 }
 
 struct db *doctor_db(struct doctor *d, const struct conf *conf)
@@ -137,7 +140,7 @@ struct db *doctor_db(struct doctor *d, const struct conf *conf)
     enum status status = ST_NOMEM;
 
     if (db != NULL) {
-        db_require_schema(db, false);
+        db_require_schema(db, false); /* the server is checked even without usable tables */
         db_until(db, clock_ms() + TIMEOUT_SECONDS * 1000);
         status = db_ready(db);
     }

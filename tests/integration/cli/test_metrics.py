@@ -86,15 +86,17 @@ class Metrics(HandsCase):
         self.assertEqual(self.db.one("SELECT sum(deliveries) FROM hookonce_deliveries"), "29")
 
     def test_monitor(self):
-        """The role of a monitoring user is enough, and on tables of before there is less to tell."""
+        """The monitoring role gets every metric. If it lacks a privilege, it is told to run roles.sql."""
         role = self.db.name + "_monitor"
         self.db.sql("CREATE ROLE %s LOGIN" % role)
         self.addCleanup(self.db.sql, "DROP OWNED BY %s; DROP ROLE %s" % (role, role))
         url = self.db.url.replace("user=postgres", "user=" + role)
         subprocess.run(["psql", "-q", "-X", "-v", "ON_ERROR_STOP=1", "-v", "monitor=" + role, "-d", self.db.url, "-f", hook.ROOT + "/db/roles.sql"], check=True)
         self.assertEqual(self.metrics().keys(), self.metrics(url=url).keys())
-        self.db.sql("DROP TABLE webhook_answers, webhook_responders CASCADE")
-        self.assertFalse([name for name in self.metrics(url=url) if "answers" in name])
+        self.db.sql("REVOKE SELECT ON webhook_answers FROM " + role)
+        code, out, err = self.run_("status", "--prometheus", url=url)
+        self.assertEqual((code, read(out)["hookonce_status"]), (4, 2))
+        self.assertIn("db/roles.sql", err)
 
 
 class Dashboard(HandsCase):

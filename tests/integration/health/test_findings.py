@@ -114,7 +114,14 @@ def schema_outdated(t):
         with open(path) as f:
             old.sql(f.read())
     t.configure(database=old.url)
-    yield "warning"
+    for command in ["status"], ["status", "--check"], ["causes"], ["doctor"]:
+        run = t.run_(*command)
+        t.assertNotEqual(run.returncode, 0)
+        t.assertRegex(run.stdout, r" 12,? +\d+ is required: run hookonce migrate")
+        t.assertNotRegex(run.stdout + run.stderr, "does not exist|cannot be checked|22P02")
+    t.assertEqual(json.loads(t.run_("status", "--json").stdout)["tables"], 12)
+    t.assertIn("\nhookonce_tables_version 12\n", t.ok("status", "--prometheus"))
+    yield "critical"
     yield
 
 
