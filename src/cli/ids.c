@@ -9,7 +9,7 @@
 #include <json-c/json_tokener.h>
 #include <string.h>
 
-/* The buffers hold one value a line. */
+/* The ids extracted from JSON, a table or plain lines. Each buffer holds one value a line. */
 struct id_list {
     const char *const *titles; /* of the id's column or member, best first; ends with NULL */
     struct buf ids;

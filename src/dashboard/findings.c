@@ -93,7 +93,7 @@ struct remedy_button {
     const char *endpoint, *cause, *since, *sink;
     bool primary;
     int64_t count; /* of the rows shown, for the label */
-    /* SELECTION_FINGERPRINT of those rows (admin/selection.h), from the query that counted them. If
+    /* The fingerprint of those rows (admin/selection.h), from the query that counted them. If
      * it is NULL or outdated, the button leads to a confirmation page. */
     const char *fingerprint;
 };

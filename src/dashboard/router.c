@@ -111,6 +111,14 @@ static void open_database(struct visit *v)
     p->db = NULL;
 }
 
+/* Bypasses the schema gate, because a standby must not offer the Migrate button either. */
+static void detect_standby(struct page *p)
+{
+    db_require_schema(p->db, false);
+    (void)!diagnose_standby(p->db, &p->standby);
+    db_require_schema(p->db, true);
+}
+
 /* Replaces a partly rendered page with an error page. */
 static void show_failure(struct page *p, enum status status)
 {
@@ -240,7 +248,7 @@ static void visit(struct visit *v, const char *method)
     p->name = v->name;
     open_database(v);
     if (p->db != NULL)
-        (void)!diagnose_standby(p->db, &p->standby);
+        detect_standby(p);
     p->changes = !p->standby && guard_may_change(p->conf, p->who);
     v->new_token = guard_token(p->request, v->token);
     p->token = v->token;
