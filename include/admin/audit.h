@@ -1,5 +1,4 @@
-/* audit.h: the audit log. A change and its entry are committed in one transaction. Before schema
- * version 11 there is no log, and only the change is committed. */
+/* audit.h: the audit log. A change and its entry are committed in one transaction. */
 #ifndef HOOKONCE_ADMIN_AUDIT_H
 #define HOOKONCE_ADMIN_AUDIT_H
 
@@ -28,7 +27,7 @@ enum status audit_begin(struct db *db, const struct actor *actor, const char *ve
  * back. */
 enum status audit_end(struct db *db, struct actor *actor, enum status status,
                       const int64_t *changed) MUST_CHECK;
-/* Logs a number of rows that other transactions have changed, 0 too. */
+/* Logs a change that other transactions have made, even if it changed no rows. */
 enum status audit_record(struct db *db, struct actor *actor, int64_t changed) MUST_CHECK;
 
 struct audit_filter {

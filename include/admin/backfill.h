@@ -1,4 +1,4 @@
-/* backfill.h: creates the forwards that stored events lack. Needs schema version 19. */
+/* backfill.h: creates the forwards that stored events lack. */
 #ifndef HOOKONCE_ADMIN_BACKFILL_H
 #define HOOKONCE_ADMIN_BACKFILL_H
 
@@ -6,14 +6,14 @@
 #include "conf/conf.h"
 
 struct backfill {
-    const struct conf_sink *sink; /* that a usable endpoint forwards to */
+    const struct conf_sink *sink; /* a valid endpoint must forward to it */
     const char *period;           /* of received_at, as a tstzrange */
     const char *keys;             /* only these events (selection.h); NULL: all */
 
     /* Results of backfill_select, in events. */
     int64_t missing, existing, purged;
-    int64_t superseded; /* with latest = on */
-    int64_t created;    /* so far */
+    int64_t superseded; /* by a newer event, if the sink has latest = on */
+    int64_t created;    /* by backfill_apply, also after a failure */
 
     /* Private. */
     struct buf rules;

@@ -1,5 +1,5 @@
-/* bindings.h: which handler gets which events, in C or bound in SQL: for hookonce handlers and
- * hookonce doctor. Sessions as in db.h. */
+/* bindings.h: lists which handler, in C or bound in SQL, gets which events. hookonce handlers and
+ * hookonce doctor show this list. */
 #ifndef HOOKONCE_BINDINGS_H
 #define HOOKONCE_BINDINGS_H
 
@@ -23,7 +23,7 @@ enum {
  * bindings, without their endpoints. The caller frees the rows. */
 enum status bindings_list(struct db *db, const struct conf *conf, const char *endpoint,
                           struct db_rows **rows) MUST_CHECK;
-/* Returns the fault of a binding and the consequence; NULL: no fault. */
+/* Returns what is wrong with a binding, as a message; NULL if nothing is. */
 const char *bindings_trouble(const struct db_rows *rows, int row);
 
 #endif

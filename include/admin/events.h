@@ -7,6 +7,9 @@
 #include "admin/view.h"
 #include "conf/conf.h"
 
+#define CAUSE_HELP     "only this cause (see hookonce causes) or error text"
+#define RECEIPT_STATES "waiting, working, failing, resting, processed, ignored, paused"
+
 #define EVENTS_SECOND   INT64_C(1000000) /* times here are microseconds since 1970 */
 #define EVENTS_TIME_MAX 64
 
@@ -21,12 +24,20 @@ struct events_filter {
     const char *until_id; /* a cursor: also the events at until whose id is smaller */
 };
 
+struct events_params {
+    struct db_params params;
+    char period[2 * EVENTS_TIME_MAX + 4];
+};
+
+/* Binds $1 to $7 of the filters in sql_parts.sql, in a zeroed struct. */
+void events_bind(struct events_params *bound, const struct events_filter *filter);
+
 /* Reads a time in any format that PostgreSQL accepts; ST_DB_SQL for any other text. */
 enum status events_parse_time(struct db *db, const char *text, int64_t *time) MUST_CHECK;
 /* Writes a time in UTC, or "" for 0. Returns out. */
 const char *events_format_time(int64_t time, char out[EVENTS_TIME_MAX]);
 
-/* The rows of hookonce list, and those of the dashboard, which suit a cursor. */
+/* The rows of hookonce list, and those of the dashboard, which pages with a cursor. */
 extern const struct view events_view, events_cursor_view;
 extern const struct view_column events_columns[]; /* of events_cursor_view */
 
@@ -34,7 +45,7 @@ struct events_scan {
     const struct view *view;
     int limit, offset;
     int budget_ms;                                 /* after which the scan stops; 0: never */
-    void (*progress)(void *self, int64_t seconds); /* how far back it is; may be NULL */
+    void (*progress)(void *self, int64_t seconds); /* seconds scanned so far; may be NULL */
     void *self;
     int64_t reached; /* result: older events were not examined; 0: all were */
 };
@@ -60,14 +71,14 @@ struct events_change {
     enum events_action action;
     struct events_filter filter;
     bool handler_only; /* leaves forwards alone */
-                       /* Results of events_select. events_release must follow. */
+
+    /* Results of events_select. events_release must follow. */
     struct selection selection;
-    int64_t excluded;   /* ignored events that the livemode and account filters keep out */
-    bool with_failures; /* failed deliveries (failures.h) were searched too */
-    int64_t receipts;   /* selected events whose receipt changes, not only their forwards */
+    int64_t excluded; /* ignored events that the livemode and account filters keep out */
+    int64_t receipts; /* selected events whose receipt changes, not only their forwards */
     struct {
         int64_t count;
-        int64_t replays; /* delivered ones, which lose the mark of hookonce_once */
+        int64_t replays; /* delivered forwards; a replay removes their hookonce_once mark */
         /* Private. */
         const struct conf *conf;
         struct db_rows *rows, *filtered;
@@ -75,7 +86,7 @@ struct events_change {
 };
 
 /* Selects the events that the action applies to. Ignored events must pass their endpoint's filters
- * in conf; where conf is NULL or lacks the endpoint, the verdict at delivery stands. */
+ * in conf; where conf is NULL or lacks the endpoint, the decision made at delivery stands. */
 enum status events_select(struct db *db, const struct conf *conf,
                           struct events_change *change) MUST_CHECK;
 /* Changes those of the selected events that still qualify, and resolves their reviews. */
@@ -86,7 +97,7 @@ enum status events_write(struct db *db, const struct events_change *change, cons
                          int64_t *changed) MUST_CHECK;
 void events_release(struct events_change *change);
 
-/* Return true if it is known that none is running. */
+/* Return true if the heartbeats show that none is running. */
 bool events_lack_worker(struct db *db) MUST_CHECK;
 bool events_lack_dispatcher(struct db *db) MUST_CHECK;
 

@@ -25,6 +25,10 @@ enum export_column {
     EXPORT_COLUMNS
 };
 
+extern const struct view_column export_columns[EXPORT_COLUMNS];
+/* Returns how many of these columns a row has. */
+int export_columns_count(bool payloads);
+
 struct export_query {
     struct events_filter filter;
     const char *word; /* only events that a search for it finds; may be NULL */
@@ -54,7 +58,7 @@ const struct export_format *export_find_format(const char *name);
 
 struct export_output {
     const struct export_format *format;
-    bool (*write)(void *self, const char *data, size_t len); /* all of it; len > 0 */
+    bool (*write)(void *self, const char *data, size_t len); /* writes all; len > 0 */
     bool (*cancelled)(void);
     void *self;
     int64_t count; /* result: the number of events */

@@ -21,7 +21,7 @@ struct message_filter {
     int64_t limit, offset; /* oldest first */
     const char *period;    /* a tstzrange that contains created_at */
     /* Only this sink's messages, each in its state for this sink; an action leaves the other sinks
-     * alone. Needs schema version 18. configured: its section, if there is one. */
+     * alone. configured: the sink's section in the configuration, or NULL. */
     const char *sink;
     const struct conf_sink *configured;
 };
@@ -37,7 +37,7 @@ extern const struct view messages_view;
 enum status messages_list(struct db *db, const struct message_filter *filter,
                           struct db_rows **rows) MUST_CHECK;
 
-/* Lists the state of some messages for each of their sinks. Needs schema version 18. */
+/* Lists the state of some messages for each of their sinks. */
 extern const struct view messages_deliveries_view;
 enum status messages_deliveries(struct db *db, const char *ids, struct db_rows **rows) MUST_CHECK;
 
@@ -48,6 +48,16 @@ enum status messages_select(struct db *db, enum message_action action,
 /* Counts the matching messages that a retry leaves out because they are redacted. */
 enum status messages_count_redacted(struct db *db, const struct message_filter *filter,
                                     int64_t *count) MUST_CHECK;
+
+/* What a retry of messages does to the finished forwards among them. */
+struct forwards_resend {
+    int64_t marked;   /* marked as applied by hookonce_once, so not sent again */
+    int64_t unmarked; /* delivered without such a mark, so sent again */
+};
+/* keys: those of a selection of messages. */
+enum status forwards_count_resend(struct db *db, const char *keys,
+                                  struct forwards_resend *counts) MUST_CHECK;
+
 /* Changes the selected messages that still match the filter, resolves their reviews, and unblocks
  * their aggregates. Sinks that are gone or throttled are tried again; paused ones stay paused. */
 enum status messages_change(struct db *db, enum message_action action,

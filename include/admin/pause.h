@@ -1,4 +1,4 @@
-/* pause.h: pauses and resumes endpoints. The database does the holding (db/021_pauses.sql). Both
+/* pause.h: pauses and resumes endpoints. A trigger holds their events (db/021_pauses.sql). Both
  * changes take several transactions; one that was interrupted is completed by calling it again. No
  * transaction may be open on entry. */
 #ifndef HOOKONCE_ADMIN_PAUSE_H
@@ -9,7 +9,7 @@
 /* Columns of pauses_list. since is in seconds since 1970, held counts events. */
 enum { PAUSED_ENDPOINT, PAUSED_SINCE, PAUSED_HELD, PAUSED_BY, PAUSED_NOTE, PAUSED_RESUMING };
 
-/* *rows is NULL before schema version 21, and without the privilege. The caller frees them. */
+/* Lists the paused endpoints. The caller frees the rows. */
 enum status pauses_list(struct db *db, struct db_rows **rows) MUST_CHECK;
 /* Returns the endpoint's row, or -1. rows may be NULL. */
 int pauses_find(const struct db_rows *rows, const char *endpoint);
@@ -27,7 +27,7 @@ struct resume_result {
     int64_t changed;         /* 0: it was not paused */
     int64_t applied, failed; /* held events; failed ones are retried or dead-lettered as usual */
     int64_t queued;          /* held events that were left to the workers */
-    bool finished;           /* false: a stop was asked for (stop.h), and the pause remains */
+    bool finished;           /* false: a stop was requested (stop.h), and the pause remains */
     bool paused_again;       /* by someone else, which stopped the resume */
 };
 

@@ -29,9 +29,9 @@ enum purge_count {
 };
 
 struct purge {
-    int64_t seconds[PURGE_AGES]; /* retention; PURGE_NEVER, except for payloads and keys */
-    int batch_blocks;            /* of the inbox, in one transaction */
-    bool logs_options;           /* log new options even if nothing changed */
+    int64_t seconds[PURGE_AGES]; /* retention; all but payloads and keys may be PURGE_NEVER */
+    int batch_blocks;            /* blocks of the inbox in each transaction */
+    bool logs_options;           /* log a run with new options even if it changed nothing */
     void (*progress)(const struct purge *purge, void *context); /* may be NULL */
     void *context;
     void (*index_progress)(int percent, int64_t elapsed_ms); /* as in search.h */

@@ -29,7 +29,7 @@ enum status reviews_groups(struct db *db, const struct review_filter *filter,
 enum review_result {
     REVIEW_RESOLVED,
     REVIEW_NOT_OPEN,
-    REVIEW_IS_PAUSE, /* stays open: earlier releases would take that as resuming the sink */
+    REVIEW_IS_PAUSE, /* a sink's pause: it stays open, because resolving it would resume the sink */
 };
 
 /* Resolves a review with the actor's note. */

@@ -9,7 +9,7 @@
 /* The unindexed receipts that a quick search reads. Times are as in events.h. */
 struct search_window {
     int64_t since, until;  /* 0: no limit */
-    int64_t indexed_until; /* with since: the receipts in between are left out. 0: no index */
+    int64_t indexed_until; /* receipts from here to since are left out; 0: there is no index */
 };
 
 /* Finds a window that ends at until and takes a fraction of a second to read. */
@@ -19,11 +19,8 @@ enum status search_window_find(struct db *db, int64_t until,
 struct search_filter {
     const char *word;
     int64_t limit, offset;
-    const struct search_window *window; /* NULL: reads all that the index lacks */
+    const struct search_window *window; /* NULL: reads all unindexed receipts */
 };
-
-/* The payload search, for use in other statements. */
-extern const char search_hits_sql[];
 
 /* Columns for search_receipts, with what each receipt has booked. */
 extern const struct view search_view;
@@ -44,7 +41,7 @@ enum status search_index_complete(struct db *db,
 enum status search_index_extend(struct db *db, int ms, int64_t *left) MUST_CHECK;
 /* Deletes the rows of earlier releases whose receipts were indexed again. */
 enum status search_index_prune(struct db *db) MUST_CHECK;
-/* Rebuilds the rows that have the word from what their receipts contain now. */
+/* Removes an erased word, by rebuilding the index rows that have it from their receipts. */
 enum status search_index_forget(struct db *db, const char *word) MUST_CHECK;
 
 #endif

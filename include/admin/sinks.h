@@ -7,7 +7,7 @@
 #include "conf/conf.h"
 #include "outbox/sink_state.h"
 
-/* *changed is 0 if the sink is paused already, else 1. */
+/* Pauses a sink. *changed is 0 if it is paused already, else 1. */
 enum status sinks_pause(struct db *db, const char *name, struct actor *actor,
                         int64_t *changed) MUST_CHECK;
 /* Ends any hold, and makes delayed messages due. *changed is 0 if the sink is active, else 1. */
@@ -17,10 +17,10 @@ enum status sinks_resume(struct db *db, const char *name, struct actor *actor,
 /* The state of the outbox for one sink. */
 struct sink_backlog {
     const char *name;
-    int64_t waiting; /* messages that the sink lacks, failing and resting included */
+    int64_t waiting; /* messages that the sink lacks, failing and dead-lettered ones included */
     int64_t failing;
-    int64_t resting;
-    int64_t oldest_seconds; /* of the oldest message that neither rests nor stands behind another */
+    int64_t resting;        /* dead-lettered */
+    int64_t oldest_seconds; /* of the oldest message that is neither dead-lettered nor blocked */
 };
 /* Fills in one entry for each configured sink. */
 enum status sinks_backlog(struct db *db, const struct conf *conf,

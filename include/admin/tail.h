@@ -14,7 +14,7 @@ struct tail *tail_new(struct db *db, const struct events_filter *filter,
                       const struct export_visitor *visitor) MUST_CHECK;
 void tail_free(struct tail *tail);
 
-/* Takes note of the stored events, and reports them if the filter has a start time. */
+/* Records the state of the stored events, and reports them if the filter has a start time. */
 enum status tail_start(struct tail *tail) MUST_CHECK;
 /* Reports what has changed since the last successful call. Reconnects if necessary. */
 enum status tail_poll(struct tail *tail) MUST_CHECK;

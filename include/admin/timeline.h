@@ -1,4 +1,4 @@
-/* timeline.h: the receipts of one event with their history: for hookonce show, and for the page. */
+/* timeline.h: the receipts of one event with their history: for hookonce show and the dashboard. */
 #ifndef HOOKONCE_ADMIN_TIMELINE_H
 #define HOOKONCE_ADMIN_TIMELINE_H
 
@@ -21,9 +21,9 @@ enum {
 /* The columns, for printing. */
 extern const struct view timeline_view;
 
-/* Asks for the event's receipts, one row an endpoint, with all the history that the tables have.
- * endpoint NULL: all endpoints. for_json: word the steps as scripts know them. The caller frees the
- * rows. */
+/* Loads the event's receipts with their history, one row for each endpoint. endpoint NULL: all
+ * endpoints. for_json: the steps have the wording that scripts rely on. The caller frees the rows.
+ */
 enum status timeline_load(struct db *db, const char *event_id, const char *endpoint, bool for_json,
                           struct db_rows **rows) MUST_CHECK;
 
@@ -47,11 +47,11 @@ enum status timeline_subjects(struct db *db, const struct db_rows *receipts, int
 struct timeline_step {
     const char *at; /* local time: 2026-12-16 19:07:51 */
     const char *what;
-    const char *kind; /* see timeline_steps.sql; may be NULL */
+    const char *kind; /* see timeline_steps in timeline.sql; may be NULL */
 };
 
-/* Calls tell for each step in TIMELINE_STEPS. */
-void timeline_steps(const char *text, void (*tell)(void *to, const struct timeline_step *step),
-                    void *to);
+/* Calls visit for each step in TIMELINE_STEPS. */
+void timeline_steps(const char *text, void (*visit)(void *self, const struct timeline_step *step),
+                    void *self);
 
 #endif

@@ -1,5 +1,5 @@
-/* variants.h: the operator's queries about variants, bodies that arrived under the key of a
- * different body (db/013_variants.sql). In the SQL fragments v is a row of webhook_variants. */
+/* variants.h: lists and applies variants: bodies that arrived under the key of a different
+ * body (db/013_variants.sql). */
 #ifndef HOOKONCE_VARIANTS_H
 #define HOOKONCE_VARIANTS_H
 
@@ -11,24 +11,8 @@
 
 #define VARIANTS_TEXT_MAX ((size_t)1 << 30) /* bytes from variants_describe */
 
-#define VARIANT_IN_REVIEW                                                                          \
-    "EXISTS (SELECT FROM webhook_reviews WHERE id = v.review_id AND resolved_at IS NULL)"
-
-/* Neither applied nor blanked, or a count of dropped bodies. */
-#define VARIANT_UNDECIDED "(v.applied_as IS NULL AND (v.payload IS NOT NULL OR v.digest IS NULL))"
-#define VARIANT_PENDING   "(" VARIANT_UNDECIDED " AND " VARIANT_IN_REVIEW ")"
-
-#define VARIANT_STATE                                                                              \
-    "CASE WHEN v.digest IS NULL THEN 'dropped'\n"                                                  \
-    "     WHEN v.applied_as IS NOT NULL THEN 'applied'\n"                                          \
-    "     WHEN v.payload IS NULL THEN 'blanked'\n"                                                 \
-    "     WHEN " VARIANT_IN_REVIEW " THEN 'pending' ELSE 'kept' END"
-
 /* An expression: the variants of receipt i with their differences, as a JSON array. */
 extern const char variants_json_sql[];
-
-/* Tells whether the schema has variants and the request column. */
-enum status variants_available(struct db *db, bool *available) MUST_CHECK;
 
 struct variant_filter {
     const char *endpoint; /* NULL: any */

@@ -1,30 +1,27 @@
-/* view.h: the columns of an operator's query, each described once: its SQL, its member of --json
- * and its title in a table. A new column is one row of its view. Commands and pages ask by
- * view_select and print by the same columns. Owns nothing. */
+/* view.h: describes each column of an operator's query once: its SQL, its member in --json output
+ * and its title in a table. The CLI and the dashboard run the query with view_select and print the
+ * same columns. All SQL here may refer to the parts of sql.h. */
 #ifndef HOOKONCE_VIEW_H
 #define HOOKONCE_VIEW_H
 
-#include "common/buf.h"
-#include "postgres/db.h"
+#include "admin/sql.h"
 
 /* The kind of a column's values, which decides how they are shown. */
 enum view_kind {
-    VIEW_TEXT,   /* may be cut where a table is too wide */
-    VIEW_LINE,   /* the last column: gets a line of its own if there is no room */
-    VIEW_WORD,   /* a text that is never cut */
-    VIEW_NUMBER, /* a number in JSON too */
-    VIEW_AGE,    /* seconds: "3m 12s", in JSON a number */
-    VIEW_TIME,   /* from VIEW_MOMENT: shown as local time */
-    VIEW_JSON,   /* JSON itself */
+    VIEW_TEXT,      /* may be cut where a table is too wide */
+    VIEW_LINE,      /* the last column: gets a line of its own if there is no room */
+    VIEW_WORD,      /* a text that is never cut */
+    VIEW_NUMBER,    /* a number in JSON too */
+    VIEW_AGE,       /* seconds: "3m 12s", in JSON a number */
+    VIEW_TIME,      /* a timestamptz: local time, in JSON 2026-12-16T17:07:51Z; NULL for infinity */
+    VIEW_TIME_TEXT, /* a time that is in that JSON form already, or words in place of a time */
+    VIEW_JSON,      /* JSON itself */
 };
 
-/* A time as in JSON: 2026-12-16T17:07:51Z. NULL for infinity. */
-#define VIEW_MOMENT(time) "to_char(" time " AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"')"
-
 struct view_column {
-    const char *sql;   /* NULL if the statement is written out */
-    const char *name;  /* member of --json; NULL: only for people */
-    const char *title; /* in the table; NULL: only for machines */
+    const char *sql;   /* NULL if the query is not built by view_select */
+    const char *name;  /* member of --json; NULL: not in JSON */
+    const char *title; /* in the table; NULL: not in the table */
     enum view_kind kind;
 };
 
@@ -36,21 +33,24 @@ struct view {
     const char *spare; /* titles left out of a narrow table: "|del|att|"; may be NULL */
 };
 
+/* Returns the number of columns. */
 int view_count(const struct view *view);
-/* Opens a transaction for queries about whole tables, without JIT compilation and parallel workers:
- * both take longer to begin than most answers take, and the processors belong to the deliveries.
- * Prefers indexes: once a purge has left room among old receipts, PostgreSQL underrates the index
- * that finds receipts by time. */
+/* Appends SELECT and the first count columns. */
+void view_add_select(struct buf *sql, const struct view_column *columns, int count);
+/* Opens a transaction for queries over whole tables. It turns off JIT compilation and parallel
+ * workers, which take longer to start than most of these queries run, and would take CPU from
+ * deliveries. It also prefers index scans: once a purge has left free space among old receipts,
+ * PostgreSQL overestimates the cost of the index on received_at. */
 enum status view_begin(struct db *db) MUST_CHECK;
 /* The same with one snapshot for all queries. db_roll_back must follow. */
 enum status view_begin_snapshot(struct db *db) MUST_CHECK;
 /* Runs the view's statement. The caller frees the rows. */
 enum status view_select(struct db *db, const struct view *view, const struct db_params *params,
                         struct db_rows **rows) MUST_CHECK;
-/* Runs a written-out statement in the same way. */
+/* Runs any other statement in the same way. */
 enum status view_query(struct db *db, const char *sql, const struct db_params *params,
                        struct db_rows **rows) MUST_CHECK;
-/* Returns a cell as people read it; NULL for SQL's NULL. An age or a time is valid until the next
+/* Returns a cell for display; NULL for SQL's NULL. An age or a time is valid until the next
  * call. */
 const char *view_cell(const struct view *view, const struct db_rows *rows, int row, int column);
 /* Returns an error or a history entry for display, with a label in place of a code

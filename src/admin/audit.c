@@ -1,7 +1,5 @@
 #include "admin/audit.h"
 
-#include "admin/receipts.h"
-
 #include <stdio.h>
 #include <string.h>
 
@@ -42,29 +40,28 @@ void actor_append(struct actor *actor, const char *option, const char *value)
     buf_release(&words);
 }
 
+/* The trigger that writes hookonce_history takes its text from this setting. */
 static const char describe_sql[] =
     "SELECT set_config('hookonce.action', concat($1, ' by ', $2, ': ' || left($3, 900)), true)";
 
 enum status audit_begin(struct db *db, const struct actor *actor, const char *verb)
 {
     struct db_params params = {0};
-    struct db_rows *rows = NULL;
     enum status status = db_begin(db, &no_limits);
 
     db_text(&params, verb);
     db_text(&params, actor->name);
     db_text(&params, actor->note);
     if (status == ST_OK)
-        status = db_query(db, describe_sql, &params, &rows);
-    db_rows_free(rows);
+        status = sql_execute(db, describe_sql, &params);
     if (status != ST_OK)
         db_roll_back(db);
     return status;
 }
 
-/* Returns 1 with the privilege, 0 without it, -1 without the table. */
-static const char may_log_sql[] =
-    "SELECT coalesce(has_table_privilege(to_regclass('hookonce_actions'), 'INSERT')::int, -1)";
+/* A role that may not write the log still makes its change, and the user is asked to run roles.sql.
+ */
+static const char may_log_sql[] = "SELECT has_table_privilege('hookonce_actions', 'INSERT')::int";
 
 static const char log_sql[] =
     "INSERT INTO hookonce_actions (who, command, changed, note) VALUES ($1, $2, $3, $4)";
@@ -72,20 +69,17 @@ static const char log_sql[] =
 static enum status write_entry(struct db *db, struct actor *actor, int64_t changed)
 {
     struct db_params params = {0};
-    struct db_rows *rows;
-    int64_t may = -1;
+    int64_t may = 0;
     enum status status = db_count(db, may_log_sql, NULL, &may);
 
-    actor->unlogged |= may == 0;
-    if (may != 1)
+    actor->unlogged |= status == ST_OK && may == 0;
+    if (may == 0)
         return status;
     db_text(&params, actor->name);
     db_text(&params, actor->command);
     db_int(&params, changed);
     db_text(&params, actor->note);
-    status = db_query(db, log_sql, &params, &rows);
-    db_rows_free(rows);
-    return status;
+    return sql_execute(db, log_sql, &params);
 }
 
 enum status audit_end(struct db *db, struct actor *actor, enum status status,
@@ -104,7 +98,7 @@ enum status audit_record(struct db *db, struct actor *actor, int64_t changed)
 }
 
 static const struct view_column columns[] = {
-    {VIEW_MOMENT("at"), "at", "time", VIEW_TIME},
+    {"at", "at", "time", VIEW_TIME},
     {"who", "who", "actor", VIEW_WORD},
     {"changed", "changed", "changed", VIEW_NUMBER},
     {"command", "command", "command", VIEW_TEXT},
@@ -114,10 +108,9 @@ static const struct view_column columns[] = {
 
 const struct view audit_view = {
     .columns = columns,
-    .from = "  FROM hookonce_actions\n"
-            " WHERE " IN_PERIOD("at", "$1") "   AND ($2::text IS NULL OR who = $2)\n"
-                                            " ORDER BY id DESC\n"
-                                            " LIMIT $3 OFFSET $4",
+    .from = "  FROM (SELECT *, at AS received_at FROM hookonce_actions) AS actions\n"
+            " WHERE :period_filter AND ($1::text IS NULL OR who = $1)\n"
+            " ORDER BY id DESC LIMIT $2 OFFSET $3",
     .none = "no audit log entries",
 };
 
@@ -125,9 +118,10 @@ enum status audit_list(struct db *db, const struct audit_filter *filter, struct 
 {
     struct db_params params = {0};
 
-    db_text(&params, filter->period);
     db_text(&params, filter->who);
     db_int(&params, filter->limit);
     db_int(&params, filter->offset);
+    db_text(&params, NULL); /* :period_filter takes $5 */
+    db_text(&params, filter->period);
     return view_select(db, &audit_view, &params, rows);
 }

@@ -1,16 +1,66 @@
-/* Lists events. */
-#include "admin/events_filter.h"
-#include "admin/forwards.h"
+/* Filters and lists events. events_change.c retries and skips them. */
+#include "admin/events.h"
+
 #include "common/clock.h"
 #include "common/text.h"
+
+#include <stdio.h>
+#include <time.h>
+
+extern const char events_subject_sql[];
 
 #define HOUR     (3600 * EVENTS_SECOND)
 #define FURTHEST (HOUR * 24 * 1000) /* older events are scanned in one period */
 
-/* After a quick period the next one is longer, after a slow one shorter. */
+/* A list is found by scanning backwards in periods of time. After a quick query the next period is
+ * longer, and after a slow one it is shorter. */
 enum { QUICK_MS = 75, SLOW_MS = 150 };
 
-#define MATCHING "  FROM hookonce_receipts AS i\n WHERE" EVENTS_VIEW_MATCH
+/* Clamps the time to the years 1970 to 9999, and never returns 0, which means "no limit". */
+static const char parse_sql[] =
+    "SELECT greatest(extract(epoch FROM least(greatest($1::timestamptz, 'epoch'), '9999-01-01'))\n"
+    "                * 1000000, 1)::bigint";
+
+enum status events_parse_time(struct db *db, const char *text, int64_t *time)
+{
+    struct db_params params = {0};
+
+    db_text(&params, text);
+    return db_count(db, parse_sql, &params, time);
+}
+
+const char *events_format_time(int64_t time, char out[EVENTS_TIME_MAX])
+{
+    const time_t seconds = (time_t)(time / EVENTS_SECOND);
+    char whole[32];
+    struct tm tm;
+
+    out[0] = '\0';
+    if (time != 0 && gmtime_r(&seconds, &tm) != NULL &&
+        strftime(whole, sizeof(whole), "%Y-%m-%d %H:%M:%S", &tm) > 0)
+        snprintf(out, EVENTS_TIME_MAX, "%s.%06d+00", whole,
+                 time < 0 ? 0 : (int)(time % EVENTS_SECOND));
+    return out;
+}
+
+void events_bind(struct events_params *bound, const struct events_filter *filter)
+{
+    bool cursor = filter->until != 0 && filter->until_id != NULL;
+    bool empty = filter->until != 0 && filter->since > filter->until;
+    int64_t end = filter->until + (cursor ? 1 : 0);
+    char since[EVENTS_TIME_MAX], until[EVENTS_TIME_MAX];
+
+    snprintf(bound->period, sizeof(bound->period), "[%s,%s)",
+             events_format_time(empty ? end : filter->since, since),
+             events_format_time(end, until));
+    db_text(&bound->params, filter->endpoint);
+    db_text(&bound->params, filter->type);
+    db_text(&bound->params, filter->state);
+    db_text(&bound->params, filter->ids);
+    db_text(&bound->params, filter->since != 0 || filter->until != 0 ? bound->period : NULL);
+    db_text(&bound->params, filter->cause);
+    db_text(&bound->params, cursor ? filter->until_id : NULL);
+}
 
 static const struct view_column columns[] = {
     {"event_id", "event_id", "event", VIEW_WORD},
@@ -20,32 +70,25 @@ static const struct view_column columns[] = {
     {"deliveries", "deliveries", "del", VIEW_NUMBER},
     {"attempts", "attempts", "att", VIEW_NUMBER},
     {"extract(epoch FROM now() - received_at)::bigint", "age_seconds", "age", VIEW_AGE},
-    {VIEW_MOMENT("received_at"), "received_at", "received", VIEW_TIME},
+    {"received_at", "received_at", "received", VIEW_TIME},
     {"last_error", "last_error", "last error", VIEW_LINE},
     {0},
 };
 
 const struct view events_view = {
     .columns = columns,
-    .from = MATCHING " ORDER BY received_at DESC, event_id LIMIT $8 OFFSET $9",
+    .from = "  FROM hookonce_receipts AS i WHERE :event_filter\n"
+            " ORDER BY received_at DESC, event_id LIMIT $8 OFFSET $9",
     .none = "no receipts",
     .spare = "|del|att|received|",
 };
 
-/* The customer, object, address or repository of an event: the first that the payload names. */
-#define ABOUT                                                                                           \
-    "(SELECT coalesce(payload #>> '{data,object,customer,id}', payload #>> '{data,object,customer}',\n" \
-    "                payload #>> '{data,object,id}', payload #>> '{customer,email}',\n"                 \
-    "                payload ->> 'email', payload #>> '{repository,full_name}')\n"                      \
-    "   FROM webhook_inbox\n"                                                                           \
-    "  WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id))"
-
 const struct view_column events_columns[] = {
-    {VIEW_MOMENT("received_at"), NULL, "received", VIEW_TIME},
+    {"received_at", NULL, "received", VIEW_TIME},
     {"event_id", "event_id", "event", VIEW_WORD},
     {"event_type", "event_type", "type", VIEW_TEXT},
     {"endpoint", "endpoint", "endpoint", VIEW_WORD},
-    {ABOUT, "about", "subject", VIEW_TEXT},
+    {events_subject_sql, "about", "subject", VIEW_TEXT},
     {"state", "state", "state", VIEW_WORD},
     {"deliveries", "deliveries", "deliveries", VIEW_NUMBER},
     {"last_error", "last_error", "last error", VIEW_TEXT},
@@ -56,34 +99,29 @@ const struct view_column events_columns[] = {
 
 const struct view events_cursor_view = {
     .columns = events_columns,
-    .from = MATCHING " ORDER BY received_at DESC, event_id DESC LIMIT $8 OFFSET $9",
+    .from = "  FROM hookonce_receipts AS i WHERE :event_filter\n"
+            " ORDER BY received_at DESC, event_id DESC LIMIT $8 OFFSET $9",
     .none = "no receipts",
 };
 
 static const char count_sql[] =
-    "SELECT count(*) FROM (SELECT FROM webhook_inbox WHERE" EVENTS_SCOPE " LIMIT $8) AS found";
+    "SELECT count(*) FROM (SELECT FROM webhook_inbox WHERE :event_scope LIMIT $8) AS found";
 static const char count_by_state_sql[] =
-    "SELECT count(*) FROM (SELECT" MATCHING " LIMIT $8) AS found";
+    "SELECT count(*) FROM (SELECT FROM hookonce_receipts WHERE :event_filter LIMIT $8) AS found";
 
 static enum status count_events(struct db *db, const struct events_filter *filter, int64_t most,
                                 int64_t *count)
 {
     struct events_params bound = {0};
-    struct db_rows *rows = NULL;
-    enum status status;
 
     events_bind(&bound, filter);
     db_int(&bound.params, most);
-    if (filter->state == NULL)
-        return db_count(db, count_sql, &bound.params, count);
-    status = forwards_query(db, count_by_state_sql, &bound.params, &rows);
-    if (status == ST_OK)
-        *count = db_number(rows, 0, 0);
-    db_rows_free(rows);
-    return status;
+    return sql_count(db, filter->state == NULL ? count_sql : count_by_state_sql, &bound.params,
+                     count);
 }
 
-/* Without a budget, periods always grow: each query also reads the unsent forwards. */
+/* Returns the length of the next period. Without a time budget, periods always grow: every query
+ * also reads all unsent forwards, so few long periods cost less than many short ones. */
 static int64_t next_length(const struct events_scan *scan, int64_t length, int64_t took_ms)
 {
     if (took_ms < QUICK_MS)
@@ -95,7 +133,8 @@ static int64_t next_length(const struct events_scan *scan, int64_t length, int64
 
 static const char small_sql[] = "SELECT count(*) WHERE pg_relation_size('webhook_inbox') < 16e6";
 
-/* A small inbox is read to its end: there the time goes to latency or load, not to the scan. */
+/* Sets *spent if the scan has used up its time budget. A small inbox is always read to its end: if
+ * that is slow, the cause is network latency or server load, not the scan. */
 static enum status check_budget(struct db *db, struct events_scan *scan, int64_t began, bool *spent)
 {
     int64_t small = 0;
@@ -110,7 +149,8 @@ static enum status check_budget(struct db *db, struct events_scan *scan, int64_t
     return status;
 }
 
-/* Raises filter->since as far as the page allows: the index on received_at cannot sort. */
+/* Sorting all matching events would be slow, and the index on received_at cannot provide their
+ * order. So this counts backwards until the page is full, and raises filter->since to that time. */
 static enum status narrow_period(struct db *db, struct events_filter *filter,
                                  struct events_scan *scan)
 {
@@ -143,7 +183,7 @@ static enum status narrow_period(struct db *db, struct events_filter *filter,
     return db_end(db, status);
 }
 
-/* Unprocessed events are few and have an index of their own. */
+/* Such a filter needs no narrowing: unprocessed events are few, and have an index of their own. */
 static bool only_unprocessed(const struct events_filter *filter)
 {
     return filter->cause != NULL ||
@@ -166,17 +206,38 @@ enum status events_list(struct db *db, const struct events_filter *filter, struc
     events_bind(&bound, &narrowed);
     db_int(&bound.params, scan->limit);
     db_int(&bound.params, scan->offset);
-    return forwards_select(db, scan->view, &bound.params, rows);
+    return view_select(db, scan->view, &bound.params, rows);
 }
 
 static const char others_sql[] =
-    RECEIPT_PLACES "SELECT string_agg(DISTINCT split_part(endpoint, '/', 1), ', ') FROM places\n"
-                   "HAVING NOT coalesce(bool_or(" ENDPOINT_UNDER("$1") "), false)";
+    "SELECT string_agg(DISTINCT split_part(endpoint, '/', 1), ', ') FROM :stored_endpoints AS e\n"
+    "HAVING NOT coalesce(bool_or(:under_endpoint), false)";
 
 enum status events_other_endpoints(struct db *db, const char *endpoint, struct db_rows **rows)
 {
     struct db_params params = {0};
 
     db_text(&params, endpoint);
-    return db_query(db, others_sql, &params, rows);
+    return sql_query(db, others_sql, &params, rows);
+}
+
+static const char running_sql[] = "SELECT running FROM webhook_worker_status WHERE queue = $1";
+
+static bool none_running(struct db *db, const char *queue)
+{
+    struct db_params params = {0};
+    int64_t running;
+
+    db_text(&params, queue);
+    return db_count(db, running_sql, &params, &running) == ST_OK && running == 0;
+}
+
+bool events_lack_worker(struct db *db)
+{
+    return none_running(db, "receipts");
+}
+
+bool events_lack_dispatcher(struct db *db)
+{
+    return none_running(db, "messages");
 }

@@ -1,29 +1,20 @@
-/* Retries and skips events. */
-#include "admin/events_filter.h"
-#include "events_forwards.h"
+/* Retries, replays and skips events. An event consists of its receipt and its forwards, and an
+ * action changes only those that it applies to: a retry does not rerun a handler that succeeded
+ * because a forward failed. */
+#include "admin/backfill.h"
+#include "admin/events.h"
+#include "admin/messages.h"
 #include "inbox/event_filter.h"
 #include "inbox/receipt_codes.h"
 #include "provider/field.h"
 
 #include <json-c/json_tokener.h>
 
+extern const char events_origins_sql[], events_select_sql[], events_select_to_skip_sql[],
+    events_select_forwards_sql[], events_retry_sql[], events_skip_sql[], events_skip_failures_sql[],
+    events_prepare_forwards_sql[];
+
 enum { ORIGINS_MAX = 64 << 20 };
-
-/* $8: see extra_kind. Purged events have nothing to apply. */
-#define QUALIFIES                                                                                  \
-    EVENTS_MATCH(RECEIPT_STATE, CAUSE_CHOSEN(RECEIPT_CAUSE))                                       \
-    "   AND CASE WHEN $8 = 'finished' AND processed_at IS NOT NULL THEN payload <> '{}'\n"         \
-    "                         AND ($3 <> 'ignored' OR last_error IS NULL OR " WAS_FILTERED "\n"    \
-    "                              OR $4 IS NOT NULL AND " WAS_SKIPPED ")\n"                       \
-    "            WHEN $8 = 'held' AND " PAUSE_HELD " THEN true\n"                                  \
-    "            ELSE " RECEIPT_FAILED " END\n"
-
-/* An event's origin: all that its endpoint's filters depend on. */
-#define ORIGIN                                                                                     \
-    "endpoint, livemode, account, jsonb_build_object('context', payload -> 'context'), " WAS_FILTERED
-#define ORIGIN_KEY      "md5(ROW(" ORIGIN ")::text)"
-#define ORIGIN_ACCEPTED SELECTION_HAS(ORIGIN_KEY, "$9")
-#define SELECTED        SELECTION_HAS(SELECTION_EVENT_KEY, "$9")
 
 const struct events_wording *events_wording(enum events_action action)
 {
@@ -54,7 +45,7 @@ static const char *extra_kind(const struct events_change *change)
     return change->action == EVENTS_RETRY ? NULL : "finished";
 }
 
-/* Binds $1 to $8 of QUALIFIES. */
+/* Binds $1 to $8 of receipt_qualifies (events_change.sql). */
 static void bind_change(struct events_params *bound, const struct events_change *change)
 {
     static const char *const states[] = {
@@ -70,9 +61,7 @@ static void bind_change(struct events_params *bound, const struct events_change 
     db_text(&bound->params, extra_kind(change));
 }
 
-static const char origins_sql[] =
-    "SELECT " ORIGIN ", " ORIGIN_KEY ", count(*)\n"
-    "  FROM webhook_inbox WHERE" QUALIFIES " GROUP BY 1, 2, 3, 4, 5, 6";
+/* The columns of events_origins_sql. */
 enum { ENDPOINT, LIVEMODE, ACCOUNT, CONTEXT, FILTERED, KEY, COUNT };
 
 static bool accepts_origin(const struct conf *conf, const struct db_rows *rows, int row)
@@ -95,13 +84,15 @@ static bool accepts_origin(const struct conf *conf, const struct db_rows *rows, 
     return accepted;
 }
 
-/* Writes the keys of the accepted origins as an array, and counts the events of the others. */
-static enum status judge_origins(struct db *db, const struct conf *conf,
-                                 const struct db_params *params, struct buf *accepted,
-                                 int64_t *excluded)
+/* Applies the endpoints' current livemode and account filters to the ignored events, one origin at
+ * a time. Writes the keys of the accepted origins as an array, and counts the events of the others.
+ */
+static enum status filter_origins(struct db *db, const struct conf *conf,
+                                  const struct db_params *params, struct buf *accepted,
+                                  int64_t *excluded)
 {
     struct db_rows *rows;
-    enum status status = db_query(db, origins_sql, params, &rows);
+    enum status status = sql_query(db, events_origins_sql, params, &rows);
 
     if (status != ST_OK)
         return status;
@@ -117,53 +108,102 @@ static enum status judge_origins(struct db *db, const struct conf *conf,
     return buf_status(accepted, ST_NOMEM);
 }
 
-#define SELECT_RECEIPTS                                                                            \
-    "SELECT " SELECTION_EVENT_KEY ", event_id FROM webhook_inbox\n"                                \
-    " WHERE" QUALIFIES "   AND ($9::text IS NULL OR " ORIGIN_ACCEPTED ")\n"
-
-static const char select_sql[] = SELECT_RECEIPTS;
-
-/* A failed delivery has no receipt, so it has neither a state nor a cause. */
-static const char select_with_failures_sql[] =
-    SELECT_RECEIPTS " UNION ALL\n"
-                    "SELECT " SELECTION_EVENT_KEY ", event_id FROM webhook_open_failures\n"
-                    " WHERE " ENDPOINT_CHOSEN " AND $3 IS NULL AND $6 IS NULL\n"
-                    "   AND ($4 IS NULL OR event_id = ANY (string_to_array($4, E'\\n')))\n"
-                    "   AND " TYPE_CHOSEN "   AND " IN_PERIOD("first_at", "$5");
-
-/* Returns false also for a table that the schema does not have yet. */
-static bool has_privilege(struct db *db, const char *table, const char *privilege)
+static enum status select_receipts(struct db *db, const struct conf *conf,
+                                   struct events_change *change)
 {
-    struct db_params params = {0};
-    int64_t has;
-
-    db_text(&params, table);
-    db_text(&params, privilege);
-    return db_count(db, "SELECT has_table_privilege(to_regclass($1), $2)::int", &params, &has) ==
-               ST_OK &&
-           has != 0;
-}
-
-enum status events_select(struct db *db, const struct conf *conf, struct events_change *change)
-{
+    const char *sql = change->action == EVENTS_SKIP ? events_select_to_skip_sql : events_select_sql;
     struct events_params bound = {0};
     struct buf origins;
     enum status status = ST_OK;
 
     bind_change(&bound, change);
     buf_init(&origins, ORIGINS_MAX);
-    change->excluded = 0;
-    change->forwards.conf = conf;
-    change->with_failures =
-        change->action == EVENTS_SKIP && has_privilege(db, "webhook_failures", "UPDATE");
     if (change->action == EVENTS_RETRY_IGNORED)
-        status = judge_origins(db, conf, &bound.params, &origins, &change->excluded);
+        status = filter_origins(db, conf, &bound.params, &origins, &change->excluded);
     db_text(&bound.params, origins.data);
     if (status == ST_OK)
-        status = selection_load(db, change->with_failures ? select_with_failures_sql : select_sql,
-                                &bound.params, change->filter.ids, &change->selection);
+        status = selection_load(db, sql, &bound.params, change->filter.ids, &change->selection);
     buf_release(&origins);
-    return status == ST_OK ? events_forwards_select(db, change) : status;
+    return status;
+}
+
+/* The columns of events_select_forwards_sql. */
+enum {
+    RECEIPT_KEYS,
+    RECEIPT_COUNT,
+    EVENT_KEYS,
+    FORWARD_IDS,
+    FORWARD_COUNT,
+    REPLAY_IDS,
+    REPLAY_COUNT
+};
+
+static enum status query_forwards(struct db *db, struct events_change *change)
+{
+    const enum events_action action = change->action;
+    struct events_params bound = {0};
+
+    events_bind(&bound, &change->filter);
+    db_text(&bound.params, change->selection.keys);
+    db_bool(&bound.params, action != EVENTS_REPLAY && action != EVENTS_RETRY_IGNORED);
+    db_bool(&bound.params, action == EVENTS_REPLAY || action == EVENTS_RETRY_OR_REPLAY);
+    db_bool(&bound.params, action == EVENTS_RETRY_IGNORED && change->filter.ids != NULL);
+    db_bool(&bound.params, action == EVENTS_SKIP);
+    return view_query(db, events_select_forwards_sql, &bound.params, &change->forwards.rows);
+}
+
+/* The keys and the period of the selected events that livemode or account kept from being
+ * forwarded; no row if there are none. */
+static const char filtered_sql[] =
+    "SELECT array_agg(:event_key), tstzrange(min(received_at), NULL)\n"
+    "  FROM webhook_inbox\n"
+    " WHERE :event_scope AND :receipt_filtered\n"
+    "   AND (:event_key IN (SELECT unnest((SELECT $8::text[])))) IS TRUE\n"
+    "HAVING count(*) > 0";
+
+static enum status query_filtered(struct db *db, struct events_change *change)
+{
+    struct events_params bound = {0};
+
+    events_bind(&bound, &change->filter);
+    db_text(&bound.params, change->selection.keys);
+    return sql_query(db, filtered_sql, &bound.params, &change->forwards.filtered);
+}
+
+static const char keys_with_ids_sql[] =
+    "SELECT key, substring(key FROM '^[^ ]* [^ ]* (.*)') FROM unnest($1::text[]) AS key";
+
+/* Replaces the selection of receipts with one of events, which includes those of which only a
+ * forward changes. */
+static enum status select_events(struct db *db, struct events_change *change)
+{
+    const struct db_rows *rows = change->forwards.rows;
+    struct db_params params = {0};
+
+    change->receipts = db_number(rows, 0, RECEIPT_COUNT);
+    change->forwards.count = db_number(rows, 0, FORWARD_COUNT);
+    change->forwards.replays = db_number(rows, 0, REPLAY_COUNT);
+    if (change->forwards.count == 0 && change->receipts == change->selection.count)
+        return ST_OK;
+    selection_release(&change->selection);
+    db_text(&params, db_value(rows, 0, EVENT_KEYS));
+    return selection_load(db, keys_with_ids_sql, &params, change->filter.ids, &change->selection);
+}
+
+enum status events_select(struct db *db, const struct conf *conf, struct events_change *change)
+{
+    enum status status;
+
+    change->excluded = 0;
+    change->forwards.conf = conf;
+    status = select_receipts(db, conf, change);
+    change->receipts = change->selection.count;
+    if (status != ST_OK || change->handler_only)
+        return status;
+    status = query_forwards(db, change);
+    if (status == ST_OK && change->action == EVENTS_RETRY_IGNORED && conf != NULL)
+        status = query_filtered(db, change);
+    return status == ST_OK ? select_events(db, change) : status;
 }
 
 void events_release(struct events_change *change)
@@ -174,45 +214,82 @@ void events_release(struct events_change *change)
     change->forwards.rows = change->forwards.filtered = NULL;
 }
 
-/* Updates the selection $9, and resolves its reviews with the note $10. */
-#define CHANGE(assignments)                                                                        \
-    "WITH chosen AS (\n"                                                                           \
-    "  UPDATE webhook_inbox SET " assignments "\n"                                                 \
-    "   WHERE" QUALIFIES "   AND " SELECTED "  RETURNING provider, endpoint, event_id\n"           \
-    "), resolved AS (\n"                                                                           \
-    "  UPDATE webhook_reviews SET resolved_at = now(), note = $10\n"                               \
-    "   WHERE " REVIEWS_CHOSEN ")\n"                                                               \
-    "SELECT count(*), array_agg(" SELECTION_EVENT_KEY ") FROM chosen"
+/* Returns the keys of the selected events whose receipts are to be changed. */
+static const char *receipt_keys(const struct events_change *change)
+{
+    const struct db_rows *rows = change->forwards.rows;
 
-/* An error stays until the next attempt ends. */
-static const char retry_sql[] =
-    CHANGE("attempts = 0, available_at = now(), processed_at = NULL, outcome = NULL,\n"
-           "last_error = CASE WHEN NOT " WAS_FILTERED " THEN last_error END");
+    return rows != NULL ? db_value(rows, 0, RECEIPT_KEYS) : change->selection.keys;
+}
 
-static const char skip_sql[] = CHANGE(
-    "processed_at = now(), outcome = 'ignored', last_error = concat('" CODE_SKIPPED ": ', $10)");
+/* Creates the forwards of events that a filter had excluded, and that now pass it. */
+static enum status forward_filtered(struct db *db, const struct conf *conf,
+                                    const struct db_rows *filtered)
+{
+    enum status status = ST_OK;
 
-#define FAILURE_SELECTED SELECTION_HAS(SELECTION_EVENT_KEY, "$1")
+    for (int i = 0; i < conf->sink_count && status == ST_OK; i++) {
+        struct backfill backfill = {.sink = &conf->sinks[i],
+                                    .keys = db_value(filtered, 0, 0),
+                                    .period = db_value(filtered, 0, 1)};
 
-/* Writes no receipt, so a later delivery of the event is still applied. */
-static const char skip_failures_sql[] =
-    "WITH resolved AS (\n"
-    "  UPDATE webhook_failures SET resolved_at = now()\n"
-    "   WHERE (" SELECTION_EVENT_KEY " IN (SELECT " SELECTION_EVENT_KEY
-    " FROM webhook_open_failures\n"
-    "           WHERE " FAILURE_SELECTED ")) IS TRUE\n"
-    "  RETURNING 1\n"
-    ")\n"
-    "SELECT count(*) + $2 FROM resolved";
+        if (backfill.sink->forwarded == NULL || backfill.sink->forwarded->wrong != NULL)
+            continue;
+        status = backfill_select(db, &backfill);
+        if (status == ST_OK)
+            status = backfill_apply(db, &backfill, NULL);
+        backfill_release(&backfill);
+    }
+    return status;
+}
 
-/* Adds to *changed. */
+static enum status change_forwards(struct db *db, const struct events_change *change,
+                                   const char *receipts, int64_t *changed)
+{
+    const char *ids = db_value(change->forwards.rows, 0, FORWARD_IDS);
+    bool skips = change->action == EVENTS_SKIP;
+    struct db_params params = {0};
+    struct db_rows *rows = NULL;
+    enum status status = messages_lock(db, ids);
+
+    db_text(&params, ids);
+    db_text(&params, db_value(change->forwards.rows, 0, REPLAY_IDS));
+    db_bool(&params, skips);
+    db_bool(&params, change->action == EVENTS_RETRY_IGNORED);
+    db_text(&params, receipts);
+    if (status == ST_OK)
+        status = db_query(db, events_prepare_forwards_sql, &params, &rows);
+    if (status == ST_OK && db_value(rows, 0, 0) != NULL) {
+        *changed += db_number(rows, 0, 1);
+        status =
+            messages_update(db, skips ? MESSAGES_SKIP : MESSAGES_RETRY, db_value(rows, 0, 0), NULL);
+    }
+    db_rows_free(rows);
+    return status;
+}
+
+/* Changes the selected forwards and creates the missing ones. receipts: the keys of the receipts
+ * that were changed already. Adds the other changed events to *changed. */
+static enum status write_forwards(struct db *db, const struct events_change *change,
+                                  const char *receipts, int64_t *changed)
+{
+    const struct db_rows *filtered = change->forwards.filtered;
+    enum status status =
+        change->forwards.count > 0 ? change_forwards(db, change, receipts, changed) : ST_OK;
+
+    if (status == ST_OK && filtered != NULL && db_rows_count(filtered) > 0)
+        status = forward_filtered(db, change->forwards.conf, filtered);
+    return status;
+}
+
+/* Resolves the selected failed deliveries, and adds their number to *changed. */
 static enum status skip_failures(struct db *db, const struct selection *selection, int64_t *changed)
 {
     struct db_params params = {0};
 
     db_text(&params, selection->keys);
     db_int(&params, *changed);
-    return db_count(db, skip_failures_sql, &params, changed);
+    return sql_count(db, events_skip_failures_sql, &params, changed);
 }
 
 enum status events_write(struct db *db, const struct events_change *change, const char *note,
@@ -224,15 +301,15 @@ enum status events_write(struct db *db, const struct events_change *change, cons
     enum status status;
 
     bind_change(&bound, change);
-    db_text(&bound.params, events_forwards_receipts(change));
+    db_text(&bound.params, receipt_keys(change));
     db_text(&bound.params, skips ? note : "requeued by retry");
-    status = db_query(db, skips ? skip_sql : retry_sql, &bound.params, &rows);
+    status = sql_query(db, skips ? events_skip_sql : events_retry_sql, &bound.params, &rows);
     if (status == ST_OK) {
         *changed = db_number(rows, 0, 0);
-        status = events_forwards_apply(db, change, db_value(rows, 0, 1), changed);
+        status = write_forwards(db, change, db_value(rows, 0, 1), changed);
     }
     db_rows_free(rows);
-    if (status == ST_OK && change->with_failures)
+    if (status == ST_OK && skips)
         status = skip_failures(db, &change->selection, changed);
     return status;
 }
@@ -246,30 +323,4 @@ enum status events_apply(struct db *db, const struct events_change *change, stru
     if (status != ST_OK)
         return status;
     return audit_end(db, actor, events_write(db, change, actor->note, changed), changed);
-}
-
-static const char heartbeats_sql[] =
-    "SELECT running FROM webhook_worker_status WHERE queue = 'receipts'";
-/* Before schema version 15. */
-static const char sessions_sql[] =
-    "SELECT count(*) FROM pg_stat_activity\n"
-    " WHERE application_name = 'hookonce worker' AND datname = current_database()";
-
-bool events_lack_worker(struct db *db)
-{
-    bool heartbeats = has_privilege(db, "webhook_worker_status", "SELECT");
-    int64_t running;
-
-    return db_count(db, heartbeats ? heartbeats_sql : sessions_sql, NULL, &running) == ST_OK &&
-           running == 0;
-}
-
-static const char dispatchers_sql[] =
-    "SELECT running FROM webhook_worker_status WHERE queue = 'messages'";
-
-bool events_lack_dispatcher(struct db *db)
-{
-    int64_t running;
-
-    return db_count(db, dispatchers_sql, NULL, &running) == ST_OK && running == 0;
 }

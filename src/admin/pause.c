@@ -1,32 +1,26 @@
 #include "admin/pause.h"
 
-#include "admin/receipts.h"
 #include "common/clock.h"
-#include "inbox/pause_sql.h"
+#include "common/stop.h"
+#include "worker/claim.h"
 
+#include <limits.h>
 #include <string.h>
 
-enum { POLL_MS = 50 };
+extern const char pause_list_sql[], pause_insert_sql[], pause_hold_queued_sql[],
+    pause_release_sql[], pause_lift_sql[];
 
-static const char readable_sql[] =
-    "SELECT has_table_privilege(to_regclass('hookonce_pauses'), 'SELECT')::int";
-
-static const char list_sql[] =
-    "SELECT endpoint, extract(epoch FROM date_trunc('second', paused_at))::bigint,\n"
-    "       (SELECT count(*) FROM webhook_inbox\n"
-    "         WHERE " PAUSE_HELD " AND " ENDPOINT_UNDER(
-        "p.endpoint") "\n"
-                      "           AND (endpoint = p.endpoint OR endpoint NOT IN (SELECT endpoint FROM hookonce_pauses))),\n"
-                      "       paused_by, note, resuming\n"
-                      "  FROM hookonce_pauses AS p ORDER BY endpoint";
+enum {
+    POLL_MS = 50,
+    STEP_MS = 60000,
+    LAST_RELEASE_MAX = 200, /* events that are released while deliveries have to wait */
+    YIELD_MS = 10,
+    LAG_MAX = 1000, /* see drain */
+};
 
 enum status pauses_list(struct db *db, struct db_rows **rows)
 {
-    int64_t readable = 0;
-    enum status status = db_count(db, readable_sql, NULL, &readable);
-
-    *rows = NULL;
-    return status == ST_OK && readable != 0 ? db_query(db, list_sql, NULL, rows) : status;
+    return sql_query(db, pause_list_sql, NULL, rows);
 }
 
 int pauses_find(const struct db_rows *rows, const char *endpoint)
@@ -37,14 +31,6 @@ int pauses_find(const struct db_rows *rows, const char *endpoint)
     }
     return -1;
 }
-
-static const char pause_sql[] =
-    "WITH paused AS (\n"
-    "  INSERT INTO hookonce_pauses AS p (endpoint, paused_by, note) VALUES ($1, $2, $3)\n"
-    "  ON CONFLICT (endpoint) DO UPDATE SET resuming = false, paused_by = $2, note = $3\n"
-    "   WHERE p.resuming\n"
-    "  RETURNING 1)\n"
-    "SELECT count(*) FROM paused";
 
 static enum status commit_pause(struct db *db, const char *endpoint, struct actor *actor,
                                 int64_t *changed)
@@ -57,21 +43,8 @@ static enum status commit_pause(struct db *db, const char *endpoint, struct acto
     db_text(&params, endpoint);
     db_text(&params, actor->name);
     db_text(&params, actor->note);
-    return audit_end(db, actor, db_count(db, pause_sql, &params, changed), changed);
+    return audit_end(db, actor, sql_count(db, pause_insert_sql, &params, changed), changed);
 }
-
-/* The trigger holds the queued receipts that this touches. It would also hold one that is claimed,
- * but that claim would be wasted. */
-static const char hold_sql[] =
-    "WITH touched AS (\n"
-    "  UPDATE webhook_inbox SET available_at = available_at\n"
-    "   WHERE ctid = ANY (ARRAY(\n"
-    "           SELECT ctid FROM webhook_inbox\n"
-    "            WHERE " ENDPOINT_UNDER(
-        "$1") " AND processed_at IS NULL AND available_at < " PAUSE_HORIZON "\n"
-              "            ORDER BY available_at LIMIT 2000 FOR NO KEY UPDATE SKIP LOCKED))\n"
-              "  RETURNING processed_at, available_at)\n"
-              "SELECT count(*) FROM touched WHERE " PAUSE_HELD;
 
 static enum status hold_queued(struct db *db, const char *endpoint)
 {
@@ -80,26 +53,17 @@ static enum status hold_queued(struct db *db, const char *endpoint)
 
     db_text(&params, endpoint);
     for (int64_t held = 1; status == ST_OK && held > 0;)
-        status = db_count(db, hold_sql, &params, &held);
+        status = sql_count(db, pause_hold_queued_sql, &params, &held);
     return status;
 }
 
-/* A transaction that has not seen the pause holds one of these locks. Watching them blocks no
- * delivery, as requesting a conflicting lock would. */
-#define WRITERS                                                                                    \
-    "SELECT virtualtransaction FROM pg_locks\n"                                                    \
-    " WHERE database = (SELECT oid FROM pg_database WHERE datname = current_database())\n"         \
-    "   AND relation IN ('webhook_inbox'::regclass, 'hookonce_queue'::regclass)\n"                 \
-    "   AND mode = 'RowExclusiveLock'"
-
-static const char writers_sql[] = "SELECT ARRAY(" WRITERS ")";
+static const char writers_sql[] = "SELECT ARRAY(:pause_writers)";
 static const char writing_sql[] =
-    "SELECT count(*) FROM (" WRITERS ") AS w WHERE virtualtransaction = ANY ($1::text[])";
-static const char sending_sql[] =
-    "SELECT count(*) FROM hookonce_forwards\n"
-    " WHERE " ENDPOINT_UNDER("$1") " AND finished_at IS NULL AND sending";
+    "SELECT count(*) FROM (:pause_writers) AS w WHERE virtualtransaction = ANY ($1::text[])";
+static const char sending_sql[] = "SELECT count(*) FROM hookonce_forwards\n"
+                                  " WHERE :under_endpoint AND finished_at IS NULL AND sending";
 
-/* Polls a count until it is 0, or the time is over. */
+/* Polls a count until it is 0, or the clock_ms until has passed. */
 static enum status await_none(struct db *db, const char *sql, const char *param, int64_t until,
                               bool *none)
 {
@@ -108,7 +72,7 @@ static enum status await_none(struct db *db, const char *sql, const char *param,
     enum status status;
 
     db_text(&params, param);
-    while ((status = db_count(db, sql, &params, &count)) == ST_OK && count > 0 &&
+    while ((status = sql_count(db, sql, &params, &count)) == ST_OK && count > 0 &&
            clock_left(until) > 0)
         clock_jitter(POLL_MS, 2 * POLL_MS, until);
     *none = status == ST_OK && count == 0;
@@ -125,7 +89,7 @@ enum status pause_endpoint(struct db *db, const char *endpoint, struct actor *ac
     *result = (struct pause_result){0};
     status = commit_pause(db, endpoint, actor, &result->changed);
     if (status == ST_OK)
-        status = db_query(db, writers_sql, NULL, &writers);
+        status = sql_query(db, writers_sql, NULL, &writers);
     if (status == ST_OK)
         status = hold_queued(db, endpoint);
     if (status == ST_OK)
@@ -133,5 +97,172 @@ enum status pause_endpoint(struct db *db, const char *endpoint, struct actor *ac
     if (result->settled)
         status = await_none(db, sending_sql, endpoint, until, &result->settled);
     db_rows_free(writers);
-    return status == ST_OK ? hold_queued(db, endpoint) : status; /* what those writers queued */
+    /* Those writers may have queued further receipts. */
+    return status == ST_OK ? hold_queued(db, endpoint) : status;
+}
+
+/* During a resume, new events are still held on arrival until the backlog is applied. So no event
+ * overtakes an earlier one, and the backlog never competes with other endpoints for the workers. */
+struct resume {
+    struct db *db;
+    struct db_params params; /* $1: the endpoint */
+    int64_t until;
+    struct resume_result *result;
+};
+
+static enum status count_step(struct resume *r, const char *sql, int64_t *count)
+{
+    db_until(r->db, clock_ms() + STEP_MS);
+    return sql_count(r->db, sql, &r->params, count);
+}
+
+static const char paused_sql[] =
+    "SELECT count(*) FROM hookonce_pauses WHERE endpoint = $1 AND NOT resuming";
+
+static enum status check_paused_again(struct resume *r)
+{
+    int64_t paused = 0;
+    enum status status = count_step(r, paused_sql, &paused);
+
+    r->result->paused_again = paused != 0;
+    return status;
+}
+
+static bool is_stopped(const struct resume *r)
+{
+    return r->result->paused_again || stop_requested();
+}
+
+static bool may_apply(const struct resume *r)
+{
+    return clock_left(r->until) > 0 && !is_stopped(r);
+}
+
+/* A failing handler is recorded for its event, and does not stop the resume. */
+static enum status apply_claimed(struct resume *r, const struct claims *claims)
+{
+    struct work_result work;
+
+    if (process_claimed(r->db, &claim_policy_default, claims, 0, &work) != ST_OK ||
+        work.outcome == OUTCOME_PARKED)
+        r->result->failed++;
+    else if (work.outcome == OUTCOME_PROCESSED || work.outcome == OUTCOME_IGNORED)
+        r->result->applied++;
+    return db_ready(r->db);
+}
+
+static enum status apply_held(struct resume *r, const struct db_rows *rows, int row)
+{
+    const struct event event = {.id = db_value(rows, row, 2)};
+    const struct receipt receipt = {
+        .provider = db_value(rows, row, 0), .endpoint = db_value(rows, row, 1), .event = &event};
+    struct claims claims;
+    enum status status;
+
+    db_until(r->db, clock_ms() + STEP_MS);
+    status = claim_receipt(r->db, &claim_policy_default, &receipt, &claims);
+    if (status == ST_OK)
+        status = claims.count > 0 ? apply_claimed(r, &claims) : check_paused_again(r);
+    claims_release(&claims);
+    return status;
+}
+
+static const char held_sql[] =
+    "SELECT provider, endpoint, event_id FROM :pause_backlog ORDER BY available_at, event_id";
+
+/* Applies the events that are held now, and counts them. */
+static enum status apply_backlog(struct resume *r, int *count)
+{
+    struct db_rows *rows = NULL;
+    enum status status = sql_query(r->db, held_sql, &r->params, &rows);
+
+    *count = status == ST_OK ? db_rows_count(rows) : 0;
+    for (int row = 0; status == ST_OK && row < *count && may_apply(r); row++)
+        status = apply_held(r, rows, row);
+    db_rows_free(rows);
+    return status;
+}
+
+/* Hands all but the latest held events to the workers, without delaying deliveries. */
+static enum status release_most(struct resume *r)
+{
+    enum status status;
+    int64_t count;
+
+    do {
+        count = 0;
+        status = count_step(r, pause_release_sql, &count);
+        r->result->queued += count;
+    } while (count > LAST_RELEASE_MAX && !is_stopped(r));
+    return status;
+}
+
+/* The trigger hookonce_hold shares this lock while it holds a receipt back. Taking it waits for
+ * those deliveries and blocks new ones, so that no receipt is held after the pause has ended. */
+static const char lock_sql[] =
+    "SELECT pg_advisory_xact_lock(\n"
+    "  730947123, hashtext('webhook_inbox'::regclass::oid || ':' || split_part($1, '/', 1)))";
+
+/* Ends the pause if no event is held. With release, first hands a batch to the workers. */
+static enum status try_lift(struct resume *r, bool release)
+{
+    static const struct db_limits limits = {.by_index = true};
+    const struct db_statement statements[] = {
+        {lock_sql, &r->params},
+        {release ? sql_expand_constant(pause_release_sql) : "SELECT 0", &r->params},
+        {sql_expand_constant(pause_lift_sql), &r->params}};
+    struct db_rows *rows[ARRAY_LEN(statements)];
+    enum status status;
+
+    if (statements[1].sql == NULL || statements[2].sql == NULL)
+        return ST_NOMEM;
+    db_until(r->db, clock_ms() + STEP_MS);
+    status = db_batch(r->db, &limits, statements, ARRAY_LEN(statements), rows);
+    if (status != ST_OK)
+        return status;
+    r->result->queued += db_number(rows[1], 0, 0);
+    r->result->finished = db_true(rows[2], 0, 0);
+    if (release && !r->result->finished) /* lets the waiting deliveries through */
+        clock_jitter(YIELD_MS, 2 * YIELD_MS, INT64_MAX);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        db_rows_free(rows[i]);
+    return check_paused_again(r);
+}
+
+/* Applies the backlog in passes until it is empty. Events may arrive faster than they are applied:
+ * once the passes that did not shrink the backlog add up to LAG_MAX events, or the time is over,
+ * the rest goes to the workers, which do not keep the order. */
+static enum status drain(struct resume *r)
+{
+    enum status status = ST_OK;
+    int count = INT_MAX;
+
+    for (int64_t lag = 0; status == ST_OK && !r->result->finished && !is_stopped(r);) {
+        bool applies = clock_left(r->until) > 0 && lag < LAG_MAX;
+        int previous = count;
+
+        status = applies ? apply_backlog(r, &count) : release_most(r);
+        if (status == ST_OK)
+            status = try_lift(r, !applies);
+        lag += count >= previous ? count : 0;
+    }
+    return status;
+}
+
+static const char resume_sql[] =
+    "WITH resumed AS (UPDATE hookonce_pauses SET resuming = true WHERE endpoint = $1 RETURNING 1)\n"
+    "SELECT count(*) FROM resumed";
+
+enum status resume_endpoint(struct db *db, const char *endpoint, struct actor *actor, int64_t until,
+                            struct resume_result *result)
+{
+    struct resume r = {.db = db, .until = until, .result = result};
+    enum status status = audit_begin(db, actor, "resumed");
+
+    *result = (struct resume_result){0};
+    db_text(&r.params, endpoint);
+    if (status == ST_OK)
+        status =
+            audit_end(db, actor, count_step(&r, resume_sql, &result->changed), &result->changed);
+    return status == ST_OK ? drain(&r) : status; /* even if the pause was deleted manually */
 }

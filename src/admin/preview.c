@@ -1,14 +1,12 @@
 #include "admin/preview.h"
 
 #include "admin/events.h"
-#include "admin/forwards.h"
-#include "admin/receipts.h"
 
 #include <stdio.h>
 
 enum { GRACE_MS = 1000 }; /* until a handler that traps its timeout is abandoned */
 
-extern const char preview_written_sql[];
+extern const char preview_stored_sql[], preview_written_sql[];
 
 /* Runs the checks and triggers that COMMIT would run. */
 static enum status run_deferred(struct db *db)
@@ -47,17 +45,11 @@ enum status preview_delivery(struct db *db, const struct receipt *receipt,
     return status;
 }
 
-/* to_jsonb: there is no column request before schema version 13. */
-static const char stored_sql[] =
-    "SELECT provider, endpoint, event_id, event_type, payload, processed_at IS NULL,\n"
-    "       to_jsonb(w) #> '{request,builtin_handlers}' IS NULL,\n"
-    "       (SELECT state = 'ignored' FROM hookonce_receipts\n"
-    "         WHERE (provider, endpoint, event_id) = (w.provider, w.endpoint, w.event_id) LIMIT 1)\n"
-    "  FROM webhook_inbox AS w WHERE" RECEIPTS_CHOSEN "   AND event_id = $4";
+/* The columns of preview_stored_sql. */
 enum { PROVIDER, ENDPOINT, EVENT_ID, EVENT_TYPE, PAYLOAD, UNPROCESSED, BUILT_IN, IGNORED };
 
 /* Applies a receipt in any state. First notes the session's counts of written rows, which may
- * include earlier transactions, for preview_written.sql. */
+ * include earlier transactions, for preview_written_sql. */
 /* clang-format off */
 static const char reapply_sql[] =
     APPLY_UPDATE
@@ -114,7 +106,7 @@ static const char unsent_sql[] =
     " WHERE endpoint = $1 AND event_id = $2 AND finished_at IS NULL AND applied_at IS NULL\n"
     " ORDER BY sink";
 
-/* Makes the retry itself, and sees which forwards it leaves to send. */
+/* Performs the retry in a transaction that is rolled back, to see which forwards it would send. */
 static enum status preview_forwards(struct db *db, const struct db_limits *limits,
                                     const struct events_change *change, struct preview *preview)
 {
@@ -129,12 +121,12 @@ static enum status preview_forwards(struct db *db, const struct db_limits *limit
     if (status == ST_OK)
         status = events_write(db, change, NULL, &changed);
     if (status == ST_OK)
-        status = forwards_query(db, unsent_sql, &params, &preview->forwards);
+        status = db_query(db, unsent_sql, &params, &preview->forwards);
     db_roll_back(db);
     return status;
 }
 
-static enum status refuse(struct preview *preview, const char *obstacle)
+static enum status reject(struct preview *preview, const char *obstacle)
 {
     preview->obstacle = obstacle;
     return ST_REFUSED;
@@ -157,7 +149,7 @@ static enum status preview_stored(struct db *db, const struct conf *conf,
     if (status == ST_OK && (change.receipts > 0 || db_true(stored, 0, UNPROCESSED)))
         status = preview_handler(db, &limits, stored, preview);
     else if (status == ST_OK && db_rows_count(preview->forwards) == 0)
-        status = refuse(preview, change.excluded > 0
+        status = reject(preview, change.excluded > 0
                                      ? "is excluded by the endpoint's livemode or account setting"
                                      : "cannot be retried: its payload was purged or erased");
     events_release(&change);
@@ -167,16 +159,16 @@ static enum status preview_stored(struct db *db, const struct conf *conf,
 enum status preview_retry(struct db *db, const struct conf *conf, const char *endpoint,
                           const char *event_id, int timeout_ms, struct preview *preview)
 {
-    struct db_params params = {0};
+    struct events_params bound = {0};
     struct db_rows *stored = NULL;
     enum status status = view_begin(db);
 
     *preview = (struct preview){0};
-    receipts_bind(&params, &(struct receipts){.endpoint = endpoint, .event_id = event_id});
-    status =
-        db_end(db, status == ST_OK ? forwards_query(db, stored_sql, &params, &stored) : status);
+    events_bind(&bound, &(struct events_filter){.endpoint = endpoint, .ids = event_id});
+    status = db_end(db, status == ST_OK ? sql_query(db, preview_stored_sql, &bound.params, &stored)
+                                        : status);
     if (status == ST_OK && db_rows_count(stored) != 1)
-        status = refuse(preview, db_rows_count(stored) == 0
+        status = reject(preview, db_rows_count(stored) == 0
                                      ? "was not found"
                                      : "is stored for several endpoints: name one");
     if (status == ST_OK)

@@ -1,6 +1,6 @@
 #include "admin/reviews.h"
 
-#include "admin/receipts.h"
+extern const char reviews_resolve_sql[];
 
 static const struct view_column columns[] = {
     {"id", "id", "id", VIEW_NUMBER},
@@ -8,7 +8,7 @@ static const struct view_column columns[] = {
     {"event_id", "event_id", "event", VIEW_WORD},
     {"endpoint", "endpoint", "endpoint", VIEW_TEXT},
     {"extract(epoch FROM now() - created_at)::bigint", "age_seconds", "age", VIEW_AGE},
-    {VIEW_MOMENT("created_at"), "created_at", NULL, VIEW_TIME},
+    {"created_at", "created_at", NULL, VIEW_TIME},
     {"detail::text", "detail", NULL, VIEW_LINE},
     {"coalesce((detail ->> 'error') || ': ' || (detail ->> 'advice'), detail::text)", NULL,
      "detail", VIEW_LINE},
@@ -16,17 +16,16 @@ static const struct view_column columns[] = {
     {0},
 };
 
-#define OPEN_MATCHING                                                                              \
-    "  FROM webhook_reviews\n"                                                                     \
-    " WHERE resolved_at IS NULL AND " ENDPOINT_CHOSEN "\n"                                         \
-    "   AND ($2::text IS NULL OR reason = $2)\n"
-
-static const char open_page_sql[] = OPEN_MATCHING " ORDER BY created_at, id LIMIT $3 OFFSET $4";
+/* The parameters of all views here: $1 endpoint, $2 reason, $3 limit, $4 offset. */
+static const char open_page_sql[] =
+    "  FROM webhook_reviews WHERE resolved_at IS NULL AND :review_filter\n"
+    " ORDER BY created_at, id LIMIT $3 OFFSET $4";
 
 static const struct view open_view = {
     .columns = columns, .from = open_page_sql, .none = "no open reviews"};
 
-/* A detail's advice is for the command line. */
+/* The summary leaves out the member "advice", which names commands that dashboard users cannot run.
+ */
 static const struct view_column brief_columns[] = {
     {"id", "id", NULL, VIEW_NUMBER},
     {"event_id", "event_id", "event", VIEW_WORD},
@@ -51,7 +50,8 @@ static const struct view_column group_columns[] = {
 
 static const struct view groups_view = {
     .columns = group_columns,
-    .from = OPEN_MATCHING " GROUP BY 1, 2 ORDER BY min(created_at), 1, 2 LIMIT $3 OFFSET $4",
+    .from = "  FROM webhook_reviews WHERE resolved_at IS NULL AND :review_filter\n"
+            " GROUP BY 1, 2 ORDER BY min(created_at), 1, 2 LIMIT $3 OFFSET $4",
 };
 
 static const struct view_column resolved_columns[] = {
@@ -60,8 +60,8 @@ static const struct view_column resolved_columns[] = {
     {"event_id", "event_id", "event", VIEW_WORD},
     {"endpoint", "endpoint", "endpoint", VIEW_TEXT},
     {"extract(epoch FROM now() - resolved_at)::bigint", "resolved_seconds", "resolved", VIEW_AGE},
-    {VIEW_MOMENT("created_at"), "created_at", NULL, VIEW_TIME},
-    {VIEW_MOMENT("resolved_at"), "resolved_at", NULL, VIEW_TIME},
+    {"created_at", "created_at", NULL, VIEW_TIME},
+    {"resolved_at", "resolved_at", NULL, VIEW_TIME},
     {"detail::text", "detail", NULL, VIEW_LINE},
     {"note", "note", "note", VIEW_TEXT},
     {0},
@@ -70,8 +70,7 @@ static const struct view_column resolved_columns[] = {
 static const struct view resolved_view = {
     .columns = resolved_columns,
     .from = "  FROM webhook_reviews\n"
-            " WHERE resolved_at IS NOT NULL AND " ENDPOINT_CHOSEN "\n"
-            "   AND ($2::text IS NULL OR reason = $2)\n"
+            " WHERE resolved_at IS NOT NULL AND :review_filter\n"
             " ORDER BY resolved_at DESC, id DESC\n"
             " LIMIT $3 OFFSET $4",
     .none = "no resolved reviews",
@@ -110,19 +109,6 @@ enum status reviews_groups(struct db *db, const struct review_filter *filter, st
     return select_page(db, &groups_view, filter, rows);
 }
 
-#define IS_PAUSE "(provider = 'sink' AND reason = 'sink_paused')"
-
-/* Resolves the open review $1 with the note $2. Also tells whether it is a sink's pause. */
-static const char resolve_sql[] =
-    "WITH resolved AS (\n"
-    "  UPDATE webhook_reviews SET resolved_at = now(), note = $2\n"
-    "   WHERE id = $1 AND resolved_at IS NULL AND NOT " IS_PAUSE "\n"
-    "  RETURNING 1\n"
-    ")\n"
-    "SELECT count(*), EXISTS (SELECT FROM webhook_reviews\n"
-    "                          WHERE id = $1 AND resolved_at IS NULL AND " IS_PAUSE ")\n"
-    "  FROM resolved";
-
 enum status reviews_resolve(struct db *db, int64_t id, struct actor *actor,
                             enum review_result *result)
 {
@@ -135,7 +121,7 @@ enum status reviews_resolve(struct db *db, int64_t id, struct actor *actor,
         return status;
     db_int(&params, id);
     db_text(&params, actor->note);
-    status = db_query(db, resolve_sql, &params, &rows);
+    status = db_query(db, reviews_resolve_sql, &params, &rows);
     if (status == ST_OK) {
         changed = db_number(rows, 0, 0);
         *result = changed > 0           ? REVIEW_RESOLVED

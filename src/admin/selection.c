@@ -1,32 +1,26 @@
 #include "admin/selection.h"
 
-#include "common/buf.h"
+#include "admin/sql.h"
 
-enum { SQL_MAX = 65536 };
+#include <stdio.h>
 
-#define FINGERPRINT SELECTION_FINGERPRINT("key::text")
-
-/* Takes the caller's statement, and the number of the parameter with the requested ids. */
-static const char summary_sql[] =
-    "WITH selected (key, id) AS (%s)\n"
-    "SELECT count(*), coalesce(array_agg(key), '{}'), " FINGERPRINT ",\n"
-    "       (SELECT string_agg(id, ', ')\n"
-    "          FROM (SELECT unnest(string_to_array($%d, E'\\n')) AS id\n"
-    "                EXCEPT SELECT id FROM selected ORDER BY 1 LIMIT 20) AS missing)\n"
-    "  FROM selected";
+extern const char selection_summary_sql[];
 enum { COLUMN_COUNT, COLUMN_KEYS, COLUMN_FINGERPRINT, COLUMN_MISSING };
 
 enum status selection_load(struct db *db, const char *sql, const struct db_params *params,
                            const char *ids, struct selection *selection)
 {
+    char ids_parameter[16];
+    const struct sql_part parts[] = {{"selected_rows", sql}, {"requested_ids", ids_parameter}, {0}};
     struct db_params all = *params;
     struct buf text;
     enum status status;
 
     *selection = (struct selection){0};
     db_text(&all, ids);
-    buf_init(&text, SQL_MAX);
-    buf_format(&text, summary_sql, sql, all.count);
+    snprintf(ids_parameter, sizeof(ids_parameter), "$%d", all.count);
+    buf_init(&text, SQL_TEXT_MAX);
+    sql_expand(&text, selection_summary_sql, parts);
     status = buf_failed(&text) ? ST_NOMEM : db_query(db, text.data, &all, &selection->rows);
     buf_release(&text);
     if (status != ST_OK)
@@ -42,4 +36,22 @@ void selection_release(struct selection *selection)
 {
     db_rows_free(selection->rows);
     *selection = (struct selection){0};
+}
+
+static const char known_events_sql[] =
+    "SELECT count(*) FROM :stored_endpoints AS e\n"
+    " CROSS JOIN unnest(string_to_array($1, E'\\n')) AS given (event_id)\n"
+    "  JOIN webhook_inbox USING (provider, endpoint, event_id)";
+
+static const char known_messages_sql[] =
+    "SELECT count(*) FROM outbox\n"
+    " WHERE idempotency_key IN (SELECT unnest(string_to_array($1, E'\\n')))";
+
+enum status known_ids_count(struct db *db, enum ids_kind kind, const char *lines, int64_t *count)
+{
+    const char *sql = kind == IDS_EVENTS ? known_events_sql : known_messages_sql;
+    struct db_params params = {0};
+
+    db_text(&params, lines);
+    return sql_count(db, sql, &params, count);
 }

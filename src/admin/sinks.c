@@ -1,6 +1,8 @@
 #include "admin/sinks.h"
 
-#include "outbox/message_sql.h"
+#include <string.h>
+
+extern const char sinks_make_due_sql[], sinks_backlog_sql[];
 
 enum status sinks_pause(struct db *db, const char *name, struct actor *actor, int64_t *changed)
 {
@@ -12,32 +14,12 @@ enum status sinks_pause(struct db *db, const char *name, struct actor *actor, in
     return audit_end(db, actor, sink_state_pause(db, name, actor->note, changed), changed);
 }
 
-#define DELAYED "available_at > now() AND isfinite(available_at) AND lease_token IS NULL"
-
-/* A message that is not routed does not record which sink delayed it, so all become due. */
-#define MESSAGES_DUE                                                                               \
-    "UPDATE outbox SET available_at = now() WHERE published_at IS NULL AND attempts >= 0 AND " DELAYED
-
-static const char queue_due_sql[] =
-    "WITH unrouted AS (" MESSAGES_DUE " AND routing IS NULL),\n"
-    "due AS (\n"
-    "  UPDATE hookonce_queue SET available_at = now()\n"
-    "   WHERE sink = $1 AND NOT blocked AND " DELAYED "\n"
-    "     AND (SELECT true FROM outbox WHERE id = message_id FOR NO KEY UPDATE)\n"
-    "  RETURNING message_id)\n"
-    "SELECT count(*), hookonce_queue_summarize(array_agg(message_id)) FROM due";
-
 static enum status make_due(struct db *db, const char *name)
 {
     struct db_params params = {0};
-    int64_t count = 0;
-    enum status status =
-        db_count(db, "SELECT count(*) WHERE " OUTBOX_HAS_QUEUES("DELETE"), NULL, &count);
 
     db_text(&params, name);
-    if (status != ST_OK)
-        return status;
-    return count > 0 ? db_count(db, queue_due_sql, &params, &count) : db_script(db, MESSAGES_DUE);
+    return sql_execute(db, sinks_make_due_sql, &params);
 }
 
 enum status sinks_resume(struct db *db, const char *name, struct actor *actor, int64_t *changed)
@@ -51,4 +33,54 @@ enum status sinks_resume(struct db *db, const char *name, struct actor *actor, i
     if (status == ST_OK && *changed > 0)
         status = make_due(db, name);
     return audit_end(db, actor, status, changed);
+}
+
+/* The columns of sinks_backlog_sql. */
+enum {
+    AGGREGATE_TYPE,
+    EVENT_TYPE,
+    FINISHED_SINKS,
+    UNSENT,
+    FAILING,
+    DEAD_LETTERED,
+    OLDEST_SECONDS,
+    SINK
+};
+
+static bool is_for(const struct conf_sink *sink, const struct db_rows *rows, int row)
+{
+    if (db_value(rows, row, SINK) != NULL)
+        return strcmp(db_value(rows, row, SINK), sink->name) == 0;
+    return conf_sink_takes(sink, db_value(rows, row, AGGREGATE_TYPE),
+                           db_value(rows, row, EVENT_TYPE), db_value(rows, row, FINISHED_SINKS));
+}
+
+/* Adds up the messages that a sink takes and does not have yet. */
+static void sum_up(const struct conf_sink *sink, const struct db_rows *rows,
+                   struct sink_backlog *sum)
+{
+    *sum = (struct sink_backlog){.name = sink->name};
+    for (int row = 0; row < db_rows_count(rows); row++) {
+        if (!is_for(sink, rows, row))
+            continue;
+        sum->waiting += db_number(rows, row, UNSENT);
+        sum->failing += db_number(rows, row, FAILING);
+        sum->resting += db_number(rows, row, DEAD_LETTERED);
+        if (db_number(rows, row, OLDEST_SECONDS) > sum->oldest_seconds)
+            sum->oldest_seconds = db_number(rows, row, OLDEST_SECONDS);
+    }
+}
+
+enum status sinks_backlog(struct db *db, const struct conf *conf, struct sink_backlog *sinks)
+{
+    struct db_rows *rows = NULL;
+    enum status status;
+
+    if (conf->sink_count == 0)
+        return ST_OK;
+    status = db_query(db, sinks_backlog_sql, NULL, &rows);
+    for (int i = 0; status == ST_OK && i < conf->sink_count; i++)
+        sum_up(&conf->sinks[i], rows, &sinks[i]);
+    db_rows_free(rows);
+    return status;
 }

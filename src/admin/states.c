@@ -41,7 +41,8 @@ static const char *find_word(const char *list, const char *text)
     return NULL;
 }
 
-/* A name takes precedence: skipped is a state of messages, and an alias for events. */
+/* Finds a state by name, or else by alias: "skipped" is a state of messages, but an alias for
+ * events. */
 static const char *find_state(const char *known, const char *text)
 {
     const char *found = find_word(known, text);

@@ -1,82 +1,91 @@
 #include "admin/variants.h"
 
-#include "admin/view.h"
 #include "common/audience.h"
+#include "inbox/forward_rules.h"
 #include "provider/field.h"
 
 #include <json-c/json_tokener.h>
 #include <string.h>
 
+extern const char variants_promote_sql[], variants_resolve_reviews_sql[];
+
 enum { SHOWN_MAX = 50, JSON_DEPTH = 4096 };
 
-/* The paths at which the payloads of i and v differ, with both values as JSON text. */
-#define DIFFERENCES                                                                                                                              \
-    "(WITH RECURSIVE pair (path, stored, variant, nested) AS (\n"                                                                                \
-    "   SELECT '{}'::text[], i.payload, v.payload, " NESTED(                                                                                     \
-        "i.payload",                                                                                                                             \
-        "v.payload") "\n"                                                                                                                        \
-                     "    WHERE i.payload <> v.payload\n"                                                                                        \
-                     "   UNION ALL\n"                                                                                                            \
-                     "   SELECT path || key, a, b, " NESTED(                                                                                     \
-                         "a",                                                                                                                    \
-                         "b") "\n"                                                                                                               \
-                              "     FROM pair, LATERAL (\n"                                                                                      \
-                              "       SELECT * FROM " MEMBERS(                                                                                   \
-                                  "stored") " AS one (key, a)\n"                                                                                 \
-                                            "           FULL JOIN " MEMBERS(                                                                     \
-                                                "variant") " AS other (key, b) USING (key)) AS members\n"                                        \
-                                                           "    WHERE nested AND a IS DISTINCT FROM b)\n"                                        \
-                                                           " SELECT coalesce(json_agg(json_build_object('path', array_to_string(path, '.'),\n"   \
-                                                           "          'stored', stored::text, 'variant', variant::text) ORDER BY path), '[]')\n" \
-                                                           "   FROM (SELECT * FROM pair WHERE nested IS NOT TRUE LIMIT 1000) AS leaves)"
+static const struct view_column columns[] = {
+    {"id", "id", "id", VIEW_NUMBER},
+    {"provider", "provider", NULL, VIEW_TEXT},
+    {"endpoint", "endpoint", "endpoint", VIEW_TEXT},
+    {"event_id", "event_id", "event", VIEW_WORD},
+    {"event_type", "event_type", "type", VIEW_TEXT},
+    {"kind", "kind", "kind", VIEW_WORD},
+    {":variant_state", "state", "state", VIEW_WORD},
+    {"deliveries", "deliveries", "deliveries", VIEW_NUMBER},
+    {"review_id", "review", "review", VIEW_NUMBER},
+    {"extract(epoch FROM now() - received_at)::bigint", "age_seconds", "age", VIEW_AGE},
+    {"received_at", "received", NULL, VIEW_TIME},
+    {"applied_as", "applied_as", NULL, VIEW_TEXT},
+    {0},
+};
 
-#define NESTED(a, b)                                                                               \
-    "jsonb_typeof(" a ") = jsonb_typeof(" b ") AND jsonb_typeof(" a ") IN ('object', 'array')"
+const struct view variants_view = {
+    .columns = columns,
+    .from = "  FROM webhook_variants AS v\n"
+            " WHERE :endpoint_filter AND ($2 OR :variant_pending)\n"
+            " ORDER BY id LIMIT $3 OFFSET $4",
+    .spare = "|kind|deliveries|review|",
+};
 
-#define MEMBERS(of)                                                                                \
-    "(SELECT * FROM jsonb_each(CASE jsonb_typeof(" of ") WHEN 'object' THEN " of " END)\n"         \
-    " UNION ALL SELECT (n - 1)::text, element\n"                                                   \
-    "   FROM jsonb_array_elements(CASE jsonb_typeof(" of ") WHEN 'array' THEN " of " END)\n"       \
-    "        WITH ORDINALITY AS elements (element, n))"
-
-#define RECEIVED VIEW_MOMENT("v.received_at")
-
-const char variants_json_sql[] =
-    "(SELECT coalesce(json_agg(json_build_object(\n"
-    "          'id', v.id, 'event_type', v.event_type, 'kind', v.kind, 'state', " VARIANT_STATE
-    ",\n"
-    "          'received', " RECEIVED ", 'deliveries', v.deliveries, 'applied_as', v.applied_as,\n"
-    "          'request', v.request, 'event', v.payload, 'differences', " DIFFERENCES ")\n"
-    "          ORDER BY v.id), '[]')\n"
-    "   FROM webhook_variants AS v\n"
-    "  WHERE (v.provider, v.endpoint, v.event_id) = (i.provider, i.endpoint, i.event_id))";
-
-static const char available_sql[] = "SELECT (to_regclass('webhook_variants') IS NOT NULL)::int";
-
-enum status variants_available(struct db *db, bool *available)
+enum status variants_list(struct db *db, const struct variant_filter *filter, struct db_rows **rows)
 {
-    int64_t found = 0;
-    enum status status = db_count(db, available_sql, NULL, &found);
+    struct db_params params = {0};
 
-    *available = found != 0;
-    return status;
+    db_text(&params, filter->endpoint);
+    db_bool(&params, filter->all);
+    db_int(&params, filter->limit);
+    db_int(&params, filter->offset);
+    return view_select(db, &variants_view, &params, rows);
 }
 
-#define SETTLED                                                                                    \
-    " WHERE reason = 'variant' AND resolved_at IS NULL\n"                                          \
-    "   AND NOT EXISTS (SELECT FROM webhook_variants AS v\n"                                       \
-    "                    WHERE v.review_id = r.id AND " VARIANT_UNDECIDED ")"
+/* The new event id is the same for a variant and its retries, so the inbox accepts only one. */
+static const char variant_sql[] =
+    "SELECT provider, endpoint, event_type, payload,\n"
+    "       left(event_id, 55) || '.variant.' || left(encode(core_digest, 'hex'), 24),\n"
+    "       (kind = 'retry')::int, lossy::int, (applied_as IS NOT NULL)::int, request ? 'original'\n"
+    "  FROM webhook_variants WHERE id = $1";
 
-/* The lock waits for deliveries that are adding a variant, so that the UPDATE sees it. */
-static const char resolve_sql[] =
-    "DO $$ BEGIN\n"
-    "PERFORM FROM webhook_reviews AS r\n" SETTLED " FOR UPDATE;\n"
-    "UPDATE webhook_reviews AS r SET resolved_at = now(), note = 'no variant is pending'\n" SETTLED
-    ";\nEND $$";
+enum status variants_get(struct db *db, int64_t id, struct db_rows **row)
+{
+    struct db_params params = {0};
+
+    db_int(&params, id);
+    return db_query(db, variant_sql, &params, row);
+}
+
+enum status variants_promote(struct db *db, int64_t id, const struct event *event,
+                             const struct conf_endpoint *endpoint, struct actor *actor,
+                             int64_t *count)
+{
+    struct db_params params = {0};
+    int64_t forwards;
+    enum status status = audit_begin(db, actor, "applied");
+
+    if (status != ST_OK)
+        return status;
+    db_int(&params, id);
+    db_text(&params, event->id);
+    db_text(&params, event->account);
+    db_bool(&params, event->livemode);
+    status = db_count(db, variants_promote_sql, &params, count);
+    if (status == ST_OK && *count > 0 && endpoint != NULL && endpoint->forwards.count > 0)
+        status = forward_create(db, endpoint, NULL, event->id, &forwards);
+    if (status == ST_OK)
+        status = variants_resolve_reviews(db);
+    return audit_end(db, actor, status, count);
+}
 
 enum status variants_resolve_reviews(struct db *db)
 {
-    return db_script(db, resolve_sql);
+    return sql_execute(db, variants_resolve_reviews_sql, NULL);
 }
 
 static const char *member(struct json_object *object, const char *name)

@@ -9,8 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SQL_MAX = 65536 };
-
 int view_count(const struct view *view)
 {
     int count = 0;
@@ -22,17 +20,15 @@ int view_count(const struct view *view)
 
 static enum status begin(struct db *db, bool snapshot)
 {
-    static const char alone_sql[] =
+    static const char planner_sql[] =
         "SELECT set_config('jit', 'off', true),\n"
         "       set_config('max_parallel_workers_per_gather', '0', true),\n"
         "       set_config('enable_seqscan', 'off', true)";
     const struct db_limits limits = {.trial = snapshot};
-    struct db_rows *rows = NULL;
     enum status status = db_begin(db, &limits);
 
     if (status == ST_OK)
-        status = db_query(db, alone_sql, NULL, &rows);
-    db_rows_free(rows);
+        status = sql_execute(db, planner_sql, NULL);
     if (status != ST_OK)
         db_roll_back(db);
     return status;
@@ -54,8 +50,19 @@ enum status view_query(struct db *db, const char *sql, const struct db_params *p
     enum status status = view_begin(db);
 
     if (status == ST_OK)
-        status = db_query(db, sql, params, rows);
+        status = sql_query(db, sql, params, rows);
     return db_end(db, status);
+}
+
+void view_add_select(struct buf *sql, const struct view_column *columns, int count)
+{
+    for (int i = 0; i < count; i++) {
+        buf_text(sql, i == 0 ? "SELECT " : ",\n       ");
+        if (columns[i].kind == VIEW_TIME)
+            buf_format(sql, "to_char((%s) AT TIME ZONE 'UTC', :iso_time_format)", columns[i].sql);
+        else
+            buf_text(sql, columns[i].sql);
+    }
 }
 
 enum status view_select(struct db *db, const struct view *view, const struct db_params *params,
@@ -65,10 +72,9 @@ enum status view_select(struct db *db, const struct view *view, const struct db_
     enum status status = ST_NOMEM;
 
     *rows = NULL;
-    buf_init(&sql, SQL_MAX);
+    buf_init(&sql, SQL_TEXT_MAX);
     buf_text(&sql, view->with != NULL ? view->with : "");
-    for (int i = 0; i < view_count(view); i++)
-        buf_format(&sql, "%s%s", i == 0 ? "SELECT " : ",\n       ", view->columns[i].sql);
+    view_add_select(&sql, view->columns, view_count(view));
     buf_format(&sql, "\n%s", view->from);
     if (!buf_failed(&sql))
         status = view_query(db, sql.data, params, rows);
@@ -80,7 +86,7 @@ const char *view_label(const char *stored)
 {
     const struct {
         const char *code, *label;
-        bool anywhere; /* histories and reviews quote it */
+        bool anywhere; /* also replaced inside a text: histories and reviews quote it */
     } labels[] = {
         {CODE_SKIPPED, "skipped", false},
         {CODE_REQUEUED, "requeued", false},
@@ -114,7 +120,7 @@ const char *view_cell(const struct view *view, const struct db_rows *rows, int r
         return NULL;
     if (name != NULL && text_has_word("last_error error summary", name))
         return view_label(value);
-    return kind == VIEW_AGE    ? text_age(strtoll(value, NULL, 10), age)
-           : kind == VIEW_TIME ? text_time(value, time)
-                               : value;
+    if (kind == VIEW_AGE)
+        return text_age(strtoll(value, NULL, 10), age);
+    return kind == VIEW_TIME || kind == VIEW_TIME_TEXT ? text_time(value, time) : value;
 }

@@ -6,9 +6,10 @@
 
 enum { PATTERN_MAX = 1 << 18 };
 
-/* Scripts that are written without spaces are left out: they may directly adjoin a word. */
+/* The characters that continue a word. Writing systems without spaces, such as Chinese, are left
+ * out, because their text may directly adjoin a word. */
 #define ALNUM "a-z0-9\\u00c0-\\u0dff\\u1e00-\\u1fff"
-/* An escaped delimiter ends in a letter or digit: \n, \000, \u003c, %20. */
+/* An escaped delimiter (\n, \000, \u003c, %20) ends in a letter or digit, but still ends a word. */
 #define DELIMITER_HEX "(?:[01][0-9a-f]|2[0-689acf]|3[a-f]|5[b-d]|7[b-d])"
 #define ESCAPED_DELIMITER                                                                          \
     "\\\\[nrtfb]|\\\\000|\\\\u20[0-9a-f]{2}|(?:\\\\u00|%(?:25)?)" DELIMITER_HEX
@@ -19,7 +20,7 @@ static const char before_address[] =
 static const char after_address[] = "(?![" ALNUM "]|" DOT "[" ALNUM "]|-[a-z0-9-]+" DOT "[a-z])";
 static const char before_word[] = "^|[^" ALNUM "_]|" ESCAPED_DELIMITER;
 static const char after_word[] = "(?![" ALNUM "_])";
-/* Not within a time, a date or a decimal. */
+/* A number does not match within a time, a date or a decimal. */
 static const char before_number[] = "^|[^" ALNUM "_.:-]|[^0-9][.:-]|" ESCAPED_DELIMITER;
 static const char after_number[] = "(?![" ALNUM "_]|[.:-][0-9])";
 
@@ -30,7 +31,8 @@ bool word_is_address(const char *word)
     return at != NULL && at != word && at[1] != '\0' && strlen(word) <= WORD_MAX;
 }
 
-/* Invalid UTF-8 gives some code; the database rejects such a word. */
+/* Decodes one character. Invalid UTF-8 gives an arbitrary result; the database rejects such a word.
+ */
 static unsigned next_code(const char **text)
 {
     unsigned code = (unsigned char)*(*text)++;
@@ -75,7 +77,8 @@ static void add_spellings(struct buf *out, unsigned code)
     }
 }
 
-/* Spells out both cases: the database's locale may fold only ASCII, and none folds an escape. */
+/* Appends a pattern for the word with both cases of each letter. Case-insensitive matching is not
+ * enough: the database's locale may fold only ASCII, and no locale folds an escaped letter. */
 static void add_word(struct buf *out, const char *word, bool encoded_at)
 {
     locale_t unicode = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);

@@ -238,18 +238,19 @@ class Erasing(Case):
         self.assertEqual(self.ok(*purge), preview.replace("would be ", ""))
 
     @hook.slow
-    def test_schema_12(self):
+    def test_rows_of_schema_12(self):
         self.db = hook.Database(migrate=False)
         self.addCleanup(self.db.close)
         for path in sorted(glob.glob(hook.ROOT + "/db/0*.sql"))[:12]:
             hook.psql(self.db.url, "BEGIN;\n\\i '%s'\nCOMMIT" % path)
         self.receipt("e", {"to": KIM})
         self.message("webhook:e:a", {"a": 1}, published_at=None)
+        self.ok("migrate")
         self.assertEqual(self.find(KIM), ["e"])
         self.ok("erase", KIM, "--yes")
         self.ok("erase", KIM, "--yes", "--unprocessed")
         self.assertGone(KIM)
-        self.assertEqual(self.db.count("outbox"), 0)
+        self.assertEqual(self.db.sql("SELECT payload, redacted, skipped_at IS NOT NULL FROM outbox"), [("{}", "t", "t")])
         self.ok("purge", "--dry-run")
         self.ok("purge")
 

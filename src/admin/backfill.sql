@@ -1,0 +1,36 @@
+-- name: backfill_select
+-- Finds the events that lack a forward. $1 provider, $2 the endpoint's section, $3 the forwarding rules of one sink,
+-- $4 period, $5 event keys or null. The first row has the counts; each further row is a batch of one endpoint's event
+-- ids, in order of arrival. If the sink has "latest = on", events after the period are read too, because an old event
+-- must not replace a newer one that was forwarded.
+WITH stored AS MATERIALIZED (
+  SELECT endpoint, event_id, event_type, received_at, pg_column_size(payload) <= 12 AND raw_body IS NULL AS purged,
+         received_at <@ (SELECT $4::tstzrange)
+           AND ($5 IS NULL OR concat_ws(' ', $1, endpoint, event_id) IN (SELECT unnest((SELECT $5::text[]))))
+           AND (outcome = 'ignored' AND starts_with(last_error, 'given up') AND erased_at IS NULL) IS NOT TRUE AS chosen,
+         (SELECT true FROM outbox
+           WHERE (source_provider, source_endpoint, source_event_id, sink) = ($1, endpoint, event_id, $3 #>> '{0,sink}')
+           LIMIT 1) IS TRUE AS forwarded,
+         CASE WHEN $3 -> 0 ? 'latest' THEN hookonce_place($3 #>> '{0,order}', payload, request) END AS series
+    FROM webhook_inbox
+   WHERE provider = $1 AND (endpoint = $2 OR starts_with(endpoint, $2 || '/')) AND received_at >= lower($4::tstzrange)
+     AND ($3 -> 0 ? 'latest' OR received_at < coalesce(upper($4::tstzrange), 'infinity'))
+), matching AS (
+  SELECT *, series IS NOT NULL
+            AND row_number() OVER (PARTITION BY endpoint, series ORDER BY received_at DESC, forwarded DESC, event_id DESC) > 1 AS superseded
+    FROM stored
+   WHERE forwarded OR endpoint || ' ' || event_id IN (
+           SELECT endpoint || ' ' || hookonce_forward($1, endpoint, array_agg(event_id), jsonb_set($3, '{0,preview}', 'true'))
+             FROM stored WHERE chosen AND NOT forwarded GROUP BY endpoint)
+), missing AS (
+  SELECT endpoint, event_id, row_number() OVER (PARTITION BY endpoint ORDER BY received_at, event_id) - 1 AS n
+    FROM matching WHERE NOT forwarded AND NOT superseded
+)
+SELECT -1 AS batch, NULL AS ids, (SELECT count(*) FROM missing), count(*) FILTER (WHERE forwarded),
+       count(*) FILTER (WHERE purged AND NOT forwarded
+                          AND hookonce_matches(lower(event_type), lower(coalesce($3 #>> '{0,types}', '["*"]'))::jsonb)),
+       (SELECT count(*) FROM matching WHERE superseded AND NOT forwarded), NULL AS endpoint
+  FROM stored WHERE chosen
+UNION ALL
+SELECT n / 1000, array_agg(event_id ORDER BY n), 0, 0, 0, 0, endpoint FROM missing GROUP BY 1, endpoint
+ ORDER BY batch

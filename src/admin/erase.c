@@ -1,0 +1,542 @@
+/* Searches this host's spool and the tables of erase_stores.c for a word, and removes it. */
+#include "admin/erase.h"
+
+#include "admin/search.h"
+#include "common/clock.h"
+#include "common/text.h"
+#include "erase_stores.h"
+#include "spool/spool.h"
+#include "spool/spool_peek.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+extern const char erase_match_sql[], erase_rewrite_sql[];
+
+enum {
+    SCAN_MS = 6 * 3600 * 1000,
+    TRANSACTION_MS = 300000,
+    SPOOL_LOCK_MS = 5000,
+    ERASE_BATCH = 500
+};
+
+/* The columns of erase_match_sql. */
+enum { VERDICT, RECORDS, ENDPOINT, FIELD, CHANGES, KEYS, DISCARDED };
+
+static const struct db_limits no_limits;
+
+/* Up to ERASE_BATCH rows that get the same changes. The plan owns the strings. */
+struct erase_batch {
+    const struct erase_store *store;
+    char *changes; /* "blank" and the columns to rewrite, separated by spaces */
+    char *keys;    /* a JSON array of objects */
+};
+
+struct spool_search {
+    struct db *db;
+    struct erase_plan *plan;
+    struct spool spool;
+    enum status status;
+};
+
+/* The database evaluates the patterns, so that files match exactly as rows do. $1 is the content.
+ */
+enum { ABSENT, PART_OF_VALUE, CERTAIN };
+static const char match_file_sql[] =
+    "SELECT CASE WHEN file !~* $3 OR file !~* $2 THEN 0\n"
+    "            WHEN $4 OR file ~* ('\"' || $3 || '\"') THEN 2 ELSE 1 END\n"
+    "  FROM encode($1, 'escape') AS file";
+
+static enum erase_verdict classify_file(const struct erase_filter *filter,
+                                        const struct erase_match *match, int64_t found, int events)
+{
+    bool named = filter->fields != NULL && strstr(filter->fields, match->field) != NULL;
+
+    if (found != CERTAIN && !named)
+        return ERASE_UNCERTAIN;
+    if ((filter->fields != NULL && !named) ||
+        (filter->endpoint != NULL && strcmp(filter->endpoint, match->endpoint) != 0))
+        return ERASE_EXCLUDED;
+    if (!filter->unprocessed)
+        return ERASE_UNPROCESSED;
+    return events == 1 || named ? ERASE_SELECTED : ERASE_SHARED;
+}
+
+static enum status match_file(struct spool_search *search, const struct spool_entry *entry,
+                              const struct buf *content)
+{
+    struct erase_plan *plan = search->plan;
+    struct erase_match match = {.store = "spool", .records = 1};
+    struct db_params params = {0};
+    int64_t found = ABSENT;
+    int events;
+    enum status status;
+
+    db_bytes(&params, content->data, content->len);
+    db_text(&params, plan->pattern.delimited.data);
+    db_text(&params, plan->pattern.anywhere.data);
+    db_bool(&params, word_is_address(plan->filter.word));
+    status = db_count(search->db, match_file_sql, &params, &found);
+    if (status != ST_OK || found == ABSENT)
+        return status;
+    snprintf(match.field, sizeof(match.field), "%s", entry->name);
+    events = spool_peek(content, match.endpoint, sizeof(match.endpoint));
+    match.verdict = classify_file(&plan->filter, &match, found, events);
+    plan->records[match.verdict]++;
+    plan->discarded += match.verdict == ERASE_SELECTED;
+    buf_add(&plan->matches, &match, sizeof(match));
+    if (match.verdict == ERASE_SELECTED)
+        buf_add(&plan->files, entry, sizeof(*entry));
+    return ST_OK;
+}
+
+static void add_unreadable(struct erase_plan *plan, const char *name)
+{
+    struct erase_match match = {.store = "spool", .verdict = ERASE_UNREADABLE};
+
+    snprintf(match.field, sizeof(match.field), "%s", name);
+    buf_add(&plan->matches, &match, sizeof(match));
+}
+
+static void visit_file(void *self, const struct spool_entry *entry)
+{
+    struct spool_search *search = self;
+    struct buf content;
+
+    if (search->status != ST_OK || entry->bytes == 0)
+        return;
+    buf_init(&content, SPOOL_FILE_MAX);
+    if (spool_read(&search->spool, entry, &content) == ST_OK)
+        search->status = match_file(search, entry, &content);
+    else if (search->spool.error_number != ENOENT)
+        add_unreadable(search->plan, entry->name);
+    buf_release(&content);
+}
+
+/* Adds a match for each file in this host's spool that contains the word, or cannot be read. */
+static enum status scan_spool(struct db *db, struct erase_plan *plan)
+{
+    struct spool_search search = {.db = db, .plan = plan};
+    bool readable;
+
+    if (plan->conf == NULL || plan->conf->spool.path == NULL)
+        return ST_OK;
+    readable = spool_open(&search.spool, &plan->conf->spool, SPOOL_INSPECT);
+    for (enum spool_dir dir = 0; dir < SPOOL_DIRS && readable; dir++)
+        readable = spool_scan(&search.spool, dir, visit_file, &search);
+    if (!readable)
+        add_unreadable(plan, "");
+    spool_close(&search.spool);
+    return search.status;
+}
+
+/* Removes the selected files and returns their number. The next scan reports any that remain. */
+static int64_t remove_files(const struct erase_plan *plan)
+{
+    const struct spool_entry *files = (const void *)plan->files.data;
+    struct spool spool;
+    int64_t removed = 0;
+
+    if (plan->files.len == 0)
+        return 0;
+    if (spool_open(&spool, &plan->conf->spool, SPOOL_REPLAY) &&
+        spool_lock(spool.fd, SPOOL_LOCK_MS)) {
+        for (size_t i = 0; i < plan->files.len / sizeof(*files); i++)
+            removed += spool_remove(&spool, &files[i]);
+        spool_forget_usage(&spool);
+    }
+    spool_close(&spool);
+    return removed;
+}
+
+/* Appends a row of VALUES for each column to cells, and a condition that the column may contain the
+ * word to conditions. */
+static void add_columns(const struct erase_store *store, struct buf *cells, struct buf *conditions)
+{
+    for (const struct erase_column *column = store->columns; column->name != NULL; column++) {
+        char value[128];
+
+        snprintf(value, sizeof(value), column->is_bytes ? "encode(v.%s, 'escape')" : "v.%s",
+                 column->name);
+        buf_format(cells, "%s('%s', '%s', to_jsonb(%s))", column == store->columns ? "" : ", ",
+                   column->name, column->treatment->name, value);
+        buf_format(conditions, "%s%s::text ~* $3", column == store->columns ? "" : " OR ", value);
+    }
+}
+
+static const char *or_null(const char *sql)
+{
+    return sql != NULL ? sql : "NULL";
+}
+
+/* Appends erase_match_sql for one store. */
+static void add_statement(struct buf *sql, const struct erase_store *store)
+{
+    struct buf cells, conditions;
+
+    buf_init(&cells, SQL_TEXT_MAX);
+    buf_init(&conditions, SQL_TEXT_MAX);
+    add_columns(store, &cells, &conditions);
+    if (buf_failed(&cells) || buf_failed(&conditions)) {
+        buf_starve(sql);
+    } else {
+        const struct sql_part parts[] = {
+            {"store_table", store->table},
+            {"store_key", store->key},
+            {"store_endpoint", or_null(store->endpoint)},
+            {"store_unprocessed", or_null(store->unprocessed)},
+            {"store_has_content", or_null(store->has_content)},
+            {"store_source", or_null(store->source)},
+            {"store_cells", cells.data},
+            {"store_may_match", conditions.data},
+            {0},
+        };
+
+        sql_expand(sql, erase_match_sql, parts);
+    }
+    buf_release(&cells);
+    buf_release(&conditions);
+}
+
+static void add_batch(struct erase_plan *plan, const struct erase_store *store, const char *changes,
+                      const char *keys)
+{
+    struct erase_batch *batch = (void *)buf_space(&plan->batches, sizeof(*batch));
+
+    if (batch == NULL)
+        return;
+    *batch = (struct erase_batch){store, strdup(changes), strdup(keys)};
+    buf_grew(&plan->batches, sizeof(*batch));
+    if (batch->changes == NULL || batch->keys == NULL)
+        buf_starve(&plan->batches);
+}
+
+static void add_result(struct erase_plan *plan, const struct erase_store *store,
+                       const struct db_rows *rows, int row)
+{
+    struct erase_match match = {.store = store->name,
+                                .verdict = (enum erase_verdict)db_number(rows, row, VERDICT),
+                                .records = db_number(rows, row, RECORDS)};
+
+    if (db_value(rows, row, KEYS) != NULL) {
+        add_batch(plan, store, db_value(rows, row, CHANGES), db_value(rows, row, KEYS));
+    } else if (db_value(rows, row, FIELD) != NULL) {
+        snprintf(match.endpoint, sizeof(match.endpoint), "%s", db_value(rows, row, ENDPOINT));
+        snprintf(match.field, sizeof(match.field), "%s", db_value(rows, row, FIELD));
+        buf_add(&plan->matches, &match, sizeof(match));
+    } else {
+        plan->records[match.verdict] += match.records;
+        plan->discarded += db_number(rows, row, DISCARDED);
+    }
+}
+
+/* Appends the keys of the receipts that will be blanked, a batch on each line. */
+static void add_selected_receipts(struct buf *lines, const struct erase_plan *plan)
+{
+    const struct erase_batch *batches = (const void *)plan->batches.data;
+
+    for (size_t i = 0; i < plan->batches.len / sizeof(*batches); i++) {
+        if (batches[i].store == erase_stores && text_has_word(batches[i].changes, "blank"))
+            buf_format(lines, "%s\n", batches[i].keys);
+    }
+}
+
+static enum status query_matches(struct db *db, const struct erase_plan *plan, const char *table,
+                                 const char *sql, const char *receipts, struct db_rows **rows)
+{
+    struct db_params params = {0};
+    enum status status = db_begin(db, &no_limits);
+
+    db_text(&params, plan->filter.word);
+    db_text(&params, plan->pattern.delimited.data);
+    db_text(&params, plan->pattern.anywhere.data);
+    db_bool(&params, word_is_address(plan->filter.word));
+    db_text(&params, plan->filter.endpoint);
+    db_text(&params, plan->filter.fields);
+    db_bool(&params, plan->filter.unprocessed);
+    db_text(&params, receipts);
+    db_text(&params, table);
+    db_int(&params, ERASE_BATCH);
+    if (status == ST_OK)
+        status = db_script(db, "SET TRANSACTION READ ONLY; SET LOCAL jit = off");
+    if (status == ST_OK)
+        status = db_query(db, sql, &params, rows);
+    return db_end(db, status);
+}
+
+static enum status find_matches(struct db *db, struct erase_plan *plan,
+                                const struct erase_store *store)
+{
+    struct db_rows *rows = NULL;
+    struct buf sql, receipts;
+    enum status status = ST_NOMEM;
+
+    buf_init(&sql, SQL_TEXT_MAX);
+    buf_init(&receipts, INT_MAX);
+    add_statement(&sql, store);
+    if (store->source != NULL)
+        add_selected_receipts(&receipts, plan);
+    if (!buf_failed(&sql) && !buf_failed(&receipts))
+        status = query_matches(db, plan, store->table, sql.data, receipts.data, &rows);
+    for (int row = 0; status == ST_OK && row < db_rows_count(rows); row++)
+        add_result(plan, store, rows, row);
+    db_rows_free(rows);
+    buf_release(&sql);
+    buf_release(&receipts);
+    return buf_failed(&plan->batches) ? ST_NOMEM : status;
+}
+
+/* Sets *readable if the role may read all columns that erase searches in the store. */
+static enum status check_readable(struct db *db, const struct erase_store *store, bool *readable)
+{
+    static const char sql[] = "SELECT bool_and(has_column_privilege($1, name, 'SELECT'))::int\n"
+                              "  FROM unnest(string_to_array(trim($2), ' ')) AS name";
+    struct db_params params = {0};
+    struct buf names;
+    int64_t all = 0;
+    enum status status;
+
+    buf_init(&names, SQL_TEXT_MAX);
+    for (const struct erase_column *column = store->columns; column->name != NULL; column++)
+        buf_format(&names, "%s ", column->name);
+    db_text(&params, store->table);
+    db_text(&params, names.data);
+    status = buf_failed(&names) ? ST_NOMEM : db_count(db, sql, &params, &all);
+    buf_release(&names);
+    *readable = all != 0;
+    return status;
+}
+
+/* A store that the role may not read is reported in the plan. Only the inbox must be readable. */
+static enum status scan_store(struct db *db, struct erase_plan *plan,
+                              const struct erase_store *store)
+{
+    const struct erase_match unreadable = {.store = store->name, .verdict = ERASE_UNREADABLE};
+    bool readable = true;
+    enum status status;
+
+    db_until(db, clock_ms() + SCAN_MS);
+    status = store == erase_stores ? ST_OK : check_readable(db, store, &readable);
+    if (status != ST_OK)
+        return status;
+    if (readable)
+        return find_matches(db, plan, store);
+    buf_add(&plan->matches, &unreadable, sizeof(unreadable));
+    return ST_OK;
+}
+
+/* The view hookonce_booked_counts takes the word from a setting. This sets it, and returns whether
+ * the role may read the view. */
+static const char booked_word_sql[] =
+    "SELECT has_table_privilege('hookonce_booked_counts', 'SELECT')::int,\n"
+    "       set_config('hookonce.word', $1, true)";
+
+static void add_booked(struct erase_plan *plan, const char *store, const struct db_rows *counts,
+                       int column)
+{
+    const struct erase_match match = {.store = store,
+                                      .verdict = counts != NULL ? ERASE_BOOKED : ERASE_UNREADABLE,
+                                      .records = counts != NULL ? db_number(counts, 0, column) : 0};
+
+    plan->records[match.verdict] += match.records;
+    if (counts == NULL || match.records > 0)
+        buf_add(&plan->matches, &match, sizeof(match));
+}
+
+static enum status count_booked(struct db *db, struct erase_plan *plan)
+{
+    struct db_params params = {0};
+    struct db_rows *counts = NULL;
+    int64_t readable = 0;
+    enum status status = db_begin(db, &no_limits);
+
+    db_text(&params, plan->filter.word);
+    if (status == ST_OK)
+        status = db_count(db, booked_word_sql, &params, &readable);
+    if (status == ST_OK && readable != 0)
+        status = db_query(db, "TABLE hookonce_booked_counts", NULL, &counts);
+    add_booked(plan, "invoices", counts, 0);
+    add_booked(plan, "ledger", counts, 1);
+    db_rows_free(counts);
+    return db_end(db, status);
+}
+
+enum status erase_scan(struct db *db, const struct conf *conf, const struct erase_filter *filter,
+                       struct erase_plan *plan)
+{
+    enum status status;
+
+    *plan = (struct erase_plan){.filter = *filter, .conf = conf};
+    buf_init(&plan->matches, INT_MAX);
+    buf_init(&plan->batches, INT_MAX);
+    buf_init(&plan->files, INT_MAX);
+    status = word_pattern_init(&plan->pattern, filter->word);
+    if (status == ST_OK) /* the spool first, because a replay moves events from it to the inbox */
+        status = scan_spool(db, plan);
+    for (const struct erase_store *store = erase_stores; store->name != NULL && status == ST_OK;
+         store++)
+        status = scan_store(db, plan, store);
+    if (status == ST_OK)
+        status = count_booked(db, plan);
+    return buf_failed(&plan->matches) || buf_failed(&plan->files) ? ST_NOMEM : status;
+}
+
+const struct erase_match *erase_match_at(const struct erase_plan *plan, int n)
+{
+    const struct erase_match *matches = (const void *)plan->matches.data;
+
+    return (size_t)n < plan->matches.len / sizeof(*matches) ? &matches[n] : NULL;
+}
+
+void erase_plan_release(struct erase_plan *plan)
+{
+    struct erase_batch *batches = (void *)plan->batches.data;
+
+    for (size_t i = 0; i < plan->batches.len / sizeof(*batches); i++) {
+        free(batches[i].changes);
+        free(batches[i].keys);
+    }
+    buf_release(&plan->matches);
+    buf_release(&plan->batches);
+    buf_release(&plan->files);
+    word_pattern_release(&plan->pattern);
+}
+
+/* A trigger copies hookonce.action into the history of every changed receipt, but only blanking
+ * belongs there. So the setting is saved, and switched on and off for each statement. */
+static const char begin_sql[] =
+    "SET LOCAL lock_timeout = '5s'; SET LOCAL hookonce.erasing = on;\n"
+    "SELECT set_config('hookonce.erase_action', current_setting('hookonce.action'), true)";
+static const char history_on_sql[] =
+    "SELECT set_config('hookonce.action', current_setting('hookonce.erase_action'), true)";
+static const char history_off_sql[] = "SET LOCAL hookonce.action = ''";
+
+static enum status blank_rows(struct db *db, const struct erase_plan *plan,
+                              const struct erase_batch *batch, int64_t *count)
+{
+    struct db_params params = {0};
+    enum status status = db_script(db, history_on_sql);
+
+    db_text(&params, batch->keys);
+    db_bool(&params, plan->filter.unprocessed);
+    return status == ST_OK ? batch->store->blank(db, &params, count) : status;
+}
+
+static enum status rewrite_column(struct db *db, const struct erase_plan *plan,
+                                  const struct erase_batch *batch,
+                                  const struct erase_column *column, int64_t *count)
+{
+    const struct erase_store *store = batch->store;
+    struct db_params params = {0};
+    const struct sql_part parts[] = {
+        {"store_table", store->table},
+        {"store_key", store->key},
+        {"store_unprocessed", store->unprocessed != NULL ? store->unprocessed : "false"},
+        {"column_name", column->name},
+        {"column_rewrite", column->treatment->rewrite},
+        {0},
+    };
+    struct buf sql;
+    enum status status = db_script(db, history_off_sql);
+
+    buf_init(&sql, SQL_TEXT_MAX);
+    sql_expand(&sql, erase_rewrite_sql, parts);
+    db_text(&params, batch->keys);
+    db_text(&params, plan->pattern.delimited.data);
+    db_bool(&params, plan->filter.unprocessed);
+    if (status == ST_OK)
+        status = buf_failed(&sql) ? ST_NOMEM : db_count(db, sql.data, &params, count);
+    buf_release(&sql);
+    return status;
+}
+
+static enum status apply_batch(struct db *db, const struct erase_plan *plan,
+                               const struct erase_batch *batch, int64_t *sum)
+{
+    int64_t changed = 0, rewritten = 0;
+    enum status status = ST_OK;
+
+    if (text_has_word(batch->changes, "blank"))
+        status = blank_rows(db, plan, batch, &changed);
+    for (const struct erase_column *column = batch->store->columns;
+         column->name != NULL && status == ST_OK; column++) {
+        if (text_has_word(batch->changes, column->name))
+            status = rewrite_column(db, plan, batch, column, &rewritten);
+        changed = rewritten > changed ? rewritten : changed;
+    }
+    *sum += changed;
+    return status;
+}
+
+/* Applies the batches from *next on, until the transaction is large enough. */
+static enum status apply_some(struct db *db, const struct erase_plan *plan, struct actor *actor,
+                              size_t *next, int64_t *erased)
+{
+    const struct erase_batch *batches = (const void *)plan->batches.data;
+    int64_t changed = 0;
+    enum status status;
+
+    db_until(db, clock_ms() + TRANSACTION_MS);
+    status = audit_begin(db, actor, "erased");
+    if (status != ST_OK)
+        return status;
+    status = db_script(db, begin_sql);
+    if (status == ST_OK && plan->filter.unprocessed) /* for hookonce_cascade_forwards */
+        status = db_script(db, "SET LOCAL hookonce.discarding = on");
+    while (status == ST_OK && changed < ERASE_BATCH && *next < plan->batches.len / sizeof(*batches))
+        status = apply_batch(db, plan, &batches[(*next)++], &changed);
+    status = audit_end(db, actor, status, &changed);
+    *erased += status == ST_OK ? changed : 0;
+    return status;
+}
+
+static enum status apply_all(struct db *db, const struct erase_plan *plan, struct actor *actor,
+                             int64_t *erased)
+{
+    size_t next = 0;
+    int64_t files;
+    enum status status = ST_OK;
+
+    while (status == ST_OK && next < plan->batches.len / sizeof(struct erase_batch))
+        status = apply_some(db, plan, actor, &next, erased);
+    if (status != ST_OK)
+        return status;
+    files = remove_files(plan);
+    *erased += files;
+    if (files > 0)
+        status = audit_record(db, actor, files);
+    return status == ST_OK ? search_index_forget(db, plan->filter.word) : status;
+}
+
+/* The command line contains the word, and the name or the note may too. */
+static const char redact_actor_sql[] =
+    "SELECT :erase_redacted FROM unnest(ARRAY[$1, $3, $4]) AS old_value";
+
+enum status erase_apply(struct db *db, const struct erase_plan *plan, struct actor *actor,
+                        int64_t *erased)
+{
+    struct actor redacted = *actor;
+    struct db_params params = {0};
+    struct db_rows *rows;
+    enum status status;
+
+    *erased = 0;
+    db_until(db, clock_ms() + TRANSACTION_MS);
+    db_text(&params, actor->name);
+    db_text(&params, plan->pattern.delimited.data);
+    db_text(&params, actor->command);
+    db_text(&params, actor->note);
+    status = sql_query(db, redact_actor_sql, &params, &rows);
+    if (status != ST_OK)
+        return status;
+    snprintf(redacted.name, sizeof(redacted.name), "%s", db_value(rows, 0, 0));
+    snprintf(redacted.command, sizeof(redacted.command), "%s", db_value(rows, 1, 0));
+    redacted.note = db_value(rows, 2, 0);
+    status = apply_all(db, plan, &redacted, erased);
+    actor->unlogged = redacted.unlogged;
+    db_rows_free(rows);
+    return status;
+}

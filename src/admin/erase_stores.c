@@ -1,0 +1,133 @@
+#include "erase_stores.h"
+
+#include "admin/variants.h"
+
+extern const char erase_receipts_sql[], erase_messages_sql[], erase_variants_sql[],
+    erase_reviews_sql[], erase_failures_sql[], erase_message_source_sql[];
+
+/* A match in such a column blanks the row. An event id itself is kept, because it detects
+ * duplicates. A label also has the word removed. */
+static const struct erase_treatment content = {"content", NULL};
+static const struct erase_treatment event_id = {"event_id", NULL};
+static const struct erase_treatment label = {"label", ":erase_redacted"};
+/* A message's key becomes its digest, by which the trigger hookonce_erased_key detects duplicates.
+ */
+static const struct erase_treatment message_key = {
+    "message_key", "'erased:' || encode(sha256(convert_to(old_value, 'UTF8')), 'hex')"};
+
+/* Only the word is removed, or the JSON members that contain it. */
+static const struct erase_treatment text = {"text", ":erase_redacted"};
+static const struct erase_treatment json = {
+    "text", "(SELECT coalesce(jsonb_object_agg(key, CASE WHEN value::text ~* $2\n"
+            "                                    THEN '\"[erased]\"' ELSE value END), '{}')\n"
+            "   FROM jsonb_each(CASE jsonb_typeof(old_value) WHEN 'object' THEN old_value END)\n"
+            "  WHERE key !~* $2)"};
+
+/* A match is only reported. */
+static const struct erase_treatment key = {"key", NULL};
+
+static enum status blank_receipts(struct db *db, const struct db_params *params, int64_t *count)
+{
+    return sql_count(db, erase_receipts_sql, params, count);
+}
+
+static enum status blank_variants(struct db *db, const struct db_params *params, int64_t *count)
+{
+    enum status status = sql_count(db, erase_variants_sql, params, count);
+
+    return status == ST_OK ? variants_resolve_reviews(db) : status;
+}
+
+/* A trigger marks the unsent ones among these messages as skipped. */
+static const char mark_redacted_sql[] =
+    "UPDATE outbox SET redacted = true\n"
+    " WHERE id IN (SELECT id FROM jsonb_to_recordset($1::jsonb) AS k (id bigint))\n"
+    "   AND ($2 OR published_at IS NOT NULL)";
+
+static enum status blank_messages(struct db *db, const struct db_params *params, int64_t *count)
+{
+    enum status status = sql_execute(db, mark_redacted_sql, params);
+
+    return status == ST_OK ? sql_count(db, erase_messages_sql, params, count) : status;
+}
+
+static enum status delete_reviews(struct db *db, const struct db_params *params, int64_t *count)
+{
+    return sql_count(db, erase_reviews_sql, params, count);
+}
+
+static enum status delete_failures(struct db *db, const struct db_params *params, int64_t *count)
+{
+    return sql_count(db, erase_failures_sql, params, count);
+}
+
+static const char rejections_sql[] =
+    "WITH deleted AS (\n"
+    "  DELETE FROM hookonce_rejections\n"
+    "   WHERE id IN (SELECT id FROM jsonb_to_recordset($1::jsonb) AS k (id uuid))\n"
+    "  RETURNING 1\n"
+    ") SELECT count(*) FROM deleted";
+
+static enum status delete_rejections(struct db *db, const struct db_params *params, int64_t *count)
+{
+    return sql_count(db, rejections_sql, params, count);
+}
+
+/* An unsent forward still needs its receipt. */
+static const char receipt_unprocessed[] = "processed_at IS NULL OR NOT :forwards_finished";
+
+const struct erase_store erase_stores[] = {
+    {"receipts", "webhook_inbox", "provider, endpoint, event_id", .endpoint = "endpoint",
+     .unprocessed = receipt_unprocessed,
+     .has_content = "payload <> '{}' OR raw_body IS NOT NULL OR request IS NOT NULL",
+     .blank = blank_receipts,
+     .columns = {{"payload", &content},
+                 {"raw_body", &content, .is_bytes = true},
+                 {"request", &content},
+                 {"event_id", &event_id},
+                 {"event_type", &key},
+                 {"account", &label},
+                 {"last_error", &text}}},
+    {"variants", "webhook_variants", "id", .endpoint = "endpoint",
+     .unprocessed = ":variant_pending", .has_content = "payload IS NOT NULL",
+     .source = "(TABLE selected) ->> concat_ws(' ', provider, endpoint, event_id)",
+     .blank = blank_variants,
+     .columns = {{"payload", &content},
+                 {"raw_body", &content, .is_bytes = true},
+                 {"request", &content},
+                 {"event_id", &event_id},
+                 {"applied_as", &event_id},
+                 {"event_type", &key}}},
+    {"messages", "outbox", "id", .endpoint = "source_endpoint",
+     .unprocessed = "published_at IS NULL", .has_content = "payload <> '{}'",
+     .source = erase_message_source_sql, .blank = blank_messages,
+     .columns = {{"payload", &content},
+                 {"aggregate_type", &label},
+                 {"aggregate_id", &label},
+                 {"event_type", &label},
+                 {"idempotency_key", &message_key},
+                 {"source_event_id", &event_id},
+                 {"last_error", &text}}},
+    {"failures", "webhook_failures", "provider, endpoint, event_id", .endpoint = "endpoint",
+     .unprocessed = "event_id ~* $2 AND :erase_failure_open", .blank = delete_failures,
+     .columns = {{"event_id", &content}, {"event_type", &text}, {"last_error", &text}}},
+    {"sink queues", "hookonce_queue", "message_id, sink", .columns = {{"last_error", &text}}},
+    {"sinks", "hookonce_sinks", "name",
+     .columns =
+         {{"pause_note", &text}, {"resume_note", &text}, {"error", &text}, {"message", &text}}},
+    {"pauses", "hookonce_pauses", "endpoint", .endpoint = "endpoint",
+     .columns = {{"paused_by", &text}, {"note", &text}}},
+    {"reviews", "webhook_reviews", "id", .endpoint = "endpoint",
+     .unprocessed = "provider = 'outbox' AND resolved_at IS NULL AND event_id ~* $2",
+     .has_content = "provider = 'outbox'", .blank = delete_reviews,
+     .columns = {{"detail", &json}, {"note", &text}, {"event_id", &event_id}, {"reason", &key}}},
+    {"history", "hookonce_history", "provider, endpoint, event_id, at, what",
+     .endpoint = "endpoint", .columns = {{"what", &text}, {"event_id", &key}}},
+    {"audit log", "hookonce_actions", "id",
+     .columns = {{"who", &text}, {"command", &text}, {"note", &text}}},
+    {"responses", "webhook_answers", "hour, endpoint, process, status, reason",
+     .endpoint = "endpoint", .columns = {{"last_error", &text}}},
+    {"rejected", "hookonce_rejections", "id", .endpoint = "endpoint", .blank = delete_rejections,
+     .columns = {{"address", &content}, {"request", &content}}},
+    {0},
+};

@@ -1,0 +1,143 @@
+-- The statements of events_change.c. Unless one lists its own parameters, $1 to $7 are the filters of sql_parts.sql.
+
+-- name: receipt_qualifies
+-- A part: the action applies to this row of webhook_inbox. Failed receipts always qualify. $8 names a further kind:
+--   'finished'  processed or ignored receipts that still have their payload; skipped ones only if named by id
+--   'held'      receipts that a pause holds
+(:event_scope
+ AND ($3::text IS NULL OR :receipt_state = ANY (string_to_array($3, ' ')))
+ AND :finished_filter
+ AND ($6::text IS NULL OR processed_at IS NULL AND :receipt_cause_filter)
+ AND CASE WHEN $8 = 'finished' AND processed_at IS NOT NULL
+          THEN payload <> '{}' AND ($3 <> 'ignored' OR last_error IS NULL OR :receipt_filtered
+                                    OR $4 IS NOT NULL AND starts_with(last_error, 'given up'))
+          WHEN $8 = 'held' AND :receipt_held THEN true
+          ELSE :receipt_failed END)
+
+-- name: receipt_origin
+-- A part: a list of all the values that an endpoint's livemode and account filters depend on.
+endpoint, livemode, account, jsonb_build_object('context', payload -> 'context'), :receipt_filtered
+
+-- name: events_origins
+-- Groups the qualifying receipts by origin, so that C evaluates the filters once for each group. Returns the origin,
+-- a key for it, and the number of receipts.
+SELECT :receipt_origin, md5(ROW(:receipt_origin)::text), count(*)
+  FROM webhook_inbox WHERE :receipt_qualifies
+ GROUP BY 1, 2, 3, 4, 5, 6
+
+-- name: events_select
+-- The receipts that an action would change, for selection_load. $9: the keys of the accepted origins, or null for all.
+SELECT :event_key, event_id FROM webhook_inbox
+ WHERE :receipt_qualifies
+   AND ($9::text IS NULL OR (md5(ROW(:receipt_origin)::text) IN (SELECT unnest((SELECT $9::text[])))) IS TRUE)
+
+-- name: events_select_to_skip
+-- A skip also covers failed deliveries. These have no receipt, so they match neither a state nor a cause.
+:events_select
+UNION ALL
+SELECT :event_key, event_id FROM (SELECT *, first_at AS received_at FROM webhook_open_failures) AS failures
+ WHERE :endpoint_filter AND :type_filter AND :period_filter AND $3 IS NULL AND $6 IS NULL
+   AND ($4 IS NULL OR event_id = ANY (string_to_array($4, E'\n')))
+
+-- name: events_select_forwards
+-- Chooses the forwards that an action would change. $8: the keys of the receipts that qualify by themselves.
+-- The action takes: $9 failed forwards, $10 delivered ones, $11 skipped ones. $12: the action is a skip.
+-- Returns the receipts to change (keys, number), the keys of all affected events, the forwards (ids, number), and
+-- the delivered ones among them (ids, number).
+WITH matching AS NOT MATERIALIZED (
+  SELECT provider, endpoint, event_id, processed_at IS NULL AS unprocessed, :receipt_held AS held
+    FROM webhook_inbox WHERE :event_scope
+), candidates AS (
+  -- The join starts from the receipts if ids are given or delivered forwards are wanted. Otherwise it starts from
+  -- the unsent forwards, which are few.
+  SELECT *, :event_key AS key, $6 IS NULL OR :message_cause_filter AS has_cause
+    FROM (SELECT f.*, unprocessed, held FROM matching AS w, LATERAL (
+            SELECT * FROM hookonce_forwards
+             WHERE (provider, endpoint, event_id) = (w.provider, w.endpoint, w.event_id) OFFSET 0) AS f
+           WHERE $10 OR $4 IS NOT NULL
+          UNION ALL
+          SELECT f.*, unprocessed, held FROM hookonce_forwards AS f, LATERAL (
+            SELECT * FROM matching
+             WHERE (provider, endpoint, event_id) = (f.provider, f.endpoint, f.event_id) OFFSET 0) AS w
+           WHERE NOT $10 AND $4 IS NULL AND finished_at IS NULL) AS forwards
+), with_event_state AS (
+  SELECT *, bool_or(unprocessed OR finished_at IS NULL) OVER event AS unfinished,
+         bool_or(state IN ('failing', 'resting')) OVER event AS failed, key IN (SELECT unnest((SELECT $8::text[]))) AS qualifies
+    FROM candidates WINDOW event AS (PARTITION BY key)
+), chosen AS (
+  SELECT id, key, state = 'processed' AS replayed FROM with_event_state
+   WHERE redacted IS NOT TRUE AND ($12 OR NOT sending)
+     AND CASE WHEN state = 'processed' THEN $10 AND NOT unfinished AND $6 IS NULL
+              WHEN state = 'ignored' THEN $11 AND last_error IS DISTINCT FROM 'superseded by a newer event' -- a stored code
+              WHEN $12 AND held AND qualifies THEN true
+              WHEN state IN ('failing', 'resting')
+              THEN $9 AND has_cause AND ($3 IS NULL OR state = ANY (string_to_array($3, ' ')))
+              ELSE $12 AND (failed OR qualifies) AND $3 IS NULL AND $6 IS NULL END
+), receipts (key) AS ( -- an event with an unsent forward is not processed, so its handler is not replayed
+  SELECT unnest($8::text[]) EXCEPT SELECT key FROM with_event_state WHERE $10 AND unfinished AND NOT unprocessed
+)
+SELECT ARRAY(TABLE receipts), (SELECT count(*) FROM receipts), ARRAY(TABLE receipts UNION SELECT key FROM chosen),
+       array_agg(id), count(*), array_agg(id) FILTER (WHERE replayed), count(*) FILTER (WHERE replayed)
+  FROM chosen
+
+-- name: receipt_confirmed
+-- A part: the receipt is in the confirmed selection $9, and still qualifies.
+(:receipt_qualifies AND (:event_key IN (SELECT unnest((SELECT $9::text[])))) IS TRUE)
+
+-- name: events_retry
+-- Requeues the confirmed receipts, and resolves their reviews with the note $10. An error stays visible until the
+-- next attempt ends. Returns the number and the keys of the changed receipts.
+WITH chosen AS (
+  UPDATE webhook_inbox
+     SET attempts = 0, available_at = now(), processed_at = NULL, outcome = NULL,
+         last_error = CASE WHEN NOT :receipt_filtered THEN last_error END
+   WHERE :receipt_confirmed
+  RETURNING provider, endpoint, event_id
+), resolved AS (
+  UPDATE webhook_reviews SET resolved_at = now(), note = $10 WHERE :failure_reviews_of_chosen
+)
+SELECT count(*), array_agg(:event_key) FROM chosen
+
+-- name: events_skip
+-- The same for a skip. 'given up' is CODE_SKIPPED of inbox/receipt_codes.h.
+WITH chosen AS (
+  UPDATE webhook_inbox
+     SET processed_at = now(), outcome = 'ignored', last_error = concat('given up: ', $10)
+   WHERE :receipt_confirmed
+  RETURNING provider, endpoint, event_id
+), resolved AS (
+  UPDATE webhook_reviews SET resolved_at = now(), note = $10 WHERE :failure_reviews_of_chosen
+)
+SELECT count(*), array_agg(:event_key) FROM chosen
+
+-- name: events_skip_failures
+-- Resolves the failed deliveries with the keys $1, and returns their number plus $2. It writes no receipt, so a
+-- later delivery of such an event is still applied.
+WITH resolved AS (
+  UPDATE webhook_failures SET resolved_at = now()
+   WHERE (:event_key IN (SELECT :event_key FROM webhook_open_failures
+                          WHERE (:event_key IN (SELECT unnest((SELECT $1::text[])))) IS TRUE)) IS TRUE
+  RETURNING 1
+)
+SELECT count(*) + $2 FROM resolved
+
+-- name: events_prepare_forwards
+-- Checks the locked forwards $1 again before messages_update changes them, and writes their events' history.
+-- $2: the forwards that were confirmed as replays; only they lose their hookonce_once marks. $3: the action is a skip.
+-- $4: it retries skipped forwards. $5: the keys of the changed receipts, which have their history entry already.
+-- Returns the forwards that still qualify, and the number of events that are not in $5.
+WITH chosen AS (
+  SELECT id, provider, endpoint, event_id, state FROM hookonce_forwards
+   WHERE id = ANY ((SELECT $1::bigint[])::bigint[]) AND redacted IS NOT TRUE
+     AND CASE state WHEN 'processed' THEN id IN (SELECT unnest((SELECT $2::bigint[])))
+                    WHEN 'ignored' THEN $4
+                    ELSE $3 OR state IN ('failing', 'resting') AND NOT sending END
+), unmarked AS (
+  DELETE FROM hookonce_applied WHERE message = ANY (ARRAY(SELECT id FROM chosen WHERE state = 'processed'))
+), remembered AS (
+  INSERT INTO hookonce_history (provider, endpoint, event_id, at, what)
+  SELECT DISTINCT provider, endpoint, event_id, now(), current_setting('hookonce.action') FROM chosen
+   WHERE concat_ws(' ', provider, endpoint, event_id) NOT IN (SELECT unnest((SELECT $5::text[])))
+  RETURNING 1
+)
+SELECT array_agg(id), (SELECT count(*) FROM remembered) FROM chosen

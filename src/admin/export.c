@@ -1,0 +1,282 @@
+/* Reads events period by period. Any number of events can share one received_at, so a period can be
+ * larger than intended, and is therefore read through a cursor. */
+#include "admin/export.h"
+
+#include "admin/word_pattern.h"
+#include "common/clock.h"
+
+#include <string.h>
+
+extern const char export_cursor_sql[], export_search_sql[], export_word_filter_sql[],
+    export_payloads_sql[];
+
+const struct view_column export_columns[EXPORT_COLUMNS] = {
+    [EXPORT_RECEIVED] = {"received_at", "received_at", NULL, VIEW_TIME},
+    [EXPORT_PROVIDER] = {"provider", "provider", NULL, VIEW_TEXT},
+    [EXPORT_ENDPOINT] = {"endpoint", "endpoint", NULL, VIEW_TEXT},
+    [EXPORT_EVENT] = {"event_id", "event_id", NULL, VIEW_TEXT},
+    [EXPORT_TYPE] = {"event_type", "event_type", NULL, VIEW_TEXT},
+    [EXPORT_STATE] = {"state", "state", NULL, VIEW_TEXT},
+    [EXPORT_DELIVERIES] = {"deliveries", "deliveries", NULL, VIEW_NUMBER},
+    [EXPORT_ATTEMPTS] = {"attempts", "attempts", NULL, VIEW_NUMBER},
+    [EXPORT_PROCESSED] = {"processed_at", "processed_at", NULL, VIEW_TIME},
+    [EXPORT_ERROR] = {"last_error", "last_error", NULL, VIEW_TEXT},
+    [EXPORT_PAYLOAD] = {"payload", "payload", NULL, VIEW_JSON},
+    [EXPORT_RAW_BODY] = {"replace(encode(raw_body, 'base64'), E'\\n', '')", "raw_body_base64", NULL,
+                         VIEW_TEXT},
+};
+
+int export_columns_count(bool payloads)
+{
+    return payloads ? EXPORT_COLUMNS : EXPORT_PAYLOAD;
+}
+
+enum { FEWEST_RECEIPTS = 50, MOST_RECEIPTS = 100000, STEP_LIMIT_MS = 300000 };
+
+struct scan {
+    struct db *db;
+    const struct export_query *query;
+    const struct export_visitor *visitor;
+    struct word_pattern pattern;
+    struct buf declare;
+    size_t bytes; /* of the current period */
+};
+
+/* Fills in the optional parts of export_cursor_sql. */
+static enum status build_cursor(struct scan *scan)
+{
+    const struct export_query *query = scan->query;
+    struct buf select;
+
+    buf_init(&select, SQL_TEXT_MAX);
+    view_add_select(&select, export_columns, export_columns_count(query->payloads));
+    if (!buf_failed(&select)) {
+        const struct sql_part parts[] = {
+            {"with_search", query->word != NULL ? export_search_sql : ""},
+            {"select_columns", select.data},
+            {"word_filter", query->word != NULL ? export_word_filter_sql : "true"},
+            {"join_payloads", query->payloads ? export_payloads_sql : ""},
+            {0},
+        };
+
+        sql_expand(&scan->declare, export_cursor_sql, parts);
+    } else {
+        buf_starve(&scan->declare);
+    }
+    buf_release(&select);
+    return buf_status(&scan->declare, ST_NOMEM);
+}
+
+/* Counts the rows that the query for a period may read however short the period is. If every period
+ * has at least that many receipts, the total cost stays linear. */
+static const char overhead_sql[] =
+    "SELECT (SELECT count(*) FROM hookonce_forwards WHERE finished_at IS NULL)\n"
+    "     + (SELECT count(*) FROM webhook_inbox WHERE processed_at IS NULL AND $1) / 10";
+
+static enum status shortest_period(const struct scan *scan, int64_t *receipts)
+{
+    const struct events_filter *filter = &scan->query->filter;
+    struct db_params params = {0};
+    struct db_rows *rows;
+    enum status status;
+
+    db_bool(&params, filter->state != NULL || filter->cause != NULL);
+    status = db_query(scan->db, overhead_sql, &params, &rows);
+    if (status == ST_OK)
+        *receipts = FEWEST_RECEIPTS + db_number(rows, 0, 0);
+    db_rows_free(rows);
+    return status;
+}
+
+/* The end of the period that has the next $8 receipts; 0 if fewer are left. */
+static const char period_end_sql[] =
+    "SELECT coalesce(max(extract(epoch FROM greatest(received_at, 'epoch')) * 1000000)::bigint + 1, 0)\n"
+    "  FROM (SELECT received_at FROM webhook_inbox\n"
+    "         WHERE received_at < '9999-01-01' AND :period_filter\n"
+    "         ORDER BY received_at OFFSET $8 LIMIT 1) AS last";
+
+static enum status find_end(struct db *db, const struct events_filter *remaining, int64_t receipts,
+                            int64_t *end)
+{
+    struct events_params bound = {0};
+
+    events_bind(&bound,
+                &(struct events_filter){.since = remaining->since, .until = remaining->until});
+    db_int(&bound.params, receipts);
+    return sql_count(db, period_end_sql, &bound.params, end);
+}
+
+static enum status open_cursor(const struct scan *scan, const struct events_filter *period)
+{
+    struct events_params bound = {0};
+    struct db_rows *rows = NULL;
+    enum status status;
+
+    events_bind(&bound, period);
+    db_text(&bound.params, scan->query->word);
+    db_text(&bound.params, scan->pattern.anywhere.data);
+    db_text(&bound.params, scan->pattern.delimited.data);
+    status = db_query(scan->db, scan->declare.data, &bound.params, &rows);
+    db_rows_free(rows);
+    return status;
+}
+
+static enum status visit_row(struct scan *scan, const struct db_rows *rows, int row)
+{
+    for (int i = 0; i < export_columns_count(scan->query->payloads); i++) {
+        const char *value = db_value(rows, row, i);
+
+        scan->bytes += strlen(export_columns[i].name) + (value == NULL ? 0 : strlen(value));
+    }
+    return scan->visitor->row(scan->visitor->self, rows, row);
+}
+
+static enum status fetch(struct scan *scan, bool *more)
+{
+    const char *sql =
+        scan->query->payloads ? "FETCH 32 hookonce_export" : "FETCH 2000 hookonce_export";
+    struct db_rows *rows = NULL;
+    enum status status;
+
+    db_until(scan->db, clock_ms() + STEP_LIMIT_MS);
+    status = db_query(scan->db, sql, NULL, &rows);
+    *more = status == ST_OK && db_rows_count(rows) > 0;
+    for (int row = 0; status == ST_OK && row < db_rows_count(rows); row++)
+        status = visit_row(scan, rows, row);
+    db_rows_free(rows);
+    return status;
+}
+
+/* Reads a period of about that many receipts, starting at the time *next. Sets *next to the start
+ * of the following period, or to 0 after the last one. */
+static enum status read_period(struct scan *scan, int64_t receipts, int64_t *next)
+{
+    struct events_filter period = scan->query->filter;
+    enum status status;
+
+    period.since = *next;
+    db_until(scan->db, clock_ms() + STEP_LIMIT_MS);
+    status = db_ready(scan->db);
+    if (status == ST_OK)
+        status = view_begin(scan->db);
+    if (status != ST_OK)
+        return status;
+    status = find_end(scan->db, &period, receipts, next);
+    if (*next != 0) {
+        period.until = *next;
+        period.until_id = NULL;
+    }
+    if (status == ST_OK)
+        status = open_cursor(scan, &period);
+    for (bool more = true; status == ST_OK && more;)
+        status = fetch(scan, &more);
+    return db_end(scan->db, status);
+}
+
+static enum status read_periods(struct scan *scan)
+{
+    int64_t next = scan->query->filter.since, shortest = 0;
+    enum status status = shortest_period(scan, &shortest);
+
+    for (int64_t receipts = shortest; status == ST_OK;) {
+        scan->bytes = 0;
+        status = read_period(scan, receipts, &next);
+        if (status == ST_OK && scan->visitor->period_end != NULL)
+            status = scan->visitor->period_end(scan->visitor->self);
+        if (next == 0)
+            break;
+        if (scan->bytes < EXPORT_PERIOD_BYTES && receipts < MOST_RECEIPTS)
+            receipts *= 2;
+        else if (scan->bytes / 2 > EXPORT_PERIOD_BYTES && receipts > shortest)
+            receipts /= 2;
+    }
+    return status;
+}
+
+enum status export_scan(struct db *db, const struct export_query *query,
+                        const struct export_visitor *visitor)
+{
+    struct scan scan = {.db = db, .query = query, .visitor = visitor};
+    enum status status;
+
+    buf_init(&scan.declare, SQL_TEXT_MAX);
+    db_until(db, clock_ms() + STEP_LIMIT_MS);
+    status = build_cursor(&scan);
+    if (status == ST_OK && query->word != NULL && word_is_address(query->word))
+        status = word_pattern_init(&scan.pattern, query->word);
+    if (status == ST_OK)
+        status = read_periods(&scan);
+    word_pattern_release(&scan.pattern);
+    buf_release(&scan.declare);
+    return status;
+}
+
+enum { BUFFER_BYTES = 4 * EXPORT_PERIOD_BYTES };
+
+/* The unclosed quote makes JSON and CSV parsers fail. */
+static const char incomplete[] = "\"hookonce: this export is incomplete\n";
+
+/* Buffers an export, so that it normally waits for a slow reader only between transactions. Output
+ * always stops one byte into a record, so that an interrupted export does not parse. */
+struct writer {
+    struct export_output *output;
+    bool payloads, started, broken;
+    struct buf pending;
+    size_t ready;    /* bytes of pending, up to the first byte of its last record */
+    size_t complete; /* bytes of pending, up to the end of that record */
+};
+
+static enum status send_bytes(struct writer *w, const char *data, size_t len)
+{
+    if (len > 0 && !w->broken) {
+        w->started = true;
+        w->broken = !w->output->write(w->output->self, data, len);
+    }
+    return w->broken ? ST_IO : ST_OK;
+}
+
+static enum status flush(void *self)
+{
+    struct writer *w = self;
+    enum status status = send_bytes(w, w->pending.data, w->ready);
+
+    if (w->ready > 0) {
+        w->complete = w->pending.len -= w->ready;
+        memmove(w->pending.data, w->pending.data + w->ready, w->pending.len + 1);
+        w->ready = 0;
+    }
+    return w->output->cancelled() ? ST_IO : status;
+}
+
+static enum status add_record(void *self, const struct db_rows *rows, int row)
+{
+    struct writer *w = self;
+
+    w->ready = w->pending.len + 1;
+    w->output->format->record(rows, row, w->payloads, &w->pending);
+    if (buf_failed(&w->pending))
+        return ST_NOMEM;
+    w->complete = w->pending.len;
+    w->output->count++;
+    return w->pending.len > BUFFER_BYTES ? flush(w) : ST_OK;
+}
+
+enum status export_write(struct db *db, const struct export_query *query,
+                         struct export_output *output)
+{
+    struct writer w = {.output = output, .payloads = query->payloads};
+    const struct export_visitor visitor = {add_record, flush, &w};
+    enum status status;
+
+    output->count = 0;
+    buf_init(&w.pending, INT32_MAX);
+    if (output->format->header != NULL)
+        output->format->header(query->payloads, &w.pending);
+    status = buf_failed(&w.pending) ? ST_NOMEM : export_scan(db, query, &visitor);
+    if (status == ST_OK)
+        status = send_bytes(&w, w.pending.data, w.pending.len);
+    else if (w.started && send_bytes(&w, w.pending.data, w.complete) == ST_OK)
+        (void)send_bytes(&w, incomplete, strlen(incomplete));
+    buf_release(&w.pending);
+    return status;
+}

@@ -1,0 +1,107 @@
+/* Writes records as JSON Lines and as CSV (RFC 4180). */
+#include "admin/export.h"
+#include "common/jsonquote.h"
+
+#include <string.h>
+
+enum { SPREADSHEET_DIGITS = 15 };
+
+/* Payloads are copied as PostgreSQL writes them: json-c would round large numbers. */
+static void jsonl_record(const struct db_rows *rows, int row, bool payloads, struct buf *out)
+{
+    for (int i = 0; i < export_columns_count(payloads); i++) {
+        const char *value = db_value(rows, row, i);
+        enum view_kind kind = export_columns[i].kind;
+
+        buf_text(out, i == 0 ? "{\"" : ",\"");
+        buf_text(out, export_columns[i].name);
+        buf_text(out, "\":");
+        if (value == NULL)
+            buf_text(out, "null");
+        else if (kind == VIEW_NUMBER || kind == VIEW_JSON)
+            buf_text(out, value);
+        else
+            jsonquote(value, strlen(value), out);
+    }
+    buf_text(out, "}\n");
+}
+
+/* Returns whether a spreadsheet might run the text as a formula. Importers may strip spaces and
+ * quotes first, and some accept the full-width forms of the signs. */
+static bool starts_formula(const char *text)
+{
+    static const char *const signs[] = {"=", "+", "-", "@", "\uff1d", "\uff0b", "\uff0d", "\uff20"};
+
+    text += strspn(text, " \"");
+    for (size_t i = 0; i < ARRAY_LEN(signs); i++) {
+        if (text[0] == signs[i][0] && strncmp(text, signs[i], strlen(signs[i])) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether a spreadsheet would read an id as a number, and then round or reformat it. */
+static bool loses_digits(const char *text)
+{
+    size_t digits = strspn(text, "0123456789"), len = strspn(text, "0123456789.eE");
+
+    return digits > 0 && text[len] == '\0' &&
+           (len > digits || len > SPREADSHEET_DIGITS || (len > 1 && text[0] == '0'));
+}
+
+static bool needs_apostrophe(const char *text)
+{
+    return (text[0] != '\0' && (unsigned char)text[0] < ' ') || text[0] == '\'' ||
+           starts_formula(text) || loses_digits(text);
+}
+
+/* Appends a quoted cell. A spreadsheet that expects semicolons or tabs ignores the quotes and
+ * starts a new cell after each of these and after a line break, so a formula there gets an
+ * apostrophe too. In JSON the separator is escaped instead, which keeps the value. */
+static void csv_text(const char *text, bool json, struct buf *out)
+{
+    buf_text(out, needs_apostrophe(text) ? "\"'" : "\"");
+    for (size_t len; text[len = strcspn(text, "\";\t\r\n")] != '\0'; text += len + 1) {
+        buf_add(out, text, len);
+        if (text[len] == '"')
+            buf_text(out, "\"\"");
+        else if (starts_formula(text + len + 1))
+            buf_format(out, json ? "\\u%04x" : "%c'", text[len]);
+        else
+            buf_add(out, text + len, 1);
+    }
+    buf_text(out, text);
+    buf_text(out, "\"");
+}
+
+static void csv_header(bool payloads, struct buf *out)
+{
+    for (int i = 0; i < export_columns_count(payloads); i++)
+        buf_format(out, "%s\"%s\"", i == 0 ? "" : ",", export_columns[i].name);
+    buf_text(out, "\r\n");
+}
+
+static void csv_record(const struct db_rows *rows, int row, bool payloads, struct buf *out)
+{
+    for (int i = 0; i < export_columns_count(payloads); i++) {
+        const char *value = db_value(rows, row, i);
+
+        if (i > 0)
+            buf_text(out, ",");
+        if (value != NULL && export_columns[i].kind == VIEW_NUMBER)
+            buf_text(out, value);
+        else if (value != NULL)
+            csv_text(value, export_columns[i].kind == VIEW_JSON, out);
+    }
+    buf_text(out, "\r\n");
+}
+
+const struct export_format export_jsonl = {"jsonl", "application/x-ndjson", NULL, jsonl_record};
+const struct export_format export_csv = {"csv", "text/csv; charset=utf-8", csv_header, csv_record};
+
+const struct export_format *export_find_format(const char *name)
+{
+    if (strcmp(name, export_csv.name) == 0)
+        return &export_csv;
+    return strcmp(name, export_jsonl.name) == 0 ? &export_jsonl : NULL;
+}

@@ -1,0 +1,227 @@
+#include "admin/purge.h"
+
+#include "admin/search.h"
+#include "common/clock.h"
+#include "common/stop.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+extern const char purge_receipts_sql[], purge_dead_letters_sql[], purge_dead_forwards_sql[],
+    purge_messages_sql[], purge_reviews_sql[], purge_variants_sql[], purge_responses_sql[],
+    purge_test_responses_sql[], purge_durations_sql[], purge_rejections_sql[], purge_failures_sql[],
+    purge_workers_sql[], purge_history_sql[], purge_index_sql[], purge_signatures_sql[],
+    purge_preview_sql[], failed_events_settle_sql[];
+
+enum { PAUSE_MAX_MS = 1000 };
+
+/* All that is purged before the receipts, in order. purge.sql describes what a step's statement
+ * takes and returns. */
+static const struct purge_step {
+    enum purge_age age;
+    enum purge_count count;
+    const char *sql;
+} steps[] = {
+    {PURGE_DEAD_LETTERS, PURGED_DEAD_LETTERS, purge_dead_forwards_sql},
+    {PURGE_DEAD_LETTERS, PURGED_DEAD_LETTERS, purge_dead_letters_sql},
+    {PURGE_MESSAGES, PURGED_MESSAGES, purge_messages_sql},
+    {PURGE_REVIEWS, PURGED_REVIEWS, purge_reviews_sql},
+    {PURGE_RESPONSES, PURGED_OTHER, failed_events_settle_sql},
+    {PURGE_RESPONSES, PURGED_OTHER, purge_test_responses_sql},
+    {PURGE_RESPONSES, PURGED_OTHER, purge_responses_sql},
+    {PURGE_RESPONSES, PURGED_OTHER, purge_durations_sql},
+    {PURGE_RESPONSES, PURGED_OTHER, purge_rejections_sql},
+    {PURGE_PAYLOADS, PURGED_OTHER, purge_rejections_sql},
+    {PURGE_RESPONSES, PURGED_OTHER, purge_failures_sql},
+    {PURGE_RESPONSES, PURGED_OTHER, purge_workers_sql},
+    {PURGE_KEYS, PURGED_OTHER, purge_history_sql},
+    {PURGE_KEYS, PURGED_OTHER, purge_index_sql},
+    {PURGE_PAYLOADS, PURGED_OTHER, purge_signatures_sql},
+    {PURGE_PAYLOADS, PURGED_VARIANTS, purge_variants_sql},
+};
+
+/* Runs one transaction and pauses as long as it took, so that deliveries get the disk too. */
+static enum status run_batch(struct db *db, const char *sql, const struct db_params *params,
+                             bool by_index, struct db_rows **rows)
+{
+    const struct db_limits limits = {
+        .statement_ms = PURGE_STEP_MS, .lock_ms = 5000, .by_index = by_index};
+    const char *text = sql_expand_constant(sql);
+    int64_t began = clock_ms(), took;
+    enum status status;
+
+    *rows = NULL;
+    if (text == NULL)
+        return ST_NOMEM;
+    db_until(db, began + PURGE_STEP_MS);
+    status = db_transaction(db, &limits, text, params, rows);
+    took = clock_ms() - began;
+    if (status == ST_OK)
+        (void)!stop_wait(-1, took > PAUSE_MAX_MS ? PAUSE_MAX_MS : (int)took);
+    return status;
+}
+
+static enum status run_step(struct db *db, const struct purge_step *step, struct purge *purge)
+{
+    int64_t from = 0;
+
+    for (bool more = true; more && !stop_requested();) {
+        struct db_params params = {0};
+        struct db_rows *rows;
+        enum status status;
+
+        db_int(&params, purge->seconds[step->age]);
+        db_int(&params, from);
+        db_int(&params, purge->seconds[PURGE_KEYS]);
+        status = run_batch(db, step->sql, &params, false, &rows);
+        if (status != ST_OK)
+            return status;
+        purge->counts[step->count] += db_number(rows, 0, 0);
+        more = db_value(rows, 0, 1) != NULL;
+        from = db_number(rows, 0, 1);
+        db_rows_free(rows);
+    }
+    return ST_OK;
+}
+
+static enum status run_steps(struct db *db, struct purge *purge)
+{
+    enum status status = ST_OK;
+
+    for (size_t i = 0; i < ARRAY_LEN(steps) && status == ST_OK; i++) {
+        if (purge->seconds[steps[i].age] != PURGE_NEVER)
+            status = run_step(db, &steps[i], purge);
+    }
+    return status;
+}
+
+static enum status purge_blocks(struct db *db, struct purge *purge)
+{
+    int64_t end = purge->next_block + purge->batch_blocks;
+    struct db_params params = {0};
+    struct db_rows *rows;
+    enum status status;
+
+    db_int(&params, purge->next_block);
+    db_int(&params, end < purge->blocks ? end : purge->blocks);
+    db_int(&params, purge->seconds[PURGE_PAYLOADS]);
+    db_int(&params, purge->seconds[PURGE_KEYS]);
+    status = run_batch(db, purge_receipts_sql, &params, true, &rows);
+    if (status == ST_OK) {
+        purge->counts[PURGED_PAYLOADS] += db_number(rows, 0, 0);
+        purge->counts[PURGED_RECEIPTS] += db_number(rows, 0, 1);
+        purge->next_block += purge->batch_blocks;
+    }
+    db_rows_free(rows);
+    return status;
+}
+
+/* The inbox's size in blocks. It is read once, because rows that are added during the purge are too
+ * young to be purged. An empty table still gets one batch, which reports missing privileges. */
+static const char blocks_sql[] =
+    "SELECT greatest(1, pg_relation_size('webhook_inbox') / current_setting('block_size')::bigint)";
+
+static enum status purge_receipts(struct db *db, struct purge *purge)
+{
+    enum status status = db_count(db, blocks_sql, NULL, &purge->blocks);
+
+    while (status == ST_OK && purge->next_block < purge->blocks && !stop_requested()) {
+        status = purge_blocks(db, purge);
+        if (purge->progress != NULL)
+            purge->progress(purge, purge->context);
+    }
+    return status;
+}
+
+/* Counts the variants that await a review, and those that purge_variants_sql would change. */
+static const char count_variants_sql[] =
+    "SELECT count(payload) FILTER (WHERE pending),\n"
+    "       count(*) FILTER (WHERE NOT pending AND received_at < now()\n"
+    "         - make_interval(secs => CASE WHEN payload IS NULL THEN $2 ELSE $1 END))\n"
+    "  FROM (SELECT *, :variant_pending AS pending FROM webhook_variants AS v) AS variants";
+
+static enum status count_variants(struct db *db, struct purge *purge, int64_t *due)
+{
+    struct db_params params = {0};
+    struct db_rows *rows;
+    enum status status;
+
+    db_int(&params, purge->seconds[PURGE_PAYLOADS]);
+    db_int(&params, purge->seconds[PURGE_KEYS]);
+    status = sql_query(db, count_variants_sql, &params, &rows);
+    if (status == ST_OK) {
+        purge->pending_variants = db_number(rows, 0, 0);
+        *due = db_number(rows, 0, 1);
+    }
+    db_rows_free(rows);
+    return status;
+}
+
+enum status purge_preview(struct db *db, struct purge *purge)
+{
+    struct db_params params = {0};
+    struct db_rows *rows;
+    enum status status;
+
+    for (int age = 0; age < PURGE_AGES; age++)
+        db_int(&params, purge->seconds[age]);
+    db_until(db, clock_ms() + INT64_C(60) * PURGE_STEP_MS);
+    status = db_query(db, purge_preview_sql, &params, &rows);
+    for (int count = 0; count < PURGED_VARIANTS && status == ST_OK; count++)
+        purge->counts[count] = db_number(rows, 0, count);
+    db_rows_free(rows);
+    return status == ST_OK ? count_variants(db, purge, &purge->counts[PURGED_VARIANTS]) : status;
+}
+
+/* Indexes the new receipts, so that the next search does not have to. */
+static enum status update_index(struct db *db, const struct purge *purge)
+{
+    enum status status = search_index_complete(db, purge->index_progress);
+
+    return status == ST_OK && !stop_requested() ? search_index_prune(db) : status;
+}
+
+static const char logged_sql[] =
+    "SELECT count(*) FROM (SELECT command FROM hookonce_actions WHERE command LIKE 'purge%'\n"
+    "                       ORDER BY id DESC LIMIT 1) AS last WHERE command = $1";
+
+/* Returns whether the last purge in the audit log had these options; false if it cannot be read. */
+static bool is_logged(struct db *db, const struct actor *actor)
+{
+    struct db_params params = {0};
+    int64_t same = 0;
+
+    db_text(&params, actor->command);
+    return db_count(db, logged_sql, &params, &same) == ST_OK && same > 0;
+}
+
+static enum status log_purge(struct db *db, const struct purge *purge, struct actor *actor)
+{
+    char note[128];
+    int64_t changed = 0;
+    enum status status = ST_OK;
+
+    for (int count = 0; count < PURGED_OTHER; count++)
+        changed += purge->counts[count];
+    snprintf(note, sizeof(note), "%" PRId64 " payloads redacted, %" PRId64 " receipts deleted",
+             purge->counts[PURGED_PAYLOADS], purge->counts[PURGED_RECEIPTS]);
+    actor->note = note;
+    if (changed > 0 || (purge->logs_options && !is_logged(db, actor)))
+        status = audit_record(db, actor, changed);
+    actor->note = NULL;
+    return status;
+}
+
+enum status purge_run(struct db *db, struct purge *purge, struct actor *actor)
+{
+    int64_t still_due;
+    enum status status = run_steps(db, purge);
+
+    if (status == ST_OK)
+        status = count_variants(db, purge, &still_due);
+    if (status == ST_OK)
+        status = purge_receipts(db, purge);
+    if (status == ST_OK && !stop_requested())
+        status = update_index(db, purge);
+    return status == ST_OK ? log_purge(db, purge, actor) : status;
+}

@@ -1,0 +1,272 @@
+-- The statements of purge.c. To blank a row is to remove its content and keep its key.
+
+-- name: purge_receipts
+-- Purges the processed receipts in the blocks from $1 to before $2: blanks them after $3 seconds, and deletes them
+-- after $4. A trigger blanks the request. Returns the numbers of blanked and of deleted receipts.
+WITH scanned AS (
+  SELECT ctid AS place, * FROM webhook_inbox
+   WHERE current_setting('server_version_num')::integer >= 140000
+     AND ctid >= format('(%s,0)', $1)::tid AND ctid < format('(%s,0)', $2)::tid
+   UNION ALL
+  -- PostgreSQL 13 would read the whole table for a range of ctids. So it gets a list of all the ctids that the
+  -- blocks can have, given that a row takes at least 28 bytes.
+  SELECT ctid, * FROM webhook_inbox
+   WHERE current_setting('server_version_num')::integer < 140000
+     AND ctid = ANY (ARRAY(SELECT format('(%s,%s)', block, generate_series(1, items))::tid
+                             FROM generate_series($1, $2 - 1) AS block,
+                                  (SELECT current_setting('block_size')::integer / 28 OFFSET 0) AS most (items)))
+), due AS (
+  -- Locking a row writes to it, so only rows that will change are locked. The stored size of a payload tells
+  -- whether it is blank, without decompressing it.
+  SELECT place
+    FROM (SELECT place, provider, endpoint, event_id FROM scanned
+           WHERE processed_at < now() - make_interval(secs =>
+                   CASE WHEN pg_column_size(payload) > 12 OR raw_body IS NOT NULL OR request IS NOT NULL
+                        THEN $3 ELSE $4 END) OFFSET 0) AS aged
+   WHERE :forwards_finished
+), old AS (
+  -- Locked rows are left for the next purge, so that a purge never causes a deadlock. backend_flush_after spreads
+  -- the writes: one large flush at the next checkpoint would delay every commit.
+  SELECT ctid AS place, processed_at < now() - make_interval(secs => $4) AS expired
+    FROM webhook_inbox
+   WHERE ctid = ANY (ARRAY(TABLE due)) AND (SELECT set_config('backend_flush_after', '256kB', true)) <> ''
+     FOR UPDATE SKIP LOCKED
+), deleted AS (
+  DELETE FROM webhook_inbox WHERE ctid = ANY (ARRAY(SELECT place FROM old WHERE expired))
+  RETURNING 1
+), blanked AS (
+  UPDATE webhook_inbox SET payload = '{}', raw_body = NULL
+   WHERE ctid = ANY (ARRAY(SELECT place FROM old WHERE NOT expired))
+  RETURNING 1
+)
+SELECT (SELECT count(*) FROM blanked), (SELECT count(*) FROM deleted)
+
+-- name: purge_preview
+-- Counts what a purge would change, in the order of enum purge_count. $1 to $5: the seconds of enum purge_age.
+WITH unsent AS (
+  SELECT concat_ws(' ', provider, endpoint, event_id) AS key, state FROM hookonce_forwards WHERE finished_at IS NULL
+)
+SELECT receipts.*,
+       (SELECT count(*) FROM outbox WHERE published_at < messages AND (payload <> '{}' OR published_at < keys) AND sink IS NULL),
+       (SELECT count(*) FROM webhook_reviews WHERE resolved_at < reviews)
+  FROM (SELECT now() - make_interval(secs => $1) AS payloads,
+               now() - make_interval(secs => $2) AS keys,
+               now() - make_interval(secs => nullif($3, -1)) AS dead_letters,
+               now() - make_interval(secs => nullif($4, -1)) AS messages,
+               now() - make_interval(secs => nullif($5, -1)) AS reviews) AS cutoff,
+       LATERAL (SELECT count(*) FILTER (WHERE processed_at < payloads AND processed_at >= keys AND NOT (forwarding OR dead_forward)
+                                          AND (pg_column_size(payload) > 12 OR raw_body IS NOT NULL OR request IS NOT NULL)),
+                       count(*) FILTER (WHERE processed_at < keys AND NOT forwarding AND (NOT dead_forward OR received_at < dead_letters)),
+                       count(*) FILTER (WHERE received_at < dead_letters AND NOT forwarding
+                                          AND CASE WHEN processed_at IS NULL THEN available_at = 'infinity' ELSE dead_forward END)
+                  FROM (SELECT *, key IN (SELECT unnest(ARRAY(SELECT key FROM unsent WHERE state <> 'resting'))) AS forwarding,
+                               key IN (SELECT unnest(ARRAY(SELECT key FROM unsent WHERE state = 'resting'))) AS dead_forward
+                          FROM (SELECT *, concat_ws(' ', provider, endpoint, event_id) AS key FROM webhook_inbox) AS keyed) AS w) AS receipts
+
+
+-- The steps. Each purges one batch of the rows that are older than $1 seconds and have an id above $2. $3 is the
+-- retention of keys in seconds. A step returns the number of purged rows, and the next $2, which is null at the end.
+
+-- name: purge_dead_forwards
+-- Discards the dead-lettered forwards of old events, and blanks and counts their receipts. Triggers mark the forwards
+-- as skipped, and keep the content of a receipt that another forward still needs.
+WITH old AS (
+  SELECT id FROM outbox
+   WHERE published_at IS NULL AND available_at = 'infinity' AND attempts > 0 AND sink IS NOT NULL AND id > $2
+     AND (SELECT received_at FROM webhook_inbox
+           WHERE (provider, endpoint, event_id) = (source_provider, source_endpoint, source_event_id))
+         < now() - make_interval(secs => $1)
+   ORDER BY id LIMIT 1000 FOR UPDATE SKIP LOCKED
+), discarded AS (
+  UPDATE outbox SET redacted = true, payload = '{}' WHERE id = ANY (ARRAY(TABLE old))
+  RETURNING source_provider, source_endpoint, source_event_id, idempotency_key
+), resolved AS (
+  UPDATE webhook_reviews SET resolved_at = now(), note = 'given up by purge', detail = '{}'
+   WHERE provider = 'outbox' AND resolved_at IS NULL AND (event_id IN (SELECT idempotency_key FROM discarded)) IS TRUE
+), blanked AS (
+  UPDATE webhook_inbox SET payload = '{}', raw_body = NULL
+   WHERE ctid = ANY (ARRAY(SELECT w.ctid FROM discarded, LATERAL (
+           SELECT ctid FROM webhook_inbox
+            WHERE (provider, endpoint, event_id) = (source_provider, source_endpoint, source_event_id)
+              AND processed_at IS NOT NULL FOR UPDATE SKIP LOCKED) AS w))
+  RETURNING 1
+)
+SELECT (SELECT count(*) FROM blanked), max(id) FROM old
+
+-- name: purge_dead_letters
+-- Skips and blanks dead-lettered receipts, and resolves their reviews.
+WITH old AS (
+  SELECT provider, endpoint, event_id FROM webhook_inbox
+   WHERE processed_at IS NULL AND available_at = 'infinity'
+     AND received_at < now() - make_interval(secs => $1)
+     AND :forwards_finished
+   LIMIT 1000 FOR UPDATE SKIP LOCKED
+), chosen AS (
+  UPDATE webhook_inbox AS w
+     SET processed_at = now(), outcome = 'ignored', payload = '{}', raw_body = NULL,
+         last_error = 'given up by purge: ' || coalesce(last_error, '')
+    FROM old
+   WHERE (w.provider, w.endpoint, w.event_id) = (old.provider, old.endpoint, old.event_id)
+  RETURNING w.provider, w.endpoint, w.event_id
+), resolved AS (
+  UPDATE webhook_reviews
+     SET resolved_at = now(), note = 'skipped by purge', detail = '{}'
+   WHERE :failure_reviews_of_chosen
+)
+SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM chosen
+
+-- name: purge_messages
+-- Blanks published messages, and deletes them after $3 seconds. Forwards are purged with their receipts.
+WITH old AS (
+  SELECT id, published_at < now() - make_interval(secs => $3) AS done
+    FROM outbox
+   WHERE published_at < now() - make_interval(secs => $1) AND id > $2 AND sink IS NULL
+     AND (payload <> '{}' OR published_at < now() - make_interval(secs => $3))
+   ORDER BY id LIMIT 5000 FOR UPDATE SKIP LOCKED
+), deleted AS (
+  DELETE FROM outbox AS o USING old WHERE o.id = old.id AND done RETURNING 1
+), blanked AS (
+  UPDATE outbox AS o SET payload = '{}' FROM old
+   WHERE o.id = old.id AND NOT done RETURNING 1
+)
+SELECT (SELECT count(*) FROM deleted) + (SELECT count(*) FROM blanked), max(id) FROM old
+
+-- name: purge_reviews
+-- Deletes resolved reviews.
+WITH old AS (
+  SELECT id FROM webhook_reviews
+   WHERE resolved_at < now() - make_interval(secs => $1) AND id > $2
+   ORDER BY id LIMIT 5000
+), deleted AS (
+  DELETE FROM webhook_reviews AS r USING old WHERE r.id = old.id RETURNING 1
+)
+SELECT (SELECT count(*) FROM deleted), max(id) FROM old
+
+-- name: purge_variants
+-- Blanks variants, and deletes them after $3 seconds. A trigger purges most variants with their receipt; this covers
+-- those that were pending at that time, or arrived later.
+WITH old AS (
+  SELECT id, received_at < now() - make_interval(secs => $3) AS done
+    FROM webhook_variants AS v
+   WHERE received_at < now() - make_interval(secs => $1) AND id > $2
+     AND (payload IS NOT NULL OR received_at < now() - make_interval(secs => $3))
+     AND NOT :variant_pending
+   ORDER BY id LIMIT 5000 FOR UPDATE SKIP LOCKED
+), deleted AS (
+  DELETE FROM webhook_variants AS v USING old WHERE v.id = old.id AND done RETURNING 1
+), blanked AS (
+  UPDATE webhook_variants AS v SET payload = NULL, raw_body = NULL, request = NULL
+    FROM old WHERE v.id = old.id AND NOT done RETURNING 1
+)
+SELECT (SELECT count(*) FROM deleted) + (SELECT count(*) FROM blanked), max(id) FROM old
+
+-- name: purge_responses
+-- Adds old hourly response counts to totals (the hour '-infinity') and deletes them, so that the metrics' counters
+-- never fall. A silent endpoint keeps its last active weeks, which the health check needs for comparison.
+-- Also deletes the rows of responders that were last seen before that time.
+WITH silent AS (
+  SELECT endpoint, max(hour) - interval '36 days' AS since FROM webhook_answers
+   WHERE status < 300 AND isfinite(hour) AND test IS NOT TRUE
+   GROUP BY 1 HAVING max(last_at) < now() - interval '8 days'
+), deleted AS (
+  DELETE FROM webhook_answers AS a
+   WHERE hour < now() - make_interval(secs => $1) AND isfinite(hour)
+     AND NOT EXISTS (SELECT FROM silent AS s
+                      WHERE s.endpoint = a.endpoint AND a.status < 300 AND a.hour > since)
+  RETURNING *
+), sums AS (
+  INSERT INTO webhook_answers AS s (hour, endpoint, process, status, reason, answers, last_at)
+  SELECT '-infinity', endpoint, '', status, reason, sum(answers), max(last_at)
+    FROM deleted GROUP BY endpoint, status, reason
+  ON CONFLICT (hour, endpoint, process, status, reason) DO UPDATE
+     SET answers = s.answers + excluded.answers, last_at = excluded.last_at
+), responders AS (
+  DELETE FROM webhook_responders
+   WHERE greatest(seen_at, ended_at) < now() - make_interval(secs => $1) RETURNING 1
+)
+SELECT count(*), NULL FROM deleted
+
+-- name: purge_test_responses
+-- Adds the counts of test traffic to separate totals. It takes them an hour earlier than purge_responses would, so
+-- that they never end up in the totals of real traffic.
+WITH tests AS (
+  DELETE FROM webhook_answers
+   WHERE test AND isfinite(hour) AND hour < now() - make_interval(secs => $1) + interval '1 hour' RETURNING *
+), sums AS (
+  INSERT INTO webhook_answers AS s (hour, endpoint, process, status, reason, answers, last_at, test)
+  SELECT '-infinity', endpoint, 'test', status, reason, sum(answers), max(last_at), true
+    FROM tests GROUP BY endpoint, status, reason
+      ON CONFLICT (hour, endpoint, process, status, reason)
+      DO UPDATE SET answers = s.answers + excluded.answers, last_at = excluded.last_at
+)
+SELECT count(*), NULL FROM tests
+
+-- name: purge_durations
+-- Adds old response times to totals and deletes them, so that the histogram's counts never fall.
+WITH deleted AS (
+  DELETE FROM hookonce_durations WHERE hour < now() - make_interval(secs => $1) AND isfinite(hour) RETURNING *
+), sums AS (
+  INSERT INTO hookonce_durations AS s
+  SELECT '-infinity', endpoint, '', test, bucket_ms, sum(responses), sum(slow), sum(total_ms), max(max_ms),
+         min(first_at), max(last_at)
+    FROM deleted GROUP BY endpoint, test, bucket_ms
+  ON CONFLICT (hour, endpoint, process, test, bucket_ms) DO UPDATE
+     SET responses = s.responses + excluded.responses, slow = s.slow + excluded.slow,
+         total_ms = s.total_ms + excluded.total_ms, max_ms = greatest(s.max_ms, excluded.max_ms),
+         last_at = excluded.last_at
+)
+SELECT count(*), NULL FROM deleted
+
+-- name: purge_rejections
+-- Deletes samples of rejected requests.
+WITH deleted AS (
+  DELETE FROM hookonce_rejections WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM hookonce_rejections WHERE received_at < now() - make_interval(secs => $1) LIMIT 5000))
+  RETURNING 1
+)
+SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM deleted
+
+-- name: purge_failures
+-- Deletes resolved failed deliveries.
+WITH deleted AS (
+  DELETE FROM webhook_failures WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM webhook_failures WHERE resolved_at < now() - make_interval(secs => $1) LIMIT 5000))
+  RETURNING 1
+)
+SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM deleted
+
+-- name: purge_workers
+-- Deletes the heartbeats of workers that have stopped.
+WITH deleted AS (
+  DELETE FROM webhook_workers WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM webhook_workers WHERE alive_until < now() - make_interval(secs => $1) LIMIT 5000))
+  RETURNING 1
+)
+SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM deleted
+
+-- name: purge_history
+-- Deletes history entries.
+WITH deleted AS (
+  DELETE FROM hookonce_history WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM hookonce_history WHERE at < now() - make_interval(secs => $1) LIMIT 5000))
+  RETURNING 1
+)
+SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM deleted
+
+-- name: purge_index
+-- Deletes rows of the search index.
+WITH deleted AS (
+  DELETE FROM hookonce_index WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM hookonce_index WHERE until < now() - make_interval(secs => $1) LIMIT 5000))
+  RETURNING 1
+)
+SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM deleted
+
+-- name: purge_signatures
+-- Deletes expired signatures.
+WITH deleted AS (
+  DELETE FROM hookonce_signatures WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM hookonce_signatures WHERE expires_at < now() - make_interval(secs => $1) LIMIT 5000))
+  RETURNING 1
+)
+SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM deleted

@@ -1,0 +1,136 @@
+#include "admin/search.h"
+
+#include "admin/events.h"
+#include "admin/word_pattern.h"
+
+extern const char search_found_sql[], search_page_sql[], search_window_sql[], search_invoices_sql[],
+    search_messages_sql[];
+
+enum { WINDOW_BYTES = 6 << 20, WINDOW_IDS = 20000 };
+
+/* The amounts that the receipt i booked; null if there are none. */
+static const char booked_sql[] =
+    "(SELECT string_agg(:ledger_amount, ', ') FROM ledger_entries AS l WHERE :booked_by_receipt)";
+
+static const struct view_column columns[] = {
+    {"received_at", "received_at", "received", VIEW_TIME},
+    {"event_id", "event_id", "event", VIEW_WORD},
+    {"event_type", "event_type", "type", VIEW_TEXT},
+    {"endpoint", "endpoint", "endpoint", VIEW_TEXT},
+    {"state", "state", "state", VIEW_WORD},
+    {booked_sql, "booked", "ledger", VIEW_TEXT},
+    {"last_error", "last_error", "last error", VIEW_LINE},
+    {0},
+};
+
+const struct view search_view = {.columns = columns, .none = "no matching events"};
+
+/* Events that got only 5xx responses, in the shape of receipts with the state "not stored". */
+static const char failures_sql[] =
+    "SELECT jsonb_agg(f)\n"
+    "  FROM (SELECT *, first_at AS received_at, last_at AS processed_at, 'not stored' AS outcome\n"
+    "          FROM webhook_open_failures\n"
+    "         WHERE starts_with(event_id, $1) OR $1 IN (endpoint, event_type)) AS f";
+
+static enum status find_failures(struct db *db, const char *word, struct db_rows **json)
+{
+    struct db_params params = {0};
+
+    db_text(&params, word);
+    return db_query(db, failures_sql, &params, json);
+}
+
+enum status search_window_find(struct db *db, int64_t until, struct search_window *window)
+{
+    char time[EVENTS_TIME_MAX];
+    struct db_params params = {0};
+    struct db_rows *rows = NULL;
+    enum status status;
+
+    *window = (struct search_window){.until = until};
+    db_text(&params, until == 0 ? NULL : events_format_time(until, time));
+    db_int(&params, WINDOW_BYTES);
+    status = view_query(db, search_window_sql, &params, &rows);
+    if (status == ST_OK && db_rows_count(rows) > 0) {
+        window->indexed_until = db_number(rows, 0, 0);
+        window->since = db_number(rows, 0, 1);
+    }
+    db_rows_free(rows);
+    return status;
+}
+
+/* Runs the search, given its first six parameters. */
+static enum status select_in(struct db *db, const struct search_window *window,
+                             const struct db_params *first, const struct view_column *wanted,
+                             struct db_rows **rows)
+{
+    char since[EVENTS_TIME_MAX], until[EVENTS_TIME_MAX];
+    const struct view view = {.with = search_found_sql, .columns = wanted, .from = search_page_sql};
+    struct db_params params = *first;
+
+    db_text(&params, events_format_time(window == NULL ? 0 : window->since, since));
+    db_text(&params, events_format_time(window == NULL ? 0 : window->until, until));
+    db_int(&params, window == NULL ? INT64_MAX : WINDOW_IDS);
+    return view_select(db, &view, &params, rows);
+}
+
+enum status search_receipts(struct db *db, const struct search_filter *filter,
+                            const struct view_column *wanted, struct db_rows **rows)
+{
+    struct word_pattern pattern = {0};
+    struct db_rows *failures = NULL;
+    struct db_params params = {0};
+    enum status status =
+        word_is_address(filter->word) ? word_pattern_init(&pattern, filter->word) : ST_OK;
+
+    *rows = NULL;
+    if (status == ST_OK)
+        status = find_failures(db, filter->word, &failures);
+    db_text(&params, filter->word);
+    db_int(&params, filter->limit);
+    db_int(&params, filter->offset);
+    db_text(&params, pattern.anywhere.data);
+    db_text(&params, pattern.delimited.data);
+    db_text(&params, failures != NULL ? db_value(failures, 0, 0) : NULL);
+    if (status == ST_OK)
+        status = select_in(db, filter->window, &params, wanted, rows);
+    db_rows_free(failures);
+    word_pattern_release(&pattern);
+    return status;
+}
+
+static const struct view_column invoice_columns[] = {
+    {"i.id", "invoice", "invoice", VIEW_WORD},
+    {"i.customer_id", "customer", "customer", VIEW_WORD},
+    {"i.status", "status", "state", VIEW_WORD},
+    {"l.kind", "kind", "ledger", VIEW_WORD},
+    {":ledger_amount", "amount", "amount", VIEW_TEXT},
+    {"l.created_at", NULL, "time", VIEW_TIME},
+    {"l.event_id", "event_id", "event", VIEW_WORD},
+    {0},
+};
+
+const struct view search_invoices_view = {.columns = invoice_columns, .from = search_invoices_sql};
+
+static const struct view_column message_columns[] = {
+    {"o.created_at", NULL, "created", VIEW_TIME},
+    {"o.event_type", "event_type", "type", VIEW_TEXT},
+    {"o.aggregate_id", "aggregate_id", "aggregate", VIEW_WORD},
+    {"array_to_string(o.delivered_to, ', ')", "delivered_to", "delivered to", VIEW_TEXT},
+    {"CASE WHEN o.published_at IS NULL THEN coalesce(o.last_error, 'not sent yet') END", "error",
+     "pending reason", VIEW_TEXT},
+    {0},
+};
+
+const struct view search_messages_view = {.columns = message_columns, .from = search_messages_sql};
+
+enum status search_related(struct db *db, const struct view *view, const struct buf *ids, int limit,
+                           struct db_rows **rows)
+{
+    struct db_params params = {0};
+
+    *rows = NULL;
+    db_text(&params, ids->data);
+    db_int(&params, limit);
+    return buf_failed(ids) ? ST_NOMEM : view_select(db, view, &params, rows);
+}

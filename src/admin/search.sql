@@ -1,0 +1,154 @@
+-- The statements of search.c. Index rows without has_addresses were written by releases that did not index e-mail
+-- addresses. A search ignores them, and their receipts are indexed again (search_index.sql).
+
+-- name: search_hits
+-- A part of a WITH list. It defines "hits": the keys of the receipts that contain a word, with a row for each period,
+-- newest first. It reads the periods in which the index has the word, and the time after the end of the index.
+-- Its arguments are the columns of a preceding relation "search":
+--   word                 what to find
+--   anywhere, delimited  the word's patterns (admin/word_pattern.h) if it is an e-mail address, else null
+--   most                 the number of rows to return; null for all
+--   times                the range of received_at to cover
+--   whole_index          true if that range limits only the receipts that the index lacks
+slices AS NOT MATERIALIZED (
+  SELECT since, until, words FROM hookonce_index WHERE has_addresses
+), periods AS (
+  SELECT greatest((SELECT max(until) FROM slices) + interval '1 microsecond', lower(times), '-infinity') AS since,
+         coalesce(upper(times) - interval '1 microsecond', 'infinity') AS until
+    FROM search
+  UNION
+  SELECT since, until FROM slices, search
+   WHERE (whole_index OR until BETWEEN (SELECT coalesce(lower(times), '-infinity') FROM search)
+            AND (SELECT coalesce(min(until), 'infinity') FROM slices WHERE until >= (SELECT upper(times) FROM search)))
+     AND words @> ARRAY[('x' || left(md5(lower(word)), 8))::bit(32)::integer]
+  ORDER BY since DESC, until DESC
+), hits AS (
+  -- The limit counts periods with a match: the index still lists the words of erased and purged receipts.
+  SELECT w.* FROM periods, LATERAL (
+    SELECT array_agg(provider) AS providers, array_agg(endpoint) AS endpoints, array_agg(event_id) AS ids
+      FROM webhook_inbox, search
+     WHERE received_at BETWEEN since AND until
+       AND CASE WHEN anywhere IS NOT NULL THEN concat(payload, request, encode(raw_body, 'escape')) ~* ALL (ARRAY[anywhere, delimited])
+                ELSE strpos(lower(payload::text), (SELECT lower(trim('"' FROM to_json(word)::text)) FROM search)) > 0 -- a quick filter
+                     AND lower(word) = ANY (hookonce_words(payload)) END) AS w
+   WHERE ids IS NOT NULL
+   ORDER BY since DESC, until DESC LIMIT (SELECT most FROM search)
+)
+
+-- name: search_found
+-- Defines "found": the receipts that contain the word $1, or whose id begins with it; of each kind at least the newest
+-- $2 + $3. $4 and $5: the word's patterns. $6: failed deliveries to add, as JSON. $7 and $8: the period of unindexed
+-- receipts to read, '' for no limit. $9: the most ids to consider, where speed matters more than completeness.
+WITH RECURSIVE search AS NOT MATERIALIZED (
+  SELECT $1::text AS word, $4::text AS anywhere, $5::text AS delimited, $2 + $3 AS most, true AS whole_index,
+         tstzrange(nullif($7, '')::timestamptz, nullif($8, '')::timestamptz) AS times
+), :search_hits, walk (provider, endpoint, ids, last, step) AS (
+  -- Reads each endpoint's ids from $1 on in the primary key, in growing steps, as long as some have the prefix.
+  -- A collation may mix upper and lower case, so the comparison here ignores case.
+  SELECT provider, endpoint, ARRAY(SELECT event_id FROM webhook_inbox AS w
+                                    WHERE (w.provider, w.endpoint, event_id) = (p.provider, p.endpoint, $1)), $1::text, 8
+    FROM :stored_endpoints AS p
+  UNION ALL
+  SELECT provider, endpoint, next.*, step * 2 FROM walk AS p, LATERAL (
+    SELECT array_agg(event_id) FILTER (WHERE starts_with(lower(event_id), lower($1))) AS ids,
+           max(event_id)
+      FROM (SELECT event_id FROM webhook_inbox AS w
+             WHERE w.provider = p.provider AND w.endpoint = p.endpoint AND event_id > last
+             ORDER BY event_id LIMIT step) AS following) AS next
+   WHERE next.ids IS NOT NULL
+), prefixed AS NOT MATERIALIZED (
+  SELECT provider, endpoint, unnest(ids) AS event_id FROM walk
+), recent AS MATERIALIZED (
+  -- If the prefix is common, the newest receipts usually fill the page.
+  SELECT provider, endpoint, event_id
+    FROM (SELECT provider, endpoint, event_id, received_at FROM webhook_inbox
+           ORDER BY received_at DESC FETCH FIRST 20000 ROWS WITH TIES) AS newest
+   WHERE EXISTS (TABLE prefixed OFFSET 10000) AND starts_with(event_id, $1)
+   ORDER BY received_at DESC, event_id LIMIT $2 + $3
+), near AS MATERIALIZED (
+  -- Otherwise the receipts with the prefix are looked up and sorted.
+  SELECT * FROM prefixed WHERE (SELECT count(*) FROM recent) < $2 + $3 LIMIT least($9, 300000)
+), too_many AS (
+  -- If those are too many, all receipts are read instead, newest first.
+  SELECT count(*) = 300000 FROM near
+), by_id AS (
+  TABLE recent
+  UNION ALL
+  (SELECT * FROM near WHERE NOT (TABLE too_many) AND starts_with(event_id, $1)
+    ORDER BY (SELECT received_at FROM webhook_inbox
+               WHERE (provider, endpoint, event_id) = (near.provider, near.endpoint, near.event_id)) DESC, event_id
+    LIMIT $2 + $3)
+  UNION ALL
+  (SELECT provider, endpoint, event_id
+     FROM (SELECT provider, endpoint, event_id, received_at FROM webhook_inbox ORDER BY received_at DESC OFFSET 0) AS newest
+    WHERE (TABLE too_many) AND starts_with(event_id, $1)
+    ORDER BY received_at DESC, event_id LIMIT $2 + $3)
+), keys AS (
+  TABLE by_id UNION SELECT k.* FROM hits, unnest(providers, endpoints, ids) AS k
+), found AS (
+  SELECT w.* FROM keys, LATERAL (
+    SELECT * FROM webhook_inbox AS i
+     WHERE i.provider = keys.provider AND i.endpoint = keys.endpoint AND i.event_id = keys.event_id
+     OFFSET 0) AS w -- without OFFSET, PostgreSQL may scan the table and compare each row with all keys
+  UNION ALL
+  SELECT * FROM jsonb_populate_recordset(NULL::webhook_inbox, $6::jsonb)
+)
+
+-- name: search_page
+-- The FROM clause that follows search_found: $2 receipts after the first $3. States are looked up only for this page,
+-- and the ledger is read once for all of the page's blanked payloads.
+  FROM (
+    WITH page AS MATERIALIZED (
+      SELECT * FROM found ORDER BY received_at DESC, event_id LIMIT $2 OFFSET $3
+    ), blanked AS MATERIALIZED (
+      SELECT event_id FROM page WHERE payload = '{}'
+    ), booked AS MATERIALIZED (
+      SELECT event_id, invoice_id FROM ledger_entries
+       WHERE EXISTS (SELECT FROM blanked)
+         AND event_id IN (SELECT event_id FROM blanked)
+    )
+    SELECT received_at, provider, endpoint, event_id, event_type, deliveries, payload,
+           coalesce(state, outcome) AS state, CASE WHEN state IS NULL THEN last_error ELSE error END AS last_error,
+           ARRAY(SELECT invoice_id FROM booked WHERE booked.event_id = page.event_id) AS booked_for
+      FROM page LEFT JOIN LATERAL (
+           SELECT state, last_error AS error FROM hookonce_receipts
+            WHERE (provider, endpoint, event_id) = (page.provider, page.endpoint, page.event_id) LIMIT 1) AS event ON true
+  ) AS i
+ ORDER BY received_at DESC, event_id
+
+-- name: search_window
+-- Finds how far back from the time $1 a search can go if it reads about $2 bytes of unindexed receipts. Returns the
+-- end of the index and the oldest time to read, both in microseconds; no row if the search reaches the index.
+WITH indexed AS (
+  SELECT max(until) FROM hookonce_index WHERE has_addresses
+), unindexed AS NOT MATERIALIZED (
+  SELECT received_at, 100 + pg_column_size(payload) + coalesce(pg_column_size(raw_body), 0) AS size FROM webhook_inbox
+   WHERE received_at > coalesce((TABLE indexed), '-infinity') AND received_at < (SELECT coalesce($1::timestamptz, 'infinity'))
+), oldest AS (
+  SELECT received_at
+    FROM (SELECT received_at, sum(size) OVER (ORDER BY received_at DESC ROWS UNBOUNDED PRECEDING) AS total FROM unindexed) AS read
+   WHERE total > $2 LIMIT 1
+)
+SELECT (extract(epoch FROM (TABLE indexed)) * 1000000)::bigint, (extract(epoch FROM received_at) * 1000000)::bigint
+  FROM oldest WHERE received_at > (SELECT min(received_at) FROM unindexed)
+
+-- name: search_invoices
+-- A FROM clause: the newest $2 invoices whose id or customer is among the lines of $1, with their ledger entries.
+-- Customers are found by a scan, because an index on customer_id would slow down every payment.
+  FROM (SELECT * FROM invoices WHERE id = ANY (string_to_array($1, E'\n'))
+        UNION
+        SELECT * FROM invoices WHERE (customer_id IN (SELECT unnest((SELECT string_to_array($1, E'\n'))))) IS TRUE
+         ORDER BY updated_at DESC LIMIT $2) AS i
+       LEFT JOIN ledger_entries AS l ON l.invoice_id = i.id
+ ORDER BY i.updated_at DESC, i.id, l.id
+
+-- name: search_messages
+-- A FROM clause: the newest $2 messages of the events whose ids are the lines of $1. A message is found by its
+-- source event, or by a key that begins with "webhook:" and the event's id.
+  FROM (SELECT * FROM outbox WHERE source_event_id = ANY (string_to_array($1, E'\n'))
+        UNION
+        SELECT near.* FROM unnest(string_to_array($1, E'\n')) AS event,
+               LATERAL (SELECT * FROM outbox WHERE idempotency_key >= 'webhook:' || event || ':'
+                         ORDER BY idempotency_key LIMIT 5) AS near
+         WHERE starts_with(idempotency_key, 'webhook:' || event || ':')) AS o
+ ORDER BY o.id DESC LIMIT $2

@@ -1,0 +1,146 @@
+/* Maintains hookonce_index, which tells a search in which periods a word occurs. */
+#include "admin/search.h"
+#include "common/clock.h"
+#include "common/stop.h"
+
+extern const char search_index_gap_sql[], search_index_add_sql[];
+
+enum { STEP_RECEIPTS = 1000, QUICK_STEP_RECEIPTS = 300, STEP_LIMIT_MS = 300000 };
+enum { SINCE, UNTIL, SECONDS_LEFT };
+
+/* Opens a transaction and waits for other writers of the index, which would add the same rows. */
+static enum status begin_writing(struct db *db)
+{
+    enum status status;
+
+    db_until(db, clock_ms() + STEP_LIMIT_MS);
+    status = view_begin(db);
+    return status == ST_OK ? db_script(db, "SELECT pg_advisory_xact_lock(7309471202)") : status;
+}
+
+/* Indexes the period in a row of periods. has_addresses marks the new index rows as part of the
+ * index that searches use, which must have no gaps. */
+static enum status add_period(struct db *db, const struct db_rows *periods, int row,
+                              bool has_addresses)
+{
+    struct db_params params = {0};
+
+    db_text(&params, db_value(periods, row, SINCE));
+    db_text(&params, db_value(periods, row, UNTIL));
+    db_bool(&params, has_addresses);
+    return sql_execute(db, search_index_add_sql, &params);
+}
+
+static enum status add_step(struct db *db, int receipts, int64_t *left)
+{
+    struct db_params params = {0};
+    struct db_rows *gap = NULL;
+    enum status status = begin_writing(db);
+
+    *left = 0;
+    db_int(&params, receipts);
+    if (status == ST_OK)
+        status = db_query(db, search_index_gap_sql, &params, &gap);
+    if (status == ST_OK && db_rows_count(gap) > 0) {
+        *left = db_number(gap, 0, SECONDS_LEFT);
+        status = add_period(db, gap, 0, true);
+    }
+    db_rows_free(gap);
+    return db_end(db, status);
+}
+
+static const char writable_sql[] =
+    "SELECT count(*) WHERE NOT pg_is_in_recovery() AND has_table_privilege('hookonce_index', 'INSERT')";
+
+static enum status check_writable(struct db *db, bool *writable)
+{
+    int64_t count = 0;
+    enum status status = db_count(db, writable_sql, NULL, &count);
+
+    *writable = count != 0;
+    return status;
+}
+
+enum status search_index_complete(struct db *db, void (*progress)(int percent, int64_t elapsed_ms))
+{
+    int64_t began = clock_ms(), left = 1, all = 1;
+    bool writable;
+    enum status status = check_writable(db, &writable);
+
+    while (status == ST_OK && writable && left > 0 && !stop_requested()) {
+        status = add_step(db, STEP_RECEIPTS, &left);
+        all = left > all ? left : all;
+        if (progress != NULL)
+            progress((int)((all - left) * 100 / all), clock_ms() - began);
+    }
+    return status;
+}
+
+enum status search_index_extend(struct db *db, int ms, int64_t *left)
+{
+    int64_t end = clock_ms() + ms;
+    bool writable;
+    enum status status = check_writable(db, &writable);
+
+    *left = 0;
+    if (!writable)
+        return status;
+    do
+        status = add_step(db, QUICK_STEP_RECEIPTS, left);
+    while (status == ST_OK && *left > 0 && clock_ms() < end);
+    return status;
+}
+
+static const char prune_sql[] =
+    "DELETE FROM hookonce_index\n"
+    " WHERE NOT has_addresses AND until <= (SELECT max(until) FROM hookonce_index WHERE has_addresses)";
+
+enum status search_index_prune(struct db *db)
+{
+    enum status status = begin_writing(db);
+
+    return db_end(db, status == ST_OK ? db_script(db, prune_sql) : status);
+}
+
+/* The periods of the rows that have the word $1. */
+enum { HAS_ADDRESSES = UNTIL + 1 };
+static const char periods_sql[] =
+    "SELECT DISTINCT to_json(since) #>> '{}', to_json(until + interval '1 microsecond') #>> '{}',\n"
+    "       has_addresses\n"
+    "  FROM hookonce_index\n"
+    " WHERE words @> ARRAY[('x' || left(md5(lower($1)), 8))::bit(32)::integer]";
+
+static const char remove_period_sql[] =
+    "DELETE FROM hookonce_index\n"
+    " WHERE since >= $1::timestamptz AND until >= $1::timestamptz AND until < $2::timestamptz\n"
+    "   AND has_addresses = $3";
+
+static enum status rebuild_period(struct db *db, const struct db_rows *periods, int row)
+{
+    bool has_addresses = db_true(periods, row, HAS_ADDRESSES);
+    struct db_params params = {0};
+    struct db_rows *rows = NULL;
+    enum status status = begin_writing(db);
+
+    db_text(&params, db_value(periods, row, SINCE));
+    db_text(&params, db_value(periods, row, UNTIL));
+    db_bool(&params, has_addresses);
+    if (status == ST_OK)
+        status = db_query(db, remove_period_sql, &params, &rows);
+    db_rows_free(rows);
+    return db_end(db, status == ST_OK ? add_period(db, periods, row, has_addresses) : status);
+}
+
+enum status search_index_forget(struct db *db, const char *word)
+{
+    struct db_params params = {0};
+    struct db_rows *periods;
+    enum status status;
+
+    db_text(&params, word);
+    status = db_query(db, periods_sql, &params, &periods);
+    for (int row = 0; status == ST_OK && row < db_rows_count(periods); row++)
+        status = rebuild_period(db, periods, row);
+    db_rows_free(periods);
+    return status;
+}

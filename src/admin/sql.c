@@ -1,0 +1,164 @@
+#include "admin/sql.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* The parts that a statement can refer to. To add one, name it in a .sql file and list it here. */
+#define PARTS(X)                                                                                   \
+    /* sql_parts.sql */                                                                            \
+    X(iso_time_format)                                                                             \
+    X(event_key)                                                                                   \
+    X(key_fingerprint)                                                                             \
+    X(stored_endpoints)                                                                            \
+    X(receipt_state)                                                                               \
+    X(receipt_failed)                                                                              \
+    X(receipt_held)                                                                                \
+    X(receipt_filtered)                                                                            \
+    X(forwards_finished)                                                                           \
+    X(failure_reviews_of_chosen)                                                                   \
+    X(message_key)                                                                                 \
+    X(message_redacted)                                                                            \
+    X(messages_with_state)                                                                         \
+    X(variant_in_review)                                                                           \
+    X(variant_undecided)                                                                           \
+    X(variant_pending)                                                                             \
+    X(variant_state)                                                                               \
+    X(ledger_amount)                                                                               \
+    X(booked_by_receipt)                                                                           \
+    X(error_pattern)                                                                               \
+    X(receipt_needs_object)                                                                        \
+    X(receipt_error_source)                                                                        \
+    X(receipt_cause)                                                                               \
+    X(receipt_broad_cause)                                                                         \
+    X(message_error_source)                                                                        \
+    X(message_cause)                                                                               \
+    X(message_broad_cause)                                                                         \
+    X(under_endpoint)                                                                              \
+    X(endpoint_filter)                                                                             \
+    X(type_filter)                                                                                 \
+    X(period_filter)                                                                               \
+    X(receipt_cause_filter)                                                                        \
+    X(message_cause_filter)                                                                        \
+    X(event_scope)                                                                                 \
+    X(finished_filter)                                                                             \
+    X(event_filter)                                                                                \
+    /* erase.sql */                                                                                \
+    X(erase_redacted)                                                                              \
+    X(erase_failure_open)                                                                          \
+    /* events_change.sql */                                                                        \
+    X(receipt_qualifies)                                                                           \
+    X(receipt_origin)                                                                              \
+    X(receipt_confirmed)                                                                           \
+    X(events_select)                                                                               \
+    /* pause.sql */                                                                                \
+    X(pause_writers)                                                                               \
+    X(pause_backlog)                                                                               \
+    /* reviews.sql */                                                                              \
+    X(review_filter)                                                                               \
+    /* search.sql */                                                                               \
+    X(search_hits)                                                                                 \
+    /* messages.sql */                                                                             \
+    X(messages_filter)                                                                             \
+    /* variants.sql */                                                                             \
+    X(variant_differences)                                                                         \
+    X(variant_review_settled)
+
+#define DECLARE(name) extern const char name##_sql[];
+#define ROW(name)     {#name, name##_sql},
+PARTS(DECLARE)
+static const struct sql_part shared_parts[] = {PARTS(ROW){0}};
+
+static const char *find_part(const struct sql_part *parts, const char *name, size_t len)
+{
+    for (; parts != NULL && parts->name != NULL; parts++) {
+        if (strncmp(parts->name, name, len) == 0 && parts->name[len] == '\0')
+            return parts->sql;
+    }
+    return NULL;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): parts are constants, and nest a few levels deep */
+void sql_expand(struct buf *out, const char *sql, const struct sql_part *extra)
+{
+    for (const char *colon; (colon = strchr(sql, ':')) != NULL;) {
+        const char *name = colon + strspn(colon, ":");
+        size_t len = strspn(name, "abcdefghijklmnopqrstuvwxyz_");
+        const char *part = find_part(extra, name, len);
+        bool is_cast = name - colon > 1;
+
+        if (part == NULL)
+            part = find_part(shared_parts, name, len);
+        if (part == NULL || is_cast) {
+            buf_add(out, sql, (size_t)(name + len - sql));
+        } else {
+            buf_add(out, sql, (size_t)(colon - sql));
+            sql_expand(out, part, extra);
+        }
+        sql = name + len;
+    }
+    buf_text(out, sql);
+}
+
+const char *sql_expand_constant(const char *sql)
+{
+    static struct expansion {
+        const char *source;
+        struct buf text;
+        struct expansion *next;
+    } * cache;
+    struct expansion *entry;
+
+    for (entry = cache; entry != NULL; entry = entry->next) {
+        if (entry->source == sql)
+            return entry->text.data;
+    }
+    entry = malloc(sizeof(*entry));
+    if (entry == NULL)
+        return NULL;
+    *entry = (struct expansion){.source = sql, .next = cache};
+    buf_init(&entry->text, SQL_TEXT_MAX);
+    sql_expand(&entry->text, sql, NULL);
+    if (buf_failed(&entry->text)) {
+        buf_release(&entry->text);
+        free(entry);
+        return NULL;
+    }
+    cache = entry;
+    return entry->text.data;
+}
+
+enum status sql_query(struct db *db, const char *sql, const struct db_params *params,
+                      struct db_rows **rows)
+{
+    struct buf text;
+    enum status status;
+
+    *rows = NULL;
+    buf_init(&text, SQL_TEXT_MAX);
+    sql_expand(&text, sql, NULL);
+    status = buf_failed(&text) ? ST_NOMEM : db_query(db, text.data, params, rows);
+    buf_release(&text);
+    return status;
+}
+
+enum status sql_count(struct db *db, const char *sql, const struct db_params *params,
+                      int64_t *count)
+{
+    struct buf text;
+    enum status status;
+
+    buf_init(&text, SQL_TEXT_MAX);
+    sql_expand(&text, sql, NULL);
+    status = buf_failed(&text) ? ST_NOMEM : db_count(db, text.data, params, count);
+    buf_release(&text);
+    return status;
+}
+
+enum status sql_execute(struct db *db, const char *sql, const struct db_params *params)
+{
+    struct db_rows *rows;
+    enum status status = sql_query(db, sql, params, &rows);
+
+    db_rows_free(rows);
+    return status;
+}

@@ -1,0 +1,222 @@
+-- Expressions and conditions that the statements of several modules share. A statement refers to one as :name
+-- (admin/sql.h). Each can be used as an operand without further parentheses.
+
+-- name: iso_time_format
+-- The format in which to_char writes a UTC time for JSON: 2026-12-16T17:07:51Z.
+'YYYY-MM-DD"T"HH24:MI:SS"Z"'
+
+-- name: event_key
+-- An event's primary key as one text, as a selection (admin/selection.h) holds it. A message's is its id.
+(provider || ' ' || endpoint || ' ' || event_id)
+
+-- name: key_fingerprint
+-- An aggregate over the column "key" that is equal for equal sets of keys, in any order.
+coalesce(sum(hashtextextended(key::text, 0)), 0)::text
+
+-- name: stored_endpoints
+-- A relation of the (provider, endpoint) pairs that have receipts, each found by one step in the primary key.
+-- With these pairs, an event id alone is enough to find a receipt by index.
+(WITH RECURSIVE pairs AS (
+   (SELECT provider, endpoint FROM webhook_inbox ORDER BY provider, endpoint LIMIT 1)
+   UNION ALL
+   SELECT next.* FROM pairs AS p, LATERAL (
+     SELECT provider, endpoint FROM webhook_inbox AS w
+      WHERE (w.provider, w.endpoint) > (p.provider, p.endpoint)
+      ORDER BY provider, endpoint LIMIT 1) AS next
+ ) SELECT * FROM pairs)
+
+
+-- Receipts: these parts are about a row of webhook_inbox.
+
+-- name: receipt_state
+-- The state of the receipt itself. The view hookonce_receipts also takes the event's forwards into account.
+CASE WHEN processed_at IS NOT NULL THEN coalesce(outcome, 'processed')
+     WHEN available_at = 'infinity' THEN 'resting'
+     WHEN available_at >= '9000-01-01' THEN 'paused'
+     WHEN last_error IS NOT NULL AND attempts > 0 THEN 'failing'
+     WHEN attempts > 0 THEN 'working'
+     ELSE 'waiting' END
+
+-- name: receipt_failed
+-- The receipt is dead-lettered, or waits for its next attempt after a failure.
+(processed_at IS NULL AND (available_at = 'infinity' OR last_error IS NOT NULL AND attempts > 0))
+
+-- name: receipt_held
+-- A pause holds the receipt, by moving available_at beyond the year 9000 (db/021_pauses.sql).
+(processed_at IS NULL AND available_at >= '9000-01-01' AND available_at < 'infinity')
+
+-- name: receipt_filtered
+-- The endpoint's livemode or account setting excluded the event. The texts are codes (inbox/receipt_codes.h).
+(last_error IN ('not for this endpoint: livemode', 'not for this endpoint: account') IS TRUE)
+
+-- name: forwards_finished
+-- The receipt has no unsent forward. An unsent forward still needs the receipt's request.
+(SELECT count(*) = count(published_at) FROM outbox
+  WHERE (source_provider, source_endpoint, source_event_id) = (provider, endpoint, event_id) AND sink IS NOT NULL)
+
+-- name: failure_reviews_of_chosen
+-- A condition on webhook_reviews: the open reviews that report the receipts of the relation "chosen" as
+-- dead-lettered. It avoids "resolved_at IS NULL", for which PostgreSQL would use the index of open reviews and,
+-- with statistics from before an outage, compare every review with every receipt.
+(coalesce(resolved_at, 'infinity') = 'infinity' AND id = ANY (ARRAY(
+   SELECT r.id FROM chosen AS c, LATERAL (
+     SELECT id FROM webhook_reviews AS w
+      WHERE (w.provider, w.endpoint, w.event_id) = (c.provider, c.endpoint, c.event_id)
+        AND reason IN ('parked', 'attempts_exhausted') OFFSET 0) AS r)))
+
+
+-- Messages: these parts are about a row of outbox.
+
+-- name: message_key
+-- The id by which sinks and users know a message.
+coalesce(idempotency_key, 'outbox:' || id)
+
+-- name: message_redacted
+-- The payload was purged or erased. Rows from before db/016_sinks.sql show this only by an empty payload.
+coalesce(redacted, isfinite(published_at) AND payload = '{}', false)
+
+-- name: messages_with_state
+-- A relation of all messages with their keys and states. The view hookonce_messages has the same states, but no ids.
+-- maybe_unsent repeats the condition of the index hookonce_outbox_unsent, which finds ignored and skipped messages.
+(SELECT id, idempotency_key, aggregate_type, aggregate_id, event_type, payload, created_at, published_at, attempts,
+        last_error, delivered_to, source_provider, source_endpoint, source_event_id,
+        :message_key AS key, :message_redacted AS redacted,
+        published_at IS NOT NULL AND (delivered_to IS NULL OR last_error IS NOT NULL OR skipped_at IS NOT NULL) AS maybe_unsent,
+        CASE WHEN published_at IS NOT NULL
+             THEN CASE WHEN skipped_at IS NOT NULL OR last_error = 'skipped' THEN 'skipped'
+                       WHEN delivered_to IS NULL THEN 'ignored' ELSE 'published' END
+             WHEN available_at = 'infinity' AND attempts > 0 THEN 'resting'
+             WHEN available_at = 'infinity' AND attempts = 0 THEN 'behind'
+             WHEN lease_token IS NOT NULL AND available_at > now() THEN 'sending'
+             WHEN attempts = 0 AND last_error IS NULL THEN 'waiting'
+             ELSE 'failing' END AS state
+   FROM outbox)
+
+
+-- Variants: these parts are about a row v of webhook_variants.
+
+-- name: variant_in_review
+EXISTS (SELECT FROM webhook_reviews WHERE id = v.review_id AND resolved_at IS NULL)
+
+-- name: variant_undecided
+-- The variant was neither applied nor blanked. A row without a digest counts dropped bodies, and never had a payload.
+(v.applied_as IS NULL AND (v.payload IS NOT NULL OR v.digest IS NULL))
+
+-- name: variant_pending
+-- The variant waits for an operator's decision.
+(:variant_undecided AND :variant_in_review)
+
+-- name: variant_state
+CASE WHEN v.digest IS NULL THEN 'dropped'
+     WHEN v.applied_as IS NOT NULL THEN 'applied'
+     WHEN v.payload IS NULL THEN 'blanked'
+     WHEN :variant_in_review THEN 'pending' ELSE 'kept' END
+
+
+-- The ledger: these parts are about a row l of ledger_entries.
+
+-- name: ledger_amount
+-- The amount, which is stored in minor units, as people write it: 12.34 EUR, 500 JPY.
+(CASE WHEN upper(l.currency) = ANY ('{BIF,CLP,DJF,GNF,JPY,KMF,KRW,MGA,PYG,RWF,VND,VUV,XAF,XOF,XPF}') THEN l.amount::text
+      WHEN upper(l.currency) = ANY ('{BHD,IQD,JOD,KWD,LYD,OMR,TND}') THEN (l.amount / 1000.0)::numeric(24, 3)::text
+      ELSE (l.amount / 100.0)::numeric(24, 2)::text END || ' ' || upper(coalesce(l.currency, '?')))
+
+-- name: booked_by_receipt
+-- The receipt i booked the entry. Entries are found by invoice, because an index on their event id would slow down
+-- every delivery. A blanked payload names no invoice, so the statement supplies booked_for, the event's invoices.
+(l.event_id = i.event_id
+ AND l.invoice_id = ANY (CASE WHEN i.payload <> '{}' THEN ARRAY[i.payload #>> '{data,object,id}'] ELSE booked_for END))
+
+
+-- Causes group failed events and messages by their error. Each failure has two keys, and --cause accepts both.
+-- The narrow key covers errors that differ only in numbers, ids and addresses. The broad key covers all errors with
+-- one code and source; the findings use it where the error texts vary in other ways.
+
+-- name: error_pattern
+-- The error, with # for each word that has a digit, an @ or an inner capital.
+regexp_replace(last_error, '[[:alnum:]_.+-]*(?:[0-9@]|[[:alnum:]_][A-Z])[[:alnum:]_.@-]*', '#', 'g')
+
+-- name: receipt_needs_object
+-- A thin event was parked because its handler needs the full object. Every release stores HK002 as this text.
+(last_error = 'parked: its object is wanted: run hookonce reconcile')
+
+-- name: receipt_error_source
+-- The endpoint, with the SQLSTATE or "parked".
+concat_ws(' ', endpoint, :receipt_needs_object, substring(last_error FROM '^[0-9A-Z]{5} |^parked:'))
+
+-- name: receipt_cause
+left(md5(concat_ws(' ', :receipt_error_source, :error_pattern)), 8)
+
+-- name: receipt_broad_cause
+left(md5(:receipt_error_source), 8)
+
+-- name: message_error_source
+-- The HTTP status or exit status.
+substring(last_error FROM '^(?:HTTP |exit status |sink )?[^ :]*')
+
+-- name: message_cause
+left(md5(concat_ws(' ', :message_error_source, :error_pattern)), 8)
+
+-- name: message_broad_cause
+left(md5(concat_ws(' ', :message_error_source)), 8)
+
+
+-- Filters. events_bind sets their parameters, and a null one matches everything:
+--   $1 endpoint   $2 type   $3 states, separated by spaces   $4 event ids, separated by newlines
+--   $5 period, a tstzrange   $6 cause   $7 the event id of a page's cursor
+
+-- name: under_endpoint
+-- The row belongs to the endpoint $1, or to one of its tenants.
+(endpoint = $1 OR starts_with(endpoint, $1 || '/'))
+
+-- name: endpoint_filter
+($1::text IS NULL OR :under_endpoint)
+
+-- name: type_filter
+-- In $2, * stands for any text.
+($2::text IS NULL
+ OR event_type LIKE replace(replace(replace(replace($2, '\', '\\'), '%', '\%'), '_', '\_'), '*', '%'))
+
+-- name: period_filter
+-- The subqueries parse the period once, instead of for every row.
+($5::text IS NULL
+ OR received_at >= (SELECT coalesce(lower($5::tstzrange), '-infinity'))
+    AND received_at < (SELECT coalesce(upper($5::tstzrange), 'infinity'))
+    AND (SELECT NOT isempty($5::tstzrange)))
+
+-- name: receipt_cause_filter
+-- $6 is a key of the failure, or part of its error; the statement handles a null $6. An empty one matches nothing,
+-- because it may come from a script's unset variable.
+($6 IN (:receipt_cause, :receipt_broad_cause) OR $6 <> '' AND strpos(lower(last_error), lower($6)) > 0)
+
+-- name: message_cause_filter
+-- The same for a message or a forward.
+($6 IN (:message_cause, :message_broad_cause) OR $6 <> '' AND strpos(lower(last_error), lower($6)) > 0)
+
+-- name: event_scope
+-- All filters but state and cause, for webhook_inbox or hookonce_receipts. With a cursor, the period ends one
+-- microsecond after the cursor's time, and the events at that time must have a smaller id.
+(:endpoint_filter
+ AND ($4::text IS NULL
+      OR event_id = ANY (string_to_array($4, E'\n'))
+         AND provider = ANY (ARRAY(SELECT provider FROM :stored_endpoints AS e))
+         AND endpoint = ANY (ARRAY(SELECT endpoint FROM :stored_endpoints AS e)))
+ AND :type_filter
+ AND :period_filter
+ AND ($7::text IS NULL OR event_id < $7 OR received_at < (SELECT upper($5::tstzrange) - interval '1 microsecond')))
+
+-- name: finished_filter
+-- What the states $3 imply for processed_at. This lets PostgreSQL use the partial index of unprocessed receipts.
+(($3 IS NULL OR string_to_array($3, ' ') && '{processed,ignored}' OR processed_at IS NULL)
+ AND ($3 IS NULL OR NOT string_to_array($3, ' ') <@ '{processed,ignored}' OR processed_at IS NOT NULL))
+
+-- name: event_filter
+-- All filters, for hookonce_receipts. An event has the causes of its receipt and of all its forwards, although the
+-- view shows only one error.
+(:event_scope
+ AND ($3::text IS NULL OR state = ANY (string_to_array($3, ' ')))
+ AND :finished_filter
+ AND ($6::text IS NULL OR processed_at IS NULL AND (:event_key IN (SELECT unnest((SELECT ARRAY(
+        SELECT :event_key FROM webhook_inbox WHERE processed_at IS NULL AND :receipt_cause_filter
+        UNION ALL
+        SELECT :event_key FROM hookonce_forwards WHERE finished_at IS NULL AND :message_cause_filter))))) IS TRUE))

@@ -1,0 +1,46 @@
+-- name: tail_probe
+-- The only statement that a tail runs while nothing commits. It returns:
+--   a text that changes with every commit;
+--   the oldest running transaction id, and the next one (age() counts from the next one without assigning it);
+--   a time before the start of every transaction that has no id yet. The transactions of other roles, and on a standby
+--   those of the primary, are not visible here, so they are allowed one minute until their first write.
+SELECT concat_ws(' ', snapshot, pg_last_wal_replay_lsn(), pg_postmaster_start_time()),
+       pg_snapshot_xmin(snapshot), pg_snapshot_xmax(snapshot)::text::bigint + age(pg_snapshot_xmax(snapshot)::xid),
+       to_char((least(CASE WHEN NOT pg_is_in_recovery() THEN now()
+                           ELSE coalesce(pg_last_xact_replay_timestamp(),
+                                         (SELECT max(received_at) FROM webhook_inbox WHERE received_at <= now()), 'epoch') END,
+                      (SELECT min(xact_start) FROM pg_stat_activity
+                        WHERE datname = current_database() AND backend_type = 'client backend'))
+                - interval '1 minute') AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"')
+  FROM pg_current_snapshot() AS snapshot
+
+-- name: tail_checksums
+-- Computes a checksum for each second that has watched events. $1 to $7: the filters of sql_parts.sql, $8: the horizon,
+-- $9: the previous checksums. Returns the new checksums, and the seconds in which they differ.
+WITH watched (second, key) AS (
+  SELECT floor(date_part('epoch', received_at)), concat(:event_key, state, attempts, last_error)
+    FROM hookonce_receipts WHERE processed_at IS NULL AND :event_scope
+  UNION ALL
+  SELECT floor(date_part('epoch', received_at)), :event_key
+    FROM webhook_inbox WHERE received_at >= (SELECT $8::timestamptz) AND :event_scope
+), sums (entry) AS (
+  SELECT second || ':' || :key_fingerprint FROM watched GROUP BY second
+)
+SELECT ARRAY(TABLE sums), array_agg(DISTINCT split_part(entry, ':', 1))
+  FROM (SELECT entry FROM (TABLE sums UNION ALL SELECT unnest($9::text[])) AS old_and_new
+         GROUP BY entry HAVING count(*) = 1) AS changed
+
+-- name: tail_changed_events
+-- Follows the columns of an export, and reads the events of the seconds $8. An event in another state than the
+-- requested ones must be tracked too, so the whole filter is a column, not a condition.
+     , :event_filter AS matches
+  FROM (SELECT * FROM hookonce_receipts
+         WHERE processed_at IS NULL
+           AND (floor(date_part('epoch', received_at))::text IN (SELECT unnest((SELECT $8::text[])))) IS TRUE
+        UNION ALL
+        SELECT finished.* FROM unnest($8::float8[]) AS second, LATERAL (
+          SELECT * FROM hookonce_receipts
+           WHERE processed_at IS NOT NULL AND received_at >= to_timestamp(second)
+             AND received_at < to_timestamp(second + 1) OFFSET 0) AS finished) AS events
+ WHERE :event_scope
+ ORDER BY received_at, event_id, endpoint

@@ -1,0 +1,105 @@
+-- The statements of timeline.c. The first three are pieces of timeline_view, whose parameters are the filters of
+-- sql_parts.sql and $8, which is true for JSON output.
+
+-- name: timeline_from
+-- The receipts i, each with the state e of its event and the time of its next attempt. OFFSET 0 plans the search for
+-- receipts separately: beside the estimated cost of timeline_steps, even a scan of the whole inbox would look cheap.
+  FROM (SELECT * FROM webhook_inbox WHERE :event_scope OFFSET 0) AS i,
+       LATERAL (SELECT state, attempts, processed_at, last_error FROM hookonce_receipts
+                 WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id) LIMIT 1) AS e,
+       LATERAL (SELECT least(CASE WHEN i.processed_at IS NULL AND e.state <> 'paused' THEN i.available_at END,
+                             min(available_at))
+                  FROM hookonce_forwards
+                 WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id)) AS next (due)
+ ORDER BY received_at
+
+-- name: timeline_forwards
+-- A column: the forwards of the receipt i, as JSON.
+(SELECT coalesce(json_agg(f ORDER BY sink), '[]')
+   FROM (SELECT sink, state, attempts, last_error, redacted,
+                to_char(available_at AT TIME ZONE 'UTC', :iso_time_format) AS next_attempt,
+                to_char(finished_at AT TIME ZONE 'UTC', :iso_time_format) AS finished,
+                to_char(applied_at AT TIME ZONE 'UTC', :iso_time_format) AS applied
+           FROM hookonce_forwards
+          WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id)) AS f)
+
+-- name: timeline_steps
+-- A column: all that happened to the receipt i, in order of time, as JSON. In JSON output ($8) a step has no code, so
+-- scripts match its wording, which therefore must not change. Otherwise a step has a kind: a word of its own, or the
+-- state of its receipt, message or forward.
+(WITH history AS (
+  SELECT at, attempt, what FROM hookonce_history
+   WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id)
+), bookings AS (
+  SELECT l.*, :ledger_amount AS money
+    FROM ledger_entries AS l,
+         (SELECT ARRAY(SELECT invoice_id FROM ledger_entries WHERE event_id = i.event_id)) AS b (booked_for)
+   WHERE :booked_by_receipt
+), forwards AS (
+  SELECT * FROM hookonce_forwards WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id)
+), messages AS (
+  SELECT * FROM :messages_with_state AS m
+   WHERE (source_provider, source_endpoint, source_event_id) = (i.provider, i.endpoint, i.event_id)
+  UNION ALL
+  -- A message without a recorded source is found by its key.
+  SELECT * FROM (SELECT * FROM :messages_with_state AS m
+                  WHERE idempotency_key >= 'webhook:' || i.event_id || ':'
+                  ORDER BY idempotency_key LIMIT 50) AS near
+   WHERE source_event_id IS NULL AND starts_with(idempotency_key, 'webhook:' || i.event_id || ':')
+)
+SELECT json_agg(CASE WHEN $8 THEN json_build_object('at', utc, 'what', what)
+                     ELSE json_build_object('at', utc, 'what', what, 'kind', kind) END
+                ORDER BY at, step)
+  FROM (SELECT i.received_at AS at, 0 AS step, 'received' AS kind, 'received' AS what
+        UNION ALL
+        SELECT at, 1, CASE WHEN attempt IS NOT NULL THEN 'attempt' END,
+               CASE WHEN attempt IS NULL THEN what ELSE format('attempt %s failed: %s', attempt, what) END
+          FROM history
+        UNION ALL
+        SELECT i.processed_at, 2, i.outcome, coalesce(i.outcome, 'processed') WHERE i.processed_at IS NOT NULL
+           AND (i.outcome = 'ignored' AND i.last_error IS NULL AND EXISTS (TABLE forwards)) IS NOT TRUE
+        UNION ALL
+        SELECT created_at, 3, 'booked', format('booked %s of %s for %s', kind, money, invoice_id) FROM bookings
+        UNION ALL
+        SELECT created_at, 4, NULL, format('message %s written%s', event_type, CASE WHEN redacted THEN ', since redacted' END)
+          FROM messages WHERE id NOT IN (SELECT id FROM forwards)
+        UNION ALL
+        SELECT CASE WHEN isfinite(published_at) THEN published_at ELSE now() END, 5, state,
+               CASE state
+                 WHEN 'skipped' THEN format('message %s skipped%s', event_type,
+                                            ' after delivery to ' || array_to_string(delivered_to, ', '))
+                 WHEN 'published' THEN format(CASE WHEN $8 THEN '%s has %s'
+                                                   ELSE '%s received %s' END, array_to_string(delivered_to, ', '), event_type)
+                 WHEN 'ignored' THEN format(CASE WHEN $8 THEN 'no sink takes %s'
+                                                 ELSE 'no sink matches %s' END, event_type)
+                 ELSE format('%s is not sent yet%s', event_type, ': ' || last_error) END
+          FROM messages WHERE id NOT IN (SELECT id FROM forwards)
+        UNION ALL
+        SELECT created_at, 4, NULL, format('forward to %s queued', sink) FROM forwards
+        UNION ALL
+        SELECT applied_at, 5, 'applied', format('%s committed hookonce_once', sink) FROM forwards WHERE applied_at IS NOT NULL
+        UNION ALL
+        SELECT coalesce(finished_at, now()), 5, state,
+               concat('forward to ', sink,
+                      CASE state WHEN 'processed' THEN ' delivered' WHEN 'ignored' THEN ' skipped'
+                                 WHEN 'working' THEN ' is being sent' WHEN 'resting' THEN ' is dead-lettered'
+                                 WHEN 'failing' THEN ' is failing'
+                                 ELSE CASE WHEN isfinite(available_at) THEN ' is waiting' ELSE ' is blocked by an earlier event' END END,
+                      ', attempt ' || nullif(attempts, 0), ': ' || nullif(last_error, 'skipped'))
+          FROM forwards
+        UNION ALL
+        SELECT i.last_delivery_at, 6, 'duplicate',
+               format(CASE WHEN $8 THEN 'delivered again, %s times by now'
+                           ELSE 'redelivered, %s deliveries in total' END, i.deliveries)
+         WHERE i.deliveries > 1) AS steps,
+       to_char(at AT TIME ZONE 'UTC', :iso_time_format) AS utc)
+
+-- name: timeline_subjects
+-- What the receipt ($1 provider, $2 endpoint, $3 event id) is about, as pairs of a label and a word to search for.
+SELECT label, word
+  FROM webhook_inbox, LATERAL (VALUES
+       ('customer', coalesce(payload #>> '{data,object,customer,id}', payload #>> '{data,object,customer}',
+                             payload #>> '{customer,email}', payload ->> 'email')),
+       (coalesce(payload #>> '{data,object,object}', 'object'), payload #>> '{data,object,id}'),
+       ('repository', payload #>> '{repository,full_name}')) AS subjects (label, word)
+ WHERE (provider, endpoint, event_id) = ($1, $2, $3) AND length(word) BETWEEN 1 AND 255

@@ -1,0 +1,65 @@
+-- name: variants_promote
+-- Stores the variant $1 as a pending event with the id $2, the account $3 and the livemode $4, and marks the variant
+-- and its retries as applied. Returns 0 if that was done before.
+WITH marked AS (
+  UPDATE webhook_variants SET applied_as = $2
+   WHERE applied_as IS NULL AND (provider, endpoint, event_id, core_digest)
+       = (SELECT provider, endpoint, event_id, core_digest FROM webhook_variants WHERE id = $1)
+  RETURNING *
+), receipt AS (
+  INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, raw_body, request, account, livemode)
+  SELECT provider, endpoint, $2, event_type, payload, raw_body, request, $3, $4
+    FROM marked WHERE id = $1
+  ON CONFLICT DO NOTHING RETURNING 1
+)
+SELECT count(*) FROM receipt
+
+-- name: variant_review_settled
+-- A part: the review r is about variants and still open, although none of them needs a decision.
+(reason = 'variant' AND resolved_at IS NULL
+ AND NOT EXISTS (SELECT FROM webhook_variants AS v WHERE v.review_id = r.id AND :variant_undecided))
+
+-- name: variants_resolve_reviews
+-- Resolves those reviews. The lock waits for deliveries that are adding a variant, so that the UPDATE sees it.
+DO $$ BEGIN
+  PERFORM FROM webhook_reviews AS r WHERE :variant_review_settled FOR UPDATE;
+  UPDATE webhook_reviews AS r SET resolved_at = now(), note = 'no variant is pending' WHERE :variant_review_settled;
+END $$
+
+-- name: variant_differences
+-- A part: the paths at which the payloads of the receipt i and the variant v differ, with both values as JSON text.
+-- The recursion descends while both values are objects, or both are arrays.
+(WITH RECURSIVE pair (path, stored, variant, nested) AS (
+   SELECT '{}'::text[], i.payload, v.payload,
+          jsonb_typeof(i.payload) = jsonb_typeof(v.payload) AND jsonb_typeof(i.payload) IN ('object', 'array')
+    WHERE i.payload <> v.payload
+   UNION ALL
+   SELECT path || key, a, b, jsonb_typeof(a) = jsonb_typeof(b) AND jsonb_typeof(a) IN ('object', 'array')
+     FROM pair, LATERAL (
+       SELECT *
+         FROM (SELECT * FROM jsonb_each(CASE jsonb_typeof(stored) WHEN 'object' THEN stored END)
+               UNION ALL
+               SELECT (n - 1)::text, element
+                 FROM jsonb_array_elements(CASE jsonb_typeof(stored) WHEN 'array' THEN stored END)
+                      WITH ORDINALITY AS elements (element, n)) AS one (key, a)
+              FULL JOIN
+              (SELECT * FROM jsonb_each(CASE jsonb_typeof(variant) WHEN 'object' THEN variant END)
+               UNION ALL
+               SELECT (n - 1)::text, element
+                 FROM jsonb_array_elements(CASE jsonb_typeof(variant) WHEN 'array' THEN variant END)
+                      WITH ORDINALITY AS elements (element, n)) AS other (key, b) USING (key)) AS members
+    WHERE nested AND a IS DISTINCT FROM b
+ )
+ SELECT coalesce(json_agg(json_build_object('path', array_to_string(path, '.'), 'stored', stored::text,
+                                            'variant', variant::text) ORDER BY path), '[]')
+   FROM (SELECT * FROM pair WHERE nested IS NOT TRUE LIMIT 1000) AS leaves)
+
+-- name: variants_json
+-- A column: the variants of the receipt i with their differences, as a JSON array.
+(SELECT coalesce(json_agg(json_build_object(
+          'id', v.id, 'event_type', v.event_type, 'kind', v.kind, 'state', :variant_state,
+          'received', to_char(v.received_at AT TIME ZONE 'UTC', :iso_time_format),
+          'deliveries', v.deliveries, 'applied_as', v.applied_as,
+          'request', v.request, 'event', v.payload, 'differences', :variant_differences) ORDER BY v.id), '[]')
+   FROM webhook_variants AS v
+  WHERE (v.provider, v.endpoint, v.event_id) = (i.provider, i.endpoint, i.event_id))
