@@ -222,7 +222,7 @@ class EarlierRelease(Queues):
         self.configure(good=self.http(good), bad=self.http(bad))
         put(self.db, "1", *"ABC")
         self.cli("dispatch --drain --max-attempts 1", program=self.old())
-        self.assertEqual(self.db.sql("SELECT delivered_to, seen_by ? 'bad' FROM outbox WHERE last_error = 'HTTP 500'"), [("{good}", "t")])
+        self.assertEqual(self.db.sql("SELECT delivered_to, first_sent_at IS NOT NULL FROM outbox WHERE last_error = 'HTTP 500'"), [("{good}", "t")])
         self.assertIn("migrate", subprocess.run([hook.OPERATOR, "outbox", "--sink", "bad"], env=self.env, capture_output=True, text=True).stderr)
         self.cli("migrate")
         self.drain()
