@@ -32,8 +32,6 @@ struct retry {
 
 /* Returns the sum of a schedule's delays in seconds, 0 if the text is not a valid schedule. */
 int retry_schedule_length(const char *schedule) MUST_CHECK;
-/* Returns whether a text is valid as the member `on`. */
-bool retry_on_valid(const char *on) MUST_CHECK;
 /* Returns whether the provider is known to retry after an HTTP status code. */
 bool retry_follows(const struct retry *retry, int code) MUST_CHECK;
 /* Returns a value as the key retry_signature spells it. */

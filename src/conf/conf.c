@@ -1,6 +1,9 @@
+/* Finds and loads a configuration: from a file, which may be one site of a directory, or from the
+ * environment. */
 #include "conf/conf.h"
 
 #include "common/charset.h"
+#include "conf/site_file.h"
 #include "conf/tenant.h"
 #include "conf_keys.h"
 
@@ -8,9 +11,82 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 enum { FILE_MAX = 1 << 20, READ_STEP = 16384 };
+
+static bool uses_directory;
+
+bool site_file_is_named(const char *name)
+{
+    const char *suffix = strrchr(name, '.');
+
+    return name[0] != '.' && strchr(name, '/') == NULL && suffix != NULL &&
+           strcmp(suffix, SITE_FILE_SUFFIX) == 0;
+}
+
+static bool site_name_of(const char *path, char name[CONF_PATH_MAX])
+{
+    const char *slash = strrchr(path, '/'), *file = slash != NULL ? slash + 1 : path;
+
+    if (!site_file_is_named(file))
+        return false;
+    snprintf(name, CONF_PATH_MAX, "%.*s", (int)(strlen(file) - strlen(SITE_FILE_SUFFIX)), file);
+    return true;
+}
+
+bool site_file_belongs_to(const char *path, const char *site)
+{
+    char name[CONF_PATH_MAX];
+
+    return site_name_of(path, name) && strcmp(name, site) == 0;
+}
+
+void site_file_use_directory(void)
+{
+    uses_directory = true;
+}
+
+/* Sets conf->site if the process serves a directory of sites (site_file.h). */
+static void set_site_name(struct conf *conf, const char *path)
+{
+    char name[CONF_PATH_MAX];
+
+    if (uses_directory && site_name_of(path, name))
+        conf->site = conf_keep(conf, name);
+}
+
+/* Cuts a final "/" or "/.", behind which open(2) would follow a symbolic link. */
+static void trim_path(char *path)
+{
+    size_t len = strlen(path);
+
+    while (len > 1 && (path[len - 1] == '/' || strcmp(path + len - 2, "/.") == 0))
+        path[--len] = '\0';
+}
+
+/* Resolves the spool's directory. */
+static void resolve_spool(struct conf_reading *r)
+{
+    struct conf *conf = r->target.conf;
+    const struct conf_secret written = {conf->spool.written,
+                                        conf->lines[conf_key_find(CONF_GLOBAL, "spool")]};
+    char text[CONF_PATH_MAX], path[CONF_PATH_MAX];
+
+    if (r->status != ST_OK || written.text == NULL ||
+        !conf_resolve(r, "spool", &written, text, sizeof(text)) || strcasecmp(text, "off") == 0)
+        return;
+    text[strcspn(text, "\r\n")] = '\0';
+    if (!conf_whole_path(text, path)) {
+        conf_mistake(r, written.line,
+                     "spool must be an absolute path, such as /var/lib/hookonce/spool or "
+                     "~/.hookonce.spool, or env:NAME, or off");
+        return;
+    }
+    trim_path(path);
+    conf->spool.path = conf_keep(conf, path);
+}
 
 void conf_find(const struct conf_lookup *lookup, char path[CONF_PATH_MAX])
 {
@@ -65,10 +141,10 @@ static void read_text(struct conf_reading *r, struct buf *text)
 }
 
 /* Completes and judges the configuration when all lines are read. */
-static void conf_judge(struct conf_reading *r)
+static void complete_and_check(struct conf_reading *r)
 {
     conf_take_database(r);
-    conf_take_spool(r);
+    resolve_spool(r);
     conf_take_alerts(r);
     conf_take_presets(r);
     if (r->status == ST_OK)
@@ -96,7 +172,7 @@ static void read_file(struct conf_reading *r, const char *path)
     read_text(r, &text);
     conf_read_lines(r, &text);
     buf_wipe(&text);
-    conf_judge(r);
+    complete_and_check(r);
     fclose(r->file);
 }
 
@@ -112,7 +188,7 @@ static void read_given(struct conf_reading *r, const char *file)
     else
         conf_read_lines(r, &text);
     buf_release(&text);
-    conf_judge(r);
+    complete_and_check(r);
 }
 
 /* Reads two variables as a file with one endpoint, which answers on every path. */
@@ -203,7 +279,7 @@ enum status conf_load(const char *path, const struct conf_lookup *lookup, struct
         read_file(&r, path);
     else
         read_environment(&r);
-    conf_name_site(conf, path);
+    set_site_name(conf, path);
     if (conf->log == NULL && conf_whole_path("~/hookonce.log", log) && access(log, W_OK) == 0)
         conf->log = conf_keep(conf, log);
     *out = conf;

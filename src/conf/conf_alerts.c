@@ -1,8 +1,14 @@
-/* The keys of [alerts]. */
+/* The section [alerts]: its keys, their defaults and its validation. */
+#include "common/digest.h"
 #include "conf_keys.h"
 
 #include <ctype.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdlib.h>
 #include <string.h>
+#include <strings.h>
+#include <unistd.h>
 
 #define IN_ALERTS(field) offsetof(struct conf_alerts, field)
 
@@ -69,7 +75,7 @@ static void show_value(const struct conf_alert_value *value, bool secret, struct
         buf_text(out, secret && !conf_stands_elsewhere(text) ? CONF_MASK : text);
 }
 
-bool conf_channel_has_url(enum conf_channel_type type)
+static bool channel_has_url(enum conf_channel_type type)
 {
     return type == CHANNEL_WEBHOOK || type == CHANNEL_HEARTBEAT;
 }
@@ -89,7 +95,7 @@ static const char *add_channel(struct conf_target *t, enum conf_channel_type typ
     snprintf(channel.name, sizeof(channel.name), number == 1 ? "%s" : "%s%d", channel_keys[type],
              number);
     if (wrong == NULL)
-        wrong = set_value(t, &channel.target, value, conf_channel_has_url(type));
+        wrong = set_value(t, &channel.target, value, channel_has_url(type));
     if (wrong == NULL)
         alerts->channels[alerts->count++] = channel;
     return wrong;
@@ -104,7 +110,7 @@ static void show_channels(const struct conf_target *t, enum conf_channel_type ty
             continue;
         if (shown++ > 0)
             buf_format(out, "\n%s = ", channel_keys[type]);
-        show_value(&t->alerts->channels[i].target, conf_channel_has_url(type), out);
+        show_value(&t->alerts->channels[i].target, channel_has_url(type), out);
     }
 }
 
@@ -198,3 +204,129 @@ const struct conf_key conf_alert_keys[] = {
      .wrong = "must be on or off", .help = "send alerts after requests for /healthz"},
 };
 const size_t conf_alert_count = ARRAY_LEN(conf_alert_keys);
+
+/* Also accepts the scheme's TLS variant. */
+static bool has_scheme(const char *url, const char *scheme)
+{
+    size_t len = strlen(scheme);
+
+    return strncasecmp(url, scheme, len) == 0 &&
+           (strncmp(url + len, "://", 3) == 0 || strncasecmp(url + len, "s://", 4) == 0);
+}
+
+/* Removes trailing whitespace. Returns false if more follows the URL, as in a list. */
+static bool trim_single_url(char *text)
+{
+    static const char blanks[] = " \t\r\n";
+    char *end = text + strcspn(text, blanks);
+    bool single = end[strspn(end, blanks)] == '\0';
+
+    *end = '\0';
+    for (const char *c = text; single && (c = strpbrk(c, ",;")) != NULL; c++)
+        single = !has_scheme(c + 1, "http");
+    return single;
+}
+
+/* A file or variable may be available only to the process that sends alerts, so failing to read it
+ * is the value's error, not the section's. */
+static void resolve_url(struct conf_reading *r, const char *key, const char *scheme,
+                        struct conf_alert_value *value)
+{
+    char text[SCHEME_SECRET_MAX + 1], error[CONF_ERROR_MAX] = "";
+    struct conf *conf = r->target.conf;
+    struct conf_reading own = {
+        .file = r->file, .target.conf = conf, .lookup = r->lookup, .error = error};
+
+    if (conf_resolve(&own, key, &value->written, text, sizeof(text))) {
+        if (!trim_single_url(text))
+            conf_mistake(&own, value->written.line, "%s must be one URL, without spaces", key);
+        else if (has_scheme(text, scheme))
+            value->text = conf_keep(conf, text);
+        else
+            conf_mistake(&own, value->written.line, "%s must begin with %ss:// or %s://", key,
+                         scheme, scheme);
+    }
+    explicit_bzero(text, sizeof(text));
+    if (value->text == NULL)
+        value->error = conf_keep(conf, error);
+    if (conf->alerts.wrong == NULL && !conf_stands_elsewhere(value->written.text))
+        conf->alerts.wrong = value->error;
+}
+
+/* Depends only on the configuration's path, so that all users find the same directory. */
+static const char *default_state(struct conf *conf)
+{
+    char real[PATH_MAX], path[PATH_MAX + sizeof(".alerts")];
+    const char *source = conf->source, *dot;
+
+    if (source[0] != '/' && realpath(source, real) != NULL)
+        source = real;
+    if (strcmp(source, "/etc/hookonce.conf") == 0)
+        return "/var/lib/hookonce/alerts";
+    dot = strrchr(source, '.');
+    if (dot == NULL || strcmp(dot, ".conf") != 0)
+        dot = source + strlen(source);
+    if (strncmp(source, "/etc/", strlen("/etc/")) == 0)
+        snprintf(path, sizeof(path), "/var/lib/hookonce/alerts-%016" PRIx64, digest_quick(source));
+    else
+        snprintf(path, sizeof(path), "%.*s.alerts", (int)(dot - source), source);
+    return conf_keep(conf, path);
+}
+
+static void set_defaults(struct conf *conf, struct conf_alerts *alerts)
+{
+    char path[CONF_PATH_MAX], host[HOST_NAME_MAX + 1] = "";
+
+    if (alerts->name == NULL)
+        alerts->name = gethostname(host, sizeof(host)) == 0 ? conf_keep(conf, host) : "localhost";
+    if (alerts->state != NULL && conf_whole_path(alerts->state, path))
+        alerts->state = conf_keep(conf, path);
+    else
+        alerts->state = default_state(conf);
+}
+
+static void check_section(struct conf_reading *r, struct conf_alerts *alerts)
+{
+    r->target.alerts = alerts;
+    if (alerts->count == 0)
+        conf_mistake(r, alerts->line, "[alerts] has no channel: add email, webhook or command");
+    if (alerts->smtp.written.text != NULL && alerts->from == NULL)
+        conf_mistake(r, alerts->smtp.written.line, "smtp needs a sender: add from = ADDRESS");
+    if (alerts->via_healthz && !r->target.conf->healthz)
+        conf_mistake(r, alerts->line, "via_healthz needs healthz = on above the first section");
+    r->target.alerts = NULL;
+}
+
+void conf_take_alerts(struct conf_reading *r)
+{
+    struct conf_alerts *alerts = &r->target.conf->alerts;
+
+    if (alerts->line == 0)
+        return;
+    set_defaults(r->target.conf, alerts);
+    for (struct conf_channel *c = alerts->channels; c < alerts->channels + alerts->count; c++) {
+        if (channel_has_url(c->type))
+            resolve_url(r, c->name, "http", &c->target);
+        else
+            c->target.text = c->target.written.text;
+    }
+    if (alerts->smtp.written.text != NULL)
+        resolve_url(r, "smtp", "smtp", &alerts->smtp);
+    check_section(r, alerts);
+}
+
+const char *conf_channel_error(const struct conf_alerts *alerts, const struct conf_channel *channel)
+{
+    return channel->type == CHANNEL_EMAIL ? alerts->smtp.error : channel->target.error;
+}
+
+bool conf_alerts_run_programs(const struct conf_alerts *alerts)
+{
+    for (int i = 0; i < alerts->count; i++) {
+        enum conf_channel_type type = alerts->channels[i].type;
+
+        if (type == CHANNEL_COMMAND || (type == CHANNEL_EMAIL && alerts->smtp.written.text == NULL))
+            return true;
+    }
+    return false;
+}

@@ -103,11 +103,8 @@ void conf_link_forwards(struct conf_reading *r);
 void conf_note_unsigned(struct conf_reading *r, const struct conf_endpoint *e);
 /* Reads the connection string where the file has env:NAME or file:PATH. */
 void conf_take_database(struct conf_reading *r);
-/* Resolves the spool's directory. */
-void conf_take_spool(struct conf_reading *r);
 /* Completes and checks [alerts], also after an error elsewhere. */
 void conf_take_alerts(struct conf_reading *r);
-bool conf_channel_has_url(enum conf_channel_type type) MUST_CHECK;
 /* Sets the keys of each endpoint's preset that the file does not have. */
 void conf_take_presets(struct conf_reading *r);
 /* Judges the configuration, fills in what the file left out, and reads the secrets. */
@@ -122,22 +119,10 @@ bool conf_resolve(struct conf_reading *r, const char *what, const struct conf_se
                   char *text, size_t room) MUST_CHECK;
 /* Fills in how deliveries are taken and answered, where the file does not say. */
 void conf_settle(struct conf_endpoint *e);
-/* The part of conf_settle that follows from the provider's retries. */
-void conf_settle_retries(struct conf_endpoint *e);
-/* Judges and completes a provider that the file describes. */
-void conf_check_own(struct conf_reading *r, struct conf_endpoint *e);
-/* Judges and completes what concerns {tenant}. */
-void conf_check_tenants(struct conf_reading *r, struct conf_endpoint *e);
 /* Returns whether deliveries cannot be taken without the key api_key. */
 bool conf_needs_api_key(const struct conf_endpoint *e) MUST_CHECK;
 /* Judges a sink, and reads its secrets. */
 void conf_check_sink(struct conf_reading *r, struct conf_sink *sink);
-/* The keys header and success_codes (conf_sink_http.c), as in struct conf_key. */
-const char *conf_add_header(struct conf_target *target, const char *text);
-void conf_show_headers(const struct conf_target *target, struct buf *out);
-const char *conf_check_codes(const char *value);
-/* Checks that only an HTTP sink has these keys, and reads the headers' values. */
-void conf_check_sink_http(struct conf_reading *r, struct conf_sink *sink);
 
 /* Returns the length of a path before a final {secret}; 0: the path does not end with {secret}. */
 size_t conf_before_secret(const char *path) MUST_CHECK;
@@ -148,8 +133,6 @@ bool conf_same_path(const char *a, const char *b) MUST_CHECK;
 /* Returns whether a path fits an endpoint's, with any segment in place of a placeholder. Points
  * *tenant, unless NULL, at the segment for {tenant}. */
 bool conf_path_matches(const char *pattern, const char *path, const char **tenant) MUST_CHECK;
-/* Returns whether the pattern a wins where both match: it has a fixed segment first. */
-bool conf_path_precedes(const char *a, const char *b) MUST_CHECK;
 
 /* Returns whether a key's value has {tenant}. */
 bool conf_is_per_tenant(const struct conf_secrets *written) MUST_CHECK;
@@ -163,9 +146,6 @@ void conf_tenant_directory(const struct conf_endpoint *section, char path[CONF_P
 /* Returns whether a usable section certainly has no such tenant. False if the directory is missing
  * or closed: a 404 would then lose the events of real tenants. */
 bool conf_tenant_unknown(const struct conf_endpoint *section, const char *name) MUST_CHECK;
-/* Like tenant_open, but also reads the key for reconcile, and checks the tenant's path. */
-enum status conf_tenant_load(const struct conf *conf, const struct conf_endpoint *section,
-                             const char *name, struct tenant **out) MUST_CHECK;
 
 /* Reads the only text in a file, in any encoding that charset_plain knows, into room bytes. */
 bool conf_read_text(FILE *file, char *text, size_t room) MUST_CHECK;
@@ -181,8 +161,6 @@ bool conf_whole_path(const char *path, char out[CONF_PATH_MAX]) MUST_CHECK;
  * cannot be opened. */
 void conf_note_file(struct conf *conf, const char *path, FILE *file);
 void conf_free_files(struct conf *conf);
-/* Sets conf->site if the process serves a directory of sites (site_file.h). */
-void conf_name_site(struct conf *conf, const char *path);
 
 /* Notes a variable of the configuration for conf_fits. name must live as long as the configuration;
  * value NULL: there is no such variable. */
@@ -199,11 +177,6 @@ const char *conf_keep(struct conf *conf, const char *text) MUST_CHECK;
 const char *conf_set_text(struct conf_target *target, const char **to, const char *value);
 /* Returns whether a value is written as env:NAME or file:PATH. */
 bool conf_stands_elsewhere(const char *value) MUST_CHECK;
-/* Adds a secret. Returns NULL, or what is wrong. */
-const char *conf_add_secret(struct conf_target *target, struct conf_secrets *to, const char *value);
-/* Appends secrets as written in the file; literal secrets are masked. key: put before all but the
- * first. */
-void conf_show_secrets(const struct conf_secrets *secrets, const char *key, struct buf *out);
 
 /* Reads a whole number from low to high. units: K, M and G behind the number multiply by powers of
  * 1024. */
@@ -211,8 +184,6 @@ bool conf_number(const char *text, long low, long high, bool units, long *out) M
 /* Returns the bytes of the quotation mark at the beginning of a text, plain or as word processors
  * write; 0: there is none. */
 size_t conf_quote(const char *text) MUST_CHECK;
-/* Reads on, true and yes, or off, false and no. */
-bool conf_on_off(const char *text, bool *out) MUST_CHECK;
 
 /* Sets a key to a value. Returns NULL, or what is wrong with the value and what to do. */
 const char *conf_set(const struct conf_key *key, struct conf_target *target, const char *value);

@@ -1,5 +1,5 @@
-/* Reads secrets, and values that are written like secrets: as they are, as env:NAME or as
- * file:PATH. */
+/* Resolves secrets, and other values that may be a literal, env:NAME or file:PATH. Programs that do
+ * not read secrets can still check the files. */
 #include "common/audience.h"
 #include "common/charset.h"
 #include "conf_keys.h"
@@ -89,18 +89,6 @@ bool conf_resolve(struct conf_reading *r, const char *what, const struct conf_se
     return true;
 }
 
-const char *conf_add_secret(struct conf_target *t, struct conf_secrets *to, const char *value)
-{
-    if (strcmp(value, CONF_MASK) == 0)
-        return ADVICE("is masked: replace the mask from hookonce config with the secret",
-                      "is masked: replace the mask with the secret");
-    if (to->count == SECRETS_MAX)
-        return "exceeds the limit of eight secrets: remove old ones";
-    t->conf->holds_secret = t->conf->holds_secret || !conf_stands_elsewhere(value);
-    to->of[to->count].line = t->line;
-    return conf_set_text(t, &to->of[to->count++].text, value);
-}
-
 void conf_take_secrets(struct conf_reading *r, const char *whose, const char *name,
                        const struct conf_secrets *written, struct scheme_policy *policy)
 {
@@ -118,18 +106,94 @@ void conf_take_secrets(struct conf_reading *r, const char *whose, const char *na
     explicit_bzero(text, sizeof(text));
 }
 
-bool conf_stands_elsewhere(const char *value)
+const char *conf_file_problem(const struct stat *st)
 {
-    return conf_env_of(value) != NULL || conf_file_of(value) != NULL;
+    if (S_ISDIR(st->st_mode))
+        return strerror(EISDIR);
+    if (S_ISREG(st->st_mode) && st->st_size == 0)
+        return "the file is empty";
+    return (st->st_mode & S_IROTH) != 0 ? "the file is world-readable" : NULL;
 }
 
-void conf_show_secrets(const struct conf_secrets *secrets, const char *key, struct buf *out)
+/* EACCES is no fault: the responder may run as another user. */
+static const char *file_problem(const char *path)
 {
-    for (int i = 0; i < secrets->count; i++) {
-        const char *text = secrets->of[i].text;
+    char whole[CONF_PATH_MAX];
+    struct stat st;
 
-        if (i > 0)
-            buf_format(out, "\n%s = ", key);
-        buf_text(out, conf_stands_elsewhere(text) ? text : CONF_MASK);
+    if (!conf_whole_path(path, whole))
+        return "the path is not absolute";
+    if (stat(whole, &st) != 0)
+        return errno == EACCES ? NULL : strerror(errno);
+    return conf_file_problem(&st);
+}
+
+bool conf_secret_file_ok(const char *path, char error[CONF_ERROR_MAX])
+{
+    const char *problem = file_problem(path);
+
+    if (problem != NULL)
+        snprintf(error, CONF_ERROR_MAX, "secret file %s: %s", path, problem);
+    return problem == NULL;
+}
+
+static bool file_ok(const char *written, char error[CONF_ERROR_MAX])
+{
+    const char *path = conf_file_of(written);
+
+    return path == NULL || conf_secret_file_ok(path, error);
+}
+
+static bool names_file(const char *written, const char *real_path)
+{
+    const char *path = conf_file_of(written);
+    char whole[CONF_PATH_MAX], *real;
+    bool same;
+
+    if (path == NULL || !conf_whole_path(path, whole))
+        return false;
+    real = realpath(whole, NULL);
+    same = strcmp(whole, real_path) == 0 || (real != NULL && strcmp(real, real_path) == 0);
+    free(real);
+    return same;
+}
+
+bool conf_reads_secret(const struct conf_endpoint *e, const char *real_path)
+{
+    for (int i = 0; i < e->written.count; i++) {
+        if (names_file(e->written.of[i].text, real_path))
+            return true;
     }
+    return false;
+}
+
+static bool files_ok(const struct conf_secrets *written, char error[CONF_ERROR_MAX])
+{
+    for (int i = 0; i < written->count; i++) {
+        if (!file_ok(written->of[i].text, error))
+            return false;
+    }
+    return true;
+}
+
+bool conf_is_per_tenant(const struct conf_secrets *written)
+{
+    return written->count > 0 && strstr(written->of[0].text, CONF_TENANT_PART) != NULL;
+}
+
+bool conf_endpoint_files_ok(const struct conf_endpoint *e, char error[CONF_ERROR_MAX])
+{
+    if (e->has_tenants) /* tenant_survey checks the tenants' own files */
+        return conf_is_per_tenant(&e->written_token) || files_ok(&e->written_token, error);
+    return files_ok(&e->written, error) && files_ok(&e->written_key, error) &&
+           files_ok(&e->written_token, error);
+}
+
+bool conf_sink_files_ok(const struct conf_sink *sink, char error[CONF_ERROR_MAX])
+{
+    for (int i = 0; i < sink->header_count; i++) {
+        if (!file_ok(sink->headers[i].written.text, error))
+            return false;
+    }
+    return files_ok(&sink->written, error) && file_ok(sink->url.text, error);
 }

@@ -1,10 +1,128 @@
-/* The keys of [sink NAME], and which outbox messages a sink takes. */
+/* The keys of [sink NAME] and of forwarding, and the filters that select what a sink receives. */
+#include "common/audience.h"
 #include "common/text.h"
 #include "conf_keys.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
+
+enum { HEADER_NAME_MAX = 100, CODE_LEN = 3 };
+
+static const char *const reserved[] = {"Content-Length",
+                                       "Transfer-Encoding",
+                                       "Expect",
+                                       "Idempotency-Key",
+                                       "Fencing-Token",
+                                       "Hookonce-Event-Id",
+                                       "webhook-id",
+                                       "webhook-timestamp",
+                                       "webhook-signature",
+                                       NULL};
+/* The value of any other header is treated as a secret. */
+static const char *const not_secret[] = {"Accept", "Content-Type", "Host", "User-Agent", NULL};
+
+static bool is_among(const char *const *names, const char *name)
+{
+    while (*names != NULL && strcasecmp(*names, name) != 0)
+        names++;
+    return *names != NULL;
+}
+
+static bool has_literal_secret(const char *name, const char *value)
+{
+    return !conf_stands_elsewhere(value) && !is_among(not_secret, name);
+}
+
+static const char *check_header(const struct conf_sink *sink, const char *name, const char *value)
+{
+    if (!conf_plain_name(name, HEADER_NAME_MAX) || value[0] == '\0')
+        return "must be NAME: VALUE, with a name of letters, digits, - and _";
+    if (is_among(reserved, name))
+        return "names a header that hookonce sets itself: remove it";
+    if (strcmp(value, CONF_MASK) == 0)
+        return ADVICE("is masked: use the real value, which hookonce config does not print",
+                      "is masked: use the real value");
+    if (strstr(value, " file:") != NULL || strstr(value, " env:") != NULL)
+        return "has text before file: or env:; put the whole value in the file or variable";
+    for (int i = 0; i < sink->header_count; i++) {
+        if (strcasecmp(sink->headers[i].name, name) == 0)
+            return "repeats a name: join the values with a comma";
+    }
+    return sink->header_count == CONF_HEADERS_MAX ? "is given more than 16 times" : NULL;
+}
+
+static const char *add_header(struct conf_target *t, const char *text)
+{
+    size_t len = strcspn(text, ":");
+    const char *value = text + len + (text[len] == ':'), *wrong;
+    struct conf_header header = {.written.line = t->line};
+    char name[HEADER_NAME_MAX + 2];
+
+    snprintf(name, sizeof(name), "%.*s", (int)len, text);
+    value += strspn(value, " \t");
+    wrong = check_header(t->sink, name, value);
+    if (wrong == NULL)
+        wrong = conf_set_text(t, &header.name, name);
+    if (wrong == NULL)
+        wrong = conf_set_text(t, &header.written.text, value);
+    if (wrong != NULL)
+        return wrong;
+    t->conf->holds_secret = t->conf->holds_secret || has_literal_secret(name, value);
+    t->sink->headers[t->sink->header_count++] = header;
+    return NULL;
+}
+
+static void show_headers(const struct conf_target *t, struct buf *out)
+{
+    for (int i = 0; i < t->sink->header_count; i++) {
+        const struct conf_header *h = &t->sink->headers[i];
+
+        buf_format(out, "%s%s: %s", i == 0 ? "" : "\nheader = ", h->name,
+                   has_literal_secret(h->name, h->written.text) ? CONF_MASK : h->written.text);
+    }
+}
+
+/* Reads "302" or "2xx" and the separators after it. Returns false at anything else. */
+static bool next_codes(const char **list, int *low, int *high)
+{
+    const char *at = *list;
+
+    if (strcspn(at, ", \t") != CODE_LEN || at[0] < '2' || at[0] > '5')
+        return false;
+    *low = (at[0] - '0') * 100;
+    *high = *low + 99;
+    if (strspn(at, "0123456789") == CODE_LEN)
+        *high = *low += (at[1] - '0') * 10 + (at[2] - '0');
+    else if (strncasecmp(at + 1, "xx", 2) != 0)
+        return false;
+    *list = at + CODE_LEN + strspn(at + CODE_LEN, ", \t");
+    return true;
+}
+
+static const char *check_codes(const char *value)
+{
+    int low, high;
+
+    do {
+        if (!next_codes(&value, &low, &high))
+            return "must list status codes from 200 to 599 or their classes, such as 2xx, 302";
+    } while (*value != '\0');
+    return NULL;
+}
+
+bool conf_sink_succeeds(const struct conf_sink *sink, int code)
+{
+    const char *list = sink->success_codes != NULL ? sink->success_codes : "2xx";
+    int low, high;
+
+    while (next_codes(&list, &low, &high)) {
+        if (code >= low && code <= high)
+            return true;
+    }
+    return false;
+}
 
 enum { TYPE_MAX = 512, CONCURRENCY_MAX = 256 };
 
@@ -17,20 +135,20 @@ static const char *check_command(const char *value)
 }
 
 /* Returns whether a URL may hold a password or a token. */
-static bool is_secret(const char *url)
+static bool has_credentials(const char *url)
 {
     return strpbrk(url, "@?") != NULL;
 }
 
 bool conf_sink_url_is_secret(const struct conf_sink *sink)
 {
-    return conf_stands_elsewhere(sink->url.text) || is_secret(sink->url.text);
+    return conf_stands_elsewhere(sink->url.text) || has_credentials(sink->url.text);
 }
 
 /* Sets the URL, which may be written as env:NAME or file:PATH: a URL's path is often a secret. */
 static const char *set_url(struct conf_target *t, const char *value)
 {
-    t->conf->holds_secret = t->conf->holds_secret || is_secret(value);
+    t->conf->holds_secret = t->conf->holds_secret || has_credentials(value);
     t->sink->url.line = t->line;
     return conf_set_text(t, &t->sink->url.text, value);
 }
@@ -39,7 +157,7 @@ static void show_url(const struct conf_target *t, struct buf *out)
 {
     const char *url = t->sink->url.text == NULL ? "" : t->sink->url.text;
 
-    buf_text(out, is_secret(url) ? CONF_MASK : url);
+    buf_text(out, has_credentials(url) ? CONF_MASK : url);
 }
 
 static const char *set_concurrency(struct conf_target *t, const char *value)
@@ -159,9 +277,9 @@ const struct conf_key conf_sink_keys[] = {
      .help = "http: target URL, env:NAME or file:PATH"},
     {CONF_SINK, "secret", CONF_SECRETS, IN_SINK(written), .repeats = true, .hashes = true,
      .help = "http: Standard Webhooks signing key"},
-    {CONF_SINK, "header", .repeats = true, .hashes = true, .set = conf_add_header,
-     .show = conf_show_headers, .help = "http: custom request header, as NAME: VALUE"},
-    {CONF_SINK, "success_codes", CONF_TEXT, IN_SINK(success_codes), .check = conf_check_codes,
+    {CONF_SINK, "header", .repeats = true, .hashes = true, .set = add_header, .show = show_headers,
+     .help = "http: custom request header, as NAME: VALUE"},
+    {CONF_SINK, "success_codes", CONF_TEXT, IN_SINK(success_codes), .check = check_codes,
      .help = "http: status codes that mean delivered (2xx)"},
     {CONF_SINK, "command", CONF_TEXT, IN_SINK(command), .raw = true, .hashes = true,
      .check = check_command, .help = "exec: run by /bin/sh"},
@@ -206,3 +324,108 @@ bool conf_sink_takes(const struct conf_sink *sink, const char *aggregate_type,
     return sink->forwarded == NULL && type_fits(&sink->event_types, event_type) &&
            type_fits(&sink->aggregate_types, aggregate_type) && !text_has_word(had, sink->name);
 }
+
+enum { CONDITION_MAX = 1024, PLACE_HEADER_MAX = 63 };
+
+static const char *set_forward(struct conf_target *t, const char *value)
+{
+    struct conf_forwards *all = &t->endpoint->forwards;
+
+    if (!conf_is_url(value) && !conf_stands_elsewhere(value) &&
+        !conf_plain_name(value, CONF_NAME_MAX))
+        return "must be one URL that starts with http:// or https://, or the name of one sink";
+    if (all->count == CONF_SINKS_MAX)
+        return "is given more than 16 times";
+    t->conf->holds_secret |= has_credentials(value);
+    all->written[all->count].line = t->line;
+    return conf_set_text(t, &all->written[all->count++].text, value);
+}
+
+static void show_forward(const struct conf_target *t, struct buf *out)
+{
+    const struct conf_forwards *all = &t->endpoint->forwards;
+
+    for (int i = 0; i < all->count; i++)
+        buf_format(out, "%s%s", i == 0 ? "" : "\nforward = ",
+                   has_credentials(all->written[i].text) ? CONF_MASK : all->written[i].text);
+}
+
+static bool is_of_kind(const char *place, const char *kind)
+{
+    return strncmp(place, kind, strlen(kind)) == 0 && place[strlen(kind)] != '\0';
+}
+
+/* Copies the first word if it is a place. Header names are spelled as they are stored. */
+static bool read_place(const char *value, char place[SCHEME_PLACE_MAX])
+{
+    size_t len = strcspn(value, " \t");
+
+    snprintf(place, SCHEME_PLACE_MAX, "%.*s", (int)len, value);
+    if (!is_of_kind(place, "header:"))
+        return len < SCHEME_PLACE_MAX &&
+               (is_of_kind(place, "body:") || is_of_kind(place, "query:"));
+    for (char *c = place; *c != '\0'; c++)
+        *c = *c == '_' ? '-' : (char)tolower((unsigned char)*c);
+    return conf_plain_name(place + strlen("header:"), PLACE_HEADER_MAX);
+}
+
+static const char *set_when(struct conf_target *t, const char *value)
+{
+    struct conf_conditions *all = &t->sink->when;
+    const char *pattern = value + strcspn(value, " \t"), *star, *wrong;
+    char place[SCHEME_PLACE_MAX];
+
+    pattern += strspn(pattern, " \t");
+    star = strchr(pattern, '*');
+    if (!read_place(value, place) || *pattern == '\0' || strlen(pattern) > CONDITION_MAX)
+        return "must be body:PATH, header:NAME or query:NAME, a space and a value, such as "
+               "body:ref refs/heads/main";
+    if (conf_quote(pattern) > 0 || strchr(" \t", pattern[strspn(pattern, "=!<>~")]) != NULL)
+        return "takes no operator and no quotes: write body:ref refs/heads/main";
+    if (star != NULL && star[1] != '\0')
+        return "may have a * only at the end of the value";
+    if (all->count == CONF_PATTERNS_MAX)
+        return "is given more than 16 times";
+    wrong = conf_set_text(t, &all->of[all->count].place, place);
+    return wrong != NULL ? wrong : conf_set_text(t, &all->of[all->count++].pattern, pattern);
+}
+
+static void show_when(const struct conf_target *t, struct buf *out)
+{
+    const struct conf_conditions *all = &t->sink->when;
+
+    for (int i = 0; i < all->count; i++)
+        buf_format(out, "%s%s %s", i == 0 ? "" : "\nwhen = ", all->of[i].place, all->of[i].pattern);
+}
+
+static const char *set_order(struct conf_target *t, const char *value)
+{
+    char place[SCHEME_PLACE_MAX];
+
+    if (strcmp(value, CONF_ORDER_ALL) == 0)
+        return conf_set_text(t, &t->sink->order, value);
+    if (!read_place(value, place) || strlen(place) != strlen(value))
+        return "must be body:PATH, header:NAME, query:NAME or all";
+    return conf_set_text(t, &t->sink->order, place);
+}
+
+static void show_order(const struct conf_target *t, struct buf *out)
+{
+    buf_text(out, t->sink->order == NULL ? "" : t->sink->order);
+}
+
+const struct conf_key conf_forward_keys[] = {
+    {CONF_ENDPOINT, "forward", .repeats = true, .set = set_forward, .show = show_forward,
+     .help = "URL or sink that receives the endpoint's events"},
+    {CONF_ENDPOINT, "builtin_handlers", CONF_SWITCH, IN_ENDPOINT(builtin_handlers), "on",
+     .of = OF_STRIPE, .wrong = "must be on or off", .help = "run the built-in invoice handlers"},
+    {CONF_SINK, "when", .of_forward = true, .repeats = true, .set = set_when, .show = show_when,
+     .help = "forward only events with this value: body:PATH VALUE"},
+    {CONF_SINK, "order", .of_forward = true, .set = set_order, .show = show_order,
+     .help = "forward events that share this value one at a time"},
+    {CONF_SINK, "latest", CONF_SWITCH, IN_SINK(latest), "off", .of_forward = true,
+     .wrong = "must be on or off", .help = "a newer event supersedes unsent forwards"},
+    {CONF_SINK, "once", CONF_SWITCH, IN_SINK(once), "off", .of_forward = true,
+     .wrong = "must be on or off", .help = "only a committed hookonce_once counts as delivered"},
+};
+const size_t conf_forward_count = ARRAY_LEN(conf_forward_keys);

@@ -1,7 +1,10 @@
-/* Joins the tables of keys. */
+/* Treats the tables of keys as one list: finds a key, sets defaults, prints the effective
+ * configuration (hookonce config) and explains a key (hookonce config KEY). */
 #include "conf_keys.h"
 
 #include <ctype.h>
+#include <string.h>
+#include <strings.h>
 
 const struct conf_key *conf_key_at(size_t n)
 {
@@ -71,4 +74,119 @@ int *conf_lines_of(const struct conf_target *t)
            : t->sink != NULL   ? t->sink->lines
            : t->alerts != NULL ? t->alerts->lines
                                : t->conf->lines;
+}
+
+/* Returns whether a key has a meaning for the target. */
+static bool key_concerns(const struct conf_key *key, const struct conf_target *t)
+{
+    const struct scheme *scheme;
+
+    if (key->of_forward)
+        return t->sink != NULL && t->sink->forwarded != NULL;
+    if (key->of_spool)
+        return t->conf->spool.path != NULL;
+    if (key->of == OF_ALL || t->endpoint == NULL)
+        return key->of == OF_ALL;
+    scheme = t->endpoint->policy.scheme;
+    return (key->of == OF_STRIPE && scheme->has_stripe_fields) ||
+           (key->of == OF_HMAC && scheme_takes(scheme, key->name));
+}
+
+/* Prints the keys of a section that the file has, or, without given, the keys that the file leaves
+ * out. */
+static void print_keys(const struct conf_target *target, enum conf_section section, bool given,
+                       const char *title, struct buf *out)
+{
+    const struct conf_key *key;
+    struct buf value;
+    bool any = false;
+
+    for (size_t n = 0; (key = conf_key_at(n)) != NULL; n++) {
+        if (key->section != section || (conf_lines_of(target)[n] > 0) != given ||
+            !key_concerns(key, target))
+            continue;
+        buf_init(&value, out->cap);
+        conf_show(key, target, &value);
+        if (!buf_failed(&value) && value.len > 0) {
+            buf_format(out, "%s%s = %s\n", any ? "" : title, key->name, value.data);
+            any = true;
+        }
+        out->failed = out->failed || value.failed;
+        buf_release(&value);
+    }
+}
+
+static void print_section(const struct conf_target *target, enum conf_section section,
+                          struct buf *out)
+{
+    print_keys(target, section, true, "", out);
+    print_keys(target, section, false, "# default:\n", out);
+}
+
+void conf_print(struct conf *conf, struct buf *out)
+{
+    struct conf_target target = {.conf = conf};
+
+    buf_format(out, "# from %s\n%s", conf->source, conf->notes == NULL ? "" : conf->notes);
+    print_section(&target, CONF_GLOBAL, out);
+    for (int i = 0; i < conf->count; i++) {
+        target.endpoint = &conf->endpoints[i];
+        if (target.endpoint->wrong != NULL)
+            continue;
+        buf_format(out, "\n[endpoint %s]\n", target.endpoint->name);
+        print_section(&target, CONF_ENDPOINT, out);
+    }
+    target.endpoint = NULL;
+    for (int i = 0; i < conf->sink_count; i++) {
+        target.sink = &conf->sinks[i];
+        if (target.sink->wrong != NULL || target.sink->implicit)
+            continue;
+        buf_format(out, "\n[sink %s]\n", target.sink->name);
+        print_section(&target, CONF_SINK, out);
+    }
+    if (conf->alerts.line > 0) {
+        target = (struct conf_target){.conf = conf, .alerts = &conf->alerts};
+        buf_text(out, "\n[alerts]\n");
+        print_section(&target, CONF_ALERTS, out);
+    }
+}
+
+static const char *const places[] = {
+    [CONF_GLOBAL] = "above the first section",
+    [CONF_ENDPOINT] = "in [endpoint NAME]",
+    [CONF_SINK] = "in [sink NAME]",
+    [CONF_ALERTS] = "in [alerts]",
+};
+
+static void explain_key(const struct conf_key *key, struct buf *out)
+{
+    buf_format(out, "%s, %s: %s\n", key->name, places[key->section], key->help);
+    if (key->words != NULL) {
+        buf_text(out, "  one of");
+        for (const struct conf_word *word = key->words; word->word != NULL; word++)
+            buf_format(out, " %s", word->word);
+        buf_text(out, "\n");
+    } else if (key->wrong != NULL) {
+        buf_format(out, "  %s\n", key->wrong);
+    }
+    if (key->usual != NULL)
+        buf_format(out, "  default: %s\n", key->usual);
+    if (key->alias != NULL)
+        buf_format(out, "  alias: %s\n", key->alias);
+    if (key->repeats)
+        buf_text(out, "  may be given more than once\n");
+}
+
+bool conf_explain(const char *name, struct buf *out)
+{
+    const struct conf_key *key;
+    bool found = false;
+
+    for (size_t n = 0; (key = conf_key_at(n)) != NULL; n++) {
+        if (strcasecmp(name, "keys") != 0 && conf_key_find(key->section, name) != (int)n)
+            continue;
+        explain_key(key, out);
+        found = true;
+    }
+    return found;
 }

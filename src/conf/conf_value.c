@@ -1,5 +1,6 @@
-/* Reads the values of a file: texts that live as long as the configuration, names, times, numbers
- * and switches. Keeps the mistakes. */
+/* Parses and prints the value of a key according to its type: durations, sizes, switches, words,
+ * strings and secrets. Also owns the strings of a configuration, and records its errors. */
+#include "common/audience.h"
 #include "conf_keys.h"
 
 #include <ctype.h>
@@ -7,6 +8,32 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+
+struct conf_text {
+    struct conf_text *next;
+    char text[];
+};
+
+const char *conf_text_add(struct conf_text **list, const char *text)
+{
+    size_t room = strlen(text) + 1;
+    struct conf_text *kept = malloc(sizeof(*kept) + room);
+
+    if (kept == NULL)
+        return NULL;
+    kept->next = *list;
+    *list = kept;
+    return memcpy(kept->text, text, room);
+}
+
+void conf_texts_free(struct conf_text *list)
+{
+    for (struct conf_text *next; list != NULL; list = next) {
+        next = list->next;
+        explicit_bzero(list->text, strlen(list->text)); /* secrets, and passwords in URLs */
+        free(list);
+    }
+}
 
 #define DAY_MS     86400000L
 #define LONGEST_MS (1000 * DAY_MS)
@@ -160,7 +187,8 @@ bool conf_number(const char *text, long low, long high, bool units, long *out)
     return *end == '\0' && *out >= low && *out <= high;
 }
 
-bool conf_on_off(const char *text, bool *out)
+/* Reads on, true and yes, or off, false and no. */
+static bool parse_switch(const char *text, bool *out)
 {
     *out = strcasecmp(text, "on") == 0 || strcasecmp(text, "true") == 0 ||
            strcasecmp(text, "yes") == 0;
@@ -188,4 +216,188 @@ const char *conf_set_text(struct conf_target *t, const char **to, const char *va
 {
     *to = conf_keep(t->conf, value);
     return *to == NULL ? "cannot be stored: out of memory" : NULL;
+}
+
+const char *conf_file_of(const char *written)
+{
+    return written == NULL || strncmp(written, "file:", 5) != 0
+               ? NULL
+               : written + 5 + strspn(written + 5, " ");
+}
+
+const char *conf_env_of(const char *written)
+{
+    return written == NULL || strncmp(written, "env:", 4) != 0 ? NULL : written + 4;
+}
+
+bool conf_stands_elsewhere(const char *value)
+{
+    return conf_env_of(value) != NULL || conf_file_of(value) != NULL;
+}
+
+/* Adds a secret. Returns NULL, or what is wrong. */
+static const char *add_secret(struct conf_target *t, struct conf_secrets *to, const char *value)
+{
+    if (strcmp(value, CONF_MASK) == 0)
+        return ADVICE("is masked: replace the mask from hookonce config with the secret",
+                      "is masked: replace the mask with the secret");
+    if (to->count == SECRETS_MAX)
+        return "exceeds the limit of eight secrets: remove old ones";
+    t->conf->holds_secret = t->conf->holds_secret || !conf_stands_elsewhere(value);
+    to->of[to->count].line = t->line;
+    return conf_set_text(t, &to->of[to->count++].text, value);
+}
+
+/* Appends secrets as written in the file; literal secrets are masked. key: put before all but the
+ * first. */
+static void show_secrets(const struct conf_secrets *secrets, const char *key, struct buf *out)
+{
+    for (int i = 0; i < secrets->count; i++) {
+        const char *text = secrets->of[i].text;
+
+        if (i > 0)
+            buf_format(out, "\n%s = ", key);
+        buf_text(out, conf_stands_elsewhere(text) ? text : CONF_MASK);
+    }
+}
+
+/* Returns where the target keeps a key's value. */
+static void *place(const struct conf_key *key, const struct conf_target *t)
+{
+    char *section = key->section == CONF_GLOBAL     ? (char *)t->conf
+                    : key->section == CONF_ENDPOINT ? (char *)t->endpoint
+                    : key->section == CONF_ALERTS   ? (char *)t->alerts
+                                                    : (char *)t->sink;
+
+    return section + key->at;
+}
+
+static bool take_word(const struct conf_word *words, const char *value, int *out)
+{
+    for (; words->word != NULL; words++) {
+        if (strcasecmp(words->word, value) == 0) {
+            *out = words->value;
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool take_time(const struct conf_key *key, const char *value, int *out)
+{
+    long ms = 0;
+
+    if (key->least == 0 && strcasecmp(value, "off") == 0) {
+        *out = 0;
+        return true;
+    }
+    if (!conf_time(value, &ms) || ms < key->least || ms > key->most)
+        return false;
+    *out = (int)ms;
+    return true;
+}
+
+static bool take_seconds(const struct conf_key *key, const char *value, int *out)
+{
+    long number;
+
+    if (conf_time(value, &number))
+        number = number % 1000 == 0 ? number / 1000 : -1;
+    else if (!conf_number(value, key->least, key->most, false, &number))
+        return false;
+    if (number < key->least || number > key->most)
+        return false;
+    *out = (int)number;
+    return true;
+}
+
+static bool take_size(const struct conf_key *key, const char *value, size_t *out)
+{
+    long bytes;
+
+    if (!conf_number(value, key->least, key->most, true, &bytes))
+        return false;
+    *out = (size_t)bytes;
+    return true;
+}
+
+const char *conf_set(const struct conf_key *key, struct conf_target *t, const char *value)
+{
+    void *at = place(key, t);
+    const char *wrong;
+
+    switch (key->type) {
+    case CONF_SWITCH:
+        return parse_switch(value, at) ? NULL : key->wrong;
+    case CONF_TIME:
+        return take_time(key, value, at) ? NULL : key->wrong;
+    case CONF_SECONDS:
+        return take_seconds(key, value, at) ? NULL : key->wrong;
+    case CONF_SIZE:
+        return take_size(key, value, at) ? NULL : key->wrong;
+    case CONF_WORD:
+        return take_word(key->words, value, at) ? NULL : key->wrong;
+    case CONF_TEXT:
+        wrong = key->check == NULL ? NULL : key->check(value);
+        return wrong != NULL ? wrong : conf_set_text(t, at, value);
+    case CONF_SECRETS:
+        return add_secret(t, at, value);
+    default:
+        return key->set(t, value);
+    }
+}
+
+const char *conf_word_of(const struct conf_word *words, int value)
+{
+    while (words->word != NULL && words->value != value)
+        words++;
+    return words->word == NULL ? "" : words->word;
+}
+
+/* Appends a text, with quotation marks where the text would otherwise be read differently. */
+static void show_text(const struct conf_key *key, const char *text, struct buf *out)
+{
+    const char *mark = "";
+
+    if (text == NULL)
+        return;
+    if (!key->raw &&
+        (conf_quote(text) > 0 || strstr(text, " #") != NULL || strstr(text, " ;") != NULL))
+        mark = strchr(text, '"') == NULL ? "\"" : "'";
+    buf_format(out, "%s%s%s", mark, text, mark);
+}
+
+void conf_show(const struct conf_key *key, const struct conf_target *t, struct buf *out)
+{
+    const void *at = place(key, t);
+
+    switch (key->type) {
+    case CONF_SWITCH:
+        buf_text(out, *(const bool *)at ? "on" : "off");
+        break;
+    case CONF_TIME:
+        if (*(const int *)at == 0)
+            buf_text(out, "off");
+        else
+            buf_format(out, "%dms", *(const int *)at);
+        break;
+    case CONF_SECONDS:
+        if (*(const int *)at > 0)
+            buf_format(out, "%d", *(const int *)at);
+        break;
+    case CONF_SIZE:
+        buf_format(out, "%zu", *(const size_t *)at);
+        break;
+    case CONF_WORD:
+        buf_text(out, conf_word_of(key->words, *(const int *)at));
+        break;
+    case CONF_TEXT:
+        show_text(key, *(const char *const *)at, out);
+        break;
+    case CONF_SECRETS:
+        show_secrets(at, key->name, out);
+        break;
+    default:
+        key->show(t, out);
+    }
 }

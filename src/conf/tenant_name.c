@@ -32,11 +32,6 @@ void tenant_expand(const char *text, const char *tenant, struct buf *out)
     buf_text(out, text);
 }
 
-bool conf_is_per_tenant(const struct conf_secrets *written)
-{
-    return written->count > 0 && strstr(written->of[0].text, CONF_TENANT_PART) != NULL;
-}
-
 bool conf_tenant_name(const char *name)
 {
     return conf_plain_name(name, CONF_TENANT_MAX) && isalnum((unsigned char)name[0]) &&

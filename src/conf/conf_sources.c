@@ -1,4 +1,6 @@
-/* Finds the files of a configuration, and tells whether a file has changed. */
+/* The files and environment variables that a configuration is read from. They are tracked, so that
+ * a long-running process notices when it must reload the configuration. */
+#include "common/digest.h"
 #include "conf_keys.h"
 
 #include <pwd.h>
@@ -15,18 +17,6 @@ static const char *home_folder(void)
     if (user != NULL)
         snprintf(home, sizeof(home), "%s", user->pw_dir);
     return home;
-}
-
-const char *conf_file_of(const char *written)
-{
-    return written == NULL || strncmp(written, "file:", 5) != 0
-               ? NULL
-               : written + 5 + strspn(written + 5, " ");
-}
-
-const char *conf_env_of(const char *written)
-{
-    return written == NULL || strncmp(written, "env:", 4) != 0 ? NULL : written + 4;
 }
 
 bool conf_whole_path(const char *path, char out[CONF_PATH_MAX])
@@ -89,4 +79,57 @@ bool conf_changed(const struct conf *conf)
             return true;
     }
     return false;
+}
+
+const char *conf_variable(const struct conf_lookup *lookup, const char *name)
+{
+    const char *value = lookup->param == NULL ? NULL : lookup->param(lookup->io, name);
+
+    if (value == NULL || value[0] == '\0')
+        value = getenv(name);
+    return value == NULL || value[0] == '\0' ? NULL : value;
+}
+
+/* A variable that the configuration names. A number stands for the value, so that no second copy of
+ * a secret is kept. */
+struct conf_variable {
+    struct conf_variable *next;
+    const char *name;
+    uint64_t value; /* 0: there was no such variable */
+};
+
+static uint64_t value_number(const char *value)
+{
+    return value == NULL ? 0 : digest_quick(value);
+}
+
+void conf_note_variable(struct conf *conf, const char *name, const char *value)
+{
+    struct conf_variable *noted = malloc(sizeof(*noted));
+
+    if (noted == NULL) {
+        conf->starved = true;
+        return;
+    }
+    *noted = (struct conf_variable){conf->variables, name, value_number(value)};
+    conf->variables = noted;
+}
+
+void conf_free_variables(struct conf *conf)
+{
+    struct conf_variable *next;
+
+    for (struct conf_variable *noted = conf->variables; noted != NULL; noted = next) {
+        next = noted->next;
+        free(noted);
+    }
+}
+
+bool conf_fits(const struct conf *conf, const struct conf_lookup *lookup)
+{
+    const struct conf_variable *noted = conf->variables;
+
+    while (noted != NULL && value_number(conf_variable(lookup, noted->name)) == noted->value)
+        noted = noted->next;
+    return noted == NULL;
 }
