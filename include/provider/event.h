@@ -45,15 +45,6 @@ struct event {
 /* Reads the event of a verified body. Zeroes the event first; event_release must follow in any
  * case. ST_JSON, ST_JSON_DEPTH, ST_FORM, ST_NOMEM; for Stripe also ST_JSON_OBJECT, ST_EVENT_ID. */
 enum status event_parse(const struct verified *verified, struct event *event) MUST_CHECK;
-/* Reads an element of a list as an event. value, unconverted: the element in exact and in
- * unconverted (or NULL) of whole's payload. ST_NOMEM. Release as in event_parse. */
-enum status event_element(const struct verified *verified, const struct event *whole,
-                          const char *value, const char *unconverted,
-                          struct event *event) MUST_CHECK;
-/* Reads a body that event_parse accepted, and that lacks its list, as one event. ST_NOMEM. Release
- * as in event_parse. */
-enum status event_without_list(const struct verified *verified, const struct event *whole,
-                               struct event *event) MUST_CHECK;
 /* Reads a parsed event again from a copy of another JSON text. Statuses as in event_parse. */
 enum status event_replace(const struct verified *verified, const char *json,
                           struct event *event) MUST_CHECK;

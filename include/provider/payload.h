@@ -15,6 +15,8 @@
 
 #define PAYLOAD_DEPTH_MAX JSONSCAN_DEPTH_MAX
 
+#define MASK_TEXT "********" /* replaces a secret in a stored body */
+
 enum payload_format { PAYLOAD_JSON, PAYLOAD_URLENCODED, PAYLOAD_MULTIPART };
 
 struct payload {

@@ -10,8 +10,13 @@
  * hold the signature, its time and its nonce. ambiguous_key: a purged receipt may be another
  * event's. */
 void redelivery_rules(const struct scheme *scheme, bool ambiguous_key, struct buf *out);
-/* Writes an event's JSON without those members into an empty buffer. */
+/* Writes what all delivery attempts of an event have in common into an empty buffer: its compact
+ * JSON without those members. The result is hashed into stored keys, so it must never change. */
 void redelivery_content(const struct scheme *scheme, const char *json, struct buf *out);
+/* The same, for a caller that knows whether json is one element of a list or a whole body. The
+ * paths of the signature refer to a whole body, and are not removed from an element. */
+void redelivery_content_of(const struct scheme *scheme, const char *json, bool is_element,
+                           struct buf *out);
 /* Returns whether the provider signs a one-time token from the body. */
 bool redelivery_has_token(const struct scheme *scheme) MUST_CHECK;
 

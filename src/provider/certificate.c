@@ -1,17 +1,153 @@
 #include "provider/certificate.h"
 
-#include "certificate_file.h"
-#include "certificate_quota.h"
 #include "common/chain.h"
 #include "common/clock.h"
+#include "common/digest.h"
 #include "common/log.h"
+#include "common/runtime_dir.h"
 #include "http/web.h"
 #include "place.h"
 
+#include <arpa/inet.h>
+#include <fcntl.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
-enum { KEPT = 4, KEPT_MS = 3600000, FETCH_MS = 3500, PEM_MAX = 65536, NAME_MAX_LEN = 100 };
+/* The file cache. A CGI process lives for one request, so certificates are also kept in files. A
+ * certificate from a file is validated again: the file only saves a request to the provider. */
+
+enum { PEM_MAX = 65536 };
+
+/* Opens a file in the user's private directory. Returns -1 on failure. */
+static int certificate_open(const char *name, int flags)
+{
+    char path[RUNTIME_DIR_MAX];
+    size_t len;
+
+    if (!runtime_dir_make(path))
+        return -1;
+    len = strlen(path);
+    snprintf(path + len, sizeof(path) - len, "/%s", name);
+    return open(path, flags | O_CLOEXEC | O_NOFOLLOW, 0600);
+}
+
+/* Makes a file name of 21 bytes from the URL's digest. */
+static bool name_file(const char *url, char name[32])
+{
+    unsigned char digest[DIGEST_MAX];
+
+    if (digest_plain(DIGEST_SHA256, url, strlen(url), digest) != ST_OK)
+        return false;
+    snprintf(name, 32, "cert-");
+    for (int i = 0; i < 8; i++)
+        snprintf(name + 5 + 2 * i, 3, "%02x", digest[i]);
+    return true;
+}
+
+/* Appends the certificate's text that was kept for a URL. Returns false when there is none. */
+static bool certificate_load(const char *url, struct buf *pem)
+{
+    char name[32], *to = buf_space(pem, PEM_MAX);
+    int fd = to != NULL && name_file(url, name) ? certificate_open(name, O_RDONLY) : -1;
+    ssize_t got = fd < 0 ? -1 : read(fd, to, PEM_MAX);
+
+    if (fd >= 0)
+        close(fd);
+    if (got > 0)
+        buf_grew(pem, (size_t)got);
+    return got > 0 && memchr(pem->data, '\0', pem->len) == NULL;
+}
+
+static void certificate_keep(const char *url, const struct buf *pem)
+{
+    char name[32];
+    int fd = name_file(url, name) ? certificate_open(name, O_WRONLY | O_CREAT | O_TRUNC) : -1;
+
+    if (fd < 0)
+        return;
+    if (write(fd, pem->data, pem->len) != (ssize_t)pem->len)
+        (void)!ftruncate(fd, 0); /* a full disk: the next process fetches again */
+    close(fd);
+}
+
+/* The rate limit. A certificate is fetched before the request is verified, so anybody can cause
+ * fetches. Junk requests must not use up the quota that the provider's own requests need. The
+ * processes of a user share the counters through a file; without it, each counts alone. */
+
+enum { FETCHES = 6, PERIOD_SECONDS = 60, SLOTS = 256, IPV4_LEN = 4, IPV6_NETWORK_LEN = 8 };
+
+struct quota {
+    uint64_t owner;
+    int64_t since; /* clock_wall */
+    int64_t used;
+};
+
+static bool is_private_ipv4(const unsigned char *a)
+{
+    return a[0] == 0 || a[0] == 10 || a[0] == 127 || (a[0] == 100 && (a[1] & 0xc0) == 64) ||
+           (a[0] == 169 && a[1] == 254) || (a[0] == 172 && (a[1] & 0xf0) == 16) ||
+           (a[0] == 192 && a[1] == 168);
+}
+
+/* Returns how many leading bytes of *address identify the client; 0 unless it is public. */
+static size_t public_address(const char *client, struct in6_addr *address)
+{
+    unsigned char *bytes = address->s6_addr;
+
+    if (inet_pton(AF_INET6, client, address) == 1) {
+        if (!IN6_IS_ADDR_V4MAPPED(address))
+            return (bytes[0] & 0xe0) == 0x20 ? IPV6_NETWORK_LEN : 0;
+        memmove(bytes, bytes + sizeof(*address) - IPV4_LEN, IPV4_LEN);
+    } else if (inet_pton(AF_INET, client, bytes) != 1) {
+        return 0;
+    }
+    return is_private_ipv4(bytes) ? 0 : IPV4_LEN;
+}
+
+/* A public address has its own quota. Any other is a proxy's, which the provider's requests share
+ * with junk: there each plausible URL has a quota, and all other URLs share one. */
+static uint64_t owner_of(const char *client, const char *url, bool plausible)
+{
+    struct in6_addr address = {0};
+    size_t len = client == NULL ? 0 : public_address(client, &address);
+    unsigned char digest[DIGEST_MAX];
+    uint64_t owner = 0;
+    enum status status =
+        len > 0 ? digest_plain(DIGEST_SHA256, &address, len, digest)
+                : digest_plain(DIGEST_SHA256, url, plausible ? strlen(url) : 0, digest);
+
+    if (status == ST_OK)
+        memcpy(&owner, digest, sizeof(owner));
+    return owner;
+}
+
+/* There is no lock: a lost update, like a collision of slots, only allows another fetch. */
+static bool certificate_quota_take(const char *client, const char *url, bool plausible)
+{
+    static struct quota slots[SLOTS];
+    uint64_t owner = owner_of(client, url, plausible);
+    struct quota *quota = &slots[owner % SLOTS], shared;
+    off_t offset = (off_t)(owner % SLOTS * sizeof(shared));
+    int fd = certificate_open("cert-quotas", O_RDWR | O_CREAT);
+    int64_t now = clock_wall();
+
+    if (fd >= 0 && pread(fd, &shared, sizeof(shared), offset) == (ssize_t)sizeof(shared))
+        *quota = shared;
+    if (quota->owner != owner || quota->since > now || quota->since <= now - PERIOD_SECONDS)
+        *quota = (struct quota){.owner = owner, .since = now};
+    quota->used++;
+    if (fd >= 0) {
+        (void)!pwrite(fd, quota, sizeof(*quota), offset);
+        close(fd);
+    }
+    return quota->used <= FETCHES;
+}
+
+/* Fetching and validation, with a cache in memory. */
+
+enum { KEPT = 4, KEPT_MS = 3600000, FETCH_MS = 3500, NAME_MAX_LEN = 100 };
 
 /* Certificates that this process has verified. */
 static struct kept {

@@ -1,9 +1,8 @@
 #include "envelope.h"
 
-#include "common/jsonpath.h"
 #include "common/jsontext.h"
 #include "place.h"
-#include "stable.h"
+#include "provider/redelivery.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -45,10 +44,8 @@ static void add_digest(const char *text, size_t len, size_t bytes, struct buf *o
 /* Appends the event without what changes between attempts. It is hashed into stored keys. */
 static void add_content(const struct reader *r, struct buf *content)
 {
-    jsonpath_compact(r->event->payload.exact, content);
-    stable_remove_changes(r->scheme, content);
-    if (r->source != ENVELOPE_ELEMENT)
-        stable_remove_signature(r->scheme, content);
+    redelivery_content_of(r->scheme, r->event->payload.exact, r->source == ENVELOPE_ELEMENT,
+                          content);
 }
 
 /* Appends the digest of a buffer, and releases the buffer. */

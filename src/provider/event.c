@@ -1,7 +1,10 @@
 #include "provider/event.h"
 
+#include "common/jsonpath.h"
 #include "common/jsontext.h"
 #include "envelope.h"
+#include "place.h"
+#include "provider/event_list.h"
 #include "provider/field.h"
 #include "provider/id_rules.h"
 
@@ -128,8 +131,10 @@ enum status event_parse(const struct verified *verified, struct event *event)
     return status;
 }
 
-enum status event_without_list(const struct verified *verified, const struct event *whole,
-                               struct event *event)
+/* Reads a body that event_parse accepted, and that lacks its list, as one event. ST_NOMEM. Release
+ * as in event_parse. */
+static enum status event_without_list(const struct verified *verified, const struct event *whole,
+                                      struct event *event)
 {
     enum status status = read_body(verified, event);
 
@@ -137,8 +142,10 @@ enum status event_without_list(const struct verified *verified, const struct eve
     return status == ST_OK ? read_event(verified, ENVELOPE_NO_LIST, event) : status;
 }
 
-enum status event_element(const struct verified *verified, const struct event *whole,
-                          const char *value, const char *unconverted, struct event *event)
+/* Reads an element of a list as an event. value, unconverted: the element in exact and in
+ * unconverted (or NULL) of whole's payload. ST_NOMEM. Release as in event_parse. */
+static enum status event_element(const struct verified *verified, const struct event *whole,
+                                 const char *value, const char *unconverted, struct event *event)
 {
     struct payload *p = &event->payload;
     enum status status;
@@ -199,4 +206,66 @@ void event_release(struct event *event)
 struct json_object *event_object(const struct event *event)
 {
     return field_get(field_get(jsondoc_tree(event->doc), "data"), "object");
+}
+
+/* Returns the array in the list's place, or the single object there; else NULL. */
+static const char *find_list(const struct verified *verified, const struct event *whole,
+                             const char *json)
+{
+    const struct place_body body = {.json = json, .doc = json == whole->text ? whole->doc : NULL};
+    const char *path = place_of(verified_scheme(verified)->each, "body:");
+    const char *value = place_find(&body, path);
+
+    return value != NULL && (*value == '[' || *value == '{') ? value : NULL;
+}
+
+static const char *first_element(const char *value)
+{
+    return value != NULL && *value == '[' ? jsonpath_first(value) : value;
+}
+
+static const char *next_element(const struct event_list *list, const char *element)
+{
+    return list->value != NULL && *list->value == '[' && element != NULL ? jsonpath_next(element)
+                                                                         : NULL;
+}
+
+void event_list_begin(const struct verified *verified, const struct event *whole,
+                      struct event_list *list)
+{
+    const char *value = find_list(verified, whole, whole->payload.exact);
+
+    *list = (struct event_list){
+        .verified = verified,
+        .whole = whole,
+        .next = value == NULL ? whole->text : first_element(value),
+        .value = value,
+        .unconverted = first_element(find_list(verified, whole, whole->payload.unconverted.data)),
+    };
+}
+
+void event_list_skip(struct event_list *list)
+{
+    list->next = next_element(list, list->next);
+    list->unconverted = next_element(list, list->unconverted);
+}
+
+enum status event_list_next(struct event_list *list, struct event *event)
+{
+    const struct event *whole = list->whole;
+    enum status status;
+
+    if (list->value == NULL) {
+        list->next = NULL;
+        return event_without_list(list->verified, whole, event);
+    }
+    status = event_element(list->verified, whole, list->next, list->unconverted, event);
+    list->next =
+        *list->value == '[' ? jsonpath_after(list->next + event->payload.unwrapped.len) : NULL;
+    list->unconverted = next_element(list, list->unconverted);
+    if (list->next == NULL && whole->payload.format == PAYLOAD_MULTIPART) {
+        event->raw = whole->raw; /* file parts are stored once */
+        event->raw_len = whole->raw_len;
+    }
+    return status;
 }

@@ -11,6 +11,7 @@
 #include "http/http.h"
 #include "provider/field.h"
 #include "provider/form.h"
+#include "provider/scheme.h"
 
 /* Where "body:" places are looked up: json or form, or neither if the body was not read. */
 struct place_body {
@@ -38,5 +39,20 @@ const char *place_find(const struct place_body *body, const char *path) MUST_CHE
 /* Returns the part of a place behind the kind, such as the NAME of "header:NAME"; NULL when the
  * place is of another kind. */
 const char *place_of(const char *where, const char *kind) MUST_CHECK;
+
+/* A body that contains its own signature, timestamp or signed fields must be opened before it is
+ * verified. Anybody can send one, so opening it builds no JSON tree and keeps at most one copy. The
+ * body must outlive the struct. Releasing a zeroed struct is legal. */
+struct unverified {
+    struct place_body body;
+    struct form form;
+    struct buf json; /* from a field of the form */
+};
+
+/* Opens a body into a zeroed struct; unverified_release must follow in any case. form_type: the
+ * Content-Type of a form, else NULL. ST_JSON, ST_JSON_DEPTH, ST_JSON_OBJECT, ST_FORM, ST_NOMEM. */
+enum status unverified_open(const struct scheme *scheme, const char *form_type, const char *body,
+                            size_t len, struct unverified *u) MUST_CHECK;
+void unverified_release(struct unverified *u);
 
 #endif

@@ -3,9 +3,60 @@
 #include "common/jsonpath.h"
 #include "common/jsonquote.h"
 #include "place.h"
-#include "stable.h"
 
+#include <stdio.h>
 #include <string.h>
+#include <strings.h>
+
+/* Removes the members in retry_changes from an event. */
+static void remove_retry_changes(const struct scheme *scheme, struct buf *json)
+{
+    char path[SCHEME_PLACE_MAX];
+
+    for (const char *at = scheme->retry_changes; at != NULL && *at != '\0';
+         at += strspn(at, " \t")) {
+        size_t len = strcspn(at, " \t");
+
+        snprintf(path, sizeof(path), "%.*s", (int)len, at);
+        jsonpath_remove(json, path);
+        at += len;
+    }
+}
+
+/* Returns whether a signed member is a one-time token, like Mailgun's. Other signed members, like
+ * Adyen's amount, are what tells events apart. */
+static bool is_token(const struct scheme *scheme, const char *path)
+{
+    const char *dot = strrchr(path, '.'), *name = dot == NULL ? path : dot + 1;
+
+    return strcasecmp(name, "nonce") == 0 ||
+           (strcasecmp(name, "token") == 0 && scheme_signs(scheme, "{time}"));
+}
+
+/* Writes the path of the next one-time token in the signed text. Returns where to continue, NULL if
+ * there is none. */
+static const char *next_token(const struct scheme *scheme, const char *at,
+                              char path[SCHEME_PLACE_MAX])
+{
+    while ((at = strstr(at, "{body:")) != NULL) {
+        at += strlen("{body:");
+        snprintf(path, SCHEME_PLACE_MAX, "%.*s", (int)strcspn(at, "}"), at);
+        if (is_token(scheme, path))
+            break;
+    }
+    return at;
+}
+
+/* Removes the signature, its time and its one-time token from a whole body. */
+static void remove_signature(const struct scheme *scheme, struct buf *json)
+{
+    char path[SCHEME_PLACE_MAX];
+
+    jsonpath_remove(json, place_of(scheme->signature, "body:"));
+    jsonpath_remove(json, place_of(scheme->timestamp, "body:"));
+    for (const char *at = scheme->signed_text; (at = next_token(scheme, at, path)) != NULL;)
+        jsonpath_remove(json, path);
+}
 
 static void add_path(const char *path, size_t len, struct buf *out)
 {
@@ -71,17 +122,23 @@ void redelivery_rules(const struct scheme *scheme, bool ambiguous_key, struct bu
     buf_text(out, "]}");
 }
 
-void redelivery_content(const struct scheme *scheme, const char *json, struct buf *out)
+void redelivery_content_of(const struct scheme *scheme, const char *json, bool is_element,
+                           struct buf *out)
 {
     jsonpath_compact(json, out);
-    stable_remove_changes(scheme, out);
-    if (scheme->each == NULL)
-        stable_remove_signature(scheme, out);
+    remove_retry_changes(scheme, out);
+    if (!is_element)
+        remove_signature(scheme, out);
+}
+
+void redelivery_content(const struct scheme *scheme, const char *json, struct buf *out)
+{
+    redelivery_content_of(scheme, json, scheme->each != NULL, out);
 }
 
 bool redelivery_has_token(const struct scheme *scheme)
 {
     char path[SCHEME_PLACE_MAX];
 
-    return stable_next_token(scheme, scheme->signed_text, path) != NULL;
+    return next_token(scheme, scheme->signed_text, path) != NULL;
 }

@@ -1,16 +1,458 @@
 #include "provider/resign.h"
 
 #include "common/clock.h"
+#include "common/jsonbuild.h"
+#include "common/jsonquote.h"
+#include "common/jsonscan.h"
+#include "common/jsontext.h"
+#include "common/text.h"
+#include "form_body.h"
+#include "place.h"
+#include "provider/payload.h"
 #include "provider/scheme_sign.h"
-#include "resign_body.h"
-#include "resign_head.h"
-#include "unverified.h"
+#include "sensitive.h"
 
 #include <inttypes.h>
+#include <json-c/json_object_iterator.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <time.h>
+
+/* The body, as the provider would send it. */
+
+#define URLENCODED "application/x-www-form-urlencoded"
+
+enum { MASK_LEN = sizeof(MASK_TEXT) - 1 };
+
+struct resign_body {
+    struct buf *bytes; /* the caller's, empty on entry */
+    enum payload_format format;
+    char content_type[512];
+};
+
+static void add_event(const struct stored_event *event, bool in_list, struct buf *out)
+{
+    /* the last element of a multipart list has the bytes of the whole form */
+    if (event->raw != NULL && !(in_list && strncmp(event->raw, "--", 2) == 0))
+        buf_add(out, event->raw, event->raw_len);
+    else
+        jsonpath_compact(event->payload, out);
+}
+
+/* Builds the smallest wrapper that has a list at the path. */
+static void add_at_path(const char *path, const struct stored_event *event, struct buf *out)
+{
+    char closing[JSONSCAN_DEPTH_MAX];
+    size_t depth = 0, len;
+
+    for (; path != NULL && *path != '\0' && depth < sizeof(closing);
+         path += len + (path[len] == '.')) {
+        len = strcspn(path, ".");
+        closing[depth] = jsonpath_index(path, len) == 0 ? ']' : '}';
+        buf_text(out, closing[depth] == ']' ? "[" : "{");
+        if (closing[depth++] == '}') {
+            jsonquote(path, len, out);
+            buf_text(out, ":");
+        }
+    }
+    buf_text(out, "[");
+    add_event(event, true, out);
+    buf_text(out, "]");
+    while (depth > 0)
+        buf_add(out, &closing[--depth], 1);
+}
+
+static void add_wrapped(const struct scheme *scheme, const struct stored_event *event,
+                        struct json_object *original, struct buf *out)
+{
+    const char *before = json_object_get_string(field_get(original, "before"));
+    const char *after = json_object_get_string(field_get(original, "after"));
+
+    if (scheme->each == NULL) {
+        add_event(event, false, out);
+    } else if (before == NULL || after == NULL) {
+        add_at_path(place_of(scheme->each, "body:"), event, out);
+    } else {
+        buf_text(out, before);
+        add_event(event, *before != '\0', out);
+        buf_text(out, after);
+    }
+}
+
+static void replace(struct buf *bytes, const struct buf *with)
+{
+    buf_wipe(bytes);
+    *bytes = *with;
+}
+
+static void put_in_field(const char *field, struct buf *bytes)
+{
+    struct buf form;
+
+    buf_init(&form, bytes->cap);
+    form_escape(field, &form);
+    buf_text(&form, "=");
+    form_escape(bytes->data, &form);
+    replace(bytes, &form);
+}
+
+/* Mollie sends only the id of the object that is stored (mollie.c). */
+static void reduce_to_id(struct buf *bytes)
+{
+    const struct place_body stored = {.json = bytes->data};
+    struct buf id;
+
+    buf_init(&id, bytes->cap);
+    if (place_read("body:id", NULL, &stored, NUMBERS_NONE, &id) == FIELD_OK && id.len > 0 &&
+        !buf_failed(&id))
+        put_in_field("id", &id);
+    buf_text(&id, "");
+    replace(bytes, &id);
+}
+
+static enum payload_format format_of(const struct scheme *scheme, const char *type)
+{
+    if (scheme->form == FORM_NONE)
+        return PAYLOAD_JSON;
+    if (strncasecmp(type, URLENCODED, strlen(URLENCODED)) == 0)
+        return PAYLOAD_URLENCODED;
+    return multipart_is(type) ? PAYLOAD_MULTIPART : PAYLOAD_JSON;
+}
+
+/* type: as it was sent. It is guessed if it is unknown, or if only the JSON of a form is left. */
+static void choose_type(const struct scheme *scheme, const char *type, struct resign_body *body)
+{
+    const char *text = body->bytes->data;
+    bool json = *jsontext_begin(text) == '{' || *jsontext_begin(text) == '[';
+
+    if (json && type != NULL && format_of(scheme, type) != PAYLOAD_JSON) {
+        type = scheme->form_field != NULL ? URLENCODED : NULL;
+        if (type != NULL)
+            put_in_field(scheme->form_field, body->bytes);
+    }
+    if (type == NULL && (json || scheme->form == FORM_NONE))
+        type = "application/json";
+    if (type == NULL && strncmp(text, "--", 2) == 0)
+        snprintf(body->content_type, sizeof(body->content_type),
+                 "multipart/form-data; boundary=\"%.*s\"", (int)strcspn(text + 2, "\r\n"),
+                 text + 2);
+    else
+        snprintf(body->content_type, sizeof(body->content_type), "%s",
+                 type == NULL ? URLENCODED : type);
+    body->format = format_of(scheme, body->content_type);
+}
+
+/* Returns the Content-Type if the body is a form, else NULL. */
+static const char *resign_form_type(const struct resign_body *body)
+{
+    return body->format == PAYLOAD_JSON ? NULL : body->content_type;
+}
+
+/* Copies a body with each mask replaced by its own offset, in hex. */
+static void number_masks(const struct buf *bytes, struct buf *out)
+{
+    size_t copied = 0;
+
+    for (size_t at = 0; at + MASK_LEN <= bytes->len; at++) {
+        if (at < copied || memcmp(bytes->data + at, MASK_TEXT, MASK_LEN) != 0)
+            continue;
+        buf_add(out, bytes->data + copied, at - copied);
+        buf_format(out, "%08zx", at);
+        copied = at + MASK_LEN;
+    }
+    buf_add(out, bytes->data + copied, bytes->len - copied);
+}
+
+struct mask {
+    size_t at; /* SIZE_MAX: the secret is not masked */
+    bool in_json;
+};
+
+/* Finds the mask at the secret's place. Others may be a customer's text, and must stay. */
+static enum status find_mask(const struct scheme *scheme, const struct resign_body *body,
+                             struct mask *mask)
+{
+    struct unverified opened = {.body.json = NULL};
+    struct buf numbered, value;
+    enum status status;
+
+    buf_init(&numbered, body->bytes->len);
+    buf_init(&value, body->bytes->len);
+    number_masks(body->bytes, &numbered);
+    status = buf_status(&numbered, ST_INTERNAL);
+    if (status == ST_OK)
+        status =
+            unverified_open(scheme, resign_form_type(body), numbered.data, numbered.len, &opened);
+    *mask = (struct mask){SIZE_MAX, opened.body.json != NULL};
+    if (status == ST_OK &&
+        place_read(scheme->signature, NULL, &opened.body, NUMBERS_NONE, &value) == FIELD_OK &&
+        value.len == MASK_LEN)
+        mask->at = strtoul(value.data, NULL, 16);
+    if (buf_failed(&value))
+        status = ST_NOMEM;
+    unverified_release(&opened);
+    buf_release(&numbered);
+    buf_wipe(&value);
+    return status;
+}
+
+static void add_secret(const struct scheme_policy *policy, bool in_json, bool in_url,
+                       struct buf *out)
+{
+    struct buf token, quoted;
+
+    buf_init_secret(&token, out->cap);
+    buf_init_secret(&quoted, out->cap);
+    scheme_token(&(struct scheme_signing){.policy = policy}, &token);
+    jsonquote(token.data, token.len, &quoted);
+    if (buf_failed(&token) || buf_failed(&quoted)) {
+        buf_starve(out);
+    } else {
+        const char *text = in_json ? quoted.data + 1 : token.data;
+
+        quoted.data[quoted.len - 1] = '\0';
+        if (in_url)
+            form_escape(text, out);
+        else
+            buf_text(out, text);
+    }
+    buf_wipe(&token);
+    buf_wipe(&quoted);
+}
+
+static enum status restore_secret(const struct scheme_policy *policy, struct resign_body *body)
+{
+    struct buf *bytes = body->bytes, restored;
+    struct mask mask;
+    enum status status = find_mask(policy->scheme, body, &mask);
+
+    if (status != ST_OK || mask.at >= bytes->len ||
+        strncmp(bytes->data + mask.at, MASK_TEXT, MASK_LEN) != 0)
+        return status;
+    buf_init_secret(&restored, bytes->cap);
+    buf_add(&restored, bytes->data, mask.at);
+    add_secret(policy, mask.in_json, body->format == PAYLOAD_URLENCODED, &restored);
+    buf_add(&restored, bytes->data + mask.at + MASK_LEN, bytes->len - mask.at - MASK_LEN);
+    replace(bytes, &restored);
+    return buf_status(bytes, ST_TOO_LARGE);
+}
+
+/* Wraps an element as a list of one, and restores a secret that the provider sends in the body.
+ * original: the record of original.h, or NULL. Errors as in resign. */
+static enum status resign_body(const struct scheme_policy *policy, const struct stored_event *event,
+                               struct json_object *original, struct resign_body *body)
+{
+    const struct scheme *scheme = policy->scheme;
+    const char *type = json_object_get_string(field_walk(original, "headers.content-type"));
+
+    buf_text(body->bytes, ""); /* a form may be empty */
+    add_wrapped(scheme, event, original, body->bytes);
+    if (!buf_failed(body->bytes) && scheme->protocol == PROTOCOL_MOLLIE) {
+        reduce_to_id(body->bytes);
+        type = URLENCODED;
+    }
+    if (!buf_failed(body->bytes))
+        choose_type(scheme, type, body);
+    if (!buf_failed(body->bytes) && scheme_sends_secret(scheme) &&
+        place_of(scheme->signature, "body:") != NULL)
+        return restore_secret(policy, body);
+    return buf_status(body->bytes, ST_TOO_LARGE);
+}
+
+/* The headers and the query string. The buffers record a lack of memory. */
+
+enum { VALUE_MAX = 16384 };
+
+struct head {
+    struct jsonbuild headers; /* by their names in lower case */
+    struct buf query;         /* empty, or "?" and the whole query that the receiver sees */
+    size_t given;             /* bytes of query that its URL already has */
+    struct signed_request *out;
+};
+
+/* Headers of one connection, which context = header:* stores too. */
+static const char hop_by_hop[] = "host connection keep-alive content-length content-encoding te "
+                                 "transfer-encoding trailer upgrade expect accept-encoding proxy";
+
+static const char *fold(const char *name, char folded[SCHEME_PLACE_MAX])
+{
+    memset(folded, 0, SCHEME_PLACE_MAX);
+    for (size_t i = 0; name != NULL && name[i] != '\0' && i + 1 < SCHEME_PLACE_MAX; i++)
+        folded[i] = sensitive_fold(name[i]);
+    return folded;
+}
+
+/* A NULL name is no header. A NULL value removes the header. */
+static const char *head_get(const struct head *h, const char *name)
+{
+    char folded[SCHEME_PLACE_MAX];
+
+    return json_object_get_string(field_get(h->headers.node, fold(name, folded)));
+}
+
+static void head_set(struct head *h, const char *name, const char *value)
+{
+    char folded[SCHEME_PLACE_MAX];
+
+    if (name != NULL)
+        jsonbuild_text(h->headers, fold(name, folded), value);
+}
+
+/* Adds those of the "Name: value" lines whose header is missing. Changes the text. */
+static void head_add_missing(struct head *h, char *lines)
+{
+    for (char *line; (line = strsep(&lines, "\n")) != NULL;) {
+        const char *name = strsep(&line, ":");
+
+        if (line != NULL && head_get(h, name) == NULL)
+            head_set(h, name, line + strspn(line, " "));
+    }
+}
+
+/* Visits the texts among an object's members, and in those that are arrays. */
+static void each_text(struct head *h, struct json_object *object,
+                      void (*visit)(struct head *, const char *name, const char *text))
+{
+    struct json_object_iterator at, end;
+
+    if (!json_object_is_type(object, json_type_object))
+        return;
+    end = json_object_iter_end(object);
+    for (at = json_object_iter_begin(object); !json_object_iter_equal(&at, &end);
+         json_object_iter_next(&at)) {
+        struct json_object *value = json_object_iter_peek_value(&at);
+        bool many = json_object_is_type(value, json_type_array);
+
+        for (size_t i = 0; i < (many ? json_object_array_length(value) : 1); i++) {
+            struct json_object *one = many ? json_object_array_get_idx(value, i) : value;
+
+            if (json_object_is_type(one, json_type_string))
+                visit(h, json_object_iter_peek_name(&at), json_object_get_string(one));
+        }
+    }
+}
+
+/* A stored parameter is not signed, so it must not override one that is configured. */
+static bool is_given(struct head *h, const char *name)
+{
+    struct form form = {.store = NULL};
+    enum status status =
+        h->given == 0 ? ST_FORM : form_parse(h->query.data + 1, h->given - 1, &form);
+    bool given = status == ST_OK && form_get(&form, name) != NULL;
+
+    if (status == ST_NOMEM)
+        buf_starve(&h->query);
+    form_release(&form);
+    return given;
+}
+
+static void add_parameter(struct head *h, const char *name, const char *value)
+{
+    if (is_given(h, name))
+        return;
+    buf_text(&h->query, h->query.len == 0 ? "?" : "&");
+    form_escape(name, &h->query);
+    buf_text(&h->query, "=");
+    form_escape(value, &h->query);
+}
+
+static void add_query_of(struct head *h, const char *url)
+{
+    const char *query = url == NULL ? "" : url + strcspn(url, "?#");
+
+    if (strcspn(query, "#") > 1)
+        buf_add(&h->query, query, strcspn(query, "#"));
+}
+
+static void add_query(struct head *h, const struct scheme_policy *policy,
+                      struct json_object *context, const char *url)
+{
+    const char *verbatim = json_object_get_string(field_walk(context, "original.query"));
+    struct json_object *stored = field_get(context, "query");
+
+    add_query_of(h, url);
+    h->given = h->query.len;
+    if (h->given == 0 && verbatim != NULL)
+        buf_format(&h->query, "?%s", verbatim);
+    else if (h->given == 0 && !policy->scheme->url_varies)
+        add_query_of(h, policy->url); /* signed, so it keeps its order and spelling */
+    if (h->query.len > h->given || !json_object_is_type(stored, json_type_object))
+        return;
+    if (policy->scheme->body_param != NULL)
+        json_object_object_del(stored, policy->scheme->body_param); /* signing adds it */
+    each_text(h, stored, add_parameter);
+}
+
+/* Lets a route work out the public URL, which is the signed one. */
+static void add_public_host(struct head *h, const char *url)
+{
+    char origin[2 * SCHEME_PLACE_MAX], *host = origin;
+    const char *user;
+
+    snprintf(origin, sizeof(origin), "%s", url);
+    head_set(h, "x-forwarded-proto", strsep(&host, ":"));
+    if (host == NULL)
+        return;
+    host += strspn(host, "/");
+    host[strcspn(host, "/?#")] = '\0';
+    user = strrchr(host, '@');
+    head_set(h, "x-forwarded-host", user == NULL ? host : user + 1);
+}
+
+/* Starts with what the request context (may be NULL) has. head_finish must follow. */
+static void head_begin(struct head *h, const struct scheme_policy *policy,
+                       struct json_object *context, const char *url, struct signed_request *out)
+{
+    *h = (struct head){.headers = {json_object_new_object(), &out->headers}, .out = out};
+    buf_init_secret(&h->query, out->query.cap);
+    each_text(h, field_get(context, "headers"), head_set);
+    each_text(h, field_walk(context, "original.headers"), head_set);
+    if (policy->url != NULL)
+        add_public_host(h, policy->url);
+    add_query(h, policy, context, url);
+}
+
+static void write_header(struct head *h, const char *name, const char *value)
+{
+    if (!text_has_word(hop_by_hop, name) && place_of(name, "hookonce-") == NULL &&
+        field_plain(value, strlen(value), VALUE_MAX))
+        buf_format(&h->out->headers, "%s: %s\n", name, value);
+}
+
+/* Writes the headers and the query of the request, and releases h. ST_NOMEM, ST_TOO_LARGE. */
+static enum status head_finish(struct head *h)
+{
+    enum status status = buf_status(&h->query, ST_TOO_LARGE);
+
+    each_text(h, h->headers.node, write_header);
+    if (h->query.len > h->given)
+        buf_text(&h->out->query, h->query.data + h->given + 1);
+    json_object_put(h->headers.node);
+    buf_wipe(&h->query);
+    if (status == ST_OK)
+        status = buf_status(&h->out->query, ST_TOO_LARGE);
+    return status == ST_OK ? buf_status(&h->out->headers, ST_TOO_LARGE) : status;
+}
+
+static const char *head_variable(void *io, const char *name)
+{
+    const struct head *h = io;
+
+    if (strcmp(name, "QUERY_STRING") == 0)
+        return h->query.len == 0 ? NULL : h->query.data + 1;
+    return head_get(h, place_of(name, "HTTP_"));
+}
+
+/* Returns a view for place.h. */
+static struct http_request head_request(struct head *h)
+{
+    return (struct http_request){.io = h, .param = head_variable};
+}
+
+/* The signature. */
 
 enum { HEAD_MAX = 1 << 18, STAMP_MAX = 64, SECONDS_DIGITS = 11, DATE_LEN = 19 };
 

@@ -1,12 +1,11 @@
 #include "provider/scheme.h"
 
-#include "multipart.h"
+#include "form_body.h"
 #include "place.h"
 #include "provider/certificate.h"
 #include "provider/protocol.h"
 #include "scheme_content.h"
 #include "signature.h"
-#include "unverified.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,5 @@
-/* The providers, a row each, from the providers' documentation and SDKs. */
+/* The built-in signature schemes, one row for each provider, and functions that interpret a row.
+ * The rows follow the providers' documentation and SDKs. */
 #include "provider/scheme.h"
 
 #include "place.h"
@@ -502,4 +503,24 @@ bool scheme_reads_body(const struct scheme *scheme)
 bool scheme_sends_secret(const struct scheme *scheme)
 {
     return strcmp(scheme->signed_text, SIGNED_NONE) == 0;
+}
+
+bool scheme_types_valid(const char *types)
+{
+    for (const char *star = types; (star = strchr(star, '*')) != NULL; star++) {
+        if (star[1] != ' ' && star[1] != '\0')
+            return false;
+    }
+    return types[strspn(types, " ")] != '\0' && strpbrk(types, ",\t") == NULL;
+}
+
+bool scheme_types_match(const char *types, const char *type)
+{
+    for (size_t len; *(types += strspn(types, " ")) != '\0'; types += len) {
+        len = strcspn(types, " ");
+        if (types[len - 1] == '*' ? strncmp(types, type, len - 1) == 0
+                                  : strncmp(types, type, len) == 0 && type[len] == '\0')
+            return true;
+    }
+    return false;
 }

@@ -1,14 +1,154 @@
-/* Amazon SNS. AWS signs for every account, so the endpoint's secrets are the ARNs of its topics,
- * and the topic determines the only host that is called. */
+/* Amazon SNS. AWS signs the messages of all its customers with the same certificate, so a valid
+ * signature alone does not show that a message is ours. The endpoint's secrets are therefore the
+ * ARNs of its topics, and the topic determines the only host that is called. */
 #include "provider/protocol.h"
 
+#include "common/encode.h"
+#include "common/jsonpath.h"
+#include "common/jsontext.h"
 #include "common/log.h"
 #include "http/web.h"
 #include "provider/certificate.h"
 #include "provider/field.h"
 #include "sns_message.h"
 
+#include <limits.h>
+#include <stdio.h>
 #include <string.h>
+
+enum { MEMBER_MAX = 1024, ACCOUNT_LEN = 12, RSA_LEAST = 256 };
+
+static const struct {
+    const char *name, *domain;
+} partitions[] = {{"aws", "amazonaws.com"},
+                  {"aws-us-gov", "amazonaws.com"},
+                  {"aws-cn", "amazonaws.com.cn"},
+                  {"aws-eusc", "amazonaws.eu"}};
+
+/* In signing order. Only the first may contain a newline: otherwise a text signed for another
+ * topic could be split into members that name ours. */
+static const struct signed_member {
+    const char *name;
+    bool optional, multiline;
+} signed_members[] = {
+    {.name = "Message", .multiline = true},
+    {.name = "MessageId"},
+    {.name = "Subject", .optional = true},
+    {.name = "SubscribeURL", .optional = true},
+    {.name = "Timestamp"},
+    {.name = "Token", .optional = true},
+    {.name = "TopicArn"},
+    {.name = "Type"},
+};
+
+bool sns_topic_host(const char *arn, size_t len, char host[SNS_HOST_MAX])
+{
+    char partition[16], region[32], account[ACCOUNT_LEN + 1];
+    int end = 0;
+
+    if (sscanf(arn, "arn:%15[a-z-]:sns:%31[a-z0-9-]:%12[0-9]:%*256[A-Za-z0-9_.-]%n", partition,
+               region, account, &end) != 3 ||
+        (size_t)end != len || strlen(account) != ACCOUNT_LEN)
+        return false;
+    for (size_t i = 0; i < ARRAY_LEN(partitions); i++) {
+        if (strcmp(partition, partitions[i].name) == 0)
+            return snprintf(host, SNS_HOST_MAX, "https://sns.%s.%s", region, partitions[i].domain) >
+                   0;
+    }
+    return false;
+}
+
+/* Like jsonpath_string, but keeps NUL, as the signature covers it. */
+static void add_exact(const char *string, struct buf *out)
+{
+    const char *end = jsontext_skip(string) - 1;
+    char bytes[4];
+    size_t used;
+
+    for (const char *at = string + 1; at < end; at += used) {
+        size_t len = jsontext_decode(at, (size_t)(end - at), bytes, &used);
+
+        if (strncmp(at, "\\u0000", 6) == 0)
+            buf_add(out, "", 1);
+        else
+            buf_add(out, bytes, len);
+    }
+}
+
+static enum status add_signed(const char *json, const struct signed_member *member, struct buf *out)
+{
+    const char *value = jsonpath_find(json, member->name);
+    size_t begin;
+
+    if (value == NULL || *value != '"')
+        return value == NULL && member->optional ? ST_OK : ST_SIG_MALFORMED;
+    buf_format(out, "%s\n", member->name);
+    begin = out->len;
+    add_exact(value, out);
+    if (!buf_failed(out) && !member->multiline &&
+        memchr(out->data + begin, '\n', out->len - begin) != NULL)
+        return ST_SIG_MALFORMED;
+    buf_text(out, "\n");
+    return buf_status(out, ST_SIG_MALFORMED);
+}
+
+/* Reads a short, non-empty string into a new buffer. */
+static enum status read_member(const char *json, const char *name, struct buf *out)
+{
+    const char *value = jsonpath_find(json, name);
+
+    buf_init(out, MEMBER_MAX);
+    if (value == NULL || value[0] != '"' || value[1] == '"')
+        return ST_SIG_MALFORMED;
+    jsonpath_string(value, out);
+    return buf_status(out, ST_SIG_MALFORMED);
+}
+
+static enum status read_version(const char *json, struct sns_message *m)
+{
+    const char *version = jsonpath_find(json, "SignatureVersion");
+
+    if (version == NULL || (strncmp(version, "\"1\"", 3) != 0 && strncmp(version, "\"2\"", 3) != 0))
+        return ST_SIG_MALFORMED;
+    m->hash = version[1] == '1' ? DIGEST_SHA1 : DIGEST_SHA256;
+    return ST_OK;
+}
+
+static enum status read_signature(const char *json, struct sns_message *m)
+{
+    struct buf text;
+    enum status status = read_member(json, "Signature", &text);
+
+    if (status == ST_OK && (!decode(ENCODE_BASE64, text.data, text.len, m->signature,
+                                    sizeof(m->signature), &m->signature_len) ||
+                            m->signature_len < RSA_LEAST))
+        status = ST_SIG_MALFORMED;
+    buf_release(&text);
+    return status == ST_OK ? read_version(json, m) : status;
+}
+
+enum status sns_message_read(const char *json, struct sns_message *m)
+{
+    enum status status;
+
+    memset(m, 0, sizeof(*m));
+    buf_init(&m->signed_text, INT_MAX);
+    status = jsonpath_find(json, "Signature") == NULL ? ST_SIG_MISSING : read_signature(json, m);
+    if (status == ST_OK)
+        status = read_member(json, "TopicArn", &m->topic);
+    if (status == ST_OK)
+        status = read_member(json, "SigningCertURL", &m->certificate_url);
+    for (size_t i = 0; i < ARRAY_LEN(signed_members) && status == ST_OK; i++)
+        status = add_signed(json, &signed_members[i], &m->signed_text);
+    return status;
+}
+
+void sns_message_release(struct sns_message *m)
+{
+    buf_release(&m->topic);
+    buf_release(&m->certificate_url);
+    buf_release(&m->signed_text);
+}
 
 enum { DER_MAX = 65536, CONFIRM_MS = 3500, RESPONSE_MAX = 4096, URL_MAX = 4096 };
 

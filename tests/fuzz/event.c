@@ -6,7 +6,7 @@
 #include "inbox/handler.h"
 #include "input.h"
 #include "postgres/db.h"
-#include "provider/mask.h"
+#include "provider/payload.h"
 
 #include <stdlib.h>
 #include <string.h>
