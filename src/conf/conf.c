@@ -67,7 +67,7 @@ static void trim_path(char *path)
 }
 
 /* Resolves the spool's directory. */
-static void resolve_spool(struct conf_reading *r)
+static void resolve_spool(struct conf_reader *r)
 {
     struct conf *conf = r->target.conf;
     const struct conf_secret written = {conf->spool.written,
@@ -78,10 +78,10 @@ static void resolve_spool(struct conf_reading *r)
         !conf_resolve(r, "spool", &written, text, sizeof(text)) || strcasecmp(text, "off") == 0)
         return;
     text[strcspn(text, "\r\n")] = '\0';
-    if (!conf_whole_path(text, path)) {
-        conf_mistake(r, written.line,
-                     "spool must be an absolute path, such as /var/lib/hookonce/spool or "
-                     "~/.hookonce.spool, or env:NAME, or off");
+    if (!conf_absolute_path(text, path)) {
+        conf_error(r, written.line,
+                   "spool must be an absolute path, such as /var/lib/hookonce/spool or "
+                   "~/.hookonce.spool, or env:NAME, or off");
         return;
     }
     trim_path(path);
@@ -96,7 +96,7 @@ void conf_find(const struct conf_lookup *lookup, char path[CONF_PATH_MAX])
         snprintf(path, CONF_PATH_MAX, "%s", named);
         return;
     }
-    if (conf_whole_path("~/.hookonce.conf", path) && access(path, F_OK) == 0)
+    if (conf_absolute_path("~/.hookonce.conf", path) && access(path, F_OK) == 0)
         return;
     snprintf(path, CONF_PATH_MAX, "/etc/hookonce.conf");
     if (access(path, F_OK) != 0)
@@ -122,7 +122,7 @@ void conf_free(struct conf *conf)
 }
 
 /* Reads the whole file, and converts the text to UTF-8. */
-static void read_text(struct conf_reading *r, struct buf *text)
+static void read_text(struct conf_reader *r, struct buf *text)
 {
     char *to;
     size_t got;
@@ -136,34 +136,34 @@ static void read_text(struct conf_reading *r, struct buf *text)
     if (buf_status(text, ST_OK) == ST_NOMEM || charset_plain(text) != ST_OK)
         r->status = ST_NOMEM;
     else if (buf_failed(text) || ferror(r->file) != 0)
-        conf_mistake(r, 0,
-                     "is unreadable or larger than 1M: check that it is the configuration file");
+        conf_error(r, 0,
+                   "is unreadable or larger than 1M: check that it is the configuration file");
 }
 
 /* Completes and judges the configuration when all lines are read. */
-static void complete_and_check(struct conf_reading *r)
+static void complete_and_check(struct conf_reader *r)
 {
-    conf_take_database(r);
+    conf_resolve_database(r);
     resolve_spool(r);
-    conf_take_alerts(r);
-    conf_take_presets(r);
+    conf_check_alerts(r);
+    conf_apply_presets(r);
     if (r->status == ST_OK)
         conf_link_forwards(r);
     if (r->status == ST_OK)
         conf_check(r);
 }
 
-static void read_file(struct conf_reading *r, const char *path)
+static void read_file(struct conf_reader *r, const char *path)
 {
     struct buf text;
 
     r->file = fopen(path, "r");
-    conf_note_file(r->target.conf, path, r->file);
+    conf_track_file(r->target.conf, path, r->file);
     if (r->file == NULL) {
-        conf_mistake(r, 0,
-                     "cannot be read (%s): set HOOKONCE_CONF to the configuration file, and make "
-                     "it readable by uid %ld",
-                     strerror(errno), (long)geteuid());
+        conf_error(r, 0,
+                   "cannot be read (%s): set HOOKONCE_CONF to the configuration file, and make "
+                   "it readable by uid %ld",
+                   strerror(errno), (long)geteuid());
         return;
     }
     setvbuf(r->file, NULL, _IONBF, 0); /* no copy of a secret stays in a buffer */
@@ -177,7 +177,7 @@ static void read_file(struct conf_reading *r, const char *path)
 }
 
 /* Reads a text as if it were a file. */
-static void read_given(struct conf_reading *r, const char *file)
+static void read_string(struct conf_reader *r, const char *file)
 {
     struct buf text;
 
@@ -192,18 +192,18 @@ static void read_given(struct conf_reading *r, const char *file)
 }
 
 /* Reads two variables as a file with one endpoint, which answers on every path. */
-static void read_environment(struct conf_reading *r)
+static void read_environment(struct conf_reader *r)
 {
     if (conf_variable(r->lookup, "DATABASE_URL") == NULL ||
         (r->lookup->need == CONF_ALL_SECRETS &&
          conf_variable(r->lookup, "STRIPE_WEBHOOK_SECRET") == NULL)) {
-        conf_mistake(r, 0,
-                     "no configuration: create /etc/hookonce.conf or ~/.hookonce.conf, set "
-                     "HOOKONCE_CONF to a file, or set DATABASE_URL and STRIPE_WEBHOOK_SECRET");
+        conf_error(r, 0,
+                   "no configuration: create /etc/hookonce.conf or ~/.hookonce.conf, set "
+                   "HOOKONCE_CONF to a file, or set DATABASE_URL and STRIPE_WEBHOOK_SECRET");
         return;
     }
-    read_given(r, "database = env:DATABASE_URL\n[endpoint billing]\npath = *\n"
-                  "provider = stripe\nsecret = env:STRIPE_WEBHOOK_SECRET\n");
+    read_string(r, "database = env:DATABASE_URL\n[endpoint billing]\npath = *\n"
+                   "provider = stripe\nsecret = env:STRIPE_WEBHOOK_SECRET\n");
 }
 
 enum status conf_provider(const struct preset *preset, struct conf **out,
@@ -211,7 +211,7 @@ enum status conf_provider(const struct preset *preset, struct conf **out,
 {
     static const struct conf_lookup none = {.need = CONF_NO_SECRETS};
     struct conf *conf = calloc(1, sizeof(*conf));
-    struct conf_reading r = {
+    struct conf_reader r = {
         .lookup = &none, .status = ST_OK, .error = error, .target = {.conf = conf}};
     struct buf text;
 
@@ -223,10 +223,10 @@ enum status conf_provider(const struct preset *preset, struct conf **out,
     buf_init(&text, FILE_MAX);
     buf_text(&text, "database = none\n");
     preset_section(preset, &text);
-    if (buf_failed(&text) || !conf_set_usual(CONF_GLOBAL, &r.target))
+    if (buf_failed(&text) || !conf_set_defaults(CONF_GLOBAL, &r.target))
         r.status = ST_NOMEM;
     else
-        read_given(&r, text.data);
+        read_string(&r, text.data);
     buf_release(&text);
     if (r.status == ST_OK && conf->endpoints[0].wrong != NULL) {
         snprintf(error, CONF_ERROR_MAX, "%s", conf->endpoints[0].wrong);
@@ -239,7 +239,7 @@ enum status conf_database(const char *written, const struct conf_lookup *lookup,
                           char error[CONF_ERROR_MAX])
 {
     struct conf *conf = calloc(1, sizeof(*conf));
-    struct conf_reading r = {
+    struct conf_reader r = {
         .lookup = lookup, .status = ST_OK, .error = error, .target = {.conf = conf}};
     const char *wrong;
 
@@ -251,8 +251,8 @@ enum status conf_database(const char *written, const struct conf_lookup *lookup,
     wrong =
         conf_set(conf_key_at((size_t)conf_key_find(CONF_GLOBAL, "database")), &r.target, written);
     if (wrong != NULL)
-        conf_mistake(&r, 0, "%s", wrong);
-    conf_take_database(&r);
+        conf_error(&r, 0, "%s", wrong);
+    conf_resolve_database(&r);
     if (r.status == ST_OK)
         *out = conf;
     else
@@ -264,7 +264,7 @@ enum status conf_load(const char *path, const struct conf_lookup *lookup, struct
                       char error[CONF_ERROR_MAX])
 {
     struct conf *conf = calloc(1, sizeof(*conf));
-    struct conf_reading r = {.lookup = lookup, .status = ST_OK, .error = error};
+    struct conf_reader r = {.lookup = lookup, .status = ST_OK, .error = error};
     char log[CONF_PATH_MAX];
 
     *out = NULL;
@@ -273,14 +273,14 @@ enum status conf_load(const char *path, const struct conf_lookup *lookup, struct
         return ST_NOMEM;
     r.target.conf = conf;
     conf->source = conf_keep(conf, path[0] != '\0' ? path : "the environment");
-    if (conf->source == NULL || !conf_set_usual(CONF_GLOBAL, &r.target))
+    if (conf->source == NULL || !conf_set_defaults(CONF_GLOBAL, &r.target))
         r.status = ST_NOMEM;
     else if (path[0] != '\0')
         read_file(&r, path);
     else
         read_environment(&r);
     set_site_name(conf, path);
-    if (conf->log == NULL && conf_whole_path("~/hookonce.log", log) && access(log, W_OK) == 0)
+    if (conf->log == NULL && conf_absolute_path("~/hookonce.log", log) && access(log, W_OK) == 0)
         conf->log = conf_keep(conf, log);
     *out = conf;
     return conf->starved ? ST_NOMEM : r.status; /* without memory, the file is not to blame */

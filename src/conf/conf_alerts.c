@@ -52,7 +52,7 @@ static const char *check_state(const char *value)
 {
     char path[CONF_PATH_MAX];
 
-    return conf_whole_path(value, path)
+    return conf_absolute_path(value, path)
                ? NULL
                : "must be an absolute path, such as /var/lib/hookonce/alerts or ~/.hookonce.alerts";
 }
@@ -62,7 +62,7 @@ static const char *set_value(struct conf_target *t, struct conf_alert_value *to,
 {
     if (secret && strcmp(value, CONF_MASK) == 0)
         return "is masked: use the real URL, which hookonce config does not print";
-    t->conf->holds_secret = t->conf->holds_secret || (secret && !conf_stands_elsewhere(value));
+    t->conf->holds_secret = t->conf->holds_secret || (secret && !conf_is_reference(value));
     to->written.line = t->line;
     return conf_set_text(t, &to->written.text, value);
 }
@@ -72,7 +72,7 @@ static void show_value(const struct conf_alert_value *value, bool secret, struct
     const char *text = value->written.text;
 
     if (text != NULL)
-        buf_text(out, secret && !conf_stands_elsewhere(text) ? CONF_MASK : text);
+        buf_text(out, secret && !conf_is_reference(text) ? CONF_MASK : text);
 }
 
 static bool channel_has_url(enum conf_channel_type type)
@@ -229,27 +229,27 @@ static bool trim_single_url(char *text)
 
 /* A file or variable may be available only to the process that sends alerts, so failing to read it
  * is the value's error, not the section's. */
-static void resolve_url(struct conf_reading *r, const char *key, const char *scheme,
+static void resolve_url(struct conf_reader *r, const char *key, const char *scheme,
                         struct conf_alert_value *value)
 {
     char text[SCHEME_SECRET_MAX + 1], error[CONF_ERROR_MAX] = "";
     struct conf *conf = r->target.conf;
-    struct conf_reading own = {
+    struct conf_reader own = {
         .file = r->file, .target.conf = conf, .lookup = r->lookup, .error = error};
 
     if (conf_resolve(&own, key, &value->written, text, sizeof(text))) {
         if (!trim_single_url(text))
-            conf_mistake(&own, value->written.line, "%s must be one URL, without spaces", key);
+            conf_error(&own, value->written.line, "%s must be one URL, without spaces", key);
         else if (has_scheme(text, scheme))
             value->text = conf_keep(conf, text);
         else
-            conf_mistake(&own, value->written.line, "%s must begin with %ss:// or %s://", key,
-                         scheme, scheme);
+            conf_error(&own, value->written.line, "%s must begin with %ss:// or %s://", key, scheme,
+                       scheme);
     }
     explicit_bzero(text, sizeof(text));
     if (value->text == NULL)
         value->error = conf_keep(conf, error);
-    if (conf->alerts.wrong == NULL && !conf_stands_elsewhere(value->written.text))
+    if (conf->alerts.wrong == NULL && !conf_is_reference(value->written.text))
         conf->alerts.wrong = value->error;
 }
 
@@ -279,25 +279,25 @@ static void set_defaults(struct conf *conf, struct conf_alerts *alerts)
 
     if (alerts->name == NULL)
         alerts->name = gethostname(host, sizeof(host)) == 0 ? conf_keep(conf, host) : "localhost";
-    if (alerts->state != NULL && conf_whole_path(alerts->state, path))
+    if (alerts->state != NULL && conf_absolute_path(alerts->state, path))
         alerts->state = conf_keep(conf, path);
     else
         alerts->state = default_state(conf);
 }
 
-static void check_section(struct conf_reading *r, struct conf_alerts *alerts)
+static void check_section(struct conf_reader *r, struct conf_alerts *alerts)
 {
     r->target.alerts = alerts;
     if (alerts->count == 0)
-        conf_mistake(r, alerts->line, "[alerts] has no channel: add email, webhook or command");
+        conf_error(r, alerts->line, "[alerts] has no channel: add email, webhook or command");
     if (alerts->smtp.written.text != NULL && alerts->from == NULL)
-        conf_mistake(r, alerts->smtp.written.line, "smtp needs a sender: add from = ADDRESS");
+        conf_error(r, alerts->smtp.written.line, "smtp needs a sender: add from = ADDRESS");
     if (alerts->via_healthz && !r->target.conf->healthz)
-        conf_mistake(r, alerts->line, "via_healthz needs healthz = on above the first section");
+        conf_error(r, alerts->line, "via_healthz needs healthz = on above the first section");
     r->target.alerts = NULL;
 }
 
-void conf_take_alerts(struct conf_reading *r)
+void conf_check_alerts(struct conf_reader *r)
 {
     struct conf_alerts *alerts = &r->target.conf->alerts;
 

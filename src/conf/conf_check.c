@@ -14,41 +14,41 @@ enum { TOLERANCE_DEFAULT = 300 };
 
 /* Sets up an endpoint whose path ends with {secret}: the provider sends the secret there, and
  * nowhere else. */
-static void take_path(struct conf_reading *r, struct conf_endpoint *e)
+static void apply_secret_in_path(struct conf_reader *r, struct conf_endpoint *e)
 {
-    if (conf_before_secret(e->path) == 0)
+    if (conf_secret_offset(e->path) == 0)
         return;
     if (e->own.signature != NULL || (conf_given(e, "signed") && !scheme_sends_secret(&e->own)))
-        conf_mistake(r, e->line,
-                     "endpoint \"%s\" has its secret in the path: remove either %s, or header, "
-                     "signature and signed",
-                     e->name, SCHEME_SECRET_PART);
+        conf_error(r, e->line,
+                   "endpoint \"%s\" has its secret in the path: remove either %s, or header, "
+                   "signature and signed",
+                   e->name, SCHEME_SECRET_PART);
     e->own.signature = "path";
     e->own.signed_text = SIGNED_NONE;
 }
 
 /* Checks how questions before the first event are answered. */
-static void check_challenge(struct conf_reading *r, const struct conf_endpoint *e)
+static void check_challenge(struct conf_reader *r, const struct conf_endpoint *e)
 {
-    const char *challenge = e->own.challenge, *answer = e->own.challenge_response;
+    const char *challenge = e->own.challenge, *response = e->own.challenge_response;
     bool verified = challenge != NULL && strncmp(challenge, "body:", 5) == 0;
 
     if (e->written_token.count > 0 &&
         (challenge == NULL || strcmp(challenge, "query:hub.challenge") != 0))
-        conf_mistake(
+        conf_error(
             r, e->line,
             "endpoint \"%s\" has a verify_token, which requires challenge = query:hub.challenge",
             e->name);
-    if (answer != NULL && strstr(answer, "{hmac}") != NULL &&
+    if (response != NULL && strstr(response, "{hmac}") != NULL &&
         (!verified || scheme_sends_secret(&e->own) || e->own.algorithm != ALGORITHM_HMAC))
-        conf_mistake(r, e->line,
-                     "endpoint \"%s\": {hmac} requires an HMAC-signed challenge: otherwise anyone "
-                     "could obtain a signature for any text",
-                     e->name);
+        conf_error(r, e->line,
+                   "endpoint \"%s\": {hmac} requires an HMAC-signed challenge: otherwise anyone "
+                   "could obtain a signature for any text",
+                   e->name);
 }
 
 /* Returns whether a place has a different text for each element of a list. */
-static bool tells_elements(const char *place)
+static bool distinguishes_elements(const char *place)
 {
     const char *next = place;
     size_t len;
@@ -63,18 +63,18 @@ static bool tells_elements(const char *place)
 }
 
 /* Checks a list whose elements are the events. */
-static void check_each(struct conf_reading *r, const struct conf_endpoint *e)
+static void check_each(struct conf_reader *r, const struct conf_endpoint *e)
 {
     if (e->own.each == NULL)
         return;
     if (!scheme_signs(&e->own, "{body}") && !scheme_signs(&e->own, "{form}") &&
         !scheme_sends_secret(&e->own))
-        conf_mistake(r, e->line,
-                     "endpoint \"%s\": not all elements are signed, so the key each cannot be used",
-                     e->name);
+        conf_error(r, e->line,
+                   "endpoint \"%s\": not all elements are signed, so the key each cannot be used",
+                   e->name);
     for (int i = 0; i < SCHEME_PLACES && e->own.id[i].where != NULL; i++) {
-        if (!tells_elements(e->own.id[i].where))
-            conf_mistake(
+        if (!distinguishes_elements(e->own.id[i].where))
+            conf_error(
                 r, e->line,
                 "endpoint \"%s\": all elements would have the same id: use an id from the body",
                 e->name);
@@ -82,7 +82,7 @@ static void check_each(struct conf_reading *r, const struct conf_endpoint *e)
 }
 
 /* Notes a signature without any part of the body. Mercado Pago, for one, signs so. */
-static void note_unsigned(struct conf_reading *r, const struct conf_endpoint *e)
+static void note_unsigned_body(struct conf_reader *r, const struct conf_endpoint *e)
 {
     const struct scheme *own = &e->own;
 
@@ -105,36 +105,36 @@ static const char *first_id_header(const struct scheme *own)
 }
 
 /* Judges and completes a provider that the file describes. */
-static void check_custom_scheme(struct conf_reading *r, struct conf_endpoint *e)
+static void check_custom_scheme(struct conf_reader *r, struct conf_endpoint *e)
 {
     struct scheme *own = &e->own;
     const char *id = own->id[0].where;
     bool timed = own->timestamp != NULL;
 
-    take_path(r, e);
+    apply_secret_in_path(r, e);
     if (own->signature == NULL)
-        conf_mistake(r, e->line,
-                     "endpoint \"%s\" has no header: add header = X-Signature, the name of the "
-                     "header that holds the signature",
-                     e->name);
+        conf_error(r, e->line,
+                   "endpoint \"%s\" has no header: add header = X-Signature, the name of the "
+                   "header that holds the signature",
+                   e->name);
     if (scheme_sends_secret(own) && own->algorithm != ALGORITHM_HMAC)
-        conf_mistake(r, e->line,
-                     "endpoint \"%s\": signed = none requires a shared secret, not a public key",
-                     e->name);
+        conf_error(r, e->line,
+                   "endpoint \"%s\": signed = none requires a shared secret, not a public key",
+                   e->name);
     if (scheme_sends_secret(own) && !conf_given(e, "encoding"))
         own->encoding = ENCODE_TEXT;
     if (id == NULL)
-        conf_mistake(r, e->line,
-                     "endpoint \"%s\" has no id: add id = header:NAME, body:PATH or digest to "
-                     "locate the event id",
-                     e->name);
+        conf_error(r, e->line,
+                   "endpoint \"%s\" has no id: add id = header:NAME, body:PATH or digest to "
+                   "locate the event id",
+                   e->name);
     if (own->type[0].where == NULL)
-        conf_mistake(r, e->line,
-                     "endpoint \"%s\" has no type: add type = header:NAME, body:PATH or is:TEXT "
-                     "to locate the event type",
-                     e->name);
+        conf_error(r, e->line,
+                   "endpoint \"%s\" has no type: add type = header:NAME, body:PATH or is:TEXT "
+                   "to locate the event type",
+                   e->name);
     if (scheme_signs(own, "{time}") != timed)
-        conf_mistake(
+        conf_error(
             r, e->line,
             timed ? "endpoint \"%s\": the timestamp must be signed: add {time} to signed, or "
                     "remove timestamp"
@@ -142,13 +142,13 @@ static void check_custom_scheme(struct conf_reading *r, struct conf_endpoint *e)
                     "that holds it",
             e->name);
     if (scheme_signs(own, "{id}") && id != NULL && first_id_header(own) == NULL)
-        conf_mistake(r, e->line,
-                     "endpoint \"%s\": signed contains {id}: add id = header:NAME, the header "
-                     "that holds it",
-                     e->name);
+        conf_error(r, e->line,
+                   "endpoint \"%s\": signed contains {id}: add id = header:NAME, the header "
+                   "that holds it",
+                   e->name);
     check_challenge(r, e);
     check_each(r, e);
-    note_unsigned(r, e);
+    note_unsigned_body(r, e);
     own->id_header = scheme_signs(own, "{id}") ? first_id_header(own) : NULL;
     own->tolerance = timed ? TOLERANCE_DEFAULT : 0;
     if (scheme_time_element(own) != NULL && own->separator == '\0')
@@ -180,46 +180,47 @@ static bool is_tenant_file(const char *written)
            strstr(rest, "/..") == NULL;
 }
 
-static void check_file(struct conf_reading *r, const char *key, const struct conf_secrets *written)
+static void check_tenant_file(struct conf_reader *r, const char *key,
+                              const struct conf_secrets *written)
 {
     if (written->count > 0 && !is_tenant_file(written->of[0].text))
-        conf_mistake(r, written->of[0].line,
-                     "%s must name a file for each tenant: write file:/DIRECTORY/{tenant}, "
-                     "file:/DIRECTORY/{tenant}.SUFFIX or file:/DIRECTORY/{tenant}/FILE",
-                     key);
+        conf_error(r, written->of[0].line,
+                   "%s must name a file for each tenant: write file:/DIRECTORY/{tenant}, "
+                   "file:/DIRECTORY/{tenant}.SUFFIX or file:/DIRECTORY/{tenant}/FILE",
+                   key);
     if (written->count > 1)
-        conf_mistake(r, written->of[1].line,
-                     "%s may be given only once with {tenant}: to rotate a tenant's secret, put "
-                     "both in its file, one on each line",
-                     key);
+        conf_error(r, written->of[1].line,
+                   "%s may be given only once with {tenant}: to rotate a tenant's secret, put "
+                   "both in its file, one on each line",
+                   key);
 }
 
-static void check_overlap(struct conf_reading *r, const struct conf_endpoint *e)
+static void check_overlap(struct conf_reader *r, const struct conf_endpoint *e)
 {
     const struct conf *conf = r->target.conf;
 
     for (const struct conf_endpoint *o = conf->endpoints; o < conf->endpoints + conf->count; o++) {
         if (conf_has_path(o) && !conf_same_path(o->path, e->path) &&
             conf_path_matches(o->path, e->path, NULL) && conf_path_matches(e->path, o->path, NULL))
-            conf_mistake(r, e->line,
-                         "endpoint \"%s\" matches the same paths as endpoint \"%s\": add a fixed "
-                         "segment to one",
-                         e->name, o->name);
+            conf_error(r, e->line,
+                       "endpoint \"%s\" matches the same paths as endpoint \"%s\": add a fixed "
+                       "segment to one",
+                       e->name, o->name);
     }
 }
 
 /* A file of that literal name would serve as everybody's secret. */
-static void check_without_tenants(struct conf_reading *r, const struct conf_endpoint *e)
+static void check_without_tenants(struct conf_reader *r, const struct conf_endpoint *e)
 {
     for (int i = 0; i < e->written.count; i++) {
         if (names_tenant(e->written.of[i].text) && conf_file_of(e->written.of[i].text) != NULL)
-            conf_mistake(r, e->written.of[i].line,
-                         "secret has {tenant}, but path has not: write path = /webhooks/{tenant}");
+            conf_error(r, e->written.of[i].line,
+                       "secret has {tenant}, but path has not: write path = /webhooks/{tenant}");
     }
 }
 
 /* Judges and completes what concerns {tenant}. */
-static void check_tenants(struct conf_reading *r, struct conf_endpoint *e)
+static void check_tenants(struct conf_reader *r, struct conf_endpoint *e)
 {
     e->has_tenants = names_tenant(e->path);
     if (!e->has_tenants) {
@@ -227,28 +228,27 @@ static void check_tenants(struct conf_reading *r, struct conf_endpoint *e)
         return;
     }
     check_overlap(r, e);
-    check_file(r, "secret", &e->written);
-    check_file(r, "api_key", &e->written_key);
+    check_tenant_file(r, "secret", &e->written);
+    check_tenant_file(r, "api_key", &e->written_key);
     if (conf_is_per_tenant(&e->written_token))
-        check_file(r, "verify_token", &e->written_token);
+        check_tenant_file(r, "verify_token", &e->written_token);
     if (conf_is_per_tenant(&e->written_certificate))
-        conf_mistake(
-            r, line_of(e, "certificate"),
-            "certificate is the provider's, and the same for all tenants: remove {tenant}");
+        conf_error(r, line_of(e, "certificate"),
+                   "certificate is the provider's, and the same for all tenants: remove {tenant}");
     if (e->policy.url != NULL && !names_tenant(e->policy.url))
-        conf_mistake(r, line_of(e, "url"),
-                     "url must contain {tenant}, because each tenant has its own URL");
+        conf_error(r, line_of(e, "url"),
+                   "url must contain {tenant}, because each tenant has its own URL");
     if (conf_given(e, "builtin_handlers") && e->builtin_handlers)
-        conf_mistake(r, line_of(e, "builtin_handlers"),
-                     "builtin_handlers cannot be on with {tenant}, because all tenants would share "
-                     "one ledger: bind a function instead (see guides/tenants.md)");
+        conf_error(r, line_of(e, "builtin_handlers"),
+                   "builtin_handlers cannot be on with {tenant}, because all tenants would share "
+                   "one ledger: bind a function instead (see guides/tenants.md)");
     e->builtin_handlers = false;
 }
 
 /* Checks that apply to every endpoint. */
 
 /* Appends the providers that a key describes: "a, b or c". */
-static void name_takers(const char *key, struct buf *out)
+static void list_providers_with_key(const char *key, struct buf *out)
 {
     const struct scheme *scheme, *last = NULL;
     size_t n = 0;
@@ -283,95 +283,95 @@ static void override_row(struct conf_endpoint *e)
 }
 
 /* Refuses keys unknown to the provider's row, and puts the file's type into a copy of the row. */
-static void take_own(struct conf_reading *r, struct conf_endpoint *e)
+static void check_scheme_keys(struct conf_reader *r, struct conf_endpoint *e)
 {
     const struct scheme *scheme = e->policy.scheme;
     const struct conf_key *key;
-    struct buf takers;
+    struct buf providers;
 
     for (size_t n = 0; (key = conf_key_at(n)) != NULL; n++) {
         if (key->of != OF_HMAC || e->lines[n] == 0 || scheme_takes(scheme, key->name))
             continue;
-        buf_init(&takers, 1024);
-        name_takers(key->name, &takers);
-        conf_mistake(r, e->lines[n], "%s applies only to provider %s, not to %s: remove it",
-                     key->name, takers.data == NULL ? "hmac" : takers.data, scheme->provider);
-        buf_release(&takers);
+        buf_init(&providers, 1024);
+        list_providers_with_key(key->name, &providers);
+        conf_error(r, e->lines[n], "%s applies only to provider %s, not to %s: remove it",
+                   key->name, providers.data == NULL ? "hmac" : providers.data, scheme->provider);
+        buf_release(&providers);
     }
     if (scheme != &e->own)
         override_row(e);
 }
 
 /* Refuses keys without a meaning for the provider (probably mistakes), and a missing url. */
-static void check_use(struct conf_reading *r, const struct conf_endpoint *e)
+static void check_applicable_keys(struct conf_reader *r, const struct conf_endpoint *e)
 {
     const struct scheme *scheme = e->policy.scheme;
     bool signs_url = scheme_signs(scheme, "{url}");
 
     if (signs_url && e->policy.url == NULL)
-        conf_mistake(r, e->line,
-                     "endpoint \"%s\" has no url, and %s signs it: add url = https://..., exactly "
-                     "as registered with the provider",
-                     e->name, scheme->provider);
-    if (scheme != &e->own && conf_before_secret(e->path) > 0)
-        conf_mistake(r, e->line,
-                     "endpoint \"%s\" has %s in its path, but %s uses signatures: remove it",
-                     e->name, SCHEME_SECRET_PART, scheme->provider);
+        conf_error(r, e->line,
+                   "endpoint \"%s\" has no url, and %s signs it: add url = https://..., exactly "
+                   "as registered with the provider",
+                   e->name, scheme->provider);
+    if (scheme != &e->own && conf_secret_offset(e->path) > 0)
+        conf_error(r, e->line,
+                   "endpoint \"%s\" has %s in its path, but %s uses signatures: remove it", e->name,
+                   SCHEME_SECRET_PART, scheme->provider);
     if (scheme->each != NULL && e->mode == MODE_SYNC)
-        conf_mistake(r, e->line,
-                     "endpoint \"%s\": in mode sync one failing element would block all others: "
-                     "use mode = auto",
-                     e->name);
+        conf_error(r, e->line,
+                   "endpoint \"%s\": in mode sync one failing element would block all others: "
+                   "use mode = auto",
+                   e->name);
     if (!signs_url && e->policy.url != NULL)
-        conf_mistake(r, e->line, "endpoint \"%s\" has a url, but %s does not sign it: remove it",
-                     e->name, scheme->provider);
+        conf_error(r, e->line, "endpoint \"%s\" has a url, but %s does not sign it: remove it",
+                   e->name, scheme->provider);
     if (e->policy.tolerance > 0 && scheme_tolerance(scheme) == 0)
-        conf_mistake(r, e->line,
-                     "endpoint \"%s\" has a tolerance, but %s does not sign a timestamp: remove it",
-                     e->name, scheme->provider);
+        conf_error(r, e->line,
+                   "endpoint \"%s\" has a tolerance, but %s does not sign a timestamp: remove it",
+                   e->name, scheme->provider);
     if (!scheme->has_stripe_fields && (e->livemode >= 0 || strcmp(e->account, "none") != 0))
-        conf_mistake(r, e->line,
-                     "endpoint \"%s\": livemode and account apply only to Stripe: remove them",
-                     e->name);
+        conf_error(r, e->line,
+                   "endpoint \"%s\": livemode and account apply only to Stripe: remove them",
+                   e->name);
 }
 
 /* Reads a value that is written like a secret into *to, up to a character of `ends`. */
-static void take_text(struct conf_reading *r, const char *key, const struct conf_secrets *written,
-                      const char *ends, const char **to)
+static void read_value(struct conf_reader *r, const char *key, const struct conf_secrets *written,
+                       const char *ends, const char **to)
 {
     char text[SCHEME_SECRET_MAX + 1];
 
-    if (written->count == 0 || !conf_good(r))
+    if (written->count == 0 || !conf_reader_ok(r))
         return;
     if (conf_resolve(r, key, &written->of[0], text, sizeof(text))) {
         text[strcspn(text, ends)] = '\0';
         if (text[0] == '\0')
-            conf_mistake(r, written->of[0].line, "%s is empty", key);
+            conf_error(r, written->of[0].line, "%s is empty", key);
         *to = conf_keep(r->target.conf, text);
     }
     explicit_bzero(text, sizeof(text));
 }
 
 /* Checks what an endpoint must have. */
-static void check_needs(struct conf_reading *r, const struct conf_endpoint *e)
+static void check_required_keys(struct conf_reader *r, const struct conf_endpoint *e)
 {
     const struct conf_endpoint *other;
 
     if (e->path == NULL)
-        conf_mistake(r, e->line, "endpoint \"%s\" has no path: add path = /webhooks/%s", e->name,
-                     e->name);
+        conf_error(r, e->line, "endpoint \"%s\" has no path: add path = /webhooks/%s", e->name,
+                   e->name);
     if (e->policy.scheme == NULL)
-        conf_mistake(r, e->line, "endpoint \"%s\" has no provider: add provider = stripe", e->name);
+        conf_error(r, e->line, "endpoint \"%s\" has no provider: add provider = stripe", e->name);
     if (e->written.count == 0)
-        conf_mistake(r, e->line,
-                     "endpoint \"%s\" has no secret: add secret = file:/PATH with the provider's "
-                     "signing secret",
-                     e->name);
+        conf_error(r, e->line,
+                   "endpoint \"%s\" has no secret: add secret = file:/PATH with the provider's "
+                   "signing secret",
+                   e->name);
     other = e->path == NULL ? e : conf_route(r->target.conf, e->path);
     if (other != e)
-        conf_mistake(r, e->line,
-                     "endpoint \"%s\" has the same path as endpoint \"%s\": paths must be unique",
-                     e->name, other->name);
+        conf_error(r, e->line,
+                   "endpoint \"%s\" has the same path as endpoint \"%s\": paths must be unique",
+                   e->name, other->name);
 }
 
 /* Returns the host that replaces the provider's certificate hosts, or NULL. PayPal's api-m hosts,
@@ -390,74 +390,73 @@ static const char *certificate_host(const struct conf_endpoint *e)
 }
 
 /* Takes the file's certificate, and the address for fetching the provider's. */
-static void take_certificate(struct conf_reading *r, struct conf_endpoint *e)
+static void read_certificate(struct conf_reader *r, struct conf_endpoint *e)
 {
     struct buf der;
 
     e->policy.api = certificate_host(e);
-    take_text(r, "certificate", &e->written_certificate, "", &e->policy.certificate);
+    read_value(r, "certificate", &e->written_certificate, "", &e->policy.certificate);
     if (e->policy.certificate == NULL)
         return;
     buf_init(&der, SCHEME_SECRET_MAX);
     if (!chain_read(e->policy.certificate, &der))
-        conf_mistake(r, e->written_certificate.of[0].line,
-                     "certificate is invalid: use a PEM file with a BEGIN CERTIFICATE line");
+        conf_error(r, e->written_certificate.of[0].line,
+                   "certificate is invalid: use a PEM file with a BEGIN CERTIFICATE line");
     buf_release(&der);
 }
 
-static void take_secrets(struct conf_reading *r, struct conf_endpoint *e)
+static void read_secrets(struct conf_reader *r, struct conf_endpoint *e)
 {
     if (r->lookup->need == CONF_ALL_SECRETS ||
         (r->lookup->need == CONF_SINKS_SECRETS && e->forwards.count > 0))
-        conf_take_secrets(r, "endpoint", e->name, &e->written, &e->policy);
+        conf_read_secrets(r, "endpoint", e->name, &e->written, &e->policy);
     if (r->lookup->need == CONF_ALL_SECRETS)
-        take_text(r, "api_key", &e->written_key, " \t\r\n", &e->api_key);
+        read_value(r, "api_key", &e->written_key, " \t\r\n", &e->api_key);
     if (r->lookup->need == CONF_ALL_SECRETS && conf_needs_api_key(e))
         e->policy.api_key = e->api_key;
 }
 
-static void check_endpoint(struct conf_reading *r, struct conf_endpoint *e)
+static void check_endpoint(struct conf_reader *r, struct conf_endpoint *e)
 {
-    check_needs(r, e);
+    check_required_keys(r, e);
     check_tenants(r, e);
-    if (!conf_good(r))
+    if (!conf_reader_ok(r))
         return;
     if (e->policy.scheme == &e->own)
         check_custom_scheme(r, e);
-    take_own(r, e);
-    conf_settle(e);
-    check_use(r, e);
+    check_scheme_keys(r, e);
+    conf_apply_defaults(e);
+    check_applicable_keys(r, e);
     if (conf_needs_api_key(e) && e->written_key.count == 0)
-        conf_mistake(
+        conf_error(
             r, e->line,
             "endpoint \"%s\" has no api_key, and %s sends only an id: add api_key = file:/PATH",
             e->name, e->policy.scheme->provider);
     if (!e->has_tenants)
-        take_secrets(r, e);
+        read_secrets(r, e);
     if (r->lookup->need != CONF_ALL_SECRETS)
         return;
-    take_certificate(r, e);
+    read_certificate(r, e);
     if (conf_needs_api_key(e))
         e->policy.api = e->api;
     if (!e->has_tenants || !conf_is_per_tenant(&e->written_token))
-        take_text(r, "verify_token", &e->written_token, "\r\n", &e->policy.verify_token);
+        read_value(r, "verify_token", &e->written_token, "\r\n", &e->policy.verify_token);
 }
 
-void conf_check(struct conf_reading *r)
+void conf_check(struct conf_reader *r)
 {
     struct conf *conf = r->target.conf;
     struct stat st;
 
     r->target = (struct conf_target){.conf = conf};
     if (conf->database == NULL)
-        conf_mistake(r, 0,
-                     "no database: add database = postgresql:///NAME above the first section");
+        conf_error(r, 0, "no database: add database = postgresql:///NAME above the first section");
     if (conf->count == 0)
-        conf_mistake(r, 0,
-                     "no endpoint: add a section [endpoint NAME] with path, provider and secret");
+        conf_error(r, 0,
+                   "no endpoint: add a section [endpoint NAME] with path, provider and secret");
     if (r->file != NULL && fstat(fileno(r->file), &st) == 0 && (st.st_mode & S_IROTH) != 0 &&
         conf->holds_secret)
-        conf_mistake(
+        conf_error(
             r, 0, "contains a secret and is world-readable: %s",
             st.st_uid == geteuid()
                 ? ADVICE("chmod 600 it", "set its mode to 600")

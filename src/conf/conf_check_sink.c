@@ -10,7 +10,7 @@
 enum { HOUR = 3600, HTTP_WINDOW = 23 * HOUR, CONCURRENCY = 16 };
 
 /* Reads the URL to call, also from a variable or a file. */
-static void take_url(struct conf_reading *r, struct conf_sink *sink)
+static void resolve_url(struct conf_reader *r, struct conf_sink *sink)
 {
     char text[SCHEME_SECRET_MAX + 1];
 
@@ -18,7 +18,7 @@ static void take_url(struct conf_reading *r, struct conf_sink *sink)
         return;
     text[strcspn(text, " \t\r\n")] = '\0';
     if (!conf_is_url(text))
-        conf_mistake(r, sink->url.line, "url must begin with https:// (or http://)");
+        conf_error(r, sink->url.line, "url must begin with https:// (or http://)");
     sink->policy.url = conf_keep(r->target.conf, text);
     if (sink->policy.url == NULL)
         r->status = ST_NOMEM;
@@ -39,7 +39,7 @@ static bool trim_value(char *text)
     return len > 0;
 }
 
-static void resolve_header(struct conf_reading *r, struct conf_header *header)
+static void resolve_header(struct conf_reader *r, struct conf_header *header)
 {
     char text[SCHEME_SECRET_MAX + 1];
 
@@ -47,48 +47,47 @@ static void resolve_header(struct conf_reading *r, struct conf_header *header)
         if (trim_value(text))
             header->value = conf_keep(r->target.conf, text);
         else
-            conf_mistake(r, header->written.line,
-                         "header %s: the value must be one non-empty line of text", header->name);
+            conf_error(r, header->written.line,
+                       "header %s: the value must be one non-empty line of text", header->name);
     }
     explicit_bzero(text, sizeof(text));
 }
 
 /* Checks that only an HTTP sink has these keys, and reads the headers' values. */
-static void check_http_keys(struct conf_reading *r, struct conf_sink *sink)
+static void check_http_keys(struct conf_reader *r, struct conf_sink *sink)
 {
     if (sink->type != SINK_HTTP && (sink->header_count > 0 || sink->success_codes != NULL))
-        conf_mistake(r, sink->line,
-                     "sink \"%s\": header and success_codes require type = http: remove them",
-                     sink->name);
+        conf_error(r, sink->line,
+                   "sink \"%s\": header and success_codes require type = http: remove them",
+                   sink->name);
     if (r->lookup->need == CONF_NO_SECRETS)
         return;
-    for (int i = 0; i < sink->header_count && conf_good(r); i++)
+    for (int i = 0; i < sink->header_count && conf_reader_ok(r); i++)
         resolve_header(r, &sink->headers[i]);
 }
 
-void conf_check_sink(struct conf_reading *r, struct conf_sink *sink)
+void conf_check_sink(struct conf_reader *r, struct conf_sink *sink)
 {
     bool http = sink->type == SINK_HTTP;
 
     if (sink->type == SINK_UNSET)
-        conf_mistake(r, sink->line, "sink \"%s\" has no type: add type = http, exec or stdout",
-                     sink->name);
+        conf_error(r, sink->line, "sink \"%s\" has no type: add type = http, exec or stdout",
+                   sink->name);
     if (http && sink->url.text == NULL)
-        conf_mistake(r, sink->line, "sink \"%s\" has no url: add url = https://...", sink->name);
+        conf_error(r, sink->line, "sink \"%s\" has no url: add url = https://...", sink->name);
     if (http && sink->written.count == 0 && sink->forwarded == NULL)
-        conf_mistake(r, sink->line,
-                     "sink \"%s\" has no secret: add secret = file:/PATH; generate one with "
-                     "openssl rand -base64 32 and share it with the receiver",
-                     sink->name);
+        conf_error(r, sink->line,
+                   "sink \"%s\" has no secret: add secret = file:/PATH; generate one with "
+                   "openssl rand -base64 32 and share it with the receiver",
+                   sink->name);
     if (sink->type == SINK_EXEC && sink->command == NULL)
-        conf_mistake(r, sink->line, "sink \"%s\" has no command: add command = /PATH", sink->name);
+        conf_error(r, sink->line, "sink \"%s\" has no command: add command = /PATH", sink->name);
     if (!http && (sink->url.text != NULL || sink->written.count > 0))
-        conf_mistake(r, sink->line,
-                     "sink \"%s\": url and secret apply only to type http: remove them",
-                     sink->name);
+        conf_error(r, sink->line,
+                   "sink \"%s\": url and secret apply only to type http: remove them", sink->name);
     if (sink->type != SINK_EXEC && sink->command != NULL)
-        conf_mistake(r, sink->line, "sink \"%s\": command applies only to type exec: remove it",
-                     sink->name);
+        conf_error(r, sink->line, "sink \"%s\": command applies only to type exec: remove it",
+                   sink->name);
     if (sink->lines[conf_key_find(CONF_SINK, "idempotency_window")] == 0)
         sink->window = http && sink->forwarded == NULL ? HTTP_WINDOW : 0;
     if (sink->concurrency == 0)
@@ -96,13 +95,13 @@ void conf_check_sink(struct conf_reading *r, struct conf_sink *sink)
     check_http_keys(r, sink);
     if (r->lookup->need == CONF_NO_SECRETS)
         return;
-    if (conf_good(r) && http)
-        take_url(r, sink);
-    if (conf_good(r))
-        conf_take_secrets(r, "sink", sink->name, &sink->written, &sink->policy);
-    if (conf_good(r) && http && !scheme_can_sign(&sink->policy))
-        conf_mistake(r, sink->line, "sink \"%s\": a public key cannot sign: use a shared secret",
-                     sink->name);
+    if (conf_reader_ok(r) && http)
+        resolve_url(r, sink);
+    if (conf_reader_ok(r))
+        conf_read_secrets(r, "sink", sink->name, &sink->written, &sink->policy);
+    if (conf_reader_ok(r) && http && !scheme_can_sign(&sink->policy))
+        conf_error(r, sink->line, "sink \"%s\": a public key cannot sign: use a shared secret",
+                   sink->name);
 }
 
 static struct conf_sink *find_sink(struct conf *conf, const char *name)
@@ -115,17 +114,17 @@ static struct conf_sink *find_sink(struct conf *conf, const char *name)
 }
 
 /* Creates the sink of forward = URL. Returns NULL after an error. */
-static struct conf_sink *url_sink(struct conf_reading *r, const struct conf_secret *url)
+static struct conf_sink *url_sink(struct conf_reader *r, const struct conf_secret *url)
 {
     const struct conf_target outer = r->target;
     const char *name = outer.endpoint->name;
     struct conf_sink *sink = NULL;
 
     if (find_sink(outer.conf, name) != NULL) {
-        conf_mistake(r, url->line,
-                     "forward = URL creates the sink \"%s\", which already exists: put the URL in "
-                     "a [sink NAME] section and write forward = NAME",
-                     name);
+        conf_error(r, url->line,
+                   "forward = URL creates the sink \"%s\", which already exists: put the URL in "
+                   "a [sink NAME] section and write forward = NAME",
+                   name);
         return NULL;
     }
     r->target.line = url->line;
@@ -141,7 +140,7 @@ static struct conf_sink *url_sink(struct conf_reading *r, const struct conf_secr
 
 /* A sink whose keys could not be read disables the endpoint, because its filters are unknown. A
  * fault that is found later, such as an unreadable secret, only delays the forwards. */
-static void link_sink(struct conf_reading *r, struct conf_endpoint *e, int n)
+static void link_sink(struct conf_reader *r, struct conf_endpoint *e, int n)
 {
     const struct conf_secret *written = &e->forwards.written[n];
     struct conf_sink *sink = conf_plain_name(written->text, CONF_NAME_MAX)
@@ -150,41 +149,40 @@ static void link_sink(struct conf_reading *r, struct conf_endpoint *e, int n)
 
     e->forwards.sinks[n] = sink;
     if (sink == NULL) {
-        conf_mistake(r, written->line, "forward names an unknown sink: add a section [sink %s]",
-                     written->text);
+        conf_error(r, written->line, "forward names an unknown sink: add a section [sink %s]",
+                   written->text);
         return;
     }
     if (sink->forwarded != NULL)
-        conf_mistake(r, written->line,
-                     "endpoint \"%s\" already forwards to sink \"%s\": use a separate sink",
-                     sink->forwarded->name, sink->name);
+        conf_error(r, written->line,
+                   "endpoint \"%s\" already forwards to sink \"%s\": use a separate sink",
+                   sink->forwarded->name, sink->name);
     else
         sink->forwarded = e;
     if (sink->wrong != NULL)
-        conf_mistake(r, written->line, "cannot forward to sink \"%s\": %s", sink->name,
-                     sink->wrong);
+        conf_error(r, written->line, "cannot forward to sink \"%s\": %s", sink->name, sink->wrong);
 }
 
-static void check_sink_keys(struct conf_reading *r, struct conf_sink *sink)
+static void check_sink_keys(struct conf_reader *r, struct conf_sink *sink)
 {
     const struct conf_key *key;
 
     for (size_t n = 0; (key = conf_key_at(n)) != NULL; n++) {
         if (key->of_forward && sink->lines[n] > 0 && sink->forwarded == NULL)
-            conf_mistake(r, sink->lines[n],
-                         "%s applies only to forwarded events: add forward = %s to an endpoint",
-                         key->name, sink->name);
+            conf_error(r, sink->lines[n],
+                       "%s applies only to forwarded events: add forward = %s to an endpoint",
+                       key->name, sink->name);
     }
     if (sink->forwarded != NULL && sink->aggregate_types.count > 0 &&
         strcmp(sink->aggregate_types.of[0], "*") != 0)
-        conf_mistake(r, sink->line,
-                     "sink \"%s\": forwarded events have no aggregate_type: use event_type or when",
-                     sink->name);
+        conf_error(r, sink->line,
+                   "sink \"%s\": forwarded events have no aggregate_type: use event_type or when",
+                   sink->name);
     if (sink->latest && sink->order == NULL)
         sink->order = CONF_ORDER_ALL;
 }
 
-void conf_link_forwards(struct conf_reading *r)
+void conf_link_forwards(struct conf_reader *r)
 {
     struct conf *conf = r->target.conf;
 
@@ -200,7 +198,7 @@ void conf_link_forwards(struct conf_reading *r)
     r->target = (struct conf_target){.conf = conf};
 }
 
-void conf_note_unsigned(struct conf_reading *r, const struct conf_endpoint *e)
+void conf_note_unsigned(struct conf_reader *r, const struct conf_endpoint *e)
 {
     char note[CONF_ERROR_MAX];
 

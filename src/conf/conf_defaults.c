@@ -30,10 +30,10 @@ static bool may_resend_signature(const struct conf_endpoint *e)
 /* Where every delivery is an event, only the tolerance limits a replay. */
 static int default_tolerance(const struct conf_endpoint *e)
 {
-    int usual = scheme_tolerance(e->policy.scheme), wide = last_retry(&e->retry);
+    int standard = scheme_tolerance(e->policy.scheme), wide = last_retry(&e->retry);
 
     if (!may_resend_signature(e) || id_per_delivery(e->policy.scheme, NULL))
-        return usual;
+        return standard;
     return wide > CONF_TOLERANCE_MAX ? CONF_TOLERANCE_MAX : wide;
 }
 
@@ -51,7 +51,7 @@ static enum conf_mode default_mode(const struct conf_endpoint *e)
     return may_resend_signature(e) && e->policy.tolerance < REPAIR_SECONDS ? MODE_AUTO : MODE_SYNC;
 }
 
-/* The part of conf_settle that follows from the provider's retries. */
+/* The part of conf_apply_defaults that follows from the provider's retries. */
 static void apply_retry_defaults(struct conf_endpoint *e)
 {
     const struct scheme *scheme = e->policy.scheme;
@@ -110,29 +110,30 @@ bool conf_outlasts_outage(const struct conf_endpoint *e)
 
 enum {
     BODY_MAX = 1 << 20,
-    PATIENCE_MS = 10000, /* where neither file nor row says how long the provider waits */
-    BUDGET_MS = 5000,    /* the longest budget */
-    ONCE_MS = 8000,      /* the longest budget when the provider never repeats a delivery */
+    PROVIDER_TIMEOUT_MS = 10000, /* where neither file nor row says how long the provider waits */
+    BUDGET_MS = 5000,            /* the longest budget */
+    NO_RETRIES_BUDGET_MS = 8000, /* the longest budget when the provider never repeats a delivery */
     DEADLINE_MS = 4000,
     RECORD_MS = 1000, /* kept from the budget, to record a receipt whose effect took too long */
 };
 
-static int smaller(int a, int b)
+static int min_int(int a, int b)
 {
     return a < b ? a : b;
 }
 
 /* Sets the budget to four fifths of the provider's patience at the most: the rest is for the
  * network. */
-static void settle_times(struct conf_endpoint *e)
+static void apply_time_defaults(struct conf_endpoint *e)
 {
-    int most;
+    int max_deadline;
 
     if (e->patience_ms == 0)
-        e->patience_ms = PATIENCE_MS;
-    e->budget_ms = smaller(e->patience_ms / 5 * 4, e->sends_once ? ONCE_MS : BUDGET_MS);
-    most = smaller(e->budget_ms - RECORD_MS, DEADLINE_MS);
-    e->deadline_ms = e->deadline_ms == 0 ? most : smaller(e->deadline_ms, most);
+        e->patience_ms = PROVIDER_TIMEOUT_MS;
+    e->budget_ms =
+        min_int(e->patience_ms / 5 * 4, e->sends_once ? NO_RETRIES_BUDGET_MS : BUDGET_MS);
+    max_deadline = min_int(e->budget_ms - RECORD_MS, DEADLINE_MS);
+    e->deadline_ms = e->deadline_ms == 0 ? max_deadline : min_int(e->deadline_ms, max_deadline);
 }
 
 bool conf_needs_api_key(const struct conf_endpoint *e)
@@ -140,7 +141,7 @@ bool conf_needs_api_key(const struct conf_endpoint *e)
     return e->policy.scheme->protocol == PROTOCOL_MOLLIE;
 }
 
-void conf_settle(struct conf_endpoint *e)
+void conf_apply_defaults(struct conf_endpoint *e)
 {
     const struct scheme *scheme = e->policy.scheme;
 
@@ -153,5 +154,5 @@ void conf_settle(struct conf_endpoint *e)
         e->spools = e->mode != MODE_SYNC;
     if (e->max_body == 0)
         e->max_body = scheme->body_max > BODY_MAX ? scheme->body_max : BODY_MAX;
-    settle_times(e);
+    apply_time_defaults(e);
 }

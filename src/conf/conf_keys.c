@@ -80,10 +80,9 @@ static const char *set_database(struct conf_target *t, const char *value)
     if (strcmp(value, CONF_MASK) == 0)
         return ADVICE("is masked: replace the mask from hookonce config with the connection string",
                       "is masked: replace the mask with the connection string");
-    if (conf->written_database.text != NULL ||
-        (conf_stands_elsewhere(value) && conf->database != NULL))
+    if (conf->written_database.text != NULL || (conf_is_reference(value) && conf->database != NULL))
         return "has several lines: env:NAME or file:PATH must be the only one";
-    if (!conf_stands_elsewhere(value)) {
+    if (!conf_is_reference(value)) {
         wrong = add_to_database(conf, value);
         conf->holds_secret =
             conf->holds_secret || wrong != NULL || may_hold_password(conf->database);
@@ -93,7 +92,7 @@ static const char *set_database(struct conf_target *t, const char *value)
     return conf_set_text(t, &conf->written_database.text, value);
 }
 
-void conf_take_database(struct conf_reading *r)
+void conf_resolve_database(struct conf_reader *r)
 {
     const struct conf_secret *written = &r->target.conf->written_database;
     char text[DATABASE_MAX];
@@ -104,7 +103,7 @@ void conf_take_database(struct conf_reading *r)
     if (conf_resolve(r, "database", written, text, sizeof(text))) {
         wrong = add_to_database(r->target.conf, text);
         if (wrong != NULL)
-            conf_mistake(r, written->line, "database %s", wrong);
+            conf_error(r, written->line, "database %s", wrong);
     }
     explicit_bzero(text, sizeof(text));
 }
@@ -126,7 +125,7 @@ static const char *set_log(struct conf_target *t, const char *value)
     if (strcasecmp(value, "syslog") == 0 || strcasecmp(value, "stderr") == 0)
         return conf_set_text(t, &t->conf->log,
                              strcasecmp(value, "syslog") == 0 ? "syslog" : "stderr");
-    return conf_whole_path(value, path)
+    return conf_absolute_path(value, path)
                ? conf_set_text(t, &t->conf->log, path)
                : "must be an absolute path such as ~/hookonce.log, syslog or stderr";
 }

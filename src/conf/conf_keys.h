@@ -27,7 +27,7 @@ struct conf_target {
 
 /* How a value is written, and the C type that keeps the value. */
 enum conf_type {
-    CONF_OWN,     /* read and printed by the row's own functions */
+    CONF_CUSTOM,  /* read and printed by the row's own functions */
     CONF_SWITCH,  /* on or off: a bool */
     CONF_TIME,    /* 200ms, 5s: an int, of milliseconds; off is 0 where the least is 0 */
     CONF_SECONDS, /* 300, 5m: an int, of seconds */
@@ -43,15 +43,16 @@ struct conf_word {
 };
 
 /* The endpoints for which a key has a meaning. */
-enum conf_whose { OF_ALL, OF_HMAC, OF_STRIPE };
+enum conf_scope { OF_ALL, OF_HMAC, OF_STRIPE };
 
 struct conf_key {
     enum conf_section section;
     const char *name;
     enum conf_type type;
-    size_t at;          /* offset in the section's struct */
-    const char *usual;  /* the default, written as in the file; NULL: none, or the provider's */
-    long least, most;   /* of a time, a number or a size */
+    size_t at; /* offset in the section's struct */
+    const char
+        *default_value; /* the default, written as in the file; NULL: none, or the provider's */
+    long min, max;      /* of a time, a number or a size */
     const char *wrong;  /* the message about a bad value, behind the key's name */
     const char *help;   /* what the key is for */
     const char *alias;  /* a second name, accepted as input; NULL: none */
@@ -60,11 +61,11 @@ struct conf_key {
     bool of_forward;    /* only for a sink that an endpoint forwards to */
     bool raw;           /* quotation marks around the value belong to the value */
     bool hashes;        /* a # behind a blank belongs to the value, and begins no comment */
-    enum conf_whose of; /* for a key of an endpoint */
+    enum conf_scope of; /* for a key of an endpoint */
     const struct conf_word *words;
     /* CONF_TEXT: returns NULL, or what is wrong with a value. */
     const char *(*check)(const char *value);
-    /* CONF_OWN: returns NULL when the value was taken, else what is wrong with it. */
+    /* CONF_CUSTOM: returns NULL when the value was taken, else what is wrong with it. */
     const char *(*set)(struct conf_target *target, const char *value);
     void (*show)(const struct conf_target *target, struct buf *out);
 };
@@ -75,7 +76,7 @@ struct conf_key {
 
 /* The state while a file is read: the current section and line, and the first mistake of the whole
  * file. */
-struct conf_reading {
+struct conf_reader {
     FILE *file;
     struct conf_target target;
     const struct conf_lookup *lookup;
@@ -86,46 +87,46 @@ struct conf_reading {
 
 /* Keeps the first mistake of the target's endpoint or sink, else of the whole file. line 0: no
  * line. */
-void conf_mistake(struct conf_reading *r, int line, const char *format, ...) PRINTF_LIKE(3, 4);
+void conf_error(struct conf_reader *r, int line, const char *format, ...) PRINTF_LIKE(3, 4);
 /* Notes, for hookonce config and doctor, what is no mistake, but perhaps not what a person meant: a
  * part of a line that does not count, or that unexpectedly belongs to the value. */
-void conf_note(struct conf_reading *r, int line, const char *what);
+void conf_note(struct conf_reader *r, int line, const char *what);
 /* Returns whether neither the target nor the whole file has a mistake yet. */
-bool conf_good(const struct conf_reading *r) MUST_CHECK;
+bool conf_reader_ok(const struct conf_reader *r) MUST_CHECK;
 
 /* Reads the lines of a file's text, and changes the text (conf_lines.c). */
-void conf_read_lines(struct conf_reading *r, struct buf *text);
+void conf_read_lines(struct conf_reader *r, struct buf *text);
 /* Adds a sink with the default values, as the target. Returns false without memory or room. */
-bool conf_begin_sink(struct conf_reading *r, const char *name) MUST_CHECK;
+bool conf_begin_sink(struct conf_reader *r, const char *name) MUST_CHECK;
 /* Resolves the key forward, before endpoints and sinks are checked. */
-void conf_link_forwards(struct conf_reading *r);
+void conf_link_forwards(struct conf_reader *r);
 /* Notes that a checked endpoint forwards events that cannot be re-signed. */
-void conf_note_unsigned(struct conf_reading *r, const struct conf_endpoint *e);
+void conf_note_unsigned(struct conf_reader *r, const struct conf_endpoint *e);
 /* Reads the connection string where the file has env:NAME or file:PATH. */
-void conf_take_database(struct conf_reading *r);
+void conf_resolve_database(struct conf_reader *r);
 /* Completes and checks [alerts], also after an error elsewhere. */
-void conf_take_alerts(struct conf_reading *r);
+void conf_check_alerts(struct conf_reader *r);
 /* Sets the keys of each endpoint's preset that the file does not have. */
-void conf_take_presets(struct conf_reading *r);
+void conf_apply_presets(struct conf_reader *r);
 /* Judges the configuration, fills in what the file left out, and reads the secrets. */
-void conf_check(struct conf_reading *r);
+void conf_check(struct conf_reader *r);
 /* Reads the texts behind written secrets into a policy; whose and name are for messages. */
-void conf_take_secrets(struct conf_reading *r, const char *whose, const char *name,
+void conf_read_secrets(struct conf_reader *r, const char *section_kind, const char *name,
                        const struct conf_secrets *written, struct scheme_policy *policy);
 
 /* Reads the text behind a written secret into room bytes. what: the key's name, for messages.
  * Returns false after a mistake. */
-bool conf_resolve(struct conf_reading *r, const char *what, const struct conf_secret *written,
+bool conf_resolve(struct conf_reader *r, const char *what, const struct conf_secret *written,
                   char *text, size_t room) MUST_CHECK;
 /* Fills in how deliveries are taken and answered, where the file does not say. */
-void conf_settle(struct conf_endpoint *e);
+void conf_apply_defaults(struct conf_endpoint *e);
 /* Returns whether deliveries cannot be taken without the key api_key. */
 bool conf_needs_api_key(const struct conf_endpoint *e) MUST_CHECK;
 /* Judges a sink, and reads its secrets. */
-void conf_check_sink(struct conf_reading *r, struct conf_sink *sink);
+void conf_check_sink(struct conf_reader *r, struct conf_sink *sink);
 
 /* Returns the length of a path before a final {secret}; 0: the path does not end with {secret}. */
-size_t conf_before_secret(const char *path) MUST_CHECK;
+size_t conf_secret_offset(const char *path) MUST_CHECK;
 /* Returns NULL, or what is wrong with the braces in an endpoint's path. */
 const char *conf_check_placeholders(const char *path);
 /* Compares paths, a final slash aside. */
@@ -137,7 +138,7 @@ bool conf_path_matches(const char *pattern, const char *path, const char **tenan
 /* Returns whether a key's value has {tenant}. */
 bool conf_is_per_tenant(const struct conf_secrets *written) MUST_CHECK;
 /* Returns whether a text can be a tenant's name. */
-bool conf_tenant_name(const char *name) MUST_CHECK;
+bool conf_is_tenant_name(const char *name) MUST_CHECK;
 /* Writes the path of a tenant's file. Returns false unless written is file:PATH with {tenant}, and
  * the result is absolute and not too long. */
 bool conf_tenant_file(const char *written, const char *tenant, char path[CONF_PATH_MAX]) MUST_CHECK;
@@ -145,7 +146,7 @@ bool conf_tenant_file(const char *written, const char *tenant, char path[CONF_PA
 void conf_tenant_directory(const struct conf_endpoint *section, char path[CONF_PATH_MAX]);
 /* Returns whether a usable section certainly has no such tenant. False if the directory is missing
  * or closed: a 404 would then lose the events of real tenants. */
-bool conf_tenant_unknown(const struct conf_endpoint *section, const char *name) MUST_CHECK;
+bool conf_tenant_missing(const struct conf_endpoint *section, const char *name) MUST_CHECK;
 
 /* Reads the only text in a file, in any encoding that charset_plain knows, into room bytes. */
 bool conf_read_text(FILE *file, char *text, size_t room) MUST_CHECK;
@@ -156,15 +157,15 @@ bool conf_secret_file_ok(const char *path, char error[CONF_ERROR_MAX]) MUST_CHEC
 
 /* Writes the whole path of a file, which may be given as ~/FILE. Returns false when the path is
  * relative or too long. */
-bool conf_whole_path(const char *path, char out[CONF_PATH_MAX]) MUST_CHECK;
+bool conf_absolute_path(const char *path, char out[CONF_PATH_MAX]) MUST_CHECK;
 /* Notes a file of the configuration before the file is read, for conf_changed. file NULL: the file
  * cannot be opened. */
-void conf_note_file(struct conf *conf, const char *path, FILE *file);
+void conf_track_file(struct conf *conf, const char *path, FILE *file);
 void conf_free_files(struct conf *conf);
 
 /* Notes a variable of the configuration for conf_fits. name must live as long as the configuration;
  * value NULL: there is no such variable. */
-void conf_note_variable(struct conf *conf, const char *name, const char *value);
+void conf_track_variable(struct conf *conf, const char *name, const char *value);
 void conf_free_variables(struct conf *conf);
 
 /* Adds a copy to a list, and returns the copy; NULL: no memory. */
@@ -176,14 +177,14 @@ const char *conf_keep(struct conf *conf, const char *text) MUST_CHECK;
 /* Sets *to to a copy of a key's value. Returns NULL, or what is wrong. */
 const char *conf_set_text(struct conf_target *target, const char **to, const char *value);
 /* Returns whether a value is written as env:NAME or file:PATH. */
-bool conf_stands_elsewhere(const char *value) MUST_CHECK;
+bool conf_is_reference(const char *value) MUST_CHECK;
 
 /* Reads a whole number from low to high. units: K, M and G behind the number multiply by powers of
  * 1024. */
 bool conf_number(const char *text, long low, long high, bool units, long *out) MUST_CHECK;
 /* Returns the bytes of the quotation mark at the beginning of a text, plain or as word processors
  * write; 0: there is none. */
-size_t conf_quote(const char *text) MUST_CHECK;
+size_t conf_quote_len(const char *text) MUST_CHECK;
 
 /* Sets a key to a value. Returns NULL, or what is wrong with the value and what to do. */
 const char *conf_set(const struct conf_key *key, struct conf_target *target, const char *value);
@@ -211,7 +212,7 @@ int conf_key_find(enum conf_section section, const char *name) MUST_CHECK;
 /* Returns the key's name or its alias, whichever matches name; NULL: neither does. */
 const char *conf_key_spelling(const struct conf_key *key, const char *name) MUST_CHECK;
 /* Sets the defaults of a section's keys. Returns false when there is no memory. */
-bool conf_set_usual(enum conf_section section, struct conf_target *target) MUST_CHECK;
+bool conf_set_defaults(enum conf_section section, struct conf_target *target) MUST_CHECK;
 /* Returns the line of each key in the target's section; 0: the key is absent. */
 int *conf_lines_of(const struct conf_target *target);
 

@@ -40,7 +40,7 @@ static char *trim_blanks(char *text)
     return text;
 }
 
-void conf_note(struct conf_reading *r, int line, const char *what)
+void conf_note(struct conf_reader *r, int line, const char *what)
 {
     struct conf *conf = r->target.conf;
     struct buf notes;
@@ -53,14 +53,14 @@ void conf_note(struct conf_reading *r, int line, const char *what)
 }
 
 /* Begins an endpoint. Returns false when there is no memory, or no room. */
-static bool begin_endpoint(struct conf_reading *r, const char *name)
+static bool begin_endpoint(struct conf_reader *r, const char *name)
 {
     struct conf *conf = r->target.conf;
     bool twice = name != unknown && conf_endpoint(conf, name) != NULL;
     struct conf_endpoint *e;
 
     if (conf->count == CONF_ENDPOINTS_MAX) {
-        conf_mistake(r, r->target.line, "more than %d endpoints", CONF_ENDPOINTS_MAX);
+        conf_error(r, r->target.line, "more than %d endpoints", CONF_ENDPOINTS_MAX);
         return false;
     }
     e = &conf->endpoints[conf->count++];
@@ -69,18 +69,18 @@ static bool begin_endpoint(struct conf_reading *r, const char *name)
     e->own = *scheme_find("hmac");
     r->target.endpoint = e;
     if (twice)
-        conf_mistake(r, r->target.line, "duplicate section [endpoint %s]: names must be unique",
-                     name);
-    return e->name != NULL && conf_set_usual(CONF_ENDPOINT, &r->target);
+        conf_error(r, r->target.line, "duplicate section [endpoint %s]: names must be unique",
+                   name);
+    return e->name != NULL && conf_set_defaults(CONF_ENDPOINT, &r->target);
 }
 
-bool conf_begin_sink(struct conf_reading *r, const char *name)
+bool conf_begin_sink(struct conf_reader *r, const char *name)
 {
     struct conf *conf = r->target.conf;
     struct conf_sink *sink;
 
     if (conf->sink_count == CONF_SINKS_MAX) {
-        conf_mistake(r, r->target.line, "more than %d sinks", CONF_SINKS_MAX);
+        conf_error(r, r->target.line, "more than %d sinks", CONF_SINKS_MAX);
         return false;
     }
     sink = &conf->sinks[conf->sink_count++];
@@ -90,34 +90,34 @@ bool conf_begin_sink(struct conf_reading *r, const char *name)
     r->target.sink = sink;
     for (int i = 0; i + 1 < conf->sink_count; i++) {
         if (strcmp(conf->sinks[i].name, name) == 0)
-            conf_mistake(r, r->target.line, "duplicate section [sink %s]: names must be unique",
-                         name);
+            conf_error(r, r->target.line, "duplicate section [sink %s]: names must be unique",
+                       name);
     }
-    return sink->name != NULL && conf_set_usual(CONF_SINK, &r->target);
+    return sink->name != NULL && conf_set_defaults(CONF_SINK, &r->target);
 }
 
 /* A second [alerts] continues the first. */
-static bool begin_alerts(struct conf_reading *r)
+static bool begin_alerts(struct conf_reader *r)
 {
     r->where = CONF_ALERTS;
     r->target.alerts = &r->target.conf->alerts;
     if (r->target.alerts->line > 0)
         return true;
     r->target.alerts->line = r->target.line;
-    return conf_set_usual(CONF_ALERTS, &r->target);
+    return conf_set_defaults(CONF_ALERTS, &r->target);
 }
 
 /* Begins a section that is neither endpoint nor sink. The keys are read as an endpoint's, so that
  * deliveries on the section's path are answered as for a wrong endpoint. */
-static bool begin_unknown(struct conf_reading *r, const char *line)
+static bool begin_unknown(struct conf_reader *r, const char *line)
 {
     bool begun = begin_endpoint(r, unknown);
 
     if (begun)
-        conf_mistake(r, r->target.line,
-                     "unknown section %.*s: write [endpoint NAME] or [sink NAME], with a name of "
-                     "at most %d letters, digits, - and _; or [alerts]",
-                     SHOWN_MAX, line, CONF_NAME_MAX);
+        conf_error(r, r->target.line,
+                   "unknown section %.*s: write [endpoint NAME] or [sink NAME], with a name of "
+                   "at most %d letters, digits, - and _; or [alerts]",
+                   SHOWN_MAX, line, CONF_NAME_MAX);
     if (begun && r->target.conf->unknown == NULL)
         r->target.conf->unknown = r->target.endpoint->wrong;
     return begun;
@@ -125,7 +125,7 @@ static bool begin_unknown(struct conf_reading *r, const char *line)
 
 /* Returns the text behind a section's first word; NULL when the section begins with another
  * word. */
-static char *behind_word(char *text, const char *word)
+static char *after_word(char *text, const char *word)
 {
     size_t len = strlen(word);
 
@@ -137,10 +137,11 @@ static char *behind_word(char *text, const char *word)
  * a comment stands behind the second mark. */
 static char *unquote(char *text)
 {
-    size_t open = conf_quote(text);
+    size_t open = conf_quote_len(text);
     char *end = open == 0 ? NULL : text + open;
 
-    while (end != NULL && *end != '\0' && (open == 1 ? *end != text[0] : conf_quote(end) != open))
+    while (end != NULL && *end != '\0' &&
+           (open == 1 ? *end != text[0] : conf_quote_len(end) != open))
         end++;
     if (end == NULL || *end == '\0')
         return NULL;
@@ -151,7 +152,7 @@ static char *unquote(char *text)
 }
 
 /* Reads a line that begins with [. */
-static void open_section(struct conf_reading *r, char *line)
+static void open_section(struct conf_reader *r, char *line)
 {
     char *end = strchr(line, ']'), *name, *sink, *plain;
     char shown[SHOWN_MAX + 1];
@@ -164,8 +165,8 @@ static void open_section(struct conf_reading *r, char *line)
     if (end != NULL)
         *end++ = '\0';
     line = trim_blanks(line + 1);
-    sink = behind_word(line, "sink");
-    name = sink != NULL ? sink : behind_word(line, "endpoint");
+    sink = after_word(line, "sink");
+    name = sink != NULL ? sink : after_word(line, "endpoint");
     plain = name == NULL ? NULL : unquote(name);
     name = plain != NULL ? plain : name;
     r->where = sink != NULL ? CONF_SINK : CONF_ENDPOINT;
@@ -199,7 +200,7 @@ static const char *known_keys(enum conf_section section, char *out, size_t room)
 
 /* Returns whether a message may quote a text: only a word, as a secret may have slipped into the
  * next line. */
-static bool names_key(const char *name)
+static bool looks_like_key(const char *name)
 {
     return strlen(name) < 24 &&
            name[strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_-")] == '\0';
@@ -218,7 +219,7 @@ static char *find_comment(char *text, const char *marks)
 
 /* Returns the value without quotation marks around and without a comment behind, unless the key's
  * values may hold such characters. */
-static char *cut_value(struct conf_reading *r, const struct conf_key *key, char *text)
+static char *extract_value(struct conf_reader *r, const struct conf_key *key, char *text)
 {
     char *value = trim_blanks(text), *plain = key->raw ? NULL : unquote(value), *comment;
     bool hashes;
@@ -231,7 +232,7 @@ static char *cut_value(struct conf_reading *r, const struct conf_key *key, char 
                   "a space followed by ; starts a comment: the rest of the line is ignored");
     if (comment != NULL)
         *comment = '\0';
-    hashes = key->hashes && !conf_stands_elsewhere(value) && strncmp(value, "whsec_", 6) != 0;
+    hashes = key->hashes && !conf_is_reference(value) && strncmp(value, "whsec_", 6) != 0;
     comment = find_comment(hashes ? value : text, "#");
     if (comment != NULL && !hashes)
         *comment = '\0';
@@ -240,7 +241,7 @@ static char *cut_value(struct conf_reading *r, const struct conf_key *key, char 
     return trim_blanks(text);
 }
 
-static void read_key(struct conf_reading *r, char *line)
+static void read_key(struct conf_reader *r, char *line)
 {
     char *value = line + strcspn(line, "=:"), known[1024];
     const struct conf_key *key;
@@ -248,42 +249,42 @@ static void read_key(struct conf_reading *r, char *line)
     int n, *at;
 
     if (*value == '\0') {
-        conf_mistake(r, r->target.line,
-                     "syntax error: expected key = value, a comment or a [section] header");
+        conf_error(r, r->target.line,
+                   "syntax error: expected key = value, a comment or a [section] header");
         return;
     }
     *value++ = '\0';
     line = trim_blanks(line);
     n = conf_key_find(r->where, line);
     if (n < 0) {
-        conf_mistake(r, r->target.line, "unknown key%s%s%s: valid keys in this section: %s",
-                     names_key(line) ? " \"" : "", names_key(line) ? line : "",
-                     names_key(line) ? "\"" : "", known_keys(r->where, known, sizeof(known)));
+        conf_error(r, r->target.line, "unknown key%s%s%s: valid keys in this section: %s",
+                   looks_like_key(line) ? " \"" : "", looks_like_key(line) ? line : "",
+                   looks_like_key(line) ? "\"" : "", known_keys(r->where, known, sizeof(known)));
         return;
     }
     key = conf_key_at((size_t)n);
     at = &conf_lines_of(&r->target)[n];
     if (*at > 0 && !key->repeats) {
-        conf_mistake(r, r->target.line, "duplicate key \"%s\", already set on line %d: remove one",
-                     conf_key_spelling(key, line), *at);
+        conf_error(r, r->target.line, "duplicate key \"%s\", already set on line %d: remove one",
+                   conf_key_spelling(key, line), *at);
         return;
     }
     *at = r->target.line;
-    value = cut_value(r, key, value);
+    value = extract_value(r, key, value);
     if (strstr(value, "\xc2\xa0") != NULL)
         conf_note(r, r->target.line, "this value contains a no-break space: retype it");
     wrong = conf_set(key, &r->target, value);
     if (wrong != NULL)
-        conf_mistake(r, r->target.line, "%s %s", conf_key_spelling(key, line), wrong);
+        conf_error(r, r->target.line, "%s %s", conf_key_spelling(key, line), wrong);
 }
 
 /* After an error in the whole file, the log and the alerts are still needed to report it. */
-static bool reads_keys(const struct conf_reading *r)
+static bool reads_keys(const struct conf_reader *r)
 {
     return r->status == ST_OK || r->where == CONF_GLOBAL || r->where == CONF_ALERTS;
 }
 
-void conf_read_lines(struct conf_reading *r, struct buf *text)
+void conf_read_lines(struct conf_reader *r, struct buf *text)
 {
     char *at = text->data, *end = at + text->len, *line;
     size_t len;
@@ -294,8 +295,8 @@ void conf_read_lines(struct conf_reading *r, struct buf *text)
         line = at;
         at += len;
         if (at < end && *at == '\0')
-            conf_mistake(r, r->target.line,
-                         "the line contains a NUL byte: check that this is a text file");
+            conf_error(r, r->target.line,
+                       "the line contains a NUL byte: check that this is a text file");
         at += strncmp(at, "\r\n", 2) == 0 ? 2 : 1;
         line[len] = '\0';
         line = trim_blanks(line);
@@ -311,13 +312,13 @@ void conf_read_lines(struct conf_reading *r, struct buf *text)
 
 /* Sets a key as if the key stood in the provider's line. A key that the file has wins, even when
  * the key may be given several times. */
-static void take_key(struct conf_reading *r, const char *name, const char *value, int line)
+static void apply_preset_key(struct conf_reader *r, const char *name, const char *value, int line)
 {
     int n = conf_key_find(CONF_ENDPOINT, name), *at;
     const char *wrong;
 
     if (n < 0) {
-        conf_mistake(r, line, "provider: unknown key %s", name);
+        conf_error(r, line, "provider: unknown key %s", name);
         return;
     }
     at = &conf_lines_of(&r->target)[n];
@@ -326,7 +327,7 @@ static void take_key(struct conf_reading *r, const char *name, const char *value
     *at = line;
     wrong = conf_set(conf_key_at((size_t)n), &r->target, value);
     if (wrong != NULL)
-        conf_mistake(r, line, "provider: %s %s", name, wrong);
+        conf_error(r, line, "provider: %s %s", name, wrong);
 }
 
 /* Returns whether a preset's key no longer holds because the file has another one. line: of the
@@ -348,7 +349,7 @@ static bool superseded(const struct conf_endpoint *e, const char *name, int line
     return false;
 }
 
-static void take_preset(struct conf_reading *r, const struct preset *preset)
+static void apply_preset(struct conf_reader *r, const struct preset *preset)
 {
     const struct conf_endpoint *e = r->target.endpoint;
     int line = e->lines[conf_key_find(CONF_ENDPOINT, "provider")];
@@ -358,7 +359,7 @@ static void take_preset(struct conf_reading *r, const struct preset *preset)
     buf_init(&keys, 16384);
     buf_text(&keys, preset->keys);
     if (e->policy.scheme == &e->own)
-        take_key(r, "sender", preset->name, line);
+        apply_preset_key(r, "sender", preset->name, line);
     for (text = buf_failed(&keys) ? NULL : keys.data; text != NULL && *text != '\0'; text = next) {
         next = text + strcspn(text, "\n");
         if (*next != '\0')
@@ -368,20 +369,20 @@ static void take_preset(struct conf_reading *r, const struct preset *preset)
             continue;
         *value = '\0';
         if (!superseded(e, text, line))
-            take_key(r, text, value + strlen(" = "), line);
+            apply_preset_key(r, text, value + strlen(" = "), line);
     }
     r->target.conf->starved |= keys.starved;
     buf_release(&keys);
 }
 
-void conf_take_presets(struct conf_reading *r)
+void conf_apply_presets(struct conf_reader *r)
 {
     struct conf *conf = r->target.conf;
 
     for (int i = 0; i < conf->count && r->status == ST_OK; i++) {
         r->target.endpoint = &conf->endpoints[i];
-        if (conf->endpoints[i].preset != NULL && conf_good(r))
-            take_preset(r, conf->endpoints[i].preset);
+        if (conf->endpoints[i].preset != NULL && conf_reader_ok(r))
+            apply_preset(r, conf->endpoints[i].preset);
     }
     r->target.endpoint = NULL;
 }

@@ -15,7 +15,7 @@ static size_t path_len(const char *path)
     return len > 1 && path[len - 1] == '/' ? len - 1 : len;
 }
 
-size_t conf_before_secret(const char *path)
+size_t conf_secret_offset(const char *path)
 {
     size_t len = path == NULL ? 0 : path_len(path), part = strlen(SCHEME_SECRET_PART);
 
@@ -58,7 +58,7 @@ const char *conf_check_placeholders(const char *path)
     const char *tenant = strstr(path, CONF_TENANT_PART);
 
     if (tenant == NULL)
-        return strchr(path, '{') != NULL && conf_before_secret(path) == 0 ? wrong : NULL;
+        return strchr(path, '{') != NULL && conf_secret_offset(path) == 0 ? wrong : NULL;
     for (const char *at = strchr(path, '{'); at != NULL; at = strchr(at + 1, '{')) {
         if (at == path || at[-1] != '/' || !is_placeholder(at) || (is_tenant(at) && at != tenant))
             return wrong;
@@ -98,7 +98,7 @@ static bool path_precedes(const char *a, const char *b)
 bool conf_hides_paths(const struct conf *conf)
 {
     for (int i = 0; i < conf->count; i++) {
-        if (conf_before_secret(conf->endpoints[i].path) > 0)
+        if (conf_secret_offset(conf->endpoints[i].path) > 0)
             return true;
     }
     return false;
@@ -106,22 +106,22 @@ bool conf_hides_paths(const struct conf *conf)
 
 const struct conf_endpoint *conf_route(const struct conf *conf, const char *path)
 {
-    const struct conf_endpoint *told = NULL, *any = NULL, *lost = NULL;
+    const struct conf_endpoint *best = NULL, *any = NULL, *pathless = NULL;
 
     for (int i = 0; i < conf->count; i++) {
         const struct conf_endpoint *e = &conf->endpoints[i];
 
         if (e->path == NULL)
-            lost = e;
+            pathless = e;
         else if (strcmp(e->path, "*") == 0)
             any = any == NULL ? e : any;
         else if (conf_same_path(e->path, path))
             return e;
         else if (strchr(e->path, '{') != NULL && conf_path_matches(e->path, path, NULL) &&
-                 (told == NULL || path_precedes(e->path, told->path)))
-            told = e;
+                 (best == NULL || path_precedes(e->path, best->path)))
+            best = e;
     }
-    return told != NULL ? told : any != NULL ? any : lost;
+    return best != NULL ? best : any != NULL ? any : pathless;
 }
 
 bool conf_has_path(const struct conf_endpoint *endpoint)
@@ -164,7 +164,7 @@ bool conf_lacks(const struct conf *conf, const char *endpoint)
     if (e == NULL)
         return conf != NULL;
     return e->wrong == NULL && tenant_of(endpoint) != NULL &&
-           conf_tenant_unknown(e, tenant_of(endpoint));
+           conf_tenant_missing(e, tenant_of(endpoint));
 }
 
 /* A section with a mistake may be one that has tenants. */

@@ -27,42 +27,42 @@ bool conf_read_text(FILE *file, char *text, size_t room)
     return one;
 }
 
-static bool read_secret_file(struct conf_reading *r, const char *what,
+static bool read_secret_file(struct conf_reader *r, const char *what,
                              const struct conf_secret *written, char *text, size_t room)
 {
     const char *path = conf_file_of(written->text);
-    char whole[CONF_PATH_MAX];
+    char absolute[CONF_PATH_MAX];
     bool found;
     FILE *file;
     struct stat st;
 
-    found = conf_whole_path(path, whole);
-    file = found ? fopen(whole, "r") : NULL;
+    found = conf_absolute_path(path, absolute);
+    file = found ? fopen(absolute, "r") : NULL;
     if (found)
-        conf_note_file(r->target.conf, whole, file);
+        conf_track_file(r->target.conf, absolute, file);
     if (file == NULL) {
-        conf_mistake(r, written->line,
-                     "%s: the file \"%s\" cannot be read (%s): use an absolute path, and make it "
-                     "readable by uid %ld",
-                     what, path, found ? strerror(errno) : "not an absolute path", (long)geteuid());
+        conf_error(r, written->line,
+                   "%s: the file \"%s\" cannot be read (%s): use an absolute path, and make it "
+                   "readable by uid %ld",
+                   what, path, found ? strerror(errno) : "not an absolute path", (long)geteuid());
         return false;
     }
     setvbuf(file, NULL, _IONBF, 0); /* no copy stays in a buffer */
     if (!conf_read_text(file, text, room))
-        conf_mistake(
+        conf_error(
             r, written->line,
             "%s: the file \"%s\" is too long or not plain text: it must contain only the value",
             what, path);
     if (fstat(fileno(file), &st) != 0 || (st.st_mode & S_IROTH) != 0)
-        conf_mistake(r, written->line,
-                     ADVICE("%s: the file \"%s\" is world-readable: chmod 600 it",
-                            "%s: the file \"%s\" is world-readable: set its mode to 600"),
-                     what, path);
+        conf_error(r, written->line,
+                   ADVICE("%s: the file \"%s\" is world-readable: chmod 600 it",
+                          "%s: the file \"%s\" is world-readable: set its mode to 600"),
+                   what, path);
     fclose(file);
-    return conf_good(r);
+    return conf_reader_ok(r);
 }
 
-bool conf_resolve(struct conf_reading *r, const char *what, const struct conf_secret *written,
+bool conf_resolve(struct conf_reader *r, const char *what, const struct conf_secret *written,
                   char *text, size_t room)
 {
     const char *value = written->text, *name = conf_env_of(value);
@@ -72,36 +72,36 @@ bool conf_resolve(struct conf_reading *r, const char *what, const struct conf_se
     if (name != NULL) {
         /* a request header can make such a variable: anybody could set the secret */
         value = strncmp(name, "HTTP_", 5) == 0 ? NULL : conf_variable(r->lookup, name);
-        conf_note_variable(r->target.conf, name, value);
+        conf_track_variable(r->target.conf, name, value);
         if (value == NULL) {
-            conf_mistake(
-                r, written->line,
-                "%s: environment variable %s is not set: set it for the web server, or use "
-                "file:PATH",
-                what, name);
+            conf_error(r, written->line,
+                       "%s: environment variable %s is not set: set it for the web server, or use "
+                       "file:PATH",
+                       what, name);
             return false;
         }
     }
     if ((size_t)snprintf(text, room, "%s", value) >= room) {
-        conf_mistake(r, written->line, "%s is longer than %zu bytes", what, room - 1);
+        conf_error(r, written->line, "%s is longer than %zu bytes", what, room - 1);
         return false;
     }
     return true;
 }
 
-void conf_take_secrets(struct conf_reading *r, const char *whose, const char *name,
+void conf_read_secrets(struct conf_reader *r, const char *section_kind, const char *name,
                        const struct conf_secrets *written, struct scheme_policy *policy)
 {
     char text[SCHEME_SECRET_MAX + 1];
     const char *wrong;
 
-    for (int i = 0; i < written->count && conf_good(r); i++) {
+    for (int i = 0; i < written->count && conf_reader_ok(r); i++) {
         if (!conf_resolve(r, "secret", &written->of[i], text, sizeof(text)))
             break;
         wrong = scheme_secret(policy, text);
         r->target.conf->starved |= wrong == scheme_starved;
         if (wrong != NULL)
-            conf_mistake(r, written->of[i].line, "the secret of %s \"%s\" %s", whose, name, wrong);
+            conf_error(r, written->of[i].line, "the secret of %s \"%s\" %s", section_kind, name,
+                       wrong);
     }
     explicit_bzero(text, sizeof(text));
 }
@@ -118,12 +118,12 @@ const char *conf_file_problem(const struct stat *st)
 /* EACCES is no fault: the responder may run as another user. */
 static const char *file_problem(const char *path)
 {
-    char whole[CONF_PATH_MAX];
+    char absolute[CONF_PATH_MAX];
     struct stat st;
 
-    if (!conf_whole_path(path, whole))
+    if (!conf_absolute_path(path, absolute))
         return "the path is not absolute";
-    if (stat(whole, &st) != 0)
+    if (stat(absolute, &st) != 0)
         return errno == EACCES ? NULL : strerror(errno);
     return conf_file_problem(&st);
 }
@@ -147,13 +147,13 @@ static bool file_ok(const char *written, char error[CONF_ERROR_MAX])
 static bool names_file(const char *written, const char *real_path)
 {
     const char *path = conf_file_of(written);
-    char whole[CONF_PATH_MAX], *real;
+    char absolute[CONF_PATH_MAX], *real;
     bool same;
 
-    if (path == NULL || !conf_whole_path(path, whole))
+    if (path == NULL || !conf_absolute_path(path, absolute))
         return false;
-    real = realpath(whole, NULL);
-    same = strcmp(whole, real_path) == 0 || (real != NULL && strcmp(real, real_path) == 0);
+    real = realpath(absolute, NULL);
+    same = strcmp(absolute, real_path) == 0 || (real != NULL && strcmp(real, real_path) == 0);
     free(real);
     return same;
 }

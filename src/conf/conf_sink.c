@@ -32,7 +32,7 @@ static bool is_among(const char *const *names, const char *name)
 
 static bool has_literal_secret(const char *name, const char *value)
 {
-    return !conf_stands_elsewhere(value) && !is_among(not_secret, name);
+    return !conf_is_reference(value) && !is_among(not_secret, name);
 }
 
 static const char *check_header(const struct conf_sink *sink, const char *name, const char *value)
@@ -142,7 +142,7 @@ static bool has_credentials(const char *url)
 
 bool conf_sink_url_is_secret(const struct conf_sink *sink)
 {
-    return conf_stands_elsewhere(sink->url.text) || has_credentials(sink->url.text);
+    return conf_is_reference(sink->url.text) || has_credentials(sink->url.text);
 }
 
 /* Sets the URL, which may be written as env:NAME or file:PATH: a URL's path is often a secret. */
@@ -209,7 +209,7 @@ static const char *add_pattern(struct conf_target *t, struct conf_patterns *to, 
 }
 
 /* Cuts the blanks and a pair of quotation marks around a type of len bytes. */
-static void cut_type(const char **type, size_t *len)
+static void trim_type(const char **type, size_t *len)
 {
     while (*len > 0 && strchr(" \t", **type) != NULL)
         (*type)++, (*len)--;
@@ -230,7 +230,7 @@ static const char *add_patterns(struct conf_target *t, struct conf_patterns *to,
     for (const char *at = value; at < end && wrong == NULL; at += strcspn(at, ",") + 1) {
         type = at;
         len = strcspn(at, ",");
-        cut_type(&type, &len);
+        trim_type(&type, &len);
         if (len >= sizeof(text))
             return "has a type longer than 511 bytes";
         snprintf(text, sizeof(text), "%.*s", (int)len, type);
@@ -297,7 +297,7 @@ const struct conf_key conf_sink_keys[] = {
 const size_t conf_sink_count = ARRAY_LEN(conf_sink_keys);
 
 /* Returns whether a type fits a pattern (in any letter case), or there is no pattern. */
-static bool type_fits(const struct conf_patterns *patterns, const char *type)
+static bool type_matches(const struct conf_patterns *patterns, const char *type)
 {
     for (int i = 0; i < patterns->count; i++) {
         size_t len = strcspn(patterns->of[i], "*");
@@ -312,7 +312,7 @@ static bool type_fits(const struct conf_patterns *patterns, const char *type)
 bool conf_forwards_type(const struct conf_endpoint *endpoint, const char *event_type)
 {
     for (int i = 0; i < endpoint->forwards.count; i++) {
-        if (type_fits(&endpoint->forwards.sinks[i]->event_types, event_type))
+        if (type_matches(&endpoint->forwards.sinks[i]->event_types, event_type))
             return true;
     }
     return false;
@@ -321,8 +321,8 @@ bool conf_forwards_type(const struct conf_endpoint *endpoint, const char *event_
 bool conf_sink_takes(const struct conf_sink *sink, const char *aggregate_type,
                      const char *event_type, const char *had)
 {
-    return sink->forwarded == NULL && type_fits(&sink->event_types, event_type) &&
-           type_fits(&sink->aggregate_types, aggregate_type) && !text_has_word(had, sink->name);
+    return sink->forwarded == NULL && type_matches(&sink->event_types, event_type) &&
+           type_matches(&sink->aggregate_types, aggregate_type) && !text_has_word(had, sink->name);
 }
 
 enum { CONDITION_MAX = 1024, PLACE_HEADER_MAX = 63 };
@@ -331,8 +331,7 @@ static const char *set_forward(struct conf_target *t, const char *value)
 {
     struct conf_forwards *all = &t->endpoint->forwards;
 
-    if (!conf_is_url(value) && !conf_stands_elsewhere(value) &&
-        !conf_plain_name(value, CONF_NAME_MAX))
+    if (!conf_is_url(value) && !conf_is_reference(value) && !conf_plain_name(value, CONF_NAME_MAX))
         return "must be one URL that starts with http:// or https://, or the name of one sink";
     if (all->count == CONF_SINKS_MAX)
         return "is given more than 16 times";
@@ -380,7 +379,7 @@ static const char *set_when(struct conf_target *t, const char *value)
     if (!read_place(value, place) || *pattern == '\0' || strlen(pattern) > CONDITION_MAX)
         return "must be body:PATH, header:NAME or query:NAME, a space and a value, such as "
                "body:ref refs/heads/main";
-    if (conf_quote(pattern) > 0 || strchr(" \t", pattern[strspn(pattern, "=!<>~")]) != NULL)
+    if (conf_quote_len(pattern) > 0 || strchr(" \t", pattern[strspn(pattern, "=!<>~")]) != NULL)
         return "takes no operator and no quotes: write body:ref refs/heads/main";
     if (star != NULL && star[1] != '\0')
         return "may have a * only at the end of the value";

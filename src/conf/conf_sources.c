@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 /* Returns the home folder from the system's user database; "": there is none. */
-static const char *home_folder(void)
+static const char *home_directory(void)
 {
     static char home[CONF_PATH_MAX];
     const struct passwd *user = home[0] == '\0' ? getpwuid(geteuid()) : NULL;
@@ -19,9 +19,9 @@ static const char *home_folder(void)
     return home;
 }
 
-bool conf_whole_path(const char *path, char out[CONF_PATH_MAX])
+bool conf_absolute_path(const char *path, char out[CONF_PATH_MAX])
 {
-    const char *home = strncmp(path, "~/", 2) == 0 ? home_folder() : "";
+    const char *home = strncmp(path, "~/", 2) == 0 ? home_directory() : "";
 
     if (path[0] != '/' && home[0] != '/')
         return false;
@@ -35,18 +35,18 @@ struct conf_file {
     char path[];
 };
 
-void conf_note_file(struct conf *conf, const char *path, FILE *file)
+void conf_track_file(struct conf *conf, const char *path, FILE *file)
 {
     size_t room = strlen(path) + 1;
-    struct conf_file *noted = calloc(1, sizeof(*noted) + room);
+    struct conf_file *tracked = calloc(1, sizeof(*tracked) + room);
 
-    if (noted == NULL)
+    if (tracked == NULL)
         return; /* changes of the file go unseen: no reason to refuse a good file */
-    memcpy(noted->path, path, room);
-    if (file == NULL || fstat(fileno(file), &noted->was) != 0)
-        memset(&noted->was, 0, sizeof(noted->was));
-    noted->next = conf->files;
-    conf->files = noted;
+    memcpy(tracked->path, path, room);
+    if (file == NULL || fstat(fileno(file), &tracked->was) != 0)
+        memset(&tracked->was, 0, sizeof(tracked->was));
+    tracked->next = conf->files;
+    conf->files = tracked;
 }
 
 void conf_free_files(struct conf *conf)
@@ -98,38 +98,38 @@ struct conf_variable {
     uint64_t value; /* 0: there was no such variable */
 };
 
-static uint64_t value_number(const char *value)
+static uint64_t value_hash(const char *value)
 {
     return value == NULL ? 0 : digest_quick(value);
 }
 
-void conf_note_variable(struct conf *conf, const char *name, const char *value)
+void conf_track_variable(struct conf *conf, const char *name, const char *value)
 {
-    struct conf_variable *noted = malloc(sizeof(*noted));
+    struct conf_variable *tracked = malloc(sizeof(*tracked));
 
-    if (noted == NULL) {
+    if (tracked == NULL) {
         conf->starved = true;
         return;
     }
-    *noted = (struct conf_variable){conf->variables, name, value_number(value)};
-    conf->variables = noted;
+    *tracked = (struct conf_variable){conf->variables, name, value_hash(value)};
+    conf->variables = tracked;
 }
 
 void conf_free_variables(struct conf *conf)
 {
     struct conf_variable *next;
 
-    for (struct conf_variable *noted = conf->variables; noted != NULL; noted = next) {
-        next = noted->next;
-        free(noted);
+    for (struct conf_variable *tracked = conf->variables; tracked != NULL; tracked = next) {
+        next = tracked->next;
+        free(tracked);
     }
 }
 
 bool conf_fits(const struct conf *conf, const struct conf_lookup *lookup)
 {
-    const struct conf_variable *noted = conf->variables;
+    const struct conf_variable *tracked = conf->variables;
 
-    while (noted != NULL && value_number(conf_variable(lookup, noted->name)) == noted->value)
-        noted = noted->next;
-    return noted == NULL;
+    while (tracked != NULL && value_hash(conf_variable(lookup, tracked->name)) == tracked->value)
+        tracked = tracked->next;
+    return tracked == NULL;
 }

@@ -56,13 +56,13 @@ bool conf_given(const struct conf_endpoint *e, const char *key)
     return e->lines[conf_key_find(CONF_ENDPOINT, key)] > 0;
 }
 
-bool conf_set_usual(enum conf_section section, struct conf_target *target)
+bool conf_set_defaults(enum conf_section section, struct conf_target *target)
 {
     const struct conf_key *key;
 
     for (size_t n = 0; (key = conf_key_at(n)) != NULL; n++) {
-        if (key->section == section && key->usual != NULL &&
-            conf_set(key, target, key->usual) != NULL)
+        if (key->section == section && key->default_value != NULL &&
+            conf_set(key, target, key->default_value) != NULL)
             return false;
     }
     return true;
@@ -77,7 +77,7 @@ int *conf_lines_of(const struct conf_target *t)
 }
 
 /* Returns whether a key has a meaning for the target. */
-static bool key_concerns(const struct conf_key *key, const struct conf_target *t)
+static bool key_applies(const struct conf_key *key, const struct conf_target *t)
 {
     const struct scheme *scheme;
 
@@ -103,7 +103,7 @@ static void print_keys(const struct conf_target *target, enum conf_section secti
 
     for (size_t n = 0; (key = conf_key_at(n)) != NULL; n++) {
         if (key->section != section || (conf_lines_of(target)[n] > 0) != given ||
-            !key_concerns(key, target))
+            !key_applies(key, target))
             continue;
         buf_init(&value, out->cap);
         conf_show(key, target, &value);
@@ -151,7 +151,7 @@ void conf_print(struct conf *conf, struct buf *out)
     }
 }
 
-static const char *const places[] = {
+static const char *const section_names[] = {
     [CONF_GLOBAL] = "above the first section",
     [CONF_ENDPOINT] = "in [endpoint NAME]",
     [CONF_SINK] = "in [sink NAME]",
@@ -160,7 +160,7 @@ static const char *const places[] = {
 
 static void explain_key(const struct conf_key *key, struct buf *out)
 {
-    buf_format(out, "%s, %s: %s\n", key->name, places[key->section], key->help);
+    buf_format(out, "%s, %s: %s\n", key->name, section_names[key->section], key->help);
     if (key->words != NULL) {
         buf_text(out, "  one of");
         for (const struct conf_word *word = key->words; word->word != NULL; word++)
@@ -169,8 +169,8 @@ static void explain_key(const struct conf_key *key, struct buf *out)
     } else if (key->wrong != NULL) {
         buf_format(out, "  %s\n", key->wrong);
     }
-    if (key->usual != NULL)
-        buf_format(out, "  default: %s\n", key->usual);
+    if (key->default_value != NULL)
+        buf_format(out, "  default: %s\n", key->default_value);
     if (key->alias != NULL)
         buf_format(out, "  alias: %s\n", key->alias);
     if (key->repeats)

@@ -49,28 +49,28 @@ const char *conf_keep(struct conf *conf, const char *text)
 
 /* Returns where the mistake of an endpoint or a sink is kept; NULL: the target is the whole
  * file. */
-static const char **own_wrong(const struct conf_target *t)
+static const char **section_error(const struct conf_target *t)
 {
     if (t->alerts != NULL)
         return &t->alerts->wrong;
     return t->endpoint != NULL ? &t->endpoint->wrong : t->sink != NULL ? &t->sink->wrong : NULL;
 }
 
-bool conf_good(const struct conf_reading *r)
+bool conf_reader_ok(const struct conf_reader *r)
 {
-    const char *const *wrong = own_wrong(&r->target);
+    const char *const *wrong = section_error(&r->target);
 
     return r->status == ST_OK && (wrong == NULL || *wrong == NULL);
 }
 
-void conf_mistake(struct conf_reading *r, int line, const char *format, ...)
+void conf_error(struct conf_reader *r, int line, const char *format, ...)
 {
-    const char **wrong = own_wrong(&r->target);
+    const char **wrong = section_error(&r->target);
     char where[32] = "", own[CONF_ERROR_MAX] = "", *error = wrong == NULL ? r->error : own;
     va_list args;
     int len;
 
-    if (!conf_good(r))
+    if (!conf_reader_ok(r))
         return;
     if (line > 0 && r->file != NULL)
         snprintf(where, sizeof(where), ":%d", line);
@@ -85,11 +85,11 @@ void conf_mistake(struct conf_reading *r, int line, const char *format, ...)
         r->status = ST_NOMEM;
 }
 
-bool conf_plain_name(const char *name, size_t most)
+bool conf_plain_name(const char *name, size_t max)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_";
 
-    return name[0] != '\0' && strlen(name) <= most && name[strspn(name, plain)] == '\0';
+    return name[0] != '\0' && strlen(name) <= max && name[strspn(name, plain)] == '\0';
 }
 
 /* Returns the milliseconds of a unit of len bytes, singular or plural, in small or capital letters;
@@ -196,7 +196,7 @@ static bool parse_switch(const char *text, bool *out)
            strcasecmp(text, "no") == 0;
 }
 
-size_t conf_quote(const char *text)
+size_t conf_quote_len(const char *text)
 {
     if (text[0] == '"' || text[0] == '\'')
         return 1;
@@ -230,7 +230,7 @@ const char *conf_env_of(const char *written)
     return written == NULL || strncmp(written, "env:", 4) != 0 ? NULL : written + 4;
 }
 
-bool conf_stands_elsewhere(const char *value)
+bool conf_is_reference(const char *value)
 {
     return conf_env_of(value) != NULL || conf_file_of(value) != NULL;
 }
@@ -243,7 +243,7 @@ static const char *add_secret(struct conf_target *t, struct conf_secrets *to, co
                       "is masked: replace the mask with the secret");
     if (to->count == SECRETS_MAX)
         return "exceeds the limit of eight secrets: remove old ones";
-    t->conf->holds_secret = t->conf->holds_secret || !conf_stands_elsewhere(value);
+    t->conf->holds_secret = t->conf->holds_secret || !conf_is_reference(value);
     to->of[to->count].line = t->line;
     return conf_set_text(t, &to->of[to->count++].text, value);
 }
@@ -257,12 +257,12 @@ static void show_secrets(const struct conf_secrets *secrets, const char *key, st
 
         if (i > 0)
             buf_format(out, "\n%s = ", key);
-        buf_text(out, conf_stands_elsewhere(text) ? text : CONF_MASK);
+        buf_text(out, conf_is_reference(text) ? text : CONF_MASK);
     }
 }
 
 /* Returns where the target keeps a key's value. */
-static void *place(const struct conf_key *key, const struct conf_target *t)
+static void *value_address(const struct conf_key *key, const struct conf_target *t)
 {
     char *section = key->section == CONF_GLOBAL     ? (char *)t->conf
                     : key->section == CONF_ENDPOINT ? (char *)t->endpoint
@@ -272,7 +272,7 @@ static void *place(const struct conf_key *key, const struct conf_target *t)
     return section + key->at;
 }
 
-static bool take_word(const struct conf_word *words, const char *value, int *out)
+static bool parse_word(const struct conf_word *words, const char *value, int *out)
 {
     for (; words->word != NULL; words++) {
         if (strcasecmp(words->word, value) == 0) {
@@ -283,39 +283,39 @@ static bool take_word(const struct conf_word *words, const char *value, int *out
     return false;
 }
 
-static bool take_time(const struct conf_key *key, const char *value, int *out)
+static bool parse_time(const struct conf_key *key, const char *value, int *out)
 {
     long ms = 0;
 
-    if (key->least == 0 && strcasecmp(value, "off") == 0) {
+    if (key->min == 0 && strcasecmp(value, "off") == 0) {
         *out = 0;
         return true;
     }
-    if (!conf_time(value, &ms) || ms < key->least || ms > key->most)
+    if (!conf_time(value, &ms) || ms < key->min || ms > key->max)
         return false;
     *out = (int)ms;
     return true;
 }
 
-static bool take_seconds(const struct conf_key *key, const char *value, int *out)
+static bool parse_seconds(const struct conf_key *key, const char *value, int *out)
 {
     long number;
 
     if (conf_time(value, &number))
         number = number % 1000 == 0 ? number / 1000 : -1;
-    else if (!conf_number(value, key->least, key->most, false, &number))
+    else if (!conf_number(value, key->min, key->max, false, &number))
         return false;
-    if (number < key->least || number > key->most)
+    if (number < key->min || number > key->max)
         return false;
     *out = (int)number;
     return true;
 }
 
-static bool take_size(const struct conf_key *key, const char *value, size_t *out)
+static bool parse_size(const struct conf_key *key, const char *value, size_t *out)
 {
     long bytes;
 
-    if (!conf_number(value, key->least, key->most, true, &bytes))
+    if (!conf_number(value, key->min, key->max, true, &bytes))
         return false;
     *out = (size_t)bytes;
     return true;
@@ -323,20 +323,20 @@ static bool take_size(const struct conf_key *key, const char *value, size_t *out
 
 const char *conf_set(const struct conf_key *key, struct conf_target *t, const char *value)
 {
-    void *at = place(key, t);
+    void *at = value_address(key, t);
     const char *wrong;
 
     switch (key->type) {
     case CONF_SWITCH:
         return parse_switch(value, at) ? NULL : key->wrong;
     case CONF_TIME:
-        return take_time(key, value, at) ? NULL : key->wrong;
+        return parse_time(key, value, at) ? NULL : key->wrong;
     case CONF_SECONDS:
-        return take_seconds(key, value, at) ? NULL : key->wrong;
+        return parse_seconds(key, value, at) ? NULL : key->wrong;
     case CONF_SIZE:
-        return take_size(key, value, at) ? NULL : key->wrong;
+        return parse_size(key, value, at) ? NULL : key->wrong;
     case CONF_WORD:
-        return take_word(key->words, value, at) ? NULL : key->wrong;
+        return parse_word(key->words, value, at) ? NULL : key->wrong;
     case CONF_TEXT:
         wrong = key->check == NULL ? NULL : key->check(value);
         return wrong != NULL ? wrong : conf_set_text(t, at, value);
@@ -362,14 +362,14 @@ static void show_text(const struct conf_key *key, const char *text, struct buf *
     if (text == NULL)
         return;
     if (!key->raw &&
-        (conf_quote(text) > 0 || strstr(text, " #") != NULL || strstr(text, " ;") != NULL))
+        (conf_quote_len(text) > 0 || strstr(text, " #") != NULL || strstr(text, " ;") != NULL))
         mark = strchr(text, '"') == NULL ? "\"" : "'";
     buf_format(out, "%s%s%s", mark, text, mark);
 }
 
 void conf_show(const struct conf_key *key, const struct conf_target *t, struct buf *out)
 {
-    const void *at = place(key, t);
+    const void *at = value_address(key, t);
 
     switch (key->type) {
     case CONF_SWITCH:

@@ -8,7 +8,7 @@
 enum { PLAIN_MAX = 40, WORD_MIN = 4 };
 
 /* Copies the letters and digits of a name, as small letters. Returns the length. */
-static size_t plain_name(const char *name, char out[PLAIN_MAX + 1])
+static size_t normalize_name(const char *name, char out[PLAIN_MAX + 1])
 {
     size_t len = 0;
 
@@ -24,7 +24,7 @@ bool preset_same(const char *name, const char *provider)
 {
     char a[PLAIN_MAX + 1], b[PLAIN_MAX + 1];
 
-    return plain_name(name, a) > 0 && plain_name(provider, b) > 0 && strcmp(a, b) == 0;
+    return normalize_name(name, a) > 0 && normalize_name(provider, b) > 0 && strcmp(a, b) == 0;
 }
 
 const struct preset *preset_find(const char *name)
@@ -38,13 +38,13 @@ const struct preset *preset_find(const char *name)
     return NULL;
 }
 
-static size_t least_of(size_t a, size_t b)
+static size_t min_size(size_t a, size_t b)
 {
     return a < b ? a : b;
 }
 
 /* Returns how many letters must be added, removed or changed to make b of a. */
-static size_t distance(const char *a, const char *b)
+static size_t edit_distance(const char *a, const char *b)
 {
     size_t row[PLAIN_MAX + 1], len = strlen(b);
 
@@ -58,20 +58,21 @@ static size_t distance(const char *a, const char *b)
             size_t changed = corner + (a[i - 1] != b[j - 1]);
 
             corner = row[j];
-            row[j] = least_of(changed, least_of(row[j], row[j - 1]) + 1);
+            row[j] = min_size(changed, min_size(row[j], row[j - 1]) + 1);
         }
     }
     return row[len];
 }
 
 /* Returns the provider whose title has the name in it: Facebook stands in Meta's title. */
-static const char *titled(const char *name)
+static const char *find_by_title(const char *name)
 {
     char a[PLAIN_MAX + 1], b[PLAIN_MAX + 1];
     const struct preset *preset;
 
-    for (size_t n = 0; plain_name(name, a) >= WORD_MIN && (preset = preset_at(n)) != NULL; n++) {
-        (void)plain_name(preset->title, b);
+    for (size_t n = 0; normalize_name(name, a) >= WORD_MIN && (preset = preset_at(n)) != NULL;
+         n++) {
+        (void)normalize_name(preset->title, b);
         if (strstr(b, a) != NULL)
             return preset->name;
     }
@@ -79,20 +80,20 @@ static const char *titled(const char *name)
 }
 
 /* Returns the provider with the most similar name; NULL: no name is similar. */
-static const char *nearest(const char *name)
+static const char *find_similar(const char *name)
 {
     char a[PLAIN_MAX + 1], b[PLAIN_MAX + 1];
-    size_t len = plain_name(name, a), best = 1 + len / 3, far;
+    size_t len = normalize_name(name, a), best = 1 + len / 3, distance;
     const struct preset *preset;
     const char *found = NULL;
 
     for (size_t n = 0; (preset = preset_at(n)) != NULL; n++) {
-        size_t whole = plain_name(preset->name, b);
-        bool begins = len >= WORD_MIN && strncmp(a, b, least_of(len, whole)) == 0;
+        size_t whole = normalize_name(preset->name, b);
+        bool begins = len >= WORD_MIN && strncmp(a, b, min_size(len, whole)) == 0;
 
-        far = begins ? 1 : distance(a, b);
-        if (far < best || (far == best && found == NULL)) {
-            best = far;
+        distance = begins ? 1 : edit_distance(a, b);
+        if (distance < best || (distance == best && found == NULL)) {
+            best = distance;
             found = preset->name;
         }
     }
@@ -101,7 +102,7 @@ static const char *nearest(const char *name)
 
 void preset_unknown(const char *name, struct buf *out)
 {
-    const char *other = titled(name), *meant = other != NULL ? other : nearest(name);
+    const char *other = find_by_title(name), *meant = other != NULL ? other : find_similar(name);
 
     buf_text(out, "is not a known provider: ");
     if (meant != NULL)

@@ -64,7 +64,7 @@ static bool is_comment(const char *line)
             space[strspn(space, " \t")] != '\0');
 }
 
-static const char *take_secrets(struct scheme_policy *policy, char *text)
+static const char *add_secrets(struct scheme_policy *policy, char *text)
 {
     const char *wrong = NULL;
 
@@ -91,7 +91,7 @@ static void read_secrets(struct tenant *t)
 
     if (problem != NULL)
         fail(t, path, "", problem);
-    else if ((problem = take_secrets(&t->endpoint.policy, text)) != NULL)
+    else if ((problem = add_secrets(&t->endpoint.policy, text)) != NULL)
         fail(t, path, "the secret ", problem);
     explicit_bzero(text, sizeof(text));
 }
@@ -159,7 +159,7 @@ static void fill(struct tenant *t, const struct conf_endpoint *section, const ch
 enum status tenant_open(const struct conf_endpoint *section, const char *name, struct tenant **out)
 {
     *out = NULL;
-    if (conf_tenant_unknown(section, name))
+    if (conf_tenant_missing(section, name))
         return ST_PATH;
     *out = calloc(1, sizeof(**out));
     if (*out == NULL)
@@ -240,7 +240,7 @@ struct walk {
 };
 
 /* Returns whether a directory's entry has the form that a key gives to its files. */
-static bool has_form(const struct conf_secrets *written, const char *entry)
+static bool matches_file_pattern(const struct conf_secrets *written, const char *entry)
 {
     const char *suffix = entry + strcspn(entry, "."), *form;
 
@@ -283,11 +283,11 @@ static void visit(struct walk *w, const char *entry)
     char name[CONF_TENANT_MAX + 2];
 
     snprintf(name, sizeof(name), "%.*s", (int)strcspn(entry, "."), entry);
-    if (has_form(&e->written, entry) && conf_tenant_name(name)) {
-        if (!conf_tenant_unknown(e, name))
+    if (matches_file_pattern(&e->written, entry) && conf_is_tenant_name(name)) {
+        if (!conf_tenant_missing(e, name))
             check_tenant(w, name);
-    } else if (entry[0] != '.' && !has_form(&e->written_key, entry) &&
-               !has_form(&e->written_token, entry)) {
+    } else if (entry[0] != '.' && !matches_file_pattern(&e->written_key, entry) &&
+               !matches_file_pattern(&e->written_token, entry)) {
         text_clean(w->survey->stray, sizeof(w->survey->stray), entry, CONF_TENANT_MAX + 8, 0);
     }
 }

@@ -32,7 +32,7 @@ void tenant_expand(const char *text, const char *tenant, struct buf *out)
     buf_text(out, text);
 }
 
-bool conf_tenant_name(const char *name)
+bool conf_is_tenant_name(const char *name)
 {
     return conf_plain_name(name, CONF_TENANT_MAX) && isalnum((unsigned char)name[0]) &&
            strcasecmp(name, "healthz") != 0;
@@ -47,7 +47,7 @@ bool conf_tenant_file(const char *written, const char *tenant, char path[CONF_PA
         return false;
     return snprintf(given, sizeof(given), "%.*s%s%s", (int)(part - file), file, tenant,
                     part + strlen(CONF_TENANT_PART)) < CONF_PATH_MAX &&
-           conf_whole_path(given, path);
+           conf_absolute_path(given, path);
 }
 
 void conf_tenant_directory(const struct conf_endpoint *section, char path[CONF_PATH_MAX])
@@ -72,13 +72,13 @@ static bool is_other_spelling(const char *written, const char *name, const struc
            lstat(path, &st) == 0 && st.st_dev == file->st_dev && st.st_ino == file->st_ino;
 }
 
-bool conf_tenant_unknown(const struct conf_endpoint *section, const char *name)
+bool conf_tenant_missing(const struct conf_endpoint *section, const char *name)
 {
     const char *written = section->written.of[0].text;
     char path[CONF_PATH_MAX];
     struct stat st;
 
-    if (!conf_tenant_name(name) || !conf_tenant_file(written, name, path))
+    if (!conf_is_tenant_name(name) || !conf_tenant_file(written, name, path))
         return true;
     if (lstat(path, &st) == 0)
         return is_other_spelling(written, name, &st);

@@ -21,7 +21,7 @@
 enum { PEM_MAX = 65536 };
 
 /* Opens a file in the user's private directory. Returns -1 on failure. */
-static int certificate_open(const char *name, int flags)
+static int open_runtime_file(const char *name, int flags)
 {
     char path[RUNTIME_DIR_MAX];
     size_t len;
@@ -47,10 +47,10 @@ static bool name_file(const char *url, char name[32])
 }
 
 /* Appends the certificate's text that was kept for a URL. Returns false when there is none. */
-static bool certificate_load(const char *url, struct buf *pem)
+static bool load_from_file(const char *url, struct buf *pem)
 {
     char name[32], *to = buf_space(pem, PEM_MAX);
-    int fd = to != NULL && name_file(url, name) ? certificate_open(name, O_RDONLY) : -1;
+    int fd = to != NULL && name_file(url, name) ? open_runtime_file(name, O_RDONLY) : -1;
     ssize_t got = fd < 0 ? -1 : read(fd, to, PEM_MAX);
 
     if (fd >= 0)
@@ -60,10 +60,10 @@ static bool certificate_load(const char *url, struct buf *pem)
     return got > 0 && memchr(pem->data, '\0', pem->len) == NULL;
 }
 
-static void certificate_keep(const char *url, const struct buf *pem)
+static void save_to_file(const char *url, const struct buf *pem)
 {
     char name[32];
-    int fd = name_file(url, name) ? certificate_open(name, O_WRONLY | O_CREAT | O_TRUNC) : -1;
+    int fd = name_file(url, name) ? open_runtime_file(name, O_WRONLY | O_CREAT | O_TRUNC) : -1;
 
     if (fd < 0)
         return;
@@ -124,13 +124,13 @@ static uint64_t owner_of(const char *client, const char *url, bool plausible)
 }
 
 /* There is no lock: a lost update, like a collision of slots, only allows another fetch. */
-static bool certificate_quota_take(const char *client, const char *url, bool plausible)
+static bool quota_take(const char *client, const char *url, bool plausible)
 {
     static struct quota slots[SLOTS];
     uint64_t owner = owner_of(client, url, plausible);
     struct quota *quota = &slots[owner % SLOTS], shared;
     off_t offset = (off_t)(owner % SLOTS * sizeof(shared));
-    int fd = certificate_open("cert-quotas", O_RDWR | O_CREAT);
+    int fd = open_runtime_file("cert-quotas", O_RDWR | O_CREAT);
     int64_t now = clock_wall();
 
     if (fd >= 0 && pread(fd, &shared, sizeof(shared), offset) == (ssize_t)sizeof(shared))
@@ -147,42 +147,42 @@ static bool certificate_quota_take(const char *client, const char *url, bool pla
 
 /* Fetching and validation, with a cache in memory. */
 
-enum { KEPT = 4, KEPT_MS = 3600000, FETCH_MS = 3500, NAME_MAX_LEN = 100 };
+enum { CACHE_SIZE = 4, CACHE_MS = 3600000, FETCH_MS = 3500, NAME_MAX_LEN = 100 };
 
 /* Certificates that this process has verified. */
-static struct kept {
+static struct cached {
     char url[SCHEME_PLACE_MAX];
     struct buf der;
     int64_t until; /* milliseconds (clock.h) */
-} all_kept[KEPT];
+} cache[CACHE_SIZE];
 
-static bool find_known(const char *url, struct buf *der)
+static bool cache_find(const char *url, struct buf *der)
 {
-    for (int i = 0; i < KEPT; i++) {
-        const struct kept *kept = &all_kept[i];
+    for (int i = 0; i < CACHE_SIZE; i++) {
+        const struct cached *cached = &cache[i];
 
-        if (strcmp(kept->url, url) == 0 && clock_left(kept->until) > 0) {
-            buf_add(der, kept->der.data, kept->der.len);
+        if (strcmp(cached->url, url) == 0 && clock_left(cached->until) > 0) {
+            buf_add(der, cached->der.data, cached->der.len);
             return !buf_failed(der);
         }
     }
     return false;
 }
 
-/* Keeps a verified certificate for KEPT_MS, in the place of the oldest. */
-static void remember(const char *url, const struct buf *der)
+/* Keeps a verified certificate for CACHE_MS, in the place of the oldest. */
+static void cache_add(const char *url, const struct buf *der)
 {
-    struct kept *oldest = &all_kept[0];
+    struct cached *oldest = &cache[0];
 
-    for (int i = 1; i < KEPT; i++) {
-        if (all_kept[i].until < oldest->until)
-            oldest = &all_kept[i];
+    for (int i = 1; i < CACHE_SIZE; i++) {
+        if (cache[i].until < oldest->until)
+            oldest = &cache[i];
     }
     buf_release(&oldest->der);
     buf_init(&oldest->der, der->len + 1);
     buf_add(&oldest->der, der->data, der->len);
     snprintf(oldest->url, sizeof(oldest->url), "%s", buf_failed(&oldest->der) ? "" : url);
-    oldest->until = clock_ms() + KEPT_MS;
+    oldest->until = clock_ms() + CACHE_MS;
 }
 
 const char *certificate_url_path(const char *url, const char *host)
@@ -208,7 +208,7 @@ static const char *permitted_name(const struct scheme_certificate *c, const char
     return len > 0 && len <= NAME_MAX_LEN && strcmp(name + len, c->suffix) == 0 ? name : NULL;
 }
 
-static bool is_good(const struct scheme_certificate *c, const struct buf *pem, struct buf *der)
+static bool is_valid(const struct scheme_certificate *c, const struct buf *pem, struct buf *der)
 {
     const char *why;
 
@@ -224,21 +224,21 @@ static bool fetch_certificate(const struct http_request *request, const char *ur
                               struct buf *pem)
 {
     const struct web_call call = {.url = url, .timeout_ms = FETCH_MS, .response_max = PEM_MAX};
-    struct web_response answer = {.error = "out of memory"};
-    bool may = certificate_quota_take(http_param(request, "REMOTE_ADDR"), url, plausible);
-    struct web *web = may ? web_new() : NULL;
-    bool got = web != NULL && web_call(web, &call, &answer) == ST_OK && answer.code == 200 &&
-               answer.whole && answer.body.len > 0 &&
-               memchr(answer.body.data, '\0', answer.body.len) == NULL;
+    struct web_response response = {.error = "out of memory"};
+    bool allowed = quota_take(http_param(request, "REMOTE_ADDR"), url, plausible);
+    struct web *web = allowed ? web_new() : NULL;
+    bool got = web != NULL && web_call(web, &call, &response) == ST_OK && response.code == 200 &&
+               response.whole && response.body.len > 0 &&
+               memchr(response.body.data, '\0', response.body.len) == NULL;
 
     if (got)
-        buf_add(pem, answer.body.data, answer.body.len);
+        buf_add(pem, response.body.data, response.body.len);
     else
         log_say("the provider's signing certificate could not be fetched: %s",
-                !may               ? "too many certificate requests in one minute"
-                : answer.code != 0 ? "the provider has no certificate at that URL"
-                                   : answer.error);
-    buf_release(&answer.body);
+                !allowed             ? "too many certificate requests in one minute"
+                : response.code != 0 ? "the provider has no certificate at that URL"
+                                     : response.error);
+    buf_release(&response.body);
     web_free(web);
     return got && !buf_failed(pem);
 }
@@ -256,21 +256,21 @@ enum status certificate_get(const struct scheme_policy *policy, const char *cons
         return chain_read(policy->certificate, der) ? ST_OK : ST_CERTIFICATE;
     if (name == NULL)
         return ST_SIG_FORGED;
-    if (find_known(url, der))
+    if (cache_find(url, der))
         return ST_OK;
     buf_init(&pem, 2 * PEM_MAX);
-    if (certificate_load(url, &pem) && is_good(c, &pem, der))
+    if (load_from_file(url, &pem) && is_valid(c, &pem, der))
         status = ST_OK;
     buf_release(&pem);
     buf_init(&pem, 2 * PEM_MAX);
     if (status != ST_OK &&
         fetch_certificate(request, url, place_of(name, c->usual_prefix) != NULL, &pem) &&
-        is_good(c, &pem, der)) {
-        certificate_keep(url, &pem);
+        is_valid(c, &pem, der)) {
+        save_to_file(url, &pem);
         status = ST_OK;
     }
     if (status == ST_OK)
-        remember(url, der);
+        cache_add(url, der);
     buf_release(&pem);
     return status;
 }

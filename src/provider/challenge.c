@@ -32,10 +32,10 @@ static bool has_challenge(const struct scheme *scheme, const struct http_request
                           struct jsondoc *json)
 {
     struct buf text;
-    bool there = read_challenge(scheme, request, json, &text);
+    bool found = read_challenge(scheme, request, json, &text);
 
     buf_release(&text);
-    return there;
+    return found;
 }
 
 /* Returns whether the signature's place holds something. A path does not count: a last part is
@@ -43,13 +43,13 @@ static bool has_challenge(const struct scheme *scheme, const struct http_request
 static bool is_signed(const struct scheme *scheme, const struct http_request *request)
 {
     struct buf text;
-    bool there;
+    bool found;
 
     buf_init(&text, SCHEME_SECRET_MAX);
-    there = strcmp(scheme->signature, "path") != 0 &&
+    found = strcmp(scheme->signature, "path") != 0 &&
             place_read(scheme->signature, request, NULL, NUMBERS_NONE, &text) == FIELD_OK;
     buf_wipe(&text);
-    return there;
+    return found;
 }
 
 bool challenge_requested(const struct scheme *scheme, const struct http_request *request)
@@ -121,8 +121,8 @@ static enum status add_mac(const struct scheme_policy *policy, const struct buf 
 }
 
 /* Writes the scheme's challenge_response, with {challenge} and {hmac} filled in. */
-static enum status write_answer(const struct scheme_policy *policy, const struct buf *value,
-                                struct http_reply *reply)
+static enum status write_response(const struct scheme_policy *policy, const struct buf *value,
+                                  struct http_reply *reply)
 {
     const char *text = policy->scheme->challenge_response;
     bool json = text[0] == '{' && place_of(text, value_part) == NULL;
@@ -187,7 +187,7 @@ enum status challenge_response(const struct scheme_policy *policy,
     } else if (scheme->challenge_response == NULL) {
         status = echo(scheme, &value, reply);
     } else {
-        status = write_answer(policy, &value, reply);
+        status = write_response(policy, &value, reply);
     }
     if (reply->header == NULL && reply->body.data != NULL)
         reply->text = reply->body.data;

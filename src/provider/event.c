@@ -17,7 +17,7 @@
 static const int64_t CREATED_MAX = 253402300799;
 
 /* Reads livemode, created, account and context, which an event may leave out. */
-static enum status read_circumstances(const struct scheme *scheme, struct event *event)
+static enum status read_stripe_fields(const struct scheme *scheme, struct event *event)
 {
     bool livemode;
 
@@ -36,7 +36,7 @@ static enum status read_circumstances(const struct scheme *scheme, struct event 
 }
 
 /* Points the event to the JSON and the texts of the payload. */
-static void show_payload(struct event *event)
+static void expose_payload(struct event *event)
 {
     const struct payload *p = &event->payload;
 
@@ -73,13 +73,13 @@ static enum status read_event(const struct verified *verified, enum envelope_sou
 {
     enum status status;
 
-    show_payload(event);
+    expose_payload(event);
     status = envelope_read(verified, source, event);
     if (status != ST_OK)
         return status;
     if (event->unreadable == NULL)
         event->unreadable = shape_problem(verified_scheme(verified), source, event);
-    return read_circumstances(verified_scheme(verified), event);
+    return read_stripe_fields(verified_scheme(verified), event);
 }
 
 static enum status read_body(const struct verified *verified, struct event *event)
@@ -103,7 +103,7 @@ static enum status require_id(struct event *event)
     return *jsontext_begin(event->payload.unmasked) == '{' ? ST_EVENT_ID : ST_JSON_OBJECT;
 }
 
-static enum status name_delivery(struct event *event)
+static enum status make_delivery_id(struct event *event)
 {
     uint64_t bits[2];
 
@@ -120,14 +120,14 @@ enum status event_parse(const struct verified *verified, struct event *event)
     enum status status = read_body(verified, event);
 
     if (status == ST_OK && id_per_delivery(scheme, NULL))
-        status = name_delivery(event);
+        status = make_delivery_id(event);
     if (status != ST_OK)
         return status;
     if (scheme->each == NULL) {
         status = read_event(verified, ENVELOPE_BODY, event);
         return status == ST_OK && scheme->has_stripe_fields ? require_id(event) : status;
     }
-    show_payload(event);
+    expose_payload(event);
     return status;
 }
 
@@ -175,7 +175,7 @@ enum status event_replace(const struct verified *verified, const char *json, str
     event->received_len = verified_len(verified);
     status = payload_element(verified, &whole, json, &event->payload);
     if (status == ST_OK)
-        status = name_delivery(event);
+        status = make_delivery_id(event);
     return status == ST_OK ? read_event(verified, ENVELOPE_BODY, event) : status;
 }
 
@@ -186,12 +186,12 @@ enum status event_restore(const struct scheme *scheme, const char *id, const cha
 
     memset(event, 0, sizeof(*event));
     status = payload_restore(payload, &event->payload);
-    show_payload(event);
+    expose_payload(event);
     event->id = id;
     event->type = type;
     if (status == ST_OK && *jsontext_begin(payload) != '{' && *jsontext_begin(payload) != '[')
         status = ST_JSON;
-    return status == ST_OK ? read_circumstances(scheme, event) : status;
+    return status == ST_OK ? read_stripe_fields(scheme, event) : status;
 }
 
 void event_release(struct event *event)

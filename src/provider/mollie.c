@@ -85,7 +85,7 @@ static enum status with_object(const struct protocol_delivery *d, const char *id
 
 /* answer->code stays 0 if there is no response. */
 static void request_object(const struct scheme_policy *policy, const struct resource *resource,
-                           const char *id, struct web_response *answer)
+                           const char *id, struct web_response *response)
 {
     const char *api = policy->api != NULL ? policy->api : "https://api.mollie.com";
     struct web_call call = {.timeout_ms = FETCH_MS, .response_max = OBJECT_MAX};
@@ -100,7 +100,7 @@ static void request_object(const struct scheme_policy *policy, const struct reso
     call.url = url.data;
     call.headers = headers.data;
     if (web != NULL && !buf_failed(&url) && !buf_failed(&headers))
-        (void)!web_call(web, &call, answer);
+        (void)!web_call(web, &call, response);
     buf_wipe(&headers);
     buf_release(&url);
     web_free(web);
@@ -113,14 +113,14 @@ static bool is_object(const struct buf *body, const char *id)
     return place_of(place_of(place_of(jsonpath_find(body->data, "id"), "\""), id), "\"") != NULL;
 }
 
-static enum status fetch_failed(const struct web_response *answer, char *error)
+static enum status fetch_failed(const struct web_response *response, char *error)
 {
-    if (answer->code == 0)
-        snprintf(error, PROTOCOL_ERROR_MAX, "no response from Mollie's API: %s", answer->error);
+    if (response->code == 0)
+        snprintf(error, PROTOCOL_ERROR_MAX, "no response from Mollie's API: %s", response->error);
     else
-        snprintf(error, PROTOCOL_ERROR_MAX, "Mollie's API returned HTTP %d%s", answer->code,
-                 answer->code / 100 == 4 && !answer->limited ? ": check api_key"
-                                                             : " without the object");
+        snprintf(error, PROTOCOL_ERROR_MAX, "Mollie's API returned HTTP %d%s", response->code,
+                 response->code / 100 == 4 && !response->limited ? ": check api_key"
+                                                                 : " without the object");
     return ST_PROVIDER_API;
 }
 
@@ -139,21 +139,21 @@ static void write_now(char text[TIME_MAX])
 static enum status fetch_object(const struct protocol_delivery *d, const struct resource *resource,
                                 const char *id)
 {
-    struct web_response answer = {.error = "out of memory"};
+    struct web_response response = {.error = "out of memory"};
     char fetched_at[TIME_MAX];
     enum status status;
 
     write_now(fetched_at); /* before the request: the object is at least this recent */
-    request_object(d->policy, resource, id, &answer);
-    if (answer.code == 200 && answer.whole && is_object(&answer.body, id))
-        status = with_object(d, id, resource->type, fetched_at, answer.body.data);
-    else if (answer.code == 404 || answer.code == 410)
+    request_object(d->policy, resource, id, &response);
+    if (response.code == 200 && response.whole && is_object(&response.body, id))
+        status = with_object(d, id, resource->type, fetched_at, response.body.data);
+    else if (response.code == 404 || response.code == 410)
         status = without_object(
             d, id, EVENT_TYPE_UNKNOWN,
             "unknown to Mollie: check api_key (profile, live or test), then post the id again");
     else
-        status = fetch_failed(&answer, d->error);
-    buf_release(&answer.body);
+        status = fetch_failed(&response, d->error);
+    buf_release(&response.body);
     return status;
 }
 

@@ -11,7 +11,7 @@
 #include <string.h>
 #include <strings.h>
 
-enum { SIGNATURE_LEN_MAX = 4096, PUBKEY_MAX = 65536, RSA_LEAST = 256, PING_MAX = 100 };
+enum { SIGNATURE_LEN_MAX = 4096, PUBKEY_MAX = 65536, RSA_SIGNATURE_MIN = 256, PING_MAX = 100 };
 
 struct verified {
     const struct scheme *scheme;
@@ -190,7 +190,7 @@ static enum status find_certificate(const struct scheme_policy *policy, const st
     if (scheme->certificate == NULL)
         return ST_OK;
     url = http_header(request, scheme->certificate->header);
-    if (url == NULL || signature->of[0].len < RSA_LEAST || content->body_len == 0 ||
+    if (url == NULL || signature->of[0].len < RSA_SIGNATURE_MIN || content->body_len == 0 ||
         *(const char *)content->body != '{')
         return ST_SIG_MALFORMED;
     return certificate_get(policy, scheme->certificate->hosts, request, url, certificate);

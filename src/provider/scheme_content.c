@@ -259,7 +259,7 @@ enum status content_places(struct scheme_content *content, const struct scheme *
 }
 
 /* Fills in the body's CRC-32, as zip and PNG use. */
-static void sum_body(struct scheme_content *content)
+static void compute_crc32(struct scheme_content *content)
 {
     const unsigned char *at = content->body;
     uint32_t crc = 0xffffffff;
@@ -285,7 +285,7 @@ enum status content_read(struct scheme_content *content, const struct scheme_pol
             return ST_SIG_MALFORMED;
     }
     if (scheme_signs(scheme, "{crc32}"))
-        sum_body(content);
+        compute_crc32(content);
     status = content_url(content, policy, query);
     if (status == ST_OK && scheme_signs(scheme, "{form}"))
         status = cover_body(content, scheme, request, query == NULL ? "" : query);

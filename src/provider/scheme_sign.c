@@ -120,7 +120,7 @@ static enum status sign_content(const struct scheme_signing *s, struct scheme_co
 }
 
 /* Returns whether a header has a value already: the id_header's, or the type's. */
-static bool header_is_told(const struct scheme *scheme, const char *name, size_t len, bool id)
+static bool header_is_written(const struct scheme *scheme, const char *name, size_t len, bool id)
 {
     const char *const type =
         scheme->type[0].where == NULL ? NULL : place_of(scheme->type[0].where, "header:");
@@ -149,7 +149,7 @@ static bool add_joined(const struct scheme *scheme, const struct scheme_place *p
             continue;
         any = true;
         len -= strlen("header:");
-        if (!header_is_told(scheme, name, len, places == scheme->id))
+        if (!header_is_written(scheme, name, len, places == scheme->id))
             buf_format(lines, "%.*s: %s\n", (int)len, name, value);
     }
     return any;
@@ -159,12 +159,12 @@ static bool add_joined(const struct scheme *scheme, const struct scheme_place *p
 static void add_place(const struct scheme *scheme, const struct scheme_place *places,
                       const char *value, struct buf *lines)
 {
-    bool told = value == NULL;
+    bool done = value == NULL;
 
-    for (size_t i = 0; i < SCHEME_PLACES && !told && places[i].where != NULL; i++) {
+    for (size_t i = 0; i < SCHEME_PLACES && !done && places[i].where != NULL; i++) {
         if (places == scheme->id || places[i].types == NULL ||
             scheme_types_match(places[i].types, value))
-            told = add_joined(scheme, places, places[i].where, value, lines);
+            done = add_joined(scheme, places, places[i].where, value, lines);
     }
 }
 
@@ -197,19 +197,19 @@ static void fill_path(const char *secret, struct buf *url)
 }
 
 /* Puts the signature or secret into a header, the query or the path. */
-static enum status put_proof(const struct scheme *scheme, const char *proof, struct buf *url,
-                             struct buf *lines)
+static enum status put_credential(const struct scheme *scheme, const char *credential,
+                                  struct buf *url, struct buf *lines)
 {
     const char *header = scheme_header(scheme), *name = place_of(scheme->signature, "query:");
 
     if (header != NULL) {
-        buf_format(lines, "%s: %s\n", header, proof);
+        buf_format(lines, "%s: %s\n", header, credential);
     } else if (name != NULL) {
         buf_format(url, "%c%s=", url->data != NULL && strchr(url->data, '?') != NULL ? '&' : '?',
                    name);
-        form_escape(proof, url);
+        form_escape(credential, url);
     } else {
-        fill_path(proof, url);
+        fill_path(credential, url);
     }
     return buf_failed(url) ? ST_NOMEM : ST_OK;
 }
@@ -219,16 +219,17 @@ static enum status add_headers(const struct scheme_signing *s, struct scheme_con
 {
     const struct scheme *scheme = s->policy->scheme;
     enum status status = ST_OK;
-    struct buf proof;
+    struct buf credential;
 
-    buf_init(&proof, lines->cap);
+    buf_init(&credential, lines->cap);
     if (scheme_sends_secret(scheme))
-        scheme_token(s, &proof);
+        scheme_token(s, &credential);
     else
-        status = sign_content(s, content, &proof);
+        status = sign_content(s, content, &credential);
     if (status == ST_OK)
-        status = buf_failed(&proof) ? ST_NOMEM : put_proof(scheme, proof.data, url, lines);
-    buf_wipe(&proof);
+        status = buf_failed(&credential) ? ST_NOMEM
+                                         : put_credential(scheme, credential.data, url, lines);
+    buf_wipe(&credential);
     if (scheme_time_header(scheme) != NULL)
         buf_format(lines, "%s: %s\n", scheme->timestamp, content->time);
     if (scheme->id_header != NULL)

@@ -16,7 +16,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { MEMBER_MAX = 1024, ACCOUNT_LEN = 12, RSA_LEAST = 256 };
+enum { MEMBER_MAX = 1024, ACCOUNT_LEN = 12, RSA_SIGNATURE_MIN = 256 };
 
 static const struct {
     const char *name, *domain;
@@ -121,7 +121,7 @@ static enum status read_signature(const char *json, struct sns_message *m)
 
     if (status == ST_OK && (!decode(ENCODE_BASE64, text.data, text.len, m->signature,
                                     sizeof(m->signature), &m->signature_len) ||
-                            m->signature_len < RSA_LEAST))
+                            m->signature_len < RSA_SIGNATURE_MIN))
         status = ST_SIG_MALFORMED;
     buf_release(&text);
     return status == ST_OK ? read_version(json, m) : status;
@@ -224,16 +224,16 @@ static bool visit(const char *url)
 {
     const struct web_call call = {
         .url = url, .timeout_ms = CONFIRM_MS, .response_max = RESPONSE_MAX};
-    struct web_response answer = {.error = "out of memory"};
+    struct web_response response = {.error = "out of memory"};
     struct web *web = web_new();
 
-    if (web == NULL || web_call(web, &call, &answer) != ST_OK)
-        log_say("cannot confirm the SNS subscription: %s", answer.error);
-    else if (answer.code != 200)
-        log_say("cannot confirm the SNS subscription: HTTP %d", answer.code);
-    buf_release(&answer.body);
+    if (web == NULL || web_call(web, &call, &response) != ST_OK)
+        log_say("cannot confirm the SNS subscription: %s", response.error);
+    else if (response.code != 200)
+        log_say("cannot confirm the SNS subscription: HTTP %d", response.code);
+    buf_release(&response.body);
     web_free(web);
-    return answer.code == 200;
+    return response.code == 200;
 }
 
 /* SNS retries for only a minute, so a failure parks the event, which keeps the URL for the

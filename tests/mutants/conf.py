@@ -26,7 +26,7 @@ MUTANTS = {
     5: (
         ("tenants share the ledger", [("src/conf/conf_check.c", "e->builtin_handlers = false;", "")],
          ["sites/test_tenants.py::Isolation::test_the_ledger_is_out_of_reach_also_for_workers_and_replays"]),
-        ("any name is a tenant's", [("src/conf/tenant_name.c", "!conf_tenant_name(name) || ", "")],
+        ("any name is a tenant's", [("src/conf/tenant_name.c", "!conf_is_tenant_name(name) || ", "")],
          ["sites/test_tenants.py::Files::test_invalid_and_unknown_names_get_404_without_a_database"]),
     ),
     9: (
