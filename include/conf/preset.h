@@ -25,11 +25,11 @@ struct preset {
     const char *title; /* the provider's own spelling */
     bool payments;     /* "payments = on": its events move money */
     enum preset_evidence evidence;
-    /* A "source = URL" for each, first the one behind evidence; NULL after the last. */
+    /* The URLs of all "source" lines; the first supports evidence. Ends with NULL. */
     const char *const *sources;
     const char *setup; /* steps at the provider, without a final full stop */
     const char *note;  /* a limit or caveat that no key expresses; may be NULL */
-    const char *yours; /* a "yours = KEY = VALUE" for each line that the user completes, or NULL */
+    const char *yours; /* the "yours = KEY = VALUE" lines, which the user completes; or NULL */
     /* How setup asks for a secret that is not a signing secret; may be NULL. */
     const char *prompt;
     /* All other lines. A provider with a row in scheme_table.c has its signature and id there.
@@ -54,15 +54,15 @@ struct preset {
 
 /* Returns a level as a preset's file spells it. */
 const char *preset_evidence_name(enum preset_evidence evidence);
-/* Returns the n-th row, sorted by name; NULL behind the last. */
+/* Returns the n-th preset, sorted by name; NULL after the last. */
 const struct preset *preset_at(size_t n);
-/* Returns the row for a name as people write it (Cal.com, lemon-squeezy), or NULL. */
+/* Returns the preset for a name as people write it (Cal.com, lemon-squeezy), or NULL. */
 const struct preset *preset_find(const char *name);
-/* Returns whether a name means the provider, whatever its capitals, blanks and signs. */
+/* Returns whether two provider names are equal, ignoring case, spaces and punctuation. */
 bool preset_same(const char *name, const char *provider) MUST_CHECK;
 /* Appends the message about an unknown provider: "is not a known provider: use ...". */
 void preset_unknown(const char *name, struct buf *out);
-/* Appends a section of the configuration to copy. The user may change where the secret stands. */
+/* Appends an [endpoint] section for the provider, for the user to copy and adapt. */
 void preset_section(const struct preset *preset, struct buf *out);
 
 #endif

@@ -1,5 +1,5 @@
-/* retry.h: how a provider retries a failed delivery, as the keys retry_* state it. conf_answers.c
- * derives an endpoint's defaults from it. Owns nothing. */
+/* retry.h: how a provider retries a failed delivery, as described by the keys retry_*.
+ * conf_defaults.c derives an endpoint's defaults from it. Owns nothing. */
 #ifndef HOOKONCE_RETRY_H
 #define HOOKONCE_RETRY_H
 
@@ -9,7 +9,7 @@
 
 #define RETRY_WINDOW_MAX (90 * 86400)
 
-/* Values of a window that are no number of seconds. */
+/* Special values of a retry window, which is otherwise a number of seconds. */
 enum {
     RETRY_UNSTATED = 0, /* provider = hmac without retry keys */
     RETRY_UNKNOWN = -1,

@@ -9,7 +9,7 @@
 
 /* Returns whether a name is NAME.conf, without a slash or a leading dot. */
 bool site_file_is_named(const char *name) MUST_CHECK;
-/* Returns whether the path's file is that of the site with this name. */
+/* Returns whether path is the configuration file of the named site. */
 bool site_file_belongs_to(const char *path, const char *site) MUST_CHECK;
 
 /* Declares that this process reads only sites of a directory: conf_load then sets conf->site. */

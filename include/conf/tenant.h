@@ -1,8 +1,8 @@
-/* tenant.h: the tenants of a section whose path has {tenant}. A tenant exists while its secret file
- * does. Its endpoint is a copy of the section with the name SECTION/TENANT; no section's name has a
- * slash. Files are read on every use and nothing is cached. A name reaches the file system only
- * after it was validated. A struct tenant points into its configuration, and must not outlive it.
- */
+/* tenant.h: the tenants of a section whose path has {tenant}. A tenant exists as long as its secret
+ * file does. Its endpoint is a copy of the section, named SECTION/TENANT; a section's own name
+ * never contains a slash. The files are read on every use, and nothing is cached. A tenant's name
+ * reaches the file system only after it is validated. A struct tenant points into its
+ * configuration, and must not outlive it. */
 #ifndef HOOKONCE_TENANT_H
 #define HOOKONCE_TENANT_H
 
@@ -24,8 +24,9 @@ bool tenant_same_section(const char *a, const char *b) MUST_CHECK;
 /* Appends a text with the tenant's name in place of each {tenant}. */
 void tenant_expand(const char *text, const char *tenant, struct buf *out);
 
-/* Reads a tenant of a usable section. ST_PATH: the name is invalid or has no secret file. ST_NOMEM.
- * After ST_OK the caller checks endpoint.wrong, and frees *out. */
+/* Opens a tenant of a usable section and reads its secrets. ST_PATH: the name is invalid or has no
+ * secret file. ST_NOMEM. After ST_OK the caller checks endpoint.wrong, and frees *out with
+ * tenant_free. */
 enum status tenant_open(const struct conf_endpoint *section, const char *name,
                         struct tenant **out) MUST_CHECK;
 /* Like tenant_open, for the tenant in a path that conf_route matched to the section. */
@@ -37,19 +38,20 @@ void tenant_free(struct tenant *tenant);
  * its secrets, which conf_free frees. NULL: there is no such endpoint, or no memory. */
 const struct conf_endpoint *tenant_endpoint(struct conf *conf, const char *name);
 
-/* Format of the message about a survey's stray. */
+/* The printf format of the warning about tenant_survey.stray. */
 #define TENANT_STRAY                                                                               \
     "the file \"%s\" is ignored: a tenant's name has up to 64 letters, digits, - and _, begins with a letter or digit, and is not healthz"
 
 struct tenant_survey {
     int count;                        /* tenants, including the broken ones */
     char error[CONF_ERROR_MAX];       /* about the directory, or the broken tenants; "": none */
-    char paste_error[CONF_ERROR_MAX]; /* a likely pasting mistake of one tenant; "": none */
-    char stray[256];                  /* a file in the directory that is no tenant's; "": none */
+    char paste_error[CONF_ERROR_MAX]; /* a likely paste error of one tenant; "": none */
+    char stray[256];                  /* a file that belongs to no tenant; "": none */
 };
 
-/* Checks the files of all tenants of a usable section. With conf it reads them, and also finds
- * tenants whose path belongs to another endpoint; with NULL it needs no access to secrets. */
+/* Checks the files of all tenants of a usable section. If conf is given, reads the files, and also
+ * finds tenants whose path belongs to another endpoint. If conf is NULL, checks only the files'
+ * metadata, and needs no access to secrets. */
 void tenant_survey(const struct conf *conf, const struct conf_endpoint *section,
                    struct tenant_survey *survey);
 

@@ -1,6 +1,6 @@
-/* certificate.h: the certificate that a provider signs with, where requests name its URL. Fetched
- * only from the provider's own hosts, validated as its struct scheme_certificate says, and cached
- * in the process and in a file, so that plain CGI fetches once too. */
+/* certificate.h: gets the signing certificate for providers whose requests name it by URL. It is
+ * fetched only from the provider's own hosts, and validated as its struct scheme_certificate says.
+ * It is cached in memory and in a file, so that plain CGI also fetches it only once. */
 #ifndef HOOKONCE_CERTIFICATE_H
 #define HOOKONCE_CERTIFICATE_H
 
@@ -9,9 +9,9 @@
 #include "common/status.h"
 #include "provider/scheme.h"
 
-/* Appends the certificate's DER. hosts: those permitted, NULL after the last; the policy's api
- * replaces them. ST_SIG_FORGED: the URL is not the provider's. ST_CERTIFICATE: the certificate
- * could not be fetched, or is not good; the log says why. */
+/* Appends the certificate in DER. hosts: the permitted hosts, ending with NULL; the policy's api
+ * overrides them. ST_SIG_FORGED: the URL is not the provider's. ST_CERTIFICATE: the certificate
+ * could not be fetched or is invalid; the log says why. */
 enum status certificate_get(const struct scheme_policy *policy, const char *const *hosts,
                             const struct http_request *request, const char *url,
                             struct buf *der) MUST_CHECK;

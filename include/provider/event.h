@@ -1,6 +1,6 @@
-/* event.h: what a provider says, read only from a verified body.
- * Owns the JSON and, where needed, the text with replacements; otherwise text points into the
- * verified body, which must outlive the event. Open for reading. */
+/* event.h: an event, which can only be made from a verified body or restored from a receipt. It
+ * owns its JSON document, and its text if that had to differ from the body. Otherwise the text
+ * points into the verified body, which must outlive the event. Callers may read all members. */
 #ifndef HOOKONCE_EVENT_H
 #define HOOKONCE_EVENT_H
 
@@ -19,8 +19,8 @@
 #define EVENT_TYPE_UNKNOWN "unknown"
 
 struct event {
-    const char *id;       /* NULL, like type, where each element of a list is an event */
-    const char *older_id; /* the id of an earlier release; NULL: the same id, or none */
+    const char *id;       /* NULL, as is type, for a body whose elements are the events */
+    const char *older_id; /* the id that an earlier release gave it; NULL: the same, or none */
     const char *type;
     bool lacks_id;            /* the provider sent no usable id: id is a digest */
     bool lacks_type;          /* the provider sent no usable type: type is EVENT_TYPE_UNKNOWN */
@@ -29,23 +29,25 @@ struct event {
     int livemode;             /* Stripe's: 1, 0, or -1 when absent */
     int64_t created;          /* Stripe's: seconds since 1970, 0 when unknown */
     const char *context;      /* Stripe's: the account of a thin event; or NULL */
-    struct jsondoc *doc;      /* reads text (field.h), an object or an array; NULL: invalid */
+    struct jsondoc *doc;      /* for reading fields (field.h); an object or array; NULL: invalid */
     struct json_object *json; /* text as a tree; only set in a user's handler (handler_bind) */
-    const char *text;         /* what jsonb is given; secrets are masked */
+    const char *text;         /* the JSON to store as jsonb; secrets are masked */
     size_t len;
-    const char *raw; /* the exact bytes but for secrets, where text had to differ; else NULL */
+    const char *raw; /* the original bytes, with secrets masked, if text differs; or NULL */
     size_t raw_len;
-    const char *received; /* for digests only: may hold secrets */
+    const char *received; /* unmasked, only for computing digests */
     size_t received_len;
-    char delivery[64]; /* random, for id = delivery; the same whenever an element is read again */
+    char delivery[64];      /* random, for id = delivery; stable when an element is reread */
     struct payload payload; /* owns doc and text */
     struct buf id_text, older_text, type_text;
 };
 
-/* Reads the event of a verified body. Zeroes the event first; event_release must follow in any
- * case. ST_JSON, ST_JSON_DEPTH, ST_FORM, ST_NOMEM; for Stripe also ST_JSON_OBJECT, ST_EVENT_ID. */
+/* Parses the event in a verified body. Zeroes the event first; call event_release afterwards,
+ * whatever the status. ST_JSON, ST_JSON_DEPTH, ST_FORM, ST_NOMEM; for Stripe also ST_JSON_OBJECT
+ * and ST_EVENT_ID. */
 enum status event_parse(const struct verified *verified, struct event *event) MUST_CHECK;
-/* Reads a parsed event again from a copy of another JSON text. Statuses as in event_parse. */
+/* Replaces a parsed event with the one in another JSON text, which is copied. Statuses as in
+ * event_parse. */
 enum status event_replace(const struct verified *verified, const char *json,
                           struct event *event) MUST_CHECK;
 /* Restores the event of a receipt, which was verified before it was stored. scheme: the provider's,

@@ -1,6 +1,6 @@
-/* event_list.h: the events of a delivery with several: each element of a list is an event
- * (scheme.h, each). Points into the verified body and the whole event, which must outlive the
- * list. */
+/* event_list.h: iterates over a delivery that contains a list of events (the member "each" in
+ * scheme.h). A list points into the verified body and into the event parsed from the whole body,
+ * which must both outlive it. Implemented in event.c. */
 #ifndef HOOKONCE_EVENT_LIST_H
 #define HOOKONCE_EVENT_LIST_H
 
@@ -14,13 +14,14 @@ struct event_list {
     const struct verified *verified;
     const struct event *whole;
     const char *next;        /* NULL: no further element */
-    const char *value;       /* the array, or the object in its place; NULL: neither */
-    const char *unconverted; /* next, in the unconverted text (payload.h); or NULL */
+    const char *value;       /* the array, or a single object instead of it; NULL: neither */
+    const char *unconverted; /* the same element in payload.unconverted; or NULL */
 };
 
-/* Begins before the first element. whole: what event_parse read. Only [] has no elements. An
- * object in the list's place is the only element; with anything else there, the whole body is.
- * A copy of the struct is an independent cursor. */
+/* Positions a list before its first element. whole: the result of event_parse. No delivery is
+ * dropped for its shape: only [] has no elements. An object where the array should be is the only
+ * element, and with anything else there, the whole body is. A copy of the struct is an independent
+ * cursor. */
 void event_list_begin(const struct verified *verified, const struct event *whole,
                       struct event_list *list);
 /* Moves past the next element without reading it. */

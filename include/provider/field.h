@@ -1,7 +1,6 @@
-/* field.h: reads a JSON object's fields exactly.
- * json-c clamps integers, takes "2000", true and 20.5 for numbers and says nothing; here a field of
- * another type or range is FIELD_BAD. Owns nothing: texts live as long as the object they were read
- * from. */
+/* field.h: reads the fields of a JSON object without coercion. json-c silently clamps integers and
+ * accepts "2000", true and 20.5 as integers; here a field of another type or out of range is
+ * FIELD_BAD. Owns nothing: strings live as long as the object that they were read from. */
 #ifndef HOOKONCE_FIELD_H
 #define HOOKONCE_FIELD_H
 
@@ -19,20 +18,20 @@ enum field {
 
 /* Returns the value at a path such as "event.type" or "items.0.id", NULL when there is none. */
 struct json_object *field_walk(struct json_object *object, const char *path);
-/* Returns the object's member; NULL when the member is absent or null, or object is no object. */
+/* Returns an object's member; NULL if it is absent or null, or if object is not an object. */
 struct json_object *field_get(struct json_object *object, const char *name);
 /* Returns whether a text can be a name: 1 to max bytes of UTF-8 without control characters. */
 bool field_plain(const char *text, size_t len, size_t max) MUST_CHECK;
 /* Reads a non-empty string of at most max bytes without control characters. */
 enum field field_text(struct json_object *object, const char *name, size_t max,
                       const char **out) MUST_CHECK;
-/* Reads an integer of 64 bits, except the least value, to which json-c clamps. 20.0, "20", true and
- * 2^63 are FIELD_BAD. */
+/* Reads a 64-bit integer. 20.0, "20", true and 2^63 are FIELD_BAD. So is INT64_MIN, because json-c
+ * clamps smaller numbers to it. */
 enum field field_int(struct json_object *object, const char *name, int64_t *out) MUST_CHECK;
 enum field field_bool(struct json_object *object, const char *name, bool *out) MUST_CHECK;
 
-/* The same for the value at a path of a document, without a tree. A text for which there is no
- * memory is FIELD_BAD: check jsondoc_status before acting on that. */
+/* The same for the value at a path in a document, without building a tree. Running out of memory
+ * also yields FIELD_BAD, so check jsondoc_status before acting on it. */
 enum field field_text_at(struct jsondoc *doc, const char *path, size_t max,
                          const char **out) MUST_CHECK;
 enum field field_int_at(const struct jsondoc *doc, const char *path, int64_t *out) MUST_CHECK;

@@ -1,6 +1,6 @@
-/* form.h: fields of an HTML form (application/x-www-form-urlencoded).
- * Decoded as browsers and PHP do: + is a blank, %XX a byte, a % without two hex digits stays a %.
- * Owns the fields; releasing a zeroed struct is legal. */
+/* form.h: the fields of an HTML form (application/x-www-form-urlencoded). They are decoded as
+ * browsers and PHP do: + is a space, %XX is a byte, and a % without two hex digits stays a %. A
+ * form owns its fields; releasing a zeroed struct is legal. */
 #ifndef HOOKONCE_FORM_H
 #define HOOKONCE_FORM_H
 
@@ -12,7 +12,7 @@
 #define FORM_FIELDS_MAX 1000
 
 struct form_text {
-    const char *at; /* not ended by a NUL, and may hold NULs */
+    const char *at; /* not NUL-terminated, and may contain NULs */
     size_t len;
 };
 
@@ -51,8 +51,8 @@ const struct form_text *form_get(const struct form *form, const char *name);
 /* Returns the fields sorted by name, then by position; NULL: no memory. The caller frees it. */
 const struct form_field **form_by_name(const struct form *form) MUST_CHECK;
 
-/* Appends name and value of each field, sorted by both, equal fields once: what Twilio signs behind
- * the URL (Twilio's node library, src/webhooks). */
+/* Appends the name and value of each field, sorted by both and without duplicates. Twilio signs
+ * this text after the URL (see src/webhooks in Twilio's Node library). */
 void form_sorted(const struct form *form, struct buf *out);
 
 #endif

@@ -1,6 +1,6 @@
-/* payload.h: a verified body as JSON that json-c and jsonb read alike, without the endpoint's
- * secrets. Owns the document and the texts that had to be built. Otherwise points into the body,
- * which must live longer. */
+/* payload.h: converts a verified body to JSON that json-c and PostgreSQL's jsonb read identically,
+ * and masks the endpoint's secrets in it. A payload owns its document and the strings that had to
+ * be built. Its other pointers refer to the body, which must outlive it. */
 #ifndef HOOKONCE_PAYLOAD_H
 #define HOOKONCE_PAYLOAD_H
 
@@ -20,19 +20,20 @@
 enum payload_format { PAYLOAD_JSON, PAYLOAD_URLENCODED, PAYLOAD_MULTIPART };
 
 struct payload {
-    struct jsondoc *doc; /* reads text */
+    struct jsondoc *doc; /* a view of text */
     const char *text;    /* for json-c and jsonb: an object or an array */
     size_t len;
-    const char *raw; /* the exact bytes but for secrets, if text had to differ; else NULL */
+    const char *raw; /* the original bytes, with secrets masked, if text differs; or NULL */
     size_t raw_len;
     enum payload_format format;
-    const char *unreadable; /* static text: why no handler may see it; or NULL */
-    bool replaced;          /* a U+FFFD in text may be a replacement */
+    const char *unreadable; /* why it must not reach a handler (static); or NULL */
+    bool replaced;          /* U+FFFD in text may replace an invalid character */
 
-    /* Keys are made from these, which may hold secrets and must not be stored. */
+    /* Event keys are computed from the following. They may contain secrets, and must not be
+     * stored. */
     const char *exact;      /* the JSON before any replacement; not always valid UTF-8 */
     const char *unmasked;   /* text before masking and wrapping */
-    const char *digested;   /* of a list's element: what the place "digest" covers */
+    const char *digested;   /* for an element of a list: the input of the place "digest" */
     struct buf unconverted; /* a URL-encoded form read as UTF-8, if that differs; else empty */
     struct buf fields;      /* a form's fields as JSON: the same whatever the multipart boundary */
 

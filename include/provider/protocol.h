@@ -1,5 +1,5 @@
-/* protocol.h: code for providers whose protocol a row of scheme_table.c cannot describe. Each has a
- * file named after it. The functions may call the provider, for a few seconds at most. */
+/* protocol.h: code for providers whose protocol a row of scheme_table.c cannot describe: mollie.c
+ * and sns.c. The functions may send requests to the provider, which take a few seconds at most. */
 #ifndef HOOKONCE_PROTOCOL_H
 #define HOOKONCE_PROTOCOL_H
 

@@ -1,6 +1,6 @@
-/* request_summary.h: what may be stored of an unverified request. A wrong or old secret cannot be
- * recognized, so every value is redacted unless its header is known to be harmless. Owns nothing.
- */
+/* request_summary.h: a summary of a rejected request that is safe to store. The request may contain
+ * a wrong or outdated secret, which cannot be recognized, so every value is redacted unless its
+ * header is known to be harmless. Owns nothing. */
 #ifndef HOOKONCE_REQUEST_SUMMARY_H
 #define HOOKONCE_REQUEST_SUMMARY_H
 

@@ -30,7 +30,8 @@ void signed_request_release(struct signed_request *request);
 /* Returns whether requests get a signature that is valid however late they are sent. Otherwise they
  * carry the original one. */
 bool resign_possible(const struct scheme_policy *policy) MUST_CHECK;
-/* Returns a provider's next way to sign, including those that hookonce does not accept itself. */
+/* Returns the provider's next signature variant, or NULL. Includes variants that the provider sends
+ * but that hookonce does not accept itself. */
 const struct scheme *resign_next(const struct scheme *variant);
 
 #endif

@@ -1,9 +1,12 @@
-/* scheme.h: who signed a request. scheme_table.c has a row for each provider, by which
- * scheme_verify reads a request. scheme_verify alone makes a struct verified, over the raw bytes,
- * and a new event is made from nothing else: so nothing unverified reaches a handler or the
- * database. A body is parsed before the check only if the signature, the time or a signed part
- * stands in the body, and then without a tree. A struct verified points into the policy, the
- * request and the body, and must not outlive them. */
+/* scheme.h: signature schemes and verification. A scheme describes how one provider signs and
+ * identifies its events; the built-in ones are the rows of scheme_table.c. A provider that signs in
+ * several ways has a chain of variants. A policy is a scheme with one endpoint's secrets.
+ *
+ * scheme_verify checks the signature over the raw bytes and returns a struct verified. A new event
+ * can be made from nothing else, so nothing unverified reaches a handler or the database. A body is
+ * parsed before verification only if it contains the signature, the timestamp or a signed field,
+ * and then without building a tree. A struct verified points into the policy, the request and the
+ * body, and must not outlive them. */
 #ifndef HOOKONCE_SCHEME_H
 #define HOOKONCE_SCHEME_H
 
@@ -18,24 +21,24 @@
 #include <stdint.h>
 
 #define SCHEME_PLACES     8
-#define SCHEME_PLACE_MAX  256  /* bytes of a place that is joined to others, with the NUL */
+#define SCHEME_PLACE_MAX  256  /* bytes of one of several joined places, with the NUL */
 #define SCHEME_SECRET_MAX 4096 /* bytes of a secret */
 
 /* How the text of a secret becomes the key. */
 enum scheme_key {
     KEY_OF_SCHEME, /* as the provider's row says */
     KEY_TEXT,      /* the whole text */
-    KEY_BASE64,    /* the bytes in base64, with or without "whsec_" before them */
-    KEY_HEX,       /* the bytes in hex */
+    KEY_BASE64,    /* decoded from base64, after an optional "whsec_" */
+    KEY_HEX,       /* decoded from hex */
     KEY_EITHER     /* verifies as KEY_TEXT or KEY_BASE64, signs as KEY_TEXT or both */
 };
 
-/* Where an event's id or type stands: "header:X-GitHub-Event", "body:event.type" (a path in the
- * JSON), "signed" (the id that was signed), "digest" (SHA-256 of the body), "is:TEXT" (a
- * constant); for an id also "content" (SHA-256 of what a retry leaves unchanged) and "delivery"
- * (random). */
+/* A place is the location of a value in a request. The places for an event's id or type are
+ * "header:X-GitHub-Event", "body:event.type" (a path in the JSON), "signed" (the id that the
+ * signature covers), "digest" (SHA-256 of the body) and "is:TEXT" (a constant). An id can also be
+ * "content" (SHA-256 of what a retry leaves unchanged) or "delivery" (random). */
 struct scheme_place {
-    const char *where;  /* places joined by " + " make one text, with : between the parts */
+    const char *where;  /* several places may be joined by " + "; their values are joined by ":" */
     const char *prefix; /* put before the text that was found; may be NULL */
     const char *types;  /* the place applies to these event types only; NULL: to all */
 };
@@ -51,8 +54,8 @@ enum scheme_form {
 /* Code that a provider needs besides its row (protocol.h). */
 enum scheme_protocol { PROTOCOL_NONE, PROTOCOL_MOLLIE, PROTOCOL_SNS };
 
-/* Body of the answer to a delivery that was taken, if the provider reads the body. */
-#define REPLY_EMPTY "" /* the provider shows the body to people, or takes it for a command */
+/* Response bodies for an accepted delivery, for providers that interpret the body. */
+#define REPLY_EMPTY "" /* the provider would display a body, or run it as a command */
 #define REPLY_TWIML "<Response/>"
 
 #define SIGNED_NONE "none"
@@ -60,15 +63,16 @@ enum scheme_protocol { PROTOCOL_NONE, PROTOCOL_MOLLIE, PROTOCOL_SNS };
 /* Ends the path of an endpoint whose provider sends the secret in the URL. */
 #define SCHEME_SECRET_PART "{secret}"
 
-/* As challenge: any GET or HEAD asks, and is answered with 200 and an empty body. */
+/* As the member challenge: any GET or HEAD request is a challenge, and gets an empty 200
+ * response. */
 #define CHALLENGE_GET "get"
 
 /* Where to get the certificate with which a provider signs (certificate.h). */
 struct scheme_certificate {
-    const char *header;       /* has the certificate's URL */
-    const char *const *hosts; /* of the URL, as "https://api.example"; NULL behind the last */
+    const char *header;       /* contains the certificate's URL */
+    const char *const *hosts; /* permitted, such as "https://api.example"; ends with NULL */
     const char *path;         /* in the URL, before the file's name */
-    const char *usual_prefix; /* of the file's name; other names get fewer fetches */
+    const char *usual_prefix; /* of the file name; other names get a smaller fetch quota */
     const char *suffix;       /* of the file's name */
     /* The certificate must have one of these names (NULL after the last) and a trusted issuer.
      * NULL: it is trusted because of the host that served it. */
@@ -82,45 +86,45 @@ struct scheme {
     /* For provider hmac, keys of the configuration set most of the members up to
      * challenge_response. */
 
-    /* Where the signatures stand, as "header:X-Signature". The text there is split at separator (0:
-     * not at all); the elements that begin with prefix are signatures. */
+    /* The place of the signatures, such as "header:X-Signature". Its value is split at separator
+     * (0: not split), and the elements that begin with prefix are signatures. */
     const char *signature;
     char separator;
     const char *prefix;
     enum encoding encoding;
 
-    /* The key signed: the text that the provider signs. It has parts such as {body}, {time}, {id},
-     * {url}, {form} (the fields, sorted), {crc32} (of the body, in decimal), {secret}, and places
-     * such as {header:X-Nonce} and {body:event.id}. SIGNED_NONE: nothing is signed, and the secret
-     * itself stands in the signature's place. */
+    /* The template of the text that the provider signs (the key "signed"). Its placeholders are
+     * {body}, {time}, {id}, {url}, {form} (the sorted fields), {crc32} (of the body, in decimal),
+     * {secret}, and places such as {header:X-Nonce} and {body:event.id}. SIGNED_NONE: nothing is
+     * signed, and the provider sends the secret itself instead of a signature. */
     const char *signed_text;
     enum algorithm algorithm;
-    /* Has the public key; the secret is then only a part of the signed text. NULL: the secret is
-     * the key. */
+    /* If set, the public key comes from this certificate, and the secret is only a part of the
+     * signed text. NULL: the secret is the key. */
     const struct scheme_certificate *certificate;
     enum digest_hash hash;
     enum scheme_key key; /* for an HMAC */
     const char *id_header;
-    /* The query is signed as it comes. The signed URL may lack the user, the port or the #fragment
-     * of url, or name the usual port. */
+    /* The signed URL may differ from the configured one: it has the request's query string, it may
+     * lack the user, the port or the #fragment, and it may name the default port. */
     bool url_varies;
-    const char *body_param; /* query argument with the digest of a body that signed_text lacks */
+    const char *body_param; /* query parameter with the digest of an otherwise unsigned body */
 
-    /* Where the time of the signature stands: "t=", an element of the signature's header;
-     * "X-Timestamp", a header of its own; or "body:PATH". NULL: no time is signed, and tolerance is
-     * 0. */
+    /* The location of the signed timestamp: "t=" for an element of the signature header,
+     * "X-Timestamp" for a header of its own, or "body:PATH". NULL: no timestamp is signed, and
+     * tolerance is 0. */
     const char *timestamp;
-    int tolerance;      /* seconds that the signature may be old */
-    bool bounds_future; /* refuse a time further ahead than tolerance, too */
+    int tolerance;      /* maximum age of a signature, in seconds */
+    bool bounds_future; /* also reject a timestamp more than tolerance in the future */
 
-    /* Where the event's id and type stand. The first place that exists has the id, usable or not;
-     * the first usable text is the type. */
+    /* The places of the event's id and type, tried in order. The id comes from the first place that
+     * has a value, even an unusable one. The type is the first usable value. */
     struct scheme_place id[SCHEME_PLACES];
-    int whole_ids;    /* so many places, from the first on, hold ids that are unique */
-    bool id_and_type; /* other ids get the type appended */
-    bool id_and_body; /* and the body's digest */
-    /* How an earlier release made the id, if differently: a repeat must find the receipt that the
-     * earlier release wrote. */
+    int whole_ids;    /* the number of leading places whose ids are unique as they are */
+    bool id_and_type; /* append the type to an id from any other place */
+    bool id_and_body; /* append the body's digest to such an id */
+    /* How an earlier release computed the id, if differently. A redelivery must still find the
+     * receipt that the earlier release wrote. */
     struct scheme_place older_id[SCHEME_PLACES];
     bool older_id_and_type;
     struct scheme_place type[SCHEME_PLACES];
@@ -128,29 +132,29 @@ struct scheme {
     /* Members of an event that differ between delivery attempts, as paths separated by spaces:
      * "retryCount meta.attempt". NULL: none. */
     const char *retry_changes;
-    bool lists;       /* the body may be a list of events, which is taken as one event */
+    bool lists;       /* the body may be an array, which is stored as one event */
     const char *each; /* the list whose elements are events: "body" or "body:PATH"; NULL: none */
-    bool id_may_be_number;  /* taken as it is written */
+    bool id_may_be_number;  /* a JSON number is used as it is written */
     bool has_stripe_fields; /* the body has account, livemode and created where Stripe has them */
     enum scheme_form form;
-    const char *form_field; /* has the event in JSON; NULL: payload */
+    const char *form_field; /* contains the event as JSON; NULL: "payload" */
 
-    /* Where the text stands with which the provider asks, before the first event, whether the
-     * address is ours (challenge.h); or CHALLENGE_GET. NULL: the provider does not ask. */
+    /* The place of the challenge with which the provider verifies the URL (challenge.h), or
+     * CHALLENGE_GET. NULL: the provider sends none. */
     const char *challenge;
-    /* The answer, with {challenge} for the text and {hmac} for the HMAC of the text. NULL: the text
-     * goes back in the way it came. */
+    /* The template of the response, with {challenge} for the challenge and {hmac} for its HMAC.
+     * NULL: the challenge is echoed in the form in which it arrived. */
     const char *challenge_response;
-    const char *challenge_type; /* type of an event that asks; NULL: any */
-    const char *ping; /* the field of an unsigned form that asks whether the endpoint exists */
+    const char *challenge_type; /* the event type of a signed challenge; NULL: any */
+    const char *ping;           /* the field that marks an unsigned form as a ping (scheme_ping) */
 
-    /* How the provider takes answers. The configuration has keys of the same names, but max_body
-     * for body_max. */
+    /* Defaults for the configuration keys "max_body", "wants_401" and "reply". */
     size_t body_max;   /* the longest body from the provider, in bytes; 0: less than 1M */
-    bool wants_401;    /* a bad signature is answered 401, not 400 */
-    const char *reply; /* body of the answer to a delivery that was taken; NULL: the outcome */
+    bool wants_401;    /* respond to an invalid signature with 401, not 400 */
+    const char *reply; /* the response body for an accepted delivery; NULL: the outcome */
 
-    /* Further keys of the configuration for the provider, NULL behind the last; NULL: none. */
+    /* The signature keys that a configuration may set for the provider, ending with NULL; or
+     * NULL. */
     const char *const *keys;
 
     enum scheme_protocol protocol;
@@ -166,35 +170,34 @@ struct scheme_policy {
     const char *certificate;  /* in PEM, so that none is fetched; NULL: not given */
     const char *api;          /* replaces the provider's hosts; NULL: not given */
     const char *api_key;      /* only for PROTOCOL_MOLLIE; else NULL */
-    const char *verify_token; /* must come with a challenge; NULL: not needed */
+    const char *verify_token; /* a challenge must carry it; NULL: not required */
     int tolerance;            /* seconds */
-    bool single_use; /* a signature is good for one event only, which the caller enforces */
+    bool single_use;          /* a signature is valid for one event only; the caller enforces it */
 };
 
-struct verified; /* a body whose signature holds */
+struct verified; /* a body with a valid signature */
 
 /* Facts about a signature, for the log. */
 struct scheme_facts {
     int secret;  /* position of the secret that matched, from 1; 0: none did */
     bool timed;  /* the signature has a time */
     int64_t age; /* seconds from signing to now, negative in the future; only when timed */
-    enum scheme_key other_key; /* the signature is forged, but matches the key made in this way */
+    enum scheme_key other_key; /* set if an invalid signature matches under this key encoding */
     bool late;                 /* older than the scheme's own tolerance */
-    unsigned char digest[DIGEST_MAX]; /* names the signature, however it is encoded */
+    unsigned char digest[DIGEST_MAX]; /* identifies the signature, in any encoding */
     size_t digest_len;                /* 0 unless the policy has single_use */
-    int64_t claimed_time;             /* even of a forged signature, so for display only; 0: none */
+    int64_t claimed_time;             /* also set if unverified, so only for display; 0: none */
 };
 
 /* Returns the provider's row, or NULL. */
 const struct scheme *scheme_find(const char *provider);
-/* Returns the n-th row, NULL behind the last: for messages and help. */
+/* Returns the n-th row, NULL after the last. */
 const struct scheme *scheme_at(size_t n);
-/* Returns how many seconds a signature may be old, unless the configuration says otherwise; 0 if
- * none of the provider's ways to sign has a time. */
+/* Returns the default maximum age of a signature, in seconds; 0 if no variant signs a timestamp. */
 int scheme_tolerance(const struct scheme *scheme);
-/* Returns whether a key of the configuration, such as "type", describes the provider. */
+/* Returns whether a configuration may set a signature key, such as "type", for the provider. */
 bool scheme_takes(const struct scheme *scheme, const char *key);
-/* Returns the header that holds the signatures, NULL if the signatures stand elsewhere. */
+/* Returns the name of the signature header, NULL if the signatures are not in a header. */
 const char *scheme_header(const struct scheme *scheme);
 /* Message about a provider that is not in the table. */
 extern const char scheme_unknown[];
@@ -202,8 +205,8 @@ extern const char scheme_unknown[];
 const char *scheme_time_element(const struct scheme *scheme);
 /* Returns the timestamp if it has a place of its own, a header's name or "body:PATH"; else NULL. */
 const char *scheme_time_header(const struct scheme *scheme);
-/* Returns the second of the places that are joined in where, NULL if there is only one. *len is the
- * length of the first place. "is:TEXT" is always the last place. */
+/* Splits places that are joined by " + ". Sets *len to the length of the first, and returns the
+ * rest, or NULL if there is only one. "is:TEXT" is always the last place. */
 const char *scheme_joined(const char *where, size_t *len);
 /* Returns the first of joined places, and moves *where to the next, or to NULL. */
 const char *scheme_take_place(const char **where, char room[SCHEME_PLACE_MAX]);
@@ -213,40 +216,40 @@ bool scheme_types_valid(const char *types) MUST_CHECK;
 bool scheme_types_match(const char *types, const char *type) MUST_CHECK;
 /* Returns whether the provider signs nothing, and sends the secret itself. */
 bool scheme_sends_secret(const struct scheme *scheme);
-/* Returns whether the signature, the time or a signed part stands in the body: then the body is
+/* Returns whether the body contains the signature, the timestamp or a signed field, and so must be
  * parsed before it is verified. */
 bool scheme_reads_body(const struct scheme *scheme);
 /* Returns whether the provider signs a part such as "{url}". */
 bool scheme_signs(const struct scheme *scheme, const char *part);
 
-/* Returns whether a text can be signed_text: only known parts, not too many, and at least one of
- * {body}, {form}, {crc32} or a place such as {body:event.id}. */
+/* Returns whether a text is valid as signed_text: it has only known placeholders, not too many, and
+ * at least one of {body}, {form}, {crc32} or a place such as {body:event.id}. */
 bool scheme_content_known(const char *text) MUST_CHECK;
 
-/* Checks a secret as it is configured, and keeps a copy. Returns NULL, or the mistake, in words
- * that do not quote the secret. */
+/* Validates a configured secret and adds a copy to the policy. Returns NULL, or an error message
+ * that does not quote the secret. */
 const char *scheme_secret(struct scheme_policy *policy, const char *secret);
 /* Returned by scheme_secret when memory is short. */
 extern const char scheme_starved[];
-/* Returns whether a secret may be a key for variant, one of the provider's ways to sign. If the
- * provider also signs by HMAC, a public key must be marked (whpk_): otherwise it would pass as an
- * HMAC's secret too, and whoever knows a public key could sign. */
+/* Returns whether a secret may serve as the key of a variant of the provider's scheme, row. If the
+ * provider also signs by HMAC, a public key must have the prefix whpk_. Otherwise it would be
+ * accepted as an HMAC secret too, and anybody who knows the public key could sign. */
 bool scheme_key_fits(const struct scheme *row, const struct scheme *variant, const char *text,
                      size_t len) MUST_CHECK;
-/* Returns the key that an algorithm makes of a secret's text, NULL if the text is no key. *len is
- * the key's length; room holds SCHEME_SECRET_MAX bytes. A marked public key is never the key of an
- * HMAC. */
+/* Decodes a secret into the key for an algorithm, and sets *len to its length. Returns NULL if the
+ * secret is not a valid key. room is scratch space of SCHEME_SECRET_MAX bytes. A secret with the
+ * prefix whpk_ is never an HMAC key. */
 const unsigned char *scheme_key_of(enum algorithm algorithm, enum scheme_key key, const char *text,
                                    size_t text_len, unsigned char *room, size_t *len) MUST_CHECK;
-/* Returns how a variant reads the endpoint's secrets. */
+/* Returns the encoding in which a variant interprets the endpoint's secrets. */
 enum scheme_key scheme_key_form(const struct scheme_policy *policy, const struct scheme *variant);
-/* Returns whether a secret, read in that form, is the key of an HMAC. */
+/* Returns whether a secret is a valid HMAC key in that encoding. */
 bool scheme_is_hmac_key(enum scheme_key form, const char *text, size_t len) MUST_CHECK;
 
-/* Verifies the body against the request's headers under each of the secrets. now: seconds since
- * 1970. ST_SIG_*: the signature does not hold. ST_JSON*, ST_FORM: a body that must be parsed first
- * is bad. ST_CERTIFICATE, ST_INTERNAL, ST_NOMEM: nobody can tell. facts has what was found, also
- * after a failure. After ST_OK the caller frees *out by verified_free. */
+/* Verifies a request with each of the policy's secrets. now: seconds since 1970. ST_SIG_*: the
+ * signature is missing or invalid. ST_JSON*, ST_FORM: a body that must be parsed first is
+ * malformed. ST_CERTIFICATE, ST_INTERNAL, ST_NOMEM: the signature could not be checked. facts is
+ * filled in even after a failure. After ST_OK the caller frees *out with verified_free. */
 enum status scheme_verify(const struct scheme_policy *policy, const struct http_request *request,
                           const struct buf *body, int64_t now, struct scheme_facts *facts,
                           struct verified **out) MUST_CHECK;
@@ -255,8 +258,8 @@ enum status scheme_verify(const struct scheme_policy *policy, const struct http_
 enum status scheme_trust(const struct scheme_policy *policy, const struct http_request *request,
                          const struct buf *body, struct verified **out) MUST_CHECK;
 
-/* Returns whether the request is the provider's unsigned question whether the endpoint is there.
- * Answer with 200 and record nothing. */
+/* Returns whether a request is the provider's unsigned ping, which tests that the endpoint exists.
+ * The caller responds with 200 and stores nothing. */
 bool scheme_ping(const struct scheme *scheme, const struct http_request *request,
                  const struct buf *body);
 
@@ -266,7 +269,7 @@ bool scheme_takes_form(const struct scheme *scheme, const struct http_request *r
 const char *verified_body(const struct verified *v);
 size_t verified_len(const struct verified *v);
 const struct scheme *verified_scheme(const struct verified *v);
-/* Returns the request with which the body came. */
+/* Returns the request that carried the body. */
 const struct http_request *verified_request(const struct verified *v);
 /* Returns the id that was signed with the body, NULL without one. */
 const char *verified_id(const struct verified *v);

@@ -7,7 +7,8 @@
 
 struct scheme_signing {
     const struct scheme_policy *policy; /* signs with the first secret, or with all in order */
-    /* For a scheme that takes several signatures: a receiver may know only the next secret. */
+    /* Sign with every secret, for a scheme that allows several signatures. During a rotation, the
+     * receiver may know only the new secret. */
     bool all;
     const void *body;
     size_t len;
@@ -19,24 +20,24 @@ struct scheme_signing {
     bool test;        /* for the sender: add the header of test_mark.h */
 
     const char *stamp;  /* the time as text, instead of time; may be NULL */
-    bool upper, spaced; /* capital hex digits; a space after each separator */
+    bool upper, spaced; /* upper-case hex digits; a space after each separator */
     /* Where signed parts such as {header:X-Nonce} are read; may be NULL. */
     const struct http_request *request;
     const struct place_body *places;
 };
 
 /* Appends the header lines ("Stripe-Signature: t=…,v1=…"), each ended by a line feed. url is the
- * URL to call; the body's digest, the signature or the secret is added to it if the scheme has a
- * place for them there. ST_FORM, ST_NOMEM, ST_INTERNAL. */
+ * URL to call. If the scheme expects the body's digest, the signature or the secret in the URL, it
+ * is added there. ST_FORM, ST_NOMEM, ST_INTERNAL. */
 enum status scheme_sign(const struct scheme_signing *s, struct buf *url,
                         struct buf *lines) MUST_CHECK;
 
 /* Appends the first secret as a provider sends it, after a prefix such as Bearer. */
 void scheme_token(const struct scheme_signing *s, struct buf *out);
 
-/* Returns whether hookonce can sign deliveries for the policy: by HMAC or a plain secret, and only
- * if neither the signature nor a signed part stands in the body, and no other header or query
- * argument is signed. */
+/* Returns whether hookonce can sign a new delivery for the policy. The scheme must use an HMAC or a
+ * plain secret, must keep its signature and signed fields out of the body, and must not sign
+ * additional headers or query parameters. */
 bool scheme_can_sign(const struct scheme_policy *policy) MUST_CHECK;
 
 /* Returns whether scheme_sign writes a header for the places: a scheme's id or type. */

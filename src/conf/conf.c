@@ -57,7 +57,8 @@ static void set_site_name(struct conf *conf, const char *path)
         conf->site = conf_keep(conf, name);
 }
 
-/* Cuts a final "/" or "/.", behind which open(2) would follow a symbolic link. */
+/* Removes a final "/" or "/.", which would make open(2) follow a symbolic link despite
+ * O_NOFOLLOW. */
 static void trim_path(char *path)
 {
     size_t len = strlen(path);
@@ -140,7 +141,7 @@ static void read_text(struct conf_reader *r, struct buf *text)
                    "is unreadable or larger than 1M: check that it is the configuration file");
 }
 
-/* Completes and judges the configuration when all lines are read. */
+/* Completes and validates the configuration after all lines are parsed. */
 static void complete_and_check(struct conf_reader *r)
 {
     conf_resolve_database(r);
@@ -166,8 +167,8 @@ static void read_file(struct conf_reader *r, const char *path)
                    strerror(errno), (long)geteuid());
         return;
     }
-    setvbuf(r->file, NULL, _IONBF, 0); /* no copy of a secret stays in a buffer */
-    /* a block more: the file's end is seen by asking for more */
+    setvbuf(r->file, NULL, _IONBF, 0); /* keeps secrets out of stdio's buffer */
+    /* One extra block, because the end of the file is only detected by reading past it. */
     buf_init_secret(&text, FILE_MAX + READ_STEP);
     read_text(r, &text);
     conf_read_lines(r, &text);
@@ -176,7 +177,7 @@ static void read_file(struct conf_reader *r, const char *path)
     fclose(r->file);
 }
 
-/* Reads a text as if it were a file. */
+/* Loads a configuration from a string. */
 static void read_string(struct conf_reader *r, const char *file)
 {
     struct buf text;
@@ -191,7 +192,8 @@ static void read_string(struct conf_reader *r, const char *file)
     complete_and_check(r);
 }
 
-/* Reads two variables as a file with one endpoint, which answers on every path. */
+/* Loads the configuration that applies without a file: one Stripe endpoint for every path, from two
+ * environment variables. */
 static void read_environment(struct conf_reader *r)
 {
     if (conf_variable(r->lookup, "DATABASE_URL") == NULL ||
@@ -283,5 +285,6 @@ enum status conf_load(const char *path, const struct conf_lookup *lookup, struct
     if (conf->log == NULL && conf_absolute_path("~/hookonce.log", log) && access(log, W_OK) == 0)
         conf->log = conf_keep(conf, log);
     *out = conf;
-    return conf->starved ? ST_NOMEM : r.status; /* without memory, the file is not to blame */
+    /* Running out of memory is not an error in the file. */
+    return conf->starved ? ST_NOMEM : r.status;
 }

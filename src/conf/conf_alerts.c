@@ -19,7 +19,7 @@ static const char *const channel_keys[] = {[CHANNEL_EMAIL] = "email",
                                            [CHANNEL_COMMAND] = "command",
                                            [CHANNEL_HEARTBEAT] = "heartbeat"};
 
-/* Accepts only what needs no quoting in a header or an SMTP command. */
+/* Accepts only an address that needs no quoting in a mail header or an SMTP command. */
 static const char *check_address(const char *value)
 {
     const char *at = strchr(value, '@');
@@ -80,7 +80,7 @@ static bool channel_has_url(enum conf_channel_type type)
     return type == CHANNEL_WEBHOOK || type == CHANNEL_HEARTBEAT;
 }
 
-/* wrong: the result of checking the value. */
+/* Adds a channel, unless wrong holds the error from validating its value. */
 static const char *add_channel(struct conf_target *t, enum conf_channel_type type,
                                const char *value, const char *wrong)
 {
@@ -205,7 +205,7 @@ const struct conf_key conf_alert_keys[] = {
 };
 const size_t conf_alert_count = ARRAY_LEN(conf_alert_keys);
 
-/* Also accepts the scheme's TLS variant. */
+/* Returns whether a URL has a scheme such as http, or its TLS variant such as https. */
 static bool has_scheme(const char *url, const char *scheme)
 {
     size_t len = strlen(scheme);
@@ -227,8 +227,8 @@ static bool trim_single_url(char *text)
     return single;
 }
 
-/* A file or variable may be available only to the process that sends alerts, so failing to read it
- * is the value's error, not the section's. */
+/* Resolves a URL. A file or variable may be available only to the process that sends alerts, so a
+ * failure to read it is recorded with the value and does not make the whole section unusable. */
 static void resolve_url(struct conf_reader *r, const char *key, const char *scheme,
                         struct conf_alert_value *value)
 {
@@ -253,7 +253,8 @@ static void resolve_url(struct conf_reader *r, const char *key, const char *sche
         conf->alerts.wrong = value->error;
 }
 
-/* Depends only on the configuration's path, so that all users find the same directory. */
+/* Returns the default directory for the alerts' state. It depends only on the path of the
+ * configuration, so that all users find the same directory. */
 static const char *default_state(struct conf *conf)
 {
     char real[PATH_MAX], path[PATH_MAX + sizeof(".alerts")];

@@ -12,8 +12,8 @@
 
 enum { TOLERANCE_DEFAULT = 300 };
 
-/* Sets up an endpoint whose path ends with {secret}: the provider sends the secret there, and
- * nowhere else. */
+/* If the endpoint's path ends with {secret}, the provider authenticates by that secret alone. Sets
+ * up the scheme for this, and rejects keys that describe a signature. */
 static void apply_secret_in_path(struct conf_reader *r, struct conf_endpoint *e)
 {
     if (conf_secret_offset(e->path) == 0)
@@ -27,7 +27,7 @@ static void apply_secret_in_path(struct conf_reader *r, struct conf_endpoint *e)
     e->own.signed_text = SIGNED_NONE;
 }
 
-/* Checks how questions before the first event are answered. */
+/* Checks the keys for the challenge with which a provider verifies the endpoint's URL. */
 static void check_challenge(struct conf_reader *r, const struct conf_endpoint *e)
 {
     const char *challenge = e->own.challenge, *response = e->own.challenge_response;
@@ -47,7 +47,7 @@ static void check_challenge(struct conf_reader *r, const struct conf_endpoint *e
                    e->name);
 }
 
-/* Returns whether a place has a different text for each element of a list. */
+/* Returns whether an id rule can yield a different value for each element of a list. */
 static bool distinguishes_elements(const char *place)
 {
     const char *next = place;
@@ -62,7 +62,7 @@ static bool distinguishes_elements(const char *place)
     return false;
 }
 
-/* Checks a list whose elements are the events. */
+/* Checks the key "each", which makes every element of a list an event. */
 static void check_each(struct conf_reader *r, const struct conf_endpoint *e)
 {
     if (e->own.each == NULL)
@@ -81,7 +81,8 @@ static void check_each(struct conf_reader *r, const struct conf_endpoint *e)
     }
 }
 
-/* Notes a signature without any part of the body. Mercado Pago, for one, signs so. */
+/* Warns about a signature that covers no part of the body. This is not an error, because some
+ * providers, such as Mercado Pago, sign that way. */
 static void note_unsigned_body(struct conf_reader *r, const struct conf_endpoint *e)
 {
     const struct scheme *own = &e->own;
@@ -104,7 +105,7 @@ static const char *first_id_header(const struct scheme *own)
     return NULL;
 }
 
-/* Judges and completes a provider that the file describes. */
+/* Validates and completes a signature scheme that the configuration describes. */
 static void check_custom_scheme(struct conf_reader *r, struct conf_endpoint *e)
 {
     struct scheme *own = &e->own;
@@ -167,7 +168,9 @@ static int line_of(const struct conf_endpoint *e, const char *key)
     return e->lines[conf_key_find(CONF_ENDPOINT, key)];
 }
 
-/* A tenant's name has neither dot nor slash, so no file of such a form can be two tenants'. */
+/* Returns whether a value has one of the permitted forms, in which {tenant} follows a slash and is
+ * followed by a dot, a slash or nothing. A tenant's name contains neither, so two tenants can never
+ * share a file. */
 static bool is_tenant_file(const char *written)
 {
     const char *part = strstr(written, CONF_TENANT_PART), *rest;
@@ -209,7 +212,8 @@ static void check_overlap(struct conf_reader *r, const struct conf_endpoint *e)
     }
 }
 
-/* A file of that literal name would serve as everybody's secret. */
+/* Rejects {tenant} in the secret of an endpoint without tenants. A file that is literally named so
+ * would otherwise become the secret for everybody. */
 static void check_without_tenants(struct conf_reader *r, const struct conf_endpoint *e)
 {
     for (int i = 0; i < e->written.count; i++) {
@@ -219,7 +223,7 @@ static void check_without_tenants(struct conf_reader *r, const struct conf_endpo
     }
 }
 
-/* Judges and completes what concerns {tenant}. */
+/* Determines whether an endpoint has tenants, and validates the keys that this affects. */
 static void check_tenants(struct conf_reader *r, struct conf_endpoint *e)
 {
     e->has_tenants = names_tenant(e->path);
@@ -247,7 +251,7 @@ static void check_tenants(struct conf_reader *r, struct conf_endpoint *e)
 
 /* Checks that apply to every endpoint. */
 
-/* Appends the providers that a key describes: "a, b or c". */
+/* Appends the providers that accept a key: "a, b or c". */
 static void list_providers_with_key(const char *key, struct buf *out)
 {
     const struct scheme *scheme, *last = NULL;
@@ -264,7 +268,7 @@ static void list_providers_with_key(const char *key, struct buf *out)
         buf_format(out, "%s%s", out->len == 0 ? "" : " or ", last->provider);
 }
 
-/* Applies the keys that may change a row of scheme_table.c. */
+/* Applies the few keys that may override a built-in scheme (scheme_table.c) to a copy of it. */
 static void override_row(struct conf_endpoint *e)
 {
     const struct scheme *scheme = e->policy.scheme;
@@ -282,7 +286,7 @@ static void override_row(struct conf_endpoint *e)
         e->policy.scheme = &e->row;
 }
 
-/* Refuses keys unknown to the provider's row, and puts the file's type into a copy of the row. */
+/* Rejects signature keys that the provider's scheme does not accept, and applies the others. */
 static void check_scheme_keys(struct conf_reader *r, struct conf_endpoint *e)
 {
     const struct scheme *scheme = e->policy.scheme;
@@ -302,7 +306,8 @@ static void check_scheme_keys(struct conf_reader *r, struct conf_endpoint *e)
         override_row(e);
 }
 
-/* Refuses keys without a meaning for the provider (probably mistakes), and a missing url. */
+/* Rejects keys that have no effect for the provider, which are probably mistakes, and a missing
+ * url. */
 static void check_applicable_keys(struct conf_reader *r, const struct conf_endpoint *e)
 {
     const struct scheme *scheme = e->policy.scheme;
@@ -335,7 +340,8 @@ static void check_applicable_keys(struct conf_reader *r, const struct conf_endpo
                    e->name);
 }
 
-/* Reads a value that is written like a secret into *to, up to a character of `ends`. */
+/* Resolves an optional literal, env:NAME or file:PATH into *to, up to the first character in
+ * ends. */
 static void read_value(struct conf_reader *r, const char *key, const struct conf_secrets *written,
                        const char *ends, const char **to)
 {
@@ -352,7 +358,7 @@ static void read_value(struct conf_reader *r, const char *key, const struct conf
     explicit_bzero(text, sizeof(text));
 }
 
-/* Checks what an endpoint must have. */
+/* Checks that the required keys are set, and that the path is unique. */
 static void check_required_keys(struct conf_reader *r, const struct conf_endpoint *e)
 {
     const struct conf_endpoint *other;
@@ -374,8 +380,9 @@ static void check_required_keys(struct conf_reader *r, const struct conf_endpoin
                    e->name, other->name);
 }
 
-/* Returns the host that replaces the provider's certificate hosts, or NULL. PayPal's api-m hosts,
- * which select the environment for reconcile, do not: deliveries name certificates on api hosts. */
+/* Returns the host from which to fetch certificates instead of the provider's, or NULL. The key
+ * "api" names it, unless it is one of PayPal's api-m hosts: those only select live or sandbox for
+ * reconcile, while deliveries refer to certificates on the api hosts. */
 static const char *certificate_host(const struct conf_endpoint *e)
 {
     const struct scheme_certificate *c = e->policy.scheme->certificate;
@@ -389,7 +396,7 @@ static const char *certificate_host(const struct conf_endpoint *e)
     return e->api;
 }
 
-/* Takes the file's certificate, and the address for fetching the provider's. */
+/* Reads the configured certificate, if any, and sets the host from which to fetch one otherwise. */
 static void read_certificate(struct conf_reader *r, struct conf_endpoint *e)
 {
     struct buf der;

@@ -9,7 +9,7 @@
 
 enum { HOUR = 3600, HTTP_WINDOW = 23 * HOUR, CONCURRENCY = 16 };
 
-/* Reads the URL to call, also from a variable or a file. */
+/* Resolves the sink's URL, which may come from a variable or a file. */
 static void resolve_url(struct conf_reader *r, struct conf_sink *sink)
 {
     char text[SCHEME_SECRET_MAX + 1];
@@ -53,7 +53,8 @@ static void resolve_header(struct conf_reader *r, struct conf_header *header)
     explicit_bzero(text, sizeof(text));
 }
 
-/* Checks that only an HTTP sink has these keys, and reads the headers' values. */
+/* Checks that only an HTTP sink has the keys "header" and "success_codes", and resolves the
+ * headers' values. */
 static void check_http_keys(struct conf_reader *r, struct conf_sink *sink)
 {
     if (sink->type != SINK_HTTP && (sink->header_count > 0 || sink->success_codes != NULL))
@@ -138,8 +139,9 @@ static struct conf_sink *url_sink(struct conf_reader *r, const struct conf_secre
     return sink;
 }
 
-/* A sink whose keys could not be read disables the endpoint, because its filters are unknown. A
- * fault that is found later, such as an unreadable secret, only delays the forwards. */
+/* Links an endpoint to its n-th sink. A sink with a parse error makes the endpoint unusable,
+ * because it is then unknown which events to forward. An error that is found later, such as an
+ * unreadable secret, only delays the forwards. */
 static void link_sink(struct conf_reader *r, struct conf_endpoint *e, int n)
 {
     const struct conf_secret *written = &e->forwards.written[n];

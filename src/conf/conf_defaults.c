@@ -7,12 +7,13 @@
 #include <string.h>
 
 enum {
-    REPAIR_SECONDS = 86400,  /* for a person to notice a broken handler and fix it */
-    ASSUMED_SECONDS = 86400, /* where the window is unknown */
+    REPAIR_SECONDS = 86400,  /* time for an operator to notice and fix a broken handler */
+    ASSUMED_SECONDS = 86400, /* if the retry window is unknown */
     SLACK_SECONDS = 300,
 };
 
-/* Returns how late the last retry may come: schedules have jitter, and queues lag. */
+/* Returns how many seconds after the first attempt the last retry may arrive. Adds a margin,
+ * because schedules have jitter and queues lag. */
 static int last_retry(const struct retry *retry)
 {
     if (retry->window == RETRY_NONE)
@@ -20,6 +21,7 @@ static int last_retry(const struct retry *retry)
     return retry->window > 0 ? retry->window + retry->window / 4 + SLACK_SECONDS : ASSUMED_SECONDS;
 }
 
+/* Returns whether a retry may carry the signed timestamp of the first attempt. */
 static bool may_resend_signature(const struct conf_endpoint *e)
 {
     if (scheme_tolerance(e->policy.scheme) == 0 || e->retry.signature == RETRY_SIGNATURE_FRESH)
@@ -27,7 +29,9 @@ static bool may_resend_signature(const struct conf_endpoint *e)
     return e->retry.window > 0 || e->retry.signature == RETRY_SIGNATURE_ORIGINAL;
 }
 
-/* Where every delivery is an event, only the tolerance limits a replay. */
+/* A retry with its original signature must still be accepted, so the tolerance covers the whole
+ * retry window. The exception is a provider whose every delivery counts as a new event: there, only
+ * a short tolerance limits replay attacks. */
 static int default_tolerance(const struct conf_endpoint *e)
 {
     int standard = scheme_tolerance(e->policy.scheme), wide = last_retry(&e->retry);
@@ -37,7 +41,9 @@ static int default_tolerance(const struct conf_endpoint *e)
     return wide > CONF_TOLERANCE_MAX ? CONF_TOLERANCE_MAX : wide;
 }
 
-/* In mode sync only the provider keeps a failed event, so its retries must outlast the repair. */
+/* In mode sync a failed event is not stored, and only the provider's retries deliver it again. So
+ * sync is the default only if those retries are certain and last until a broken handler is
+ * fixed. */
 static enum conf_mode default_mode(const struct conf_endpoint *e)
 {
     const struct retry *retry = &e->retry;
@@ -51,7 +57,7 @@ static enum conf_mode default_mode(const struct conf_endpoint *e)
     return may_resend_signature(e) && e->policy.tolerance < REPAIR_SECONDS ? MODE_AUTO : MODE_SYNC;
 }
 
-/* The part of conf_apply_defaults that follows from the provider's retries. */
+/* Applies the defaults that follow from the provider's retries. */
 static void apply_retry_defaults(struct conf_endpoint *e)
 {
     const struct scheme *scheme = e->policy.scheme;
@@ -110,11 +116,11 @@ bool conf_outlasts_outage(const struct conf_endpoint *e)
 
 enum {
     BODY_MAX = 1 << 20,
-    PROVIDER_TIMEOUT_MS = 10000, /* where neither file nor row says how long the provider waits */
-    BUDGET_MS = 5000,            /* the longest budget */
-    NO_RETRIES_BUDGET_MS = 8000, /* the longest budget when the provider never repeats a delivery */
+    PROVIDER_TIMEOUT_MS = 10000, /* if neither the file nor the preset gives one */
+    BUDGET_MS = 5000,            /* the maximum time budget of a delivery */
+    NO_RETRIES_BUDGET_MS = 8000, /* the maximum if the provider never retries */
     DEADLINE_MS = 4000,
-    RECORD_MS = 1000, /* kept from the budget, to record a receipt whose effect took too long */
+    RECORD_MS = 1000, /* reserved for storing the receipt after the handler times out */
 };
 
 static int min_int(int a, int b)
@@ -122,8 +128,8 @@ static int min_int(int a, int b)
     return a < b ? a : b;
 }
 
-/* Sets the budget to four fifths of the provider's patience at the most: the rest is for the
- * network. */
+/* Sets a delivery's time budget to at most four fifths of the provider's timeout, which leaves the
+ * rest for the network, and fits the handler's deadline into the budget. */
 static void apply_time_defaults(struct conf_endpoint *e)
 {
     int max_deadline;

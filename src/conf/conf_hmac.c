@@ -1,5 +1,5 @@
-/* The keys that describe a signature: for provider hmac the whole signature, for other providers
- * what differs between endpoints. */
+/* The keys that describe how a provider signs and identifies its events. For provider hmac they
+ * define the whole scheme. Built-in providers accept only the few that differ between endpoints. */
 #include "conf_keys.h"
 #include "provider/request_context.h"
 
@@ -50,7 +50,7 @@ static void show_signature(const struct conf_target *t, struct buf *out)
         buf_text(out, own->signature);
 }
 
-/* Sets the signature's place to a header. */
+/* The key "header" is short for signature = header:NAME. */
 static const char *set_header(struct conf_target *t, const char *value)
 {
     char place[80];
@@ -124,7 +124,7 @@ static bool is_place(const char *value)
            strcmp(value, "delivery") == 0 || (strncmp(value, "is:", 3) == 0 && value[3] != '\0');
 }
 
-/* Returns whether a value is a place, or several joined places. */
+/* Returns whether a value is a place (struct scheme_place), or several joined by " + ". */
 static bool are_places(const char *value)
 {
     char one[SCHEME_PLACE_MAX];
@@ -275,7 +275,7 @@ static const struct conf_word algorithms[] = {{"hmac", ALGORITHM_HMAC},
 static const struct conf_word encodings[] = {
     {"hex", ENCODE_HEX_EITHER}, {"base64", ENCODE_BASE64}, {"text", ENCODE_TEXT}, {NULL, 0}};
 
-/* The defaults for provider hmac stand in scheme_table.c. */
+/* The defaults for provider hmac are in scheme_table.c. */
 const struct conf_key conf_hmac_keys[] = {
     {CONF_ENDPOINT, "key", CONF_WORD, IN_ENDPOINT(policy.key), .words = keys,
      .wrong =

@@ -1,5 +1,5 @@
-/* The keys above the first section, and the keys of an endpoint without the signature's
- * (conf_hmac.c). */
+/* The global keys, above the first section, and the general keys of [endpoint NAME]. The keys for
+ * an endpoint's signature are in conf_hmac.c. */
 #include "conf_keys.h"
 
 #include "common/audience.h"
@@ -10,8 +10,8 @@
 
 enum { DATABASE_MAX = 65536 }; /* bytes of a connection string, with the NUL */
 
-/* Returns the length of a line of a connection string without the comment, which begins with a
- * blank and a #. In the form with keywords, quotation marks and a backslash keep a #. */
+/* Returns the length of one line of a connection string without its comment, which begins with "
+ * #". In the keyword=value form, a # that is quoted or escaped does not begin a comment. */
 static size_t before_comment(const char *line)
 {
     size_t len = strcspn(line, "\r\n"), i = 0;
@@ -31,8 +31,8 @@ static size_t before_comment(const char *line)
     return i;
 }
 
-/* Adds lines to the connection string. Lines of a URL are joined directly, other lines with a blank
- * between. */
+/* Appends lines to the connection string. The lines of a URL are joined directly, others with a
+ * space. */
 static const char *add_to_database(struct conf *conf, const char *text)
 {
     struct buf whole;
@@ -60,8 +60,8 @@ static const char *add_to_database(struct conf *conf, const char *text)
     return wrong;
 }
 
-/* Returns whether a connection string may hold a password. A wrong yes is safe: the string is not
- * shown, and the file must be kept from other users. */
+/* Returns whether a connection string may contain a password. A false positive is harmless: the
+ * string is masked, and the file must not be world-readable. */
 static bool may_hold_password(const char *text)
 {
     const char *user = strstr(text, "://"), *at = strrchr(text, '@'), *colon;
@@ -155,7 +155,7 @@ static const char *check_path(const char *value)
                  "/webhooks/stripe; or be * for every path";
 }
 
-/* Sets the provider by a name as people write names: Stripe, Cal.com, lemon-squeezy. */
+/* Sets the provider, accepting its name as people write it: Stripe, Cal.com, lemon-squeezy. */
 static const char *set_provider(struct conf_target *t, const char *value)
 {
     struct conf_endpoint *e = t->endpoint;
@@ -186,7 +186,7 @@ static void show_provider(const struct conf_target *t, struct buf *out)
     buf_text(out, e->preset != NULL ? e->preset->name : "hmac");
 }
 
-/* Sets the answer's body: "outcome", "empty", or a text, which may have several lines. */
+/* Sets the response body: "outcome", "empty", or a text. Repeating the key adds a line. */
 static const char *set_reply(struct conf_target *t, const char *value)
 {
     const char *before = t->endpoint->reply, *wrong;

@@ -1,8 +1,10 @@
-/* conf_keys.h: the tables of configuration keys and the reading of a file, for the conf modules
- * alone. A module uses only the modules listed before: conf_files.c knows the files; conf_value.c
- * and conf_secret.c read values, conf_types.c reads values by the key's type; conf_keys.c,
- * conf_hmac.c and conf_sink.c have the keys, conf_table.c joins the tables; conf_print.c prints,
- * conf_lines.c reads lines, conf_check.c judges the whole, conf.c calls all. */
+/* conf_keys.h: the internal interface of src/conf. conf.c loads a configuration in three steps:
+ * 1. conf_parse.c parses each line and finds its key in the tables (conf_table.c).
+ * 2. conf_value.c parses the value and stores it where the key's row says.
+ * 3. conf_check.c and conf_check_sink.c validate the sections, apply the defaults
+ *    (conf_defaults.c) and resolve the secrets (conf_secret.c).
+ *
+ * The tables of keys are in conf_keys.c, conf_hmac.c, retry.c, conf_sink.c and conf_alerts.c. */
 #ifndef HOOKONCE_CONF_KEYS_H
 #define HOOKONCE_CONF_KEYS_H
 
@@ -10,13 +12,13 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#define CONF_MASK "********" /* printed in the place of a secret */
+#define CONF_MASK "********" /* printed instead of a secret */
 
 #define CONF_TOLERANCE_MAX 604800
 
 enum conf_section { CONF_GLOBAL, CONF_ENDPOINT, CONF_SINK, CONF_ALERTS };
 
-/* The section in which a key is set, and the line. */
+/* The section that is being parsed, checked or printed, and the current line. */
 struct conf_target {
     struct conf *conf;
     struct conf_endpoint *endpoint; /* NULL outside of an endpoint's section */
@@ -25,47 +27,46 @@ struct conf_target {
     int line;
 };
 
-/* How a value is written, and the C type that keeps the value. */
+/* The syntax of a value, and the C type in which it is stored. */
 enum conf_type {
-    CONF_CUSTOM,  /* read and printed by the row's own functions */
+    CONF_CUSTOM,  /* parsed and printed by the row's functions set and show */
     CONF_SWITCH,  /* on or off: a bool */
-    CONF_TIME,    /* 200ms, 5s: an int, of milliseconds; off is 0 where the least is 0 */
+    CONF_TIME,    /* 200ms, 5s: an int, of milliseconds; "off" is 0, if min is 0 */
     CONF_SECONDS, /* 300, 5m: an int, of seconds */
     CONF_SIZE,    /* 1024, 1K, 1M: a size_t, of bytes */
     CONF_WORD,    /* one of the row's words: an enum or an int */
-    CONF_TEXT,    /* any text that the row's check lets pass: a const char * */
+    CONF_TEXT,    /* any string that the row's check accepts: a const char * */
     CONF_SECRETS  /* literal, env:NAME or file:PATH, up to eight: a struct conf_secrets */
 };
 
 struct conf_word {
-    const char *word; /* NULL behind the last; a value's first word is printed */
+    const char *word; /* NULL ends the list; the first word for a value is the one printed */
     int value;
 };
 
-/* The endpoints for which a key has a meaning. */
+/* The endpoints to which a key applies. */
 enum conf_scope { OF_ALL, OF_HMAC, OF_STRIPE };
 
 struct conf_key {
     enum conf_section section;
     const char *name;
     enum conf_type type;
-    size_t at; /* offset in the section's struct */
-    const char
-        *default_value; /* the default, written as in the file; NULL: none, or the provider's */
-    long min, max;      /* of a time, a number or a size */
-    const char *wrong;  /* the message about a bad value, behind the key's name */
-    const char *help;   /* what the key is for */
-    const char *alias;  /* a second name, accepted as input; NULL: none */
-    bool repeats;       /* may be given more than once */
-    bool of_spool;      /* has a meaning only with a spool */
-    bool of_forward;    /* only for a sink that an endpoint forwards to */
-    bool raw;           /* quotation marks around the value belong to the value */
-    bool hashes;        /* a # behind a blank belongs to the value, and begins no comment */
-    enum conf_scope of; /* for a key of an endpoint */
+    size_t at;                 /* the value's offset in the section's struct */
+    const char *default_value; /* written as in the file; NULL: none, or derived */
+    long min, max;             /* of a time, a number or a size */
+    const char *wrong;         /* the message about an invalid value; follows the key's name */
+    const char *help;          /* what the key is for */
+    const char *alias;         /* a second name, accepted as input; NULL: none */
+    bool repeats;              /* may be given more than once */
+    bool of_spool;             /* applies only if there is a spool */
+    bool of_forward;           /* only for a sink that an endpoint forwards to */
+    bool raw;                  /* quotes around the value are part of it */
+    bool hashes;               /* " #" is part of the value and does not start a comment */
+    enum conf_scope of;        /* for a key of an endpoint */
     const struct conf_word *words;
     /* CONF_TEXT: returns NULL, or what is wrong with a value. */
     const char *(*check)(const char *value);
-    /* CONF_CUSTOM: returns NULL when the value was taken, else what is wrong with it. */
+    /* CONF_CUSTOM: stores the value and returns NULL, or returns what is wrong with it. */
     const char *(*set)(struct conf_target *target, const char *value);
     void (*show)(const struct conf_target *target, struct buf *out);
 };
@@ -74,8 +75,8 @@ struct conf_key {
 #define IN_ENDPOINT(field) offsetof(struct conf_endpoint, field)
 #define IN_SINK(field)     offsetof(struct conf_sink, field)
 
-/* The state while a file is read: the current section and line, and the first mistake of the whole
- * file. */
+/* The state while a configuration is loaded. status and error describe the first fatal error, which
+ * is one outside of any section. */
 struct conf_reader {
     FILE *file;
     struct conf_target target;
@@ -85,54 +86,56 @@ struct conf_reader {
     char *error;
 };
 
-/* Keeps the first mistake of the target's endpoint or sink, else of the whole file. line 0: no
- * line. */
+/* Records an error in the current section, or as fatal if there is no current section. Only the
+ * first error of each counts. line 0: the message names no line. */
 void conf_error(struct conf_reader *r, int line, const char *format, ...) PRINTF_LIKE(3, 4);
-/* Notes, for hookonce config and doctor, what is no mistake, but perhaps not what a person meant: a
- * part of a line that does not count, or that unexpectedly belongs to the value. */
+/* Records a warning for hookonce config and doctor: the line is valid, but may not mean what its
+ * author intended. For example, a part of it is ignored as a comment. */
 void conf_note(struct conf_reader *r, int line, const char *what);
-/* Returns whether neither the target nor the whole file has a mistake yet. */
+/* Returns whether there is no fatal error so far, and none in the current section. */
 bool conf_reader_ok(const struct conf_reader *r) MUST_CHECK;
 
-/* Reads the lines of a file's text, and changes the text (conf_lines.c). */
+/* Parses all lines of a configuration. Modifies the text. */
 void conf_read_lines(struct conf_reader *r, struct buf *text);
-/* Adds a sink with the default values, as the target. Returns false without memory or room. */
+/* Adds a sink with default values and makes it the current section. Returns false if memory runs
+ * out or there are too many sinks. */
 bool conf_begin_sink(struct conf_reader *r, const char *name) MUST_CHECK;
-/* Resolves the key forward, before endpoints and sinks are checked. */
+/* Links endpoints to the sinks that they forward to. Must precede conf_check. */
 void conf_link_forwards(struct conf_reader *r);
-/* Notes that a checked endpoint forwards events that cannot be re-signed. */
+/* Warns if a validated endpoint forwards events that cannot be re-signed. */
 void conf_note_unsigned(struct conf_reader *r, const struct conf_endpoint *e);
-/* Reads the connection string where the file has env:NAME or file:PATH. */
+/* Resolves the connection string if it is written as env:NAME or file:PATH. */
 void conf_resolve_database(struct conf_reader *r);
 /* Completes and checks [alerts], also after an error elsewhere. */
 void conf_check_alerts(struct conf_reader *r);
-/* Sets the keys of each endpoint's preset that the file does not have. */
+/* Sets the keys of each endpoint's preset, except those that the file sets. */
 void conf_apply_presets(struct conf_reader *r);
-/* Judges the configuration, fills in what the file left out, and reads the secrets. */
+/* Validates all endpoints and sinks, applies their defaults and reads their secrets. */
 void conf_check(struct conf_reader *r);
-/* Reads the texts behind written secrets into a policy; whose and name are for messages. */
+/* Resolves secrets and adds them to a policy. section_kind ("endpoint" or "sink") and name are for
+ * error messages. */
 void conf_read_secrets(struct conf_reader *r, const char *section_kind, const char *name,
                        const struct conf_secrets *written, struct scheme_policy *policy);
 
-/* Reads the text behind a written secret into room bytes. what: the key's name, for messages.
- * Returns false after a mistake. */
+/* Resolves a literal, env:NAME or file:PATH into text, which has room bytes. what: the key's name,
+ * for error messages. Returns false after recording an error. */
 bool conf_resolve(struct conf_reader *r, const char *what, const struct conf_secret *written,
                   char *text, size_t room) MUST_CHECK;
-/* Fills in how deliveries are taken and answered, where the file does not say. */
+/* Derives the settings that an endpoint leaves out from what is known about its provider. */
 void conf_apply_defaults(struct conf_endpoint *e);
-/* Returns whether deliveries cannot be taken without the key api_key. */
+/* Returns whether the endpoint needs an api_key to accept deliveries. */
 bool conf_needs_api_key(const struct conf_endpoint *e) MUST_CHECK;
-/* Judges a sink, and reads its secrets. */
+/* Validates a sink, applies its defaults and reads its secrets. */
 void conf_check_sink(struct conf_reader *r, struct conf_sink *sink);
 
-/* Returns the length of a path before a final {secret}; 0: the path does not end with {secret}. */
+/* Returns the offset of a final {secret} in a path, 0 if there is none. */
 size_t conf_secret_offset(const char *path) MUST_CHECK;
 /* Returns NULL, or what is wrong with the braces in an endpoint's path. */
 const char *conf_check_placeholders(const char *path);
-/* Compares paths, a final slash aside. */
+/* Compares two paths, ignoring a final slash. */
 bool conf_same_path(const char *a, const char *b) MUST_CHECK;
-/* Returns whether a path fits an endpoint's, with any segment in place of a placeholder. Points
- * *tenant, unless NULL, at the segment for {tenant}. */
+/* Returns whether a path matches an endpoint's pattern, in which a placeholder matches any one
+ * segment. If tenant is not NULL, points *tenant at the segment that matched {tenant}. */
 bool conf_path_matches(const char *pattern, const char *path, const char **tenant) MUST_CHECK;
 
 /* Returns whether a key's value has {tenant}. */
@@ -144,27 +147,29 @@ bool conf_is_tenant_name(const char *name) MUST_CHECK;
 bool conf_tenant_file(const char *written, const char *tenant, char path[CONF_PATH_MAX]) MUST_CHECK;
 /* Writes the directory of a usable section's tenants, with a final slash. */
 void conf_tenant_directory(const struct conf_endpoint *section, char path[CONF_PATH_MAX]);
-/* Returns whether a usable section certainly has no such tenant. False if the directory is missing
- * or closed: a 404 would then lose the events of real tenants. */
+/* Returns whether a tenant of a usable section certainly does not exist. False if the whole
+ * directory is missing or inaccessible, because responding 404 would then lose the events of real
+ * tenants. */
 bool conf_tenant_missing(const struct conf_endpoint *section, const char *name) MUST_CHECK;
 
-/* Reads the only text in a file, in any encoding that charset_plain knows, into room bytes. */
+/* Reads a whole file as one UTF-8 string into text, which has room bytes. Accepts the encodings
+ * that charset_plain knows. Returns false if the file is too long or is not text. */
 bool conf_read_text(FILE *file, char *text, size_t room) MUST_CHECK;
 /* Returns why a file cannot hold a secret; NULL: it can. */
 const char *conf_file_problem(const struct stat *st);
 /* Checks a secret file without reading it, as conf_endpoint_files_ok does. */
 bool conf_secret_file_ok(const char *path, char error[CONF_ERROR_MAX]) MUST_CHECK;
 
-/* Writes the whole path of a file, which may be given as ~/FILE. Returns false when the path is
- * relative or too long. */
+/* Writes an absolute path, expanding a leading ~/. Returns false if the path is relative or too
+ * long. */
 bool conf_absolute_path(const char *path, char out[CONF_PATH_MAX]) MUST_CHECK;
-/* Notes a file of the configuration before the file is read, for conf_changed. file NULL: the file
- * cannot be opened. */
+/* Records a file's state for conf_changed. Call it before reading the file, so that no change is
+ * missed. file is NULL if the file could not be opened. */
 void conf_track_file(struct conf *conf, const char *path, FILE *file);
 void conf_free_files(struct conf *conf);
 
-/* Notes a variable of the configuration for conf_fits. name must live as long as the configuration;
- * value NULL: there is no such variable. */
+/* Records a variable's value for conf_fits. name must live as long as the configuration. value is
+ * NULL if the variable is not set. */
 void conf_track_variable(struct conf *conf, const char *name, const char *value);
 void conf_free_variables(struct conf *conf);
 
@@ -179,11 +184,11 @@ const char *conf_set_text(struct conf_target *target, const char **to, const cha
 /* Returns whether a value is written as env:NAME or file:PATH. */
 bool conf_is_reference(const char *value) MUST_CHECK;
 
-/* Reads a whole number from low to high. units: K, M and G behind the number multiply by powers of
+/* Parses an integer from low to high. With units, a suffix K, M or G multiplies it by a power of
  * 1024. */
 bool conf_number(const char *text, long low, long high, bool units, long *out) MUST_CHECK;
-/* Returns the bytes of the quotation mark at the beginning of a text, plain or as word processors
- * write; 0: there is none. */
+/* Returns the length in bytes of the quotation mark that a text begins with, ASCII or typographic;
+ * 0 if there is none. */
 size_t conf_quote_len(const char *text) MUST_CHECK;
 
 /* Sets a key to a value. Returns NULL, or what is wrong with the value and what to do. */
@@ -193,27 +198,27 @@ const char *conf_word_of(const struct conf_word *words, int value);
 /* Appends a key's value as written in the file; nothing when the key has no value. */
 void conf_show(const struct conf_key *key, const struct conf_target *target, struct buf *out);
 
-/* The keys above the first section and of an endpoint (conf_keys.c), of an endpoint's signature
- * (conf_hmac.c) and of a sink (conf_sink.c). */
+/* The tables of keys: global and endpoint keys (conf_keys.c), an endpoint's signature
+ * (conf_hmac.c), sinks and forwarding (conf_sink.c). */
 extern const struct conf_key conf_main_keys[], conf_hmac_keys[], conf_sink_keys[],
     conf_forward_keys[];
 extern const size_t conf_main_count, conf_hmac_count, conf_sink_count, conf_forward_count;
-/* The keys of a provider's retries (conf_retry.c). */
+/* The keys of a provider's retries (retry.c) and of [alerts] (conf_alerts.c). */
 extern const struct conf_key conf_retry_keys[];
 extern const size_t conf_retry_count;
 extern const struct conf_key conf_alert_keys[];
 extern const size_t conf_alert_count;
 
-/* Returns the n-th key of all tables; NULL behind the last. */
+/* Returns the n-th key of all tables; NULL after the last. */
 const struct conf_key *conf_key_at(size_t n);
-/* Returns the index of a section's key in the tables, in small or capital letters; -1: no such
- * key. */
+/* Returns the index of a key for conf_key_at, -1 if the section has no such key. Ignores case, and
+ * accepts - for _. */
 int conf_key_find(enum conf_section section, const char *name) MUST_CHECK;
 /* Returns the key's name or its alias, whichever matches name; NULL: neither does. */
 const char *conf_key_spelling(const struct conf_key *key, const char *name) MUST_CHECK;
 /* Sets the defaults of a section's keys. Returns false when there is no memory. */
 bool conf_set_defaults(enum conf_section section, struct conf_target *target) MUST_CHECK;
-/* Returns the line of each key in the target's section; 0: the key is absent. */
+/* Returns the array of the lines on which the keys of the target's section are set. */
 int *conf_lines_of(const struct conf_target *target);
 
 #endif

@@ -10,8 +10,8 @@ enum { SHOWN_MAX = 80 }; /* bytes of a line that a message quotes */
 
 static const char unknown[] = "?"; /* name of the endpoint for an unknown section */
 
-/* Returns the length of the blank at the beginning of a text; 0: there is none. Web pages and word
- * processors have invisible blanks: U+00A0, U+200B and U+FEFF. */
+/* Returns the length in bytes of the whitespace character that a text begins with, or 0. Text that
+ * was copied from a web page or a word processor may contain U+00A0, U+200B and U+FEFF. */
 static size_t blank_len(const char *text)
 {
     if (text[0] != '\0' && strchr(" \t\v\f", text[0]) != NULL)
@@ -21,7 +21,7 @@ static size_t blank_len(const char *text)
                                                                                             : 0;
 }
 
-/* Cuts the blanks around a text. */
+/* Strips whitespace from both ends of a text. */
 static char *trim_blanks(char *text)
 {
     char *end;
@@ -52,7 +52,8 @@ void conf_note(struct conf_reader *r, int line, const char *what)
     buf_release(&notes);
 }
 
-/* Begins an endpoint. Returns false when there is no memory, or no room. */
+/* Adds an endpoint and makes it the current section. Returns false if memory runs out or there are
+ * too many endpoints. */
 static bool begin_endpoint(struct conf_reader *r, const char *name)
 {
     struct conf *conf = r->target.conf;
@@ -107,8 +108,9 @@ static bool begin_alerts(struct conf_reader *r)
     return conf_set_defaults(CONF_ALERTS, &r->target);
 }
 
-/* Begins a section that is neither endpoint nor sink. The keys are read as an endpoint's, so that
- * deliveries on the section's path are answered as for a wrong endpoint. */
+/* Begins a section of unknown kind, which may be a misspelled endpoint. It is parsed as an endpoint
+ * with an error, so that deliveries to its path are treated like those to any unusable endpoint,
+ * and not as requests for an unknown path. */
 static bool begin_unknown(struct conf_reader *r, const char *line)
 {
     bool begun = begin_endpoint(r, unknown);
@@ -123,8 +125,7 @@ static bool begin_unknown(struct conf_reader *r, const char *line)
     return begun;
 }
 
-/* Returns the text behind a section's first word; NULL when the section begins with another
- * word. */
+/* If a section header begins with this word, returns the rest of it; else NULL. */
 static char *after_word(char *text, const char *word)
 {
     size_t len = strlen(word);
@@ -133,8 +134,8 @@ static char *after_word(char *text, const char *word)
                                                                           : NULL;
 }
 
-/* Returns a text without the quotation marks around; NULL when a mark is missing, or when more than
- * a comment stands behind the second mark. */
+/* Returns a text without its surrounding quotes. NULL if it is not quoted, or if anything but a
+ * comment follows the closing quote. */
 static char *unquote(char *text)
 {
     size_t open = conf_quote_len(text);
@@ -198,15 +199,16 @@ static const char *known_keys(enum conf_section section, char *out, size_t room)
     return out;
 }
 
-/* Returns whether a message may quote a text: only a word, as a secret may have slipped into the
- * next line. */
+/* Returns whether an error message may quote an unknown key. Only a short word qualifies, because
+ * anything else may be a secret that was wrapped onto the next line. */
 static bool looks_like_key(const char *name)
 {
     return strlen(name) < 24 &&
            name[strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_-")] == '\0';
 }
 
-/* Returns the first blank with one of the marks behind; NULL: there is none. */
+/* Returns the first whitespace that is followed by one of the comment characters in marks, or
+ * NULL. */
 static char *find_comment(char *text, const char *marks)
 {
     for (; *text != '\0'; text++) {
@@ -217,8 +219,8 @@ static char *find_comment(char *text, const char *marks)
     return NULL;
 }
 
-/* Returns the value without quotation marks around and without a comment behind, unless the key's
- * values may hold such characters. */
+/* Returns a value without its surrounding quotes and its trailing comment, unless the key allows
+ * these characters in its values. */
 static char *extract_value(struct conf_reader *r, const struct conf_key *key, char *text)
 {
     char *value = trim_blanks(text), *plain = key->raw ? NULL : unquote(value), *comment;
@@ -226,7 +228,7 @@ static char *extract_value(struct conf_reader *r, const struct conf_key *key, ch
 
     if (plain != NULL)
         return plain;
-    comment = find_comment(text, ";"); /* in text, as the blank may stand before value */
+    comment = find_comment(text, ";"); /* not value, which has lost its leading space */
     if (comment != NULL && key->hashes)
         conf_note(r, r->target.line,
                   "a space followed by ; starts a comment: the rest of the line is ignored");
@@ -278,7 +280,8 @@ static void read_key(struct conf_reader *r, char *line)
         conf_error(r, r->target.line, "%s %s", conf_key_spelling(key, line), wrong);
 }
 
-/* After an error in the whole file, the log and the alerts are still needed to report it. */
+/* After a fatal error, the global keys and [alerts] are still parsed, because the log and the
+ * alerts are needed to report it. */
 static bool reads_keys(const struct conf_reader *r)
 {
     return r->status == ST_OK || r->where == CONF_GLOBAL || r->where == CONF_ALERTS;
@@ -310,8 +313,8 @@ void conf_read_lines(struct conf_reader *r, struct buf *text)
     r->target.alerts = NULL;
 }
 
-/* Sets a key as if the key stood in the provider's line. A key that the file has wins, even when
- * the key may be given several times. */
+/* Sets a key of a preset as if it were written on the line of "provider". If the file sets the key
+ * itself, the preset's value is ignored, even for a key that may be repeated. */
 static void apply_preset_key(struct conf_reader *r, const char *name, const char *value, int line)
 {
     int n = conf_key_find(CONF_ENDPOINT, name), *at;
@@ -330,8 +333,8 @@ static void apply_preset_key(struct conf_reader *r, const char *name, const char
         conf_error(r, line, "provider: %s %s", name, wrong);
 }
 
-/* Returns whether a preset's key no longer holds because the file has another one. line: of the
- * key provider. */
+/* Returns whether a preset's key is invalidated by a related key in the file: unique_id, for
+ * example, says nothing about an id that the user defines. line: of the key "provider". */
 static bool superseded(const struct conf_endpoint *e, const char *name, int line)
 {
     static const struct {

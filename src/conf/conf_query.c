@@ -85,7 +85,8 @@ bool conf_path_matches(const char *pattern, const char *path, const char **tenan
     return at_end(path);
 }
 
-/* Returns whether the pattern a wins where both match: it has a fixed segment first. */
+/* Returns whether pattern a takes precedence over b: where they first differ in kind, a has a fixed
+ * segment and b a placeholder. */
 static bool path_precedes(const char *a, const char *b)
 {
     for (; !at_end(a) && !at_end(b); a = next_segment(a), b = next_segment(b)) {
@@ -167,7 +168,8 @@ bool conf_lacks(const struct conf *conf, const char *endpoint)
            conf_tenant_missing(e, tenant_of(endpoint));
 }
 
-/* A section with a mistake may be one that has tenants. */
+/* SECTION/TENANT also finds a section with an error, because it is unknown whether that has
+ * tenants. */
 const struct conf_endpoint *conf_endpoint(const struct conf *conf, const char *name)
 {
     for (const struct conf_endpoint *e = conf->endpoints; e < conf->endpoints + conf->count; e++) {

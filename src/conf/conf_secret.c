@@ -16,7 +16,7 @@ bool conf_read_text(FILE *file, char *text, size_t room)
     char *to;
     bool one;
 
-    buf_init(&whole, 2 * room); /* UTF-16 has two bytes for a letter */
+    buf_init(&whole, 2 * room); /* UTF-16 needs two bytes for each character */
     to = buf_space(&whole, 2 * room);
     if (to != NULL)
         buf_grew(&whole, fread(to, 1, 2 * room, file));
@@ -47,7 +47,7 @@ static bool read_secret_file(struct conf_reader *r, const char *what,
                    what, path, found ? strerror(errno) : "not an absolute path", (long)geteuid());
         return false;
     }
-    setvbuf(file, NULL, _IONBF, 0); /* no copy stays in a buffer */
+    setvbuf(file, NULL, _IONBF, 0); /* keeps the secret out of stdio's buffer */
     if (!conf_read_text(file, text, room))
         conf_error(
             r, written->line,
@@ -70,7 +70,8 @@ bool conf_resolve(struct conf_reader *r, const char *what, const struct conf_sec
     if (conf_file_of(value) != NULL)
         return read_secret_file(r, what, written, text, room);
     if (name != NULL) {
-        /* a request header can make such a variable: anybody could set the secret */
+        /* A client can set any HTTP_ variable with a request header, so none may supply a
+         * secret. */
         value = strncmp(name, "HTTP_", 5) == 0 ? NULL : conf_variable(r->lookup, name);
         conf_track_variable(r->target.conf, name, value);
         if (value == NULL) {
@@ -115,7 +116,8 @@ const char *conf_file_problem(const struct stat *st)
     return (st->st_mode & S_IROTH) != 0 ? "the file is world-readable" : NULL;
 }
 
-/* EACCES is no fault: the responder may run as another user. */
+/* Returns why a secret file is unusable, or NULL. EACCES is not an error, because the responder may
+ * run as another user. */
 static const char *file_problem(const char *path)
 {
     char absolute[CONF_PATH_MAX];

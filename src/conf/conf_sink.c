@@ -84,7 +84,8 @@ static void show_headers(const struct conf_target *t, struct buf *out)
     }
 }
 
-/* Reads "302" or "2xx" and the separators after it. Returns false at anything else. */
+/* Parses a status code or class ("302", "2xx") and skips the separators after it. Returns false for
+ * anything else. */
 static bool next_codes(const char **list, int *low, int *high)
 {
     const char *at = *list;
@@ -208,7 +209,7 @@ static const char *add_pattern(struct conf_target *t, struct conf_patterns *to, 
     return conf_set_text(t, &to->of[to->count++], type);
 }
 
-/* Cuts the blanks and a pair of quotation marks around a type of len bytes. */
+/* Strips whitespace and a pair of quotes from a type of len bytes. */
 static void trim_type(const char **type, size_t *len)
 {
     while (*len > 0 && strchr(" \t", **type) != NULL)
@@ -219,7 +220,7 @@ static void trim_type(const char **type, size_t *len)
         (*type)++, *len -= 2;
 }
 
-/* Adds the types of one line, which may have several with commas between. */
+/* Adds the comma-separated types of one line. */
 static const char *add_patterns(struct conf_target *t, struct conf_patterns *to, const char *value)
 {
     const char *end = value + strlen(value), *type, *wrong = NULL;
@@ -296,7 +297,8 @@ const struct conf_key conf_sink_keys[] = {
 };
 const size_t conf_sink_count = ARRAY_LEN(conf_sink_keys);
 
-/* Returns whether a type fits a pattern (in any letter case), or there is no pattern. */
+/* Returns whether a type matches one of the patterns, ignoring case. No patterns match
+ * everything. */
 static bool type_matches(const struct conf_patterns *patterns, const char *type)
 {
     for (int i = 0; i < patterns->count; i++) {
@@ -354,7 +356,8 @@ static bool is_of_kind(const char *place, const char *kind)
     return strncmp(place, kind, strlen(kind)) == 0 && place[strlen(kind)] != '\0';
 }
 
-/* Copies the first word if it is a place. Header names are spelled as they are stored. */
+/* Copies the first word of a value, and returns whether it is body:PATH, query:NAME or header:NAME.
+ * A header name is normalized as in a receipt's request context. */
 static bool read_place(const char *value, char place[SCHEME_PLACE_MAX])
 {
     size_t len = strcspn(value, " \t");

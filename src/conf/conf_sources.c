@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Returns the home folder from the system's user database; "": there is none. */
+/* Returns the home directory from the system's user database, "" if there is none. */
 static const char *home_directory(void)
 {
     static char home[CONF_PATH_MAX];
@@ -41,7 +41,7 @@ void conf_track_file(struct conf *conf, const char *path, FILE *file)
     struct conf_file *tracked = calloc(1, sizeof(*tracked) + room);
 
     if (tracked == NULL)
-        return; /* changes of the file go unseen: no reason to refuse a good file */
+        return; /* changes will go unnoticed, which is no reason to reject the file */
     memcpy(tracked->path, path, room);
     if (file == NULL || fstat(fileno(file), &tracked->was) != 0)
         memset(&tracked->was, 0, sizeof(tracked->was));
@@ -59,8 +59,8 @@ void conf_free_files(struct conf *conf)
     }
 }
 
-/* Returns whether a file is unchanged. Writing in place keeps the inode; replacing a file may keep
- * size and time; a change of mode or owner changes st_ctim alone. */
+/* Returns whether a file is unchanged. No single field suffices: writing in place keeps the inode,
+ * replacing the file may keep its size and mtime, and chmod or chown changes only its ctime. */
 static bool same_file(const struct stat *a, const struct stat *b)
 {
     return a->st_dev == b->st_dev && a->st_ino == b->st_ino && a->st_size == b->st_size &&
@@ -90,12 +90,12 @@ const char *conf_variable(const struct conf_lookup *lookup, const char *name)
     return value == NULL || value[0] == '\0' ? NULL : value;
 }
 
-/* A variable that the configuration names. A number stands for the value, so that no second copy of
- * a secret is kept. */
+/* A variable that was resolved as env:NAME. Only a hash of its value is kept, to avoid a second
+ * copy of a secret. */
 struct conf_variable {
     struct conf_variable *next;
     const char *name;
-    uint64_t value; /* 0: there was no such variable */
+    uint64_t value; /* 0: the variable was not set */
 };
 
 static uint64_t value_hash(const char *value)

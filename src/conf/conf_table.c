@@ -25,7 +25,7 @@ const struct conf_key *conf_key_at(size_t n)
     return NULL;
 }
 
-/* Compares a key with a name as people write names: Max-Body is max_body. */
+/* Compares a key's name with what the user wrote: Max-Body matches max_body. */
 static bool same_name(const char *key, const char *name)
 {
     while (*key != '\0' && (tolower((unsigned char)*name) == *key || (*key == '_' && *name == '-')))
@@ -76,7 +76,7 @@ int *conf_lines_of(const struct conf_target *t)
                                : t->conf->lines;
 }
 
-/* Returns whether a key has a meaning for the target. */
+/* Returns whether a key applies to the target. */
 static bool key_applies(const struct conf_key *key, const struct conf_target *t)
 {
     const struct scheme *scheme;
@@ -92,8 +92,7 @@ static bool key_applies(const struct conf_key *key, const struct conf_target *t)
            (key->of == OF_HMAC && scheme_takes(scheme, key->name));
 }
 
-/* Prints the keys of a section that the file has, or, without given, the keys that the file leaves
- * out. */
+/* Prints the keys of a section that are set (given), or those that have their default (!given). */
 static void print_keys(const struct conf_target *target, enum conf_section section, bool given,
                        const char *title, struct buf *out)
 {

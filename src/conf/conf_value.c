@@ -47,8 +47,7 @@ const char *conf_keep(struct conf *conf, const char *text)
     return kept;
 }
 
-/* Returns where the mistake of an endpoint or a sink is kept; NULL: the target is the whole
- * file. */
+/* Returns where the current section stores its error; NULL outside of any section. */
 static const char **section_error(const struct conf_target *t)
 {
     if (t->alerts != NULL)
@@ -85,15 +84,15 @@ void conf_error(struct conf_reader *r, int line, const char *format, ...)
         r->status = ST_NOMEM;
 }
 
-bool conf_plain_name(const char *name, size_t max)
+bool conf_plain_name(const char *name, size_t max_len)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_";
 
-    return name[0] != '\0' && strlen(name) <= max && name[strspn(name, plain)] == '\0';
+    return name[0] != '\0' && strlen(name) <= max_len && name[strspn(name, plain)] == '\0';
 }
 
-/* Returns the milliseconds of a unit of len bytes, singular or plural, in small or capital letters;
- * 0: no unit. M is none: M could be a month. */
+/* Returns the milliseconds in a unit, whose name has len bytes and may be plural or upper case; 0
+ * if the unit is unknown. "M" is rejected, because it could mean minutes or months. */
 static long unit_ms(const char *unit, size_t len)
 {
     static const struct {
@@ -157,7 +156,7 @@ bool conf_time(const char *text, long *ms)
     return true;
 }
 
-/* Returns the bytes of a unit: K, KB, KiB, and so for M and G; 1 without a unit; 0: no unit. */
+/* Returns the bytes in a unit (K, KB or KiB, likewise M and G); 1 for "", 0 for an unknown unit. */
 static long unit_bytes(const char *unit)
 {
     if (strcasecmp(unit, "k") == 0 || strcasecmp(unit, "kb") == 0 || strcasecmp(unit, "kib") == 0)
@@ -187,7 +186,7 @@ bool conf_number(const char *text, long low, long high, bool units, long *out)
     return *end == '\0' && *out >= low && *out <= high;
 }
 
-/* Reads on, true and yes, or off, false and no. */
+/* Parses on, true or yes, and off, false or no. */
 static bool parse_switch(const char *text, bool *out)
 {
     *out = strcasecmp(text, "on") == 0 || strcasecmp(text, "true") == 0 ||
@@ -248,8 +247,8 @@ static const char *add_secret(struct conf_target *t, struct conf_secrets *to, co
     return conf_set_text(t, &to->of[to->count++].text, value);
 }
 
-/* Appends secrets as written in the file; literal secrets are masked. key: put before all but the
- * first. */
+/* Appends secrets as they are written in the file, with literals masked. Each secret after the
+ * first gets a line of its own, which begins with the key. */
 static void show_secrets(const struct conf_secrets *secrets, const char *key, struct buf *out)
 {
     for (int i = 0; i < secrets->count; i++) {
@@ -261,7 +260,7 @@ static void show_secrets(const struct conf_secrets *secrets, const char *key, st
     }
 }
 
-/* Returns where the target keeps a key's value. */
+/* Returns the address of a key's value in the target's section. */
 static void *value_address(const struct conf_key *key, const struct conf_target *t)
 {
     char *section = key->section == CONF_GLOBAL     ? (char *)t->conf
@@ -354,7 +353,7 @@ const char *conf_word_of(const struct conf_word *words, int value)
     return words->word == NULL ? "" : words->word;
 }
 
-/* Appends a text, with quotation marks where the text would otherwise be read differently. */
+/* Appends a string, in quotes if it would otherwise be parsed differently. */
 static void show_text(const struct conf_key *key, const char *text, struct buf *out)
 {
     const char *mark = "";

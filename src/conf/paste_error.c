@@ -10,7 +10,7 @@
 
 enum { DOUBLED_MIN = 8 };
 
-/* One blank may separate the copies. */
+/* Returns whether a value is the same text twice, with at most one space between the copies. */
 static bool is_doubled(const char *value)
 {
     const size_t len = strcspn(value, "\r\n"), half = len / 2;
@@ -19,7 +19,8 @@ static bool is_doubled(const char *value)
            digest_equal(value, value + len - half, half);
 }
 
-/* Letters and digits alone could be base32 or base64. */
+/* Returns whether a name looks like that of a variable. Upper-case letters and digits without an
+ * underscore do not count, because they could be base32 or base64. */
 static bool is_variable(const char *name, size_t len)
 {
     static const char *const endings[] = {"secret", "key", "token", "password"};
@@ -33,7 +34,8 @@ static bool is_variable(const char *name, size_t len)
     return strspn(name, CAPITALS) == len && memchr(name, '_', len) != NULL;
 }
 
-/* A line of a .env, INI or YAML file. An = without a value is padding. */
+/* Returns whether a value is a whole line of a .env, INI or YAML file. An = with nothing after it
+ * is base64 padding. */
 static bool is_assignment(const char *value)
 {
     const char *name = value + (strncmp(value, "export ", 7) == 0 ? 7 : 0);

@@ -7,7 +7,7 @@
 
 enum { PLAIN_MAX = 40, WORD_MIN = 4 };
 
-/* Copies the letters and digits of a name, as small letters. Returns the length. */
+/* Copies the letters and digits of a name, in lower case. Returns the length. */
 static size_t normalize_name(const char *name, char out[PLAIN_MAX + 1])
 {
     size_t len = 0;
@@ -43,7 +43,7 @@ static size_t min_size(size_t a, size_t b)
     return a < b ? a : b;
 }
 
-/* Returns how many letters must be added, removed or changed to make b of a. */
+/* Returns the Levenshtein distance between two names. */
 static size_t edit_distance(const char *a, const char *b)
 {
     size_t row[PLAIN_MAX + 1], len = strlen(b);
@@ -64,7 +64,7 @@ static size_t edit_distance(const char *a, const char *b)
     return row[len];
 }
 
-/* Returns the provider whose title has the name in it: Facebook stands in Meta's title. */
+/* Returns the provider whose title contains a name, or NULL: "Facebook" finds meta. */
 static const char *find_by_title(const char *name)
 {
     char a[PLAIN_MAX + 1], b[PLAIN_MAX + 1];

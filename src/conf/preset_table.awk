@@ -1,4 +1,4 @@
-# Compiles presets/*.conf, given in order of their names, into the table behind preset_at.
+# Compiles presets/*.conf, given in order of their names, into the table that preset_at reads.
 # include/conf/preset.h describes the format.
 
 function fail(why) {

@@ -58,7 +58,7 @@ static bool is_failure(const char *word, size_t len)
            (strspn(word, "0123456789") == 3 || strncmp(word + 1, "xx", 2) == 0);
 }
 
-/* Returns whether a text is valid as the member `on`. */
+/* Returns whether a text is a valid value of the key "retry_on". */
 static bool retry_on_valid(const char *on)
 {
     if (!is_list(on))

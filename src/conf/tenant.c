@@ -37,7 +37,7 @@ static const char *read_file(const char *path, char text[FILE_MAX])
             close(fd);
         return problem;
     }
-    setvbuf(file, NULL, _IONBF, 0); /* no copy stays in a buffer */
+    setvbuf(file, NULL, _IONBF, 0); /* keeps the secret out of stdio's buffer */
     if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode))
         problem = "not a regular file";
     else if ((problem = conf_file_problem(&st)) == NULL && !conf_read_text(file, text, FILE_MAX))
@@ -54,7 +54,8 @@ static size_t secret_len(const char *text)
     return end == NULL ? strcspn(text, "\r\n") : (size_t)(end - text) + strcspn(end, "\r\n");
 }
 
-/* Among several lines, such a one would become a key that anybody can guess. */
+/* Returns whether a line looks like a comment. Every line of a tenant's file is a secret, so a
+ * comment would become a signing key that anybody can guess. */
 static bool is_comment(const char *line)
 {
     const char *space = line + strcspn(line, " \t");
@@ -105,8 +106,8 @@ static const char *keep(struct tenant *t, const char *text)
     return kept;
 }
 
-/* Returns the start of a file, up to a character of ends; NULL if the file cannot be used, which
- * makes the tenant unusable only if the value is needed. */
+/* Returns the value in one of a tenant's files, up to the first character in ends. If the file is
+ * unusable, returns NULL, and marks the tenant as unusable if the value is needed. */
 static const char *read_value(struct tenant *t, const struct conf_secrets *written,
                               const char *ends, bool needed)
 {
@@ -141,7 +142,7 @@ static void fill(struct tenant *t, const struct conf_endpoint *section, const ch
 {
     struct conf_endpoint *e = &t->endpoint;
 
-    *e = *section; /* which has no secrets */
+    *e = *section; /* the section itself holds no secrets */
     snprintf(t->name, sizeof(t->name), "%s/%s", section->name, name);
     e->name = t->name;
     expand(t, &e->path);
@@ -170,7 +171,7 @@ enum status tenant_open(const struct conf_endpoint *section, const char *name, s
 
 enum status tenant_at(const struct conf_endpoint *section, const char *path, struct tenant **out)
 {
-    char name[CONF_TENANT_MAX + 2] = ""; /* a name that is cut off stays too long */
+    char name[CONF_TENANT_MAX + 2] = ""; /* one extra byte: a truncated name is still too long */
     const char *segment = NULL;
 
     if (conf_path_matches(section->path, path, &segment) && segment != NULL)
@@ -187,7 +188,8 @@ void tenant_free(struct tenant *tenant)
     free(tenant);
 }
 
-/* The responder never gets this far with such a tenant: its requests go to the other endpoint. */
+/* Marks a tenant as unusable if another endpoint takes precedence on its path, so that no request
+ * can reach it. */
 static void check_route(const struct conf *conf, struct tenant *t)
 {
     const struct conf_endpoint *other =
@@ -201,7 +203,7 @@ static void check_route(const struct conf *conf, struct tenant *t)
     t->endpoint.wrong = t->error;
 }
 
-/* Like tenant_open, but also reads the key for reconcile, and checks the tenant's path. */
+/* Like tenant_open, but also reads the API key for reconcile, and checks the tenant's path. */
 static enum status load_tenant(const struct conf *conf, const struct conf_endpoint *section,
                                const char *name, struct tenant **out)
 {
@@ -235,11 +237,11 @@ struct walk {
     const struct conf_endpoint *section;
     struct tenant_survey *survey;
     int broken;
-    char name[CONF_TENANT_MAX + 1]; /* of the first broken tenant, whatever the directory's order */
+    char name[CONF_TENANT_MAX + 1]; /* the first broken tenant in alphabetical order */
     char error[CONF_ERROR_MAX];
 };
 
-/* Returns whether a directory's entry has the form that a key gives to its files. */
+/* Returns whether a directory entry has the suffix that follows {tenant} in a key's file name. */
 static bool matches_file_pattern(const struct conf_secrets *written, const char *entry)
 {
     const char *suffix = entry + strcspn(entry, "."), *form;

@@ -54,13 +54,14 @@ void conf_tenant_directory(const struct conf_endpoint *section, char path[CONF_P
 {
     char *mark;
 
-    /* no name of a file has a line feed in the configuration */
+    /* A line feed marks the position of {tenant}: no path in a configuration can contain one. */
     mark = conf_tenant_file(section->written.of[0].text, "\n", path) ? strchr(path, '\n') : NULL;
     *(mark != NULL ? mark : path) = '\0';
 }
 
-/* On a file system that ignores case, each spelling would be a tenant with the same secret, and a
- * captured delivery could be applied once for each. So only lower case counts there. */
+/* On a case-insensitive file system, every spelling of a name would be a separate tenant with the
+ * same secret, and a captured delivery could be applied once for each. Returns whether a name is
+ * such an alias of the lower-case name. */
 static bool is_other_spelling(const char *written, const char *name, const struct stat *file)
 {
     char lower[CONF_TENANT_MAX + 1] = "", path[CONF_PATH_MAX];
@@ -85,5 +86,5 @@ bool conf_tenant_missing(const struct conf_endpoint *section, const char *name)
     if (errno != ENOENT && errno != ENOTDIR)
         return false;
     conf_tenant_directory(section, path);
-    return stat(path, &st) == 0; /* the final slash demands a directory */
+    return stat(path, &st) == 0; /* with its final slash, only a directory matches */
 }

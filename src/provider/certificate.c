@@ -20,7 +20,7 @@
 
 enum { PEM_MAX = 65536 };
 
-/* Opens a file in the user's private directory. Returns -1 on failure. */
+/* Opens a file in the user's private runtime directory. Returns -1 on failure. */
 static int open_runtime_file(const char *name, int flags)
 {
     char path[RUNTIME_DIR_MAX];
@@ -46,7 +46,7 @@ static bool name_file(const char *url, char name[32])
     return true;
 }
 
-/* Appends the certificate's text that was kept for a URL. Returns false when there is none. */
+/* Appends the PEM text that was saved for a URL. Returns false if there is none. */
 static bool load_from_file(const char *url, struct buf *pem)
 {
     char name[32], *to = buf_space(pem, PEM_MAX);
@@ -91,7 +91,8 @@ static bool is_private_ipv4(const unsigned char *a)
            (a[0] == 192 && a[1] == 168);
 }
 
-/* Returns how many leading bytes of *address identify the client; 0 unless it is public. */
+/* Parses a client's IP address. Returns how many leading bytes of *address identify the client, 0
+ * if the address is not public. */
 static size_t public_address(const char *client, struct in6_addr *address)
 {
     unsigned char *bytes = address->s6_addr;
@@ -106,8 +107,9 @@ static size_t public_address(const char *client, struct in6_addr *address)
     return is_private_ipv4(bytes) ? 0 : IPV4_LEN;
 }
 
-/* A public address has its own quota. Any other is a proxy's, which the provider's requests share
- * with junk: there each plausible URL has a quota, and all other URLs share one. */
+/* Chooses the quota that a fetch counts against. A public client address has its own. Any other
+ * address is a proxy's, behind which the provider cannot be told from junk. There, each plausible
+ * URL has a quota, and all other URLs share one. */
 static uint64_t owner_of(const char *client, const char *url, bool plausible)
 {
     struct in6_addr address = {0};
@@ -123,7 +125,9 @@ static uint64_t owner_of(const char *client, const char *url, bool plausible)
     return owner;
 }
 
-/* There is no lock: a lost update, like a collision of slots, only allows another fetch. */
+/* Counts a fetch, and returns whether it is allowed. client: REMOTE_ADDR, or NULL. plausible: the
+ * URL's file is named like the provider's certificates. The shared file is not locked: a lost
+ * update, like a collision of slots, only allows another fetch. */
 static bool quota_take(const char *client, const char *url, bool plausible)
 {
     static struct quota slots[SLOTS];
@@ -169,7 +173,7 @@ static bool cache_find(const char *url, struct buf *der)
     return false;
 }
 
-/* Keeps a verified certificate for CACHE_MS, in the place of the oldest. */
+/* Caches a validated certificate for CACHE_MS, evicting the oldest. */
 static void cache_add(const char *url, const struct buf *der)
 {
     struct cached *oldest = &cache[0];
@@ -193,8 +197,8 @@ const char *certificate_url_path(const char *url, const char *host)
     return strncmp(url, host, len) == 0 && url[len] == '/' ? url + len : NULL;
 }
 
-/* Returns the URL's file name if host and path are the provider's and the name is plain; else NULL.
- */
+/* Returns the URL's file name, or NULL unless the host and the path are the provider's and the name
+ * consists of safe characters. */
 static const char *permitted_name(const struct scheme_certificate *c, const char *const *hosts,
                                   const char *url)
 {
@@ -219,7 +223,7 @@ static bool is_valid(const struct scheme_certificate *c, const struct buf *pem, 
     return false;
 }
 
-/* Fetches the certificate's text. Returns false, and logs why, when none came. */
+/* Fetches the certificate in PEM. On failure, logs the reason and returns false. */
 static bool fetch_certificate(const struct http_request *request, const char *url, bool plausible,
                               struct buf *pem)
 {

@@ -9,8 +9,7 @@ enum { CHALLENGE_MAX = 1024 };
 
 static const char value_part[] = "{challenge}", mac_part[] = "{hmac}";
 
-/* Reads the text to be sent back. Returns false when there is none, or when the text is not
- * allowed. */
+/* Reads the challenge. Returns false if there is none, or if it is not safe to echo. */
 static bool read_challenge(const struct scheme *scheme, const struct http_request *request,
                            struct jsondoc *json, struct buf *out)
 {
@@ -38,8 +37,8 @@ static bool has_challenge(const struct scheme *scheme, const struct http_request
     return found;
 }
 
-/* Returns whether the signature's place holds something. A path does not count: a last part is
- * always there. */
+/* Returns whether the request has a signature or a secret. A secret in the path does not count,
+ * because every path has a last segment. */
 static bool is_signed(const struct scheme *scheme, const struct http_request *request)
 {
     struct buf text;
@@ -67,7 +66,8 @@ bool challenge_requested(const struct scheme *scheme, const struct http_request 
 bool challenge_signed(const struct scheme *scheme, const struct http_request *request,
                       struct jsondoc *json, const char *type)
 {
-    /* Outside the body, the value could accompany an ordinary event: only the type tells. */
+    /* A challenge in a header or the query may also accompany an ordinary event, so there only the
+     * event's type identifies a challenge. */
     bool eligible = scheme->challenge_type == NULL
                         ? place_of(scheme->challenge, "body:") != NULL
                         : type != NULL && strcmp(scheme->challenge_type, type) == 0;
@@ -76,7 +76,7 @@ bool challenge_signed(const struct scheme *scheme, const struct http_request *re
            has_challenge(scheme, request, json);
 }
 
-/* Checks verify_token, the user's own word, which Meta's question must bring along. */
+/* Checks the verify_token, which the user chooses and Meta sends with its challenge. */
 static enum status check_token(const struct scheme_policy *policy,
                                const struct http_request *request)
 {
@@ -147,7 +147,7 @@ static enum status write_response(const struct scheme_policy *policy, const stru
     return status == ST_OK ? buf_status(out, ST_TOO_LARGE) : status;
 }
 
-/* Sends the challenge back as it came. */
+/* Echoes the challenge in the form in which it arrived: as a header, in JSON or as plain text. */
 static enum status echo(const struct scheme *scheme, const struct buf *value,
                         struct http_reply *reply)
 {
@@ -183,7 +183,7 @@ enum status challenge_response(const struct scheme_policy *policy,
     if (json == NULL && place_of(scheme->challenge, "body:") != NULL)
         return ST_OK; /* an unsigned ping has nothing to echo */
     if (!read_challenge(scheme, request, json, &value)) {
-        status = ST_NOMEM; /* the challenge was there when the question was recognised */
+        status = ST_NOMEM; /* it was read before, so only memory can be missing */
     } else if (scheme->challenge_response == NULL) {
         status = echo(scheme, &value, reply);
     } else {

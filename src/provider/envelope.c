@@ -41,7 +41,7 @@ static void add_digest(const char *text, size_t len, size_t bytes, struct buf *o
         buf_starve(out);
 }
 
-/* Appends the event without what changes between attempts. It is hashed into stored keys. */
+/* Appends the event without what changes between attempts. This is hashed into stored keys. */
 static void add_content(const struct reader *r, struct buf *content)
 {
     redelivery_content_of(r->scheme, r->event->payload.exact, r->source == ENVELOPE_ELEMENT,
@@ -91,7 +91,8 @@ static enum field add_place(const struct reader *r, const char *where, struct bu
     return FIELD_OK;
 }
 
-/* A name that holds a replacement is not what the provider sent. */
+/* Returns whether a value is usable as an id or type. It is not if invalid characters in it were
+ * replaced, because it then differs from what the provider sent. */
 static bool is_name(const struct event *event, const struct buf *name)
 {
     return !buf_failed(name) && name->data != NULL &&
@@ -99,14 +100,16 @@ static bool is_name(const struct event *event, const struct buf *name)
            (!event->payload.replaced || strstr(name->data, JSONTEXT_REPLACEMENT) == NULL);
 }
 
-/* Empties a name. A lack of memory is remembered: it must not pass for an unusable name. */
+/* Empties a buffer, unless an allocation failed: that must be reported, and not be mistaken for an
+ * unusable id or type. */
 static void clear_name(struct buf *name)
 {
     if (!name->starved)
         buf_release(name);
 }
 
-/* Reads the name at a place, or at joined places with a : between. FIELD_BAD: it is unusable. */
+/* Reads an id or type from a place. The values of joined places are separated by ":". FIELD_BAD:
+ * the value is unusable. */
 static enum field read_name(const struct reader *r, const struct scheme_place *place,
                             struct buf *out)
 {
@@ -140,8 +143,9 @@ static bool applies(const struct reader *r, const struct scheme_place *place)
     return place->types == NULL || scheme_types_match(place->types, r->event->type);
 }
 
-/* Reads the id at the first place that has a value, and returns the place. NULL if there is none,
- * or if that value is unusable: the next place may name another event. */
+/* Reads the id from the first place that has a value, and returns that place. NULL if there is
+ * none, or if the value is unusable: falling back on the next place could yield another event's
+ * id. */
 static const struct scheme_place *find_id(const struct reader *r, const struct scheme_place *places,
                                           struct buf *id)
 {
@@ -154,7 +158,8 @@ static const struct scheme_place *find_id(const struct reader *r, const struct s
     return NULL;
 }
 
-/* Adds the type, and a digest of the body, to an id that is not unique. Returns whether it fits. */
+/* Appends the type and a digest of the body, as requested, to an id that is not unique. Returns
+ * whether the result is short enough. */
 static bool make_unique(const struct event *event, bool and_type, bool and_body, struct buf *id)
 {
     if (and_type)
@@ -205,7 +210,8 @@ static void add_request_values(const struct reader *r, const struct scheme_place
     }
 }
 
-/* Makes the id of an event that has none. What is hashed here is a stored key: do not change it. */
+/* Computes the id of an event that has none, as a digest. The result is a stored key, so the input
+ * of the digest must never change. */
 static void make_id(const struct reader *r, struct buf *id)
 {
     struct buf content;
@@ -218,8 +224,10 @@ static void make_id(const struct reader *r, struct buf *id)
     finish_digest(&content, id);
 }
 
-/* Returns whether the id that was found names this event. Where a list is expected, headers,
- * constants and digests are there for any value, and do not show that it is an event. */
+/* Returns whether the id that was found really identifies an event. Where a list is expected, a
+ * value may be anything, and headers, constants and digests would yield an id even for junk. So an
+ * element must be an object, and a body without its list must also have its id or type in the
+ * body. */
 static bool is_own_id(const struct event *event, enum envelope_source source,
                       const struct scheme_place *id, const struct scheme_place *type)
 {

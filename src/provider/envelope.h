@@ -12,7 +12,8 @@ enum envelope_source {
     ENVELOPE_NO_LIST  /* a body that lacks the list which the scheme names */
 };
 
-/* Sets id, older_id, type, lacks_id and lacks_type from payload and came. ST_NOMEM. */
+/* Sets id, older_id, type, lacks_id and lacks_type from the event's members payload, received and
+ * delivery. ST_NOMEM. */
 enum status envelope_read(const struct verified *verified, enum envelope_source source,
                           struct event *event) MUST_CHECK;
 

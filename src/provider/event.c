@@ -13,10 +13,10 @@
 #include <string.h>
 #include <sys/random.h>
 
-/* The end of the year 9999. A greater number is no time in seconds. */
+/* The end of the year 9999. A greater number cannot be a time in seconds. */
 static const int64_t CREATED_MAX = 253402300799;
 
-/* Reads livemode, created, account and context, which an event may leave out. */
+/* Reads Stripe's optional fields livemode, created, account and context. */
 static enum status read_stripe_fields(const struct scheme *scheme, struct event *event)
 {
     bool livemode;
@@ -28,14 +28,14 @@ static enum status read_stripe_fields(const struct scheme *scheme, struct event 
         event->livemode = livemode;
     if (field_int_at(event->doc, "created", &event->created) != FIELD_OK || event->created < 0 ||
         event->created > CREATED_MAX)
-        event->created = 0; /* thin events have a text in created */
+        event->created = 0; /* in thin events, created is a string */
     if (field_text_at(event->doc, "account", EVENT_NAME_MAX, &event->account) == FIELD_BAD)
         event->unreadable = "the event's account is not a valid name";
     (void)!field_text_at(event->doc, "context", EVENT_NAME_MAX, &event->context);
     return jsondoc_status(event->doc);
 }
 
-/* Points the event to the JSON and the texts of the payload. */
+/* Copies the payload's public pointers into the event. */
 static void expose_payload(struct event *event)
 {
     const struct payload *p = &event->payload;
@@ -142,8 +142,9 @@ static enum status event_without_list(const struct verified *verified, const str
     return status == ST_OK ? read_event(verified, ENVELOPE_NO_LIST, event) : status;
 }
 
-/* Reads an element of a list as an event. value, unconverted: the element in exact and in
- * unconverted (or NULL) of whole's payload. ST_NOMEM. Release as in event_parse. */
+/* Reads an element of a list as an event. value points to the element in whole->payload.exact, and
+ * unconverted to the same element in whole->payload.unconverted, or is NULL. ST_NOMEM. Release as
+ * in event_parse. */
 static enum status event_element(const struct verified *verified, const struct event *whole,
                                  const char *value, const char *unconverted, struct event *event)
 {
@@ -208,7 +209,7 @@ struct json_object *event_object(const struct event *event)
     return field_get(field_get(jsondoc_tree(event->doc), "data"), "object");
 }
 
-/* Returns the array in the list's place, or the single object there; else NULL. */
+/* Returns the array at the path of "each", or a single object there; else NULL. */
 static const char *find_list(const struct verified *verified, const struct event *whole,
                              const char *json)
 {
@@ -264,7 +265,7 @@ enum status event_list_next(struct event_list *list, struct event *event)
         *list->value == '[' ? jsonpath_after(list->next + event->payload.unwrapped.len) : NULL;
     list->unconverted = next_element(list, list->unconverted);
     if (list->next == NULL && whole->payload.format == PAYLOAD_MULTIPART) {
-        event->raw = whole->raw; /* file parts are stored once */
+        event->raw = whole->raw; /* only the last element stores the file parts */
         event->raw_len = whole->raw_len;
     }
     return status;

@@ -45,7 +45,7 @@ struct json_object *field_walk(struct json_object *object, const char *path)
     return object;
 }
 
-/* Returns whether a character is C0, DEL or C1. */
+/* Returns whether a character is a control character: C0, DEL or C1. */
 static bool is_control(const unsigned char *c, size_t step)
 {
     return c[0] < 0x20 || c[0] == 0x7f || (step == 2 && c[0] == 0xc2 && c[1] < 0xa0);
@@ -92,7 +92,7 @@ enum field field_int(struct json_object *object, const char *name, int64_t *out)
     if (!json_object_is_type(value, json_type_int))
         return FIELD_BAD;
     *out = json_object_get_int64(value);
-    /* json-c clamps a number that is out of range: then the two readings differ. */
+    /* json-c clamps a number that is out of range, so its signed and unsigned values differ. */
     if (*out >= 0 ? json_object_get_uint64(value) != (uint64_t)*out : *out == INT64_MIN)
         return FIELD_BAD;
     return FIELD_OK;

@@ -18,7 +18,7 @@ char form_decode_byte(const char **at, const char *end)
     return text[0] == '+' ? ' ' : text[0];
 }
 
-/* Decodes len bytes of text to *to, and moves *to behind the result. */
+/* Decodes len bytes of text to *to, and moves *to past the result. */
 static struct form_text decode_text(const char *text, size_t len, char **to)
 {
     struct form_text out = {*to, 0};

@@ -33,7 +33,7 @@ static bool is_word(struct form_text text, const char *word)
     return text.len == strlen(word) && strncasecmp(text.at, word, text.len) == 0;
 }
 
-/* Takes len bytes off rest, and the separator after them if there is one. */
+/* Removes len bytes from the start of rest, with the separator that follows, and returns them. */
 static struct form_text take_bytes(struct form_text *rest, size_t len)
 {
     struct form_text taken = {rest->at, len};
@@ -215,7 +215,8 @@ static bool is_all_ascii(const struct form *form)
     return true;
 }
 
-/* A field named charset may mean something else, so it counts only if there is text to convert. */
+/* Returns the form's character set, NULL if it is not supported. A field named "charset" may mean
+ * something else, so it counts only if the form has non-ASCII text. */
 static const char *declared_charset(const struct form *form, struct form_text content_type)
 {
     struct form_text label = multipart_parameter(content_type, "charset");
@@ -269,7 +270,7 @@ struct writer {
     const struct form *form;
     struct buf *out;
     struct buf text;     /* the last string, converted */
-    const char *problem; /* the first */
+    const char *problem; /* the first conversion error */
 };
 
 static void write_string(struct writer *w, const char *charset, struct form_text text)
@@ -294,7 +295,8 @@ static void write_string(struct writer *w, const char *charset, struct form_text
     buf_text(w->out, "\"");
 }
 
-/* Signed fields are looked up before conversion, so no other name may turn into one of theirs. */
+/* Signed fields are looked up by name before conversion. So conversion must not turn a different
+ * name into an ASCII one, which could impersonate a signed field. */
 static void write_name(struct writer *w, struct form_text name)
 {
     write_string(w, w->form->charset, name);
@@ -318,7 +320,7 @@ static void write_file(struct writer *w, const struct form_field *field)
     buf_text(w->out, "\"}");
 }
 
-/* first, last: among the fields of its name. */
+/* first, last: whether the field is the first or the last of those with its name. */
 static void write_field(struct writer *w, const struct form_field *field, bool first, bool last)
 {
     if (first) {

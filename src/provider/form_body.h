@@ -1,7 +1,7 @@
-/* form_body.h: a request's body as a form, URL-encoded or multipart, and its text in UTF-8.
- * The character set is the first that is declared: by the part, by Content-Type, by a field
- * _charset_ or charset; otherwise UTF-8. Conversions return NULL, or static text that says why some
- * bytes were appended unconverted. */
+/* form_body.h: parses a request body as a form, URL-encoded or multipart, and converts it to UTF-8.
+ * The character set is the first one declared by: the part, Content-Type, a field named _charset_
+ * or charset. The default is UTF-8. The conversion functions return NULL, or a static message that
+ * says why some bytes were appended unconverted. */
 #ifndef HOOKONCE_FORM_BODY_H
 #define HOOKONCE_FORM_BODY_H
 

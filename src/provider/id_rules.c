@@ -7,7 +7,7 @@
 #include <limits.h>
 #include <string.h>
 
-/* What a rule reads. */
+/* The kinds of input from which an id rule computes the id, as bit flags. */
 enum { MEMBER = 1, DIGEST = 2, SIGNED_HEADER = 4, UNSIGNED_HEADER = 8, RANDOM = 16 };
 
 static bool signs_header(const struct scheme *scheme, const char *where)
@@ -32,7 +32,7 @@ static int input_of(const struct scheme *scheme, const char *where)
     return strcmp(where, "delivery") == 0 ? RANDOM : DIGEST;
 }
 
-/* Returns 0 if the rule is not for the type. */
+/* Returns the inputs of a rule, 0 if it does not apply to the type. */
 static int rule_inputs(const struct scheme *scheme, const struct scheme_place *rule,
                        const char *type)
 {
@@ -108,8 +108,8 @@ static int choose_rule(const struct scheme *scheme, const struct scheme_place *r
     return 0;
 }
 
-/* Writes what identifies a payload. Headers and exact bytes are not stored, so for a rule that
- * reads them the whole content stands in. */
+/* Writes what identifies a payload under the id rules. A stored payload lacks its headers and its
+ * exact bytes, so for a rule that reads those, the whole content is used instead. */
 static void write_identity(const struct scheme *scheme, const char *type, const char *json,
                            struct buf *out)
 {

@@ -49,7 +49,9 @@ static enum status use_payload(const struct protocol_delivery *d, struct buf *te
     return status;
 }
 
-/* Keeps the request only as a string. parked: the reason, or NULL. */
+/* Makes the event for a request whose object was not fetched. The request's body is kept only as a
+ * string, so that no handler can mistake it for Mollie's data. parked: why the event is parked, or
+ * NULL. */
 static enum status without_object(const struct protocol_delivery *d, const char *id,
                                   const char *type, const char *parked)
 {
@@ -83,7 +85,7 @@ static enum status with_object(const struct protocol_delivery *d, const char *id
     return use_payload(d, &text);
 }
 
-/* answer->code stays 0 if there is no response. */
+/* Requests an object from Mollie's API. response->code stays 0 if there is no response. */
 static void request_object(const struct scheme_policy *policy, const struct resource *resource,
                            const char *id, struct web_response *response)
 {
@@ -163,7 +165,7 @@ enum status mollie_fetch(const struct protocol_delivery *d)
     const char *id;
 
     if (d->test && jsondoc_find(d->event->doc, "data.object") != NULL)
-        return ST_OK; /* a sample; its mark required api_key */
+        return ST_OK; /* a test event, whose mark only a holder of api_key can make */
     if (field_text_at(d->event->doc, "id", ID_MAX, &id) != FIELD_OK)
         id = "invalid";
     if (jsondoc_status(d->event->doc) != ST_OK)

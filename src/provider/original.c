@@ -17,7 +17,8 @@ struct recorder {
     struct jsonbuild root, headers;
 };
 
-/* allowed: how sensitive the name may look. */
+/* Records a header, unless its name is more sensitive than allowed or its value contains a
+ * secret. */
 static void keep_header(const struct recorder *r, const char *name, enum sensitivity allowed)
 {
     char folded[SCHEME_PLACE_MAX] = "";
@@ -59,7 +60,8 @@ static void keep_text(const struct recorder *r, const char *name, const char *te
     jsonbuild_add(r->root, name, json_object_new_string_len(text, (int)len));
 }
 
-/* hookonce accepts several spellings of a signature; the provider's SDK may accept only one. */
+/* Records the signature's format. hookonce accepts several formats, but the provider's SDK, which
+ * verifies the forward, may accept only the original one. */
 static void keep_spelling(const struct recorder *r, const struct scheme *variant,
                           const char *header)
 {
@@ -96,7 +98,8 @@ static void keep_signatures(const struct recorder *r)
     }
 }
 
-/* Keeps the order and spelling, which the context loses. */
+/* Records the query string verbatim, because the request context loses its order and encoding. This
+ * is done only if the context has every parameter, so that none of them is sensitive. */
 static void keep_query(const struct recorder *r, const char *context)
 {
     const char *query = http_param(r->request, "QUERY_STRING"),
@@ -110,7 +113,7 @@ static void keep_query(const struct recorder *r, const char *context)
         strpbrk(query, " #") != NULL || sensitive_text(r->policy, query, strlen(query)))
         return;
     complete = form_parse(query, strlen(query), &form) == ST_OK &&
-               (digest == NULL || form_get(&form, digest) == NULL); /* signing adds that */
+               (digest == NULL || form_get(&form, digest) == NULL); /* re-signing adds the digest */
     for (size_t i = 0; complete && i < form.count; i++) {
         snprintf(name, sizeof(name), "%.*s", (int)form.fields[i].name.len, form.fields[i].name.at);
         complete = jsontext_member(stored, name) != NULL;
@@ -120,7 +123,7 @@ static void keep_query(const struct recorder *r, const char *context)
     form_release(&form);
 }
 
-/* Every element stores the wrapper, so a large one is left out. */
+/* Records the text around a list. It is stored with every element, so a large one is left out. */
 static void keep_wrapper(const struct recorder *r, const char *text)
 {
     const char *list = jsonpath_find(text, place_of(r->policy->scheme->each, "body:"));

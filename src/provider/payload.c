@@ -112,7 +112,8 @@ static void copy_masked_json(struct search *s, const char *text)
     buf_text(&s->out, copied);
 }
 
-/* Ends a search. If the secret was found, owner takes the copy, and text and len describe it. */
+/* Ends a search, and returns whether the secret was found. If so, owner takes over the masked copy,
+ * and *text and *len are updated to it. */
 static bool adopt(struct search *s, struct buf *owner, const char **text, size_t *len)
 {
     if (s->found && buf_failed(&s->out))
@@ -161,12 +162,12 @@ static void mask_secret(const char *secret, struct payload *p)
 
     if (p->raw == NULL || mask_raw(secret, p) || !in_text)
         return;
-    p->raw = NULL; /* it spells the secret in another character set */
+    p->raw = NULL; /* raw has the secret in another character set, so drop it */
     p->raw_len = 0;
 }
 
-/* Returns whether to search for a secret. A signing key is rarely in a body, so a quick look
- * decides. Public keys are not secret. */
+/* Returns whether a secret is worth the full search. A signing key is rarely in a body, so a plain
+ * strstr rules out most bodies. Public keys are not secret. */
 static bool may_occur(const struct verified *v, const char *secret, const struct payload *p)
 {
     const struct scheme *scheme = verified_scheme(v);
@@ -266,8 +267,9 @@ static enum status read_fields(const struct scheme *scheme, const struct form *f
     return read_text(p, &p->fields, conversion != NULL ? conversion : problem);
 }
 
-/* Reads the form as UTF-8 too, for the key. Receipts from releases that did not convert forms have
- * that key, and it does not depend on Content-Type, which is not signed. */
+/* For a form in another character set, also reads it as UTF-8 without conversion. The event's key
+ * is computed from that reading: it must not depend on Content-Type, which is not signed, and it
+ * must match the receipts of releases that did not convert forms. */
 static enum status read_unconverted(const struct scheme *scheme, struct form form,
                                     struct payload *p)
 {
@@ -306,7 +308,8 @@ static enum status read_form(const struct scheme *scheme, const char *content_ty
     return buf_failed(&p->fields) ? ST_NOMEM : status;
 }
 
-/* Makes a checked text ready to store. source: the len bytes that it was read from. */
+/* Prepares validated JSON for storage: wraps a scalar and masks secrets. source: the len original
+ * bytes. */
 static enum status finish(const struct verified *verified, const char *source, size_t len,
                           struct payload *p)
 {
@@ -338,8 +341,10 @@ enum status payload_read(const struct verified *verified, struct payload *p)
     return status == ST_OK ? finish(verified, body, verified_len(verified), p) : status;
 }
 
-/* Existing receipts for the elements of a URL-encoded form have keys made after replacement. There
- * are none for an event field with invalid bytes. */
+/* Returns whether an element's digest covers its text after invalid characters were replaced,
+ * instead of before. Earlier releases computed the keys of URL-encoded forms that way, and
+ * redeliveries must match their receipts. Those releases stored no receipts for an event field with
+ * invalid bytes. */
 static bool is_keyed_with_replacements(const struct payload *whole, const struct payload *element)
 {
     bool repaired = element->repaired.len > element->unwrapped.len;

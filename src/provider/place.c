@@ -44,8 +44,8 @@ static enum field add_argument(const char *query, const char *name, struct buf *
     return text != NULL ? FIELD_OK : FIELD_NONE;
 }
 
-/* Appends the last part of the URL's path. Servers cut the path differently; a final slash does not
- * count. */
+/* Appends the last segment of the URL's path, ignoring a final slash. Depending on the web server,
+ * it is in PATH_INFO or in SCRIPT_NAME. */
 static enum field add_last_part(const struct http_request *request, struct buf *out)
 {
     const char *path = http_param(request, "PATH_INFO");
@@ -176,7 +176,7 @@ static enum status open_field(const struct form_field *field, size_t body_len, s
     enum status status;
 
     buf_init(&u->json, body_len + GROWTH_MAX);
-    if (buf_space(&u->json, u->json.cap) == NULL) /* all at once: growing would copy */
+    if (buf_space(&u->json, u->json.cap) == NULL) /* reserve it all, because growing would copy */
         return ST_NOMEM;
     if (form_body_value(&u->form, field, &u->json) != NULL) {
         u->json.len = 0;

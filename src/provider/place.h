@@ -1,8 +1,7 @@
-/* place.h: reads the text at a place of a request, for the provider modules alone. A place is
- * written "header:NAME", "query:NAME" (an argument of the URL), "path" (the last part of the URL's
- * path) or "body:PATH" (a member of the JSON; a number in the path counts the elements of a list
- * from 0). Rows also use "embedded:MEMBER.PATH", for JSON inside a string. The caller decides
- * whether the place is signed. */
+/* place.h: reads the value at a place, which is a location in a request: "header:NAME",
+ * "query:NAME", "path" (the last segment of the URL's path) or "body:PATH" (a member of the JSON; a
+ * number in the path is an array index, from 0). Built-in schemes also use "embedded:MEMBER.PATH",
+ * for JSON inside a string. Nothing here checks that a place is covered by the signature. */
 #ifndef HOOKONCE_PLACE_H
 #define HOOKONCE_PLACE_H
 
@@ -27,8 +26,8 @@ enum place_numbers {
     NUMBERS_CLAMPED /* integers, limited to 64 bits as by json-c */
 };
 
-/* Appends the text at a place. body may be NULL. FIELD_NONE: nothing stands at the place.
- * FIELD_BAD: the value there is no text. */
+/* Appends the text at a place. body may be NULL. FIELD_NONE: there is no value. FIELD_BAD: the
+ * value is not text. */
 enum field place_read(const char *where, const struct http_request *request,
                       const struct place_body *body, enum place_numbers numbers,
                       struct buf *out) MUST_CHECK;
@@ -36,8 +35,8 @@ enum field place_read(const char *where, const struct http_request *request,
 /* Returns the JSON value at a path, as jsonpath_find does. */
 const char *place_find(const struct place_body *body, const char *path) MUST_CHECK;
 
-/* Returns the part of a place behind the kind, such as the NAME of "header:NAME"; NULL when the
- * place is of another kind. */
+/* Returns what follows the prefix kind, such as the NAME of "header:NAME". NULL if where is NULL or
+ * has another prefix. */
 const char *place_of(const char *where, const char *kind) MUST_CHECK;
 
 /* A body that contains its own signature, timestamp or signed fields must be opened before it is

@@ -23,8 +23,8 @@ static void remove_retry_changes(const struct scheme *scheme, struct buf *json)
     }
 }
 
-/* Returns whether a signed member is a one-time token, like Mailgun's. Other signed members, like
- * Adyen's amount, are what tells events apart. */
+/* Returns whether a signed member is a one-time token, like Mailgun's, which changes with every
+ * attempt. Other signed members, like Adyen's amount, distinguish events and must stay. */
 static bool is_token(const struct scheme *scheme, const char *path)
 {
     const char *dot = strrchr(path, '.'), *name = dot == NULL ? path : dot + 1;

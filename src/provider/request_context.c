@@ -10,8 +10,8 @@
 enum {
     NAME_BYTES = 72,
     VALUE_BYTES = 2048,
-    FIELDS = 64,       /* of the headers, and of the query */
-    PART_BYTES = 8192, /* likewise */
+    FIELDS = 64,       /* limit for the headers, and again for the query */
+    PART_BYTES = 8192, /* limit for the bytes of each of the two */
     JSON_BYTES = 16 * PART_BYTES,
 };
 
@@ -83,7 +83,8 @@ static const char *after(const char *folded, const char *prefix, size_t len)
     return folded + len;
 }
 
-/* Looks for a name among places of a kind: "header:X-Topic + digest", "header:X-Acme-*". */
+/* Looks for a name in a list of places of one kind: "header:X-Topic + digest",
+ * "header:X-Acme-*". */
 static enum match find_place(const char *places, const char *kind, const char *folded)
 {
     enum match match = MATCH_NONE;
@@ -119,8 +120,9 @@ static bool same_vendor(const char *folded, const char *known)
     return rest != NULL && *rest == '-';
 }
 
-/* A provider's own headers hold the id or the type, or begin like such a header, like the signature
- * header or like the provider's name. */
+/* Decides whether a header is one of the provider's own. MATCH_NAME: it holds the event's id or
+ * type. MATCH_PATTERN: it has the vendor prefix of such a header, of the signature header or of the
+ * provider's name. */
 static enum match own_header(const struct scheme *scheme, const char *folded)
 {
     bool vendor = same_vendor(folded, scheme->provider);
@@ -139,7 +141,8 @@ static enum match own_header(const struct scheme *scheme, const char *folded)
     return vendor ? MATCH_PATTERN : MATCH_NONE;
 }
 
-/* Includes numbered signatures, which providers send while secrets are rotated. */
+/* Returns whether a header or parameter holds a signature. Includes numbered ones, which providers
+ * send while secrets are rotated. */
 static bool holds_signature(const struct scheme *scheme, const char *kind, const char *folded)
 {
     for (; scheme != NULL; scheme = scheme->next_variant) {
@@ -163,7 +166,8 @@ static bool wants_name(const struct collector *c, const char *kind, const char *
            sensitive_name(folded) <= (match == MATCH_NAME ? SENSITIVE_MAYBE : SENSITIVE_NO);
 }
 
-/* Counts a field that fits and holds no secret. A truncated value could be taken for another. */
+/* Accepts a field, and counts it, if it fits and contains no secret. A long value is dropped rather
+ * than truncated, because a truncated value could be mistaken for a different one. */
 static bool admit(struct collector *c, struct form_text name, struct form_text value)
 {
     if (value.len > VALUE_BYTES || name.len + value.len > c->room ||

@@ -27,7 +27,7 @@ static bool has_secret(const struct summary_rules *rules, const char *text, size
     return false;
 }
 
-/* name may be NULL. */
+/* Compares a folded name with an unfolded one, which may be NULL. */
 static bool is_named(const char *folded, const char *name)
 {
     for (; name != NULL && *name != '\0' && *folded == sensitive_fold(*name); name++)
@@ -69,7 +69,8 @@ static bool is_harmless(const struct summary_rules *rules, const char *name)
     return known && sensitive_name(name) != SENSITIVE_YES && !holds_signature(rules, name);
 }
 
-/* Never truncates: neither redaction nor erase would recognize the remainder. */
+/* Returns what to store for a header's value. A value is never truncated, because neither redaction
+ * nor hookonce erase would recognize the remainder. */
 static const char *shown_value(const struct summary_rules *rules, const char *name,
                                const char *value)
 {
@@ -145,8 +146,8 @@ static void add_headers(const struct summary_rules *rules, const struct http_req
     buf_format(out, "},\"omitted\":%d", seen - kept);
 }
 
-/* Adds a path segment or a parameter name if it reads like a word: short, in lower case, and with a
- * digit only at its end. */
+/* Adds a path segment or a parameter name if it looks like a word and not like a token: short, in
+ * lower case, and with a digit only at its end. Anything else is redacted. */
 static void add_word(const struct summary_rules *rules, const char *at, size_t len, struct buf *url)
 {
     size_t plain = strspn(at, "abcdefghijklmnopqrstuvwxyz._-");

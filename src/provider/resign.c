@@ -35,7 +35,8 @@ struct resign_body {
 
 static void add_event(const struct stored_event *event, bool in_list, struct buf *out)
 {
-    /* the last element of a multipart list has the bytes of the whole form */
+    /* The last element of a multipart list stores the whole form as raw, which is not the
+     * element. */
     if (event->raw != NULL && !(in_list && strncmp(event->raw, "--", 2) == 0))
         buf_add(out, event->raw, event->raw_len);
     else
@@ -99,7 +100,8 @@ static void put_in_field(const char *field, struct buf *bytes)
     replace(bytes, &form);
 }
 
-/* Mollie sends only the id of the object that is stored (mollie.c). */
+/* Reduces a stored Mollie event to what Mollie sent: the id, without the object that mollie.c
+ * fetched. */
 static void reduce_to_id(struct buf *bytes)
 {
     const struct place_body stored = {.json = bytes->data};
@@ -122,7 +124,8 @@ static enum payload_format format_of(const struct scheme *scheme, const char *ty
     return multipart_is(type) ? PAYLOAD_MULTIPART : PAYLOAD_JSON;
 }
 
-/* type: as it was sent. It is guessed if it is unknown, or if only the JSON of a form is left. */
+/* Chooses the Content-Type. type is the original one, or NULL. The type is guessed if it is
+ * unknown, or if only the JSON inside a form was stored. */
 static void choose_type(const struct scheme *scheme, const char *type, struct resign_body *body)
 {
     const char *text = body->bytes->data;
@@ -151,7 +154,8 @@ static const char *resign_form_type(const struct resign_body *body)
     return body->format == PAYLOAD_JSON ? NULL : body->content_type;
 }
 
-/* Copies a body with each mask replaced by its own offset, in hex. */
+/* Copies a body with each mask replaced by its own offset, in hex. Reading a place in the copy then
+ * yields the offset of the mask that is there. */
 static void number_masks(const struct buf *bytes, struct buf *out)
 {
     size_t copied = 0;
@@ -171,7 +175,8 @@ struct mask {
     bool in_json;
 };
 
-/* Finds the mask at the secret's place. Others may be a customer's text, and must stay. */
+/* Finds the mask at the place where the provider sends the secret. Asterisks elsewhere may be a
+ * customer's text, and must not be replaced by the secret. */
 static enum status find_mask(const struct scheme *scheme, const struct resign_body *body,
                              struct mask *mask)
 {
@@ -269,11 +274,11 @@ enum { VALUE_MAX = 16384 };
 struct head {
     struct jsonbuild headers; /* by their names in lower case */
     struct buf query;         /* empty, or "?" and the whole query that the receiver sees */
-    size_t given;             /* bytes of query that its URL already has */
+    size_t given;             /* bytes of query that come from the target URL */
     struct signed_request *out;
 };
 
-/* Headers of one connection, which context = header:* stores too. */
+/* Hop-by-hop headers, which are stored with context = header:* but must not be forwarded. */
 static const char hop_by_hop[] = "host connection keep-alive content-length content-encoding te "
                                  "transfer-encoding trailer upgrade expect accept-encoding proxy";
 
@@ -285,7 +290,7 @@ static const char *fold(const char *name, char folded[SCHEME_PLACE_MAX])
     return folded;
 }
 
-/* A NULL name is no header. A NULL value removes the header. */
+/* Returns a header's value; NULL if it is not set, or if name is NULL. */
 static const char *head_get(const struct head *h, const char *name)
 {
     char folded[SCHEME_PLACE_MAX];
@@ -293,6 +298,7 @@ static const char *head_get(const struct head *h, const char *name)
     return json_object_get_string(field_get(h->headers.node, fold(name, folded)));
 }
 
+/* Sets a header, or removes it if value is NULL. Does nothing if name is NULL. */
 static void head_set(struct head *h, const char *name, const char *value)
 {
     char folded[SCHEME_PLACE_MAX];
@@ -301,7 +307,7 @@ static void head_set(struct head *h, const char *name, const char *value)
         jsonbuild_text(h->headers, fold(name, folded), value);
 }
 
-/* Adds those of the "Name: value" lines whose header is missing. Changes the text. */
+/* Adds each "Name: value" line whose header is not set yet. Modifies lines. */
 static void head_add_missing(struct head *h, char *lines)
 {
     for (char *line; (line = strsep(&lines, "\n")) != NULL;) {
@@ -312,7 +318,8 @@ static void head_add_missing(struct head *h, char *lines)
     }
 }
 
-/* Visits the texts among an object's members, and in those that are arrays. */
+/* Calls visit for each string member of an object, and for each string in a member that is an
+ * array. */
 static void each_text(struct head *h, struct json_object *object,
                       void (*visit)(struct head *, const char *name, const char *text))
 {
@@ -335,7 +342,8 @@ static void each_text(struct head *h, struct json_object *object,
     }
 }
 
-/* A stored parameter is not signed, so it must not override one that is configured. */
+/* Returns whether the target URL has a parameter. A stored parameter is not signed, so it must not
+ * override a configured one. */
 static bool is_given(struct head *h, const char *name)
 {
     struct form form = {.store = NULL};
@@ -382,11 +390,12 @@ static void add_query(struct head *h, const struct scheme_policy *policy,
     if (h->query.len > h->given || !json_object_is_type(stored, json_type_object))
         return;
     if (policy->scheme->body_param != NULL)
-        json_object_object_del(stored, policy->scheme->body_param); /* signing adds it */
+        json_object_object_del(stored, policy->scheme->body_param); /* re-signing adds the digest */
     each_text(h, stored, add_parameter);
 }
 
-/* Lets a route work out the public URL, which is the signed one. */
+/* Sets X-Forwarded-Proto and X-Forwarded-Host, from which the application can reconstruct the
+ * public URL that the signature covers. */
 static void add_public_host(struct head *h, const char *url)
 {
     char origin[2 * SCHEME_PLACE_MAX], *host = origin;
@@ -402,7 +411,8 @@ static void add_public_host(struct head *h, const char *url)
     head_set(h, "x-forwarded-host", user == NULL ? host : user + 1);
 }
 
-/* Starts with what the request context (may be NULL) has. head_finish must follow. */
+/* Initializes h with the headers and the query in a request context, which may be NULL. head_finish
+ * must follow. */
 static void head_begin(struct head *h, const struct scheme_policy *policy,
                        struct json_object *context, const char *url, struct signed_request *out)
 {
@@ -446,7 +456,7 @@ static const char *head_variable(void *io, const char *name)
     return head_get(h, place_of(name, "HTTP_"));
 }
 
-/* Returns a view for place.h. */
+/* Returns h as a request, so that place_read can read its headers and query. */
 static struct http_request head_request(struct head *h)
 {
     return (struct http_request){.io = h, .param = head_variable};
@@ -465,7 +475,7 @@ struct job {
     struct head head;
 };
 
-/* GitHub sends this beside SHA-256, and older routes check only this. */
+/* GitHub also sends a SHA-1 signature, and older applications check only that one. */
 static const struct scheme github_sha1 = {.provider = "github",
                                           .signature = "header:X-Hub-Signature",
                                           .prefix = "sha1=",
@@ -573,8 +583,9 @@ static enum status sign_variant(struct job *job, const struct scheme_policy *pol
     return status;
 }
 
-/* Signs in the ways that the provider used. If those are unknown: in the first, and in those of
- * Standard Webhooks, whose headers do not disturb a route that ignores them. */
+/* Returns whether to sign with a variant: those that the original request used are repeated. If
+ * they are unknown, the first variant is used, and also those of Standard Webhooks, whose headers
+ * are harmless to an application that ignores them. */
 static bool is_wanted(const struct job *job, const struct scheme *variant)
 {
     struct json_object *signed_in = field_get(job->original, "signed_in");

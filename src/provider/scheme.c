@@ -15,7 +15,7 @@ enum { SIGNATURE_LEN_MAX = 4096, PUBKEY_MAX = 65536, RSA_SIGNATURE_MIN = 256, PI
 
 struct verified {
     const struct scheme *scheme;
-    const struct scheme *variant; /* whose signature held */
+    const struct scheme *variant; /* whose signature was valid */
     const struct http_request *request;
     const char *body;
     size_t len;
@@ -63,8 +63,7 @@ static enum status match_key(const struct scheme *scheme, const struct scheme_co
     return status;
 }
 
-/* Tries every secret, with keys made in one way (variant). *position: the secret that matched, from
- * 1. */
+/* Tries every secret, decoded as variant says. *position: the secret that matched, from 1. */
 static enum status match_secrets(const struct scheme_policy *policy, enum scheme_key variant,
                                  const struct scheme *scheme, struct scheme_content *content,
                                  const struct signature *signature, const struct buf *certificate,
@@ -92,7 +91,8 @@ static enum status match_secrets(const struct scheme_policy *policy, enum scheme
     return status;
 }
 
-/* Tries each spelling of the key and of the content that the provider may have used. */
+/* Tries each encoding of the key, and each letter case of the content, that the provider may have
+ * used. */
 static enum status match_spellings(const struct scheme_policy *policy, enum scheme_key key,
                                    const struct scheme *scheme, struct scheme_content *content,
                                    const struct signature *signature, const struct buf *certificate,
@@ -122,7 +122,8 @@ static enum status match_token(const struct secrets *secrets, const void *token,
     return status;
 }
 
-/* Checks the secret that was sent, behind a prefix such as Bearer in small or capital letters. */
+/* Checks a secret that the provider sends as it is, after a case-insensitive prefix such as
+ * Bearer. */
 static enum status check_token(const struct scheme *scheme, const struct secrets *secrets,
                                const char *text, int *position)
 {
@@ -162,11 +163,12 @@ static enum status check_time(const struct scheme_policy *policy, const struct s
     facts->late = facts->age > scheme->tolerance;
     if (facts->age > policy->tolerance)
         return ST_SIG_STALE;
-    /* without bounds_future, a future time only tells that the clock here is slow */
+    /* Without bounds_future, a timestamp in the future is taken to mean that our clock is slow. */
     return scheme->bounds_future && facts->age < -policy->tolerance ? ST_SIG_EARLY : ST_OK;
 }
 
-/* The digest is stored, so its key must differ from the one that signs. */
+/* Computes the digest that identifies a single-use signature. It is stored, so it must not be the
+ * signature itself: its key is the provider's name instead of the secret. */
 static enum status digest_signed(const struct scheme *scheme, const struct scheme_content *content,
                                  struct scheme_facts *facts)
 {
@@ -178,8 +180,8 @@ static enum status digest_signed(const struct scheme *scheme, const struct schem
                        facts->digest);
 }
 
-/* Gets the certificate that the request names. A request that lacks something the provider always
- * sends causes no call to the provider. */
+/* Gets the certificate that the request names. A request that lacks something that the provider
+ * always sends is rejected first, so that junk causes no fetch. */
 static enum status find_certificate(const struct scheme_policy *policy, const struct scheme *scheme,
                                     const struct http_request *request,
                                     const struct signature *signature,
@@ -230,15 +232,16 @@ static enum status check_signatures(const struct scheme_policy *policy, const st
     else if (status == ST_SIG_FORGED && scheme->algorithm == ALGORITHM_HMAC &&
              match_secrets(policy, other, scheme, content, &signature, &certificate, &ignored) ==
                  ST_OK)
-        facts->other_key = other; /* refused all the same: only the operator is told */
+        facts->other_key = other; /* still rejected; this is only a hint for the operator */
     if (status == ST_OK && policy->single_use)
         status = digest_signed(scheme, content, facts);
     buf_release(&certificate);
     return status;
 }
 
-/* Returns the Content-Type if the body is a form, else NULL. Content-Type is not signed: a body
- * that begins as JSON is no form, unless the fields themselves were signed. */
+/* Returns the Content-Type if the body is a form, else NULL. Content-Type is not signed, so an
+ * attacker could change it to have a signed JSON body read as a form. A body that begins like JSON
+ * is therefore not a form, unless the signature covers the form's fields. */
 static const char *form_type(const struct scheme *scheme, const struct scheme *variant,
                              const struct http_request *request, const char *body)
 {
@@ -278,8 +281,9 @@ static enum status check_place(const struct scheme_policy *policy, const struct 
     return status;
 }
 
-/* Verifies the request by one variant of the provider's scheme. Returns ST_SIG_MISSING when the
- * request has no signature of the variant. token gets a secret that matched in the body. */
+/* Verifies the request with one variant of the provider's scheme. Returns ST_SIG_MISSING if the
+ * request has no signature of that variant. If a secret in the body matched, token receives it, for
+ * masking. */
 static enum status verify_variant(const struct scheme_policy *policy, const struct scheme *scheme,
                                   const struct http_request *request, const struct buf *body,
                                   int64_t now, struct scheme_facts *facts, struct buf *token)

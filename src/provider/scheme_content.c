@@ -11,7 +11,7 @@
 
 enum { URL_MAX = 8192 };
 
-/* Parts in braces that signed_text may have. */
+/* The placeholders of signed_text, apart from places. */
 static const char *const names[] = {"{time}", "{id}",     "{url}",  "{form}",
                                     "{body}", "{secret}", "{crc32}"};
 enum { TIME, ID, URL, FORM, BODY, SECRET, CRC32 };
@@ -68,7 +68,7 @@ static void drop_fragment(const char *url, struct buf *out)
     buf_add(out, url, strcspn(url, "#"));
 }
 
-/* Appends the URL without the port, or with the usual port when the URL names none. */
+/* Appends the URL without its port, or with the default port if it names none. */
 static void change_port(const char *url, struct buf *out)
 {
     const char *user, *host = find_host(url, &user), *end = host + strcspn(host, "/?#"),
@@ -169,8 +169,8 @@ bool scheme_takes_form(const struct scheme *scheme, const struct http_request *r
     return scheme->form != FORM_NONE && type != NULL && strncasecmp(type, form, strlen(form)) == 0;
 }
 
-/* Makes sure that the body is signed: by the digest in the query, as a form's fields, or as
- * {body}. */
+/* Ensures that the signature covers the body: through a digest in the query, as a form's fields, or
+ * as {body}. */
 static enum status cover_body(struct scheme_content *content, const struct scheme *scheme,
                               const struct http_request *request, const char *query)
 {

@@ -1,6 +1,6 @@
-/* scheme_content.h: what a provider signs, gathered from a request or made for one, for the
- * provider modules alone. A scheme's signed_text has parts in braces; here the parts get values.
- * Points into the request and the body; owns what had to be built. */
+/* scheme_content.h: builds the text that a provider signs, by filling in the placeholders of a
+ * scheme's signed_text. Both verifying and signing use it. A struct scheme_content points into the
+ * request and the body, and owns the strings that had to be built. */
 #ifndef HOOKONCE_SCHEME_CONTENT_H
 #define HOOKONCE_SCHEME_CONTENT_H
 
@@ -12,10 +12,10 @@
 #define CONTENT_URLS   8
 
 struct scheme_content {
-    const char *time; /* the time's text as signed */
+    const char *time; /* the timestamp exactly as it is signed */
     size_t time_len;
     const char *id;
-    const char *secret; /* the secret that is tried, where the provider signs the secret */
+    const char *secret; /* for {secret}: the secret that is being tried */
     char crc32[12];     /* of the body, in decimal */
     const void *body;
     size_t body_len;
@@ -29,14 +29,14 @@ struct scheme_content {
 void content_init(struct scheme_content *content, const void *body, size_t len);
 void content_release(struct scheme_content *content);
 
-/* Fills in the URL of the policy: with url_varies in several forms, and with the request's
- * query. */
+/* Fills in {url} from the policy. With url_varies, adds the request's query string and makes each
+ * form of the URL that the provider may have signed. */
 enum status content_url(struct scheme_content *content, const struct scheme_policy *policy,
                         const char *query) MUST_CHECK;
 /* Fills in the fields of a body that is a form. ST_FORM, ST_NOMEM. */
 enum status content_form(struct scheme_content *content) MUST_CHECK;
-/* Reads the texts at the places in signed_text. A missing text is empty, or an error with a
- * certificate. */
+/* Reads the values of the places in signed_text. A missing value counts as empty, except in a
+ * scheme with a certificate, where it is an error. */
 enum status content_places(struct scheme_content *content, const struct scheme *scheme,
                            const struct http_request *request,
                            const struct place_body *body) MUST_CHECK;
@@ -49,8 +49,8 @@ enum status content_read(struct scheme_content *content, const struct scheme_pol
 /* Lowercases the parts {query:NAME as LABEL}. Returns whether that changed anything. */
 bool content_lowercase(struct scheme_content *content) MUST_CHECK;
 
-/* Gives the signed parts in order. url: the index of the URL to use. Returns the number of
- * parts. */
+/* Writes the parts of the signed text in order, and returns their number. url: the index of the
+ * form of the URL to use. */
 size_t content_parts(const struct scheme *scheme, const struct scheme_content *content, int url,
                      struct digest_part parts[CONTENT_PARTS]);
 

@@ -45,7 +45,7 @@ const unsigned char *scheme_key_of(enum algorithm algorithm, enum scheme_key key
     if (algorithm != ALGORITHM_HMAC)
         return public_key(algorithm, text, text_len, room, len);
     if (strncmp(text, public_prefix, strlen(public_prefix)) == 0)
-        return NULL; /* everybody may know a public key */
+        return NULL; /* anybody may know a public key */
     *len = text_len;
     if (key == KEY_HEX)
         return decode(ENCODE_HEX_EITHER, text, text_len, room, SCHEME_SECRET_MAX, len) && *len > 0
@@ -95,8 +95,8 @@ static bool has_name_before_prefix(const char *secret)
     return at > secret && (at[-1] == '=' || (at[-1] == ':' && at < prefix)); /* not USER:PASSWORD */
 }
 
-/* Returns NULL, or what is wrong with the characters. Only a secret that a person made up may hold
- * blanks. */
+/* Returns NULL, or what is wrong with a secret's characters. Only a secret that the user chose, not
+ * one that begins with whsec_, may contain spaces. */
 static const char *check_text(const char *secret, size_t len)
 {
     bool generated = strncmp(secret, base64_prefix, strlen(base64_prefix)) == 0;
@@ -126,7 +126,7 @@ static const char *check_text(const char *secret, size_t len)
     return NULL;
 }
 
-/* Refuses characters that a server may change in a path. */
+/* For a secret in the URL's path, rejects characters that a web server may alter. */
 static const char *check_path(const struct scheme_policy *policy, const char *secret, size_t len)
 {
     static const char plain[] =
@@ -152,7 +152,7 @@ static bool is_public(const struct scheme *scheme, const char *secret, size_t le
     return false;
 }
 
-/* Refuses a text that no variant of the provider's scheme could make a key of. */
+/* Rejects a secret that is not a valid key for any variant of the provider's scheme. */
 static const char *check_key(const struct scheme_policy *policy, const char *secret, size_t len)
 {
     enum scheme_key key = scheme_key_form(policy, policy->scheme);
@@ -188,8 +188,9 @@ static const char *check_key(const struct scheme_policy *policy, const char *sec
                : "is not valid base64: copy the full value from the provider (or set key = text)";
 }
 
-/* Copies a public key without the lines that PEM puts around, without line ends (a variable may
- * have \n), and with the mark whpk_. Any other text is copied unchanged. */
+/* Converts a public key in PEM to the form whpk_BASE64, dropping the BEGIN and END lines and all
+ * line breaks, which an environment variable may spell as a backslash and n. Any other text is
+ * copied unchanged. */
 static void unwrap(const char *secret, char plain[SCHEME_SECRET_MAX + 2])
 {
     const char *begin = strstr(secret, "-----BEGIN "), *end;

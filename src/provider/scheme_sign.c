@@ -119,7 +119,8 @@ static enum status sign_content(const struct scheme_signing *s, struct scheme_co
     return status;
 }
 
-/* Returns whether a header has a value already: the id_header's, or the type's. */
+/* Returns whether a header is written elsewhere: as the scheme's id_header or, when writing the id,
+ * as the header of the type. */
 static bool header_is_written(const struct scheme *scheme, const char *name, size_t len, bool id)
 {
     const char *const type =
@@ -180,7 +181,7 @@ void scheme_token(const struct scheme_signing *s, struct buf *out)
     encode(scheme->encoding, secrets->of[0].text, secrets->of[0].len - (s->forged ? 1 : 0), out);
 }
 
-/* Puts the secret into the URL's path, in the place of {secret}. */
+/* Replaces {secret} in the URL's path with the secret. */
 static void fill_path(const char *secret, struct buf *url)
 {
     const char *part = url->data == NULL ? NULL : strstr(url->data, SCHEME_SECRET_PART);

@@ -64,8 +64,8 @@ static const struct scheme shopify_events = {
     .key = KEY_TEXT,
 };
 
-/* PayPal's server sends only the server's certificate. Here is the authority between the server and
- * DigiCert Global Root G2, which systems know; valid until July 2030. */
+/* PayPal serves its signing certificate without the chain. This is the intermediate certificate
+ * between it and DigiCert Global Root G2, which systems trust. It is valid until July 2030. */
 static const char digicert_ev[] =
     "-----BEGIN CERTIFICATE-----\n"
     "MIIFPDCCBCSgAwIBAgIQAWePH++IIlXYsKcOa3uyIDANBgkqhkiG9w0BAQsFADBh\n"
@@ -125,8 +125,8 @@ static const char *const all_keys[] = {
     "challenge_answer", "verify_token", "previous_id", "challenge_type", NULL};
 
 static const struct scheme table[] = {
-    /* Stripe: the SDKs for Python, Node and Go bound the past alone, as hookonce does; the SDKs for
-     * PHP and .NET bound the future too. */
+    /* Stripe: like its SDKs for Python, Node and Go, hookonce rejects only old timestamps. The SDKs
+     * for PHP and .NET also reject future ones. */
     {
         .provider = "stripe",
         .signature = "header:Stripe-Signature",
@@ -178,9 +178,9 @@ static const struct scheme table[] = {
         .form = FORM_PAYLOAD,
         .body_max = 25 << 20,
     },
-    /* GitLab: the secret itself, or the signing token. Idempotency-Key (since 17.4) stays the same
-     * over retries. All events that a hook's receiver causes have the X-Gitlab-Event-UUID of that
-     * hook. */
+    /* GitLab sends the secret itself, or signs with a signing token. Idempotency-Key (since 17.4)
+     * stays the same across retries. X-Gitlab-Event-UUID is not unique: all events that a hook's
+     * receiver causes inherit that hook's UUID. */
     {
         .provider = "gitlab",
         .signature = "header:X-Gitlab-Token",
@@ -204,8 +204,8 @@ static const struct scheme table[] = {
         .next_variant = &gitlab_signed,
         .body_max = 25 << 20,
     },
-    /* Shopify: X-Shopify-Webhook-Id names a delivery and stays the same when the delivery is
-     * repeated. All changes that one action of the merchant makes share one X-Shopify-Event-Id. */
+    /* Shopify: X-Shopify-Webhook-Id identifies a delivery and stays the same across retries.
+     * X-Shopify-Event-Id is not unique: all changes from one action of the merchant share it. */
     {
         .provider = "shopify",
         .signature = "header:X-Shopify-Hmac-SHA256",
@@ -288,8 +288,8 @@ static const struct scheme table[] = {
         .type = {{.where = "body:event_type"}},
         .keys = certificate_key,
     },
-    /* Lemon Squeezy has no id. The event's name in the body is signed, the name in the header is
-     * not. */
+    /* Lemon Squeezy sends no id. The event's name in the body comes first, because unlike the
+     * header it is signed. */
     {
         .provider = "lemonsqueezy",
         .signature = "header:X-Signature",
@@ -309,7 +309,8 @@ static const struct scheme table[] = {
         .unique_id = true,
         .type = {{.where = "body:event"}},
     },
-    /* WooCommerce: the delivery's id is made of the webhook and the second. */
+    /* WooCommerce derives the delivery id from the webhook and the current second, so it is not
+     * unique. */
     {
         .provider = "woocommerce",
         .signature = "header:X-WC-Webhook-Signature",
@@ -361,7 +362,8 @@ static const struct scheme table[] = {
         .unique_id = true,
         .type = {{.where = "body:type"}},
     },
-    /* Mollie sends the same bytes for a payment, its refunds and its chargebacks. */
+    /* Mollie sends the same bytes for a payment, its refunds and its chargebacks, so every delivery
+     * counts as a new event. */
     {
         .provider = "mollie-classic",
         .signature = "query:secret",
@@ -374,7 +376,7 @@ static const struct scheme table[] = {
         .form = FORM_FIELDS,
         .protocol = PROTOCOL_MOLLIE,
     },
-    /* SES publishes its events as JSON in Message. sns_message.c lists all signed members. */
+    /* Amazon SNS. SES publishes its events as JSON in Message. sns.c lists all signed members. */
     {
         .provider = "sns",
         .signature = "body:Signature",
@@ -392,7 +394,7 @@ static const struct scheme table[] = {
         .keys = (const char *const[]){"certificate", "type", NULL},
         .protocol = PROTOCOL_SNS,
     },
-    /* The configuration fills in the rest. */
+    /* The generic scheme, which the configuration completes. */
     {
         .provider = "hmac",
         .prefix = "",

@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
-enum { PART_MIN = 8 }; /* bytes from which a part of a secret counts as a secret */
+enum { PART_MIN = 8 }; /* shortest part of a secret that counts as a secret by itself */
 
 enum position { ANYWHERE, WORD_END, WORD, WHOLE };
 
@@ -64,7 +64,7 @@ static bool has_marker(const char *name, const struct marker *m)
 
 enum sensitivity sensitive_name(const char *folded)
 {
-    for (size_t i = 0; i < ARRAY_LEN(markers); i++) { /* the certain ones come first */
+    for (size_t i = 0; i < ARRAY_LEN(markers); i++) { /* SENSITIVE_YES comes first */
         if (has_marker(folded, &markers[i]))
             return markers[i].sensitivity;
     }
@@ -87,7 +87,8 @@ static bool begins_with(const char *text, const char *end, const char *secret)
     return *secret == '\0';
 }
 
-/* Also finds a secret without its label or user name: "whsec_", "Bearer ", "user:". */
+/* Returns whether a text contains a secret, even without its prefix or user name: "whsec_", "Bearer
+ * ", "user:". */
 static bool contains(const char *text, size_t len, const char *secret)
 {
     const char *label_end = strpbrk(secret, "_: ");

@@ -5,10 +5,10 @@
 
 #include <string.h>
 
-/* A greater number is a time in milliseconds: in seconds, the limit is the year 5138. */
+/* A greater timestamp is in milliseconds: in seconds, it would be after the year 5138. */
 static const int64_t IN_SECONDS_MAX = 99999999999;
 
-/* Reads a time of plain digits: no sign, no blank, no fraction. */
+/* Parses a timestamp that consists of digits only. */
 static bool plain_time(const char *text, size_t len, int64_t *out)
 {
     *out = 0;
@@ -41,8 +41,8 @@ static bool has_prefix(const char *text, size_t len, const char *prefix)
     return prefix != NULL && len >= strlen(prefix) && memcmp(text, prefix, strlen(prefix)) == 0;
 }
 
-/* Reads one element of the header. Skips unknown elements, and signatures that cannot be decoded:
- * another element may be good. */
+/* Parses one element of the header. Unknown elements and undecodable signatures are skipped,
+ * because another element may hold a valid signature. */
 static enum status take_element(const struct scheme *scheme, const char *text, size_t len,
                                 struct signature *signature)
 {
@@ -68,8 +68,8 @@ static bool is_blank(char c)
     return c == ' ' || c == '\t';
 }
 
-/* Reads the header's elements, without blanks around (a proxy that merges two headers adds
- * blanks). */
+/* Parses the header's elements, ignoring whitespace around them, which a proxy adds when it merges
+ * two headers. */
 static enum status read_header(const struct scheme *scheme, const char *header,
                                struct signature *signature)
 {

@@ -1,5 +1,5 @@
-/* signature.h: the signatures of a request and the time of signing, for the scheme modules alone.
- * Points into the request. */
+/* signature.h: parses the signatures and the signed timestamp of a request. The result points into
+ * the request. */
 #ifndef HOOKONCE_SIGNATURE_H
 #define HOOKONCE_SIGNATURE_H
 
@@ -11,7 +11,7 @@
 
 /* The time of signing, and the signatures that could be decoded. */
 struct signature {
-    const char *t; /* the time's text as signed */
+    const char *t; /* the timestamp exactly as it is signed */
     size_t t_len;
     char body_time[64]; /* holds t, if the time is in the body */
     int64_t time;

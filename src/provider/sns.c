@@ -25,8 +25,9 @@ static const struct {
                   {"aws-cn", "amazonaws.com.cn"},
                   {"aws-eusc", "amazonaws.eu"}};
 
-/* In signing order. Only the first may contain a newline: otherwise a text signed for another
- * topic could be split into members that name ours. */
+/* The signed members, in signing order. The signed text separates them with newlines, so only the
+ * first may contain one. Otherwise a text signed for another topic could be split differently, into
+ * members that name our topic. */
 static const struct signed_member {
     const char *name;
     bool optional, multiline;
@@ -236,8 +237,9 @@ static bool visit(const char *url)
     return response.code == 200;
 }
 
-/* SNS retries for only a minute, so a failure parks the event, which keeps the URL for the
- * operator. UnsubscribeConfirmation has a SubscribeURL too, which would subscribe again. */
+/* SNS retries a confirmation for only a minute, so a failure parks the event, which keeps the URL
+ * for the operator. The type is checked because UnsubscribeConfirmation also has a SubscribeURL,
+ * which would subscribe again. */
 void sns_confirm(const struct protocol_delivery *d)
 {
     const char *url = member_text(d->event, "SubscribeURL");

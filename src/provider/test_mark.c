@@ -10,8 +10,8 @@
 
 enum { VALID_SECONDS = 300, MAC_LEN = 32 };
 
-/* The key is derived from the secret: a mark must not pass as a provider's signature, nor the
- * response to a challenge as a mark. */
+/* Computes a mark's MAC. Its key is derived from the secret, so that a mark is never valid as a
+ * provider's signature, and the response to a challenge is never valid as a mark. */
 static enum status compute(const char *secret, int64_t time, const void *body, size_t len,
                            unsigned char mac[DIGEST_MAX])
 {
@@ -29,8 +29,9 @@ static enum status compute(const char *secret, int64_t time, const void *body, s
     return status;
 }
 
-/* Where a marked event bypasses the provider's API, the mark requires the API key: the secret is in
- * the URL, and so in access logs. */
+/* Returns the secret that a mark is made with. For Mollie, a marked event is not checked against
+ * the provider's API, so the mark requires the API key. The endpoint's secret would be too weak,
+ * because it is part of the URL and appears in access logs. */
 static const char *mark_secret(const struct scheme_policy *policy, int n)
 {
     return policy->api_key != NULL ? policy->api_key : policy->secrets.of[n].text;
