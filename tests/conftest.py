@@ -1,4 +1,5 @@
 """pytest set-up: a fresh private PostgreSQL cluster for each test file, and the order in which files start."""
+import collections
 import contextlib
 import fcntl
 import glob
@@ -18,12 +19,12 @@ PROGRAMS = ("/hookonce", "/hookonce.fcgi", "/hookonce-page.cgi")
 TEST_PROGRAMS = ("/tests", "/nomem", "-faults/hookonce.fcgi")
 
 # These start first, so that no worker is left alone with one at the end. The others follow by file size.
-# xdist queues a second file behind one with at most two tests left, so the files of the second line are short.
 LONGEST = ("test_stack", "test_move", "test_memory", "test_fault_injection", "test_debian_package", "test_tarball", "test_web_servers",
-           "test_criterion", "test_dispatch", "test_response_counts", "test_connections",
-           "test_sdk_oracles", "test_soak", "test_release8", "test_release12", "test_release6", "test_install", "test_crash",
-           "test_never_lost", "test_findings", "test_example_handlers", "test_signature_schemes", "test_worker", "test_spool",
-           "test_fcgi", "test_reconcile", "test_doctor", "test_timeouts", "test_conformance", "test_retry_schedules")
+           "test_criterion", "test_dispatch", "test_connections", "test_example_handlers", "test_worker", "test_response_counts",
+           "test_spool", "test_findings", "test_soak", "test_release8", "test_release12", "test_release6", "test_install", "test_crash",
+           "test_never_lost", "test_sdk_oracles", "test_signature_schemes", "test_fcgi", "test_dashboard", "test_guide_examples",
+           "test_demo", "test_reconcile", "test_verdicts", "test_timeouts", "test_dashboard_actions", "test_id_lists",
+           "test_doctor", "test_conformance", "test_retry_schedules")
 
 # Waits for the end of its input, which comes however pytest ends, even by SIGKILL.
 CLEAN_UP = """cat
@@ -96,9 +97,19 @@ def pytest_pycollect_makeitem(collector, obj):
     return None
 
 
+@pytest.hookimpl(trylast=True)  # after -m and -k have selected the tests
 def pytest_collection_modifyitems(items):
+    """Starts the longest files first. xdist at once queues a second file behind each first file that has
+    at most two tests, however long these take, so the shortest files are put in those places."""
     rank = {name: i for i, name in enumerate(LONGEST)}
-    items.sort(key=lambda item: (rank.get(item.path.stem, len(rank)), -item.path.stat().st_size, item.path))
+    tests = collections.Counter(item.path for item in items)
+    files = sorted(tests, key=lambda path: (rank.get(path.stem, len(rank)), -path.stat().st_size, path))
+    workers = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", 0))
+    for path in files[:workers]:
+        if tests[path] <= 2:
+            files.insert(workers, files.pop())
+    position = {path: i for i, path in enumerate(files)}
+    items.sort(key=lambda item: position[item.path])
 
 
 def create_once(directory, create):

@@ -80,7 +80,7 @@ class Database:
     def __init__(self, migrate=True, options="", server=CONNINFO):
         self.name, self.server = "t_%d_%d" % (os.getpid(), next(_serial)), server
         server_session(server).run("CREATE DATABASE %s %s" % (self.name, options or (with_tables(server) if migrate else "")))
-        self.url = server.rsplit("dbname=", 1)[0] + "dbname=" + self.name
+        self.url = url_of(self.name, server)
 
     @property
     def url(self):
@@ -116,16 +116,28 @@ class Database:
         server_session(self.server).run("DROP DATABASE IF EXISTS %s WITH (FORCE)" % self.name)
 
 
+def url_of(database, server=CONNINFO):
+    return server.rsplit("dbname=", 1)[0] + "dbname=" + database
+
+
+def create_template(server):
+    """TEMPLATE gets its name only after a successful migration. Its catalogues are vacuumed, or every copy would
+    have to pass over the rows that the migrations left dead. The tables are not, because that would change plans."""
+    db = Database(migrate=False, server=server)
+    subprocess.run([OPERATOR, "migrate", "--database", db.url], check=True, stdout=subprocess.DEVNULL)
+    db.sql("VACUUM FREEZE " + db.one("SELECT string_agg(oid::regclass::text, ', ') FROM pg_class"
+                                     " WHERE relkind = 'r' AND relnamespace = 'pg_catalog'::regnamespace"))
+    db.session.close()
+    server_session(server).run("ALTER DATABASE %s RENAME TO %s" % (db.name, TEMPLATE))
+
+
 @functools.lru_cache(None)
 def with_tables(server):
-    """The options of CREATE DATABASE that copy TEMPLATE, which is created and migrated if the server lacks it."""
+    """The options of CREATE DATABASE that copy TEMPLATE, which is created if the server lacks it."""
     session = server_session(server)
     if not session.run("SELECT FROM pg_database WHERE datname = '%s'" % TEMPLATE):
-        session.run("DROP DATABASE IF EXISTS %s_new" % TEMPLATE)  # the final name is given only after a successful migration
-        session.run("CREATE DATABASE %s_new" % TEMPLATE)
-        subprocess.run([OPERATOR, "migrate", "--database", "%sdbname=%s_new" % (server.rsplit("dbname=", 1)[0], TEMPLATE)],
-                       check=True, stdout=subprocess.DEVNULL)
-        session.run("ALTER DATABASE {0}_new RENAME TO {0}".format(TEMPLATE))
+        create_template(server)
+    postgres.Connection(url_of(TEMPLATE, server))  # writes the catalogue cache file, which the copies inherit
     # file_copy is the faster strategy here; before PostgreSQL 15 it is the only one
     strategy = "STRATEGY file_copy" if int(session.run("SHOW server_version_num")[0][0]) >= 150000 else ""
     return "TEMPLATE %s %s" % (TEMPLATE, strategy)
