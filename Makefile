@@ -60,13 +60,13 @@ MAN = src/man/hookonce.1 src/man/hookonce.conf.5 src/man/hookonce.fcgi.8 src/man
 PRESETS = $(addsuffix .conf,$(sort $(basename $(wildcard src/conf/presets/*.conf))))
 MIGRATIONS = $(sort $(wildcard db/0*.sql))
 
-# Debian's packages, by what uses them (libinih-dev builds earlier releases for the upgrade tests).
+# Debian's packages, by what uses them. git and libinih-dev build earlier releases for the upgrade tests.
 BUILD_PACKAGES = gcc libc6-dev pkg-config libfcgi-dev libpq-dev libssl-dev libjson-c-dev libcurl4-openssl-dev
 PACKAGES = $(BUILD_PACKAGES) postgresql lighttpd
-TEST_PACKAGES = libcriterion-dev libinih-dev python3 python3-pytest python3-pytest-xdist python3-aiosmtpd \
-	apache2 libapache2-mod-fcgid nginx-light spawn-fcgi pgbouncer prometheus systemd \
-	curl faketime git strace procps mandoc openssl php-cli jq
-SLOW_PACKAGES = chromium php-pgsql python3-django python3-psycopg2 valgrind multiwatch mmdebstrap \
+# What the suites of make debian need; the other quick tests add TEST_PACKAGES.
+CORE_TEST_PACKAGES = libcriterion-dev python3 python3-pytest python3-pytest-xdist curl faketime strace procps openssl php-cli
+TEST_PACKAGES = $(CORE_TEST_PACKAGES) apache2 libapache2-mod-fcgid nginx-light spawn-fcgi pgbouncer prometheus systemd mandoc jq
+SLOW_PACKAGES = git libinih-dev python3-aiosmtpd chromium php-pgsql python3-django python3-psycopg2 valgrind multiwatch mmdebstrap \
 	patroni python3-etcd etcd-server haproxy
 STYLE_PACKAGES = python3 clang-format shellcheck flake8 mandoc
 LINT_PACKAGES = $(STYLE_PACKAGES) clang-tidy cppcheck mypy php-cli php-codesniffer
@@ -78,7 +78,7 @@ SUBMAKE = $(MAKE) --no-print-directory -s $(if $(filter -j%,$(MAKEFLAGS)),,-j$(s
 OBJ = $(patsubst %,$(B)/%.o,$(1))
 TEST_OBJ = $(patsubst tests/%.c,$(B)/%.o,$(wildcard tests/unit/*.c tests/unit/*/*.c)) # they mirror the sources
 
-.PHONY: all run test test-slow test-all test-boot slow-deps test-programs hosting dist faults unit soak fuzz coverage matrix debian mutants bench lint check-format check-headers check-layers check-man check-scripts check-types check-php check-javascript check-tidy check-paths check-words asan \
+.PHONY: all run test test-slow test-all test-boot slow-deps test-programs hosting dist faults unit soak fuzz coverage matrix debian mutants bench lint check-format check-headers check-layers check-man check-scripts check-mutants check-types check-php check-javascript check-tidy check-paths check-words asan \
 	install uninstall deb clean deps test-deps lint-deps help
 .DELETE_ON_ERROR:
 # No built-in rule is used, and searching them for every file takes most of an up-to-date build's time.
@@ -172,13 +172,13 @@ run-cluster: deps ## run a Patroni cluster on loopback, kill its leader under lo
 	@+$(SUBMAKE) all
 	@B=$(B) tests/tools/run-cluster.sh $(CLUSTER)
 
-# SUITES narrows a run to these files or directories, TESTS=quick|slow narrows make asan. Tests mostly wait,
-# so there are more JOBS than cores.
-JOBS ?= 8
-PYTEST = pytest-3 -n $(JOBS)
+# SUITES narrows a run to these files or directories, TESTS=quick|slow narrows make asan. Tests often wait, so there
+# are more JOBS than cores. The slow tests get fewer, because many of them run a build or several servers.
+PYTEST = pytest-3 -n $(or $(JOBS),6)
 SELECT_quick = -m 'not slow'
 SELECT_slow = -m slow
 
+test: JOBS ?= 8
 test: test-programs ## install dependencies and run the quick tests (a few minutes)
 	@B=$(B) $(PYTEST) $(SELECT_quick) $(SUITES)
 
@@ -192,7 +192,7 @@ test-all: test-programs slow-deps ## run all tests
 
 # Installs the last commit, not the working tree.
 test-boot: test-deps ## install on a clean Debian 13 under systemd-nspawn, and reboot it (root)
-	@tests/packages.sh mmdebstrap systemd-container
+	@tests/packages.sh git mmdebstrap systemd-container
 	@+$(SUBMAKE) all
 	@B=$(B) BOOT_PACKAGES="$(PACKAGES) $(DEB_PACKAGES)" pytest-3 tests/integration/deploy/test_boot.py
 
@@ -254,12 +254,13 @@ asan: asan-programs $(if $(filter quick,$(TESTS)),,slow-deps) ## run all tests, 
 	@B=build-asan $(PYTEST) $(SELECT_$(TESTS)) $(SUITES)
 
 # PG="13 19" selects major versions, SUITES=tests/unit selects tests.
-matrix: test-deps ## run the database tests on each PostgreSQL major version from 13
+matrix: test-deps $(if $(filter slow all,$(TESTS)),slow-deps) ## run the database tests on each PostgreSQL major version from 13
 	@+$(SUBMAKE) all $(B)/tests
 	@B=$(B) SUITES="$(SUITES)" tests/tools/matrix.sh $(PG)
 
-debian: ## build and test on the other Debian release, 12 or 13 (up to 15 minutes)
-	@tests/tools/debian.sh $(PACKAGES) $(TEST_PACKAGES) $(STYLE_PACKAGES)
+# SUITES selects other tests, and then installs what all quick tests need.
+debian: ## build and test on the other Debian release, 12 or 13 (5 minutes)
+	@tests/tools/debian.sh $(PACKAGES) $(if $(SUITES),$(TEST_PACKAGES),$(CORE_TEST_PACKAGES)) $(STYLE_PACKAGES)
 
 # TIME in seconds; SEED reproduces a run.
 soak: test-deps ## run random deliveries and crashes for an hour, then verify the ledger
@@ -324,7 +325,7 @@ $(B)/connect: tests/bench/connect.c
 	$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(FCGI_LIBS) $(LIBS) -lpq
 
 CHECKS = check-roles check-format check-headers check-layers check-man check-tidy check-paths check-scripts \
-	check-types check-php check-javascript check-words
+	check-mutants check-types check-php check-javascript check-words
 
 lint: lint-deps ## run the style checks and static analysis
 	@+$(SUBMAKE) $(CHECKS)
@@ -333,6 +334,8 @@ lint: lint-deps ## run the style checks and static analysis
 check-scripts:
 	shellcheck -S warning -e SC2046 .ci/run tests/*.sh tests/*/*.sh httpd-conf/*.sh httpd-conf/cluster/*.sh httpd-conf/packaging/*/*.sh
 	flake8
+
+check-mutants:
 	@PYTHONDONTWRITEBYTECODE=1 python3 tests/tools/mutants.py --check
 
 # Debian's Django has no type stubs.
@@ -367,11 +370,11 @@ check-headers:
 check-layers: $(B)/hookonce.a
 	@tests/tools/layers.sh $< $(PARTS)
 
-# clang-tidy also reports the warnings that make CC=clang would.
+# clang-tidy also reports the warnings that make CC=clang would. Its analyzer is a sixth faster with huge pages.
 check-tidy: $(B)/migrations.c
 	cppcheck -q --std=c11 --error-exitcode=1 --inline-suppr --enable=warning,performance,portability \
 		-Iinclude $(ALL_CPPFLAGS) src
-	@ls $(SOURCES) | xargs -P 2 -n 8 sh -c 'clang-tidy --quiet --warnings-as-errors="*" "$$@" -- \
+	@ls -S $(SOURCES) | GLIBC_TUNABLES=glibc.malloc.hugetlb=1 xargs -P $$(nproc) -n 4 sh -c 'clang-tidy --quiet --warnings-as-errors="*" "$$@" -- \
 		$(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) -std=c11 $(WARN) $(CLANG_WARN) 2>/dev/null' clang-tidy
 
 # GCC's static analyzer: leaks and use after free.

@@ -5,8 +5,10 @@
 set -eu
 cd "$(dirname "$0")/../.."
 it=tests/integration
+# What differs between the releases is the compiler and the libraries: libfcgi, OpenSSL, json-c, libpq and libcurl.
+# These suites exercise them. Another PostgreSQL version is the subject of matrix.sh.
 suites="${SUITES:-tests/unit $it/receive/test_cgi.py $it/receive/test_fcgi.py $it/receive/test_providers.py \
-    $it/worker/test_sql_handlers.py $it/worker/test_worker.py $it/outbox/test_dispatch.py $it/deploy/test_demo.py}"
+    $it/worker/test_worker.py $it/outbox/test_dispatch.py $it/deploy/test_demo.py}"
 
 # In namespaces of its own, so that no mount and no process outlives it.
 inside() {
@@ -22,8 +24,9 @@ inside() {
     tar -c --exclude='./build*' --exclude=./var --exclude=./.git . | tar -x -C "$root/home/me/hookonce"
     chroot "$root" sh -c 'chown -R me:me /home/me && chmod 700 /home/me'
     echo "Debian $release is there after $(($(date +%s) - began)) s"
-    within me "make -s -j2 OPT=-O2 all faults build/tests && pytest-3 -n 5 -m 'not slow' $suites &&
-        make -s check-format check-headers check-layers check-man check-scripts check-paths"
+    # Only the checks whose verdict depends on the version of their tool; check-paths is the compiler's analyzer.
+    within me "make -s -j$(nproc) OPT=-O2 all faults build/tests && pytest-3 -n 6 -m 'not slow' $suites &&
+        make -s -j$(nproc) check-format check-man check-scripts check-paths"
     within root "pytest-3 -m 'not slow' $it/cli/test_doctor.py && make -s run ONCE=1" # its servers have no way through the home
 }
 

@@ -56,7 +56,7 @@ for major in "$@"; do
     PGBIN=$(server "$major")
     export PGBIN
     log=build-matrix/$major.log
-    pytest-3 -q -n "${JOBS:-5}" -m "$marks" $suites >"$log" 2>&1 || {
+    pytest-3 -q -n "${JOBS:-6}" -m "$marks" $suites >"$log" 2>&1 || {
         failed=1
         cat "$log"
     }

@@ -6,9 +6,6 @@ import pathlib
 import ssl
 import subprocess
 
-from aiosmtpd.controller import Controller
-from aiosmtpd.smtp import AuthResult
-
 import alert_case
 import hook
 from health_case import NOWHERE
@@ -45,10 +42,12 @@ class Channels(alert_case.Case):
         return "250 OK"
 
     def authenticate(self, server, session, envelope, mechanism, data):
+        from aiosmtpd.smtp import AuthResult
         self.logins.append(data)
         return AuthResult(success=tuple(data) == (b"me@example.com", b"s3cret"), handled=False)
 
     def smtp(self, prefix, code, **options):
+        from aiosmtpd.controller import Controller  # here, because only make test-slow installs it
         self.envelopes, self.logins = [], []
         server = Controller(self, "127.0.0.1", hook.free_port(), ready_timeout=hook.PATIENCE, server_hostname="localhost",
                             authenticator=self.authenticate, auth_require_tls=False, **options)
