@@ -45,9 +45,9 @@ struct thresholds {
     int64_t warn_age, crit_age;         /* of due events, unsent messages and spool files */
     int64_t warn_reviews, crit_reviews; /* open reviews, or dead letters */
     int64_t warn_failed, crit_failed;   /* an endpoint's 5xx responses */
-    int64_t warn_refused; /* its 4xx responses within an hour; -1: decide by their share */
-    int64_t warn_silent;  /* 0: compare with earlier weeks */
-    int64_t warn_ignored; /* messages that match no sink */
+    int64_t warn_rejected; /* its 4xx responses within an hour; -1: decide by their share */
+    int64_t warn_silent;   /* 0: compare with earlier weeks */
+    int64_t warn_ignored;  /* messages that match no sink */
 };
 
 #define HEALTH_REJECTED_MIN 3 /* fewer rejections are never reported */
@@ -87,10 +87,10 @@ struct health {
     int sink_count;
     struct sink_holds holds;
     struct spool_health spools;
-    struct db_rows *endpoints; /* a row for each endpoint; NULL after a failure */
-    struct db_rows *pauses;    /* of pauses_list; may be NULL */
-    struct db_rows *open;      /* unexpected roles with table privileges; NULL: none */
-    int64_t responders;        /* persistent processes; -1: unknown, or none in 7 days */
+    struct db_rows *endpoints;        /* a row for each endpoint; NULL after a failure */
+    struct db_rows *pauses;           /* of pauses_list; may be NULL */
+    struct db_rows *unexpected_roles; /* of schema_unexpected_roles; NULL: none */
+    int64_t responders;               /* persistent processes; -1: unknown, or none in 7 days */
     int64_t gone_seconds;   /* since the last responder ended, if no response followed; else -1 */
     int64_t tables, needed; /* schema versions; tables 0: unknown */
 

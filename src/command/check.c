@@ -73,7 +73,7 @@ static void print_figures(const struct health *h)
     print_with_thresholds("unsent", q->unsent_seconds, "s", t->warn_age, t->crit_age);
     print_with_thresholds("failed", h->hour_failed, "", t->warn_failed, t->crit_failed);
     printf(" refused=%" PRId64 ";%" PRId64, h->hour_rejected,
-           t->warn_refused < 0 ? HEALTH_REJECTED_MIN : t->warn_refused);
+           t->warn_rejected < 0 ? HEALTH_REJECTED_MIN : t->warn_rejected);
 }
 
 static void print_spool_figures(const struct health *h)

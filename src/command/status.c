@@ -215,7 +215,7 @@ static void print_figures(const struct health *health, const struct db_rows *typ
     if (health->hour_rejected > 0)
         puts("    to inspect rejected requests: hookonce rejected");
     print_response_times(health);
-    print_unexpected_roles(health->open);
+    print_unexpected_roles(health->unexpected_roles);
 }
 
 /* Prints UNKNOWN and the reason on stdout, where a monitoring system reads a plugin's result. */
@@ -239,10 +239,10 @@ static bool wants_check(int argc, char **argv)
 static void read_thresholds(const struct command *c, struct thresholds *t)
 {
     int64_t *const targets[] = {
-        [WARN_AGE] = &t->warn_age,          [CRIT_AGE] = &t->crit_age,
-        [WARN_REVIEWS] = &t->warn_reviews,  [CRIT_REVIEWS] = &t->crit_reviews,
-        [WARN_FAILED] = &t->warn_failed,    [CRIT_FAILED] = &t->crit_failed,
-        [WARN_REJECTED] = &t->warn_refused, [WARN_SILENT] = &t->warn_silent,
+        [WARN_AGE] = &t->warn_age,           [CRIT_AGE] = &t->crit_age,
+        [WARN_REVIEWS] = &t->warn_reviews,   [CRIT_REVIEWS] = &t->crit_reviews,
+        [WARN_FAILED] = &t->warn_failed,     [CRIT_FAILED] = &t->crit_failed,
+        [WARN_REJECTED] = &t->warn_rejected, [WARN_SILENT] = &t->warn_silent,
         [WARN_IGNORED] = &t->warn_ignored,
     };
 

@@ -50,7 +50,7 @@ static void classify_rejected(struct health *h, struct finding *f, const struct 
 {
     bool misrouted = db_true(rows, row, REJECTED_MISROUTED);
 
-    if (conf_lacks(h->conf, f->subject) || (!misrouted && f->count < h->thresholds.warn_refused))
+    if (conf_lacks(h->conf, f->subject) || (!misrouted && f->count < h->thresholds.warn_rejected))
         return;
     f->code = misrouted ? FINDING_DELIVERIES_MISROUTED : FINDING_DELIVERIES_REJECTED;
     f->remedy = REMEDY_REJECTED;
@@ -81,7 +81,7 @@ static struct finding endpoint_warning(const struct health *h, int row, enum fin
 static void evaluate_rejected_count(struct health *h, int row)
 {
     struct finding f = endpoint_warning(h, row, FINDING_DELIVERIES_REJECTED, HEALTH_LAST_AT);
-    int64_t limit = h->thresholds.warn_refused;
+    int64_t limit = h->thresholds.warn_rejected;
 
     f.count = db_number(h->endpoints, row, HEALTH_REFUSED_NOW);
     if (limit >= 0 && f.count > 0 && f.count >= limit &&

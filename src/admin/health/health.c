@@ -21,7 +21,7 @@ void health_init(struct health *health)
                        .crit_reviews = 10,
                        .warn_failed = 1,
                        .crit_failed = 10,
-                       .warn_refused = -1,
+                       .warn_rejected = -1,
                        .warn_ignored = 1},
         .now = clock_wall(),
         .responders = -1,
@@ -168,7 +168,7 @@ enum status health_load(struct health *health, struct db *db, const struct conf 
         status = run_steps(health, db);
     }
     if (status == ST_OK)
-        status = schema_unexpected_roles(db, &health->open);
+        status = schema_unexpected_roles(db, &health->unexpected_roles);
     if (status != ST_OK)
         health_fail(health, conf, status, db_error(db));
     return status;
@@ -189,9 +189,9 @@ void health_release(struct health *health)
 {
     while (health->result_count > 0)
         db_rows_free(health->results[--health->result_count]);
-    db_rows_free(health->open);
+    db_rows_free(health->unexpected_roles);
     db_rows_free(health->pauses);
-    health->endpoints = health->response_times = health->pauses = health->open = NULL;
+    health->endpoints = health->response_times = health->pauses = health->unexpected_roles = NULL;
     health->database = NULL;
     sink_holds_release(&health->holds);
     spool_health_release(&health->spools);

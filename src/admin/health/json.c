@@ -165,9 +165,10 @@ void health_json(const struct health *health, struct buf *out)
         add_sinks(add_array(root, "sinks"), health);
         add_endpoints(add_array(root, "endpoints"), health->endpoints);
         add_response_times(add_array(root, "response_times"), health);
-        jsonbuild_add(
-            root, "open_to",
-            json_tokener_parse(health->open == NULL ? "[]" : db_value(health->open, 0, OPEN_JSON)));
+        jsonbuild_add(root, "open_to",
+                      json_tokener_parse(health->unexpected_roles == NULL
+                                             ? "[]"
+                                             : db_value(health->unexpected_roles, 0, OPEN_JSON)));
     }
     add_spools(add_array(root, "spools"), &health->spools);
     jsonbuild_text(root, "status", severity_name(health->findings.verdict));

@@ -69,7 +69,7 @@ static void report_figures(struct doctor *d, const struct conf *conf)
 
     if (h->failure != ST_OK)
         return;
-    report_unexpected_roles(d, h->open);
+    report_unexpected_roles(d, h->unexpected_roles);
     report_programs(d, conf, &h->queues, h);
     if (h->findings.verdict == SEVERITY_OK)
         doctor_report(d, DOCTOR_OK, "inbox",
