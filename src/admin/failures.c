@@ -3,8 +3,10 @@
 extern const char failures_list_sql[];
 
 static const struct view_column columns[] = {
-    [FAILURE_FIRST_AT] = {.name = "received_at", .title = "first failed", .kind = VIEW_TIME},
-    [FAILURE_LAST_AT] = {.name = "last_delivery_at", .title = "last failed", .kind = VIEW_TIME},
+    [FAILURE_FIRST_AT] = {.name = "received_at", .title = "first failed", .kind = VIEW_TIME_TEXT},
+    [FAILURE_LAST_AT] = {.name = "last_delivery_at",
+                         .title = "last failed",
+                         .kind = VIEW_TIME_TEXT},
     [FAILURE_PROVIDER] = {.name = "provider", .kind = VIEW_WORD},
     [FAILURE_ENDPOINT] = {.name = "endpoint", .title = "endpoint", .kind = VIEW_TEXT},
     [FAILURE_EVENT_ID] = {.name = "event_id", .title = "event", .kind = VIEW_WORD},

@@ -3,10 +3,9 @@
 -- of failures.h.
 -- $1: an endpoint, or a section with its tenants; NULL: all. $2: an event id, or NULL.
 -- $3: the limit; 0: none. $4: the offset.
-SELECT to_char(first_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'),
-       to_char(last_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'),
+SELECT to_char(first_at AT TIME ZONE 'UTC', :iso_time_format),
+       to_char(last_at AT TIME ZONE 'UTC', :iso_time_format),
        provider, endpoint, event_id, event_type, 'not stored', deliveries, coalesce(last_error, reason)
   FROM webhook_open_failures
- WHERE ($1::text IS NULL OR endpoint = $1 OR starts_with(endpoint, $1 || '/'))
-   AND ($2 IS NULL OR event_id = $2)
+ WHERE :endpoint_filter AND ($2 IS NULL OR event_id = $2)
  ORDER BY first_at, event_id LIMIT nullif($3, 0) OFFSET $4

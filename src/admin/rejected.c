@@ -10,7 +10,7 @@ enum { TEXT_BYTES = 1024 };
 extern const char rejected_list_sql[];
 
 static const struct view_column columns[] = {
-    [SAMPLE_AT] = {.name = "received_at", .title = "received", .kind = VIEW_TIME},
+    [SAMPLE_AT] = {.name = "received_at", .title = "received", .kind = VIEW_TIME_TEXT},
     [SAMPLE_ENDPOINT] = {.name = "endpoint", .title = "endpoint", .kind = VIEW_TEXT},
     [SAMPLE_KIND] = {.name = "kind", .title = "kind", .kind = VIEW_WORD},
     [SAMPLE_ADDRESS] = {.name = "address", .title = "sender", .kind = VIEW_TEXT},

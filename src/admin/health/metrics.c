@@ -1,6 +1,7 @@
 #include "admin/metrics.h"
 
 #include "admin/response_times.h"
+#include "admin/sql.h"
 #include "admin/view.h"
 
 #include <inttypes.h>
@@ -72,11 +73,15 @@ static void add_rows(struct buf *out, const struct family *f, const struct db_ro
 static enum status add_family(struct db *db, const struct family *f, struct buf *out)
 {
     static const struct db_limits limits = {.statement_ms = 60000};
+    const char *sql = sql_expand_constant(f->sql);
     const struct db_statement statements[] = {{"SELECT set_config('jit', 'off', true)", NULL},
-                                              {f->sql, NULL}};
+                                              {sql, NULL}};
     struct db_rows *results[ARRAY_LEN(statements)];
-    enum status status = db_batch(db, &limits, statements, ARRAY_LEN(statements), results);
+    enum status status;
 
+    if (sql == NULL)
+        return ST_NOMEM;
+    status = db_batch(db, &limits, statements, ARRAY_LEN(statements), results);
     if (status == ST_OK)
         add_rows(out, f, results[1]);
     db_rows_free(results[0]);

@@ -10,27 +10,12 @@ SELECT sum(answers), split_part(endpoint, '/', 1), status, reason
 -- name: metrics_receipts
 -- Unprocessed receipts by endpoint and state. Every endpoint has a row for every state, so that a line
 -- in a graph falls to 0 instead of breaking off.
-WITH RECURSIVE endpoints AS (
-  -- A loose index scan: each pair of provider and endpoint costs one lookup in the primary key.
-  (SELECT provider, endpoint FROM webhook_inbox ORDER BY provider, endpoint LIMIT 1)
-   UNION ALL
-  SELECT next.*
-    FROM endpoints AS e,
-         LATERAL (SELECT provider, endpoint FROM webhook_inbox AS w
-                   WHERE (w.provider, w.endpoint) > (e.provider, e.endpoint)
-                   ORDER BY provider, endpoint LIMIT 1) AS next
-), unprocessed AS (
-  SELECT split_part(endpoint, '/', 1) AS endpoint,
-         CASE WHEN available_at = 'infinity' THEN 'resting'
-              WHEN available_at >= '9000-01-01' THEN 'paused'
-              WHEN last_error IS NOT NULL AND attempts > 0 THEN 'failing'
-              WHEN attempts > 0 THEN 'working'
-              ELSE 'waiting' END AS state,
-         count(*) AS n
+WITH unprocessed AS (
+  SELECT split_part(endpoint, '/', 1) AS endpoint, :receipt_state AS state, count(*) AS n
     FROM webhook_inbox WHERE processed_at IS NULL GROUP BY 1, 2
 )
 SELECT coalesce(max(n), 0), endpoint, state
-  FROM (SELECT DISTINCT split_part(endpoint, '/', 1) FROM endpoints) AS sections (endpoint)
+  FROM (SELECT DISTINCT split_part(endpoint, '/', 1) FROM :stored_endpoints AS e) AS sections (endpoint)
        CROSS JOIN unnest('{waiting,working,failing,resting,paused}'::text[]) AS state
        LEFT JOIN unprocessed USING (endpoint, state)
  GROUP BY 2, 3 ORDER BY 2, 3

@@ -1,6 +1,6 @@
 #include "rules.h"
 
-enum { SQL_MAX = 65536 };
+#include "admin/sql.h"
 
 enum status health_query(struct health *h, struct db *db, const char *sql,
                          const struct db_params *params, struct db_rows **rows)
@@ -9,7 +9,7 @@ enum status health_query(struct health *h, struct db *db, const char *sql,
 
     if (h->result_count == HEALTH_RESULTS_MAX)
         return ST_INTERNAL;
-    status = db_query(db, sql, params, rows);
+    status = sql_query(db, sql, params, rows);
     if (status == ST_OK)
         h->results[h->result_count++] = *rows;
     return status;
@@ -44,7 +44,7 @@ enum status rule_run_parts(struct health *h, struct db *db, const char *first, c
     struct buf sql;
     enum status status;
 
-    buf_init(&sql, SQL_MAX);
+    buf_init(&sql, SQL_TEXT_MAX);
     buf_text(&sql, first);
     buf_text(&sql, second);
     status = buf_status(&sql, ST_INTERNAL);

@@ -7,7 +7,8 @@
 
 #include "admin/health.h"
 
-/* Runs a query. Findings point into its rows, so h keeps them until health_release. */
+/* Runs a query, which may refer to the parts of admin/sql.h. Findings point into its rows, so h
+ * keeps them until health_release. */
 enum status health_query(struct health *h, struct db *db, const char *sql,
                          const struct db_params *params, struct db_rows **rows) MUST_CHECK;
 

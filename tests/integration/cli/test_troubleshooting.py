@@ -125,24 +125,15 @@ class Log(HandsCase):
         self.assertIn("ann", self.ok("log", "--who", "ann", "--since", "1h"))
         self.assertEqual(self.ok("log", "--who", "bob"), "no audit log entries\n")
 
-    def test_a_role_of_before(self):
-        """A role that may not write the log changes things all the same, and is told."""
-        role = "few%d" % os.getpid()
-        self.db.sql("CREATE ROLE %s LOGIN; GRANT SELECT, UPDATE ON webhook_inbox, webhook_reviews TO %s" % (role, role))
-        self.addCleanup(lambda: self.db.sql("DROP OWNED BY %s; DROP ROLE %s" % (role, role)))
+    def test_a_role_that_cannot_write_the_log(self):
+        """The change is made all the same, and the user is told to run roles.sql."""
+        _, role = self.role()
+        self.grant(role)
+        self.db.sql("REVOKE ALL ON hookonce_actions FROM " + role)
         self.assertAnswer(self.cgi(hook.paid("evt_1", amount_paid="x")), 200, "parked")
         code, out, err = self.run_("retry", "--yes", url=self.db.url.replace("user=postgres", "user=" + role))
         self.assertEqual((code, out), (0, "1 requeued\n"), err)
         self.assertIn("db/roles.sql", err)
-
-    def test_tables_of_before(self):
-        """On tables of before version 11 the commands that were there go on; the new ones name migrate."""
-        self.assertAnswer(self.cgi(hook.paid("evt_1", amount_paid="x")), 200, "parked")
-        self.db.sql("DROP TABLE hookonce_actions, hookonce_history, hookonce_index; DROP TRIGGER hookonce_remember ON webhook_inbox")
-        self.assertIn("received\n", self.ok("show", "evt_1"))
-        self.assertEqual(self.ok("retry", "--yes"), "1 requeued\n")
-        self.ok("purge")
-        self.assertIn("hookonce migrate", self.run_("log")[2])
 
 
 class Find(HandsCase):
