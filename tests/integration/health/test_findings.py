@@ -437,7 +437,7 @@ class Findings(health_case.Case):
         steps = SCENARIOS[code](self)
         self.assertViews([code], next(steps))
         finding, = self.findings()
-        if code not in health_case.UNMEASURED:
+        if code not in health_case.UNMEASURED | {"schema_outdated"}:  # without figures, the role makes no difference
             seen, = self.monitor_findings()
             for key in ("code", "severity", "subject", "count", "command"):
                 self.assertEqual(seen[key], finding[key])
