@@ -1,8 +1,8 @@
-/* http.h: one request and the reply, whatever carried them.
- * There are two transports, http_cgi.c (environment and stdin) and http_fcgi.c with exchange.c
- * (libfcgi): nothing else reads a request from environ or knows libfcgi. A request lives until the
- * handler has answered, and owns nothing afterwards. The reply leaves in one piece after the
- * handler returned: never before COMMIT, always with a well-formed Status line. */
+/* http.h: one request and its reply, independent of the transport that carries them.
+ * There are two transports: http_cgi.c (environment and stdin), and http_fcgi.c with exchange.c
+ * (libfcgi). Nothing else reads a request from environ or knows libfcgi. A request is valid until
+ * the handler has completed its reply. Only then is the response sent, in one write: never before
+ * COMMIT, and always with a well-formed Status line. */
 #ifndef HOOKONCE_HTTP_H
 #define HOOKONCE_HTTP_H
 
@@ -14,9 +14,9 @@
 #include <sys/types.h>
 
 #define HTTP_BODY_SECONDS   10         /* time for a whole body */
-#define HTTP_DISCARD_MAX    (32 << 20) /* bytes read and thrown away before an answer */
+#define HTTP_DISCARD_MAX    (32 << 20) /* bytes read and discarded before a response */
 #define HTTP_RETRY_AFTER    10         /* seconds, in a 503 */
-#define HTTP_RESPONSE_MAX   (4 << 20)  /* bytes of an answer */
+#define HTTP_RESPONSE_MAX   (4 << 20)  /* bytes of a response */
 #define HTTP_LENGTH_UNKNOWN UINT64_MAX
 
 struct http_request {
@@ -38,15 +38,15 @@ struct http_reply {
     enum status status;  /* decides the HTTP code */
     int failure_code;    /* sent in place of a failure's own code; 0: none */
     bool basic;          /* a 401 asks for Basic credentials */
-    bool wants_401;      /* a signature that does not hold is answered 401, not 400 */
-    bool wants_204;      /* with ST_OK: answered 204, with nothing but headers */
+    bool wants_401;      /* an invalid signature gets 401, not 400 */
+    bool wants_204;      /* with ST_OK: respond with 204, and no body */
     const char *outcome; /* with ST_OK: the outcome's word */
     const char *text;    /* with ST_OK: the body; NULL: the outcome in JSON */
     bool plain; /* text comes from outside: sent as plain text, whatever the first byte is */
     const char *header; /* a further header, with its line end; NULL: none */
-    bool head;          /* answer to HEAD: headers alone */
+    bool head;          /* for HEAD: send the headers only */
     struct buf body;    /* with ST_OK: the memory of a text made for this request; else empty */
-    bool whole;         /* answer is the whole response with its headers, whatever the status */
+    bool whole;         /* body is the whole response, headers included, whatever the status */
 };
 
 /* Returns a CGI variable, NULL when absent or empty. */
@@ -68,61 +68,61 @@ enum status http_body(const struct http_request *request, uint64_t length, size_
                       struct buf *body) MUST_CHECK;
 
 /* Reads the rest of the body and throws it away, bounded in bytes and time: a client that is still
- * writing would otherwise see a reset instead of the answer. */
+ * writing would otherwise see a reset instead of the response. */
 void http_discard(const struct http_request *request);
 
-/* Returns the words behind a code. The words are decoration (RFC 9112 section 4), but some servers
- * pass them on. */
+/* Returns the reason phrase of a code. It has no meaning (RFC 9112 section 4), but some servers
+ * pass it on. */
 const char *http_phrase(int code);
 
 /* Returns the HTTP code of a reply. */
 int http_reply_code(const struct http_reply *reply);
 
-/* Appends the whole answer as a CGI program writes it. */
+/* Appends the whole response as a CGI program writes it. */
 void http_format(const struct http_reply *reply, struct buf *out);
 
 #define HTTP_BATCH_MAX 16 /* requests that are open at the same time */
 
-/* A program's functions for its requests, as http_serve calls them: take reads and judges a
- * request, store writes to the database, answer replies. Several requests may be taken before
- * store. */
+/* A program's functions for its requests. http_serve calls take for a request, then store (FastCGI
+ * only), then finish, and then sends the response. Several requests may be taken before store, so
+ * that they can share a transaction. */
 struct http_handler {
-    /* Does all that can be done without storing. Returns NULL when the reply is complete and the
-     * log line written, else the value to call answer with; request and reply must live until
-     * then. */
+    /* Reads and checks a request. Returns NULL if that completes the reply and its log line.
+     * Otherwise returns the value for store and finish; request and reply stay valid until finish
+     * has returned true. */
     void *(*take)(void *self, struct http_request *request, struct http_reply *reply);
-    /* Stores together what can be stored together; answer stores the rest. */
+    /* Stores as one batch those of the taken requests that allow it; finish stores the rest. */
     void (*store)(void *self, void *const *taken, int count);
-    /* Completes the reply to one request. Returns false when the request must still be stored,
-     * which may take long, and waits is not set: then call again with waits set. */
-    bool (*finish)(void *self, void *taken, bool waits);
+    /* Completes the reply to one request. If the request must still be stored, which may take long,
+     * and may_block is false, returns false instead, and is called again with may_block. */
+    bool (*finish)(void *self, void *taken, bool may_block);
     /* Returns whether a further request may be taken while others wait to be stored. */
     bool (*has_room)(void *self);
-    /* Returns whether a request may be stored together with those taken. Reads no body. */
+    /* Returns whether a request may join the batch of those taken. Reads no body. */
     bool (*joins)(void *self, const struct http_request *request);
-    /* Called when the answers are out and the connections closed, and no request waits that was
-     * accepted already: no other process could take it. */
+    /* Called after the responses are sent and their connections closed. Not called while an
+     * accepted request is waiting, because no other process could serve that one. */
     void (*after)(void *self);
     /* Returns whether after has work to do; NULL: never. Plain CGI calls after only then, in a
      * background process, and limits the number of processes with the same *queue. */
     bool (*has_work)(void *self, uint64_t *queue);
     /* Called before each wait for a request (FastCGI). Returns after how many milliseconds to call
-     * again. kept: the process is kept running even without requests. */
-    int (*idle)(void *self, bool kept);
+     * it again. supervised: the process is kept running even without requests. */
+    int (*idle)(void *self, bool supervised);
     void *self;
 };
 
-/* Serves until a stop is asked for: requests from the listening socket on fd 0 (FastCGI), or, when
+/* Serves until a stop is requested: requests from the listening socket on fd 0 (FastCGI), or, when
  * fd 0 does not listen, the one request in the environment (CGI). Calls stop_install. Returns the
  * exit code. */
 int http_serve(const struct http_handler *handler);
 
-/* Returns whether, during store and answer, an accepted request waits for this process alone. */
+/* Returns whether, during store and finish, an accepted request waits for this process alone. */
 bool http_holds_request(void);
-/* Sets that, for http_fcgi.c alone. */
+/* Sets that state; only for http_fcgi.c. */
 void http_hold_request(bool holds);
 
-/* The two transports, for http_serve alone. */
+/* The two transports, only for http_serve. */
 int http_serve_cgi(const struct http_handler *handler);
 int http_serve_fcgi(const struct http_handler *handler);
 

@@ -1,6 +1,6 @@
-/* web.h: calls a server by HTTP: one request and its answer, bounded in time and memory. libcurl
- * does the work, loaded at the first call (library.h). Follows no redirect, and speaks http and
- * https alone. A struct web keeps connections open between calls. Errors contain no URL: paths and
+/* web.h: an HTTP client: one request and its response, bounded in time and memory. libcurl
+ * does the work, loaded at the first call (library.h). Follows no redirect, and speaks only http
+ * and https. A struct web keeps connections open between calls. Errors contain no URL: paths and
  * queries hold other people's tokens. */
 #ifndef HOOKONCE_WEB_H
 #define HOOKONCE_WEB_H
@@ -22,16 +22,16 @@ struct web_call {
     const void *body;    /* POST body; NULL: GET */
     size_t len;
     int timeout_ms;      /* for the whole call, the connection included */
-    size_t response_max; /* bytes to read of the answer's body, at most */
+    size_t response_max; /* bytes to read of the response's body, at most */
     bool stoppable;      /* a request to stop (stop.h) ends the call within a second */
 };
 
 struct web_response {
-    int code;                  /* HTTP code; 0: none came */
-    bool sent;                 /* part of the request left: the server may have acted */
+    int code;                  /* HTTP code; 0: no response */
+    bool sent;                 /* part of the request was sent: the server may have acted */
     bool whole;                /* the body ended within response_max */
     bool timed_out;            /* the timeout ended the call */
-    bool limited;              /* refused for too many requests: 429, or GitHub's 403 */
+    bool limited;              /* rate limited: 429, or GitHub's 403 */
     bool untrusted;            /* the server's certificate failed verification */
     int retry_after;           /* seconds that the server asks to wait; 0: none named */
     char link[WEB_LINK_MAX];   /* the Link header (RFC 8288); "" if absent or longer */
@@ -44,9 +44,9 @@ struct web_response {
 struct web *web_new(void) MUST_CHECK;
 void web_free(struct web *web);
 
-/* Sends a request. ST_OK: an HTTP code came, whatever it is. ST_REFUSED: no code came, and error
- * says why. ST_NOMEM. */
+/* Sends a request. ST_OK: a response arrived, whatever its code. ST_REFUSED: none did, and its
+ * error says why. ST_NOMEM. */
 enum status web_call(struct web *web, const struct web_call *call,
-                     struct web_response *answer) MUST_CHECK;
+                     struct web_response *response) MUST_CHECK;
 
 #endif

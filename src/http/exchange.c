@@ -18,40 +18,40 @@
 #include <unistd.h>
 
 enum {
-    ANSWER_SECONDS = 5,    /* a peer must take the answer within this time */
+    RESPONSE_SECONDS = 5,  /* a peer must read the response within this time */
     DOWNLOAD_SECONDS = 60, /* and each record of a download within this time */
     RECORD_MAX = 65528,
     OUT_MAX = 2 * HTTP_RESPONSE_MAX,
 };
 
 /* An exchange, with the parts that exchange.h does not show. */
-struct wire {
+struct fcgi_exchange {
     struct exchange exchange; /* must stay first */
     FCGX_Request fcgi;
-    struct buf out; /* records: log lines, then the answer */
+    struct buf out; /* records: log lines, then the response */
     bool used;
-    bool read; /* the body was read to its end */
+    bool body_done; /* the body was read to its end */
 };
 
-static struct wire wires[HTTP_BATCH_MAX + 1];
-static FCGX_Request *volatile bounded; /* the request whose socket on_alarm shuts down */
+static struct fcgi_exchange exchanges[HTTP_BATCH_MAX + 1];
+static FCGX_Request *volatile timed_request; /* the request whose socket on_alarm shuts down */
 
 static void on_alarm(int sig UNUSED)
 {
     int saved = errno;
 
-    if (bounded != NULL && bounded->ipcFd >= 0)
-        shutdown(bounded->ipcFd, SHUT_RDWR);
+    if (timed_request != NULL && timed_request->ipcFd >= 0)
+        shutdown(timed_request->ipcFd, SHUT_RDWR);
     errno = saved;
 }
 
-/* Has the request's socket shut down after so many seconds, unless bound is called again before; 0:
- * never. */
-static void bound(FCGX_Request *request, unsigned seconds)
+/* Shuts down the request's socket after so many seconds, unless this function is called again
+ * before; 0: never. */
+static void set_timeout(FCGX_Request *request, unsigned seconds)
 {
     static unsigned set;
 
-    bounded = request;
+    timed_request = request;
     if (set != seconds)
         alarm(seconds);
     set = seconds;
@@ -90,7 +90,7 @@ static const char *next_param(char ***from, const char *name)
 static const char *fcgi_param(void *io, const char *name)
 {
     static char joined[8192];
-    const struct wire *w = io;
+    const struct fcgi_exchange *w = io;
     char **from = w->fcgi.envp;
     const char *first = next_param(&from, name), *next;
     size_t at;
@@ -105,14 +105,14 @@ static const char *fcgi_param(void *io, const char *name)
 
 static char *const *fcgi_variables(void *io)
 {
-    const struct wire *w = io;
+    const struct fcgi_exchange *w = io;
 
     return w->fcgi.envp;
 }
 
 static ssize_t fcgi_read(void *io, void *to, size_t len)
 {
-    struct wire *w = io;
+    struct fcgi_exchange *w = io;
     int want = len > 65536 ? 65536 : (int)len;
     int got = FCGX_GetStr(to, want, w->fcgi.in);
 
@@ -121,13 +121,13 @@ static ssize_t fcgi_read(void *io, void *to, size_t len)
         return got;
     if (FCGX_GetError(w->fcgi.in) != 0)
         return -1;
-    w->read = true;
-    bound(NULL, 0); /* the peer cannot cause a delay any more */
+    w->body_done = true;
+    set_timeout(NULL, 0); /* the peer cannot cause a delay any more */
     return got;
 }
 
 /* Appends a stream's content as records (FastCGI 1.0, section 3.3). */
-static void add_records(struct wire *w, int type, const char *content, size_t len)
+static void add_records(struct fcgi_exchange *w, int type, const char *content, size_t len)
 {
     int id = w->fcgi.requestId;
 
@@ -143,16 +143,16 @@ static void add_records(struct wire *w, int type, const char *content, size_t le
 
 static bool fcgi_write(void *io, const char *data, size_t len)
 {
-    struct wire *w = io;
+    struct fcgi_exchange *w = io;
     bool sent = true;
 
     for (size_t part; sent && len > 0; len -= part, data += part) {
         part = len < RECORD_MAX ? len : RECORD_MAX;
         add_records(w, FCGI_STDOUT, data, part);
-        bound(&w->fcgi, DOWNLOAD_SECONDS);
+        set_timeout(&w->fcgi, DOWNLOAD_SECONDS);
         sent = !buf_failed(&w->out) &&
                write(w->fcgi.ipcFd, w->out.data, w->out.len) == (ssize_t)w->out.len;
-        bound(NULL, 0);
+        set_timeout(NULL, 0);
         buf_release(&w->out);
     }
     if (!sent) /* the request must not end normally */
@@ -162,7 +162,7 @@ static bool fcgi_write(void *io, const char *data, size_t len)
 
 struct exchange *exchange_new(int connection)
 {
-    struct wire *w = wires;
+    struct fcgi_exchange *w = exchanges;
 
     while (w->used)
         w++;
@@ -173,7 +173,7 @@ struct exchange *exchange_new(int connection)
     w->exchange.reply = (struct http_reply){.status = ST_INTERNAL, .outcome = ""};
     buf_init(&w->out, OUT_MAX);
     FCGX_InitRequest(&w->fcgi, 0, FCGI_FAIL_ACCEPT_ON_INTR);
-    if (connection >= 0) { /* libfcgi takes the connection for one that was kept open */
+    if (connection >= 0) { /* libfcgi treats it as a connection that was kept open */
         w->fcgi.ipcFd = connection;
         w->fcgi.keepConnection = 1;
     }
@@ -182,10 +182,10 @@ struct exchange *exchange_new(int connection)
 
 bool exchange_begin(struct exchange *x, int *failed)
 {
-    struct wire *w = (struct wire *)x;
+    struct fcgi_exchange *w = (struct fcgi_exchange *)x;
     int rc;
 
-    bound(&w->fcgi, HTTP_BODY_SECONDS);
+    set_timeout(&w->fcgi, HTTP_BODY_SECONDS);
     rc = FCGX_Accept_r(&w->fcgi);
     *failed = rc < 0 && rc != -EAGAIN && rc != -EINTR && rc != -ECONNABORTED ? rc : 0;
     x->begun = rc == 0 && FCGX_GetError(w->fcgi.in) == 0;
@@ -196,7 +196,7 @@ bool exchange_begin(struct exchange *x, int *failed)
         log_say("dropped a request with truncated FastCGI parameters");
         FCGX_Free(&w->fcgi, 1);
     }
-    bound(NULL, 0);
+    set_timeout(NULL, 0);
     w->used = false;
     return false;
 }
@@ -211,9 +211,9 @@ void exchange_log(struct exchange *x)
     log_stderr(x == NULL ? NULL : fcgi_log, x);
 }
 
-/* Sends log lines, the answer and the end of the request in one write, because each write would
+/* Sends log lines, the response and the end of the request in one write, because each write would
  * wake the web server. Ignores a peer that is gone: the delivery will come again. */
-static void finish(struct wire *w, const struct buf *answer)
+static void send_response(struct fcgi_exchange *w, const struct buf *response)
 {
     int fd = w->fcgi.ipcFd;
     size_t done;
@@ -221,14 +221,15 @@ static void finish(struct wire *w, const struct buf *answer)
 
     if (buf_failed(&w->out)) /* too many log lines: drop all */
         buf_release(&w->out);
-    add_records(w, FCGI_STDOUT, answer->data, answer->len);
+    add_records(w, FCGI_STDOUT, response->data, response->len);
     add_records(w, FCGI_END_REQUEST, (const char[8]){0}, 8);
-    if (buf_failed(answer) || buf_failed(&w->out)) /* Apache may make a 200 of a part */
+    if (buf_failed(response) ||
+        buf_failed(&w->out)) /* Apache may turn a partial response into a 200 */
         buf_release(&w->out);
     FAULT("the answer", fd);
     n = send(fd, w->out.data, w->out.len, MSG_DONTWAIT); /* nearly always sends all */
     if (n < 0 || (size_t)n < w->out.len)
-        bound(&w->fcgi, ANSWER_SECONDS);
+        set_timeout(&w->fcgi, RESPONSE_SECONDS);
     for (done = n < 0 ? 0 : (size_t)n, n = 1; done < w->out.len && n > 0; done += (size_t)n)
         n = write(fd, w->out.data + done, w->out.len - done);
     FAULT("answered", fd);
@@ -236,20 +237,20 @@ static void finish(struct wire *w, const struct buf *answer)
 
 void exchange_end(struct exchange *x)
 {
-    struct wire *w = (struct wire *)x;
-    struct buf answer;
+    struct fcgi_exchange *w = (struct fcgi_exchange *)x;
+    struct buf response;
 
     if (x->reply.status != ST_OK)
         http_discard(&x->request);
-    buf_init(&answer, HTTP_RESPONSE_MAX);
-    http_format(&x->reply, &answer);
+    buf_init(&response, HTTP_RESPONSE_MAX);
+    http_format(&x->reply, &response);
     buf_release(&x->reply.body);
-    finish(w, &answer);
-    if (w->read) /* all was read: no need to wait until the peer closes too */
+    send_response(w, &response);
+    if (w->body_done) /* all was read: no need to wait until the peer closes too */
         FCGX_Detach(&w->fcgi);
     FCGX_Free(&w->fcgi, 1);
-    bound(NULL, 0);
-    buf_release(&answer);
+    set_timeout(NULL, 0);
+    buf_release(&response);
     buf_release(&w->out);
     w->used = false;
 }

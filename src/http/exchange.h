@@ -1,4 +1,4 @@
-/* exchange.h: one request on a FastCGI connection, from the parameters to the end of the answer.
+/* exchange.h: one request on a FastCGI connection, from the parameters to the end of the response.
  * HTTP_BATCH_MAX + 1 requests can be open at the same time. */
 #ifndef HOOKONCE_EXCHANGE_H
 #define HOOKONCE_EXCHANGE_H
@@ -18,16 +18,16 @@ struct exchange {
 /* Prepares the listening socket on fd 0. */
 bool exchange_listen(void) MUST_CHECK;
 
-/* Returns a place for the request of a connection; -1: of the next connection that waits. Reads
- * nothing. */
+/* Returns an exchange for an accepted connection or, with -1, for the next one that exchange_begin
+ * accepts. Reads nothing. */
 struct exchange *exchange_new(int connection);
-/* Reads the parameters. Returns false when no whole request came: x is released then. *failed: the
- * error of accept when another try cannot help, else 0. */
+/* Reads the parameters. Returns false, and releases x, if no complete request arrived. Sets *failed
+ * to the error of accept if retrying cannot help, and to 0 otherwise. */
 bool exchange_begin(struct exchange *x, int *failed) MUST_CHECK;
-/* Sends log lines to the web server of the request, because every web server keeps a log; NULL:
- * stops. */
+/* Sends later log lines to the web server with this request's response, because every web server
+ * keeps a log. NULL ends that. */
 void exchange_log(struct exchange *x);
-/* Sends the answer, and closes the connection. */
+/* Sends the response, and closes the connection. */
 void exchange_end(struct exchange *x);
 
 #endif

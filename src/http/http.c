@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
-enum { ANSWER_MAX = 1 << 16 }; /* bytes of an answer's body */
+enum { REPLY_BODY_MAX = 1 << 16 }; /* bytes of a response's body */
 
 const char *http_param(const struct http_request *request, const char *name)
 {
@@ -172,7 +172,7 @@ static void add_body(const struct http_reply *reply, struct buf *out)
         buf_format(out, "{\"outcome\":\"%s\"}\n", reply->outcome);
 }
 
-/* Tells a body's media type by the first byte. NULL: plain text. */
+/* Guesses the media type of a body from its first byte. A NULL body means plain text. */
 static const char *content_type(const struct buf *body)
 {
     switch (body == NULL || body->len == 0 ? '\0' : body->data[0]) {
@@ -204,10 +204,10 @@ void http_format(const struct http_reply *reply, struct buf *out)
             buf_starve(out);
         return;
     }
-    buf_init(&body, ANSWER_MAX);
+    buf_init(&body, REPLY_BODY_MAX);
     add_body(reply, &body);
     if (buf_failed(&body))
-        buf_starve(out); /* half an answer could be taken for a whole one */
+        buf_starve(out); /* half a response could be mistaken for a whole one */
     buf_format(out, "Status: %d %s\r\n", code, http_phrase(code));
     if (body.len > 0)
         add_header("Content-Type",
@@ -234,6 +234,7 @@ void http_format(const struct http_reply *reply, struct buf *out)
     buf_release(&body);
 }
 
+/* Not in http_fcgi.c, because programs that are linked without libfcgi read it too. */
 static bool holds_request;
 
 bool http_holds_request(void)

@@ -1,17 +1,24 @@
 /* Serves one CGI request: the variables are the environment, the body is stdin (RFC 3875). */
+#define _GNU_SOURCE /* pipe2 */
 #include "http/http.h"
 
-#include "background.h"
 #include "common/clock.h"
 #include "common/detach.h"
 #include "common/log.h"
+#include "common/runtime_dir.h"
+#include "common/stop.h"
 #include "postgres/fault.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/file.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 struct cgi {
@@ -23,8 +30,6 @@ static const char *cgi_param(void *io UNUSED, const char *name)
 {
     return getenv(name);
 }
-
-extern char **environ;
 
 static char *const *cgi_variables(void *io UNUSED)
 {
@@ -83,13 +88,113 @@ static bool cgi_write(void *io UNUSED, const char *data, size_t len)
     return true;
 }
 
+/* Web servers terminate a CGI program once its response is complete, so the work after the response
+ * moves into a child process. Lock files (slots) limit these processes: for each queue at most
+ * three work and one waits. The one that waits does the work for all requests that arrive
+ * meanwhile. */
+enum { WORKING_SLOTS = 3, WAITING_SLOT = WORKING_SLOTS, POLL_MS = 20 };
+enum { SLOT_BUSY = -1, SLOT_ERROR = -2 };
+
+/* Returns the descriptor that holds the slot's lock, SLOT_BUSY or SLOT_ERROR. */
+static int lock_slot(uint64_t queue, int slot)
+{
+    char path[RUNTIME_DIR_MAX];
+    int fd, failure;
+
+    if (!runtime_dir_make(path))
+        return SLOT_ERROR;
+    snprintf(path + strlen(path), sizeof(path) - strlen(path), "/drain-%016" PRIx64 ".%d", queue,
+             slot);
+    fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return SLOT_ERROR;
+    if (flock(fd, LOCK_EX | LOCK_NB) == 0)
+        return fd;
+    failure = errno == EWOULDBLOCK ? SLOT_BUSY : SLOT_ERROR;
+    close(fd);
+    return failure;
+}
+
+/* Waits for a working slot, which is held until the process exits. */
+static bool await_slot(uint64_t queue)
+{
+    static int held;
+
+    while (!stop_requested()) {
+        for (int slot = 0; slot < WORKING_SLOTS; slot++) {
+            held = lock_slot(queue, slot);
+            if (held != SLOT_BUSY)
+                return held >= 0;
+        }
+        (void)!stop_wait(-1, POLL_MS);
+    }
+    return false;
+}
+
+/* The parent waits until the child exits or a stop is requested, because some callers wait for the
+ * program to finish its work. It exits without cleanup, because the database session belongs to the
+ * child. fd reaches its end when the child exits. */
+static _Noreturn void follow_child(pid_t child, int fd)
+{
+    int code = 0;
+
+    detach_streams();
+    while (!stop_requested()) {
+        if (stop_wait(fd, -1)) {
+            waitpid(child, &code, 0);
+            break;
+        }
+    }
+    _exit(code != 0);
+}
+
+/* Returns true in the child, which inherits the lock; false when there is no child. */
+static bool become_child(int lock)
+{
+    static int ends[2]; /* the child keeps its end until it exits */
+    pid_t child;
+
+    if (pipe2(ends, O_CLOEXEC) != 0)
+        return false;
+    child = fork();
+    if (child != 0)
+        close(ends[1]);
+    if (child > 0) {
+        close(lock);
+        follow_child(child, ends[0]);
+    }
+    close(ends[0]);
+    return child == 0 && setsid() >= 0;
+}
+
+/* Detaches the standard streams, and returns whether the caller is to do the work. After a fork
+ * only the child returns. Without lock files or a new process, the caller works until the web
+ * server stops it. */
+static bool enter_background(uint64_t queue)
+{
+    int waiting = lock_slot(queue, WAITING_SLOT);
+    bool works;
+
+    if (waiting == SLOT_ERROR)
+        log_say("no background process: cannot lock a file in TMPDIR, /var/tmp or /tmp");
+    else if (waiting >= 0 && !become_child(waiting))
+        log_say("no background process: %s", strerror(errno));
+    detach_streams();
+    if (waiting < 0)
+        return waiting == SLOT_ERROR;
+    works = await_slot(queue);
+    flock(waiting, LOCK_UN); /* the parent may not have closed its copy yet */
+    close(waiting);
+    return works;
+}
+
 static void after_response(const struct http_handler *handler)
 {
     uint64_t queue;
 
     if (handler->has_work == NULL || !handler->has_work(handler->self, &queue))
         detach_streams();
-    else if (background_enter(queue))
+    else if (enter_background(queue))
         handler->after(handler->self);
 }
 
@@ -98,24 +203,24 @@ int http_serve_cgi(const struct http_handler *handler)
     struct cgi cgi = {clock_ms() + HTTP_BODY_SECONDS * 1000, 0};
     struct http_request request = {&cgi, cgi_param, cgi_read, chunked(), cgi_variables, cgi_write};
     struct http_reply reply = {.status = ST_INTERNAL, .outcome = ""};
-    struct buf answer;
+    struct buf response;
     void *taken;
 
     if (http_length(&request, &cgi.left) != ST_OK)
         cgi.left = 0;
-    buf_init(&answer, HTTP_RESPONSE_MAX);
+    buf_init(&response, HTTP_RESPONSE_MAX);
     taken = handler->take(handler->self, &request, &reply);
     if (taken != NULL)
         (void)handler->finish(handler->self, taken, true);
     if (reply.status != ST_OK)
         http_discard(&request);
-    http_format(&reply, &answer);
+    http_format(&reply, &response);
     buf_release(&reply.body);
     FAULT("the answer", STDOUT_FILENO);
-    if (!buf_failed(&answer)) /* some servers make a 200 of a part of an answer */
-        (void)cgi_write(&cgi, answer.data, answer.len);
+    if (!buf_failed(&response)) /* some servers turn a partial response into a 200 */
+        (void)cgi_write(&cgi, response.data, response.len);
     FAULT("answered", STDOUT_FILENO);
-    buf_release(&answer);
+    buf_release(&response);
     after_response(handler);
     return 0;
 }

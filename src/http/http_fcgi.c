@@ -1,35 +1,148 @@
-/* Requests from a FastCGI socket. */
+/* Serves requests from a FastCGI socket.
+ *
+ * After an outage many deliveries arrive at once. COMMIT is most of a delivery's cost, and several
+ * deliveries can share one. So before the first request is stored, those that are already waiting
+ * are gathered into a batch with it. A request that has not arrived completely, or that is for
+ * another site, is served after the batch. */
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/stop.h"
 #include "exchange.h"
-#include "gather.h"
 #include "http/http.h"
 
+#include <fastcgi.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/select.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 
-/* Gathering may leave an accepted request, which goes before the handler's after and idle. Under
- * load that can repeat for ever, so after this long one request is served without gathering. */
+/* Gathering may leave an accepted request over, which is served before the handler's after and
+ * idle. Under load that can repeat for ever, so after this long one request is served without
+ * gathering. */
 enum { CHAIN_MS = 100 };
 
-/* Answers the requests that are stored. waits: stores and answers the rest too. */
-static void answer_all(const struct http_handler *handler, struct exchange **all, int count,
-                       bool waits)
+enum {
+    PEEK_MAX = 1 << 16,   /* bytes of the largest request that can join a batch */
+    BODIES_MAX = 1 << 20, /* bytes of all bodies, after which no more requests are taken */
+    LINGER_FRACTION = 4,  /* linger for this fraction of the last batch's duration */
+    LINGER_MAX_US = 5000,
+};
+
+/* Senders that wait for their responses send their next requests at nearly the same time. The first
+ * of those would be stored alone while the others wait a whole round trip. So a process that has
+ * just responded to a batch lingers briefly for the others. */
+static struct {
+    int expected;      /* the size of the largest recent batch */
+    int64_t stored_at; /* clock_us after the last batch */
+    int64_t linger_us;
+} pace;
+
+/* Notes that a batch of count requests, whose storing began at began_us, has its responses. */
+static void note_batch(int count, int64_t began_us)
+{
+    pace.expected = count >= pace.expected ? count : pace.expected - 1;
+    pace.stored_at = clock_us();
+    pace.linger_us = (pace.stored_at - began_us) / LINGER_FRACTION;
+    if (pace.linger_us > LINGER_MAX_US)
+        pace.linger_us = LINGER_MAX_US;
+}
+
+/* Returns whether the whole request has arrived: the body's last record is an empty one. */
+static bool is_whole(int fd)
+{
+    static unsigned char seen[PEEK_MAX];
+    ssize_t got = recv(fd, seen, sizeof(seen), MSG_PEEK | MSG_DONTWAIT);
+    size_t end = got < 0 ? 0 : (size_t)got, content;
+
+    for (size_t at = 0; at + FCGI_HEADER_LEN <= end;
+         at += FCGI_HEADER_LEN + content + seen[at + 6]) {
+        content = (size_t)seen[at + 4] << 8 | seen[at + 5];
+        if (seen[at + 1] == FCGI_STDIN && content == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Uses select, because the timeout of poll is in whole milliseconds. */
+static bool becomes_readable(int fd, int64_t until_us)
+{
+    struct timeval wait = {0, until_us - clock_us()};
+    fd_set set;
+
+    if (wait.tv_usec <= 0 || fd >= FD_SETSIZE)
+        return false;
+    FD_ZERO(&set);
+    FD_SET(fd, &set);
+    return select(fd + 1, &set, NULL, NULL, &wait) > 0;
+}
+
+/* Accepts the next connection; NULL: none came in time. *whole: see is_whole. */
+static struct exchange *accept_next(int64_t until_us, bool *whole)
+{
+    int fd = accept(0, NULL, NULL);
+
+    if (fd < 0 && becomes_readable(0, until_us))
+        fd = accept(0, NULL, NULL);
+    if (fd < 0)
+        return NULL;
+    *whole = is_whole(fd) || (becomes_readable(fd, until_us) && is_whole(fd));
+    return exchange_new(fd);
+}
+
+/* Adds waiting requests to `all`, which holds count requests, and returns the new count. A request
+ * that has nothing to store gets its response at once. *next: an accepted request that must be
+ * served after the batch; NULL: none. */
+static int gather(const struct http_handler *handler, struct exchange **all, int count,
+                  struct exchange **next)
+{
+    size_t bodies = all[0]->body_read;
+    int64_t until_us = pace.stored_at + pace.linger_us;
+    struct exchange *x;
+    int failed;
+    bool whole;
+
+    *next = NULL;
+    if (getenv("FCGI_WEB_SERVER_ADDRS") != NULL) /* only libfcgi checks who may connect */
+        return count;
+    while (count < HTTP_BATCH_MAX && bodies < BODIES_MAX && handler->has_room(handler->self)) {
+        x = accept_next(count < pace.expected ? until_us : 0, &whole);
+        if (x == NULL)
+            break;
+        if (whole && !exchange_begin(x, &failed))
+            continue;
+        if (!whole || !handler->joins(handler->self, &x->request)) {
+            *next = x;
+            break;
+        }
+        exchange_log(x);
+        x->taken = handler->take(handler->self, &x->request, &x->reply);
+        bodies += x->body_read;
+        if (x->taken != NULL)
+            all[count++] = x;
+        else
+            exchange_end(x);
+    }
+    return count;
+}
+
+/* Responds to the requests that are stored. With may_block, stores the others and responds to them
+ * too. */
+static void respond_to_all(const struct http_handler *handler, struct exchange **all, int count,
+                           bool may_block)
 {
     for (int i = 0; i < count; i++) {
         if (all[i] == NULL)
             continue;
         exchange_log(all[i]);
-        if (!handler->finish(handler->self, all[i]->taken, waits))
+        if (!handler->finish(handler->self, all[i]->taken, may_block))
             continue;
         exchange_end(all[i]);
         all[i] = NULL;
     }
 }
 
-/* Stores the requests and answers each. Requests that take long come last. */
+/* Stores a batch, and responds to each request. Those that must be stored alone come last. */
 static void store_all(const struct http_handler *handler, struct exchange **all, int count)
 {
     void *taken[HTTP_BATCH_MAX];
@@ -39,13 +152,13 @@ static void store_all(const struct http_handler *handler, struct exchange **all,
         taken[i] = all[i]->taken;
     exchange_log(all[0]);
     handler->store(handler->self, taken, count);
-    answer_all(handler, all, count, false);
-    answer_all(handler, all, count, true);
-    gather_note(count, began);
+    respond_to_all(handler, all, count, false);
+    respond_to_all(handler, all, count, true);
+    note_batch(count, began);
 }
 
-/* Serves a request, and the requests that wait beside the first, from parameters to answer. Returns
- * a request that must be served next; NULL: none. */
+/* Serves a request and, with gathers, those that are waiting behind it. Returns an accepted request
+ * that must be served next; NULL: none. */
 static struct exchange *serve(const struct http_handler *handler, struct exchange *first,
                               bool gathers)
 {
@@ -70,7 +183,7 @@ static struct exchange *serve(const struct http_handler *handler, struct exchang
 
 /* Returns whether the process is kept running while no request comes. mod_fcgid ends idle
  * processes; the path of mod_fcgid's sockets holds "fcgid". */
-static bool is_kept(void)
+static bool is_supervised(void)
 {
     struct sockaddr_un at;
     socklen_t len = sizeof(at) - 1;
@@ -83,7 +196,7 @@ static bool is_kept(void)
 int http_serve_fcgi(const struct http_handler *handler)
 {
     struct exchange *x, *next = NULL;
-    bool kept = is_kept(), gathers;
+    bool supervised = is_supervised(), gathers;
     int64_t gather_until = 0;
     int failed = 0;
 
@@ -92,7 +205,7 @@ int http_serve_fcgi(const struct http_handler *handler)
         return status_exit(ST_IO);
     }
     while (next != NULL || (!stop_requested() && failed == 0)) {
-        if (next == NULL && !stop_wait(0, handler->idle(handler->self, kept)))
+        if (next == NULL && !stop_wait(0, handler->idle(handler->self, supervised)))
             continue;
         if (next == NULL)
             gather_until = clock_ms() + CHAIN_MS;

@@ -55,16 +55,16 @@ static CURLcode submit(const struct web *web, const struct smtp_mail *mail)
 bool smtp_send(const struct smtp_mail *mail, char error[WEB_ERROR_MAX])
 {
     const struct web_call call = {.url = mail->url, .timeout_ms = mail->timeout_ms};
-    struct web_response answer = {.error = "out of memory"};
+    struct web_response response = {.error = "out of memory"};
     struct web *web = web_new();
-    struct talk talk;
+    struct call_state state;
 
-    if (web != NULL && web_prepare(web, &call, &talk, &answer) == ST_OK) {
-        web_read_result(web, submit(web, mail), &talk);
-        web->lib.curl_slist_free_all(talk.headers);
+    if (web != NULL && web_prepare(web, &call, &state, &response) == ST_OK) {
+        web_read_result(web, submit(web, mail), &state);
+        web->lib.curl_slist_free_all(state.headers);
     }
-    snprintf(error, WEB_ERROR_MAX, "%s", answer.error);
+    snprintf(error, WEB_ERROR_MAX, "%s", response.error);
     web_free(web);
-    buf_release(&answer.body);
-    return answer.whole;
+    buf_release(&response.body);
+    return response.whole;
 }

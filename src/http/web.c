@@ -78,42 +78,43 @@ static int64_t read_http_date(const char *text)
     return clock_read(rfc3339, strlen(rfc3339), &seconds) ? seconds : 0;
 }
 
-/* Takes a header line. An interim answer (100) has a head of its own. */
+/* Reads a header line. An interim response (100) has headers of its own. */
 static size_t take_header(char *line, size_t size, size_t count, void *self)
 {
-    struct talk *talk = self;
+    struct call_state *state = self;
     size_t len = size * count;
     char number[48];
 
     if (len >= 5 && strncmp(line, "HTTP/", 5) == 0)
-        talk->headed = false;
+        state->headers_done = false;
     else if (len == 0 || line[0] == '\r' || line[0] == '\n')
-        talk->headed = true;
+        state->headers_done = true;
     else if (copy_value(line, len, "x-ratelimit-remaining", number, sizeof(number)) ||
              copy_value(line, len, "ratelimit-remaining", number, sizeof(number)))
-        talk->spent = number[strspn(number, " \t0\r\n")] == '\0';
+        state->quota_spent = number[strspn(number, " \t0\r\n")] == '\0';
     else if (copy_value(line, len, "x-ratelimit-reset", number, sizeof(number)))
-        talk->renewed = strtoll(number, NULL, 10);
-    else if (copy_value(line, len, "ratelimit-reset", number, sizeof(number)) && talk->renewed == 0)
-        talk->renewed = read_http_date(number);
+        state->quota_reset = strtoll(number, NULL, 10);
+    else if (copy_value(line, len, "ratelimit-reset", number, sizeof(number)) &&
+             state->quota_reset == 0)
+        state->quota_reset = read_http_date(number);
     else if (copy_value(line, len, "retry-after", number, sizeof(number)))
-        talk->asked =
+        state->retry_after =
             strspn(number, " \t0123456789\r\n") == strlen(number) ? strtoll(number, NULL, 10) : 0;
-    else if (!copy_value(line, len, "link", talk->answer->link, WEB_LINK_MAX))
-        (void)copy_value(line, len, "hookonce-outcome", talk->answer->outcome,
-                         sizeof(talk->answer->outcome));
+    else if (!copy_value(line, len, "link", state->response->link, WEB_LINK_MAX))
+        (void)copy_value(line, len, "hookonce-outcome", state->response->outcome,
+                         sizeof(state->response->outcome));
     return len;
 }
 
 /* Takes a part of the body. Returning less ends the call. */
 static size_t take_body(char *data, size_t size, size_t count, void *self)
 {
-    struct talk *talk = self;
-    size_t left = talk->most - talk->answer->body.len;
+    struct call_state *state = self;
+    size_t left = state->body_max - state->response->body.len;
 
-    talk->cut = size * count > left;
-    buf_add(&talk->answer->body, data, talk->cut ? left : size * count);
-    return talk->cut || buf_failed(&talk->answer->body) ? 0 : size * count;
+    state->truncated = size * count > left;
+    buf_add(&state->response->body, data, state->truncated ? left : size * count);
+    return state->truncated || buf_failed(&state->response->body) ? 0 : size * count;
 }
 
 /* Returns whether to end the call. curl calls watch_stop at least once a second. */
@@ -124,7 +125,7 @@ static int watch_stop(void *self UNUSED, curl_off_t a UNUSED, curl_off_t b UNUSE
 }
 
 /* Makes a list of the header lines; NULL: no memory. An empty Expect keeps curl from asking whether
- * a long body may follow: some servers never answer the question. */
+ * a long body may follow: some servers never respond to that. */
 static struct curl_slist *header_list(const struct curl *lib, const char *lines)
 {
     struct curl_slist *list = lib->curl_slist_append(NULL, "Expect:"), *longer = list;
@@ -144,7 +145,8 @@ static struct curl_slist *header_list(const struct curl *lib, const char *lines)
     return list;
 }
 
-static void set_options(const struct web *web, const struct web_call *call, struct talk *talk)
+static void set_options(const struct web *web, const struct web_call *call,
+                        struct call_state *state)
 {
     __typeof__(web->lib.curl_easy_setopt) set = web->lib.curl_easy_setopt;
     CURL *curl = web->curl;
@@ -160,80 +162,81 @@ static void set_options(const struct web *web, const struct web_call *call, stru
     }
     set(curl, CURLOPT_TIMEOUT_MS, (long)call->timeout_ms);
     set(curl, CURLOPT_NOSIGNAL, 1L);
-    set(curl, CURLOPT_ERRORBUFFER, talk->answer->error);
+    set(curl, CURLOPT_ERRORBUFFER, state->response->error);
     set(curl, CURLOPT_HEADERFUNCTION, take_header);
-    set(curl, CURLOPT_HEADERDATA, talk);
+    set(curl, CURLOPT_HEADERDATA, state);
     set(curl, CURLOPT_WRITEFUNCTION, take_body);
-    set(curl, CURLOPT_WRITEDATA, talk);
+    set(curl, CURLOPT_WRITEDATA, state);
     set(curl, CURLOPT_XFERINFOFUNCTION, watch_stop);
     set(curl, CURLOPT_NOPROGRESS, call->stoppable ? 0L : 1L);
 }
 
-/* Reads the limits that a refusing server states: Retry-After, or a quota that is spent until a
- * point in time (GitHub REST API: rate limits). GitHub answers 403 in both cases, as to a wrong
- * key. */
-static void read_limit(const struct talk *talk, curl_off_t wait, struct web_response *answer)
+/* Reads the rate limit that a server states: Retry-After, or a quota that is used up until a point
+ * in time. GitHub responds with 403 in both cases, as it does to a wrong key. */
+static void read_limit(const struct call_state *state, curl_off_t wait,
+                       struct web_response *response)
 {
-    int64_t left = talk->spent ? talk->renewed - clock_wall() + 1 : 0;
+    int64_t left = state->quota_spent ? state->quota_reset - clock_wall() + 1 : 0;
 
-    if (answer->code != 403 && answer->code != 429)
+    if (response->code != 403 && response->code != 429)
         left = 0;
     if (left > wait)
         wait = left;
-    if (talk->asked > wait)
-        wait = talk->asked;
-    answer->retry_after = wait > 0 && wait < 86400 * 30 ? (int)wait : 0;
-    answer->limited = answer->code == 429 || (answer->code == 403 && (wait > 0 || talk->spent));
+    if (state->retry_after > wait)
+        wait = state->retry_after;
+    response->retry_after = wait > 0 && wait < 86400 * 30 ? (int)wait : 0;
+    response->limited =
+        response->code == 429 || (response->code == 403 && (wait > 0 || state->quota_spent));
 }
 
-/* Reads the result of a call. The code counts as soon as the answer's head is whole: the server has
+/* Reads the result of a call. The code counts as soon as the headers are complete: the server has
  * decided, whatever happens to the body. */
-void web_read_result(const struct web *web, CURLcode rc, const struct talk *talk)
+void web_read_result(const struct web *web, CURLcode rc, const struct call_state *state)
 {
     __typeof__(web->lib.curl_easy_getinfo) get = web->lib.curl_easy_getinfo;
-    struct web_response *answer = talk->answer;
+    struct web_response *response = state->response;
     long code = 0, request = 0;
     curl_off_t wait = 0;
 
     get(web->curl, CURLINFO_RESPONSE_CODE, &code);
     get(web->curl, CURLINFO_REQUEST_SIZE, &request);
     get(web->curl, CURLINFO_RETRY_AFTER, &wait);
-    answer->code = talk->headed ? (int)code : 0;
-    answer->sent = request > 0;
-    answer->timed_out = rc == CURLE_OPERATION_TIMEDOUT;
-    answer->whole = rc == CURLE_OK;
-    answer->untrusted = rc == CURLE_PEER_FAILED_VERIFICATION || rc == CURLE_SSL_CACERT_BADFILE;
-    read_limit(talk, wait, answer);
-    if (answer->error[0] == '\0' && rc != CURLE_OK)
-        snprintf(answer->error, WEB_ERROR_MAX, "%s", web->lib.curl_easy_strerror(rc));
+    response->code = state->headers_done ? (int)code : 0;
+    response->sent = request > 0;
+    response->timed_out = rc == CURLE_OPERATION_TIMEDOUT;
+    response->whole = rc == CURLE_OK;
+    response->untrusted = rc == CURLE_PEER_FAILED_VERIFICATION || rc == CURLE_SSL_CACERT_BADFILE;
+    read_limit(state, wait, response);
+    if (response->error[0] == '\0' && rc != CURLE_OK)
+        snprintf(response->error, WEB_ERROR_MAX, "%s", web->lib.curl_easy_strerror(rc));
 }
 
-enum status web_prepare(struct web *web, const struct web_call *call, struct talk *talk,
-                        struct web_response *answer)
+enum status web_prepare(struct web *web, const struct web_call *call, struct call_state *state,
+                        struct web_response *response)
 {
-    *talk = (struct talk){.answer = answer, .most = call->response_max};
-    memset(answer, 0, sizeof(*answer));
-    buf_init(&answer->body, call->response_max);
-    if (!start_curl(web, answer->error))
+    *state = (struct call_state){.response = response, .body_max = call->response_max};
+    memset(response, 0, sizeof(*response));
+    buf_init(&response->body, call->response_max);
+    if (!start_curl(web, response->error))
         return ST_REFUSED;
-    talk->headers = header_list(&web->lib, call->headers);
-    if (talk->headers == NULL) {
-        snprintf(answer->error, WEB_ERROR_MAX, "out of memory");
+    state->headers = header_list(&web->lib, call->headers);
+    if (state->headers == NULL) {
+        snprintf(response->error, WEB_ERROR_MAX, "out of memory");
         return ST_NOMEM;
     }
-    set_options(web, call, talk);
-    web->lib.curl_easy_setopt(web->curl, CURLOPT_HTTPHEADER, talk->headers);
+    set_options(web, call, state);
+    web->lib.curl_easy_setopt(web->curl, CURLOPT_HTTPHEADER, state->headers);
     return ST_OK;
 }
 
-enum status web_call(struct web *web, const struct web_call *call, struct web_response *answer)
+enum status web_call(struct web *web, const struct web_call *call, struct web_response *response)
 {
-    struct talk talk;
-    enum status status = web_prepare(web, call, &talk, answer);
+    struct call_state state;
+    enum status status = web_prepare(web, call, &state, response);
 
     if (status != ST_OK)
         return status;
-    web_read_result(web, web->lib.curl_easy_perform(web->curl), &talk);
-    web->lib.curl_slist_free_all(talk.headers);
-    return answer->code != 0 ? ST_OK : ST_REFUSED;
+    web_read_result(web, web->lib.curl_easy_perform(web->curl), &state);
+    web->lib.curl_slist_free_all(state.headers);
+    return response->code != 0 ? ST_OK : ST_REFUSED;
 }

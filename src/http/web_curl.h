@@ -39,22 +39,22 @@ struct web {
 };
 
 /* A call in progress. */
-struct talk {
-    struct web_response *answer;
+struct call_state {
+    struct web_response *response;
     struct curl_slist *headers; /* of the request */
-    size_t most;
-    bool headed;     /* all headers of the answer are there */
-    bool cut;        /* the body is longer than wanted */
-    bool spent;      /* X-RateLimit-Remaining: 0 */
-    int64_t renewed; /* X-RateLimit-Reset: seconds since 1970; 0: absent */
-    int64_t asked;   /* Retry-After in seconds; 0: absent, or a date. libcurl 8 cuts it to 6 h */
+    size_t body_max;
+    bool headers_done;   /* all headers of the response have arrived */
+    bool truncated;      /* the body is longer than wanted */
+    bool quota_spent;    /* X-RateLimit-Remaining: 0 */
+    int64_t quota_reset; /* X-RateLimit-Reset: seconds since 1970; 0: absent */
+    int64_t retry_after; /* in seconds; 0: absent, or a date. libcurl 8 would cut it to 6 h */
 };
 
-/* Loads libcurl and sets up web->curl for a call. After ST_OK the caller frees talk->headers; after
- * ST_REFUSED and ST_NOMEM, answer->error says why. */
-enum status web_prepare(struct web *web, const struct web_call *call, struct talk *talk,
-                        struct web_response *answer) MUST_CHECK;
-/* Completes talk->answer for a call that ended with rc. */
-void web_read_result(const struct web *web, CURLcode rc, const struct talk *talk);
+/* Loads libcurl and sets up web->curl for a call. After ST_OK the caller frees state->headers;
+ * after ST_REFUSED and ST_NOMEM, response->error says why. */
+enum status web_prepare(struct web *web, const struct web_call *call, struct call_state *state,
+                        struct web_response *response) MUST_CHECK;
+/* Completes state->response for a call that ended with rc. */
+void web_read_result(const struct web *web, CURLcode rc, const struct call_state *state);
 
 #endif

@@ -13,8 +13,8 @@ struct web_transfer {
     LIST_ENTRY(web_transfer) link;
     struct web_multi *multi; /* NULL unless running */
     struct web web;
-    struct talk talk;
-    struct web_response answer;
+    struct call_state state;
+    struct web_response response;
     size_t len; /* of the request body */
     int timeout_ms;
     int64_t deadline;
@@ -84,8 +84,9 @@ struct web_transfer *web_multi_start(struct web_multi *multi, const struct web_c
 
     if (t == NULL)
         return NULL;
-    if (web_prepare(&t->web, call, &t->talk, &t->answer) == ST_OK && !attach(multi, t, call->body))
-        snprintf(t->answer.error, WEB_ERROR_MAX, "out of memory");
+    if (web_prepare(&t->web, call, &t->state, &t->response) == ST_OK &&
+        !attach(multi, t, call->body))
+        snprintf(t->response.error, WEB_ERROR_MAX, "out of memory");
     t->len = call->len;
     t->timeout_ms = call->timeout_ms;
     t->advanced_at = clock_ms();
@@ -105,7 +106,7 @@ static bool is_sent(const struct web_transfer *t)
 
 static void finish(struct web_transfer *t, CURLcode rc)
 {
-    web_read_result(&t->web, rc, &t->talk);
+    web_read_result(&t->web, rc, &t->state);
     detach(t);
 }
 
@@ -121,7 +122,7 @@ static void expire(struct web_transfer *t)
         return;
     }
     finish(t, CURLE_OPERATION_TIMEDOUT);
-    snprintf(t->answer.error, WEB_ERROR_MAX, "timed out after %d ms while %s", t->timeout_ms,
+    snprintf(t->response.error, WEB_ERROR_MAX, "timed out after %d ms while %s", t->timeout_ms,
              phase);
 }
 
@@ -177,7 +178,7 @@ void web_multi_wait(struct web_multi *multi, struct pollfd *fds, unsigned count,
 
 struct web_response *web_transfer_response(struct web_transfer *transfer)
 {
-    return transfer->multi == NULL ? &transfer->answer : NULL;
+    return transfer->multi == NULL ? &transfer->response : NULL;
 }
 
 void web_transfer_free(struct web_transfer *transfer)
@@ -188,8 +189,8 @@ void web_transfer_free(struct web_transfer *transfer)
         detach(transfer);
     if (transfer->web.curl != NULL) {
         transfer->web.lib.curl_easy_cleanup(transfer->web.curl);
-        transfer->web.lib.curl_slist_free_all(transfer->talk.headers);
+        transfer->web.lib.curl_slist_free_all(transfer->state.headers);
     }
-    buf_release(&transfer->answer.body);
+    buf_release(&transfer->response.body);
     free(transfer);
 }

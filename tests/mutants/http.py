@@ -2,12 +2,12 @@
 
 MUTANTS = {
     1: (
-        ("all wait for a sender that is slow", [("src/http/gather.c", "*whole = is_whole(fd)", "*whole = true")],
+        ("all wait for a sender that is slow", [("src/http/http_fcgi.c", "*whole = is_whole(fd)", "*whole = true")],
          ["receive/test_group_commit.py::Together::test_a_body_that_comes_late"]),
     ),
     7: (
-        ("the web server ends the drain", [("src/http/background.c", "child = fork();", "child = -1;")], ["worker/test_drain.py::Cgi::test_lighttpd"]),
-        ("each CGI request leaves a process", [("src/http/background.c", "flock(fd, LOCK_EX | LOCK_NB) == 0", "true")], ["worker/test_drain.py::Cgi::test_flood"]),
+        ("the web server ends the drain", [("src/http/http_cgi.c", "child = fork();", "child = -1;")], ["worker/test_drain.py::Cgi::test_lighttpd"]),
+        ("each CGI request leaves a process", [("src/http/http_cgi.c", "flock(fd, LOCK_EX | LOCK_NB) == 0", "true")], ["worker/test_drain.py::Cgi::test_flood"]),
         ("gathering starves the drain", [("src/http/http_fcgi.c", "CHAIN_MS = 100", "CHAIN_MS = 1000000")], ["worker/test_drain.py::FastCgi::test_drain_is_not_starved"]),
     ),
 }
