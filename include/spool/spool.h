@@ -16,7 +16,7 @@
 #define SPOOL_FILE_MAX   (1 << 30) /* bytes */
 #define SPOOL_SMALL_FILE 1024      /* a spool without room for so many bytes is reported as full */
 
-/* Empty files whose modification time is shared state, also between CGI processes. */
+/* Markers: empty files whose modification time is state that all processes share. */
 #define SPOOL_OUTAGE    "outage"   /* the last failure to connect */
 #define SPOOL_REPORTED  "reported" /* the database may list this spool as not empty */
 #define SPOOL_EXPOSED   "exposed"  /* a request showed that the spool is below the document root */
@@ -53,7 +53,7 @@ struct spool_entry {
 struct spool_usage {
     int64_t files, bytes; /* waiting for replay */
     int64_t oldest_seconds;
-    int64_t failing; /* those of files that are in retry/ */
+    int64_t failing; /* how many of the files are in retry/ */
     int64_t bad, bad_bytes;
 };
 
@@ -78,7 +78,7 @@ void spool_unmark(const struct spool *s, const char *marker);
 /* Returns a marker's age in milliseconds; INT64_MAX: it is not set. */
 int64_t spool_marker_age(const struct spool *s, const char *marker);
 
-/* Checks that one more file of this size is within the quotas and the floor of free space. */
+/* Checks that one more file of this size is within the quotas and leaves spool_min_free. */
 bool spool_fits(struct spool *s, const struct spool_usage *usage, size_t bytes) MUST_CHECK;
 /* The same for the current usage, which is cached. Needs SPOOL_WRITE. */
 bool spool_has_room(struct spool *s, size_t bytes) MUST_CHECK;

@@ -1,17 +1,17 @@
 /* spool_db.h: what the database records about spools: the depth of each, and when a replayed event
- * arrived. Where the schema or the role's privileges do not allow it, a call does nothing and
- * returns ST_OK. The session must be ready, with its deadline set and no open transaction. */
+ * arrived. The session must be ready, with its deadline set and no open transaction. */
 #ifndef HOOKONCE_SPOOL_DB_H
 #define HOOKONCE_SPOOL_DB_H
 
 #include "postgres/db.h"
 #include "spool/spool.h"
 
+/* The columns of spool_db_depths. */
 enum { DEPTH_NAME, DEPTH_FILES, DEPTH_BYTES, DEPTH_OLDEST_SECONDS, DEPTH_FAILING, DEPTH_BAD };
 
-/* Returns ST_OK if the inbox accepts writes at all, whatever the schema. Writes nothing. */
+/* Returns ST_OK if the inbox accepts writes at all. Writes nothing. */
 enum status spool_db_writable(struct db *db) MUST_CHECK;
-/* Adds the arrival to the history of receipts, once. ids: one for each line. */
+/* Adds the arrival to the history of receipts, once. ids: one per line. */
 enum status spool_db_note_arrival(struct db *db, const struct conf_endpoint *endpoint,
                                   const char *ids, int64_t arrived_us) MUST_CHECK;
 /* Records the depth of this host's spool at path. */

@@ -5,7 +5,7 @@
  *          [signature_digest late age] SHA-256
  *   event  id older_id type unreadable account lacks_id lacks_type livemode+1 text raw
  *
- * A site of a directory writes "hookonce-spool 2\n" and its name instead of the first line.
+ * A site in HOOKONCE_SITES starts its files with "hookonce-spool 2\n" and its name instead.
  * A number is decimal, followed by a newline. A text is the number of its bytes with their final
  * NUL, then these bytes; 0 stands for NULL. A record points into the content, which must outlive
  * it. */
@@ -40,5 +40,9 @@ enum spool_parse spool_record_parse(const struct buf *content, struct spool_reco
 /* Fills a delivery whose endpoint is set; r must outlive it. Statuses as of event_restore. */
 enum status spool_record_restore(struct spool_record *r, struct delivery *d) MUST_CHECK;
 void spool_record_release(struct spool_record *r);
+
+/* Describes a file without replaying it: copies the endpoint's name, and returns the number of
+ * events; "" and 0 for an unreadable file. */
+int spool_peek(const struct buf *content, char *endpoint, size_t size);
 
 #endif

@@ -78,7 +78,8 @@ enum status spool_record_format(const struct delivery *d, const char *site, int6
     return buf_status(out, ST_TOO_LARGE);
 }
 
-/* After a failure every read gives 0 or NULL, so a series of reads is checked once. */
+/* A position in a file. After a failure every read returns 0 or NULL, so a series of reads is
+ * checked once. */
 struct cursor {
     const char *at, *end;
     bool failed;
@@ -122,7 +123,7 @@ static const char *get_text(struct cursor *c)
     return text;
 }
 
-/* Sets the plain fields of an event. */
+/* Reads the stored fields of an event, without parsing its JSON. */
 static void get_event(struct cursor *c, struct event *e)
 {
     e->id = get_text(c);
@@ -208,6 +209,7 @@ enum spool_parse spool_record_parse(const struct buf *content, struct spool_reco
     return buf_failed(&r->cursors) ? RECORD_NOMEM : RECORD_OK;
 }
 
+/* Parses the i-th event again, then overwrites what parsing derived with the stored fields. */
 static enum status restore_event(void *self, int i, struct event *event)
 {
     const struct spool_record *r = self;
@@ -221,8 +223,8 @@ static enum status restore_event(void *self, int i, struct event *event)
     return status;
 }
 
-/* The duplicate window of a recurring event starts at its arrival, so its receipt keeps the wait.
- */
+/* Notes how long the delivery waited in the spool. The duplicate window of a recurring event starts
+ * at its arrival, not at its replay, so its receipt stores that time. */
 static enum status note_wait(const struct spool_record *r, struct delivery *d)
 {
     int64_t waited_us = clock_wall_us() - r->arrived_us;
@@ -252,4 +254,15 @@ enum status spool_record_restore(struct spool_record *r, struct delivery *d)
 void spool_record_release(struct spool_record *r)
 {
     buf_release(&r->cursors);
+}
+
+int spool_peek(const struct buf *content, char *endpoint, size_t size)
+{
+    struct spool_record record;
+    bool parsed = spool_record_parse(content, &record) == RECORD_OK;
+    int events = parsed ? record.count : 0;
+
+    snprintf(endpoint, size, "%s", parsed ? record.endpoint : "");
+    spool_record_release(&record);
+    return events;
 }

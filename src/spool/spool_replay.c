@@ -15,17 +15,19 @@
 #include <string.h>
 
 enum {
-    STEP_MS = 200, /* deliveries wait for a step */
-    CGI_MS = 3000,
-    POLL_MS = 1000,
+    STEP_MS = 200,  /* of work in a long-running process, whose deliveries wait meanwhile */
+    CGI_MS = 3000,  /* of work after a plain CGI response */
+    POLL_MS = 1000, /* between two steps */
+    BACKOFF_MAX_MS = 4000,
+    DENIED_BACKOFF_MAX_MS = 64000, /* after rejected logins: hosts ban clients that keep trying */
     CONNECT_MS = 1000,
-    PATIENT_CONNECT_MS = 5000,
-    PATIENT_EACH = 8, /* failed steps, so that a slow login succeeds eventually */
+    SLOW_CONNECT_MS = 5000, /* so that a slow login succeeds eventually */
+    SLOW_CONNECT_EACH = 8,  /* one in so many failing steps gets SLOW_CONNECT_MS */
     QUERY_MS = 4000,
     LOCK_MS = 2000,
-    RETRY_MS = 30000,
-    REPORT_MS = 30000,
-    ABANDONED_MS = 86400000,
+    RETRY_MS = 30000,        /* until a file in retry/ is tried again */
+    REPORT_MS = 30000,       /* between two reports of an unchanged depth */
+    ABANDONED_MS = 86400000, /* until a file in tmp/ is removed */
 };
 
 /* One pass over the files that are due. */
@@ -39,7 +41,7 @@ struct pass {
     struct spool spool;
     struct buf due; /* struct spool_entry */
     bool needs_report;
-    bool changed;    /* files that are left alone must not use up every pass */
+    bool changed;    /* a file was stored or moved */
     bool unfinished; /* the time ran out */
 };
 
@@ -63,7 +65,9 @@ static enum status set_aside(struct pass *p, const struct spool_entry *entry, en
     return ST_OK;
 }
 
-/* Ends the pass in an outage. Otherwise the fault is this file's, and the others go first. */
+/* Handles a file that could not be stored. If the database accepts no writes at all, ends the pass
+ * and leaves the file where it is. Otherwise the file itself is at fault, and moves to retry/ so
+ * that it blocks no other. */
 static enum status handle_failure(struct pass *p, const struct spool_entry *entry,
                                   enum status failure)
 {
@@ -81,8 +85,9 @@ static void add_key(const struct delivery *d, int i, const struct event *event, 
     buf_format(out, "%s\n", delivery_key(d, i, event));
 }
 
-static void note_replayed(const struct pass *p, const struct spool_record *r,
-                          const struct delivery *d)
+/* Logs a replayed delivery, and adds its arrival to the history of its receipts. */
+static void log_replayed(const struct pass *p, const struct spool_record *r,
+                         const struct delivery *d)
 {
     struct log_line line;
     struct buf keys;
@@ -106,20 +111,20 @@ static void note_replayed(const struct pass *p, const struct spool_record *r,
 static enum status store_record(struct pass *p, const struct spool_entry *entry,
                                 struct spool_record *r, const struct conf_endpoint *endpoint)
 {
-    struct conf_endpoint patient = *endpoint;
+    struct conf_endpoint adjusted = *endpoint;
     struct delivery d;
     enum status status;
 
-    patient.name = r->endpoint; /* with its tenant, who may be gone by now */
+    adjusted.name = r->endpoint; /* includes the tenant, which may have been removed since */
     if (p->forced && entry->dir == SPOOL_RETRY)
-        patient.budget_ms = RETRY_MS; /* the provider's timeout may be what it cannot meet */
+        adjusted.budget_ms = RETRY_MS; /* it may have failed for lack of time */
     delivery_init(&d, NULL, NULL);
-    d.endpoint = &patient;
+    d.endpoint = &adjusted;
     status = spool_record_restore(r, &d);
     if (status == ST_OK)
         status = store(p->db, &p->state->store, &d);
     if (status == ST_OK)
-        note_replayed(p, r, &d);
+        log_replayed(p, r, &d);
     delivery_release(&d);
     if (status == ST_SIG_REUSED)
         return set_aside(p, entry, SPOOL_BAD, status_text(status));
@@ -129,6 +134,7 @@ static enum status store_record(struct pass *p, const struct spool_entry *entry,
     return spool_remove(&p->spool, entry) ? ST_OK : ST_IO;
 }
 
+/* Finds the file's endpoint in the current configuration, and stores the file there. */
 static enum status route_record(struct pass *p, const struct spool_entry *entry,
                                 struct spool_record *r)
 {
@@ -140,7 +146,7 @@ static enum status route_record(struct pass *p, const struct spool_entry *entry,
         return set_aside(p, entry, SPOOL_RETRY, e->wrong);
     if (e != NULL && strcmp(e->policy.scheme->provider, r->provider) == 0)
         return store_record(p, entry, r, e);
-    if (p->conf->unknown != NULL) /* perhaps the endpoint's section, misspelt */
+    if (p->conf->unknown != NULL) /* an unknown section may be this endpoint's, misspelt */
         return set_aside(p, entry, SPOOL_RETRY, p->conf->unknown);
     if (conf_changed(p->conf)) /* left to a process with the current configuration */
         return ST_OK;
@@ -163,7 +169,7 @@ static enum status replay_content(struct pass *p, const struct spool_entry *entr
     case RECORD_NOMEM:
         status = set_aside(p, entry, SPOOL_RETRY, status_text(ST_NOMEM));
         break;
-    case RECORD_NEWER:
+    case RECORD_NEWER: /* left to a process of the release that wrote it */
         break;
     }
     spool_record_release(&r);
@@ -200,6 +206,8 @@ static int compare_entries(const void *a, const void *b)
     return strcmp(x->name, y->name);
 }
 
+/* The time limit applies only once a file was stored or moved. Otherwise files that are left to
+ * another process could use up every pass. */
 static enum status replay_due(struct pass *p)
 {
     struct spool_entry *entries = (struct spool_entry *)p->due.data;
@@ -312,7 +320,7 @@ static enum status run_pass(struct pass *p)
 void spool_replay_all(const struct conf *conf, struct db *db, int64_t until_ms)
 {
     struct spool_replay state = {0};
-    struct pass p = {conf, db, &state, clock_left(until_ms), PATIENT_CONNECT_MS, .forced = true};
+    struct pass p = {conf, db, &state, clock_left(until_ms), SLOW_CONNECT_MS, .forced = true};
 
     (void)run_pass(&p);
 }
@@ -342,17 +350,15 @@ bool spool_replay_pending(const struct conf *conf)
 void spool_replay_once(const struct conf *conf, struct db *db)
 {
     struct spool_replay state = {0};
-    struct pass p = {conf, db, &state, CGI_MS, PATIENT_CONNECT_MS, .forced = false};
+    struct pass p = {conf, db, &state, CGI_MS, SLOW_CONNECT_MS, .forced = false};
 
     (void)run_pass(&p);
 }
 
-/* Backs off to 4 s, or to a minute after rejected logins: hosts ban clients that keep trying. */
-static int replay_delay_ms(unsigned failures, enum status status)
+static int64_t replay_delay_ms(unsigned failures, enum status status)
 {
-    unsigned most = status == ST_DB_DENIED ? 6 : 2;
-
-    return POLL_MS << (failures < most ? failures : most);
+    return backoff_ms(POLL_MS, status == ST_DB_DENIED ? DENIED_BACKOFF_MAX_MS : BACKOFF_MAX_MS,
+                      failures);
 }
 
 bool spool_replay_is_due(const struct spool_replay *state, const struct db *db)
@@ -370,8 +376,8 @@ int spool_replay_step(struct spool_replay *state, const struct conf *conf, struc
         return INT_MAX;
     if (!spool_replay_is_due(state, db))
         return clock_left(state->next);
-    if (state->failures % PATIENT_EACH == PATIENT_EACH - 1)
-        p.connect_ms = PATIENT_CONNECT_MS;
+    if (state->failures % SLOW_CONNECT_EACH == SLOW_CONNECT_EACH - 1)
+        p.connect_ms = SLOW_CONNECT_MS;
     status = run_pass(&p);
     spent = clock_ms() - began;
     state->disconnected = status != ST_OK && !db_connected(db);

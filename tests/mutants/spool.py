@@ -4,9 +4,9 @@ MUTANTS = {
     1: (
         ("a site replays another's spool", [("src/spool/spool_replay.c", "r->site != NULL &&", "false &&")],
          ["sites/test_pool.py::Directory::test_sites_with_the_same_spool_replay_only_their_own"]),
-        ("a spool file is not flushed", [("src/spool/spool_file.c", "return fsync(fd) == 0 ||", "return true ||")],
+        ("a spool file is not flushed", [("src/spool/spool.c", "return fsync(fd) == 0 ||", "return true ||")],
          ["receive/test_spool.py::Write::test_flushed_before_the_response"]),
-        ("the spool directory is not flushed", [("src/spool/spool_file.c", "return fsync(s->dirs[SPOOL_NEW]) == 0 ||", "return true ||")],
+        ("the spool directory is not flushed", [("src/spool/spool.c", "return fsync(s->dirs[SPOOL_NEW]) == 0 ||", "return true ||")],
          ["receive/test_spool.py::Write::test_flushed_before_the_response"]),
         ("a spool file is removed without a COMMIT", [("src/spool/spool_replay.c", "return handle_failure(p, entry, status);", "if (false) return handle_failure(p, entry, status);")],
          ["receive/test_spool.py::Replay::test_rejected_file_blocks_nobody"]),
