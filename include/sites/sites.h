@@ -1,10 +1,11 @@
 /* sites.h: the configurations that a process serves, each with its own database session. A request
  * names its site by the variable HOOKONCE_CONF or, without a file, by DATABASE_URL and
- * STRIPE_WEBHOOK_SECRET, and by the variables that the file reads as env:NAME. The last SITES_MAX
- * sites stay cached, and only their connections are limited. Once a second at most,
- * a request looks whether a file of the configuration has changed, and then reads the configuration
- * again; a bad configuration does not replace a good one, nor does one whose new database has not
- * accepted a login. A site without a good configuration is read at each request. */
+ * STRIPE_WEBHOOK_SECRET. Requests that differ in a variable which the file reads as env:NAME are
+ * for different sites too. The last SITES_MAX sites stay cached; fewer of them hold a connection.
+ *
+ * A configuration is reloaded when one of its files has changed, which is checked at most once a
+ * second. The old configuration stays in effect if the new one is invalid, or if its database does
+ * not accept a login. A site without a valid configuration is read again at each request. */
 #ifndef HOOKONCE_SITES_H
 #define HOOKONCE_SITES_H
 
@@ -27,15 +28,16 @@ struct site {
     struct store_state store;
     struct spool_replay replay;
     int64_t next_spool_warning; /* clock_ms */
-    bool persistent;        /* the process waits for further requests, and replays in sites_idle */
-    bool quiet;             /* the log gets no lines of successes, unless the file names it */
-    bool alerts_requested;  /* a request was for healthz, with via_healthz on */
-    enum status drained;    /* how that work ended */
-    int64_t sweep_receipts; /* clock_ms, when work after an answer sweeps again (queue.h) */
-    int64_t sweep_messages;
+    bool persistent;            /* FastCGI: the process serves further requests */
+    bool quiet;                 /* successes are not logged, unless the configuration names a log */
+    bool own;                   /* the process is supervised, and its environment names this site */
+    struct response_counts counts;
+
+    /* The work after a response (main/drain.h). */
+    bool alerts_requested;                  /* a request was for healthz, with via_healthz on */
+    enum status drained;                    /* how the last drain ended */
+    int64_t sweep_receipts, sweep_messages; /* clock_ms of each queue's next sweep (queue.h) */
     struct queue_heartbeat beat_receipts, beat_messages;
-    struct response_counts counts; /* counted, but not written yet */
-    bool own; /* the process's environment names the site, and somebody keeps the process running */
 };
 
 /* Makes room for the site's database connection, which may cost another site its own. */
@@ -47,12 +49,12 @@ struct sites;
  * request. */
 struct sites *sites_new(void) MUST_CHECK;
 void sites_free(struct sites *sites);
-/* Has the process confined (confine.h) once a configuration is read that allows it. */
+/* Sandboxes the process (confine.h) as soon as it has read a configuration that allows this. */
 void sites_confine(struct sites *sites);
 
-/* Finds the site that a request names, and reads the configuration if necessary. ST_CONF, and
- * ST_PATH for an unknown site:
- * (*site)->error says why. ST_NOMEM: *site may be NULL. *site is valid until the next call. */
+/* Finds the site that a request names, and reads its configuration if necessary. After ST_CONF and
+ * ST_PATH (there is no such site), (*site)->error says why. After ST_NOMEM, *site may be NULL.
+ * *site is valid until the next call. */
 enum status sites_find(struct sites *sites, const struct conf_lookup *lookup,
                        struct site **site) MUST_CHECK;
 
@@ -60,15 +62,15 @@ enum status sites_find(struct sites *sites, const struct conf_lookup *lookup,
 bool sites_is(const struct sites *sites, const struct conf_lookup *lookup,
               const struct site *site) MUST_CHECK;
 
-/* Returns a site with a good configuration for which requests came, with its log opened, and
- * forgets that they came. NULL: there is none. */
+/* Returns a site with a valid configuration that has had a request since this function last
+ * returned it, and opens its log. NULL: there is none. */
 struct site *sites_requested(struct sites *sites);
 
-/* Writes the counted answers that are due, and replays spools. For FastCGI, before each wait for a
- * request. Returns after how many milliseconds to call again at the latest. kept: the process is
- * kept running without requests; the database that the environment names is told of the process. */
-int sites_idle(struct sites *sites, bool kept);
-/* Writes the rest of the counted answers, before the process ends. */
+/* The work of a FastCGI process between requests: writes the response counts that are due, and
+ * replays spools. Returns the milliseconds until the next call at the latest. supervised: the
+ * process is kept running without requests, and so sends heartbeats for its own site. */
+int sites_idle(struct sites *sites, bool supervised);
+/* Writes the remaining response counts, before the process exits. */
 void sites_end(struct sites *sites);
 
 #endif

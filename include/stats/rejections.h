@@ -1,14 +1,16 @@
-/* rejections.h: samples of rejected requests that are not written yet (response_counts.h). A zeroed
- * struct is empty. Without memory a sample is dropped. */
+/* rejections.h: samples of rejected requests, which show an operator why a provider gets 4xx
+ * responses. They are collected in memory, and written to the table hookonce_rejections with the
+ * response counts (response_counts.h). */
 #ifndef HOOKONCE_REJECTIONS_H
 #define HOOKONCE_REJECTIONS_H
 
 #include "conf/conf.h"
 #include "provider/request_summary.h"
+#include "stats/record_list.h"
 
-#define REJECTIONS_KEPT 5 /* for each section and kind */
+#define REJECTIONS_KEPT 5 /* samples, for each section and kind */
 
-/* A sample only ever displaces one of its own kind. */
+/* A sample displaces only samples of its own kind, so junk cannot hide a provider's requests. */
 enum rejection_kind {
     REJECTION_AUTHENTIC, /* made with one of the endpoint's secrets */
     REJECTION_SIGNED,    /* has a signature or token, which is wrong or was not checked */
@@ -18,7 +20,7 @@ enum rejection_kind {
 };
 extern const char *const rejection_kinds[REJECTION_KINDS]; /* as stored */
 
-/* Has no pointers, because plain CGI keeps it in a file. */
+/* Its layout is part of the format of the plain CGI counts file. */
 struct rejection {
     char endpoint[CONF_ENDPOINT_MAX + 1]; /* "": no endpoint has the path */
     char reason[32], hint[160], address[64];
@@ -31,17 +33,11 @@ struct rejection {
     struct request_summary request;
 };
 
-struct rejections {
-    struct rejection *of;
-    int count;
-};
-
 /* Returns what to do about a reason (status_word); NULL: nothing specific. */
 const char *rejection_advice(const char *reason);
 
-void rejections_add(struct rejections *all, const struct rejection *one);
-/* Appends the argument of hookonce_keep_rejections; nothing if there are no samples. */
-void rejections_json(const struct rejections *all, struct buf *out);
-void rejections_release(struct rejections *all);
+/* Adds a sample to a list of struct rejection. Beyond REJECTIONS_KEPT, removes the sample of the
+ * same section and kind that says the least. */
+void rejections_add(struct record_list *rejections, const struct rejection *sample);
 
 #endif

@@ -1,7 +1,10 @@
-/* response_counts.h: counts answers by endpoint, HTTP status and reason, and writes the counts to
- * the table webhook_answers, where hookonce status reads them. Endpoints come from the
- * configuration and reasons from the program, so strangers cannot make the table grow. A zeroed
- * struct is empty. Counts stay until they are written, unless an SQL error refuses them. */
+/* response_counts.h: what a responder records about its responses, for hookonce status and the
+ * dashboard. Four collectors gather records in memory, and one flush writes them all, about once a
+ * minute, so a rejected request costs the database nothing by itself.
+ *
+ * Endpoints come from the configuration and reasons from the program, so strangers cannot make the
+ * tables grow. No payload is kept. Records stay until they are written, unless the database rejects
+ * them with an SQL error. A zeroed struct response_counts is empty. No transaction may be open. */
 #ifndef HOOKONCE_RESPONSE_COUNTS_H
 #define HOOKONCE_RESPONSE_COUNTS_H
 
@@ -9,77 +12,91 @@
 #include "common/status.h"
 #include "conf/conf.h"
 #include "postgres/db.h"
+#include "provider/event.h"
 #include "stats/durations.h"
+#include "stats/record_list.h"
 #include "stats/rejections.h"
 #include <stdbool.h>
 #include <stdint.h>
 
 #define COUNTS_ERROR_MAX   240
-#define COUNTS_TENANTS_MAX 64    /* kinds in one write; further tenants count as their section */
+#define COUNTS_TENANTS_MAX 64    /* unwritten counts; further tenants count as their section */
 #define COUNTS_EACH_MS     60000 /* between two writes */
+#define FAILED_EVENTS_MAX  1000  /* unwritten; beyond it, one record per endpoint counts the rest */
 
+/* Responses with the same endpoint, HTTP status and reason. The layouts of this struct and the next
+ * are part of the format of the plain CGI counts file. */
 struct response_count {
     char endpoint[CONF_ENDPOINT_MAX + 1]; /* "": no endpoint has the path */
-    char reason[32];                      /* the outcome, or the error's word */
+    char reason[32];                      /* outcome_word, or status_word */
     char error[COUNTS_ERROR_MAX];         /* the latest error text; "": none */
     int http;
     int test; /* nonzero: test traffic */
     int64_t count;
-    int64_t first, last; /* clock_wall, of the earliest and the latest answer */
+    int64_t first, last; /* clock_wall, of the earliest and the latest response */
 };
 
-/* Verified events that got a 5xx response (failed_events.h). */
-struct failed_events {
-    struct failed_event *of;
-    int count, room;
+/* A verified event that got a 5xx response, and so has no receipt. */
+struct failed_event {
+    char id[4 * EVENT_NAME_MAX + 1]; /* may be joined from several fields */
+    char type[EVENT_NAME_MAX + 1];
+    char provider[CONF_NAME_MAX + 1];
+    struct response_count response;
 };
 
 struct response_counts {
-    struct failed_events events;
-    struct durations durations;   /* written by the statement of the last count */
-    struct rejections rejections; /* likewise */
-    struct response_count *of;
-    int count, room;
-    int64_t first;      /* clock_ms, of the oldest unwritten answer */
-    int64_t written;    /* clock_ms, of the last attempt to write; 0: never */
-    int pause_ms;       /* by which the heartbeat after that attempt is put off (idle_poll) */
-    bool known;         /* the tables exist, and the role may write there */
-    int new_columns;    /* how many of first_at (schema 14) and test (15) exist */
-    bool takes_details; /* durations and rejections can be written (schema 22) */
-    enum status failed; /* how the last attempt to write ended */
+    struct record_list responses;     /* struct response_count, for webhook_answers */
+    struct record_list failed_events; /* struct failed_event, for webhook_failures */
+    struct record_list durations;     /* struct duration_bucket, for hookonce_durations */
+    struct record_list rejections;    /* struct rejection, for hookonce_rejections */
+
+    int64_t oldest_at;        /* clock_ms of the oldest unwritten response */
+    int64_t written_at;       /* clock_ms of the last attempt to write; 0: never */
+    enum status write_status; /* how that attempt ended */
+    int heartbeat_delay_ms;   /* idle_poll postpones the next heartbeat by so much */
 };
 
-void response_counts_release(struct response_counts *a);
+/* Collecting (response_counts.c). Without memory a record is dropped. */
 
-/* Adds more to a count of the same kind, and keeps the later reason and error. */
-void response_count_merge(struct response_count *of, const struct response_count *more);
+/* Counts responses. Each record in the other three collectors must belong to a response that is
+ * counted here, because only unwritten responses make a write due. */
+void response_counts_add(struct response_counts *counts, const struct response_count *more);
+/* Counts failed deliveries of an event, in a list of struct failed_event. */
+void failed_events_add(struct record_list *events, const struct failed_event *more);
+/* Likewise, but without the event's id: for events that are too many to list. */
+void failed_events_overflow(struct record_list *events, const struct failed_event *more);
+void response_counts_release(struct response_counts *counts);
 
-/* Adds answers of one kind. Without memory the answers are not counted. */
-void response_counts_add(struct response_counts *a, const struct response_count *more);
+/* Writing to the database (response_counts_db.c). */
 
-/* Says whose counts are written. webhook_responders lists only processes that are kept running even
- * without requests. */
+/* Whose counts are written. Only a supervised process, one that is kept running even without
+ * requests, reports a heartbeat in webhook_responders. */
 enum counts_owner {
-    COUNTS_SHARED,  /* of several processes, from a file */
-    COUNTS_PASSING, /* of this process, which runs as long as requests come */
-    COUNTS_STAYING, /* of this process, which is kept running */
-    COUNTS_ENDING   /* of this process, which was kept running and ends now */
+    COUNTS_SHARED,     /* several processes, through the counts file */
+    COUNTS_ON_DEMAND,  /* this process, which the web server ends when it is idle */
+    COUNTS_SUPERVISED, /* this process, which is supervised */
+    COUNTS_EXITING     /* this process, which is supervised and about to exit */
 };
 
-/* Writes the counts in short transactions, within a second at most. Returns ST_OK and keeps the
- * counts when the tables are missing or the role may not write there. */
-enum status response_counts_write(struct response_counts *a, struct db *db, enum counts_owner life);
+/* Writes all four collectors within a second at most, and empties them. Logs a failure, but not its
+ * repetitions. The session's deadline is unchanged on return. */
+enum status response_counts_write(struct response_counts *counts, struct db *db,
+                                  enum counts_owner owner);
+/* Writes shared counts for a command, whose role may be restricted. A role that may not write
+ * counts (monitoring) leaves them as they are; one that may not add failed events (purge) drops
+ * those. */
+void response_counts_write_if_allowed(struct response_counts *counts, struct db *db);
 
-/* For plain CGI, where each request has its own process: adds the counts to a file that only this
- * user can read, below TMPDIR, /var/tmp or /tmp, and empties *a. The file is written to the
- * database with the first rejection or failure of a minute, and once a minute otherwise. While
- * rejections or failures are pending, one background process waits to write them. The file's name
- * comes from the configuration's database and schema. Where no file can be written the counts are
- * lost. */
-void response_counts_share(struct response_counts *a, const struct conf *conf, struct db *db);
+/* Plain CGI, where each request has its own process (response_counts_file.c). */
 
-/* Writes this user's pending plain CGI counts now; call it before judging health, outside a
- * transaction. What cannot be written stays in the file. conf may be NULL. */
+/* Moves the counts into a file that only this user can read, below TMPDIR, /var/tmp or /tmp. The
+ * file is written to the database with the first rejection or failure of a minute, and once a
+ * minute otherwise. While rejections or failures are pending, one background process waits to write
+ * them. db may be NULL. Where no file can be written the counts are lost. */
+void response_counts_share(struct response_counts *counts, const struct conf *conf, struct db *db);
+
+/* Writes this user's counts file to the database now; call it before reading the counts there. What
+ * cannot be written stays in the file. conf may be NULL. */
 void response_counts_flush(const struct conf *conf, struct db *db);
 
 #endif

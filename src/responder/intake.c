@@ -1,7 +1,6 @@
 #include "intake.h"
 
 #include "common/clock.h"
-#include "misrouted.h"
 #include "provider/challenge.h"
 #include "provider/request_context.h"
 #include "provider/test_mark.h"
@@ -10,8 +9,9 @@
 #include <string.h>
 #include <strings.h>
 
-/* Returns whether the endpoint of PATH_INFO alone wins over that of the whole path. A fixed path
- * keeps its requests when a section with tenants is added. */
+/* Chooses between the endpoint that matches PATH_INFO alone (inner) and the one that matches the
+ * full path (outer). The outer one wins, unless it has no path of its own, or the inner one has a
+ * fixed path: that keeps its requests when a section with tenants is added. */
 static bool inner_wins(const struct conf_endpoint *inner, const struct conf_endpoint *outer)
 {
     if (outer == NULL || inner == NULL || !conf_has_path(inner))
@@ -20,7 +20,8 @@ static bool inner_wins(const struct conf_endpoint *inner, const struct conf_endp
 }
 
 /* Makes a section, or its tenant in the path, the delivery's endpoint. */
-static enum status enter(const struct conf_endpoint *section, const char *path, struct delivery *d)
+static enum status set_endpoint(const struct conf_endpoint *section, const char *path,
+                                struct delivery *d)
 {
     enum status status = ST_OK;
 
@@ -34,9 +35,10 @@ static enum status enter(const struct conf_endpoint *section, const char *path, 
     return status;
 }
 
-/* Finds the endpoint of the whole path or, if it fits better, that of PATH_INFO alone. Servers cut
- * the path in different places, but the whole path is the same behind each. REQUEST_URI is not
- * used: a rewrite leaves the old path there. ST_PATH, ST_NOMEM. */
+/* Finds the endpoint by the full path or, if that fits better, by PATH_INFO alone. Web servers
+ * split the path between SCRIPT_NAME and PATH_INFO in different places, but the full path is the
+ * same behind each. REQUEST_URI is not used: a rewrite leaves the old path there. ST_PATH,
+ * ST_NOMEM. */
 static enum status route(const struct conf *conf, struct delivery *d)
 {
     const char *info = http_param_or_empty(d->request, "PATH_INFO");
@@ -48,7 +50,75 @@ static enum status route(const struct conf *conf, struct delivery *d)
         outer = conf_route(conf, whole);
     inner = info[0] == '\0' ? NULL : conf_route(conf, info);
     d->hides_path = conf_hides_paths(conf);
-    return inner_wins(inner, outer) ? enter(inner, info, d) : enter(outer, whole, d);
+    return inner_wins(inner, outer) ? set_endpoint(inner, info, d) : set_endpoint(outer, whole, d);
+}
+
+/* A request to an unknown path may come from a stranger, or from a provider that was given the
+ * wrong URL. Only its signature can tell, so it is verified against each endpoint. Anybody can
+ * cause this work, so it has a budget, which is estimated in bytes hashed. */
+enum {
+    MISROUTED_BODY_MAX = 1 << 20,
+    MISROUTED_BUDGET = 4 << 20,
+    HMAC_COST = 2048,
+    PUBKEY_COST = 128 << 10
+};
+
+/* Returns the cost of verifying the request; 0: it lacks the signature's header, or a certificate
+ * would have to be fetched. */
+static int64_t verification_cost(const struct scheme_policy *policy, const struct delivery *d)
+{
+    int64_t cost = 0;
+
+    for (const struct scheme *s = policy->scheme; s != NULL; s = s->next_variant) {
+        const char *header = scheme_header(s);
+
+        if (s->certificate != NULL && policy->certificate == NULL)
+            return 0;
+        if (header == NULL || http_header(d->request, header) != NULL ||
+            http_header(d->request, TEST_MARK_HEADER) != NULL)
+            cost +=
+                (int64_t)d->body.len + (s->algorithm == ALGORITHM_HMAC ? HMAC_COST : PUBKEY_COST);
+    }
+    return cost * policy->secrets.count;
+}
+
+static bool read_small_body(struct delivery *d)
+{
+    uint64_t length;
+
+    return http_length(d->request, &length) == ST_OK &&
+           (length == HTTP_LENGTH_UNKNOWN || length <= MISROUTED_BODY_MAX) &&
+           http_body(d->request, length, MISROUTED_BODY_MAX, &d->body) == ST_OK;
+}
+
+static bool verifies(const struct scheme_policy *policy, const struct delivery *d)
+{
+    struct scheme_facts facts;
+    struct verified *verified;
+    enum status status =
+        scheme_verify(policy, d->request, &d->body, clock_wall(), &facts, &verified);
+
+    verified_free(verified);
+    return status == ST_OK;
+}
+
+/* Sets d->meant_for to the endpoint that verifies the request, if there is one, and d->test. */
+static void identify_misrouted(const struct conf *conf, struct delivery *d)
+{
+    int64_t spent = 0;
+
+    for (int i = 0; i < conf->count && spent < MISROUTED_BUDGET && d->meant_for == NULL; i++) {
+        const struct conf_endpoint *e = &conf->endpoints[i];
+
+        if (e->wrong != NULL || verification_cost(&e->policy, d) == 0)
+            continue;
+        if (spent == 0 && !read_small_body(d))
+            return;
+        spent += verification_cost(&e->policy, d);
+        d->test = test_mark_valid(&e->policy, d->request, &d->body);
+        if (d->test || verifies(&e->policy, d))
+            d->meant_for = e;
+    }
 }
 
 static enum status check_encoding(const struct http_request *request)
@@ -79,46 +149,68 @@ static const struct scheme *delivery_scheme(const struct delivery *d)
     return d->endpoint->policy.scheme;
 }
 
-enum status intake_delivery(const struct conf *conf, struct delivery *d, bool trusted, bool *stores)
+/* Some providers test the URL with a request that has no signature. Returns its name, or NULL. */
+static const char *unsigned_challenge(const struct delivery *d)
 {
-    const struct http_request *request = d->request;
+    if (scheme_ping(delivery_scheme(d), d->request, &d->body))
+        return "ping";
+    return challenge_requested(delivery_scheme(d), d->request) ? "challenge" : NULL;
+}
+
+/* Others test it with a signed event, which may lack an id or a type. Returns its name, or NULL. */
+static const char *signed_challenge(const struct delivery *d)
+{
+    if (!challenge_signed(delivery_scheme(d), d->request, d->event.doc, d->event.type))
+        return NULL;
+    return d->event.type == NULL || d->event.lacks_type ? "challenge" : d->event.type;
+}
+
+/* Verifies the signature of the raw body, and only then parses it. */
+static enum status verify_and_parse(struct delivery *d, bool skips_signature)
+{
+    const struct scheme_policy *policy = &d->endpoint->policy;
+    enum status status;
+
+    if (skips_signature)
+        status = scheme_trust(policy, d->request, &d->body, &d->verified);
+    else
+        status =
+            scheme_verify(policy, d->request, &d->body, clock_wall(), &d->signature, &d->verified);
+    if (status == ST_OK)
+        status = request_context(policy, d->endpoint->context, d->request, &d->context);
+    if (status == ST_OK)
+        status = event_parse(d->verified, &d->event);
+    return status;
+}
+
+enum status intake_delivery(const struct conf *conf, struct delivery *d, bool skips_signature)
+{
     enum status status = route(conf, d);
 
     if (status == ST_PATH)
-        misrouted_identify(conf, d);
+        identify_misrouted(conf, d);
     if (status != ST_OK)
         return status;
     if (d->endpoint->wrong != NULL) {
         d->conf_error = d->endpoint->wrong;
         return ST_CONF;
     }
-    status = read_body(request, d);
-    d->test = status == ST_OK && test_mark_valid(&d->endpoint->policy, request, &d->body);
-    if (status == ST_OK && scheme_ping(delivery_scheme(d), request, &d->body))
-        d->challenge = "ping";
-    else if (status == ST_OK && challenge_requested(delivery_scheme(d), request))
-        d->challenge = "challenge";
+    status = read_body(d->request, d);
+    if (status != ST_OK)
+        return status;
+    d->test = test_mark_valid(&d->endpoint->policy, d->request, &d->body);
+    d->challenge = unsigned_challenge(d);
     if (d->challenge != NULL)
         return ST_OK;
-    if (status == ST_OK && trusted)
-        status = scheme_trust(&d->endpoint->policy, request, &d->body, &d->verified);
-    else if (status == ST_OK)
-        status = scheme_verify(&d->endpoint->policy, request, &d->body, clock_wall(), &d->signature,
-                               &d->verified);
-    if (status == ST_OK)
-        status = request_context(&d->endpoint->policy, d->endpoint->context, request, &d->context);
-    if (status == ST_OK)
-        status = event_parse(d->verified, &d->event);
-    if (challenge_signed(delivery_scheme(d), request, d->event.doc,
-                         d->event.type)) /* a challenge may lack an id or a type */
-        d->challenge = d->event.type == NULL || d->event.lacks_type ? "challenge" : d->event.type;
-    else if (status == ST_OK)
+
+    status = verify_and_parse(d, skips_signature);
+    d->challenge = signed_challenge(d);
+    if (status == ST_OK && d->challenge == NULL)
         status = delivery_split(d);
     if (status == ST_OK)
         status = delivery_follow_up(d);
     if (status == ST_OK)
         status = delivery_annotate(d);
-    *stores = status == ST_OK && d->challenge == NULL;
     return d->challenge != NULL ? ST_OK : status;
 }
 

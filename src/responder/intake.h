@@ -5,12 +5,14 @@
 
 #include "inbox/delivery.h"
 
-/* Checks a POST. trusted: this process fetched the event from the provider's API, so it has no
- * signature. Sets *stores if there is an event to store. */
-enum status intake_delivery(const struct conf *conf, struct delivery *d, bool trusted,
-                            bool *stores) MUST_CHECK;
+/* Checks a POST. After ST_OK the delivery is verified and ready to be stored, unless d->challenge
+ * is set: then the provider is only testing the URL. skips_signature is for an event that this
+ * process has fetched from the provider's API, and that therefore has no signature. */
+enum status intake_delivery(const struct conf *conf, struct delivery *d,
+                            bool skips_signature) MUST_CHECK;
 
-/* Checks a GET or HEAD. ST_OK: it is a provider's challenge; else ST_METHOD. */
+/* Checks a GET or HEAD. ST_OK: it is a provider's challenge. Otherwise ST_METHOD, or for a tenant
+ * ST_PATH or ST_CONF. */
 enum status intake_challenge(const struct conf *conf, struct delivery *d) MUST_CHECK;
 
 #endif

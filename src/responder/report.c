@@ -4,33 +4,32 @@
 #include "common/log.h"
 #include "common/text.h"
 #include "provider/id_rules.h"
-#include "stats/failed_events.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-enum { REFUSALS_A_SECOND = 20 };
+enum { LOGGED_REJECTIONS_PER_SECOND = 20 };
 
-/* Returns true when the log has enough refusals in this second. Otherwise *suppressed is the number
- * of refusals left out since the last line. */
-static bool too_many(unsigned *suppressed)
+/* Returns true if this second has had its share of logged rejections. Otherwise sets *suppressed to
+ * the number of rejections that were left out since the last logged one. */
+static bool rejection_is_suppressed(unsigned *suppressed)
 {
     static int64_t second;
-    static unsigned said, held;
+    static unsigned seen, left_out;
     int64_t now = clock_ms() / 1000;
 
     *suppressed = 0;
     if (now != second) {
         second = now;
-        said = 0;
+        seen = 0;
     }
-    if (++said > REFUSALS_A_SECOND) {
-        held++;
+    if (++seen > LOGGED_REJECTIONS_PER_SECOND) {
+        left_out++;
         return true;
     }
-    *suppressed = held;
-    held = 0;
+    *suppressed = left_out;
+    left_out = 0;
     return false;
 }
 
@@ -82,109 +81,14 @@ static void log_signature(struct log_line *line, const struct delivery *d)
         log_add(line, "skew", "%" PRId64 "s", facts->age);
 }
 
-/* Writes what explains a failure: the error, or the path that no endpoint has. */
-static void tell_cause(const struct delivery *d, enum status status, char to[COUNTS_ERROR_MAX])
-{
-    const char *script = http_param(d->request, "SCRIPT_NAME");
-    const char *info = http_param(d->request, "PATH_INFO");
-    const char *error = d->db_error[0] != '\0'     ? d->db_error
-                        : d->conf_error[0] != '\0' ? d->conf_error
-                                                   : d->api_error;
-    char path[LOG_VALUE_MAX];
-
-    if (error[0] != '\0' || status != ST_PATH) {
-        text_clean(to, COUNTS_ERROR_MAX, error, COUNTS_ERROR_MAX, 0);
-        return;
-    }
-    if (d->hides_path)
-        script = "a path that may hold a secret", info = NULL;
-    snprintf(path, sizeof(path), "%s%s", script == NULL ? "" : script, info == NULL ? "" : info);
-    text_clean(to, COUNTS_ERROR_MAX, path, COUNTS_ERROR_MAX, 0);
-}
-
-/* A failure is resolved by a receipt with its key, so the retry's key must be predictable. */
-static bool key_is_known(const struct delivery *d, const char *type)
-{
-    return !id_per_delivery(d->endpoint->policy.scheme, type) &&
-           (d->key_rows != NULL || !conf_recurs(d->endpoint, type));
-}
-
-static void remember_event(const struct delivery *d, int i, const struct event *event,
-                           struct failed_event *failed, struct failed_events *all)
-{
-    if (event->id == NULL || event->type == NULL || !key_is_known(d, event->type))
-        return;
-    snprintf(failed->id, sizeof(failed->id), "%s", delivery_key(d, i, event));
-    text_clean(failed->type, sizeof(failed->type), event->type, sizeof(failed->type), 0);
-    failed_events_add(all, failed);
-}
-
-static void remember_failed(const struct delivery *d, const struct response_count *response,
-                            struct failed_events *all)
-{
-    struct failed_event failed = {.response = *response};
-    int i = 0;
-
-    snprintf(failed.response.endpoint, sizeof(failed.response.endpoint), "%s", d->endpoint->name);
-    snprintf(failed.provider, sizeof(failed.provider), "%s", d->endpoint->policy.scheme->provider);
-    if (d->elements.get == NULL) {
-        remember_event(d, 0, &d->event, &failed, all);
-        return;
-    }
-    for (; i < d->elements.count && i < FAILED_EVENTS_MAX; i++) {
-        struct event event;
-
-        if (d->elements.get(d->elements.self, i, &event) == ST_OK)
-            remember_event(d, i, &event, &failed, all);
-        event_release(&event);
-    }
-    failed.response.count = d->elements.count - i;
-    if (failed.response.count > 0)
-        failed_events_overflow(all, &failed);
-}
-
 /* A failure counts as its 5xx, even if it was sent as 429 to make the provider retry. */
 static int counted_code(const struct http_reply *reply)
 {
     return reply->failure_code != 0 ? status_http(reply->status) : http_reply_code(reply);
 }
 
-/* Tenants are counted as their section, so that the cost does not grow with their number. A wrong
- * secret would be lost among the others' successes, so signed rejections count for the tenant. */
-static const char *counted_as(const struct conf_endpoint *endpoint, enum status status)
-{
-    bool own =
-        status_http(status) / 100 == 4 && status != ST_SIG_MISSING && status != ST_LENGTH_MISSING;
-
-    return own ? endpoint->name : endpoint->section;
-}
-
-void delivery_count(const struct delivery *d, enum status status, struct response_counts *counts)
-{
-    const char *reason = status_word(status);
-    const struct conf_endpoint *endpoint = d->endpoint != NULL ? d->endpoint : d->meant_for;
-    struct response_count one;
-
-    memset(&one, 0, sizeof(one)); /* the padding too: the struct may go into a file */
-    one.http = counted_code(d->reply);
-    one.test = d->test;
-    one.count = 1;
-    one.first = one.last = clock_wall();
-    if (status == ST_OK)
-        reason = outcome_word(d->challenge != NULL ? OUTCOME_IGNORED : d->result.outcome);
-    else
-        tell_cause(d, status, one.error);
-    snprintf(one.reason, sizeof(one.reason), "%s", reason);
-    if (endpoint != NULL)
-        snprintf(one.endpoint, sizeof(one.endpoint), "%s", counted_as(endpoint, status));
-    response_counts_add(counts, &one);
-    if (one.http >= 500 && d->verified != NULL && d->endpoint != NULL && !d->test &&
-        d->challenge == NULL)
-        remember_failed(d, &one, &counts->events);
-}
-
 /* Returns the log level: how much a delivery needs somebody's attention. */
-static int level_of(const struct delivery *d, int code, unsigned suppressed)
+static int log_level_of(const struct delivery *d, int code, unsigned suppressed)
 {
     const struct receive_result *result = &d->result;
 
@@ -192,23 +96,24 @@ static int level_of(const struct delivery *d, int code, unsigned suppressed)
         return LOG_ERR;
     if (code >= 400 || result->outcome == OUTCOME_PARKED || result->failure[0] != '\0')
         return LOG_WARNING;
-    /* only this line tells: a later secret matched, a duplicate has another body, storing was
-     * repeated, or refusals were left out */
+    /* Nothing but this line shows that a later secret matched, that a duplicate has another body,
+     * that storing was retried, or that rejections were suppressed. */
     return d->signature.secret > 1 || result->other_body || d->tries > 1 || suppressed > 0
                ? LOG_NOTICE
                : LOG_INFO;
 }
 
-void delivery_log(const struct delivery *d, enum status status)
+void report_log_response(const struct delivery *d)
 {
+    enum status status = d->reply->status;
     int code = counted_code(d->reply);
     struct log_line line;
     unsigned suppressed = 0;
 
-    if (code >= 400 && code < 500 && too_many(&suppressed))
+    if (code >= 400 && code < 500 && rejection_is_suppressed(&suppressed))
         return;
     log_begin(&line);
-    line.level = level_of(d, code, suppressed);
+    line.level = log_level_of(d, code, suppressed);
     log_add(&line, "status", "%d", http_reply_code(d->reply));
     if (d->endpoint != NULL)
         log_add(&line, "endpoint", "%s", d->endpoint->name);
@@ -227,4 +132,222 @@ void delivery_log(const struct delivery *d, enum status status)
     if (suppressed > 0)
         log_add(&line, "unsaid", "%u", suppressed);
     log_end(&line);
+}
+
+/* Writes what explains a failure: the error, or the path that no endpoint has. */
+static void describe_cause(const struct delivery *d, enum status status, char to[COUNTS_ERROR_MAX])
+{
+    const char *script = http_param(d->request, "SCRIPT_NAME");
+    const char *info = http_param(d->request, "PATH_INFO");
+    const char *error = d->db_error[0] != '\0'     ? d->db_error
+                        : d->conf_error[0] != '\0' ? d->conf_error
+                                                   : d->api_error;
+    char path[LOG_VALUE_MAX];
+
+    if (error[0] != '\0' || status != ST_PATH) {
+        text_clean(to, COUNTS_ERROR_MAX, error, COUNTS_ERROR_MAX, 0);
+        return;
+    }
+    if (d->hides_path)
+        script = "a path that may hold a secret", info = NULL;
+    snprintf(path, sizeof(path), "%s%s", script == NULL ? "" : script, info == NULL ? "" : info);
+    text_clean(to, COUNTS_ERROR_MAX, path, COUNTS_ERROR_MAX, 0);
+}
+
+/* Returns the name under which a response is counted. Tenants are counted as their section, so that
+ * the cost does not grow with their number. But one tenant's wrong secret would go unnoticed among
+ * the others' successes, so the rejection of a signed request counts for the tenant. */
+static const char *counted_name(const struct conf_endpoint *endpoint, enum status status)
+{
+    bool for_tenant =
+        status_http(status) / 100 == 4 && status != ST_SIG_MISSING && status != ST_LENGTH_MISSING;
+
+    return for_tenant ? endpoint->name : endpoint->section;
+}
+
+static void describe_response(const struct delivery *d, struct response_count *one)
+{
+    const struct conf_endpoint *endpoint = d->endpoint != NULL ? d->endpoint : d->meant_for;
+    enum status status = d->reply->status;
+    const char *reason = status_word(status);
+
+    memset(one, 0, sizeof(*one)); /* the padding too: the struct may go into a file */
+    one->http = counted_code(d->reply);
+    one->test = d->test;
+    one->count = 1;
+    one->first = one->last = clock_wall();
+    if (status == ST_OK)
+        reason = outcome_word(d->challenge != NULL ? OUTCOME_IGNORED : d->result.outcome);
+    else
+        describe_cause(d, status, one->error);
+    snprintf(one->reason, sizeof(one->reason), "%s", reason);
+    if (endpoint != NULL)
+        snprintf(one->endpoint, sizeof(one->endpoint), "%s", counted_name(endpoint, status));
+}
+
+/* A failed event is resolved when a receipt with its key appears. So it is recorded only if the key
+ * of the provider's retry can be predicted. */
+static bool key_is_known(const struct delivery *d, const char *type)
+{
+    return !id_per_delivery(d->endpoint->policy.scheme, type) &&
+           (d->key_rows != NULL || !conf_recurs(d->endpoint, type));
+}
+
+static void count_failed_event(const struct delivery *d, int i, const struct event *event,
+                               struct failed_event *failed, struct record_list *failed_events)
+{
+    if (event->id == NULL || event->type == NULL || !key_is_known(d, event->type))
+        return;
+    snprintf(failed->id, sizeof(failed->id), "%s", delivery_key(d, i, event));
+    text_clean(failed->type, sizeof(failed->type), event->type, sizeof(failed->type), 0);
+    failed_events_add(failed_events, failed);
+}
+
+static void count_failed_events(const struct delivery *d, const struct response_count *response,
+                                struct record_list *failed_events)
+{
+    struct failed_event failed = {.response = *response};
+    int i = 0;
+
+    snprintf(failed.response.endpoint, sizeof(failed.response.endpoint), "%s", d->endpoint->name);
+    snprintf(failed.provider, sizeof(failed.provider), "%s", d->endpoint->policy.scheme->provider);
+    if (d->elements.get == NULL) {
+        count_failed_event(d, 0, &d->event, &failed, failed_events);
+        return;
+    }
+    for (; i < d->elements.count && i < FAILED_EVENTS_MAX; i++) {
+        struct event event;
+
+        if (d->elements.get(d->elements.self, i, &event) == ST_OK)
+            count_failed_event(d, i, &event, &failed, failed_events);
+        event_release(&event);
+    }
+    failed.response.count = d->elements.count - i;
+    if (failed.response.count > 0)
+        failed_events_overflow(failed_events, &failed);
+}
+
+/* Failed and spooled deliveries do not count as slow, because other health findings report them. */
+static void count_duration(const struct delivery *d, struct record_list *durations)
+{
+    int64_t ms = clock_ms() - d->began;
+    bool can_be_slow =
+        !d->test && d->reply->status == ST_OK && d->result.outcome != OUTCOME_SPOOLED;
+    struct duration_bucket one;
+
+    memset(&one, 0, sizeof(one)); /* the padding too: the struct may go into a file */
+    memcpy(one.endpoint, d->endpoint->section, strnlen(d->endpoint->section, CONF_NAME_MAX));
+    one.test = d->test;
+    one.bound_ms = duration_bounds[duration_index(ms)];
+    one.responses = 1;
+    one.slow = can_be_slow && ms >= duration_slow_ms(d->endpoint);
+    one.total_ms = one.max_ms = ms;
+    one.first = one.last = clock_wall();
+    durations_add(durations, &one);
+}
+
+static bool has_signature_header(const struct delivery *d)
+{
+    const struct scheme *s = d->endpoint != NULL ? d->endpoint->policy.scheme : NULL;
+
+    for (; s != NULL; s = s->next_variant) {
+        if (scheme_header(s) != NULL && http_header(d->request, scheme_header(s)) != NULL)
+            return true;
+    }
+    return false;
+}
+
+static enum rejection_kind classify_rejection(const struct delivery *d)
+{
+    if (d->test)
+        return REJECTION_TEST;
+    if (d->signature.secret > 0 || d->signature.other_key != KEY_OF_SCHEME || d->meant_for != NULL)
+        return REJECTION_AUTHENTIC;
+    if (d->reply->status == ST_SIG_FORGED ||
+        (d->reply->status != ST_SIG_MALFORMED && has_signature_header(d)))
+        return REJECTION_SIGNED;
+    return REJECTION_UNSIGNED;
+}
+
+static void write_hint(const struct delivery *d, struct rejection *r)
+{
+    const char *advice = rejection_advice(r->reason);
+
+    if (d->signature.other_key != KEY_OF_SCHEME)
+        snprintf(r->hint, sizeof(r->hint),
+                 "the signature matches with key=%s: set it for this endpoint",
+                 d->signature.other_key == KEY_TEXT ? "text" : "base64");
+    else
+        snprintf(r->hint, sizeof(r->hint), "%s%s%s", status_text(d->reply->status),
+                 advice != NULL ? "; " : "", advice != NULL ? advice : "");
+}
+
+/* Prefers the declared length, because the body may be unread. */
+static int64_t body_size(const struct delivery *d)
+{
+    uint64_t length;
+
+    if (http_length(d->request, &length) == ST_OK && length <= INT64_MAX)
+        return (int64_t)length;
+    return d->body.len > 0 ? (int64_t)d->body.len : -1;
+}
+
+/* Describes the request without its secrets. Those of all endpoints are removed, because a provider
+ * may have been given another endpoint's URL. */
+static enum status summarize(const struct delivery *d, const struct conf *conf,
+                             const struct conf_endpoint *endpoint, struct request_summary *summary)
+{
+    const struct scheme_policy *policies[CONF_ENDPOINTS_MAX + 2] = {NULL};
+    const struct summary_rules rules = {.scheme = endpoint != NULL ? endpoint->policy.scheme : NULL,
+                                        .hides_path = d->hides_path,
+                                        .policies = policies};
+    int count = 0;
+
+    if (d->tenant != NULL)
+        policies[count++] = &d->tenant->endpoint.policy;
+    for (int i = 0; i < conf->count; i++) {
+        if (conf->endpoints[i].wrong == NULL)
+            policies[count++] = &conf->endpoints[i].policy;
+    }
+    return request_summarize(&rules, d->request, summary);
+}
+
+static void sample_rejection(const struct delivery *d, const struct conf *conf,
+                             struct record_list *rejections)
+{
+    const struct conf_endpoint *endpoint = d->endpoint != NULL ? d->endpoint : d->meant_for;
+    const char *address = http_param(d->request, "REMOTE_ADDR");
+    struct rejection r;
+
+    memset(&r, 0, sizeof(r));
+    if (summarize(d, conf, endpoint, &r.request) != ST_OK)
+        return;
+    r.request.client_hash += (uint32_t)d->reply->status; /* different reasons are not redundant */
+    snprintf(r.endpoint, sizeof(r.endpoint), "%s", endpoint != NULL ? endpoint->name : "");
+    snprintf(r.reason, sizeof(r.reason), "%s", status_word(d->reply->status));
+    text_clean(r.address, sizeof(r.address), address != NULL ? address : "", sizeof(r.address), 0);
+    write_hint(d, &r);
+    r.kind = classify_rejection(d);
+    r.http = http_reply_code(d->reply);
+    r.timed = d->signature.claimed_time != 0;
+    r.skew = clock_wall() - d->signature.claimed_time;
+    r.at_us = clock_wall_us();
+    r.bytes = body_size(d);
+    rejections_add(rejections, &r);
+}
+
+void report_count_response(const struct delivery *d, const struct conf *conf,
+                           struct response_counts *counts)
+{
+    struct response_count one;
+
+    describe_response(d, &one);
+    response_counts_add(counts, &one);
+    if (one.http >= 500 && d->verified != NULL && d->endpoint != NULL && !d->test &&
+        d->challenge == NULL)
+        count_failed_events(d, &one, &counts->failed_events);
+    if (conf != NULL && status_http(d->reply->status) / 100 == 4)
+        sample_rejection(d, conf, &counts->rejections);
+    else if (d->verified != NULL)
+        count_duration(d, &counts->durations);
 }

@@ -1,15 +1,18 @@
-/* report.h: logs and counts the response to a request. */
+/* report.h: logs and counts a response. Call both when the reply is complete. Neither touches the
+ * database: the counts are written later (response_counts.h). */
 #ifndef HOOKONCE_REPORT_H
 #define HOOKONCE_REPORT_H
 
 #include "inbox/delivery.h"
 #include "stats/response_counts.h"
 
-/* Writes the request's log line. Rejections beyond a few a second are only counted, and a later
- * line has the number. */
-void delivery_log(const struct delivery *d, enum status status);
+/* Writes the request's log line. So that strangers cannot flood the log, only a few rejections are
+ * logged each second; a later line says how many were suppressed. */
+void report_log_response(const struct delivery *d);
 
-/* Counts the response, and after a 5xx remembers the verified events. */
-void delivery_count(const struct delivery *d, enum status status, struct response_counts *counts);
+/* Counts the response. Also records a sample of a rejected request, the response time of a verified
+ * delivery, and the events of one that got a 5xx. conf may be NULL. */
+void report_count_response(const struct delivery *d, const struct conf *conf,
+                           struct response_counts *counts);
 
 #endif

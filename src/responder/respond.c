@@ -1,19 +1,29 @@
+/* A delivery passes through three steps, which the transport (http.h) calls in this order:
+ *
+ *   1. responder_take    finds the site, and verifies the request (intake.h). A request that has
+ *                        nothing to store, such as a forged one, gets its response here.
+ *   2. responder_store   tries to commit the pending deliveries as one batch. This only saves round
+ *                        trips and commits: it may leave out any of them, and plain CGI skips it.
+ *   3. responder_finish  commits a delivery that is not stored yet on its own, or writes it to the
+ *                        spool (store_or_spool.h). Then it fills in the response.
+ *
+ * A delivery is pending from step 1 until step 3. Under load, FastCGI takes several before step 2.
+ * The transport sends a response only after step 3, so a 2xx never precedes the COMMIT. */
 #include "responder/respond.h"
 
 #include "common/clock.h"
 #include "common/log.h"
 #include "conf/conf.h"
+#include "healthz.h"
 #include "inbox/delivery.h"
 #include "inbox/store.h"
 #include "inbox/store_together.h"
 #include "intake.h"
-#include "observe.h"
-#include "postgres/db.h"
 #include "provider/challenge.h"
 #include "report.h"
 #include "sites/breaker.h"
 #include "sites/sites.h"
-#include "spool_store.h"
+#include "store_or_spool.h"
 
 #include <malloc.h>
 #include <stdlib.h>
@@ -21,205 +31,163 @@
 #include <strings.h>
 
 enum {
-    ANSWER_MAX = 65536,
-    HEALTH_MS = 5000,
-    HEALTH_SPOOL_MS = 1000, /* with a spool: respond before a load balancer times out */
-    LARGE_BODY = 1 << 20,
-    TOGETHER_FIRST = 2, /* few at first: all wait for the slowest */
-    ALONE_MS = 1000,
+    REPLY_BODY_MAX = 65536,
+    LARGE_BODY = 1 << 20, /* bytes of a request after which memory is returned to the system */
+    /* Batches start small, because every delivery in a batch waits for its slowest one. */
+    FIRST_BATCH_LIMIT = 2,
+    BATCH_PAUSE_MS = 1000, /* without batches, after one has failed */
 };
 
 struct responder {
     struct sites *sites;
-    struct site *site; /* of the requests in hand, else of the last request; NULL: none */
-    int taken;         /* deliveries without an answer; until the last is answered, site stays */
-    int together;      /* most deliveries at a time: grows while storing together succeeds */
-    int room;          /* most deliveries that can be stored with those in hand */
-    int64_t alone;     /* clock_ms until which deliveries are taken one by one */
-    bool delayed;      /* the deliveries in hand have waited for one that was stored alone */
-    bool switched;     /* the previous request was for another site */
-    bool direct;       /* never spools */
-    bool recovering;   /* inside responder_recover */
-    bool needs_trim;   /* a large body has taken memory */
+    struct site *site; /* of all pending deliveries, or else of the last request; NULL: none */
+    bool site_changed; /* the request before was for another site */
+
+    int pending;           /* deliveries that are taken, but not finished */
+    int pending_limit;     /* the largest batch that the types of the pending events allow */
+    int batch_limit;       /* the largest batch to try; doubles with each full one that succeeds */
+    int64_t batch_again;   /* clock_ms until which deliveries are taken one by one */
+    bool pending_are_late; /* they have waited for a delivery that was stored on its own */
+
+    bool never_spools;    /* responder_handle */
+    bool skips_signature; /* responder_recover */
+    bool needs_trim;      /* a large body was read since responder_after */
 };
 
 struct responder *responder_new(void)
 {
-    struct responder *rx = calloc(1, sizeof(*rx));
+    struct responder *responder = calloc(1, sizeof(*responder));
 
-    if (rx != NULL)
-        rx->sites = sites_new();
-    if (rx != NULL)
-        rx->together = TOGETHER_FIRST;
-    if (rx != NULL && rx->sites != NULL)
-        return rx;
-    free(rx);
-    return NULL;
+    if (responder == NULL)
+        return NULL;
+    responder->batch_limit = FIRST_BATCH_LIMIT;
+    responder->sites = sites_new();
+    if (responder->sites == NULL) {
+        free(responder);
+        return NULL;
+    }
+    return responder;
 }
 
-void responder_free(struct responder *rx)
+void responder_free(struct responder *responder)
 {
-    if (rx != NULL)
-        sites_free(rx->sites);
-    free(rx);
+    if (responder != NULL)
+        sites_free(responder->sites);
+    free(responder);
 }
 
-void responder_confine(struct responder *rx)
+void responder_confine(struct responder *responder)
 {
-    sites_confine(rx->sites);
+    sites_confine(responder->sites);
 }
 
-/* Finds the site that the request names. */
-static enum status find_site(struct responder *rx, const struct http_request *request,
-                             struct delivery *d)
+static bool method_is(const struct http_request *request, const char *method)
 {
-    const struct conf_lookup lookup = {request->param, request->io, CONF_ALL_SECRETS};
-    const struct site *previous = rx->site;
+    return strcmp(http_param_or_empty(request, "REQUEST_METHOD"), method) == 0;
+}
+
+static struct conf_lookup variables_of(const struct http_request *request)
+{
+    return (struct conf_lookup){request->param, request->io, CONF_ALL_SECRETS};
+}
+
+/* Sets responder->site to the site that the request names. After ST_OK it has a configuration. */
+static enum status find_site(struct responder *responder, struct delivery *d)
+{
+    const struct conf_lookup variables = variables_of(d->request);
+    const struct site *previous = responder->site;
     enum status status;
 
-    if (rx->taken > 0) /* responder_joins has checked the site */
+    if (responder->pending > 0) /* responder_joins has checked that the site is the same */
         return ST_OK;
-    status = sites_find(rx->sites, &lookup, &rx->site);
-    rx->switched = previous != NULL && previous != rx->site;
-    if (rx->site != NULL && rx->site->conf == NULL)
-        d->conf_error = rx->site->error;
+    status = sites_find(responder->sites, &variables, &responder->site);
+    responder->site_changed = previous != NULL && previous != responder->site;
+    if (responder->site != NULL && responder->site->conf == NULL)
+        d->conf_error = responder->site->error;
     d->hides_path = status == ST_PATH; /* an unknown site's path may hold its secret */
     return status;
 }
 
-/* Takes a delivery from its site to the event. *stores: whether the event is to be stored. */
-static enum status deliver(struct responder *rx, const struct http_request *request,
-                           struct delivery *d, bool *stores)
+/* Completes a reply whose status is set, in the form that the endpoint's provider expects. */
+static void fill_reply(const struct delivery *d)
 {
-    enum status status = find_site(rx, request, d);
-
-    return status == ST_OK ? intake_delivery(rx->site->conf, d, rx->recovering, stores) : status;
-}
-
-/* Answers GET or HEAD, with which some providers ask whether the address is ours. */
-static enum status answer_get(struct responder *rx, const struct http_request *request,
-                              struct delivery *d)
-{
-    return find_site(rx, request, d) == ST_OK ? intake_challenge(rx->site->conf, d) : ST_METHOD;
-}
-
-/* Returns whether a GET or HEAD is for a path that ends with /healthz. The web server's files pass
- * on only paths below /webhooks, and cut the path in different places. */
-static bool asks_for_health(const struct http_request *request, const char *method)
-{
-    const char *path = http_param_or_empty(request, "PATH_INFO"), *last;
-
-    if (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0)
-        return false;
-    if (path[0] == '\0')
-        path = http_param_or_empty(request, "SCRIPT_NAME");
-    last = strrchr(path, '/');
-    return last != NULL && strcmp(last, "/healthz") == 0;
-}
-
-static enum status ping_database(struct site *site, int ms)
-{
-    struct db_rows *rows = NULL;
-    struct breaker b;
-    enum status status;
-
-    if (!breaker_enter(&b, site, BREAKER_CHECK))
-        return ST_DB_DOWN;
-    db_until(site->db, clock_ms() + ms);
-    status = db_ready(site->db);
-    if (status == ST_OK)
-        status = db_query(site->db, "SELECT 1", NULL, &rows);
-    db_rows_free(rows);
-    breaker_cancel(&b);
-    return status;
-}
-
-/* Returns ST_OK when the database or the spool takes deliveries, ST_METHOD when healthz is off. */
-static enum status health(struct responder *rx, const struct http_request *request,
-                          struct delivery *d)
-{
-    bool spools;
-    enum status status = find_site(rx, request, d);
-
-    if (status != ST_OK)
-        return status;
-    if (!rx->site->conf->healthz)
-        return ST_METHOD;
-    rx->site->alerts_requested = rx->site->conf->alerts.via_healthz;
-    spools = spool_accepts(rx->site->conf, request);
-    status = ping_database(rx->site, spools ? HEALTH_SPOOL_MS : HEALTH_MS);
-    d->db_error = db_error(rx->site->db);
-    d->reply->outcome = status == ST_OK ? "healthy" : "spooling";
-    return status == ST_OK || spools ? ST_OK : ST_DB_DOWN;
-}
-
-/* Fills the reply from the delivery's outcome and endpoint. */
-static void fill_reply(const struct delivery *d, struct http_reply *reply)
-{
-    const struct conf_endpoint *e = d->endpoint;
+    const struct conf_endpoint *endpoint = d->endpoint;
+    struct http_reply *reply = d->reply;
 
     reply->outcome = outcome_word(d->challenge != NULL ? OUTCOME_IGNORED : d->result.outcome);
-    if (e == NULL)
+    if (endpoint == NULL)
         return;
-    reply->wants_401 = e->wants_401;
-    reply->basic =
-        e->wrong == NULL && e->wants_401 && strcasecmp(e->policy.scheme->prefix, "Basic") == 0;
-    reply->wants_204 = e->wants_204 && d->challenge == NULL;
-    reply->text = e->reply;
+    reply->wants_401 = endpoint->wants_401;
+    reply->basic = endpoint->wrong == NULL && endpoint->wants_401 &&
+                   strcasecmp(endpoint->policy.scheme->prefix, "Basic") == 0;
+    reply->wants_204 = endpoint->wants_204 && d->challenge == NULL;
+    reply->text = endpoint->reply;
     if (status_http(reply->status) >= 500)
-        reply->failure_code = conf_failure_code(e, status_http(reply->status));
-    if (reply->status == ST_OK && d->challenge != NULL && e->policy.scheme->challenge != NULL)
-        reply->status = challenge_response(&e->policy, d->request, d->event.doc, reply);
+        reply->failure_code = conf_failure_code(endpoint, status_http(reply->status));
+    if (reply->status == ST_OK && d->challenge != NULL &&
+        endpoint->policy.scheme->challenge != NULL)
+        reply->status = challenge_response(&endpoint->policy, d->request, d->event.doc, reply);
 }
 
-/* Answers a request that is no POST. */
-static void answer_other(struct responder *rx, struct http_request *request,
-                         struct http_reply *reply)
+/* Every delivery ends here, stored or not: completes its reply, logs and counts it, and frees d. */
+static void end_delivery(struct responder *responder, struct delivery *d)
 {
-    const char *method = http_param_or_empty(request, "REQUEST_METHOD");
-    bool asks = strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0, healthy = false;
-    struct delivery d;
+    struct site *site = responder->site;
 
-    delivery_init(&d, request, reply);
-    if (asks_for_health(request, method)) {
-        reply->status = health(rx, request, &d);
-        healthy = reply->status == ST_OK;
-    } else if (asks) {
-        reply->status = answer_get(rx, request, &d);
-        fill_reply(&d, reply);
-    } else {
-        reply->status = ST_METHOD;
-    }
-    reply->head = reply->status == ST_OK && method[0] == 'H';
-    if (!healthy)
-        delivery_log(&d, reply->status);
-    delivery_release(&d);
-}
-
-/* Ends a delivery: answer, log line, count. Frees d. */
-static void conclude(struct responder *rx, struct delivery *d)
-{
-    fill_reply(d, d->reply);
-    delivery_log(d, d->reply->status);
-    if (rx->site != NULL) {
-        delivery_count(d, d->reply->status, &rx->site->counts);
-        observe_response(d, rx->site->conf, &rx->site->counts);
-    }
-    rx->needs_trim |= d->body.len > LARGE_BODY;
+    fill_reply(d);
+    report_log_response(d);
+    if (site != NULL)
+        report_count_response(d, site->conf, &site->counts);
+    if (d->body.len > LARGE_BODY)
+        responder->needs_trim = true;
     delivery_release(d);
     free(d);
 }
 
+/* Only a POST is a delivery. A GET or HEAD may be a health check, or a challenge with which a
+ * provider tests the URL. Neither is counted, and a successful health check is not logged. */
+static void serve_other_method(struct responder *responder, struct http_request *request,
+                               struct http_reply *reply)
+{
+    bool reads = method_is(request, "GET") || method_is(request, "HEAD");
+    bool is_healthz = reads && healthz_requested(request);
+    struct delivery d;
+
+    delivery_init(&d, request, reply);
+    reply->status = ST_METHOD;
+    if (is_healthz) {
+        reply->status = find_site(responder, &d);
+        if (reply->status == ST_OK)
+            reply->status = healthz_check(responder->site, &d);
+    } else if (reads) {
+        if (find_site(responder, &d) == ST_OK)
+            reply->status = intake_challenge(responder->site->conf, &d);
+        fill_reply(&d);
+    }
+    reply->head = reply->status == ST_OK && method_is(request, "HEAD");
+    if (!is_healthz || reply->status != ST_OK)
+        report_log_response(&d);
+    delivery_release(&d);
+}
+
+static void add_pending(struct responder *responder, const struct delivery *d)
+{
+    int limit = store_together_room(&responder->site->store, d);
+
+    if (responder->pending == 0 || limit < responder->pending_limit)
+        responder->pending_limit = limit;
+    responder->pending++;
+}
+
+/* Step 1. Returns the verified delivery, which is then pending; NULL: the reply is complete. */
 void *responder_take(void *self, struct http_request *request, struct http_reply *reply)
 {
-    struct responder *rx = self;
+    struct responder *responder = self;
     struct delivery *d;
-    bool stores = false;
-    int room;
 
-    buf_init(&reply->body, ANSWER_MAX);
-    if (strcmp(http_param_or_empty(request, "REQUEST_METHOD"), "POST") != 0) {
-        answer_other(rx, request, reply);
+    buf_init(&reply->body, REPLY_BODY_MAX);
+    if (!method_is(request, "POST")) {
+        serve_other_method(responder, request, reply);
         return NULL;
     }
     d = malloc(sizeof(*d));
@@ -229,122 +197,148 @@ void *responder_take(void *self, struct http_request *request, struct http_reply
         return NULL;
     }
     delivery_init(d, request, reply);
-    reply->status = deliver(rx, request, d, &stores);
-    if (!stores) {
-        conclude(rx, d);
+    reply->status = find_site(responder, d);
+    if (reply->status == ST_OK)
+        reply->status = intake_delivery(responder->site->conf, d, responder->skips_signature);
+    if (reply->status != ST_OK || d->challenge != NULL) { /* there is no event to store */
+        end_delivery(responder, d);
         return NULL;
     }
-    room = store_together_room(&rx->site->store, d);
-    if (rx->taken++ == 0 || room < rx->room)
-        rx->room = room;
+    add_pending(responder, d);
     return d;
 }
 
-static void store_batch(struct responder *rx, struct delivery *const *all, int count)
+/* Returns whether the transport should accept another request before step 2. */
+bool responder_has_room(void *self)
 {
-    if (!store_together(rx->site->db, &rx->site->store, all, count)) {
-        rx->together = TOGETHER_FIRST;
-        rx->alone = clock_ms() + ALONE_MS;
-    } else if (count == rx->together && count < HTTP_BATCH_MAX) {
-        rx->together *= 2;
+    const struct responder *responder = self;
+
+    /* Where sites alternate, the next request is probably for another site and could not join the
+     * batch, so it is left to other processes. With `drain` it is accepted anyway, because it would
+     * otherwise have to wait for the work after the response. */
+    if (responder->site_changed && responder->site->conf->drain_ms == 0)
+        return false;
+    return responder->pending < responder->batch_limit &&
+           responder->pending < responder->pending_limit && clock_left(responder->batch_again) == 0;
+}
+
+/* A batch goes to one database, so a request can join only deliveries of its own site. */
+bool responder_joins(void *self, const struct http_request *request)
+{
+    const struct conf_lookup variables = variables_of(request);
+    const struct responder *responder = self;
+
+    return method_is(request, "POST") && sites_is(responder->sites, &variables, responder->site);
+}
+
+static void adjust_batch_limit(struct responder *responder, int count, bool succeeded)
+{
+    if (!succeeded) {
+        responder->batch_limit = FIRST_BATCH_LIMIT;
+        responder->batch_again = clock_ms() + BATCH_PAUSE_MS;
+    } else if (count == responder->batch_limit && count < HTTP_BATCH_MAX) {
+        responder->batch_limit *= 2;
     }
 }
 
-/* A batch's failure is not recorded, because each delivery is then tried alone. */
+/* Step 2. Sets `stored` in each delivery that the batch has committed. */
 void responder_store(void *self, void *const *taken, int count)
 {
-    struct delivery *const *all = (struct delivery *const *)taken;
-    struct responder *rx = self;
-    struct breaker b;
+    struct delivery *const *deliveries = (struct delivery *const *)taken;
+    struct responder *responder = self;
+    struct site *site = responder->site;
+    struct breaker breaker;
+    bool succeeded;
 
-    if (!store_together_helps(&rx->site->store, count) || spool_in_outage(rx->site->conf) ||
-        !breaker_enter(&b, rx->site, BREAKER_BATCH))
+    if (!store_together_helps(&site->store, count) || spool_in_outage(site->conf))
         return;
-    store_batch(rx, all, count);
-    if (all[0]->stored && !b.stalled)
-        breaker_leave(&b, ST_OK, 0, "");
+    if (!breaker_enter(&breaker, site, BREAKER_BATCH))
+        return;
+    succeeded = store_together(site->db, &site->store, deliveries, count);
+    adjust_batch_limit(responder, count, succeeded);
+
+    /* The circuit breaker is told only of a quick success. After a failure, step 3 tries each
+     * delivery on its own and reports how that ends. */
+    if (deliveries[0]->stored && !breaker.stalled)
+        breaker_leave(&breaker, ST_OK, 0, "");
     else
-        breaker_cancel(&b);
+        breaker_cancel(&breaker);
 }
 
-bool responder_finish(void *self, void *taken, bool waits)
+/* Returns ST_OK once the delivery is committed or flushed to the spool. */
+static enum status store_alone(struct responder *responder, struct delivery *d)
 {
-    struct responder *rx = self;
+    struct site *site = responder->site;
+
+    /* The other pending deliveries wait for this one while their providers' timeouts run. store
+     * needs to know, so that it does not start on one that has no time left. */
+    d->queued = responder->pending_are_late;
+    responder->pending_are_late = responder->pending > 1;
+
+    if (responder->never_spools)
+        return store(site->db, &site->store, d);
+    return store_or_spool(site, d);
+}
+
+/* Step 3. The transport first calls this without may_block for the whole batch, so that committed
+ * deliveries get their responses without waiting for those that must be stored alone. */
+bool responder_finish(void *self, void *taken, bool may_block)
+{
+    struct responder *responder = self;
     struct delivery *d = taken;
 
-    if (!d->stored && !waits)
-        return false;
     if (!d->stored) {
-        d->queued = rx->delayed;
-        rx->delayed = rx->taken > 1;
-        d->reply->status =
-            rx->direct ? store(rx->site->db, &rx->site->store, d) : store_or_spool(rx->site, d);
+        if (!may_block)
+            return false;
+        d->reply->status = store_alone(responder, d);
     }
-    store_together_note(&rx->site->store, d);
-    conclude(rx, d);
-    rx->taken--;
+    store_together_note(&responder->site->store, d);
+    end_delivery(responder, d);
+    responder->pending--;
     return true;
 }
 
-/* Where sites alternate, the next request is probably another's, and is left to other processes.
- * With drain it is taken nevertheless, so that it is served before that work. */
-bool responder_has_room(void *self)
+void responder_handle(struct responder *responder, struct http_request *request,
+                      struct http_reply *reply)
 {
-    const struct responder *rx = self;
+    void *taken = responder_take(responder, request, reply);
 
-    if (rx->switched && rx->site->conf->drain_ms == 0)
-        return false;
-    return rx->taken < rx->together && rx->taken < rx->room && clock_left(rx->alone) == 0;
-}
-
-bool responder_joins(void *self, const struct http_request *request)
-{
-    const struct conf_lookup lookup = {request->param, request->io, CONF_ALL_SECRETS};
-    const struct responder *rx = self;
-
-    return strcmp(http_param_or_empty(request, "REQUEST_METHOD"), "POST") == 0 &&
-           sites_is(rx->sites, &lookup, rx->site);
-}
-
-void responder_handle(struct responder *rx, struct http_request *request, struct http_reply *reply)
-{
-    void *taken = responder_take(rx, request, reply);
-
-    rx->direct = true;
+    responder->never_spools = true;
     if (taken != NULL)
-        (void)responder_finish(rx, taken, true);
+        (void)responder_finish(responder, taken, true);
 }
 
-void responder_recover(struct responder *rx, struct http_request *request, struct http_reply *reply)
+void responder_recover(struct responder *responder, struct http_request *request,
+                       struct http_reply *reply)
 {
-    rx->recovering = true;
-    responder_handle(rx, request, reply);
-    rx->recovering = false;
+    responder->skips_signature = true;
+    responder_handle(responder, request, reply);
+    responder->skips_signature = false;
 }
 
-const struct site *responder_site(const struct responder *rx)
+const struct site *responder_site(const struct responder *responder)
 {
-    return rx->site;
+    return responder->site;
 }
 
-struct site *responder_after(struct responder *rx)
+struct site *responder_after(struct responder *responder)
 {
 #ifdef __GLIBC__
-    if (rx->needs_trim)
-        malloc_trim(0); /* else every process stays as large as the largest event */
+    if (responder->needs_trim)
+        malloc_trim(0); /* otherwise the process stays as large as its largest event */
 #endif
-    rx->needs_trim = false;
-    return sites_requested(rx->sites);
+    responder->needs_trim = false;
+    return sites_requested(responder->sites);
 }
 
-int responder_idle(void *self, bool kept)
+int responder_idle(void *self, bool supervised)
 {
-    struct responder *rx = self;
+    struct responder *responder = self;
 
-    return sites_idle(rx->sites, kept);
+    return sites_idle(responder->sites, supervised);
 }
 
-void responder_end(struct responder *rx)
+void responder_end(struct responder *responder)
 {
-    sites_end(rx->sites);
+    sites_end(responder->sites);
 }

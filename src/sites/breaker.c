@@ -1,21 +1,148 @@
+/* First the table of circuits in shared memory, then the decisions that are based on it. */
 #include "sites/breaker.h"
 
 #include "common/clock.h"
 #include "common/digest.h"
 #include "common/log.h"
+#include "common/shared_map.h"
 #include "http/http.h"
 #include "pool.h"
 #include "postgres/db_place.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
 
 enum {
     COOL_DOWN_MS = 2000, /* after a failed delivery, before the next probes the same circuit */
     PROBE_MS = 2000,     /* between two probes of any circuits, divided by the pool's processes */
     HANG_MS = 2000,      /* a failure after so long is evidence of a hang */
-    EVIDENCE_MS = 30000, /* for which that counts */
+    EVIDENCE_MS = 30000, /* for which such evidence counts */
     YIELD_MS = 50,       /* between two stalled processes that make way for queued requests */
 };
+
+enum {
+    CIRCUITS = 2048,
+    PLACES_PER_KEY = 16, /* places in the table that a key may have */
+    THRESHOLD = 2,       /* failures in a row that open a circuit */
+    FAILURE_MS = 60000,  /* for which a failure counts */
+    SLOW_MS = 3600000,   /* for which a slow success counts */
+};
+
+/* Only a site or server with recent failures or slow deliveries has one. The layout is the format
+ * of the shared map "circuits", which processes of different releases may use at the same time. */
+struct circuit {
+    _Atomic uint64_t key;
+    _Atomic int64_t failed_at, slow_at;
+    _Atomic int failures, slow_ms;
+    struct circuit_failure last; /* concurrent writers may mix two failures */
+};
+
+static int64_t last_use(const struct circuit *c)
+{
+    return c->failed_at > c->slow_at ? c->failed_at : c->slow_at;
+}
+
+/* Returns a key's circuit, or NULL. create: replaces the least recently used one if needed. */
+static struct circuit *find_circuit(uint64_t key, bool create)
+{
+    static struct circuit *table;
+    struct circuit *oldest = NULL;
+
+    if (table == NULL)
+        table = shared_map("circuits", CIRCUITS * sizeof(*table));
+    for (uint64_t i = 0; table != NULL && i < PLACES_PER_KEY; i++) {
+        struct circuit *c = &table[((key >> 32) + key + i) % CIRCUITS];
+
+        if (c->key == key)
+            return c;
+        if (oldest == NULL || last_use(c) < last_use(oldest))
+            oldest = c;
+    }
+    if (!create || oldest == NULL)
+        return NULL;
+    oldest->failed_at = oldest->slow_at = 0;
+    oldest->key = key;
+    return oldest;
+}
+
+static int failures_of(const struct circuit *c)
+{
+    return c != NULL && pool_is_recent(c->failed_at, FAILURE_MS) ? c->failures : 0;
+}
+
+/* Returns whether any circuit has a recent failure. If not, the table need not be read. */
+static bool circuits_in_use(void)
+{
+    return pool_marked_within(POOL_FAILURE, FAILURE_MS);
+}
+
+/* Returns whether the circuit has a failure that no success has followed. */
+static bool circuit_has_failed(uint64_t key)
+{
+    return failures_of(find_circuit(key, false)) > 0;
+}
+
+/* Copies the last failure of an open circuit. */
+static bool circuit_is_open(uint64_t key, struct circuit_failure *last)
+{
+    const struct circuit *c = find_circuit(key, false);
+
+    if (failures_of(c) < THRESHOLD)
+        return false;
+    *last = c->last;
+    last->error[sizeof(last->error) - 1] = '\0';
+    if (!status_of_database(last->status)) /* the file is damaged, or another release's */
+        last->status = ST_DB_DOWN;
+    return true;
+}
+
+/* Records a failure. Returns true if that opened the circuit. */
+static bool circuit_fail(uint64_t key, const struct circuit_failure *failure)
+{
+    struct circuit *c = find_circuit(key, true);
+    bool repeated;
+    int64_t at;
+
+    if (c == NULL)
+        return false;
+    if (failures_of(c) == 0)
+        c->failures = 0;
+    repeated = c->failures > 0 && failure->event != 0 && failure->event == c->last.event;
+    at = failure->at != 0 ? failure->at : c->last.at;
+    c->last = *failure;
+    c->last.at = at;
+    c->failed_at = pool_now();
+    pool_mark(POOL_FAILURE);
+    return !repeated && c->failures < THRESHOLD && ++c->failures == THRESHOLD;
+}
+
+/* Records a success. Returns true if that closed a circuit that a hang had opened. */
+static bool circuit_succeed(uint64_t key)
+{
+    struct circuit *c = find_circuit(key, false);
+
+    return failures_of(c) > 0 && atomic_exchange(&c->failures, 0) >= THRESHOLD &&
+           c->last.fault != CIRCUIT_QUICK;
+}
+
+/* Returns the milliseconds that a site's slowest recent success took; 0: none was slow. */
+static int circuit_slow_ms(uint64_t key)
+{
+    const struct circuit *c = find_circuit(key, false);
+
+    return c != NULL && pool_is_recent(c->slow_at, SLOW_MS) ? c->slow_ms : 0;
+}
+
+/* Records a slow success; 0 forgets all of them. */
+static void circuit_note_slow(uint64_t key, int ms)
+{
+    struct circuit *c = find_circuit(key, ms > 0);
+
+    if (c == NULL || (ms > 0 && ms < circuit_slow_ms(key)))
+        return;
+    c->slow_ms = ms;
+    c->slow_at = pool_now();
+}
 
 static uint64_t site_key(const struct conf *conf)
 {
@@ -37,9 +164,10 @@ static bool is_hung(const struct breaker *b)
     return b->last.fault == CIRCUIT_HANDLER || b->last.fault == CIRCUIT_HANG;
 }
 
-/* At most half of a pool stays stalled, and less while requests are queued. The longest wait ends
+/* The bulkhead: returns whether this process should stop waiting, to be free for other sites. At
+ * most half of a pool stays stalled, and less while requests are queued. The longest wait ends
  * first, because it is the likeliest to be a hang. A database that is merely slow must not cause
- * failures, so nothing ends without evidence of a hang. */
+ * failures, so no wait ends without evidence of a hang. */
 static bool pool_needs_process(const struct breaker *b, int waited_ms)
 {
     const struct pool_survey pool = pool_survey(b->key);
@@ -53,6 +181,7 @@ static bool pool_needs_process(const struct breaker *b, int waited_ms)
     return evidence && waited_ms >= DB_STALL_MS + pool.ahead * YIELD_MS && pool_has_queue();
 }
 
+/* A site that is known to be slow always gets twice the time of its slowest recent success. */
 static bool must_stop_waiting(const struct breaker *b, int waited_ms)
 {
     if (waited_ms < 2 * circuit_slow_ms(b->key))
@@ -62,6 +191,7 @@ static bool must_stop_waiting(const struct breaker *b, int waited_ms)
     return is_hung(b) && b->use != BREAKER_LAST_CHANCE && pool_survey(b->key).same_site > 0;
 }
 
+/* Called repeatedly while the database is silent (db_on_stall). */
 static bool keep_waiting(void *self, int waited_ms)
 {
     struct breaker *b = self;
@@ -97,7 +227,8 @@ static bool may_probe(struct breaker *b)
     return b->probes;
 }
 
-/* The server's circuit is about new connections. */
+/* The server's circuit records failures to connect, so it does not concern a site that has a
+ * connection. */
 static void read_circuits(struct breaker *b)
 {
     if (circuits_in_use() && !circuit_is_open(b->key, &b->last) && !db_connected(b->site->db))
@@ -128,7 +259,7 @@ void breaker_cancel(struct breaker *b)
     db_on_stall(b->site->db, NULL, NULL);
     if (b->stalled)
         pool_resume();
-    else if (b->probes) /* it cost no time, so the next site need not wait */
+    else if (b->probes) /* this probe took no time, so the next need not wait */
         pool_unmark(probe_mark(b));
 }
 
@@ -197,7 +328,8 @@ void breaker_leave(struct breaker *b, enum status status, uint64_t event, const 
     record_failure(b, &failure);
 }
 
-/* A last chance is retried until its deadline, which is a long wait like any other. */
+/* A last chance is retried until its deadline. That occupies the process as one long wait does, so
+ * the bulkhead applies to it too. */
 bool breaker_allows_retry(struct breaker *b, bool *pause)
 {
     int elapsed = (int)(clock_ms() - b->began);

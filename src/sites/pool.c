@@ -11,10 +11,12 @@
 
 enum {
     MEMBERS = 512,
-    SEVERAL = 1,         /* in place of a site */
+    SEVERAL = 1,         /* in member.serves: more than one site */
     STALL_MAX_MS = 60000 /* an older stall is that of a killed process whose pid was reused */
 };
 
+/* The layouts of these two structs are the format of the shared map "pool", which processes of
+ * different releases may use at the same time. */
 struct member {
     _Atomic pid_t pid;       /* 0: free */
     _Atomic uint64_t pool;   /* identifies the listening socket; 0: plain CGI */

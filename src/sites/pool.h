@@ -1,6 +1,7 @@
 /* pool.h: what the responders of one user know about each other: which processes share a listening
  * socket (a pool), whether they serve several sites, and which of them wait for a database. Plain
- * CGI processes count as one pool that is never shared. Races only misjudge a single wait. */
+ * CGI processes count as one pool that is never shared. Nothing is locked: a race can
+ * at worst end one wait too early or too late. */
 #ifndef HOOKONCE_POOL_H
 #define HOOKONCE_POOL_H
 
@@ -16,7 +17,7 @@ bool pool_is_shared(void);
 /* Returns whether a connection waits to be accepted. */
 bool pool_has_queue(void);
 
-/* Mark this process as waiting for a site's database, and as no longer waiting. */
+/* Mark the start and the end of a stall: a wait of DB_STALL_MS or more for a site's database. */
 void pool_stall(uint64_t site);
 void pool_resume(void);
 
@@ -28,12 +29,12 @@ struct pool_survey {
 };
 struct pool_survey pool_survey(uint64_t site);
 
-/* Moments that all processes of the user share. */
+/* Timestamps that all processes of the user share: when each of these last happened. */
 enum pool_mark {
     POOL_FAILURE,    /* a circuit recorded a failure */
     POOL_HANG,       /* an attempt failed after a long wait */
     POOL_PROBE,      /* a delivery began to probe an open circuit */
-    POOL_BACKGROUND, /* work between requests did */
+    POOL_BACKGROUND, /* work between requests began to probe one */
     POOL_MARKS
 };
 void pool_mark(enum pool_mark mark);

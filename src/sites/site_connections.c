@@ -46,7 +46,8 @@ static bool is_connected(const struct site *site)
     return site->db != NULL && db_connected(site->db);
 }
 
-/* Without the key schema, the connection string may have set the session's. */
+/* Both sites must set the key `schema`. Otherwise the search_path may come from the connection, and
+ * would point to the other site. */
 static bool can_take_over(const struct site *site, const struct site *from)
 {
     const struct conf *a = site->conf, *b = from->conf;

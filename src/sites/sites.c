@@ -10,8 +10,8 @@
 
 enum {
     NAME_MAX_BYTES = 16384,
-    INVALID_MAX = 16, /* sites without a configuration: a Host header may invent any number */
-    END_MS = 15000,   /* for the counts of all sites; a supervisor allows 30 s */
+    INVALID_MAX = 16, /* cached sites without a configuration; Host headers can invent any number */
+    END_MS = 15000,   /* to write all counts at exit; a supervisor allows 30 s */
 };
 
 struct sites *sites_new(void)
@@ -41,11 +41,11 @@ void sites_free(struct sites *sites)
     if (sites == NULL)
         return;
     for (int i = 0; i < sites->count; i++) {
-        struct slot *kept = sites->entries[i].slot;
+        struct slot *slot = sites->entries[i].slot;
 
-        site_close(&kept->site);
-        buf_wipe(&kept->name);
-        free(kept);
+        site_close(&slot->site);
+        buf_wipe(&slot->name);
+        free(slot);
     }
     free(sites);
 }
@@ -62,15 +62,15 @@ static void name_site(const struct conf_lookup *lookup, struct buf *name)
         buf_text(name, value == NULL ? "" : value);
         buf_text(name, "\n");
         if (i == 0 && value != NULL)
-            return; /* with a file, the rest does not count */
+            return; /* a file's path is the whole name */
     }
 }
 
 /* Returns whether the configuration in a slot is also that of a request with these variables.
  * Requests may share a file whose secrets and database are variables of the request. */
-static bool fits(const struct slot *kept, const struct conf_lookup *lookup)
+static bool fits(const struct slot *slot, const struct conf_lookup *lookup)
 {
-    return kept->site.conf != NULL && (lookup->param == NULL || conf_fits(kept->site.conf, lookup));
+    return slot->site.conf != NULL && (lookup->param == NULL || conf_fits(slot->site.conf, lookup));
 }
 
 /* Returns the index of the entry with that name and these variables; -1: there is none. */
@@ -79,10 +79,10 @@ static int find_entry(const struct sites *sites, const char *name, const struct 
     uint64_t hash = digest_quick(name);
 
     for (int i = 0; i < sites->count; i++) {
-        const struct slot *kept = sites->entries[i].slot;
+        const struct slot *slot = sites->entries[i].slot;
 
-        if (sites->entries[i].hash == hash && strcmp(kept->name.data, name) == 0 &&
-            (kept->site.conf == NULL || !kept->named || fits(kept, lookup)))
+        if (sites->entries[i].hash == hash && strcmp(slot->name.data, name) == 0 &&
+            (slot->site.conf == NULL || !slot->named || fits(slot, lookup)))
             return i;
     }
     return -1;
@@ -97,26 +97,26 @@ static int find_oldest(const struct sites *sites, bool invalid, int *count)
 
     *count = 0;
     for (int i = 0; i < sites->count; i++) {
-        const struct slot *kept = sites->entries[i].slot;
+        const struct slot *slot = sites->entries[i].slot;
 
-        if (kept->site.own || (invalid && kept->site.conf != NULL))
+        if (slot->site.own || (invalid && slot->site.conf != NULL))
             continue;
         ++*count;
-        if (kept->used < used) {
-            used = kept->used;
+        if (slot->used < used) {
+            used = slot->used;
             oldest = i;
         }
     }
     return oldest;
 }
 
-static void evict(struct sites *sites, struct slot *kept)
+static void evict(struct sites *sites, struct slot *slot)
 {
-    site_flush(sites, &kept->site, true);
-    site_close(&kept->site);
-    buf_wipe(&kept->name);
-    kept->site.error[0] = '\0';
-    kept->named = false;
+    site_flush(sites, &slot->site, true);
+    site_close(&slot->site);
+    buf_wipe(&slot->name);
+    slot->site.error[0] = '\0';
+    slot->named = false;
 }
 
 /* Returns the index of a new or emptied entry; -1 without memory. */
@@ -157,7 +157,8 @@ static struct slot_entry *entry_of(struct sites *sites, const struct conf_lookup
     return i < 0 ? NULL : &sites->entries[i];
 }
 
-/* Notes which web server a site is behind. Apache and nginx call each line of the log an error. */
+/* Apache and nginx write every log line to their error log as an error, so successes are not logged
+ * there. */
 static void note_server(const struct conf_lookup *lookup, struct site *site)
 {
     const char *server = conf_variable(lookup, "SERVER_SOFTWARE");
@@ -166,40 +167,40 @@ static void note_server(const struct conf_lookup *lookup, struct site *site)
                   (strncasecmp(server, "apache", 6) == 0 || strncasecmp(server, "nginx", 5) == 0);
 }
 
-static void note_asked(struct sites *sites, struct slot *kept)
+static void note_requested(struct sites *sites, struct slot *slot)
 {
-    if (kept->asked)
+    if (slot->requested)
         return;
-    kept->asked = true;
-    kept->next_asked = sites->asked;
-    sites->asked = kept;
+    slot->requested = true;
+    slot->next_requested = sites->requested;
+    sites->requested = slot;
 }
 
 enum status sites_find(struct sites *sites, const struct conf_lookup *lookup, struct site **site)
 {
     struct slot_entry *entry = entry_of(sites, lookup);
     enum status status = ST_OK;
-    struct slot *kept;
+    struct slot *slot;
     bool cached;
 
     *site = NULL;
     if (entry == NULL)
         return ST_NOMEM;
     entry->due = 0;
-    kept = entry->slot;
-    kept->used = ++sites->requests;
-    *site = &kept->site;
+    slot = entry->slot;
+    slot->used = ++sites->requests;
+    *site = &slot->site;
     note_server(lookup, *site);
-    cached = fits(kept, lookup);
+    cached = fits(slot, lookup);
     if (cached) {
         site_open_log(*site);
-        site_refresh(sites, lookup, kept);
+        site_refresh(sites, lookup, slot);
     }
-    if (!cached || kept->site.conf == NULL)
-        status = site_load(sites, lookup, kept);
+    if (!cached || slot->site.conf == NULL)
+        status = site_load(sites, lookup, slot);
     if (status == ST_OK && lookup->param != NULL) {
-        kept->named = true;
-        note_asked(sites, kept);
+        slot->named = true;
+        note_requested(sites, slot);
     }
     return status;
 }
@@ -218,14 +219,14 @@ bool sites_is(const struct sites *sites, const struct conf_lookup *lookup, const
 
 struct site *sites_requested(struct sites *sites)
 {
-    while (sites->asked != NULL) {
-        struct slot *kept = sites->asked;
+    while (sites->requested != NULL) {
+        struct slot *slot = sites->requested;
 
-        sites->asked = kept->next_asked;
-        kept->asked = false;
-        if (kept->site.conf != NULL) {
-            site_open_log(&kept->site);
-            return &kept->site;
+        sites->requested = slot->next_requested;
+        slot->requested = false;
+        if (slot->site.conf != NULL) {
+            site_open_log(&slot->site);
+            return &slot->site;
         }
     }
     return NULL;

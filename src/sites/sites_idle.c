@@ -10,12 +10,13 @@
 
 enum {
     SPOOL_POLL_MS = 1000,
-    SPOOL_SHARE_MS = 10, /* per cached site: bounds the cost of polling many empty spools */
-    IDLE_LOOK_MS = 2000, /* further delay without a request, which has more variables */
-    UNUSED_MS = 3000,    /* with idle_poll, until an unused session is closed */
-    GATHER_MS = 5000,    /* after a first answer, to write several together */
-    DENIED_MS = 1000,    /* until work that a circuit breaker denied is tried again */
-    TURN_US = 1000,      /* of work, after which waiting requests go first */
+    SPOOL_SHARE_MS = 10,    /* per cached site: bounds the cost of polling many empty spools */
+    RELOAD_DELAY_MS = 2000, /* a reload is left to requests this long: they have more variables */
+    UNUSED_MS = 3000,       /* with idle_poll, until an unused session is closed */
+    GATHER_MS = 5000,       /* after a first response, so that several are written at once */
+    MIGRATE_MS = 5000,      /* between two attempts to write counts while the schema is too old */
+    DENIED_MS = 1000,       /* until work that a circuit breaker denied is tried again */
+    TURN_US = 1000,         /* of work, after which waiting requests go first */
 };
 
 static int smaller(int a, int b)
@@ -23,37 +24,39 @@ static int smaller(int a, int b)
     return a < b ? a : b;
 }
 
-/* Opens the site that the environment names, before a request asks for the site. */
-static void find_own(struct sites *sites)
+/* Loads the site that the environment names, so that its heartbeats begin before its first
+ * request. */
+static void load_own_site(struct sites *sites)
 {
     const struct conf_lookup environment = {.param = NULL};
     struct site *site;
 
-    sites->look = clock_ms() + COUNTS_EACH_MS;
+    sites->own_site_check = clock_ms() + COUNTS_EACH_MS;
     if (conf_variable(&environment, "HOOKONCE_CONF") == NULL &&
         conf_variable(&environment, "DATABASE_URL") == NULL)
         return;
     if (sites_find(sites, &environment, &site) != ST_OK)
         return;
     site->own = true;
-    sites->look = INT64_MAX;
+    sites->own_site_check = INT64_MAX;
 }
 
-/* Returns the milliseconds until a site's answers are to be written. */
-static int time_left(const struct site *site)
+/* Returns the milliseconds until a site's response counts, or its heartbeat, are due. */
+static int ms_until_write(const struct site *site)
 {
-    const struct response_counts *a = &site->counts;
-    int64_t gathered = a->first + GATHER_MS, again = a->written + COUNTS_EACH_MS;
+    const struct response_counts *counts = &site->counts;
+    int interval_ms = counts->write_status == ST_DB_SCHEMA_OLD ? MIGRATE_MS : COUNTS_EACH_MS;
+    int64_t gathered = counts->oldest_at + GATHER_MS, next = counts->written_at + interval_ms;
 
-    if (a->count == 0 && !site->own)
+    if (counts->responses.count > 0)
+        return clock_left(gathered > next ? gathered : next);
+    if (!site->own)
         return INT_MAX;
-    if (a->count == 0 && a->failed == ST_OK)
-        again += a->pause_ms;
-    return clock_left(a->count > 0 && gathered > again ? gathered : again);
+    return clock_left(counts->write_status == ST_OK ? next + counts->heartbeat_delay_ms : next);
 }
 
 /* With idle_poll, the next heartbeat waits until the workers wake the database anyway. */
-static int heartbeat_pause_ms(const struct conf *conf)
+static int heartbeat_delay_ms(const struct conf *conf)
 {
     int next = conf->idle_poll_ms > 0 ? clock_until_multiple(conf->idle_poll_ms) : 0;
 
@@ -63,12 +66,12 @@ static int heartbeat_pause_ms(const struct conf *conf)
 /* Writes the counts if they are due. Returns the milliseconds until they next are. */
 static int write_due_counts(struct site *site)
 {
-    if (time_left(site) > 0)
-        return time_left(site);
-    site->counts.pause_ms = heartbeat_pause_ms(site->conf);
-    if (!site_write_counts(site, site->own ? COUNTS_STAYING : COUNTS_PASSING))
+    if (ms_until_write(site) > 0)
+        return ms_until_write(site);
+    site->counts.heartbeat_delay_ms = heartbeat_delay_ms(site->conf);
+    if (!site_write_counts(site, site->own ? COUNTS_SUPERVISED : COUNTS_ON_DEMAND))
         return DENIED_MS;
-    return time_left(site);
+    return ms_until_write(site);
 }
 
 static const char *name_source(void *conf, const char *name)
@@ -78,13 +81,14 @@ static const char *name_source(void *conf, const char *name)
 
 /* A corrected password must not wait for a request while deliveries are spooled, so the
  * configuration is reloaded if it needs no request variables. */
-static void reload_for_replay(struct sites *sites, struct slot *kept)
+static void reload_for_replay(struct sites *sites, struct slot *slot)
 {
-    const struct conf_lookup lookup = {name_source, kept->site.conf, CONF_ALL_SECRETS};
+    const struct conf_lookup lookup = {name_source, slot->site.conf, CONF_ALL_SECRETS};
 
-    if (kept->site.replay.failures > 0 && clock_left(kept->next_look + IDLE_LOOK_MS) == 0 &&
-        conf_fits(kept->site.conf, &lookup))
-        site_refresh(sites, &lookup, kept);
+    if (slot->site.replay.failures > 0 &&
+        clock_left(slot->next_file_check + RELOAD_DELAY_MS) == 0 &&
+        conf_fits(slot->site.conf, &lookup))
+        site_refresh(sites, &lookup, slot);
 }
 
 static int replay_step(struct site *site)
@@ -117,14 +121,14 @@ static int replay_spool(const struct sites *sites, struct site *site)
 }
 
 /* Does a site's work that is due. Returns the milliseconds until there is more. */
-static int work_site(struct sites *sites, struct slot *kept)
+static int work_site(struct sites *sites, struct slot *slot)
 {
-    struct site *site = &kept->site;
+    struct site *site = &slot->site;
     int left;
 
     if (site->conf != NULL) {
         site_open_log(site);
-        reload_for_replay(sites, kept);
+        reload_for_replay(sites, slot);
     }
     if (site->conf == NULL)
         return INT_MAX;
@@ -156,14 +160,14 @@ static int64_t work_due(struct sites *sites)
     return next;
 }
 
-int sites_idle(struct sites *sites, bool kept)
+int sites_idle(struct sites *sites, bool supervised)
 {
-    if (!sites->waits) {
-        sites->look = kept ? clock_ms() + GATHER_MS : INT64_MAX;
+    if (!sites->persistent) {
+        sites->own_site_check = supervised ? clock_ms() + GATHER_MS : INT64_MAX;
         pool_join();
     }
-    sites->waits = true;
-    if (clock_left(sites->look) == 0)
-        find_own(sites);
-    return smaller(clock_left(work_due(sites)), clock_left(sites->look));
+    sites->persistent = true;
+    if (clock_left(sites->own_site_check) == 0)
+        load_own_site(sites);
+    return smaller(clock_left(work_due(sites)), clock_left(sites->own_site_check));
 }

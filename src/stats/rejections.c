@@ -1,9 +1,7 @@
 #include "stats/rejections.h"
 
-#include "common/jsonbuild.h"
 #include "conf/tenant.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 const char *const rejection_kinds[REJECTION_KINDS] = {
@@ -37,9 +35,10 @@ const char *rejection_advice(const char *reason)
     return NULL;
 }
 
-/* Multiplies a sample's rank by age among those of its sender with that among those of its client
- * software. So a flood displaces itself, whether it varies its address or its headers, and also
- * behind a proxy. hookonce_keep_rejections applies the same rule to the table. */
+/* A flood of junk must displace its own samples, not those of other senders, whether it varies its
+ * address or its headers, and also behind a proxy. So a sample is ranked twice, newest first: among
+ * those of its sender, and among those of its client software. The product of the two ranks is its
+ * redundancy. hookonce_keep_rejections applies the same rule to the table. */
 static int redundancy(const struct rejection *r, struct rejection *const *group, int count)
 {
     int by_sender = 0, by_client = 0;
@@ -70,58 +69,17 @@ static struct rejection *most_redundant(struct rejection *const *group, int coun
     return worst;
 }
 
-void rejections_add(struct rejections *all, const struct rejection *one)
+void rejections_add(struct record_list *rejections, const struct rejection *sample)
 {
-    struct rejection *grown = realloc(all->of, ((size_t)all->count + 1) * sizeof(*grown));
-    struct rejection *group[REJECTIONS_KEPT + 1];
+    struct rejection *group[REJECTIONS_KEPT + 1], *all;
     int count = 0;
 
-    if (grown == NULL)
-        return;
-    all->of = grown;
-    memcpy(&grown[all->count++], one, sizeof(*one));
-    for (int i = 0; i < all->count && count <= REJECTIONS_KEPT; i++) {
-        if (grown[i].kind == one->kind && tenant_same_section(grown[i].endpoint, one->endpoint))
-            group[count++] = &grown[i];
+    record_list_append(rejections, sample, sizeof(*sample));
+    all = rejections->records;
+    for (int i = 0; i < rejections->count && count <= REJECTIONS_KEPT; i++) {
+        if (all[i].kind == sample->kind && tenant_same_section(all[i].endpoint, sample->endpoint))
+            group[count++] = &all[i];
     }
     if (count > REJECTIONS_KEPT)
-        memmove(most_redundant(group, count), &grown[--all->count], sizeof(*one));
-}
-
-static void add_sample(struct jsonbuild list, const struct rejection *r)
-{
-    struct jsonbuild item = jsonbuild_add(list, NULL, json_object_new_object());
-
-    jsonbuild_number(item, "at_us", r->at_us);
-    jsonbuild_text(item, "endpoint", r->endpoint);
-    jsonbuild_text(item, "kind", rejection_kinds[r->kind]);
-    jsonbuild_number(item, "status", r->http);
-    jsonbuild_text(item, "reason", r->reason);
-    jsonbuild_text(item, "hint", r->hint);
-    jsonbuild_text(item, "address", r->address);
-    if (r->bytes >= 0)
-        jsonbuild_number(item, "bytes", r->bytes);
-    if (r->timed)
-        jsonbuild_number(item, "skew_seconds", r->skew);
-    jsonbuild_text(item, "request", r->request.json);
-    jsonbuild_number(item, "sender_hash", r->request.sender_hash);
-    jsonbuild_number(item, "client_hash", r->request.client_hash);
-}
-
-void rejections_json(const struct rejections *all, struct buf *out)
-{
-    struct jsonbuild list = {.out = out};
-
-    if (all->count == 0)
-        return;
-    list.node = json_object_new_array();
-    for (int i = 0; i < all->count; i++)
-        add_sample(list, &all->of[i]);
-    jsonbuild_finish(list);
-}
-
-void rejections_release(struct rejections *all)
-{
-    free(all->of);
-    *all = (struct rejections){0};
+        memmove(most_redundant(group, count), &all[--rejections->count], sizeof(*sample));
 }

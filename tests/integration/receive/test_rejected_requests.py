@@ -106,13 +106,6 @@ class Samples(Case):
         self.assertIn(b"No rejected requests", self.ask("rejected?endpoint=other").body)
 
     @hook.slow
-    def test_older_schema(self):
-        self.db.sql("DROP TABLE hookonce_rejections, hookonce_durations CASCADE")
-        self.assertIn("migrate", self.run_("rejected").stderr)
-        self.assertIn(b"needs a migration", self.ask("rejected").body)
-        self.page("endpoint?name=billing")
-
-    @hook.slow
     def test_erase_and_purge_with_least_privileges(self):
         urls = {}
         for kind in ("responder", "purge"):
@@ -175,8 +168,6 @@ class Floods(Case):
         """Returns the statements and commits that PostgreSQL logs up to the first flush of a flood, after checking that
         flushes are no more frequent than once a minute."""
         self.setUp()
-        if count == 1:
-            self.db.sql("DROP TABLE hookonce_rejections, hookonce_durations CASCADE")
         self.configure(database=self.db.url + " options='-c log_statement=all'")
         offset, began = hook.log_size(), time.monotonic()
         r = self.responder() if fastcgi else None
@@ -192,13 +183,13 @@ class Floods(Case):
         flushes = [i for i, s in enumerate(statements) if "INSERT INTO webhook_answers" in s]
         seconds = time.monotonic() - began
         self.assertLessEqual(len(flushes), 1 + (seconds > 5) + seconds // 59)  # FastCGI first flushes after 5 s
-        self.assertEqual([i for i, s in enumerate(statements) if "hookonce_keep_rejections(" in s], flushes * (count > 1))
+        self.assertEqual([i for i, s in enumerate(statements) if "hookonce_keep_rejections(" in s], flushes)
         if seconds > 5:
             del statements[flushes[0] + 2:]
         return len(statements), sum(s.startswith("COMMIT") for s in statements)
 
     @hook.slow
-    def test_a_flood_costs_what_one_request_does_without_samples(self):
+    def test_a_flood_costs_what_one_request_does(self):
         for fastcgi, count in ((True, 500), (False, 20)):
             self.assertEqual(self.first_flush(count, fastcgi), self.first_flush(1, fastcgi))
 

@@ -114,15 +114,18 @@ class FastCgi(Counted):
         r.stop()
         self.assertEqual(self.rows(), {("billing", "400", "signature_mismatch", "1")})
 
-    def test_tables_of_before(self):
-        """Tables without a place for answers, and a role that may not write there: deliveries are taken, and the
-        server's log has no error."""
-        self.db.sql("DROP TABLE webhook_answers, webhook_responders CASCADE")
-        r = self.responder()
+    def test_missing_privilege(self):
+        """A role that may not write counts still takes deliveries, and the log names the remedy."""
+        self.env = hook.environment(self.db)
+        env, role = self.role()
+        self.grant(role)
+        self.db.sql("REVOKE INSERT ON webhook_answers FROM %s" % role)
+        r = hook.Responder(env)
+        self.addCleanup(r.stop)
         body = hook.paid("evt_1")
         self.assertAnswer(r.request(hook.signed(body), body), 200, "processed")
         self.assertEqual(r.stop(), [0])
-        self.assertNotIn("cannot record response counts", r.log)
+        self.assertRegex(r.log, "cannot record response counts: .*roles.sql")
 
     def test_two_schemas(self):
         """Two sites that share a database have tables of their own, and so counts, also by plain CGI."""
@@ -224,9 +227,9 @@ class Alarms(Counted):
 
     def test_tables_too_old(self):
         self.db.sql("DROP TABLE webhook_answers, webhook_responders CASCADE; DELETE FROM hookonce_versions WHERE version > 8")
-        code, said = self.check()
-        self.assertEqual(code, 1)
-        self.assertRegex(said, "the schema version is 8, [0-9]+ is required: run hookonce migrate")
+        run = subprocess.run([hook.OPERATOR, "status", "--check"], env=self.env, capture_output=True, text=True)
+        self.assertEqual(run.returncode, 2)
+        self.assertRegex(run.stdout, "the schema version is 8, [0-9]+ is required: run hookonce migrate")
 
     def history(self, endpoint, weeks, hours, until="now()"):
         """An event each quarter of an hour, within these hours of the day."""
@@ -315,6 +318,21 @@ class PlainCgi(Counted):
         self.db.sql("ALTER TABLE away RENAME TO webhook_answers")
         self.assertAnswer(self.later(body), 200, "duplicate")
         self.assertEqual(self.rows(), {("billing", "200", "processed", "1"), ("billing", "200", "duplicate", "1")})
+
+    def test_old_schema(self):
+        """Neither a delivery nor a health check writes counts to a schema below 24, and none is lost."""
+        body = hook.paid("evt_1")
+        with open(self.env["HOOKONCE_CONF"], "w") as f:
+            f.write("healthz = on\n" + CONF % (self.db.url, hook.SECRET))
+        self.db.sql("UPDATE hookonce_versions SET version = -version WHERE version >= 24")
+        self.assertAnswer(self.cgi(body), 503, "schema_too_old")
+        self.assertEqual(hook.cgi(self.env, hook.variables(method="GET", path="/healthz")).status, 503)
+        check = [hook.OPERATOR, "status", "--check"]
+        self.assertEqual(subprocess.run(check, env=self.env, capture_output=True).returncode, 2)
+        self.assertEqual(self.rows(), set())
+        self.db.sql("UPDATE hookonce_versions SET version = abs(version)")
+        subprocess.run(check, env=self.env, capture_output=True)
+        self.assertEqual((self.rows(), self.db.count("webhook_failures")), ({("billing", "503", "schema_too_old", "1")}, 1))
 
     def test_no_place(self):
         """A folder or a file that cannot be used, or has another's content, disturbs no delivery."""

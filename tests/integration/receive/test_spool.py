@@ -1,5 +1,4 @@
 """The disk spool: a delivery acknowledged during a database outage is stored later, exactly once."""
-import contextlib
 import json
 import os
 import re
@@ -244,16 +243,29 @@ class Replay(Case):
         self.assertEqual((self.db.sql("SELECT payload FROM webhook_inbox"), self.files()), ([("{}",)], []))
 
     @hook.slow
-    def test_older_schemas(self):
-        for version in (6, 12):
-            with contextlib.closing(hook.Database(migrate=False)) as old:
-                for name in sorted(os.listdir(hook.ROOT + "/db"))[:version]:
-                    hook.psql(old.url, "BEGIN;\n\\i '%s/db/%s'\nCOMMIT" % (hook.ROOT, name))
-                self.configure(NOWHERE)
-                self.fill("g1")
-                self.drain(old.url)
-                self.assertEqual((old.count("webhook_inbox"), self.files()), (1, []))
-                self.assertIn("0 spooled", self.command("status").stdout)
+    def test_old_schema_is_an_outage(self):
+        """Until migrate, files stay in new/ and counts in memory. Then the same process catches up."""
+        old = hook.Database(migrate=False)
+        self.addCleanup(old.close)
+        for name in sorted(os.listdir(hook.ROOT + "/db"))[:12]:
+            hook.psql(old.url, "BEGIN;\n\\i '%s/db/%s'\nCOMMIT" % (hook.ROOT, name))
+        self.configure(old.url, "healthz = on", stripe="", github="")
+        responder = self.responder()
+        healthz = hook.variables(method="GET", path="/healthz")
+        for n in range(3):  # more failures than open a circuit breaker
+            self.assertAnswer(responder.request(*payment("e%d" % n)), 503, "schema_too_old")
+            self.assertAnswer(responder.request(*push("g%d" % n)), 200, "spooled")
+        self.assertAnswer(responder.request(healthz, b""), 200, "spooling")
+        self.command("worker", "--drain", code=4)
+        hook.wait_for(lambda: "cannot replay" in responder.log and "cannot record response counts" in responder.log, 20)
+        self.assertEqual((len(self.files()), self.files("retry"), self.files("bad"), old.count("webhook_inbox")), (3, [], [], 0))
+
+        self.command("migrate")
+        self.assertAnswer(responder.request(healthz, b""), 200, "healthy")
+        self.assertAnswer(responder.request(*payment("e0")), 200, "processed")
+        counts = [("processed", "1"), ("schema_too_old", "3"), ("spooled", "3")]
+        hook.wait_for(lambda: not self.files() and old.sql("SELECT reason, sum(answers) FROM webhook_answers GROUP BY 1 ORDER BY 1") == counts, 30)
+        self.assertEqual((old.count("webhook_inbox"), old.count("webhook_failures"), self.files("retry"), self.files("bad")), (4, 3, [], []))
 
     @hook.slow
     def test_unknown_result(self):

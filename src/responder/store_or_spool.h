@@ -1,6 +1,7 @@
-/* spool_store.h: decides between the database and the spool for a verified delivery. */
-#ifndef HOOKONCE_SPOOL_STORE_H
-#define HOOKONCE_SPOOL_STORE_H
+/* store_or_spool.h: stores one verified delivery in the database, under the circuit breaker
+ * (breaker.h), and falls back on the spool (spool.h). No transaction is open on entry or return. */
+#ifndef HOOKONCE_STORE_OR_SPOOL_H
+#define HOOKONCE_STORE_OR_SPOOL_H
 
 #include "inbox/delivery.h"
 #include "sites/sites.h"
@@ -9,7 +10,8 @@
  * (OUTCOME_SPOOLED). If neither works, returns the database's status. */
 enum status store_or_spool(struct site *site, struct delivery *d) MUST_CHECK;
 
-/* Returns whether a connection has failed and none has succeeded since. */
+/* Returns whether the spool's marker says that a connection has failed, and none has succeeded
+ * since. */
 bool spool_in_outage(const struct conf *conf);
 /* Returns whether the spool would take a delivery for some endpoint. */
 bool spool_accepts(const struct conf *conf, const struct http_request *request);

@@ -1,0 +1,174 @@
+#include "store_or_spool.h"
+
+#include "common/clock.h"
+#include "common/digest.h"
+#include "common/log.h"
+#include "inbox/store.h"
+#include "sites/breaker.h"
+#include "spool/spool.h"
+#include "spool/spool_record.h"
+
+#include <stdio.h>
+
+enum {
+    PROBE_MS = 1000,         /* to connect during an outage */
+    OUTAGE_KNOWN_MS = 60000, /* an older outage marker is ignored */
+    WARN_EACH_MS = 60000,    /* between two warnings about an unusable spool */
+};
+
+/* Opens the spool, and returns whether it would accept so many bytes. spool_close must follow. */
+static bool open_spool(struct spool *spool, const struct conf *conf,
+                       const struct http_request *request, size_t bytes)
+{
+    return spool_open(spool, &conf->spool, SPOOL_WRITE) &&
+           spool_outside(spool, http_param(request, "DOCUMENT_ROOT")) &&
+           spool_has_room(spool, bytes);
+}
+
+/* Returns whether a known outage continues. One process at a time probes, and only briefly: a
+ * database that hangs must not occupy the processes that other sites need. */
+static bool outage_continues(const struct spool *spool, struct db *db, struct delivery *d)
+{
+    int64_t age = spool_marker_age(spool, SPOOL_OUTAGE);
+
+    if (age >= OUTAGE_KNOWN_MS)
+        return false;
+    if (age < SPOOL_OUTAGE_MS)
+        return true;
+    spool_mark(spool, SPOOL_OUTAGE);
+    db_until(db, clock_ms() + PROBE_MS);
+    if (db_ready(db) == ST_OK) {
+        spool_unmark(spool, SPOOL_OUTAGE);
+        return false;
+    }
+    spool_mark(spool, SPOOL_OUTAGE);
+    d->db_error = db_error(db);
+    return true;
+}
+
+/* Returns true once the delivery is flushed to disk, with OUTCOME_SPOOLED as its result. */
+static bool write_to_spool(struct spool *spool, const char *site, struct delivery *d)
+{
+    int64_t arrived_us = clock_wall_us() - (clock_ms() - d->began) * 1000;
+    struct buf content;
+    enum status status;
+    bool written;
+
+    buf_init(&content,
+             spool->conf->max_size < SPOOL_FILE_MAX ? spool->conf->max_size : SPOOL_FILE_MAX);
+    status = spool_record_format(d, site, arrived_us, &content);
+    written = status == ST_OK ? spool_write(spool, arrived_us, &content)
+                              : spool_fail(spool, 0, status_text(status));
+    buf_release(&content);
+    if (written) {
+        d->result = (struct receive_result){.outcome = OUTCOME_SPOOLED};
+        snprintf(d->result.failure, sizeof(d->result.failure), "%s",
+                 d->db_error[0] != '\0' ? d->db_error : status_text(ST_DB_DOWN));
+    }
+    return written;
+}
+
+static enum breaker_use breaker_use_of(const struct delivery *d)
+{
+    if (store_is_last_chance(d))
+        return BREAKER_LAST_CHANCE;
+    return d->endpoint->mode == MODE_SYNC ? BREAKER_DELIVERY : BREAKER_DEFERRABLE;
+}
+
+/* Fails a delivery with the error that opened the circuit. */
+static enum status deny(const struct breaker *breaker, struct delivery *d)
+{
+    static char error[DB_ERROR_MAX]; /* read before the next delivery is stored */
+
+    snprintf(error, sizeof(error), "%s (circuit breaker open)", breaker->last.error);
+    d->db_error = error;
+    return breaker->last.status;
+}
+
+static bool allows_retry(void *breaker, bool *pause)
+{
+    return breaker_allows_retry(breaker, pause);
+}
+
+/* Commits the delivery with store, unless the circuit breaker or the spool's marker knows of an
+ * outage: then d->tries stays 0. spool is used only if d->spoolable. */
+static enum status try_database(const struct spool *spool, struct site *site, struct delivery *d)
+{
+    struct breaker breaker;
+    enum status status = ST_DB_DOWN;
+
+    if (!breaker_enter(&breaker, site, breaker_use_of(d)))
+        return deny(&breaker, d);
+    if (!d->spoolable || !outage_continues(spool, site->db, d)) {
+        const struct store_limits limits = {breaker.defers, allows_retry, &breaker};
+
+        d->limits = &limits;
+        status = store(site->db, &site->store, d);
+        d->limits = NULL;
+    }
+    if (d->tries > 0 || breaker.stalled)
+        breaker_leave(&breaker, status, d->event.id != NULL ? digest_quick(d->event.id) : 0,
+                      d->result.failure);
+    else
+        breaker_cancel(&breaker);
+    return status;
+}
+
+/* Tries the database, then the spool. If the database was skipped because of a known outage and the
+ * spool fails too, the database gets an attempt after all. */
+static enum status try_database_then_spool(struct spool *spool, struct site *site,
+                                           struct delivery *d)
+{
+    enum status status = try_database(spool, site, d);
+
+    if (!d->spoolable || !status_of_database(status))
+        return status;
+    if (d->tries > 0 && !db_connected(site->db))
+        spool_mark(spool, SPOOL_OUTAGE);
+    if (write_to_spool(spool, site->conf->site, d))
+        return ST_OK;
+    d->spoolable = false;
+    return d->tries == 0 ? try_database(spool, site, d) : status;
+}
+
+enum status store_or_spool(struct site *site, struct delivery *d)
+{
+    enum status status;
+    struct spool spool;
+
+    if (site->conf->spool.path == NULL || !d->endpoint->spools)
+        return try_database(NULL, site, d);
+    d->spoolable = open_spool(&spool, site->conf, d->request, d->body.len);
+    status = try_database_then_spool(&spool, site, d);
+    if (spool.error[0] != '\0' && (status != ST_OK || clock_left(site->next_spool_warning) == 0)) {
+        log_say("spool %s: %s", spool.conf->path, spool.error);
+        site->next_spool_warning = clock_ms() + WARN_EACH_MS;
+    }
+    spool_close(&spool);
+    return status;
+}
+
+bool spool_in_outage(const struct conf *conf)
+{
+    struct spool spool;
+    bool outage;
+
+    if (!conf_spools(conf))
+        return false;
+    outage = spool_open(&spool, &conf->spool, SPOOL_INSPECT) &&
+             spool_marker_age(&spool, SPOOL_OUTAGE) < OUTAGE_KNOWN_MS;
+    spool_close(&spool);
+    return outage;
+}
+
+bool spool_accepts(const struct conf *conf, const struct http_request *request)
+{
+    struct spool spool;
+    bool accepts;
+
+    if (!conf_spools(conf))
+        return false;
+    accepts = open_spool(&spool, conf, request, SPOOL_SMALL_FILE);
+    spool_close(&spool);
+    return accepts;
+}

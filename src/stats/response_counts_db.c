@@ -1,0 +1,286 @@
+/* The flush: writes the four collectors to the database. Failed events go first, in transactions of
+ * their own. Counts, durations and rejections follow in one statement. */
+#include "stats/response_counts.h"
+
+#include "common/clock.h"
+#include "common/jsonbuild.h"
+#include "common/log.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+enum {
+    WRITE_MS = 1000,
+    PROCESS_NAME_MAX = 96,
+    OPEN_FAILURES_MAX = 10000, /* unresolved rows of webhook_failures */
+};
+
+extern const char response_counts_add_sql[], response_counts_heartbeat_sql[],
+    failed_events_add_sql[], failed_events_settle_sql[];
+
+static const struct db_limits limits = {.lock_ms = 200};
+
+/* Returns the seconds since a clock_wall time; 0 if the clock was set back. */
+static int64_t age_of(int64_t time)
+{
+    int64_t now = clock_wall();
+
+    return now > time ? now - time : 0;
+}
+
+static void bind_failed_event(struct db_params *params, const struct failed_event *event,
+                              bool has_room)
+{
+    db_text(params, event->provider);
+    db_text(params, event->response.endpoint);
+    db_text(params, event->id);
+    db_text(params, event->type);
+    db_text(params, event->response.reason);
+    db_text(params, event->response.error);
+    db_int(params, age_of(event->response.first));
+    db_int(params, age_of(event->response.last));
+    db_int(params, event->response.count);
+    db_bool(params, has_room);
+}
+
+/* Writes the last count events in one transaction, and removes them from the list. Adds the rows
+ * that this opens to *open. */
+static enum status write_last_events(struct record_list *events, int count, struct db *db,
+                                     int64_t *open)
+{
+    const struct failed_event *all = events->records;
+    struct db_statement statements[DB_BATCH_MAX] = {{0}};
+    struct db_params params[DB_BATCH_MAX] = {{0}};
+    struct db_rows *rows[DB_BATCH_MAX];
+    enum status status;
+
+    for (int i = 0; i < count; i++) {
+        bind_failed_event(&params[i], &all[events->count - 1 - i], *open + i < OPEN_FAILURES_MAX);
+        statements[i] = (struct db_statement){failed_events_add_sql, &params[i]};
+    }
+    status = db_batch(db, &limits, statements, count, rows);
+    for (int i = 0; i < count; i++) {
+        *open += status == ST_OK && db_true(rows[i], 0, 0);
+        db_rows_free(rows[i]);
+    }
+    if (status == ST_OK)
+        events->count -= count;
+    return status;
+}
+
+/* Counts the unresolved failures. If `more` would not fit beside them, first resolves those that
+ * have a receipt. That is not done every time, because it reads the inbox, and a lock on the inbox
+ * may be the very reason why deliveries fail. */
+static enum status count_open_failures(struct db *db, int more, int64_t *open)
+{
+    enum status status =
+        db_count(db, "SELECT count(*) FROM webhook_failures WHERE resolved_at IS NULL", NULL, open);
+    struct db_rows *rows = NULL;
+
+    if (status == ST_OK && *open + more > OPEN_FAILURES_MAX &&
+        db_transaction(db, &limits, failed_events_settle_sql, NULL, &rows) == ST_OK)
+        *open -= db_number(rows, 0, 0);
+    db_rows_free(rows);
+    return status;
+}
+
+/* An event that the database rejects must not block the others. So after an SQL error the events
+ * are written one by one, and one that fails on its own is dropped. */
+static enum status write_failed_events(struct record_list *events, struct db *db)
+{
+    int64_t open = 0;
+    int batch = DB_BATCH_MAX;
+    enum status status = events->count > 0 ? count_open_failures(db, events->count, &open) : ST_OK;
+
+    while (status == ST_OK && events->count > 0) {
+        status =
+            write_last_events(events, events->count < batch ? events->count : batch, db, &open);
+        if (status != ST_DB_SQL)
+            continue;
+        if (batch == 1)
+            events->count--;
+        batch = 1;
+        status = ST_OK;
+    }
+    return status;
+}
+
+static void describe_count(struct jsonbuild item, const struct record_list *list, int i)
+{
+    const struct response_count *count = (const struct response_count *)list->records + i;
+
+    jsonbuild_text(item, "endpoint", count->endpoint);
+    jsonbuild_number(item, "test", count->test != 0);
+    jsonbuild_number(item, "status", count->http);
+    jsonbuild_text(item, "reason", count->reason);
+    jsonbuild_text(item, "error", count->error);
+    jsonbuild_number(item, "responses", count->count);
+    jsonbuild_number(item, "first_age", age_of(count->last) + count->last - count->first);
+    jsonbuild_number(item, "last_age", age_of(count->last));
+}
+
+static void describe_bucket(struct jsonbuild item, const struct record_list *list, int i)
+{
+    const struct duration_bucket *bucket = (const struct duration_bucket *)list->records + i;
+
+    jsonbuild_text(item, "endpoint", bucket->endpoint);
+    jsonbuild_number(item, "test", bucket->test != 0);
+    jsonbuild_number(item, "bucket_ms", bucket->bound_ms);
+    jsonbuild_number(item, "responses", bucket->responses);
+    jsonbuild_number(item, "slow", bucket->slow);
+    jsonbuild_number(item, "total_ms", bucket->total_ms);
+    jsonbuild_number(item, "max_ms", bucket->max_ms);
+    jsonbuild_number(item, "first_age", age_of(bucket->first));
+    jsonbuild_number(item, "last_age", age_of(bucket->last));
+}
+
+static void describe_rejection(struct jsonbuild item, const struct record_list *list, int i)
+{
+    const struct rejection *sample = (const struct rejection *)list->records + i;
+
+    jsonbuild_number(item, "at_us", sample->at_us);
+    jsonbuild_text(item, "endpoint", sample->endpoint);
+    jsonbuild_text(item, "kind", rejection_kinds[sample->kind]);
+    jsonbuild_number(item, "status", sample->http);
+    jsonbuild_text(item, "reason", sample->reason);
+    jsonbuild_text(item, "hint", sample->hint);
+    jsonbuild_text(item, "address", sample->address);
+    if (sample->bytes >= 0)
+        jsonbuild_number(item, "bytes", sample->bytes);
+    if (sample->timed)
+        jsonbuild_number(item, "skew_seconds", sample->skew);
+    jsonbuild_text(item, "request", sample->request.json);
+    jsonbuild_number(item, "sender_hash", sample->request.sender_hash);
+    jsonbuild_number(item, "client_hash", sample->request.client_hash);
+}
+
+/* Binds a list as a JSON array with an object for each record, or as NULL if it is empty. The
+ * caller checks and releases json. */
+static void bind_list(struct db_params *params, struct buf *json, const struct record_list *list,
+                      void (*describe)(struct jsonbuild, const struct record_list *, int))
+{
+    buf_init(json, SIZE_MAX - 1);
+    if (list->count > 0) {
+        const struct jsonbuild array = {json_object_new_array(), json};
+
+        for (int i = 0; i < list->count; i++)
+            describe(jsonbuild_add(array, NULL, json_object_new_object()), list, i);
+        jsonbuild_finish(array);
+    }
+    db_text(params, json->data);
+}
+
+/* Names the counting process: "HOST 4711", or "HOST cgi" for plain CGI. */
+static void name_process(char name[PROCESS_NAME_MAX], enum counts_owner owner)
+{
+    char host[64] = "";
+
+    gethostname(host, sizeof(host) - 1);
+    if (owner == COUNTS_SHARED)
+        snprintf(name, PROCESS_NAME_MAX, "%s cgi", host);
+    else
+        snprintf(name, PROCESS_NAME_MAX, "%s %d", host, (int)getpid());
+}
+
+static bool has_heartbeat(enum counts_owner owner)
+{
+    return owner == COUNTS_SUPERVISED || owner == COUNTS_EXITING;
+}
+
+/* Writes the heartbeat, counts, durations and rejections in one transaction. */
+static enum status write_responses(const struct response_counts *counts, struct db *db,
+                                   enum counts_owner owner)
+{
+    struct buf responses = {0}, durations = {0}, rejections = {0};
+    struct db_params heartbeat = {0}, add = {0};
+    struct db_statement statements[2];
+    struct db_rows *rows[2] = {NULL};
+    char process[PROCESS_NAME_MAX];
+    enum status status = ST_NOMEM;
+    int count = 0;
+
+    name_process(process, owner);
+    if (has_heartbeat(owner)) {
+        db_text(&heartbeat, process);
+        db_bool(&heartbeat, owner == COUNTS_EXITING);
+        db_int(&heartbeat, owner == COUNTS_EXITING ? 0 : counts->heartbeat_delay_ms);
+        statements[count++] = (struct db_statement){response_counts_heartbeat_sql, &heartbeat};
+    }
+    if (counts->responses.count > 0) {
+        db_text(&add, process);
+        bind_list(&add, &responses, &counts->responses, describe_count);
+        bind_list(&add, &durations, &counts->durations, describe_bucket);
+        bind_list(&add, &rejections, &counts->rejections, describe_rejection);
+        db_int(&add, REJECTIONS_KEPT);
+        statements[count++] = (struct db_statement){response_counts_add_sql, &add};
+    }
+    if (!buf_failed(&responses) && !buf_failed(&durations) && !buf_failed(&rejections))
+        status = db_batch(db, &limits, statements, count, rows);
+    db_rows_free(rows[0]);
+    db_rows_free(rows[1]);
+    buf_release(&responses);
+    buf_release(&durations);
+    buf_release(&rejections);
+    return status;
+}
+
+enum status response_counts_write(struct response_counts *counts, struct db *db,
+                                  enum counts_owner owner)
+{
+    int64_t deadline = db_deadline(db);
+    enum status status;
+
+    if (counts->responses.count == 0 && !has_heartbeat(owner))
+        return ST_OK;
+    db_until(db, clock_ms() + WRITE_MS);
+    status = db_ready(db);
+    if (status == ST_OK) /* first, because only unwritten responses make another attempt due */
+        status = write_failed_events(&counts->failed_events, db);
+    if (status == ST_OK)
+        status = write_responses(counts, db, owner);
+    db_until(db, deadline);
+    if (status == ST_OK || status == ST_DB_SQL) { /* an SQL error would only repeat itself */
+        record_list_release(&counts->responses);
+        record_list_release(&counts->durations);
+        record_list_release(&counts->rejections);
+    }
+    if (status != ST_OK && status != counts->write_status)
+        log_say("cannot record response counts: %s: %s", status_text(status), db_error(db));
+    counts->write_status = status;
+    counts->written_at = clock_ms();
+    return status;
+}
+
+/* Whether the role may write response counts, and whether it may add failed events. */
+static const char privileges_sql[] = "SELECT has_table_privilege('webhook_answers', 'INSERT'),\n"
+                                     "       has_table_privilege('webhook_failures', 'INSERT')";
+
+struct privileges {
+    bool writes_counts, adds_failed_events;
+};
+
+/* Reports none if the query fails, because the command's own queries will report that failure. */
+static struct privileges read_privileges(struct db *db)
+{
+    struct privileges privileges = {false, false};
+    int64_t deadline = db_deadline(db);
+    struct db_rows *rows = NULL;
+
+    db_until(db, clock_ms() + WRITE_MS);
+    if (db_ready(db) == ST_OK && db_query(db, privileges_sql, NULL, &rows) == ST_OK)
+        privileges = (struct privileges){db_true(rows, 0, 0), db_true(rows, 0, 1)};
+    db_rows_free(rows);
+    db_until(db, deadline);
+    return privileges;
+}
+
+void response_counts_write_if_allowed(struct response_counts *counts, struct db *db)
+{
+    const struct privileges privileges = read_privileges(db);
+
+    if (!privileges.writes_counts)
+        return;
+    if (!privileges.adds_failed_events)
+        record_list_release(&counts->failed_events);
+    (void)response_counts_write(counts, db, COUNTS_SHARED);
+}

@@ -1,0 +1,87 @@
+-- The statements with which response_counts_db.c writes a responder's statistics.
+-- Times are passed as ages in seconds, so that the stored times come from the database's clock.
+
+-- name: response_counts_add
+-- Adds response counts, response times and samples of rejected requests. Each process has rows of
+-- its own, so that no responder waits for another.
+-- $1 the process's name; $2 counts, $3 histogram buckets and $4 samples, each a JSON array or NULL;
+-- $5 how many samples to keep for each endpoint and kind.
+WITH counted AS (
+  INSERT INTO webhook_answers AS a
+         (hour, endpoint, process, status, reason, answers, last_at, last_error, first_at, test)
+  SELECT date_trunc('hour', now() - last_age, 'UTC'), endpoint,
+         $1 || CASE WHEN test THEN ' test' ELSE '' END,
+         status, reason, responses, now() - last_age, nullif(error, ''), now() - first_age, test
+    FROM jsonb_to_recordset($2::jsonb)
+         AS c (endpoint text, test boolean, status int, reason text, error text, responses bigint,
+               first_age interval, last_age interval)
+      ON CONFLICT (hour, endpoint, process, status, reason) DO UPDATE
+     SET answers = a.answers + excluded.answers,
+         first_at = least(a.first_at, excluded.first_at),
+         last_at = greatest(a.last_at, excluded.last_at),
+         last_error = coalesce(excluded.last_error, a.last_error),
+         test = excluded.test
+), timed AS (
+  INSERT INTO hookonce_durations AS d
+         (hour, endpoint, process, test, bucket_ms, responses, slow, total_ms, max_ms, first_at, last_at)
+  SELECT date_trunc('hour', now() - last_age, 'UTC'), endpoint, $1, test, bucket_ms,
+         responses, slow, total_ms, max_ms, now() - first_age, now() - last_age
+    FROM jsonb_to_recordset($3::jsonb)
+         AS b (endpoint text, test boolean, bucket_ms int, responses bigint, slow bigint,
+               total_ms bigint, max_ms bigint, first_age interval, last_age interval)
+      ON CONFLICT (hour, endpoint, process, test, bucket_ms) DO UPDATE
+     SET responses = d.responses + excluded.responses,
+         slow = d.slow + excluded.slow,
+         total_ms = d.total_ms + excluded.total_ms,
+         max_ms = greatest(d.max_ms, excluded.max_ms),
+         last_at = greatest(d.last_at, excluded.last_at)
+)
+SELECT hookonce_keep_rejections($4::jsonb, $5)
+
+-- name: response_counts_heartbeat
+-- Records that a supervised responder is running, or that it exits.
+-- $1 the process's name; $2 whether it exits; $3 the milliseconds by which idle_poll postpones the
+-- next heartbeat. This heartbeat is dated ahead by as much, so that no health check misses the next.
+INSERT INTO webhook_responders (process, seen_at, ended_at)
+VALUES ($1, now() + $3 * interval '1 millisecond', CASE WHEN $2 THEN now() END)
+    ON CONFLICT (process) DO UPDATE
+   SET seen_at = excluded.seen_at, ended_at = excluded.ended_at
+
+-- name: failed_events_add
+-- Counts failed deliveries of one event, and returns whether that opened a row. When the table has
+-- no room, a new event is counted in the overflow row of its section. An event that an operator has
+-- skipped stays resolved, but a resolved overflow row is opened again.
+-- $1 provider, $2 endpoint, $3 event id, $4 event type, $5 reason, $6 error, $7 and $8 the ages of the
+-- first and the last failure, $9 the number of failures, $10 whether there is room for a new row.
+INSERT INTO webhook_failures AS f
+       (provider, endpoint, event_id, event_type, reason, last_error, first_at, last_at, deliveries)
+SELECT $1,
+       CASE WHEN fits THEN $2 ELSE split_part($2, '/', 1) END,
+       CASE WHEN fits THEN $3 ELSE 'hookonce.overflow' END,
+       CASE WHEN fits THEN $4 ELSE 'unknown' END,
+       $5, nullif($6, ''),
+       now() - make_interval(secs => greatest($7, 0)),
+       now() - make_interval(secs => greatest($8, 0)),
+       $9
+  FROM (SELECT $10 OR EXISTS (SELECT FROM webhook_failures
+                               WHERE (provider, endpoint, event_id) = ($1, $2, $3))) AS room (fits)
+    ON CONFLICT (event_id, endpoint, provider) DO UPDATE
+   SET reason = excluded.reason,
+       last_error = excluded.last_error,
+       first_at = least(CASE WHEN f.resolved_at IS NULL THEN f.first_at END, excluded.first_at),
+       last_at = greatest(f.last_at, excluded.last_at),
+       deliveries = CASE WHEN f.resolved_at IS NULL THEN f.deliveries ELSE 0 END + excluded.deliveries,
+       resolved_at = CASE WHEN f.event_id <> 'hookonce.overflow' THEN f.resolved_at END
+RETURNING deliveries = $9
+
+-- name: failed_events_settle
+-- Resolves the failed events that have got a receipt since, and counts them. purge runs this as one
+-- of its steps, which all return two columns.
+WITH settled AS (
+  UPDATE webhook_failures AS f SET resolved_at = now()
+    FROM webhook_inbox AS w
+   WHERE f.resolved_at IS NULL
+     AND (w.provider, w.endpoint, w.event_id) = (f.provider, f.endpoint, f.event_id)
+  RETURNING 1
+)
+SELECT count(*), NULL FROM settled
