@@ -1,5 +1,5 @@
 /* Findings about work that waits: events for a worker or the end of a pause, messages and forwards
- * for a sink, and reviews for a person. */
+ * for a sink, and reviews for an operator. */
 #include "rules.h"
 
 #include <inttypes.h>
