@@ -7,7 +7,7 @@ MUTANTS = {
         ("outbox: skip ignores --limit", [("src/admin/messages.c", "filter->limit", "0")],
          ["outbox/test_outbox_actions.py::Messages::test_limit_and_page"]),
         ("outbox: a redacted message is replayed", [("src/admin/messages.c", " AND NOT redacted", "")],
-         ["outbox/test_outbox_actions.py::Messages::test_schema_12_and_its_rows"]),
+         ["outbox/test_outbox_actions.py::Messages::test_rows_of_schema_12"]),
         ("pause: a skipped event is forwarded", [("src/admin/events_change.sql", "$12 AND held", "false AND held")],
          ["worker/test_pause.py::Quick::test_skip"]),
         ("a preview is committed", [("src/admin/preview.c", ".statement_ms = timeout_ms, .trial = true", ".statement_ms = timeout_ms")],
