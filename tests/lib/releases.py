@@ -84,7 +84,7 @@ def released(left):
             shutil.rmtree(new, ignore_errors=True)
             os.mkdir(new)
             subprocess.run(["tar", "-x", "-C", new], input=git.stdout, check=True)
-            subprocess.run(["make", "-s", "-C", new, "WERROR=", "OPT=-O0", "all"], check=True, env={"PATH": os.environ["PATH"]})
+            subprocess.run(["make", "-s", "-C", new, "WERROR=", "OPT=-O0", "build/hookonce", "build/hookonce.fcgi"], check=True, env={"PATH": os.environ["PATH"]})
             os.rename(new, tree)
     return Programs(os.path.join(tree, "build/hookonce"), os.path.join(tree, "build/hookonce.fcgi"))
 
@@ -122,6 +122,7 @@ def lost(was, now, at=""):
 class Old(hook.Case):
     """A database as the release left it two hours ago: by now all that waits is due."""
     left = "v6"  # the files in tests/data/release
+    release = None  # whose programs run on that database, if not those that left it
     server = hook.CONNINFO
 
     @classmethod
@@ -143,9 +144,14 @@ class Old(hook.Case):
                 EXECUTE statement USING now() - (SELECT max(last_delivery_at) FROM webhook_inbox) - interval '2 hours';
             END LOOP;
         END $$""")
+        cls.prepare_template()
         cls.template.session.close()
         with open(os.path.join(HERE, cls.left + ".json")) as f:
             cls.record = json.load(f)
+
+    @classmethod
+    def prepare_template(cls):
+        """A subclass may change the database that each of its tests gets a copy of."""
 
     def setUp(self):
         self.programs = NEW
@@ -163,9 +169,9 @@ class Old(hook.Case):
         self.sent = os.path.join(self.dir, self.db.name)
         self.configure(self.db.url)
 
-    def configure(self, url):
+    def configure(self, url, keys=""):
         with open(os.path.join(HERE, "hookonce.conf")) as f:
-            text = f.read().replace("DATABASE", url).replace("SENT", self.sent)
+            text = keys + f.read().replace("DATABASE", url).replace("SENT", self.sent)
         with open(self.conf, "w") as f:
             os.chmod(self.conf, 0o600)
             f.write(text)
@@ -176,13 +182,18 @@ class Old(hook.Case):
         return run.stdout
 
     def use_release(self):
-        self.programs = released(self.left)
+        self.programs = released(self.release or self.left)
         if isinstance(self.programs, str):
             self.skipTest(self.programs)
 
     def call(self, *args):
         return subprocess.run([self.programs.operator, *args], env=self.env, stdin=subprocess.DEVNULL,
                               capture_output=True, text=True, timeout=hook.PATIENCE)
+
+    def start(self, *command, **more):
+        process = subprocess.Popen(command, env=self.env, stdout=subprocess.DEVNULL, **more)
+        self.addCleanup(lambda: process.poll() is None and process.kill())
+        return process
 
     def responder_of(self, *all):
         """One socket, and a process of each of these programs behind it."""
@@ -385,13 +396,57 @@ SIGNERS = {
 }
 
 
-@hook.slow
-class Release(Old):
-    """The programs of the release."""
+class SideBySide(Old):
+    """The programs of a release and the current ones, on one database."""
 
     def setUp(self):
         super().setUp()
         self.use_release()
+
+    def migrate(self):
+        self.run_new("migrate", "--database", self.db.url)
+
+    def test_keys(self):
+        """Either one knows again what the other took, from every provider."""
+        self.migrate()
+        old, new, t = self.responder_of(self.programs), self.responder_of(NEW), int(time.time())
+        with open(self.conf) as f:
+            secrets = dict(re.findall(r"^\[endpoint (\w+)\]\n(?:.+\n)*?secret = (.+)", f.read(), re.M))
+        for endpoint, signs in SIGNERS.items():
+            # The first release knows fewer of Shopify's events apart, so its key is another one.
+            for name, first, second in (("old", old, new), ("new", new, old))[:1 if (endpoint, self.left) == ("shop", "v6") else 2]:
+                body = senders.body_of(name)
+                variables = {**hook.variables(body, path="/" + endpoint), **signs(secrets[endpoint], body, t, name)}
+                with self.subTest(endpoint, first=name):
+                    self.assertEqual(first.request(variables, body).status, 200)
+                    self.assertAnswer(second.request(variables, body), 200, "duplicate")
+
+    def test_while_migrating(self):
+        """Processes of both take deliveries, work and send while migrate runs: each payment is taken, and has one effect.
+        On a schema before version 24, the current responders have the provider retry until then."""
+        r = self.responder_of(self.programs, NEW, self.programs, NEW)
+        others = [subprocess.Popen([programs.operator, command], env=self.env, stderr=r.log_file, stdout=subprocess.DEVNULL)
+                  for programs in (self.programs, NEW) for command in ("worker", "dispatch")]
+        self.addCleanup(lambda: [p.kill() for p in others if p.poll() is None])
+        answers = self.send_meanwhile(r, self.migrate, again=None if self.release == "v24" else "schema_too_old")
+        for p in others:
+            p.terminate()
+        self.assertEqual([p.wait(hook.PATIENCE) for p in others], [0] * 4, r.log)
+        for command in ("worker", "dispatch"):
+            self.run_new(command, "--drain")
+        self.assertEqual([a for all in answers.values() for a in all if a.status != 200], [])
+        self.assertEqual([name for name, all in answers.items() if sum(a.word != "duplicate" for a in all) != 1], [])
+        names = [(name,) for name in sorted(answers)]
+        for sql in ("SELECT event_id FROM webhook_inbox WHERE outcome = 'processed'", "SELECT invoice_id FROM ledger_entries"):
+            self.assertEqual(sorted(row for row in self.db.sql(sql) if row[0].startswith("up_")), names, sql)
+        with open(self.sent) as f:
+            sent = re.findall(r"^webhook:(up_\w+):", f.read(), re.M)
+        self.assertEqual(sorted((name,) for name in sent), names)
+
+
+@hook.slow
+class Release(SideBySide):
+    """The programs of a release whose responses are recorded."""
 
     def test_record(self):
         """The record is what the release says."""
@@ -422,39 +477,3 @@ class Release(Old):
         run = self.call("migrate")
         self.assertEqual((run.returncode, run.stdout), (4, ""))
         self.assertEqual(self.db.sql(tables), before)
-
-    def test_keys(self):
-        """Either one knows again what the other took, from every provider."""
-        self.run_new("migrate")
-        old, new, t = self.responder_of(self.programs), self.responder_of(NEW), int(time.time())
-        with open(self.conf) as f:
-            secrets = dict(re.findall(r"^\[endpoint (\w+)\]\n(?:.+\n)*?secret = (.+)", f.read(), re.M))
-        for endpoint, signs in SIGNERS.items():
-            # The first release knows fewer of Shopify's events apart, so its key is another one.
-            for name, first, second in (("old", old, new), ("new", new, old))[:1 if (endpoint, self.left) == ("shop", "v6") else 2]:
-                body = senders.body_of(name)
-                variables = {**hook.variables(body, path="/" + endpoint), **signs(secrets[endpoint], body, t, name)}
-                with self.subTest(endpoint, first=name):
-                    self.assertEqual(first.request(variables, body).status, 200)
-                    self.assertAnswer(second.request(variables, body), 200, "duplicate")
-
-    def test_while_migrating(self):
-        """Processes of both take deliveries, work and send while migrate runs: each payment is taken, and has one effect."""
-        r = self.responder_of(self.programs, NEW, self.programs, NEW)
-        others = [subprocess.Popen([programs.operator, command], env=self.env, stderr=r.log_file, stdout=subprocess.DEVNULL)
-                  for programs in (self.programs, NEW) for command in ("worker", "dispatch")]
-        self.addCleanup(lambda: [p.kill() for p in others if p.poll() is None])
-        answers = self.send_meanwhile(r, lambda: self.run_new("migrate"))
-        for p in others:
-            p.terminate()
-        self.assertEqual([p.wait(hook.PATIENCE) for p in others], [0] * 4, r.log)
-        for command in ("worker", "dispatch"):
-            self.run_new(command, "--drain")
-        self.assertEqual([a for all in answers.values() for a in all if a.status != 200], [])
-        self.assertEqual([name for name, all in answers.items() if sum(a.word != "duplicate" for a in all) != 1], [])
-        names = [(name,) for name in sorted(answers)]
-        for sql in ("SELECT event_id FROM webhook_inbox WHERE outcome = 'processed'", "SELECT invoice_id FROM ledger_entries"):
-            self.assertEqual(sorted(row for row in self.db.sql(sql) if row[0].startswith("up_")), names, sql)
-        with open(self.sent) as f:
-            sent = re.findall(r"^webhook:(up_\w+):", f.read(), re.M)
-        self.assertEqual(sorted((name,) for name in sent), names)

@@ -46,7 +46,7 @@ SELECT 'trigger', tgname FROM pg_trigger WHERE NOT tgisinternal"""
 COLUMNS = """
 SELECT attname, replace(format_type(atttypid, atttypmod), 'timestamp with time zone', 'timestamptz'),
        concat_ws(' ', CASE WHEN attidentity = 'a' THEN 'GENERATED ALWAYS AS IDENTITY' WHEN attnotnull THEN 'NOT NULL' END,
-                 'DEFAULT ' || pg_get_expr(adbin, adrelid, true)),
+                 'DEFAULT ' || pg_get_expr(adbin, adrelid)),
        CASE WHEN attstorage <> typstorage THEN CASE attstorage WHEN 'm' THEN 'MAIN' WHEN 'e' THEN 'EXTERNAL' END END,
        to_jsonb(a) ->> 'attcompression' = 'l'  -- PostgreSQL 13 lacks the column
   FROM pg_attribute AS a JOIN pg_type AS t ON t.oid = atttypid

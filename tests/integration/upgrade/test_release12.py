@@ -1,6 +1,5 @@
 """What test_release6.py asks of the first release, for the release with schema version 12."""
 import collections
-import json
 import os
 import re
 import subprocess
@@ -8,7 +7,6 @@ import time
 
 import hook
 import releases
-import senders
 
 
 @hook.slow
@@ -28,11 +26,6 @@ class Release(releases.Release):
         self.call("migrate")
         self.assertEqual(self.db.sql(state), before)
 
-    def start(self, *command, **more):
-        process = subprocess.Popen(command, env=self.env, stdout=subprocess.DEVNULL, **more)
-        self.addCleanup(lambda: process.poll() is None and process.kill())
-        return process
-
     def test_upgrade_under_load(self):
         """The steps of upgrading.md, with the release's privileges and a backlog of events and messages."""
         role = self.role()[1]
@@ -48,13 +41,13 @@ class Release(releases.Release):
 
         def upgrade():
             self.assertGreater(min(backlog()), 20)
+            self.assertIn("upgraded from version 12", self.run_new("migrate", "--database", self.db.url))
+            self.grant(role)
             for i, old in enumerate(r.processes):
                 old.terminate()
                 self.assertEqual(old.wait(hook.PATIENCE), 0)
                 r.processes[i] = self.start(releases.NEW.responder, stdin=r.listener, stderr=r.log_file)
             services.extend(self.start(releases.NEW.operator, command, stderr=r.log_file) for command in ("worker", "dispatch"))
-            self.assertIn("upgraded from version 12", self.run_new("migrate", "--database", self.db.url))
-            self.grant(role)
 
         responses = self.send_meanwhile(r, upgrade)
         self.assertEqual([a for each in responses.values() for a in each if a.status != 200], [])
@@ -67,23 +60,3 @@ class Release(releases.Release):
         self.assertEqual(collections.Counter(name for name, in self.db.sql("SELECT invoice_id FROM ledger_entries WHERE event_id LIKE 'up_%'")), once)
         with open(self.sent) as f:
             self.assertEqual(collections.Counter(re.findall(r"^webhook:(up_\w+):", f.read(), re.M)), once)
-
-
-class Upgrade(releases.Old):
-    left = "v12"
-
-    def test_running_responder_follows_migrate(self):
-        """Events and lists are stored before migrate; from the first delivery after it, variants are kept too."""
-        with open(self.conf, "a") as f:
-            for name, more in ("one", ""), ("list", "each = body\n"):
-                f.write("[endpoint %s]\npath = /%s\nprovider = hmac\nsecret = k\nheader = X-Sign\nid = body:id\ntype = is:t\n%s" % (name, name, more))
-        r = self.responder_of(releases.NEW)
-
-        def deliver(event, outcome):
-            for path, body in ("/list", json.dumps([event]).encode()), ("/one", json.dumps(event).encode()):
-                self.assertAnswer(r.request(hook.variables(body, path=path, HTTP_X_SIGN=senders.mac(b"k", body).hex()), body), 200, outcome)
-        deliver({"id": 1}, "ignored")
-        deliver({"id": 1}, "duplicate")
-        self.run_new("migrate")
-        deliver({"id": 1, "other": True}, "duplicate")
-        self.assertEqual(self.db.sql("SELECT endpoint FROM webhook_variants ORDER BY 1"), [("list",), ("one",)])

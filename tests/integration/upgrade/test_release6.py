@@ -18,7 +18,8 @@ class Migration(Old):
     @hook.slow
     def test_during_a_backup(self):
         """It waits for whoever reads the tables for long, and no delivery waits behind it."""
-        r = self.responder_of(NEW)
+        self.use_release()
+        r = self.responder_of(self.programs)
         backup = subprocess.Popen(["psql", "-X", "-q", "-d", self.db.url], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         tables = "SELECT string_agg(quote_ident(tablename), ', ') FROM pg_tables WHERE schemaname = 'public'"
         backup.stdin.write("BEGIN; LOCK TABLE %s IN ACCESS SHARE MODE;\n\\echo\n" % self.db.one(tables))

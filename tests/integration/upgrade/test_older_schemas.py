@@ -1,0 +1,125 @@
+"""The schema gate: on a schema older than the previous release's, programs change nothing, lose nothing, and ask for migrate."""
+import glob
+import json
+import os
+import subprocess
+
+import hook
+import pooler
+import releases
+import senders
+
+DASHBOARD = os.path.join(hook.BUILD, "hookonce-page.cgi")
+REMEDY = "hookonce migrate"
+
+# Every command that needs the database, except those that diagnose or create the schema.
+COMMANDS = """worker --drain|dispatch --drain|rejected|list|find cus_1|tail|export|show evt_s1|preview evt_s1|retry --state failing --yes
+skip evt_x1 --note x --yes|pause billing|resume billing|review|review resolve 194|variants|outbox|outbox retry --yes|outbox pause mail|log|handlers
+purge --payload 900d --keys 999d|erase cus_1 --yes""".replace("\n", "|").split("|")
+
+CONTENTS = """SELECT tablename, sha256(convert_to(query_to_xml(format('SELECT t::text FROM %I AS t ORDER BY 1', tablename), true, false, '')::text, 'UTF8'))
+                FROM pg_tables WHERE schemaname = 'public' ORDER BY 1"""
+
+
+def payment(name):
+    body = hook.paid(name, "in_" + name)
+    return hook.signed(body, path="/billing"), body
+
+
+def push(name):
+    """GitHub never retries, so its events are spooled."""
+    body = senders.body_of(name)
+    return {**hook.variables(body, path="/deploys"), **senders.github("a secret's text", body, 0, name)}, body
+
+
+class Schema23(releases.Old):
+    """The last schema that is too old. It would accept every statement, but not keep tenants apart."""
+    left, version = "v12", 23
+
+    @classmethod
+    def prepare_template(cls):
+        for path in sorted(glob.glob(hook.ROOT + "/db/0*.sql"))[int(cls.left[1:]):cls.version]:
+            with open(path) as f:
+                cls.template.sql(f.read())
+
+    def assertAsksForMigrate(self):
+        for line in COMMANDS:
+            with self.subTest(line):
+                run = self.call(*line.split())
+                self.assertEqual((run.returncode, REMEDY in run.stderr), (4, True), run.stderr)
+        for page in "", "events":
+            with self.subTest(page=page):
+                response = hook.cgi(self.env, hook.variables(method="GET", path="/" + page, REMOTE_USER="anna"), program=DASHBOARD)
+                self.assertAnswer(response, 503)
+                self.assertIn(b"migrate", response.body)
+
+    def assertReportsVersion(self):
+        self.assertEqual(json.loads(self.call("status", "--json").stdout)["tables"], self.version)
+        for command in "status", "doctor":
+            self.assertRegex(self.call(command).stdout, r"(?s)schema[^\n]* %d\b.*%s" % (self.version, REMEDY))
+
+    def test_spool_migrate_replay(self):
+        self.configure(self.db.url, "spool = %s/spool\n" % self.dir)
+        before = self.db.sql(CONTENTS)
+        r = self.responder_of(releases.NEW)
+        worker = self.start(releases.NEW.operator, "worker", stderr=r.log_file)
+        hook.wait_for(lambda: REMEDY in r.log, 60, "the worker's complaint")
+        for deliver in r.request, lambda *request: hook.cgi(self.env, *request):
+            response = deliver(*payment("evt_gate"))
+            self.assertAnswer(response, 503, "schema_too_old")
+            self.assertRegex(response.log or r.log, "schema_too_old.*" + REMEDY)
+            self.assertAnswer(deliver(*push("gate")), 200, "spooled")
+        self.assertAsksForMigrate()
+        self.assertReportsVersion()
+        self.assertEqual(self.db.sql(CONTENTS), before)
+        self.assertEqual(len(os.listdir(self.dir + "/spool/new")), 2)
+
+        self.assertIn("upgraded from version %d\n" % self.version, self.run_new("migrate"))
+        self.assertAnswer(r.request(*payment("evt_gate")), 200, "processed")
+        hook.wait_for(lambda: self.db.count("webhook_inbox", "event_id = 'gh-gate' AND deliveries = 2"), 60, "the replay")
+        self.assertIsNone(worker.poll())
+
+    def test_role_that_may_not_read_the_version(self):
+        """Such as the purge role of roles.sql."""
+        role = self.role()[1]
+        purge = "purge", "--payload", "900d", "--keys", "999d", "--database", self.db.url.replace("user=postgres", "user=" + role)
+        run = self.call(*purge)
+        self.assertEqual((run.returncode, REMEDY in run.stderr), (4, True), run.stderr)
+        self.run_new("migrate")
+        subprocess.run(["psql", "-qX", "-v", "purge=" + role, "-d", self.db.url, "-f", hook.ROOT + "/db/roles.sql"], check=True)
+        self.db.sql("REVOKE ALL ON hookonce_versions FROM " + role)
+        self.run_new(*purge)
+
+
+@hook.slow
+class Schema12(Schema23):
+    left, version = "v12", 12
+
+
+@hook.slow
+class Schema6(Schema23):
+    """Its versions are in schema_migrations."""
+    left, version = "v6", 6
+
+
+class Versions(hook.Case):
+    def test_later_schema(self):
+        self.db.sql("INSERT INTO hookonce_versions (version, name) VALUES (25, 'later'); ALTER TABLE webhook_inbox ADD later text")
+        self.assertAnswer(self.cgi(hook.paid("evt_1")), 200, "processed")
+        for line in "worker --drain", "list", "status", "migrate":
+            run = subprocess.run([hook.OPERATOR, *line.split()], env=self.env, capture_output=True, text=True)
+            self.assertEqual(run.returncode, 0, run)
+
+    @hook.slow
+    def test_behind_pgbouncer(self):
+        """Rejected transactions leave the pooler's one server connection and its prepared statements usable."""
+        between = pooler.Pooler(hook.SERVER + "/sock")
+        self.addCleanup(between.close)
+        responders = [self.responder(DATABASE_URL=between.url(self.db.name)) for _ in range(2)]
+        self.db.sql("DELETE FROM hookonce_versions WHERE version >= 24")
+        bodies = [hook.paid("evt_%d" % n, "in_%d" % n) for n in range(6)]
+        for n, body in enumerate(bodies):
+            self.assertAnswer(responders[n % 2].request(hook.signed(body), body), 503, "schema_too_old")
+        self.db.sql("INSERT INTO hookonce_versions (version, name) VALUES (24, 'tenants')")
+        for n, body in enumerate(bodies):
+            self.assertAnswer(responders[n % 2].request(hook.signed(body), body), 200, "processed")

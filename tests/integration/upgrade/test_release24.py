@@ -1,0 +1,45 @@
+"""Release 1.0.0, whose schema version is 24: its programs and the current ones share a database and a spool."""
+import os
+import subprocess
+
+import hook
+import releases
+import senders
+from releases import NEW
+
+
+@hook.slow
+class Release(releases.SideBySide):
+    """On the data of schema version 12, which release 1.0.0 has migrated, with the privileges of its roles.sql."""
+    left, release = "v12", "v24"
+
+    def setUp(self):
+        super().setUp()
+        self.assertIn("at version 24,", self.call("migrate").stdout)
+        role = self.role()[1]
+        subprocess.run(["psql", "-qX", "-v", "ON_ERROR_STOP=1", "-v", "role=" + role, "-d", self.db.url, "-f",
+                        os.path.join(os.path.dirname(self.programs.operator), "../db/roles.sql")], check=True)
+        self.url = self.db.url.replace("user=postgres", "user=" + role)
+        self.configure(self.url)
+
+    def test_spool(self):
+        """Each release replays the other's spool files, and then knows their events as duplicates."""
+        spool = "spool = %s/spool\n" % self.dir
+        for name, writer, reader in ("old", self.programs, NEW), ("new", NEW, self.programs):
+            body = senders.body_of(name)
+            request = {**hook.variables(body, path="/deploys"), **senders.github("a secret's text", body, 0, name)}, body
+            self.configure("host=%s dbname=none" % hook.NOWHERE, spool)
+            self.assertAnswer(hook.cgi(self.env, *request, program=writer.responder), 200, "spooled")
+            self.configure(self.url, spool)
+            subprocess.run([reader.operator, "worker", "--drain"], env=self.env, capture_output=True, check=True)
+            self.assertEqual([os.listdir("%s/spool/%s" % (self.dir, part)) for part in ("new", "retry", "bad")], [[], [], []])
+            self.assertEqual(self.db.count("webhook_inbox", "event_id = 'gh-%s' AND processed_at IS NOT NULL" % name), 1)
+            self.assertAnswer(hook.cgi(self.env, *request, program=reader.responder), 200, "duplicate")
+
+    def test_payment_stays_a_duplicate(self):
+        """What 1.0.0 booked is booked once, also when it returns under another event id."""
+        for event_id, programs, outcome in ("evt_old", self.programs, "processed"), ("evt_old", NEW, "duplicate"), ("evt_twin", NEW, "processed"):
+            body = hook.paid(event_id, "in_old")
+            self.assertAnswer(hook.cgi(self.env, hook.signed(body, path="/billing"), body, program=programs.responder), 200, outcome)
+        self.assertEqual(self.db.count("ledger_entries", "invoice_id = 'in_old'"), 1)
+        self.assertEqual(self.db.count("webhook_variants"), 0)
