@@ -162,8 +162,7 @@ GRANT SELECT ON SEQUENCE outbox_lease_tokens TO :"monitor";
 GRANT EXECUTE ON FUNCTION hookonce_once(text, text) TO :"app";
 \endif
 
--- Grants USAGE on the tables' schema to the roles that lack it.
-DO $$
+DO $$ -- Grants USAGE on the tables' schema to the roles that lack it.
 DECLARE
     statement text;
 BEGIN

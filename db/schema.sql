@@ -842,9 +842,9 @@ CREATE TABLE outbox (
     source_event_id text        DEFAULT nullif(split_part(current_setting('hookonce.source', true),
         encode(timestamptz_send(statement_timestamp()), 'hex'), 4), ''),
     -- True if that receipt is test traffic.
-    test            boolean     NOT NULL DEFAULT (nullif(current_setting('hookonce.test', true), '') =
+    test            boolean     NOT NULL DEFAULT ((nullif(current_setting('hookonce.test', true), '') =
         split_part(current_setting('hookonce.source', true), encode(timestamptz_send(statement_timestamp()), 'hex'),
-        4)) IS TRUE,
+        4)) IS TRUE),
     -- When it was discarded. published_at is set too, so that it blocks no other message.
     skipped_at      timestamptz,
     -- True if its content was removed. It is then never sent again.

@@ -20,8 +20,8 @@ extern const struct migration migrations[];
 extern const size_t migrations_count;
 
 /* Applies the missing migrations in one transaction, under an advisory lock, so that several hosts
- * may start at once. While somebody reads a table for long, such as a backup, tries again until the
- * deadline, and lets deliveries pass. *applied counts the applied migrations. */
+ * may start at once. While a long reader such as a backup holds a table, retries until the deadline
+ * without blocking deliveries. *applied counts the applied migrations. */
 enum status schema_migrate(struct db *db, int *applied) MUST_CHECK;
 
 /* Finds the next step to an index that the migrations leave out for large tables. *rows has a
@@ -29,13 +29,14 @@ enum status schema_migrate(struct db *db, int *applied) MUST_CHECK;
 enum status schema_next_index(struct db *db, struct db_rows **rows) MUST_CHECK;
 
 /* Returns the newest migration of this program that the tables have. 0: there are no tables, or the
- * query failed, as when the role lacks a right. */
+ * query failed, as when the role lacks a privilege. */
 int schema_version(struct db *db) MUST_CHECK;
 
-/* Why a migration cannot run, or failed. *rows is NULL, or has one row. */
+/* The following functions explain why a migration cannot run, or failed. *rows is NULL, or has one
+ * row. */
 
-/* Explains a migration for which the role lacked a right: *rows has one sentence that names who may
- * migrate, or the missing GRANT; and whether another role owns the tables. */
+/* Explains a migration for which the role lacked a privilege: *rows has one sentence that names who
+ * may migrate, or the missing GRANT; and whether another role owns the tables. */
 enum status schema_explain_denial(struct db *db, struct db_rows **rows) MUST_CHECK;
 
 /* Columns of schema_find_elsewhere. */
@@ -48,7 +49,7 @@ enum status schema_find_elsewhere(struct db *db, struct db_rows **rows) MUST_CHE
 enum { NO_SCHEMA_NAME, NO_SCHEMA_PATH };
 enum status schema_missing(struct db *db, struct db_rows **rows) MUST_CHECK;
 
-/* Columns of schema_unexpected_roles: roles that have rights on the tables, but not from roles.sql.
+/* Columns of schema_unexpected_roles: roles whose privileges are not from roles.sql.
  */
 enum {
     OPEN_ROLES /* comma-separated */,

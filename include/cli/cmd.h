@@ -61,7 +61,7 @@ struct command;
 struct cmd {
     const char *name;
     const char *also; /* names that people type instead, with blanks between; may be NULL */
-    const char *args; /* what follows the options, as the help shows; NULL: nothing */
+    const char *args; /* the positional arguments, as the help shows them; NULL: nothing */
     const char *summary;
     const char *text;                 /* further help, may be NULL */
     const struct cmd_option *options; /* ends with a row without a name; NULL: none */
@@ -71,14 +71,14 @@ struct cmd {
     const struct cmd *const *subcommands;
     unsigned needs;
     int seconds; /* for all work in the database */
-    /* Judges the command line before anything is opened; may be NULL. */
+    /* Validates the command line before anything is opened; may be NULL. */
     enum status (*check)(struct command *c);
     enum status (*run)(struct command *c);
     /* Runs instead, with nothing opened, if the configuration is a directory of sites. NULL: the
      * command needs one site's file. */
     enum status (*run_sites)(struct command *c);
-    /* Reads the command line and opens what the command needs, where a failure to do so is an
-     * answer too; check and run are NULL then. */
+    /* Replaces cmd_main, for a command such as a monitoring check, which reports even a usage or
+     * connection error in its own format; check and run are then NULL. */
     enum status (*run_alone)(const struct cmd *cmd, int argc, char **argv);
 };
 
@@ -87,7 +87,7 @@ struct command {
     const struct cmd *cmd;
     const char *value[CMD_ALL]; /* by the option's place in the table; "": a switch; NULL: absent */
     int64_t number[CMD_ALL];    /* the value as the option's kind says, or the default */
-    int count;                  /* arguments behind the options */
+    int count;                  /* arguments after the options */
     char **args;
     bool aliased;             /* called by a name in cmd->also */
     bool helped;              /* --help was printed: nothing is left to do */
@@ -107,7 +107,7 @@ struct command {
 
     struct actor actor;                      /* filled by cmd_actor */
     char words[STATES_MAX], period_text[72]; /* the texts of value and period */
-    bool piped; /* standard input was read: questions go to the terminal itself */
+    bool piped; /* standard input was read: prompts read from /dev/tty */
 };
 
 /* Runs a command from its command line to its end. */
@@ -144,7 +144,7 @@ struct actor *cmd_actor(struct command *c, const char *note);
 /* Sets the period of a command in place of --since and --until; 0: no limit. */
 void cmd_period(struct command *c, int64_t since, int64_t until);
 
-/* Says "hookonce: …" on stderr and returns the status. */
+/* Prints "hookonce: …" on stderr and returns the status. */
 enum status cmd_fail(enum status status, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Returns whether a failure was reported already. */
 bool cmd_told(void);
@@ -171,7 +171,7 @@ enum status cmd_number(const char *text, const char *option, long low, long high
                        long *out) MUST_CHECK;
 enum status cmd_time(const char *text, const char *option, long *out) MUST_CHECK;
 
-/* Asks on the terminal: "COUNT WHATs will FATE. Go on?" Returns true after yes, or with --yes.
+/* Asks on the terminal: "COUNT WHATs will FATE. Continue?" Returns true after yes, or with --yes.
  * After no, or without a terminal, *status is ST_REFUSED, reported on stderr. With --dry-run prints
  * the count and returns false, with ST_OK. */
 bool cmd_confirmed(const struct command *c, int64_t count, const char *what, const char *fate,

@@ -1,4 +1,4 @@
-/* buf.h: bytes that grow up to a cap.
+/* buf.h: a growable byte buffer with a size limit, the cap.
  * A buf owns its memory; buf_release frees the memory and is legal on a zeroed struct. After an
  * addition has failed (cap or memory) all further additions do nothing, so a chain of additions is
  * checked once, by buf_failed. A NUL that len does not count always follows the content. */
@@ -16,7 +16,7 @@ struct buf {
     size_t room; /* bytes allocated */
     size_t cap;  /* most bytes of content */
     bool failed;
-    bool starved; /* failed for want of memory, not at the cap */
+    bool starved; /* failed because it ran out of memory, not at the cap */
     bool secret;  /* see buf_init_secret */
 };
 
@@ -35,12 +35,11 @@ void buf_format(struct buf *b, const char *format, ...) PRINTF_LIKE(2, 3);
  * counts the bytes with buf_grew. */
 char *buf_space(struct buf *b, size_t len) MUST_CHECK;
 void buf_grew(struct buf *b, size_t len);
-/* Marks the buffer as failed for want of memory, when the caller could not make what was to be
- * added. */
+/* Marks the buffer as out of memory, for a caller whose own allocation failed. */
 void buf_starve(struct buf *b);
 /* Returns whether any addition failed. */
 bool buf_failed(const struct buf *b) MUST_CHECK;
-/* Returns ST_OK, ST_NOMEM after a want of memory, or too_long after any other failure. */
+/* Returns ST_OK, ST_NOMEM if memory ran out, or too_long after any other failure. */
 enum status buf_status(const struct buf *b, enum status too_long) MUST_CHECK;
 
 #endif

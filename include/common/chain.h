@@ -7,8 +7,8 @@
 #include <stdbool.h>
 
 /* Verifies the first certificate of a PEM text, at the present time, and appends the DER. further:
- * intermediate certificates in PEM, besides those in the text. names: hosts, NULL behind the last;
- * the certificate must have one of the names. Returns false when *why says what is wrong. */
+ * intermediate certificates in PEM, besides those in the text. names: a NULL-terminated list of
+ * hosts; the certificate must have one of the names. Returns false with the reason in *why. */
 bool chain_verify(const char *pem, const char *further, const char *const *names, struct buf *der,
                   const char **why) MUST_CHECK;
 /* Like chain_verify, but checks only the validity period: the caller trusts the text's origin. */

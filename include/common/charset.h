@@ -1,5 +1,6 @@
-/* charset.h: reads texts as people save them. Windows begins a file with a byte order mark (EF BB
- * BF), or writes two bytes a character (UTF-16). Owns nothing. */
+/* charset.h: reads text files that an editor saved in another form than plain UTF-8. Windows begins
+ * a file with a byte order mark (EF BB BF), or writes two bytes a character (UTF-16). Owns nothing.
+ */
 #ifndef HOOKONCE_CHARSET_H
 #define HOOKONCE_CHARSET_H
 
@@ -8,7 +9,7 @@
 #include "common/status.h"
 #include <stddef.h>
 
-/* Says how a text differs from plain UTF-8, in words to stand behind "the file": "begins with a
+/* Says how a text differs from plain UTF-8, in words that can follow "the file": "begins with a
  * byte order mark", "is in UTF-16", "is not in UTF-8". Returns NULL for plain UTF-8. */
 const char *charset_fault(const char *text, size_t len) MUST_CHECK;
 

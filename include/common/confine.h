@@ -1,6 +1,6 @@
-/* confine.h: what a process gives up for good, so that a fault in the code that reads a stranger's
- * bytes is worth little, and secrets stay in the process. Rules that the kernel does not know are
- * left out. */
+/* confine.h: sandboxing. A process permanently drops capabilities, so that a bug in the code that
+ * parses untrusted input is hard to exploit, and secrets stay in the process. Restrictions that the
+ * kernel lacks are skipped. */
 #ifndef HOOKONCE_CONFINE_H
 #define HOOKONCE_CONFINE_H
 
@@ -11,11 +11,11 @@
  * Programs started from here are not affected. */
 void disable_core_dumps(void);
 
-/* Lets the process run no program, trace no process, mount nothing, gain no right and load nothing
- * into the kernel: such calls fail with EPERM (Linux, seccomp(2)). Files and sockets stay, since
- * the database is reached by them. */
+/* Lets the process run no program, trace no process, mount nothing, gain no privilege and load
+ * nothing into the kernel: such calls fail with EPERM (Linux, seccomp(2)). Files and sockets remain
+ * available, because the database needs them. */
 void confine(void);
-/* Returns whether the process may run no program any more. */
+/* Returns whether confine is in effect. */
 bool is_confined(void) MUST_CHECK;
 
 #endif

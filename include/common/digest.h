@@ -16,19 +16,19 @@
 
 enum digest_hash { DIGEST_SHA256, DIGEST_SHA1, DIGEST_SHA512, DIGEST_MD5 };
 
-/* The signed bytes, in pieces, so that an HMAC needs no copy of a body. */
+/* The signed bytes, in parts, so that an HMAC needs no copy of a body. */
 struct digest_part {
     const void *data;
     size_t len;
 };
 
-/* Returns "sha256", …; NULL behind the last. */
+/* Returns "sha256", …; NULL after the last. */
 const char *digest_name(enum digest_hash hash);
 /* Returns the length of a digest in bytes. */
 size_t digest_len(enum digest_hash hash);
 
 /* Writes the HMAC (RFC 2104) over the parts, in sequence, into out: digest_len bytes. ST_INTERNAL
- * when OpenSSL refuses: "could not tell", not "forged". */
+ * if OpenSSL fails, which must not be reported as a forged signature. */
 enum status digest_hmac(enum digest_hash hash, const void *key, size_t key_len,
                         const struct digest_part *parts, size_t count,
                         unsigned char out[DIGEST_MAX]) MUST_CHECK;
@@ -37,11 +37,11 @@ enum status digest_hmac(enum digest_hash hash, const void *key, size_t key_len,
 enum status digest_plain(enum digest_hash hash, const void *data, size_t len,
                          unsigned char out[DIGEST_MAX]) MUST_CHECK;
 
-/* Returns a number that tells texts apart and needs no memory (FNV-1a, 64 bits). Proves nothing:
- * another text with the same number is easily made. */
+/* Returns a 64-bit FNV-1a hash, without allocating. It is not cryptographic: collisions are easy to
+ * construct. */
 uint64_t digest_quick(const char *text);
 
-/* Compares two secrets by their digests, so that the time tells nothing of the content.
+/* Compares two secrets by their digests, so that the timing reveals nothing of the content.
  * ST_SIG_FORGED: the secrets differ. ST_INTERNAL as in digest_hmac. */
 enum status digest_compare(const void *a, size_t a_len, const void *b, size_t b_len) MUST_CHECK;
 

@@ -1,6 +1,6 @@
 /* encode.h: bytes as text, in hex, in base64 (RFC 4648, with padding), or unchanged.
- * Reading is strict: decode takes only the text that encode writes, so that two texts are never one
- * signature. ENCODE_HEX_EITHER alone takes capitals too. Owns nothing. */
+ * Reading is strict: decode takes only the text that encode writes, so that a signature has only
+ * one valid spelling. ENCODE_HEX_EITHER alone takes capitals too. Owns nothing. */
 #ifndef HOOKONCE_ENCODE_H
 #define HOOKONCE_ENCODE_H
 
@@ -16,9 +16,6 @@ enum encoding {
     ENCODE_TEXT        /* the bytes are the text */
 };
 
-/* Returns "base64", or "hex" for the rest. */
-const char *encode_name(enum encoding encoding);
-
 /* Returns a hex digit's value, -1 for any other character. either: takes capitals too. */
 int encode_hex_digit(char c, bool either) MUST_CHECK;
 
@@ -29,8 +26,7 @@ void encode(enum encoding encoding, const void *bytes, size_t len, struct buf *o
 /* Appends a text, percent-encoding all but ASCII letters, digits and the characters of kept. */
 void encode_percent(const char *text, const char *kept, struct buf *out);
 
-/* Writes the bytes behind a text into out, at most room of them. Returns false for any other
- * text. */
+/* Decodes a text into out. Returns false if it is malformed, or needs more than room bytes. */
 bool decode(enum encoding encoding, const char *text, size_t len, unsigned char *out, size_t room,
             size_t *out_len) MUST_CHECK;
 

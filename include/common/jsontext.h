@@ -1,7 +1,7 @@
 /* jsontext.h: makes sure that json-c and PostgreSQL's jsonb read a text alike. Both get the same
  * bytes. json-c accepts texts that jsonb refuses (overlong UTF-8, raw control characters, NaN, a
  * comma at the end, numbers out of range), and an event that only the database refuses would fail
- * on every repeat, for ever. So this module checks the tokens against RFC 8259; jsonscan.h checks
+ * on every retry. So this module checks the tokens against RFC 8259; jsonscan.h checks
  * the structure. Valid JSON that jsonb cannot hold is replaced: \u0000 and unpaired surrogates by
  * \ufffd, numbers that are too long by null. The limit is the range of numeric. A number with an
  * exponent, which jsonb writes out in full, may have 400 digits on each side of the point, and all
@@ -17,10 +17,10 @@
 
 /* Checks len bytes. If something had to be replaced, fixed gets the whole text with the
  * replacements, in the same length; otherwise fixed stays empty. It may be NULL. ST_JSON: a bad
- * token, bytes that are no UTF-8, or a NUL. ST_NOMEM. */
+ * token, invalid UTF-8, or a NUL. ST_NOMEM. */
 enum status jsontext_check(const char *text, size_t len, struct buf *fixed) MUST_CHECK;
 
-/* Returns the text behind the blanks that text begins with. */
+/* Returns the text after its leading white space. */
 const char *jsontext_begin(const char *text) MUST_CHECK;
 /* Returns the end of the value that text begins with. The whole text must have been checked. */
 const char *jsontext_skip(const char *text) MUST_CHECK;

@@ -1,8 +1,8 @@
-/* log.h: one line an event, "hookonce: key=value key=value". A line is built on the caller's stack
- * and written by one call, under PIPE_BUF bytes, so lines of several processes never mix. Untrusted
- * values are escaped and cut, so that no input can forge a line or drive a terminal. Callers never
- * log a payload, a secret or a signature. Lines go to fd 2, a file or syslog (log_open). A log that
- * takes no more bytes loses lines; it never holds up a request. */
+/* log.h: one line for each event, "hookonce: key=value key=value". A line is built on the caller's
+ * stack and written by one call, under PIPE_BUF bytes, so lines of several processes never mix.
+ * Untrusted values are escaped and cut, so that no input can forge a line or control a terminal.
+ * Callers never log a payload, a secret or a signature. Lines go to fd 2, a file or syslog
+ * (log_open). If the log is not writable, lines are lost; logging never blocks a request. */
 #ifndef HOOKONCE_LOG_H
 #define HOOKONCE_LOG_H
 
@@ -20,7 +20,7 @@ struct log_line {
 };
 
 /* Sets where lines go: "syslog", "stderr" or the full path of a file. The file is opened for each
- * line, so that it can be moved away; at 16 MiB it becomes FILE.1. Lines that the file or syslog
+ * line, so that it can be rotated; at 16 MiB it becomes FILE.1. Lines that the file or syslog
  * does not take go to stderr. NULL: stderr, without lines of LOG_INFO. */
 void log_open(const char *where);
 /* Sets the site that log_begin names; NULL: none. */
@@ -29,7 +29,8 @@ void log_site(const char *name);
 void log_to(void (*write)(void *to, const char *line, size_t len), void *to);
 /* Passes lines for fd 2 to write instead. NULL: fd 2 gets the lines again. */
 void log_stderr(void (*write)(void *to, const char *line, size_t len), void *to);
-/* Returns the mark before a line on fd 2: "<3>" and the like if systemd's journal reads fd 2, else
+/* Returns the priority prefix for a line on fd 2: "<3>" and the like if systemd's journal reads fd
+ * 2, else
  * "". */
 const char *log_mark(int level);
 
@@ -42,9 +43,6 @@ void log_end(struct log_line *line);
 
 /* Logs a sentence outside any request, escaped: "hookonce: SENTENCE". The level is LOG_WARNING. */
 void log_say(const char *format, ...) PRINTF_LIKE(1, 2);
-
-/* Writes a whole line (for log.c alone). */
-void log_write(int level, const char *line, size_t len);
 
 /* Escapes quotes, backslashes and all but printable ASCII as \xNN. Writes at most room bytes (at
  * least 1), the final NUL included. Returns the number of bytes before the NUL. */

@@ -7,9 +7,9 @@
 
 #define RUNTIME_DIR_MAX 256
 
-/* Writes the path of a folder that only this user can read and write, and makes the folder if
- * needed: below TMPDIR, /var/tmp or /tmp. In a folder that others may write, a file could be a
- * stranger's. Leaves room for a file name of 39 bytes. */
+/* Writes the path of a directory below TMPDIR, /var/tmp or /tmp, and creates it if needed. Only
+ * this user has access, so no other user can plant a file there. Leaves room for a file name of 39
+ * bytes. */
 bool runtime_dir_make(char path[RUNTIME_DIR_MAX]) MUST_CHECK;
 /* Returns whether there is such a directory, without creating one. */
 bool runtime_dir_exists(void) MUST_CHECK;

@@ -1,5 +1,5 @@
-/* status.h: every reason for a failure, and what follows from it: the word for the log and the
- * answer, the HTTP code, the exit code, and whether the same work may be tried again at once. One
+/* status.h: every reason for a failure, and what follows from it: the code for the log and the
+ * response, the HTTP code, the exit code, and whether the same work may be tried again at once. One
  * enum and one table (status.c), which all parts ask. Owns no memory. */
 #ifndef HOOKONCE_STATUS_H
 #define HOOKONCE_STATUS_H
@@ -11,7 +11,7 @@ enum status {
 
     /* The request, before the body is read. */
     ST_METHOD,         /* not POST */
-    ST_PATH,           /* no endpoint answers on this path */
+    ST_PATH,           /* no endpoint has this path */
     ST_LENGTH_MISSING, /* plain CGI without CONTENT_LENGTH: nothing bounds the body */
     ST_LENGTH,         /* CONTENT_LENGTH is no plain decimal */
     ST_TOO_LARGE,      /* longer than max_body */
@@ -22,16 +22,17 @@ enum status {
     ST_BODY_LONG,  /* longer than CONTENT_LENGTH */
     ST_BODY_SLOW,  /* not complete within the time limit */
 
-    /* The signature. If nobody can tell, the status is ST_CERTIFICATE, ST_INTERNAL or ST_NOMEM. */
+    /* The signature. If it cannot be checked, the status is ST_CERTIFICATE, ST_INTERNAL or
+       ST_NOMEM. */
     ST_SIG_MISSING,   /* the header is absent or empty */
-    ST_SIG_MALFORMED, /* the header holds no time stamp, or no signature of a known scheme */
-    ST_SIG_T_TWICE,   /* the time stamp is given twice */
+    ST_SIG_MALFORMED, /* the header holds no timestamp, or no signature of a known scheme */
+    ST_SIG_T_TWICE,   /* the timestamp is given twice */
     ST_SIG_FORGED,    /* no signature matches under any secret */
     ST_SIG_STALE,     /* signed longer ago than the tolerance */
     ST_SIG_REUSED,    /* the signature came with another event before */
     ST_SIG_EARLY,     /* signed further in the future than the tolerance */
     ST_SIG_BODY,      /* the URL's digest of the body is missing or wrong */
-    ST_CERTIFICATE,   /* the provider's certificate cannot be had: nobody can tell yet */
+    ST_CERTIFICATE,   /* the provider's certificate could not be fetched */
 
     /* The event. */
     ST_JSON,        /* not JSON (RFC 8259), or not UTF-8 */
@@ -44,26 +45,26 @@ enum status {
 
     /* The database. */
     ST_DB_DOWN,       /* cannot be reached, or is full or out of memory */
-    ST_DB_DENIED,     /* refuses the login: a wrong password, no such database */
+    ST_DB_DENIED,     /* rejects the login: a wrong password, no such database */
     ST_DB_LOST,       /* the connection went away, or the server is read-only now */
     ST_DB_RETRY,      /* serialization failure or deadlock */
     ST_DB_TIMEOUT,    /* a time limit of the transaction, or of the whole request */
     ST_DB_SQL,        /* any other SQL error: the handler failed */
-    ST_DB_SCHEMA,     /* a table or a right is missing: migrate, or grant */
+    ST_DB_SCHEMA,     /* a table or a privilege is missing: migrate, or grant */
     ST_DB_CHARSET,    /* the database is not in UTF8 */
     ST_DB_OLD,        /* the server's version is too old */
     ST_DB_SCHEMA_OLD, /* the schema version is too old: migrate */
 
-    /* A verified event that no repeat can help: parked, not refused. */
+    /* A verified event that no retry can help: it is parked, not rejected. */
     ST_PARK,
 
     /* The program. */
     ST_CONF,     /* the configuration is missing or wrong */
     ST_NOMEM,    /* out of memory */
-    ST_INTERNAL, /* a library refused to work */
-    ST_IO,       /* a file or an answer could not be read or written */
-    ST_USAGE,    /* the operator's command line */
-    ST_REFUSED,  /* the server at the other end said no */
+    ST_INTERNAL, /* a library call failed */
+    ST_IO,       /* a file or a response could not be read or written */
+    ST_USAGE,    /* the command line is invalid */
+    ST_REFUSED,  /* a remote server or the operator declined */
 
     /* Results of hookonce status --check, with the exit codes of monitoring plugins. */
     ST_CHECK_WARNING,
@@ -73,13 +74,13 @@ enum status {
     ST_COUNT
 };
 
-/* Returns a word such as "signature_stale", for the log and the answer's body. */
+/* Returns a word such as "signature_stale", for the log and the response body. */
 const char *status_word(enum status s);
 /* Returns a sentence for people, without a final full stop. */
 const char *status_text(enum status s);
-/* Returns the HTTP code of an answer that ends with the status. */
+/* Returns the HTTP code of a response that ends with the status. */
 int status_http(enum status s);
-/* Returns the HTTP code, which is 401 if wants_401 is set and the signature does not hold. */
+/* Returns the HTTP code, which is 401 if wants_401 is set and the signature is invalid. */
 int status_http_to(enum status s, bool wants_401);
 /* Returns the exit code of a program that ends with the status (0 to 4, see status.c). */
 int status_exit(enum status s);

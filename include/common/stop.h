@@ -1,6 +1,7 @@
 /* stop.h: requests to stop. TERM, INT, HUP and USR1 set one flag. stop_install blocks these
- * signals; from then on they arrive only inside stop_wait, between units of work. So a request or a
- * row in hand is always finished, and no signal comes between the test of the flag and the wait. */
+ * signals; from then on they arrive only inside stop_wait, between units of work. So the current
+ * request or row is always finished, and no signal comes between the test of the flag and the wait.
+ */
 #ifndef HOOKONCE_STOP_H
 #define HOOKONCE_STOP_H
 
@@ -10,10 +11,10 @@
 
 /* Blocks the four signals, sets their handlers, ignores SIGPIPE. */
 void stop_install(void);
-/* Returns whether a stop was asked for, also while the signal is still blocked. */
+/* Returns whether a stop was requested, also while the signal is still blocked. */
 bool stop_requested(void);
 /* Waits until fd can be read (fd < 0: only for the time). Returns false after a stop or the
- * time-out. timeout_ms < 0: no time-out. */
+ * timeout. timeout_ms < 0: no timeout. */
 bool stop_wait(int fd, int timeout_ms) MUST_CHECK;
 
 #endif

@@ -1,5 +1,5 @@
-/* text.h: text for a terminal: tables that fit, ages, numbers, and untrusted texts, which cannot
- * drive the terminal; and words in a list. Owns nothing. */
+/* text.h: formats text for a terminal: tables that fit its width, ages and times. Untrusted text is
+ * cleaned, so that it cannot control the terminal. Owns nothing. */
 #ifndef HOOKONCE_TEXT_H
 #define HOOKONCE_TEXT_H
 
@@ -48,7 +48,7 @@ void text_table(FILE *to, const struct text_column *columns, int count,
  * limit. */
 int text_width(FILE *stream);
 
-/* Returns whether a word stands among words that have blanks between them. */
+/* Returns whether a space-separated list contains a word. */
 bool text_has_word(const char *words, const char *word) MUST_CHECK;
 
 #endif

@@ -28,10 +28,10 @@ struct db;
 struct db_rows; /* a result's rows; freed by the caller with db_rows_free */
 
 /* A statement's parameters, $1 first. Texts and bytes are the caller's and must outlive the call.
- * Numbers are kept inside, so a copy must not outlive the first struct. */
+ * Numbers are formatted into the struct itself, so a copy must not outlive the original. */
 struct db_params {
     int count;
-    bool overflow; /* more than DB_PARAMS_MAX: the statement is refused */
+    bool overflow; /* more than DB_PARAMS_MAX: the statement is rejected */
     const char *value[DB_PARAMS_MAX];
     int length[DB_PARAMS_MAX];
     int format[DB_PARAMS_MAX];
@@ -54,7 +54,7 @@ void db_bool(struct db_params *p, int value);
 struct db_limits {
     int statement_ms; /* for each statement, never past the deadline; 0: the deadline alone */
     int lock_ms;      /* for each wait for a lock or another transaction's key; 0: no limit */
-    bool trial;       /* only to look: REPEATABLE READ, left open, never committed */
+    bool trial;       /* a dry run: REPEATABLE READ, left open, never committed */
     bool by_index;    /* plan index scans even for tables that are small now */
 };
 
@@ -109,16 +109,17 @@ int db_close_idle(struct db *db, int idle_ms);
  * keeps its schema, and what the schema gate knows about that schema. */
 void db_take_connection(struct db *db, struct db *from);
 
-/* Returns whether there is a session, which may be dead all the same. */
+/* Returns whether there is a session; its connection may still turn out to be dead. */
 bool db_connected(const struct db *db);
-/* Returns the pid that the server named at login; a pooler makes one up. Needs a session. */
+/* Returns the pid that the server named at login; a pooler reports a random one. Needs a session.
+ */
 int db_backend_pid(const struct db *db);
 
 /* Runs BEGIN, the limits, one statement and COMMIT in one round trip. A repeated statement is
  * prepared, so sql must stay unchanged for the process's life. ST_OK: the server said COMMIT.
  * Otherwise nothing was written, or, after ST_DB_LOST and ST_DB_TIMEOUT, the outcome is unknown.
- * After ST_OK *rows must be freed, and a trial's transaction is open: db_query looks into the
- * transaction, db_roll_back must follow. */
+ * After ST_OK *rows must be freed, and a trial's transaction is open: db_query can inspect it, and
+ * db_roll_back must follow. */
 enum status db_transaction(struct db *db, const struct db_limits *limits, const char *sql,
                            const struct db_params *params, struct db_rows **rows) MUST_CHECK;
 
@@ -153,19 +154,18 @@ void db_roll_back(struct db *db);
 /* Commits after ST_OK, else rolls back. Returns the status of the whole transaction. */
 enum status db_end(struct db *db, enum status status) MUST_CHECK;
 
-/* Runs one statement, for questions: in the open transaction, or in a new one whose time limit is
- * the deadline. sql need not outlive the call. */
+/* Runs one statement with fixed output formats, unprepared: in the open transaction, or in a new
+ * one whose time limit is the deadline. sql need not outlive the call. */
 enum status db_query(struct db *db, const char *sql, const struct db_params *params,
                      struct db_rows **rows) MUST_CHECK;
 /* Runs a statement whose one value is a count. */
 enum status db_count(struct db *db, const char *sql, const struct db_params *params,
                      int64_t *count) MUST_CHECK;
-/* Runs any number of statements by the simple protocol and throws the results away. Sets no limits,
- * role or search_path: call db_begin first. */
+/* Runs any number of statements by the simple protocol and discards the results. Sets no limits,
+ * role or search_path, and skips the schema gate: call db_begin first. */
 enum status db_script(struct db *db, const char *sql) MUST_CHECK;
 
-/* Returns whether the last db_ready ended with ST_DB_DENIED: hosts shut out clients that go on
- * asking. */
+/* Returns whether the last db_ready ended with ST_DB_DENIED: hosts ban clients that keep trying. */
 bool db_denied(const struct db *db);
 /* Like db_denied, but only for a login as the role root. */
 bool db_denied_root(const struct db *db);

@@ -1,5 +1,5 @@
-/* db_place.h: where a connection string leads, and how to write another string to the same server:
- * setup connects there as the server's administrator. Never holds a password. */
+/* db_place.h: the host, port, database and user of a connection string. setup changes them to
+ * connect to the same server as its administrator. Never holds a password. */
 #ifndef HOOKONCE_DB_PLACE_H
 #define HOOKONCE_DB_PLACE_H
 

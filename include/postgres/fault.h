@@ -3,8 +3,8 @@
  * Points are numbered as a process reaches them. HOOKONCE_FAULT="12:kill" acts at the twelfth:
  *   kill    SIGKILL
  *   stop    SIGSTOP: the test does something meanwhile, and sends SIGCONT
- *   cut     the connection at hand is shut down: the database's, or the client's
- *   refuse  a statement is answered with SQLSTATE 53100, disk full; elsewhere nothing happens
+ *   cut     the current connection is shut down: the database's, or the client's
+ *   refuse  a statement fails with SQLSTATE 53100, disk full; elsewhere nothing happens
  * HOOKONCE_FAULT_LOG names a file to which the name of the point is added. With HOOKONCE_FAULT=0
  * the process runs on, and the file gets the name of every point. */
 #ifndef HOOKONCE_FAULT_H

@@ -1,7 +1,7 @@
 /* queue.h: the loop that works a queue in the database: receipts (worker.h) or messages
- * (dispatch.h). The loop claims what is due, works it, gives back what was not begun, sweeps now
- * and then, and waits for work and for the database. After a request to stop, the loop finishes the
- * piece in hand. The session is the caller's. */
+ * (dispatch.h). The loop claims what is due, works it, releases what was not begun, periodically
+ * sweeps for rows to dead-letter, and waits for work and for the database. After a request to stop,
+ * the loop finishes the current item. The session is the caller's. */
 #ifndef HOOKONCE_QUEUE_H
 #define HOOKONCE_QUEUE_H
 
@@ -31,12 +31,12 @@ struct queue;
 /* The functions for one kind of queue. On each call the session is ready and its deadline set. */
 struct queue_kind {
     const char *name; /* in the log and in webhook_workers: "receipts" */
-    /* Claims up to most pieces and sets *count. release must follow. */
+    /* Claims up to most items and sets *count. release must follow. */
     enum status (*claim)(const struct queue *q, int most, int *count);
-    /* Works the i-th piece, or several from the i-th on; logs and commits each result. Returns how
-     * many pieces were worked; 0: call again. */
+    /* Works the i-th item, or several from the i-th on; logs and commits each result. Returns how
+     * many items were worked; 0: call again. */
     int (*work)(const struct queue *q, int i);
-    /* Gives back the pieces from the i-th on, if any, and frees the claim. */
+    /* Releases the items from the i-th on, if any, and frees the claim. */
     void (*release)(const struct queue *q, int i);
     enum status (*sweep)(const struct queue *q, int *dead_lettered);
     const char *probe_sql;                              /* QUEUE_PROBE */
@@ -59,7 +59,7 @@ struct queue_heartbeat {
 
 /* Lets the caller follow the loop. */
 struct queue_observer {
-    /* Called between pieces of work, and twice a second in a pause. Once it has returned true it
+    /* Called between items, and twice a second in a pause. Once it has returned true it
      * must do so until the loop has ended, as after a request to stop. */
     bool (*interrupts)(void *self);
     void (*claimed)(void *self); /* before work begins; may be NULL */
@@ -72,7 +72,7 @@ struct queue {
     struct db *db;
     int batch;
     int lease_ms;     /* how long a claim lasts */
-    int work_ms;      /* longest time that one piece takes */
+    int work_ms;      /* longest time that one item takes */
     int turn_fd;      /* lock file: only the idle process that holds the lock polls; -1: none */
     int idle_poll_ms; /* without work, disconnect and back off up to this pause; 0: never */
     bool drain;       /* end when nothing is due */
@@ -81,14 +81,14 @@ struct queue {
     const struct queue_observer *observer; /* may be NULL */
 };
 
-/* Claims once and works the claim. *count is the number of pieces worked. */
+/* Claims once and works the claim. *count is the number of items worked. */
 enum status process_next(const struct queue *q, int *count) MUST_CHECK;
 
 /* Works until nothing is due, the time is up, a stop is asked for, or the database fails. Sweeps
  * from the clock_ms *next_sweep on, and then sets the next time; 0: sweeps at once. */
 enum status queue_drain(const struct queue *q, int64_t *next_sweep) MUST_CHECK;
 
-/* Shortens a pause so that it ends when the next known row is due; 0 if that cannot be told. */
+/* Returns ms, or less if a known row is due sooner; 0 if the query fails. */
 int queue_until_due(const struct queue *q, int ms);
 
 /* Sends a heartbeat if one is due, without working. */
@@ -99,7 +99,7 @@ void queue_beat(const struct queue *q);
 void queue_leave(const struct queue *q);
 
 /* Works until a stop is asked for or until_ms. With drain also ends when nothing is due, or with
- * the first failure, which is returned. Without drain waits for a database that is away. */
+ * the first failure, which is returned. Without drain waits for an unavailable database. */
 enum status queue_run(const struct queue *q) MUST_CHECK;
 
 #endif

@@ -14,7 +14,8 @@ struct rescan {
     int64_t took_ms; /* the last full scan */
 };
 
-/* Returns whether a full scan is due. busy: there is work without one, so it waits a second more.
+/* Returns whether a full scan is due. busy: partial scans still find work, so the full scan waits
+ * one second longer.
  */
 bool rescan_due(const struct rescan *r, bool busy);
 /* Notes the end of a full scan that started at the clock_ms began. */

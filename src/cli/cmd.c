@@ -17,7 +17,7 @@
 
 enum { FILE_MAX = 64 << 20, FILE_STEP = 65536 };
 
-/* Returns whose secrets a command needs: none for questions to the database, the sinks' for worker
+/* Returns whose secrets a command needs: none for database queries, the sinks' for worker
  * and dispatch, which open sessions themselves, else all. */
 static enum conf_need secrets_of(unsigned needs)
 {
@@ -26,7 +26,8 @@ static enum conf_need secrets_of(unsigned needs)
     return CONF_ALL_SECRETS;
 }
 
-/* One site among many does not get the whole time of a long command to connect. */
+/* An unreachable site must not delay the others, so connecting has a shorter timeout than the
+ * command. */
 static enum status open_site_db(struct command *c)
 {
     enum status status = cmd_db(c->conf, NULL, SITE_CONNECT_MS / 1000, &c->db);
@@ -52,9 +53,9 @@ static enum status open_needs(struct command *c)
     return status;
 }
 
-/* Returns whether the database's error must still be said: the command failed without a word.
- * ST_REFUSED and the findings of a check are answers, not errors. */
-static bool is_databases(const struct command *c, enum status status)
+/* Returns whether the command failed without a message, so that the database's error must be
+ * reported. ST_REFUSED and the findings of a check are results, not errors. */
+static bool is_unreported(const struct command *c, enum status status)
 {
     return c->db != NULL && !cmd_told() && status != ST_OK && status != ST_REFUSED &&
            status < ST_CHECK_WARNING;
@@ -66,7 +67,7 @@ enum status cmd_execute(struct command *c)
 
     if (status == ST_OK)
         status = c->cmd->run(c);
-    if (is_databases(c, status))
+    if (is_unreported(c, status))
         (void)cmd_db_fail(c->db, status);
     if (c->actor.unlogged)
         (void)cmd_fail(ST_OK, "could not write the audit log: run db/roles.sql again");
@@ -202,17 +203,17 @@ enum status cmd_db(const struct conf *conf, const char *url, int seconds, struct
     return status;
 }
 
-/* Returns whether a person at a terminal answers y. Any other input means no. */
+/* Returns whether a person at a terminal enters y. Any other input means no. */
 static bool reads_yes(FILE *from)
 {
-    char answer[16] = "";
+    char reply[16] = "";
 
-    if (!isatty(fileno(from)) || fgets(answer, sizeof(answer), from) == NULL)
+    if (!isatty(fileno(from)) || fgets(reply, sizeof(reply), from) == NULL)
         puts("");
-    return answer[0] == 'y' || answer[0] == 'Y';
+    return reply[0] == 'y' || reply[0] == 'Y';
 }
 
-/* Reads the answer from the terminal itself if standard input had ids. */
+/* Reads from /dev/tty if standard input has already been used for ids. */
 static bool says_yes(const struct command *c)
 {
     FILE *terminal;
@@ -255,7 +256,7 @@ enum status cmd_read(const char *path, struct buf *out)
     size_t got;
     char *to;
 
-    buf_init_secret(out, FILE_MAX + FILE_STEP); /* a step is read even behind the last byte */
+    buf_init_secret(out, FILE_MAX + FILE_STEP); /* the last read needs room for a whole step */
     if (file == NULL)
         return cmd_fail(ST_IO, "%s cannot be read: %s", path, strerror(errno));
     do {

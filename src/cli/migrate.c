@@ -29,8 +29,8 @@ static enum status check_schema(struct db *db)
     return status;
 }
 
-/* Says which tables of another program are in the way. */
-static enum status fail_taken(struct db *db, enum status status, const char *error)
+/* Reports another application's tables that have hookonce's names. */
+static enum status report_collisions(struct db *db, enum status status, const char *error)
 {
     struct db_rows *rows;
 
@@ -45,16 +45,16 @@ static enum status fail_taken(struct db *db, enum status status, const char *err
     return status;
 }
 
-/* Says why a migration failed; tells a role without rights who may migrate, or which GRANT is
- * missing. */
-static enum status explain_refusal(struct db *db, enum status status)
+/* Reports why a migration failed. Tells a role without privileges who may migrate, or which GRANT
+ * is missing. */
+static enum status explain_failure(struct db *db, enum status status)
 {
     char error[DB_ERROR_MAX];
     struct db_rows *rows;
 
     snprintf(error, sizeof(error), "%s", db_error(db));
     if (strncmp(error, "42P07 ", 6) == 0 || strncmp(error, "42723 ", 6) == 0)
-        return fail_taken(db, status, error);
+        return report_collisions(db, status, error);
     if (strncmp(error, "42501 ", 6) != 0 || schema_explain_denial(db, &rows) != ST_OK)
         return cmd_fail(status, "%s: %s", status_text(status), error);
     status = cmd_fail(status, "%s%s: %s", db_value(rows, 0, 0),
@@ -84,8 +84,8 @@ static enum status build_index(struct db *db)
     return status;
 }
 
-/* Says the version of the tables, and after an upgrade the version before. */
-static void say_version(int applied)
+/* Prints the schema version, and after an upgrade the previous one. */
+static void print_version(int applied)
 {
     int newest = migrations[migrations_count - 1].version;
 
@@ -102,13 +102,13 @@ static void say_version(int applied)
 
 static enum status migrate(struct db *db, const struct cmd *cmd)
 {
-    struct command c = {.cmd = cmd, .db = db}; /* for hookonce log */
+    struct command c = {.cmd = cmd, .db = db}; /* for the audit log */
     int applied;
     enum status status = schema_migrate(db, &applied);
 
     if (status != ST_OK)
-        return explain_refusal(db, status);
-    say_version(applied);
+        return explain_failure(db, status);
+    print_version(applied);
     if (applied > 0)
         status = audit_record(db, cmd_actor(&c, NULL), applied);
     return status == ST_OK ? build_index(db) : status;

@@ -61,8 +61,8 @@ static struct sock_filter filter[] = {
     IS(__NR_delete_module),
     IS(__NR_kexec_load),
     IS(__NR_open_by_handle_at),
-    /* no new user namespace, in which a process has all rights. The filter cannot see clone3's
-     * flags: clone3 is refused, and the C library goes back to clone */
+    /* no new user namespace, in which a process has all capabilities. The filter cannot see
+     * clone3's flags: clone3 is refused, and the C library falls back to clone */
     BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, __NR_clone3, 0, 1),
     BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | ENOSYS),
     BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, __NR_clone, 0, 3),

@@ -44,7 +44,7 @@ bool detach_run(void (*work)(void *), void *arg, int keep_fd, unsigned seconds)
     int code = 0;
     pid_t pid;
 
-    /* a container's first process inherits the earlier ones */
+    /* as a container's init, this process must reap the processes that it detached earlier */
     while (getpid() == 1 && waitpid(-1, NULL, WNOHANG) > 0)
         continue;
     pid = fork();

@@ -37,7 +37,7 @@ OSSL_LIB_CTX *digest_context(void)
     return context;
 }
 
-/* Returns OpenSSL's HMAC, fetched once: fetching is what costs. */
+/* Returns OpenSSL's HMAC, fetched only once, because fetching is slow. */
 static EVP_MAC *hmac_algorithm(void)
 {
     static EVP_MAC *hmac;

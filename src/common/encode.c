@@ -5,11 +5,6 @@
 
 enum { BASE64_MAX = 8192 };
 
-const char *encode_name(enum encoding encoding)
-{
-    return encoding == ENCODE_BASE64 ? "base64" : "hex";
-}
-
 static void to_hex(const unsigned char *bytes, size_t len, struct buf *out)
 {
     static const char digits[] = "0123456789abcdef";
@@ -52,7 +47,7 @@ static bool from_hex(const char *text, size_t len, bool either, unsigned char *o
     return true;
 }
 
-/* OpenSSL writes a NUL behind the text, for which a buf always has room. */
+/* OpenSSL writes a NUL after the text, for which a buf always has room. */
 static void to_base64(const unsigned char *bytes, size_t len, struct buf *out)
 {
     char *to = buf_space(out, (len + 2) / 3 * 4);
@@ -61,8 +56,8 @@ static void to_base64(const unsigned char *bytes, size_t len, struct buf *out)
         buf_grew(out, (size_t)EVP_EncodeBlock((unsigned char *)to, bytes, (int)len));
 }
 
-/* OpenSSL also takes blanks and loose bits at the end, so the bytes are encoded again and compared
- * with the text. */
+/* OpenSSL also accepts white space and non-zero padding bits, so the bytes are encoded again and
+ * compared with the text. */
 static bool from_base64(const char *text, size_t len, unsigned char *out, size_t room,
                         size_t *out_len)
 {

@@ -13,7 +13,7 @@ struct status_row {
     int http;
     int exit_code;
     bool retry;
-    bool signature; /* the signature does not hold: some providers want 401 */
+    bool signature; /* the signature is invalid: some providers want 401 */
 };
 
 static const struct status_row rows[ST_COUNT] = {

@@ -5,12 +5,12 @@
 #include <sys/epoll.h>
 
 static const int stop_signals[] = {SIGTERM, SIGINT, SIGHUP, SIGUSR1};
-static volatile sig_atomic_t asked;
+static volatile sig_atomic_t requested;
 static sigset_t while_waiting;
 
 static void on_stop(int sig UNUSED)
 {
-    asked = 1;
+    requested = 1;
 }
 
 void stop_install(void)
@@ -39,13 +39,13 @@ bool stop_requested(void)
 {
     sigset_t set;
 
-    if (!asked && sigpending(&set) == 0) {
+    if (!requested && sigpending(&set) == 0) {
         for (size_t i = 0; i < ARRAY_LEN(stop_signals); i++) {
             if (sigismember(&set, stop_signals[i]) == 1)
-                asked = 1;
+                requested = 1;
         }
     }
-    return asked != 0;
+    return requested != 0;
 }
 
 /* Returns an epoll set of one descriptor, or of none (fd < 0). Exclusive: when several processes
@@ -69,7 +69,7 @@ bool stop_wait(int fd, int timeout_ms)
 {
     struct epoll_event event;
 
-    if (asked)
+    if (requested)
         return false;
     return epoll_pwait(watch(fd), &event, 1, timeout_ms, &while_waiting) > 0;
 }

@@ -15,7 +15,7 @@ enum {
     COLUMNS_MAX = 16,
     CELL_MAX = 2048, /* characters */
     NARROWEST = 4,   /* least width of a column that was cut */
-    TELLING = 24,    /* characters of an error that tell something */
+    TELLING = 24,    /* characters that an error needs to be recognizable */
     NARROW = 40,     /* no terminal is narrower */
 };
 
@@ -69,8 +69,8 @@ static unsigned long next_char(const char *text, size_t *len)
     return c;
 }
 
-/* Returns whether a character drives the terminal (C0, DEL, C1), is invisible, ends a line or turns
- * the direction of writing. */
+/* Returns whether a character controls the terminal (C0, DEL, C1), is invisible, ends a line or
+ * turns the direction of writing. */
 static bool drives(unsigned long c)
 {
     return c < 0x20 || (c >= 0x7f && c < 0xa0) || c == 0x061c || (c >= 0x200b && c <= 0x200f) ||

@@ -7,77 +7,17 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Puts the schema of hookonce's tables first in search_path, and last in hookonce.path: the
- * functions that people bind must find their own tables first (db/009). */
-#define SCHEMA_SQL                                                                                 \
-    "SELECT set_config('hookonce.path', concat_ws(', ', path, quote_ident($1)), true),\n"          \
-    "       set_config('search_path', concat_ws(', ', quote_ident($1), path), true)\n"             \
-    "  FROM (SELECT nullif(current_setting('search_path'), '') AS path) AS given"
-static const char schema_sql[] = SCHEMA_SQL;
-/* The cast fails if the table is missing. */
-static const char own_schema_sql[] =
-    SCHEMA_SQL " WHERE (quote_ident($1) || '.webhook_inbox')::regclass IS NOT NULL";
+enum { SETTINGS_MAX = 4096 }; /* bytes of db_settings_sql and db_by_index_sql */
+
+extern const char db_settings_sql[], db_by_index_sql[], db_schema_sql[], db_own_schema_sql[],
+    db_before_commit_sql[], db_output_settings_sql[];
 
 /* Lifts the role's time limit for a session's first statements, which read the server's catalogue
  * and may take longer. */
 static const char no_limit_sql[] = "SET LOCAL statement_timeout TO 0";
 
-/* Names are qualified, because the search_path may still be another program's. */
-#define SET(name, value) "pg_catalog.set_config('" name "', " value ", true)"
-#define IS(name)         "pg_catalog.current_setting('" name "', true) OPERATOR(pg_catalog.=) "
-
-/* clang-format off */
-
-/* The response follows COMMIT, so COMMIT must wait for the disk and for a synchronous standby,
- * whatever the database or the role is set to. */
-#define DURABLE                                                                                    \
-    "CASE WHEN " IS("synchronous_commit") "ANY ('{off,local}')\n"                                  \
-    "     THEN " SET("synchronous_commit", "'on'") " END"
-
-/* One statement with one column, because each costs time in every transaction.
- * Behind a pooler, another program may have changed the session's role and search_path. NULL is the
- * value that connection string, role and database give; $4 is the connection string's search_path,
- * which a pooler may have dropped. $3 marks the backend for db_abandon.c.
- * PostgreSQL before 17 has no transaction_timeout. From 14 on a server can notice during a statement
- * that its client was killed, but rejects that setting on some platforms. */
-#define SETTINGS(more)                                                                             \
-    "SELECT pg_catalog.num_nulls(" SET("role", "NULL") ", " SET("search_path", "$4") ",\n"         \
-    SET("statement_timeout", "$1") ", " SET("idle_in_transaction_session_timeout", "$1") ",\n"     \
-    SET("lock_timeout", "$2") ", " SET("standard_conforming_strings", "'on'") ",\n"                \
-    "CASE WHEN NOT " IS("transaction_timeout") "'0'\n"                                             \
-    "     THEN " SET("transaction_timeout", "'0'") " END,\n"                                       \
-    "CASE WHEN " IS("client_connection_check_interval") "'0'\n"                                    \
-    "      AND pg_catalog.textlike(pg_catalog.version(), '%linux%')\n"                             \
-    "     THEN " SET("client_connection_check_interval", "'1000'") " END,\n"                       \
-    "pg_catalog.pg_try_advisory_xact_lock_shared($3),\n" DURABLE more ")"
-static const char settings_sql[] = SETTINGS("");
-
-/* A cached plan lasts until the next ANALYZE, however much a table grows. jit is off, because the
- * cost of an unavoidable sequential scan would trigger it. */
-static const char by_index_sql[] =
-    SETTINGS(", " SET("enable_seqscan", "'off'") ", " SET("jit", "'off'"));
-
-/* clang-format on */
-
 /* Runs deferred constraints and triggers under statement_timeout, which COMMIT is exempt from. */
 static const char constraints_sql[] = "SET CONSTRAINTS ALL IMMEDIATE";
-
-/* Follows all user code, which may have changed these settings. A warning is the only sign that
- * COMMIT skipped the standby. */
-static const char before_commit_sql[] =
-    "SELECT set_config('client_min_messages', 'warning', true),\n" DURABLE;
-
-/* Settings for db_query, so that printed values look alike for every role. An effect keeps the
- * role's own settings, which the application's functions may count on. jit is off, because
- * compiling a query takes longer than it saves. */
-static const char plain_sql[] = "SELECT set_config('TimeZone', 'UTC', true),\n"
-                                "       set_config('DateStyle', 'ISO', true),\n"
-                                "       set_config('IntervalStyle', 'postgres', true),\n"
-                                "       set_config('bytea_output', 'hex', true),\n"
-                                "       set_config('extra_float_digits', '1', true),\n"
-                                "       set_config('quote_all_identifiers', 'off', true),\n"
-                                "       set_config('array_nulls', 'on', true),\n"
-                                "       set_config('jit', 'off', true)";
 
 /* The steps of one round trip: whole transactions, or a part of one. */
 struct round_trip {
@@ -87,7 +27,7 @@ struct round_trip {
     char statement_ms[16], lock_ms[16];
 };
 
-/* Statements to commit. */
+/* The caller's statements, and how far they have got. */
 struct batch {
     const struct db_limits *limits;
     const struct db_statement *statements;
@@ -95,7 +35,7 @@ struct batch {
     int count;
     bool often;    /* the statements will come again, with the same texts */
     int shared;    /* statements of the first transaction; each later one has its own */
-    int committed; /* statements so far */
+    int committed; /* statements that are committed so far */
 };
 
 static struct db_step *add_step(struct round_trip *t, const char *sql,
@@ -116,8 +56,8 @@ static int statement_ms(const struct db *db, const struct db_limits *limits)
     return most > 0 ? most : 1; /* 0 would be no limit */
 }
 
-/* Returns a BEGIN that may write, whatever default_transaction_read_only says. A standby refuses
- * READ WRITE, but answers queries. PostgreSQL 13 does not report in_hot_standby, so there the first
+/* Returns a BEGIN that may write, whatever default_transaction_read_only says. A standby rejects
+ * READ WRITE, but runs queries. PostgreSQL 13 does not report in_hot_standby, so there the first
  * BEGIN fails and is repeated. */
 static const char *begin_sql(const struct db *db, bool trial)
 {
@@ -144,7 +84,20 @@ static void round_trip_init(struct round_trip *t, const struct db *db,
     db_text(&t->limits, db->path[0] != '\0' ? db->path : NULL);
 }
 
-/* Behind a pooler BEGIN is not prepared: it may be sent before the prepared names are known. */
+/* The joined text is static, because a prepared statement is recognized by its address. */
+static const char *settings_sql(const struct db_limits *limits)
+{
+    static char by_index[SETTINGS_MAX];
+
+    if (!limits->by_index)
+        return db_settings_sql;
+    if (by_index[0] == '\0')
+        snprintf(by_index, sizeof(by_index), "%s%s", db_settings_sql, db_by_index_sql);
+    return by_index;
+}
+
+/* Adds BEGIN and the settings, and to a round trip's first transaction the schema gate. Behind a
+ * pooler BEGIN is not prepared: it may be sent before the prepared names are known. */
 static void add_begin(struct round_trip *t, const struct db *db, const struct db_limits *limits)
 {
     bool first = t->count == 0;
@@ -152,19 +105,19 @@ static void add_begin(struct round_trip *t, const struct db *db, const struct db
     add_step(t, begin_sql(db, limits->trial), NULL, "BEGIN")->often = !db->shared;
     if (!db->warm)
         add_step(t, no_limit_sql, NULL, NULL);
-    add_step(t, limits->by_index ? by_index_sql : settings_sql, &t->limits, NULL);
+    add_step(t, settings_sql(limits), &t->limits, NULL);
     if (db->schema[0] != '\0')
-        add_step(t, db->needs_inbox ? own_schema_sql : schema_sql, &t->schema, NULL);
+        add_step(t, db->needs_inbox ? db_own_schema_sql : db_schema_sql, &t->schema, NULL);
     if (first)
         t->count += gate_steps(db, &t->steps[t->count], &t->gate);
 }
 
-/* A failed transaction answers COMMIT with ROLLBACK. more: another transaction follows, which must
- * not delay this one's confirmation. */
+/* In a failed transaction, COMMIT succeeds with the tag ROLLBACK, so the tag is checked. more:
+ * another transaction follows, which must not delay this one's confirmation. */
 static void add_commit(struct round_trip *t, bool more)
 {
     add_step(t, constraints_sql, NULL, NULL);
-    add_step(t, before_commit_sql, NULL, NULL);
+    add_step(t, db_before_commit_sql, NULL, NULL);
     add_step(t, "COMMIT", NULL, "COMMIT")->flush = more;
 }
 
@@ -210,35 +163,34 @@ static enum status run_part(struct db *db, struct db_step *steps, size_t count)
     return status;
 }
 
-/* Chooses the steps that are sent by prepared names. Returns whether the session must be asked
- * for the names first. */
+/* Chooses the steps that are sent by prepared names. Returns whether the session's names must be
+ * queried first. */
 static bool use_names(struct db *db, struct round_trip *t)
 {
-    bool worth = prepared_worth(db), unsure = false;
+    bool worth = prepared_begin(db), unsure = false;
 
     for (size_t i = 0; i < t->count; i++) {
         t->steps[i].often = t->steps[i].often && worth;
-        if (t->steps[i].often && prepared_unsure(db, t->steps[i].sql))
+        if (t->steps[i].often && prepared_unconfirmed(db, t->steps[i].sql))
             unsure = true;
     }
     return unsure;
 }
 
-/* Sends BEGIN, and asks which statements the session has prepared. */
-static enum status begin_asking(struct db *db, const struct db_step *begin)
+/* Sends BEGIN, and queries which statements the session has prepared. */
+static enum status begin_querying_names(struct db *db, const struct db_step *begin)
 {
     struct db_rows *names = NULL;
     struct db_step steps[] = {*begin, {.sql = no_limit_sql}, {.sql = prepared_sql, .rows = &names}};
     enum status status = run_part(db, steps, ARRAY_LEN(steps));
 
     if (names != NULL)
-        prepared_take(db, names->result);
+        prepared_update(db, names->result);
     db_rows_free(names);
     return status;
 }
 
-/* Sends a batch in one round trip, or in two when the session must be asked for the prepared
- * names. */
+/* Sends a batch in one round trip, or in two when the prepared names must be queried first. */
 static enum status transact_once(struct db *db, struct batch *b)
 {
     enum status status = ST_OK;
@@ -249,7 +201,7 @@ static enum status transact_once(struct db *db, struct batch *b)
     round_trip_init(&t, db, b->limits);
     add_batch(&t, db, b);
     if (use_names(db, &t)) {
-        status = begin_asking(db, &t.steps[0]);
+        status = begin_querying_names(db, &t.steps[0]);
         sent = 1;
     }
     if (status == ST_OK)
@@ -273,7 +225,7 @@ static enum status transact(struct db *db, struct batch *b)
     do { /* a transaction that is repeated has changed nothing */
         db->resend = false;
         status = db->conn != NULL ? transact_once(db, b) : ST_DB_LOST;
-    } while (db->resend || (status == ST_DB_SQL && prepared_mistaken(db)));
+    } while (db->resend || (status == ST_DB_SQL && prepared_name_failed(db)));
     return b->committed == b->count ? ST_OK : status;
 }
 
@@ -368,10 +320,11 @@ enum status db_query(struct db *db, const char *sql, const struct db_params *par
                      struct db_rows **rows)
 {
     static const struct db_limits none;
-    const struct db_statement both[] = {{plain_sql, NULL}, {sql, params}};
-    struct db_step steps[] = {{.sql = plain_sql}, {.sql = sql, .params = params, .rows = rows}};
-    struct db_rows *answers[2];
-    struct batch b = {&none, both, answers, ARRAY_LEN(both), .shared = ARRAY_LEN(both)};
+    const struct db_statement both[] = {{db_output_settings_sql, NULL}, {sql, params}};
+    struct db_step steps[] = {{.sql = db_output_settings_sql},
+                              {.sql = sql, .params = params, .rows = rows}};
+    struct db_rows *results[2];
+    struct batch b = {&none, both, results, ARRAY_LEN(both), .shared = ARRAY_LEN(both)};
     enum status status;
 
     *rows = NULL;
@@ -380,8 +333,8 @@ enum status db_query(struct db *db, const char *sql, const struct db_params *par
     if (db->pq->PQtransactionStatus(db->conn) != PQTRANS_IDLE)
         return run_part(db, steps, ARRAY_LEN(steps));
     status = transact(db, &b);
-    db_rows_free(answers[0]);
-    *rows = answers[1];
+    db_rows_free(results[0]);
+    *rows = results[1];
     return status;
 }
 

@@ -1,7 +1,7 @@
 /* db_gate.h: the schema gate, for the files db*.c alone. It is the only check of the schema
  * version, so every other statement may assume DB_SCHEMA_OLDEST or later.
  * The check travels in a session's first transaction, before the caller's statement. It therefore
- * costs no round trip, and if it fails, the server skips everything behind it. Only success is
+ * costs no round trip, and if it fails, the server skips everything after it. Only success is
  * remembered: the first transaction after hookonce migrate works. */
 #ifndef HOOKONCE_DB_GATE_H
 #define HOOKONCE_DB_GATE_H

@@ -36,8 +36,8 @@ static const char *option(const PQconninfoOption *options, const char *keyword)
     return NULL;
 }
 
-/* Returns false when a host holds an @, as the end of a password does. A socket's path may hold an
- * @. */
+/* A password with an unescaped @ ends up in the host, which error messages print. Returns false if
+ * a host contains an @; a socket's path may. */
 static bool are_hosts(const char *list)
 {
     char host[256];
@@ -87,8 +87,8 @@ bool db_hosts_parse(const struct pq *pq, const char *conninfo, struct db_hosts *
     return good;
 }
 
-/* Copies the next word, without the backslashes that keep blanks in a word. Returns the text behind
- * the word, NULL when no word is left. *whole: whether the word fits into room. */
+/* Copies the next word, without the backslashes that escape spaces. Returns the text after the
+ * word, NULL when no word is left. *whole: whether the word fits into room. */
 static const char *next_word(const char *text, char *word, size_t room, bool *whole)
 {
     size_t len = 0;
@@ -124,15 +124,15 @@ void db_path_find(const char *options, char *path, size_t room)
 {
     char word[512];
     const char *value;
-    bool whole, behind_c = false;
+    bool whole, after_c = false;
 
     path[0] = '\0';
     while (options != NULL && (options = next_word(options, word, sizeof(word), &whole)) != NULL) {
-        value = behind_c                      ? path_of(word)
+        value = after_c                       ? path_of(word)
                 : strncmp(word, "--", 2) == 0 ? path_of(word + 2)
                 : strncmp(word, "-c", 2) == 0 ? path_of(word + 2)
                                               : NULL;
-        behind_c = !behind_c && strcmp(word, "-c") == 0;
+        after_c = !after_c && strcmp(word, "-c") == 0;
         if (value == NULL)
             continue;
         path[0] = '\0'; /* the last setting counts */

@@ -1,10 +1,20 @@
-#include "db_params.h"
+/* A statement's parameters: single values (db.h), and arrays of them (db_arrays.h). */
+#include "postgres/db_arrays.h"
 
+#include <arpa/inet.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
-void db_param(struct db_params *p, unsigned type, const char *value, size_t len, int format)
+/* Each parameter is sent with a type: the server cannot guess the type of a parameter that is not
+ * used. The numbers are fixed in PostgreSQL's pg_type.dat. */
+enum { OID_BOOL = 16, OID_BYTEA = 17, OID_INT8 = 20, OID_TEXT = 25, OID_JSONB = 3802 };
+enum { OID_BOOLS = 1000, OID_BYTEAS = 1001, OID_INT8S = 1016, OID_TEXTS = 1009, OID_JSONBS = 3807 };
+enum { FORMAT_TEXT, FORMAT_BINARY };
+
+static void db_param(struct db_params *p, unsigned type, const char *value, size_t len, int format)
 {
     if (p->count == DB_PARAMS_MAX) {
         p->overflow = true;
@@ -49,4 +59,103 @@ void db_int_null(struct db_params *p)
 void db_bool(struct db_params *p, int value)
 {
     db_param(p, OID_BOOL, value < 0 ? NULL : value != 0 ? "t" : "f", 0, FORMAT_TEXT);
+}
+
+/* Arrays are sent in PostgreSQL's binary format, which needs no quoting on either side. */
+enum { LENGTH_AT = 12 }; /* offset of the number of elements */
+
+static void add_int32(struct buf *out, uint32_t value)
+{
+    value = htonl(value);
+    buf_add(out, &value, sizeof(value));
+}
+
+static void add_null(struct buf *out)
+{
+    add_int32(out, UINT32_MAX);
+}
+
+/* The header: dimensions, may have NULLs, element type, length, first index. */
+static void add_column(struct db_arrays *arrays, unsigned type)
+{
+    const uint32_t header[] = {htonl(1), htonl(1), htonl(type), 0, htonl(1)};
+    struct buf *out = &arrays->data[arrays->columns];
+
+    arrays->type[arrays->columns++] = type;
+    buf_init(out, INT_MAX);
+    buf_add(out, header, sizeof(header));
+    for (int i = 0; i < arrays->rows; i++)
+        add_null(out);
+}
+
+static void add_element(struct buf *out, unsigned type, const char *value, int bytes)
+{
+    if (type == OID_BOOL) {
+        add_int32(out, 1);
+        buf_add(out, value[0] == 't' ? "\1" : "", 1);
+    } else if (type == OID_INT8) {
+        uint64_t number = (uint64_t)strtoll(value, NULL, 10);
+
+        add_int32(out, sizeof(number));
+        add_int32(out, (uint32_t)(number >> 32));
+        add_int32(out, (uint32_t)number);
+    } else {
+        size_t len = type == OID_BYTEA ? (size_t)bytes : strlen(value);
+
+        add_int32(out, (uint32_t)len + (type == OID_JSONB));
+        if (type == OID_JSONB)
+            buf_add(out, "\1", 1); /* the format's version */
+        buf_add(out, value, len);
+    }
+}
+
+void db_arrays_add(struct db_arrays *arrays, const struct db_params *row, int first)
+{
+    while (first + arrays->columns < row->count)
+        add_column(arrays, row->type[first + arrays->columns]);
+    for (int column = 0, i = first; column < arrays->columns; column++, i++) {
+        if (i >= row->count || row->value[i] == NULL)
+            add_null(&arrays->data[column]);
+        else
+            add_element(&arrays->data[column], row->type[i], row->value[i], row->length[i]);
+    }
+    arrays->rows++;
+}
+
+static unsigned array_type(unsigned element)
+{
+    switch (element) {
+    case OID_BOOL:
+        return OID_BOOLS;
+    case OID_BYTEA:
+        return OID_BYTEAS;
+    case OID_INT8:
+        return OID_INT8S;
+    case OID_JSONB:
+        return OID_JSONBS;
+    default:
+        return OID_TEXTS;
+    }
+}
+
+enum status db_arrays_bind(struct db_arrays *arrays, struct db_params *params)
+{
+    const uint32_t length = htonl((uint32_t)arrays->rows);
+
+    for (int i = 0; i < arrays->columns; i++) {
+        struct buf *array = &arrays->data[i];
+
+        if (buf_failed(array))
+            return ST_NOMEM;
+        memcpy(array->data + LENGTH_AT, &length, sizeof(length));
+        db_param(params, array_type(arrays->type[i]), array->data, array->len, FORMAT_BINARY);
+    }
+    return ST_OK;
+}
+
+void db_arrays_release(struct db_arrays *arrays)
+{
+    while (arrays->columns > 0)
+        buf_release(&arrays->data[--arrays->columns]);
+    arrays->rows = 0;
 }

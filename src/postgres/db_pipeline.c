@@ -7,7 +7,52 @@
 
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+
+/* Returns rows that have no result yet; NULL without memory. */
+static struct db_rows *db_rows_new(const struct pq *pq)
+{
+    struct db_rows *rows = malloc(sizeof(*rows));
+
+    if (rows != NULL)
+        *rows = (struct db_rows){pq, NULL};
+    return rows;
+}
+
+int db_rows_count(const struct db_rows *rows)
+{
+    return rows->pq->PQntuples(rows->result);
+}
+
+const char *db_value(const struct db_rows *rows, int row, int column)
+{
+    if (rows->pq->PQgetisnull(rows->result, row, column))
+        return NULL;
+    return rows->pq->PQgetvalue(rows->result, row, column);
+}
+
+int64_t db_number(const struct db_rows *rows, int row, int column)
+{
+    const char *value = db_value(rows, row, column);
+
+    return value == NULL ? 0 : strtoll(value, NULL, 10);
+}
+
+bool db_true(const struct db_rows *rows, int row, int column)
+{
+    const char *value = db_value(rows, row, column);
+
+    return value != NULL && value[0] == 't';
+}
+
+void db_rows_free(struct db_rows *rows)
+{
+    if (rows == NULL)
+        return;
+    rows->pq->PQclear(rows->result);
+    free(rows);
+}
 
 /* Sends what libpq has queued, and reads meanwhile, so that client and server never wait for each
  * other. */
@@ -27,7 +72,7 @@ static enum status flush(struct db *db)
     return more < 0 ? session_lost(db) : ST_OK;
 }
 
-/* Gives the next result; NULL behind a statement's last result. */
+/* Waits for the next result; *result is NULL after a statement's last one. */
 static enum status next_result(struct db *db, PGresult **result)
 {
     enum status status;
@@ -47,12 +92,12 @@ static enum status next_result(struct db *db, PGresult **result)
 
 /* Keeps a failed statement's error and returns the status. Hangs up when the error ended the
  * session. */
-static enum status judge_failure(struct db *db, const PGresult *result)
+static enum status classify_failure(struct db *db, const PGresult *result)
 {
     const char *state = db->pq->PQresultErrorField(result, PG_DIAG_SQLSTATE);
     const char *message = db->pq->PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
     const char *severity = db->pq->PQresultErrorField(result, PG_DIAG_SEVERITY_NONLOCALIZED);
-    enum status status = sqlstate_judge(state);
+    enum status status = sqlstate_classify(state);
 
     sqlstate_describe(state, message != NULL ? message : db->pq->PQerrorMessage(db->conn),
                       db->error, sizeof(db->error));
@@ -60,9 +105,9 @@ static enum status judge_failure(struct db *db, const PGresult *result)
         return status;
     /* after its own error the server runs nothing more; class 08 may come from a pooler */
     if (strncmp(state, "08", 2) != 0)
-        db->in_flight = false;
-    /* a refused connection or login with severity ERROR is a foreign table's or a function's: the
-     * session goes on */
+        db->busy = false;
+    /* a connection or login failure with severity ERROR comes from a foreign table or a function,
+     * and leaves this session intact */
     if (strcmp(severity, "ERROR") == 0)
         return strncmp(state, "08", 2) == 0 || status == ST_DB_DENIED ? ST_DB_SQL : status;
     session_hang_up(db);
@@ -70,14 +115,14 @@ static enum status judge_failure(struct db *db, const PGresult *result)
 }
 
 /* Returns the status of one result. */
-static enum status judge_result(struct db *db, const PGresult *result, const char *tag)
+static enum status classify_result(struct db *db, const PGresult *result, const char *tag)
 {
     ExecStatusType got = db->pq->PQresultStatus(result);
     enum status status;
     const char *said;
 
     if (got != PGRES_COMMAND_OK && got != PGRES_TUPLES_OK) {
-        status = judge_failure(db, result);
+        status = classify_failure(db, result);
         if (status == ST_DB_SQL && tag != NULL && strcmp(tag, "BEGIN") == 0 &&
             strncmp(db->error, "0A000 ", 6) == 0 && !db->standby)
             db->standby = db->resend = true;
@@ -99,7 +144,7 @@ static enum status judge_result(struct db *db, const PGresult *result, const cha
 /* Reads all results of one statement of a pipeline. Only the first result counts. */
 static enum status read_result(struct db *db, const char *tag, struct db_rows *keep)
 {
-    enum status status, judged;
+    enum status status, first;
     PGresult *result;
 
     status = next_result(db, &result);
@@ -107,19 +152,19 @@ static enum status read_result(struct db *db, const char *tag, struct db_rows *k
         return status;
     if (result == NULL)
         return session_lost(db);
-    judged = judge_result(db, result, tag);
-    if (judged == ST_OK && keep != NULL)
+    first = classify_result(db, result, tag);
+    if (first == ST_OK && keep != NULL)
         keep->result = result;
     else
         db->pq->PQclear(result);
     if (db->conn == NULL || db->pq->PQstatus(db->conn) == CONNECTION_BAD)
-        return judged;
+        return first;
     do {
         status = next_result(db, &result);
         if (status == ST_OK && result != NULL)
             db->pq->PQclear(result);
     } while (status == ST_OK && result != NULL);
-    return status == ST_OK ? judged : status;
+    return status == ST_OK ? first : status;
 }
 
 /* Reads to the end of the pipeline, so that the session can be used again. Statements without BEGIN
@@ -141,7 +186,7 @@ static enum status read_to_sync(struct db *db)
         }
         seen = (int)db->pq->PQresultStatus(result);
         if (result != NULL && seen == PGRES_FATAL_ERROR && late == ST_OK)
-            late = judge_result(db, result, NULL);
+            late = classify_result(db, result, NULL);
         db->pq->PQclear(result);
         if (db->conn == NULL)
             return late;
@@ -220,7 +265,8 @@ static void clear_pipeline(struct db *db, enum status first)
 {
     char cause[DB_ERROR_MAX];
 
-    /* only half of the pipeline was sent, or the server is read-only: the primary is elsewhere */
+    /* the session is unusable if only part of the pipeline was sent, or if the server has become
+     * read-only */
     if (first == ST_INTERNAL || first == ST_DB_LOST)
         session_hang_up(db);
     if (db->conn == NULL)
@@ -232,7 +278,7 @@ static void clear_pipeline(struct db *db, enum status first)
 
 static void end_round_trip(struct db *db)
 {
-    db->in_flight = false;
+    db->busy = false;
     abandon_backend(db);
 }
 
@@ -257,7 +303,7 @@ enum status db_pipeline(struct db *db, const struct db_step *steps, size_t count
     *commits = 0;
     if (!allocate_rows(db, steps, count))
         return ST_NOMEM;
-    db->in_flight = true;
+    db->busy = true;
     status = send_steps(db, steps, count, fresh);
     FAULT("all is sent", db->conn == NULL ? -1 : db->pq->PQsocket(db->conn));
     if (status == ST_OK)
@@ -283,14 +329,14 @@ enum status db_script(struct db *db, const char *sql)
         return ST_DB_LOST;
     if (!db->pq->PQsendQuery(db->conn, sql))
         return session_lost(db);
-    db->in_flight = true;
+    db->busy = true;
     status = flush(db);
     while (status == ST_OK && db->conn != NULL) {
         status = next_result(db, &result);
         if (status != ST_OK || result == NULL)
             break;
         if (first == ST_OK)
-            first = judge_result(db, result, NULL);
+            first = classify_result(db, result, NULL);
         db->pq->PQclear(result);
     }
     end_round_trip(db);

@@ -1,11 +1,15 @@
 /* db_pipeline.h: sends statements together, in one round trip, for db.c alone. Prepares statements
- * that come again. Leaves the session usable, or without a connection. The caller ends the
+ * that are repeated. Leaves the session usable, or without a connection. The caller ends the
  * transaction. */
 #ifndef HOOKONCE_DB_PIPELINE_H
 #define HOOKONCE_DB_PIPELINE_H
 
-#include "db_rows.h"
 #include "db_session.h"
+
+struct db_rows {
+    const struct pq *pq;
+    PGresult *result;
+};
 
 struct db_step {
     const char *sql;
@@ -22,7 +26,7 @@ struct db_step {
  * gate adds its steps to the first. */
 enum { DB_GATE_STEPS = 2, DB_STEPS_MAX = DB_BATCH_MAX * 8 + DB_GATE_STEPS };
 
-/* Runs all steps. Returns the first failure; the server skips the steps behind a failure. *commits
+/* Runs all steps. Returns the first failure; the server skips the steps after a failure. *commits
  * counts the confirmed COMMITs. The caller frees the steps' rows, also after a failure. */
 enum status db_pipeline(struct db *db, const struct db_step *steps, size_t count,
                         int *commits) MUST_CHECK;

@@ -10,10 +10,11 @@
 #define PREFIX "hookonce_"
 
 enum {
-    /* A name that so many answers in a row had is taken to be in every session: processes that take
-     * turns may meet the same few sessions for long. */
-    SURE = 64,
-    QUIET_MS = 1000 /* behind a pooler, a transaction after a longer pause asks for the names */
+    /* A pooler has several server sessions, and each may lack a name. After so many consecutive
+       queries have found it, it is assumed to be in all of them. The number is large, because a
+       process may get the same few sessions for a long time. */
+    CONFIRMED = 64,
+    QUIET_MS = 1000 /* behind a pooler, the names are queried again after a longer pause */
 };
 
 /* Uses no operator: the search_path may still be another program's. */
@@ -36,7 +37,7 @@ static struct prepared *find_prepared(struct db *db, const char *sql)
     return prepared < end ? prepared : NULL;
 }
 
-/* Notes a statement that comes for the first time. Returns NULL when there is no more room. */
+/* Records a statement on its first use. Returns NULL when there is no more room. */
 static struct prepared *note_prepared(struct db *db, const char *sql)
 {
     if (db->prepared_count == SESSION_STATEMENTS)
@@ -45,45 +46,46 @@ static struct prepared *note_prepared(struct db *db, const char *sql)
     return &db->prepared[db->prepared_count++];
 }
 
-/* Lowers each statement's count of answers in a row to `seen` at the most. */
-static void doubt(struct db *db, int seen)
+/* The pooler may have opened sessions that lack the names. Lowering the counts below CONFIRMED
+ * makes the next transactions query the names again. */
+static void limit_confirmations(struct db *db, int most)
 {
     for (struct prepared *prepared = db->prepared; prepared < db->prepared + db->prepared_count;
          prepared++) {
-        if (prepared->seen > seen)
-            prepared->seen = seen;
+        if (prepared->confirmations > most)
+            prepared->confirmations = most;
     }
 }
 
-bool prepared_worth(struct db *db)
+bool prepared_begin(struct db *db)
 {
     int64_t now = clock_ms();
 
     if (now - db->begun > QUIET_MS)
-        doubt(db, SURE - 1);
+        limit_confirmations(db, CONFIRMED - 1);
     db->begun = now;
-    db->asked = false;
+    db->names_queried = false;
     return !db->unprepared;
 }
 
-bool prepared_unsure(struct db *db, const char *sql)
+bool prepared_unconfirmed(struct db *db, const char *sql)
 {
     const struct prepared *prepared;
 
     if (!db->shared)
         return false;
     prepared = find_prepared(db, sql);
-    /* a statement may come twice in this transaction, and be prepared already */
+    /* a statement that occurs twice in this transaction is prepared on its second use */
     if (prepared == NULL)
         prepared = note_prepared(db, sql);
-    return prepared != NULL && (prepared->seen < SURE || prepared->name[0] == '\0');
+    return prepared != NULL && (prepared->confirmations < CONFIRMED || prepared->name[0] == '\0');
 }
 
-void prepared_take(struct db *db, const PGresult *names)
+void prepared_update(struct db *db, const PGresult *names)
 {
     int count = db->pq->PQntuples(names), row;
 
-    db->asked = true;
+    db->names_queried = true;
     for (struct prepared *prepared = db->prepared; prepared < db->prepared + db->prepared_count;
          prepared++) {
         name_by_text(prepared);
@@ -93,7 +95,8 @@ void prepared_take(struct db *db, const PGresult *names)
         }
         if (row == count)
             prepared->name[0] = '\0';
-        prepared->seen = row == count ? 0 : prepared->seen + (prepared->seen < SURE);
+        prepared->confirmations =
+            row == count ? 0 : prepared->confirmations + (prepared->confirmations < CONFIRMED);
     }
 }
 
@@ -123,15 +126,15 @@ void prepared_forget_names(struct db *db)
         db->prepared[i] = (struct prepared){.sql = db->prepared[i].sql};
 }
 
-bool prepared_mistaken(struct db *db)
+bool prepared_name_failed(struct db *db)
 {
     if (db->unprepared || db->conn == NULL ||
         (strncmp(db->error, "26000 ", 6) != 0 && strncmp(db->error, "42P05 ", 6) != 0))
         return false;
-    /* stop preparing when the name is the pooler's own, or when asking for names did not help */
-    if (strstr(db->error, PREFIX) == NULL || db->asked)
+    /* stop preparing when the name is the pooler's own, or when querying the names did not help */
+    if (strstr(db->error, PREFIX) == NULL || db->names_queried)
         db->unprepared = true;
     db->shared = true;
-    doubt(db, 0);
+    limit_confirmations(db, 0);
     return true;
 }

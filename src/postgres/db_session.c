@@ -56,7 +56,7 @@ void db_set_name(struct db *db, const char *name)
 
 static void disconnect(struct db *db)
 {
-    if (db->conn != NULL && db->in_flight)
+    if (db->conn != NULL && db->busy)
         db->abandoned = db->conn;
     else if (db->conn != NULL)
         db->pq->PQfinish(db->conn);
@@ -296,21 +296,22 @@ static enum status refused(struct db *db)
     db->as_root = role != NULL && strcmp(role, "root") == 0;
     session_hang_up(db);
     if (sqlstate_take(message, state))
-        status = sqlstate_judge(state);
+        status = sqlstate_classify(state);
     sqlstate_describe(state[0] != '\0' ? state : NULL, message, db->error, sizeof(db->error));
     hint_at_options(db, message);
     return status == ST_DB_DENIED ? ST_DB_DENIED : ST_DB_DOWN;
 }
 
-/* Returns whether the server has refused for good, while libpq tries once more without TLS. 28000
- * is not for good: without TLS the server may accept. */
+/* After a rejection, libpq tries once more without TLS. Returns whether that rejection was
+ * permanent, so that the second try is pointless. 28000 is not: without TLS the server may accept.
+ */
 static bool refused_meanwhile(struct db *db)
 {
     char message[DB_ERROR_MAX], state[6];
 
     snprintf(message, sizeof(message), "%s", db->pq->PQerrorMessage(db->conn));
     return sqlstate_take(message, state) && strcmp(state, "28000") != 0 &&
-           sqlstate_judge(state) == ST_DB_DENIED;
+           sqlstate_classify(state) == ST_DB_DENIED;
 }
 
 static enum status connect_wait(struct db *db)
@@ -334,7 +335,7 @@ static enum status connect_wait(struct db *db)
     return ST_OK;
 }
 
-/* Refuses any encoding but UTF8: an event may hold any character. */
+/* Rejects any encoding but UTF8: an event may hold any character. */
 static enum status check_encoding(struct db *db)
 {
     const char *encoding = db->pq->PQparameterStatus(db->conn, "server_encoding");
@@ -347,7 +348,7 @@ static enum status check_encoding(struct db *db)
     return ST_DB_CHARSET;
 }
 
-/* Refuses a server that is too old for the tables and statements. */
+/* Rejects a server that is too old for the tables and statements. */
 static enum status check_version(struct db *db)
 {
     const char *version = db->pq->PQparameterStatus(db->conn, "server_version");
@@ -365,7 +366,7 @@ static enum status check_version(struct db *db)
 static void begin_connection(struct db *db, const struct db_string *string,
                              const struct db_host *host, struct db_hosts *given)
 {
-    /* Keywords behind dbname override the connection string unless they are empty; keywords before
+    /* Keywords after dbname override the connection string unless they are empty; keywords before
      * dbname do not. A host's name may have several addresses: tcp_user_timeout keeps a silent
      * address from using up the time of the next. */
     const char *const keys[] = {
@@ -453,8 +454,8 @@ static enum status connect_db(struct db *db)
     return status;
 }
 
-/* Returns whether an idle session lives. The server sends nothing but notices and the session's
- * end. */
+/* Returns whether an idle session is still open. Anything readable is a notice, or the end of the
+ * connection. */
 static bool alive(struct db *db)
 {
     struct pollfd p = {db->pq->PQsocket(db->conn), POLLIN, 0};

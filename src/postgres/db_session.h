@@ -10,12 +10,12 @@
 #define SESSION_STATEMENTS 64
 #define DB_SCHEMA_MAX      64 /* bytes of a name in PostgreSQL, with the NUL */
 
-/* A statement that came before. */
+/* A statement that was used before. */
 struct prepared {
     const char *sql;
-    char name[40];   /* in the server's session; "" while the statement is not prepared */
-    unsigned parses; /* number of names used up so far */
-    int seen;        /* number of answers in a row that had the name: see db_prepared.c */
+    char name[40];     /* in the server's session; "" while the statement is not prepared */
+    unsigned parses;   /* number of names used up so far */
+    int confirmations; /* consecutive queries that found the name: see db_prepared.c */
 };
 
 /* The state of the schema gate (db_gate.h). It describes a schema, not a connection. */
@@ -28,24 +28,24 @@ struct gate {
 struct db {
     const struct pq *pq; /* NULL until the first connection */
     PGconn *conn;        /* NULL: no session */
-    bool in_flight;      /* the backend may be running what was sent */
-    PGconn *abandoned;   /* was given up in flight: see db_abandon.h */
+    bool busy;           /* the backend may be running what was sent */
+    PGconn *abandoned;   /* was closed while busy: see db_abandon.h */
     int64_t marker;      /* random key of the advisory lock that the session's transactions hold */
     bool unreplicated;   /* the server stopped waiting for the synchronous standby */
     bool standby;        /* the server rejected BEGIN READ WRITE */
-    bool resend; /* the transaction failed on a wrong assumption, which has been corrected */
+    bool resend;         /* repeat the transaction: standby or gate has just changed */
     struct gate gate;
     char *conninfo;
     const char *name;   /* application_name, unless the connection string has one */
     int64_t deadline;   /* clock.h, milliseconds */
     bool unprepared;    /* prepare no statement */
     bool shared;        /* behind a pooler that passes on the names of prepared statements */
-    bool asked;         /* the last transaction first asked for the prepared names */
+    bool names_queried; /* the last transaction first queried the prepared names */
     int64_t begun;      /* when the last transaction began (clock.h, milliseconds) */
-    bool denied;        /* the last connection was refused for good */
+    bool denied;        /* the last connection was rejected permanently */
     bool needs_inbox;   /* see db_require_inbox */
     bool silent;        /* see db_server_is_silent */
-    bool as_root;       /* the last refused login was for the role root */
+    bool as_root;       /* the last rejected login was for the role root */
     bool warm;          /* the session has run a statement of the list below */
     int prepared_count; /* statements so far, also of sessions that were closed idle */
     struct prepared prepared[SESSION_STATEMENTS];
@@ -56,7 +56,7 @@ struct db {
     void *waiter;
 };
 
-/* Ends the session without waiting. A connection in flight is left to abandon_backend. */
+/* Ends the session without waiting. A busy connection is left to abandon_backend. */
 void session_hang_up(struct db *db);
 /* Keeps libpq's message and hangs up. Always returns ST_DB_LOST. */
 enum status session_lost(struct db *db);

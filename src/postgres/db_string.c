@@ -14,19 +14,19 @@ static const char unreadable[] =
     "password, write %40 for @, %2F for /, %3A for :, %25 for % and %20 for a "
     "space), or host=HOST dbname=NAME user=USER password='PASSWORD'";
 
-/* A piece of text, not ended by a NUL. */
+/* A substring, without a terminating NUL. */
 struct span {
     const char *at;
     size_t len;
 };
 
-/* A parameter or a keyword with the value behind = . */
+/* A parameter or a keyword with its value. */
 struct pair {
     struct span name, value;
 };
 
 /* Parameters that are left out, because only another program or a newer libpq knows them. */
-static const char passed_over[] =
+static const char ignored_parameters[] =
     /* Prisma, node-postgres, Supabase */
     " pgbouncer connection_limit pool_timeout socket_timeout statement_cache_size uselibpqcompat"
     " max_connection_lifetime max_idle_connection_lifetime single_use_connections supa workaround"
@@ -88,7 +88,7 @@ static bool span_is(struct span s, const char *text)
     return s.len > 0;
 }
 
-/* Returns how many bytes at the beginning are among `these`; with `but`, how many are not. */
+/* Like strspn, or with `but` like strcspn. */
 static size_t count_of(struct span s, const char *these, bool but)
 {
     size_t n = 0;
@@ -140,8 +140,8 @@ static struct span span_unwrap(struct span s)
     return s;
 }
 
-/* Keeps the reason for refusing. Always returns false. */
-PRINTF_LIKE(2, 3) static bool in_the_way(struct db_string *out, const char *format, ...)
+/* Records why the string is rejected. Always returns false. */
+PRINTF_LIKE(2, 3) static bool reject(struct db_string *out, const char *format, ...)
 {
     int len = snprintf(out->why, sizeof(out->why), "the connection string ");
     va_list args;
@@ -153,7 +153,7 @@ PRINTF_LIKE(2, 3) static bool in_the_way(struct db_string *out, const char *form
 }
 
 /* Returns whether a message may quote a parameter's name. The name must be a word, and no part of a
- * password: a password may hold an & or a blank, or stand before an @. */
+ * password: a password may hold an & or a blank, or precede an @. */
 static bool may_be_named(struct span text, struct span name)
 {
     const struct span before = {text.at, (size_t)(name.at - text.at)};
@@ -164,15 +164,14 @@ static bool may_be_named(struct span text, struct span name)
                     false) == name.len;
 }
 
-static bool refuse_unknown(struct db_string *out, struct span text, struct span name)
+static bool reject_unknown(struct db_string *out, struct span text, struct span name)
 {
     if (!may_be_named(text, name))
-        return in_the_way(out,
-                          "has a parameter that libpq does not recognize; if it is part of the "
-                          "password, write %%26 for & and %%40 for @ in a URL, or quote it as "
-                          "password='...'");
-    return in_the_way(out, "has the parameter \"%.*s\", which libpq does not recognize: remove it",
-                      (int)name.len, name.at);
+        return reject(out, "has a parameter that libpq does not recognize; if it is part of the "
+                           "password, write %%26 for & and %%40 for @ in a URL, or quote it as "
+                           "password='...'");
+    return reject(out, "has the parameter \"%.*s\", which libpq does not recognize: remove it",
+                  (int)name.len, name.at);
 }
 
 static int hex(char c)
@@ -205,16 +204,16 @@ static bool copy_decoded(struct span value, char *to, size_t room)
 static bool take_path(struct db_string *out, struct span value)
 {
     if (!copy_decoded(value, out->path, sizeof(out->path)))
-        return in_the_way(out, "names a schema that is too long");
+        return reject(out, "names a schema that is too long");
     if (strpbrk(out->path, ",\" ") != NULL)
         return true;
     if (strcmp(out->path, "public") != 0 && !copy_decoded(value, out->schema, sizeof(out->schema)))
-        return in_the_way(out, "names a schema that is too long");
+        return reject(out, "names a schema that is too long");
     out->path[0] = '\0';
     return true;
 }
 
-static bool is_libpqs(const PQconninfoOption *options, struct span name)
+static bool libpq_knows(const PQconninfoOption *options, struct span name)
 {
     for (; options != NULL && options->keyword != NULL; options++) {
         if (equals(name, options->keyword))
@@ -223,14 +222,14 @@ static bool is_libpqs(const PQconninfoOption *options, struct span name)
     return false;
 }
 
-static bool is_passed_over(struct span name)
+static bool is_ignored(struct span name)
 {
     char word[48];
 
     if (name.len == 0 || name.len > sizeof(word) - 3)
         return false;
     snprintf(word, sizeof(word), " %.*s ", (int)name.len, name.at);
-    return strstr(passed_over, word) != NULL;
+    return strstr(ignored_parameters, word) != NULL;
 }
 
 /* Returns libpq's word for another program's sslmode. */
@@ -259,8 +258,8 @@ static bool take_pair(struct db_string *out, const PQconninfoOption *options, st
     }
     if (equals(name, "search_path"))
         return take_path(out, pair.value);
-    if (!is_libpqs(options, name))
-        return is_passed_over(name) || refuse_unknown(out, text, name);
+    if (!libpq_knows(options, name))
+        return is_ignored(name) || reject_unknown(out, text, name);
     if (equals(name, "sslmode"))
         pair.value = sslmode(pair.value);
     buf_format(&out->conninfo, "%s%.*s=%.*s", between, (int)name.len, name.at, (int)pair.value.len,
@@ -322,7 +321,7 @@ static bool has_two_hosts(struct span place)
     return place.len > 0;
 }
 
-/* Reads the part of a URL behind ://. */
+/* Reads the part of a URL after ://. */
 static bool read_url(struct db_string *out, const PQconninfoOption *options, struct span url)
 {
     struct span place = {url.at, place_len(url)};
@@ -331,9 +330,9 @@ static bool read_url(struct db_string *out, const PQconninfoOption *options, str
     size_t before;
 
     if (span_is(place, ":[YOUR"))
-        return in_the_way(out, "contains a placeholder: replace [YOUR-PASSWORD] with the password");
+        return reject(out, "contains a placeholder: replace [YOUR-PASSWORD] with the password");
     if (has_two_hosts(place))
-        return in_the_way(out, "%s", unreadable);
+        return reject(out, "%s", unreadable);
     buf_format(&out->conninfo, "postgresql://%.*s", (int)place.len, place.at);
     while (rest.len > 0) {
         before = out->conninfo.len;
@@ -380,13 +379,13 @@ static bool is_postgresql(struct span scheme)
     return false;
 }
 
-/* Says how to write the string. Always returns false. */
-static bool not_libpqs(struct db_string *out, struct span s)
+/* Rejects a string that is not meant for libpq, and says how to write it. Always returns false. */
+static bool reject_scheme(struct db_string *out, struct span s)
 {
     if (span_begins(s, "-") || span_is(s, " psql "))
-        return in_the_way(
-            out, "is a psql command: use host=HOST dbname=NAME user=USER password='PASSWORD'");
-    return in_the_way(out, "%s", unreadable);
+        return reject(out,
+                      "is a psql command: use host=HOST dbname=NAME user=USER password='PASSWORD'");
+    return reject(out, "%s", unreadable);
 }
 
 /* Translates the string for libpq, or keeps a reason in out->why. */
@@ -400,12 +399,12 @@ static bool translate(struct db_string *out, const PQconninfoOption *options, st
     if (scheme > 0 && is_postgresql((struct span){s.at, scheme}))
         return read_url(out, options, drop(s, scheme + strlen("://")));
     if (scheme > 0)
-        return in_the_way(out, "begins with %.*s://: use postgresql://",
-                          scheme < 40 ? (int)scheme : 40, s.at);
+        return reject(out, "begins with %.*s://: use postgresql://", scheme < 40 ? (int)scheme : 40,
+                      s.at);
     if (span_begins(s, "$"))
-        return in_the_way(out, "is a variable name: write env:NAME instead of $NAME");
+        return reject(out, "is a variable name: write env:NAME instead of $NAME");
     if (span_is(s, ";") && (span_begins(s, "pgsql:") || (s.at[0] >= 'A' && s.at[0] <= 'Z')))
-        return in_the_way(
+        return reject(
             out,
             "is in PHP or .NET format: use host=HOST dbname=NAME user=USER password='PASSWORD'");
     if (span_is(s, "="))
@@ -428,10 +427,10 @@ bool db_string_read(const struct pq *pq, const char *written, struct db_string *
     if (options != NULL)
         pq->PQconninfoFree(options);
     if (buf_failed(&out->conninfo))
-        return in_the_way(out, "is too long, or memory is exhausted");
+        return reject(out, "is too long, or memory is exhausted");
     if (good && db_hosts_parse(pq, out->conninfo.data, &out->hosts))
         return true;
-    return out->why[0] == '\0' && not_libpqs(out, s);
+    return out->why[0] == '\0' && reject_scheme(out, s);
 }
 
 void db_string_release(struct db_string *s)

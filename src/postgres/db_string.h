@@ -1,5 +1,5 @@
 /* db_string.h: connection strings as hosts, frameworks and people write them, for db_session.c and
- * db_place.c alone: a URL in quotation marks, behind psql or DATABASE_URL=, for another language's
+ * db_place.c alone: a URL in quotation marks, after psql or DATABASE_URL=, for another language's
  * driver, or with another program's parameters. Translates the string for the loaded libpq, or says
  * what is wrong, in words that cannot repeat a password. */
 #ifndef HOOKONCE_DB_STRING_H

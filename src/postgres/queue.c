@@ -3,21 +3,99 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/stop.h"
-#include "heartbeat.h"
 
+#include <stdio.h>
 #include <sys/file.h>
+#include <unistd.h>
 
 enum {
     CLAIM_MS = 10000,       /* for a claim or a release, and to record a failure */
     SWEEP_MS = 30000,       /* for a sweep */
     SWEEP_EACH_MS = 10000,  /* pause after a sweep, at the least */
     SWEEP_PART = 20,        /* a sweep that took t is followed by a pause of 20 t, at the least */
-    BACKOFF_FIRST_MS = 200, /* first pause while the database is away */
+    BACKOFF_FIRST_MS = 200, /* first pause in an outage */
     AWAKE_MS = 2000,        /* of polling before a sleep: a worker may be writing messages */
     BACKOFF_MAX_MS = 5000,
-    DENIED_MS = 60000, /* pause after a refused login: hosts shut out clients that go on asking */
+    DENIED_MS = 60000, /* pause after a rejected login: hosts ban clients that keep trying */
     OBSERVE_MS = 500,
+    HEARTBEAT_EACH_MS = 15000,
+    HEARTBEAT_GRACE_MS = 2 * HEARTBEAT_EACH_MS, /* so that one heartbeat may be missed */
+    HEARTBEAT_WRITE_MS = 1000,
 };
+
+extern const char queue_heartbeat_prepare_sql[], queue_heartbeat_write_sql[];
+
+/* Heartbeats record in webhook_workers that a queue is being worked. They are best effort: no
+ * failure stops the work. They use only an existing session, and change its deadline. */
+
+/* Returns whether the role may write heartbeats. */
+static bool heartbeat_prepare(struct db *db)
+{
+    struct db_params params = {0};
+    struct db_rows *rows = NULL;
+    bool writable;
+
+    db_int(&params, db_backend_pid(db));
+    writable = db_query(db, queue_heartbeat_prepare_sql, &params, &rows) == ST_OK &&
+               db_rows_count(rows) > 0;
+    db_rows_free(rows);
+    return writable;
+}
+
+/* alive_ms: how long the process counts as running without another heartbeat. */
+static void heartbeat_write(const struct queue *q, int64_t alive_ms)
+{
+    struct db_params params = {0};
+    struct db_rows *rows = NULL;
+    char host[64] = "", process[96];
+    int daemon_pid = q->drain ? q->heartbeat->daemon_pid : (int)getpid();
+
+    gethostname(host, sizeof(host) - 1);
+    if (daemon_pid == 0)
+        snprintf(process, sizeof(process), "%s drain", host);
+    else
+        snprintf(process, sizeof(process), "%s %d", host, daemon_pid);
+    db_text(&params, q->kind->name);
+    db_text(&params, process);
+    db_bool(&params, daemon_pid != 0 && q->until_ms == INT64_MAX);
+    db_int(&params, alive_ms);
+    db_until(q->db, clock_ms() + HEARTBEAT_WRITE_MS);
+    if (heartbeat_prepare(q->db))
+        (void)!db_query(q->db, queue_heartbeat_write_sql, &params, &rows);
+    db_rows_free(rows);
+}
+
+/* Writes a heartbeat if one is due. Returns whether it used the session. */
+static bool heartbeat_send(const struct queue *q)
+{
+    struct queue_heartbeat *beat = q->heartbeat;
+
+    if (beat == NULL || !db_connected(q->db))
+        return false;
+    if (clock_left(beat->next) > 0 && beat->backend == db_backend_pid(q->db))
+        return false;
+    beat->next = clock_ms() + HEARTBEAT_EACH_MS;
+    beat->backend = db_backend_pid(q->db);
+    heartbeat_write(q,
+                    beat->running ? (int64_t)q->work_ms + beat->pause_ms + HEARTBEAT_GRACE_MS : 0);
+    return true;
+}
+
+/* Records that the process sends no heartbeat for ms, and still counts as running. */
+static void heartbeat_pause(const struct queue *q, int ms)
+{
+    if (q->heartbeat == NULL || !db_connected(q->db))
+        return;
+    q->heartbeat->next = 0;
+    heartbeat_write(q, (int64_t)ms + HEARTBEAT_GRACE_MS);
+}
+
+/* Records that the process has stopped working the queue. */
+static void heartbeat_end(const struct queue *q)
+{
+    if (q->heartbeat != NULL && db_connected(q->db))
+        heartbeat_write(q, 0);
+}
 
 static bool time_is_up(const struct queue *q)
 {
@@ -89,8 +167,8 @@ static enum status queue_claim(const struct queue *q, int *count)
     return status == ST_OK ? q->kind->claim(q, 1, count) : status;
 }
 
-/* Returns whether the i-th claim may be worked. The work must end before the lease does. Only the
- * first claim may begin as long as the lease stands: the process may have been asleep. */
+/* Returns whether the i-th claim may be worked. Its work must end before the lease does. The first
+ * claim only needs an unexpired lease, which it may lack if the process was suspended. */
 static bool may_begin(const struct queue *q, int i, int64_t claimed)
 {
     int64_t held = clock_ms() - claimed;
@@ -113,7 +191,7 @@ enum status process_next(const struct queue *q, int *count)
     if (claims > 0 && q->observer != NULL && q->observer->claimed != NULL)
         q->observer->claimed(q->observer->self);
     while (status == ST_OK && i < claims && may_begin(q, i, claimed)) {
-        status = ready(q, q->work_ms + CLAIM_MS); /* begin nothing while the database is away */
+        status = ready(q, q->work_ms + CLAIM_MS); /* begin nothing in an outage */
         if (status == ST_OK)
             i += q->kind->work(q, i);
     }
@@ -123,19 +201,20 @@ enum status process_next(const struct queue *q, int *count)
     return status;
 }
 
-/* Sweeps. *next: when to sweep again. A sweep that takes too long is logged, and is no failure.
- * With little time left a sweep takes no longer than a claim. */
+/* Dead-letters the rows that have used up their attempts. *next: when to sweep again. A sweep that
+ * takes too long is logged, and is no failure. With little time left a sweep takes no longer than a
+ * claim. */
 static enum status queue_sweep(const struct queue *q, int64_t *next)
 {
-    int64_t began = clock_ms(), rest;
+    int64_t began = clock_ms(), pause;
     int dead_lettered = 0;
     enum status status = ready(q, clock_left(q->until_ms) < CLAIM_MS ? CLAIM_MS : SWEEP_MS);
 
     if (status != ST_OK)
         return status;
     status = q->kind->sweep(q, &dead_lettered);
-    rest = (clock_ms() - began) * SWEEP_PART;
-    *next = clock_ms() + (rest > SWEEP_EACH_MS ? rest : SWEEP_EACH_MS);
+    pause = (clock_ms() - began) * SWEEP_PART;
+    *next = clock_ms() + (pause > SWEEP_EACH_MS ? pause : SWEEP_EACH_MS);
     if (status == ST_DB_TIMEOUT) {
         log_say("timed out checking for %s to dead-letter (%s)", q->kind->name, db_error(q->db));
         return ST_OK;
@@ -146,16 +225,16 @@ static enum status queue_sweep(const struct queue *q, int64_t *next)
     return status;
 }
 
-/* Waits while the database is away, longer each time. Only the first wait is logged. */
-static void wait_for_database(const struct queue *q, enum status status, int *backoff_ms)
+/* Waits while the database is unavailable, with exponential backoff. Only the first wait is logged.
+ */
+static void wait_for_database(const struct queue *q, enum status status, int64_t earlier_failures)
 {
-    if (*backoff_ms == 0)
+    int ms = (int)backoff_ms(BACKOFF_FIRST_MS, BACKOFF_MAX_MS, earlier_failures);
+
+    if (earlier_failures == 0)
         log_say("%s (%s): retrying", status_text(status), db_error(q->db));
-    *backoff_ms = *backoff_ms == 0 ? BACKOFF_FIRST_MS : *backoff_ms * 2;
-    if (*backoff_ms > BACKOFF_MAX_MS)
-        *backoff_ms = BACKOFF_MAX_MS;
     pass_turn(q); /* another process may still have a session */
-    queue_wait(q, status == ST_DB_DENIED ? DENIED_MS : *backoff_ms);
+    queue_wait(q, status == ST_DB_DENIED ? DENIED_MS : ms);
 }
 
 /* Checks that commits are confirmed. While the synchronous standby is down, each claim would be
@@ -172,9 +251,9 @@ static enum status queue_probe(const struct queue *q)
     return status;
 }
 
-/* Claims and works a batch. Probes and sweeps first when the time has come, as it has after a
+/* Claims and works a batch. Probes and sweeps first if a sweep is due, as it always is after a
  * failure. */
-static enum status next_round(const struct queue *q, int64_t *next_sweep, int *count)
+static enum status next_batch(const struct queue *q, int64_t *next_sweep, int *count)
 {
     enum status status = ST_OK;
 
@@ -197,7 +276,7 @@ enum status queue_drain(const struct queue *q, int64_t *next_sweep)
     int count = 1;
 
     while (status == ST_OK && count > 0 && !time_is_up(q))
-        status = next_round(q, next_sweep, &count);
+        status = next_batch(q, next_sweep, &count);
     queue_finish(q);
     return status;
 }
@@ -237,8 +316,8 @@ static bool queue_sleep(const struct queue *q, int64_t idle_ms)
 
 static enum status queue_poll(const struct queue *q)
 {
-    int64_t next_sweep = 0, worked = clock_ms(), awake = worked;
-    int backoff_ms = 0, count = 0;
+    int64_t next_sweep = 0, worked = clock_ms(), awake = worked, failures = 0;
+    int count = 0;
     enum status status;
 
     while (!time_is_up(q)) {
@@ -247,15 +326,15 @@ static enum status queue_poll(const struct queue *q)
             queue_wait(q, QUEUE_POLL_MS);
             continue;
         }
-        status = next_round(q, &next_sweep, &count);
+        status = next_batch(q, &next_sweep, &count);
         if (status != ST_OK) {
-            wait_for_database(q, status, &backoff_ms);
+            wait_for_database(q, status, failures++);
             count = 0;
             continue;
         }
-        if (backoff_ms != 0)
+        if (failures > 0)
             log_say("the database is available again");
-        backoff_ms = 0;
+        failures = 0;
         if (count > 0) {
             worked = awake = clock_ms();
         } else if (q->idle_poll_ms > 0 && clock_ms() - awake >= AWAKE_MS &&

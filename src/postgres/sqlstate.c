@@ -28,7 +28,7 @@ static const struct {
     {"3F000", ST_DB_SCHEMA},  /* no such schema */
 };
 
-enum status sqlstate_judge(const char *sqlstate)
+enum status sqlstate_classify(const char *sqlstate)
 {
     if (sqlstate == NULL)
         return ST_DB_LOST;

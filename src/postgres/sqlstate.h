@@ -1,5 +1,5 @@
-/* sqlstate.h: what a SQLSTATE means for hookonce. Failures are judged by the SQLSTATE, never by a
- * message's text. Codes: PostgreSQL documentation, appendix A. */
+/* sqlstate.h: what a SQLSTATE means for hookonce. Failures are classified by the SQLSTATE, never by
+ * a message's text. Codes: PostgreSQL documentation, appendix A. */
 #ifndef HOOKONCE_SQLSTATE_H
 #define HOOKONCE_SQLSTATE_H
 
@@ -8,7 +8,7 @@
 #include <stddef.h>
 
 /* Returns the status of a failed statement. sqlstate may be NULL: the connection broke. */
-enum status sqlstate_judge(const char *sqlstate);
+enum status sqlstate_classify(const char *sqlstate);
 
 /* Takes the SQLSTATE out of a message that libpq wrote with PQERRORS_VERBOSE: "FATAL:  28P01: why"
  * becomes "FATAL:  why". Returns false, and an empty state, when the message has no SQLSTATE. */

@@ -1,5 +1,11 @@
 """Mutants of src/postgres/, by guarantee. tests/tools/mutants.py describes the format."""
 
+
+def synchronous_commit_is_raised_only_from(value):
+    """Edits both statements that raise the setting, which differ in their indentation."""
+    return [("src/postgres/db.sql", "{off,local}')\n%sTHEN" % indent, "{%s}')\n%sTHEN" % (value, indent)) for indent in (" " * 7, " " * 12)]
+
+
 MUTANTS = {
     1: (
         ("nothing is committed", [("src/postgres/db.c", "&& !b->limits->trial)", "&& false)")], ["receive/test_cgi.py::Answers::test_outcomes"]),
@@ -9,20 +15,20 @@ MUTANTS = {
         ("a statement outlives the deadline", [("src/postgres/db.c", "limits->statement_ms > 0 && limits->statement_ms < most", "limits->statement_ms > 0")],
          ["db/no_statement_outlives_the_deadline"]),
         ("a name that the server skipped comes again", [("src/postgres/db_prepared.c", "prepared->parses > 1", "false")], ["db/skipped_names_are_used_up"]),
-        ("a statement that a pooler's session lacks fails the delivery", [("src/postgres/db.c", "prepared_mistaken(db)", "false")],
+        ("a statement that a pooler's session lacks fails the delivery", [("src/postgres/db.c", "prepared_name_failed(db)", "false")],
          ["db/a_session_that_others_used"]),
-        ("COMMIT does not wait for the disk", [("src/postgres/db.c", "{off,local}", "{local}")], ["database/test_connections.py::Availability::test_commit_is_durable"]),
-        ("COMMIT does not wait for the standby", [("src/postgres/db.c", "{off,local}", "{off}")], ["database/test_timeouts.py::StandbyDown::test_terminated"]),
+        ("COMMIT does not wait for the disk", synchronous_commit_is_raised_only_from("local"), ["database/test_connections.py::Availability::test_commit_is_durable"]),
+        ("COMMIT does not wait for the standby", synchronous_commit_is_raised_only_from("off"), ["database/test_timeouts.py::StandbyDown::test_terminated"]),
         ("a cancelled wait for the standby is a success", [("src/postgres/db_session.c", "db->unreplicated = true", "db->unreplicated = false")],
          ["database/test_timeouts.py::StandbyDown::test_cancelled"]),
-        ("a handler turns synchronous_commit off", [("src/postgres/db.c", "add_step(t, before_commit_sql, NULL, NULL);", "")],
+        ("a handler turns synchronous_commit off", [("src/postgres/db.c", "add_step(t, db_before_commit_sql, NULL, NULL);", "")],
          ["database/test_timeouts.py::StandbyDown::test_settings_of_handlers"]),
         ("deferred constraints have no time limit", [("src/postgres/db.c", "SET CONSTRAINTS ALL IMMEDIATE", "SELECT 1")],
          ["database/test_timeouts.py::Commit::test_deferred_trigger_has_the_time_limit"]),
         ("an abandoned backend keeps its locks", [("src/postgres/db_abandon.c", "pg_terminate_backend(pid)", "pid")], ["database/test_timeouts.py::Abandoned::test_least_privilege"]),
     ),
     2: (
-        ("the search_path is the one that another program left", [("src/postgres/db.c", 'SET("search_path", "$4")', '"$4"')],
+        ("the search_path is the one that another program left", [("src/postgres/db.sql", "pg_catalog.set_config('search_path', $4, true)", "$4")],
          ["database/test_connections.py::Pooler::test_left_by_another_program"]),
     ),
     7: (
@@ -40,7 +46,15 @@ MUTANTS = {
     ),
     9: (
         ("a password becomes the host", [("src/postgres/db_string.c", "if (has_two_hosts(place))", "if (false)")], ["db_string/in_the_way"]),
-        ("another site's worker counts", [("src/postgres/heartbeat_prepare.sql", "> 1)", "> 99)")],
+        ("another site's worker counts", [("src/postgres/queue.sql", "> 1)", "> 99)")],
          ["worker/test_heartbeats.py::Heartbeats::test_two_schemas"]),
+    ),
+    10: (
+        ("programs write to a schema that is too old", [("src/postgres/db_gate.sql", "WHERE version >= $1", "WHERE version >= $1 - 1")],
+         ["upgrade/test_older_schemas.py::Schema23::test_spool_migrate_replay"]),
+        ("the schema gate rejects a later schema", [("src/postgres/db_gate.sql", "WHERE version >= $1", "WHERE version = $1")], ["db_gate/old_schema_runs_nothing"]),
+        ("the purge role passes the schema gate", [("src/postgres/db_gate.sql", "NEW.endpoint;') > 0", "NEW.endpoint;') < 0")],
+         ["upgrade/test_older_schemas.py::Schema23::test_role_that_may_not_read_the_version"]),
+        ("one site's schema version counts for another", [("src/postgres/db_session.c", "moved.gate = db->gate;", "")], ["db_gate/result_does_not_move_with_the_connection"]),
     ),
 }

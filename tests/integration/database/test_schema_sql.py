@@ -18,7 +18,7 @@ CATALOGUE = {
                " WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'v') AND attnum > 0 AND NOT attisdropped",
     "constraints": "SELECT conrelid::regclass, conname, pg_get_constraintdef(oid) FROM pg_constraint WHERE connamespace = 'public'::regnamespace",
     "indexes": "SELECT indexdef FROM pg_indexes WHERE schemaname = 'public'",
-    "sequences": "SELECT * FROM pg_sequences",
+    "sequences": "SELECT to_jsonb(s) - 'last_value' FROM pg_sequences AS s",
     "types": "SELECT typname, typtype FROM pg_type WHERE typnamespace = 'public'::regnamespace",
     "views": "SELECT viewname, definition FROM pg_views WHERE schemaname = 'public'",
     "functions": "SELECT pg_get_functiondef(oid), coalesce(proacl, acldefault('f', proowner)) FROM pg_proc WHERE pronamespace = 'public'::regnamespace",

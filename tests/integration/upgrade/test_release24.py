@@ -19,6 +19,7 @@ class Release(releases.SideBySide):
         role = self.role()[1]
         subprocess.run(["psql", "-qX", "-v", "ON_ERROR_STOP=1", "-v", "role=" + role, "-d", self.db.url, "-f",
                         os.path.join(os.path.dirname(self.programs.operator), "../db/roles.sql")], check=True)
+        self.db.sql("GRANT SELECT, INSERT ON members TO " + role)  # for the bound function
         self.url = self.db.url.replace("user=postgres", "user=" + role)
         self.configure(self.url)
 

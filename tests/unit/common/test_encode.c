@@ -43,8 +43,6 @@ Test(encode, rfc4648)
         cr_expect_str_eq(strchr(text.data, ' ') + 1, hex[n - 1]);
         buf_release(&text);
     }
-    cr_expect_str_eq(encode_name(ENCODE_HEX), "hex");
-    cr_expect_str_eq(encode_name(ENCODE_BASE64), "base64");
 }
 
 /* Guards guarantee 5: only the text that a sender writes is taken for a signature. */

@@ -28,7 +28,7 @@ Test(sqlstate, judges)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        enum status got = sqlstate_judge(cases[i].sqlstate);
+        enum status got = sqlstate_classify(cases[i].sqlstate);
 
         cr_expect_eq(got, cases[i].status, "%s: %s",
                      cases[i].sqlstate == NULL ? "NULL" : cases[i].sqlstate, status_word(got));

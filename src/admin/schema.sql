@@ -1,0 +1,118 @@
+-- The queries of schema.c. They run with the schema gate off, on any schema or none. $1 is always the
+-- session's schema (db_set_schema), or null.
+
+-- name: schema_next_index
+-- Returns the next statement towards the indexes that migrations leave out on large tables; null if
+-- all are complete or being built. An interrupted build leaves an invalid index, which is dropped first.
+SELECT min(CASE
+         WHEN made IS NULL
+         THEN format('CREATE INDEX CONCURRENTLY %s ON %s.%s %s', name, place, on_table, definition)
+         WHEN NOT indisvalid AND NOT EXISTS (SELECT FROM pg_stat_progress_create_index WHERE index_relid = made)
+         THEN format('DROP INDEX CONCURRENTLY %s.%s', place, name)
+         WHEN indisvalid AND to_regclass(place || '.' || replaces) IS NOT NULL
+         THEN format('DROP INDEX CONCURRENTLY %s.%s', place, replaces) END)
+  FROM (VALUES ('webhook_inbox_time', 'webhook_inbox', '(received_at)', 'webhook_inbox_received'),
+               ('hookonce_outbox_new', 'outbox', '(id) WHERE published_at IS NULL AND coalesce(routing, 0) = 0', NULL),
+               ('hookonce_outbox_unsent', 'outbox',
+                '(id) WHERE published_at IS NOT NULL AND (delivered_to IS NULL OR last_error IS NOT NULL OR skipped_at IS NOT NULL)', NULL),
+               ('outbox_source', 'outbox', '(source_event_id) WHERE source_event_id IS NOT NULL', NULL))
+       AS wanted (name, on_table, definition, replaces)
+       JOIN pg_class AS c ON c.oid = on_table::regclass
+       CROSS JOIN LATERAL (SELECT relnamespace::regnamespace::text AS place) AS schema
+       CROSS JOIN to_regclass(place || '.' || name) AS made
+       LEFT JOIN pg_index ON indexrelid = made
+
+-- name: schema_denial
+-- Explains why the role may not migrate: who owns the tables, or else who can grant the privilege to
+-- create them. Since PostgreSQL 15, only the database's owner has it in the schema public. The second
+-- column is true if another role owns the tables.
+SELECT CASE
+         WHEN to_regnamespace(quote_ident($1)) IS NULL AND $1 IS NOT NULL
+         THEN format('the role %1$I may not create the schema %2$I. The role %3$I can do it:'
+                     ' CREATE SCHEMA %2$I AUTHORIZATION %1$I', current_user, $1,
+                     pg_get_userbyid(datdba))
+         WHEN NOT pg_has_role(relowner, 'USAGE')
+         THEN format('the tables belong to the role %I: connect as the tables'' owner',
+                     pg_get_userbyid(relowner))
+         WHEN NOT has_schema_privilege(n.oid, 'CREATE')
+         THEN format('the role %1$I may not create tables in the schema %2$I. The role %3$I'
+                     ' can allow it: GRANT CREATE ON SCHEMA %2$I TO %1$I', current_user, nspname,
+                     CASE pg_get_userbyid(nspowner) WHEN 'pg_database_owner'
+                       THEN pg_get_userbyid(datdba) ELSE pg_get_userbyid(nspowner) END)
+         ELSE format('the role %I lacks the required privileges', current_user) END,
+       NOT pg_has_role(relowner, 'USAGE')
+  FROM pg_database
+       LEFT JOIN pg_namespace AS n ON nspname = coalesce($1, current_schema())
+       LEFT JOIN pg_class AS c ON c.oid = to_regclass('webhook_inbox')
+ WHERE datname = current_database()
+
+-- name: schema_elsewhere
+-- Lists the schemas that have an inbox, if the session finds none in $1 or, without $1, in the
+-- search_path. An inbox is a webhook_inbox with webhook_handlers beside it.
+SELECT string_agg(quote_ident(n.nspname), ', ' ORDER BY n.nspname),
+       current_setting('search_path')
+  FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace
+ WHERE c.relname = 'webhook_inbox' AND c.relkind IN ('r', 'p') AND c.relpersistence <> 't'
+   AND EXISTS (SELECT FROM pg_class AS h
+                WHERE h.relnamespace = n.oid AND h.relname = 'webhook_handlers')
+   AND to_regclass(concat_ws('.', quote_ident($1), 'webhook_inbox')) IS NULL
+
+-- name: schema_missing
+-- Returns the first schema of the search_path if it does not exist: the tables would be created in
+-- another schema, or nowhere.
+SELECT CASE name WHEN '$user' THEN quote_ident(current_user) ELSE first END,
+       current_setting('search_path')
+  FROM (SELECT btrim(first) AS first, btrim(first, ' "') AS name
+          FROM split_part(current_setting('search_path'), ',', 1) AS first) AS path
+ WHERE $1 IS NULL AND to_regclass('webhook_inbox') IS NULL
+   AND (current_schema() IS NULL OR name <> '$user' AND to_regnamespace(first) IS NULL)
+
+-- name: schema_collisions
+-- Lists another application's relations that have the name of a table in the migrations $2. Returns
+-- no row if the schema already has an inbox.
+SELECT string_agg(quote_ident(relname), ', ' ORDER BY relname), quote_ident(nspname)
+  FROM pg_class JOIN pg_namespace AS n ON n.oid = relnamespace
+ WHERE nspname = coalesce($1, current_schema())
+   AND strpos($2, format(E'\nCREATE TABLE %s (', relname)) > 0
+   AND to_regclass(format('%I.webhook_handlers', nspname)) IS NULL
+ GROUP BY nspname
+
+-- name: schema_unexpected_roles
+-- Lists the roles that have privileges on the whole inbox, as a host's default grants give them, and
+-- the tables and views of the migrations $2 that they can reach. Roles with column privileges are left
+-- out, because those come from roles.sql. The subquery filters by schema before strpos, which is slow
+-- for the relations of a thousand other sites.
+SELECT string_agg(DISTINCT role, ', '), string_agg(DISTINCT c.oid::regclass::text, ', '),
+       json_agg(DISTINCT role)
+  FROM pg_class AS inbox, pg_class AS c,
+       aclexplode(c.relacl) AS given,
+       coalesce(nullif(grantee, 0)::regrole::text, 'PUBLIC') AS role
+ WHERE inbox.oid = to_regclass('webhook_inbox')
+   AND c.relnamespace = (SELECT relnamespace FROM pg_class
+                          WHERE oid = to_regclass('webhook_inbox'))
+   AND (strpos($2, format(E'\nCREATE TABLE %s (', c.relname)) > 0
+        OR strpos($2, format(E'\nCREATE VIEW %s AS', c.relname)) > 0)
+   AND given.grantee NOT IN (c.relowner, current_user::regrole)
+   AND given.grantee IN (SELECT grantee FROM aclexplode(inbox.relacl))
+   AND given.grantee NOT IN (SELECT grantee FROM pg_attribute, aclexplode(attacl)
+                              WHERE attrelid = inbox.oid)
+
+-- name: schema_usage
+-- Ends db/roles.sql, and the grants of hookonce setup.
+DO $$ -- Grants USAGE on the tables' schema to the roles that lack it.
+DECLARE
+    statement text;
+BEGIN
+    FOR statement IN
+        SELECT DISTINCT format('GRANT USAGE ON SCHEMA %s TO %s', relnamespace::regnamespace, grantee::regrole)
+          FROM pg_class AS inbox,
+               LATERAL (SELECT attacl FROM pg_attribute WHERE attrelid = inbox.oid
+                        UNION ALL
+                        SELECT proacl FROM pg_proc WHERE proname = 'hookonce_once' AND pronamespace = relnamespace)
+               AS granted (acl), aclexplode(acl)
+         WHERE inbox.oid = 'webhook_inbox'::regclass AND grantee <> 0
+           AND NOT has_schema_privilege(grantee, relnamespace, 'USAGE')
+    LOOP
+        EXECUTE statement;
+    END LOOP;
+END $$;

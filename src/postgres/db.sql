@@ -1,0 +1,73 @@
+-- The statements that db.c adds to every transaction. All settings are local to the transaction,
+-- because a pooler hands the session to other clients in between.
+
+-- name: db_settings
+-- Follows BEGIN. $1: the statement timeout and $2: the lock timeout, in milliseconds. $3: the random
+-- key by which db_abandon.c finds this backend. $4: the connection string's search_path, or null.
+-- Every statement and column costs time in each transaction, so num_nulls gathers all calls in one.
+-- Names are qualified, because the search_path may still be another program's.
+SELECT pg_catalog.num_nulls(
+  -- Another program may have changed these two in the session. NULL restores the value that
+  -- connection string, role and database give; a pooler may have dropped the first, hence $4.
+  pg_catalog.set_config('role', NULL, true),
+  pg_catalog.set_config('search_path', $4, true),
+  pg_catalog.set_config('statement_timeout', $1, true),
+  pg_catalog.set_config('idle_in_transaction_session_timeout', $1, true),
+  pg_catalog.set_config('lock_timeout', $2, true),
+  pg_catalog.set_config('standard_conforming_strings', 'on', true),
+  -- PostgreSQL before 17 lacks this setting.
+  CASE WHEN NOT pg_catalog.current_setting('transaction_timeout', true) OPERATOR(pg_catalog.=) '0'
+       THEN pg_catalog.set_config('transaction_timeout', '0', true) END,
+  -- From version 14 on, a server can notice during a statement that its client was killed. It
+  -- rejects the setting on some platforms.
+  CASE WHEN pg_catalog.current_setting('client_connection_check_interval', true) OPERATOR(pg_catalog.=) '0'
+        AND pg_catalog.textlike(pg_catalog.version(), '%linux%')
+       THEN pg_catalog.set_config('client_connection_check_interval', '1000', true) END,
+  pg_catalog.pg_try_advisory_xact_lock_shared($3),
+  -- The response follows COMMIT, so COMMIT must wait for the disk and for a synchronous standby,
+  -- whatever the database or the role is set to.
+  CASE WHEN pg_catalog.current_setting('synchronous_commit', true) OPERATOR(pg_catalog.=) ANY ('{off,local}')
+       THEN pg_catalog.set_config('synchronous_commit', 'on', true) END)
+
+-- name: db_by_index
+-- Appended to db_settings for db_limits.by_index. A plan that was cached while a table was small
+-- would scan it until the next ANALYZE, however much it grows. jit is off, because the inflated cost
+-- of an unavoidable sequential scan would trigger it.
+, pg_catalog.num_nulls(pg_catalog.set_config('enable_seqscan', 'off', true),
+                       pg_catalog.set_config('jit', 'off', true))
+
+-- name: db_schema
+-- Puts hookonce's schema $1 first in search_path. In hookonce.path it comes last: webhook_call
+-- switches to that path, so that an application's handler finds its own tables first.
+SELECT set_config('hookonce.path', concat_ws(', ', path, quote_ident($1)), true),
+       set_config('search_path', concat_ws(', ', quote_ident($1), path), true)
+  FROM (SELECT nullif(current_setting('search_path'), '') AS path) AS given
+
+-- name: db_own_schema
+-- As db_schema, for db_require_inbox: the cast fails if the schema has no inbox. Unlike the schema
+-- gate this runs in every transaction, because a site's schema may be dropped at any time, and its
+-- events would then go to the next inbox in the search_path.
+SELECT set_config('hookonce.path', concat_ws(', ', path, quote_ident($1)), true),
+       set_config('search_path', concat_ws(', ', quote_ident($1), path), true)
+  FROM (SELECT nullif(current_setting('search_path'), '') AS path) AS given
+ WHERE (quote_ident($1) || '.webhook_inbox')::regclass IS NOT NULL
+
+-- name: db_before_commit
+-- Restores two settings that a handler may have changed: COMMIT must be durable, and a warning is
+-- the only sign that it skipped the standby.
+SELECT set_config('client_min_messages', 'warning', true),
+       CASE WHEN pg_catalog.current_setting('synchronous_commit', true) OPERATOR(pg_catalog.=) ANY ('{off,local}')
+            THEN pg_catalog.set_config('synchronous_commit', 'on', true) END
+
+-- name: db_output_settings
+-- Precedes db_query, so that values are printed alike for every role. Handlers do not get these
+-- settings, because they may rely on the role's own. jit is off, because compiling a query takes
+-- longer than it saves.
+SELECT set_config('TimeZone', 'UTC', true),
+       set_config('DateStyle', 'ISO', true),
+       set_config('IntervalStyle', 'postgres', true),
+       set_config('bytea_output', 'hex', true),
+       set_config('extra_float_digits', '1', true),
+       set_config('quote_all_identifiers', 'off', true),
+       set_config('array_nulls', 'on', true),
+       set_config('jit', 'off', true)
