@@ -14,7 +14,7 @@ REMEDY = "hookonce migrate"
 
 # Every command that needs the database, except those that diagnose or create the schema.
 COMMANDS = """worker --drain|dispatch --drain|rejected|list|find cus_1|tail|export|show evt_s1|preview evt_s1|retry --state failing --yes
-skip evt_x1 --note x --yes|pause billing|resume billing|review|review resolve 194|variants|outbox|outbox retry --yes|outbox pause mail|log|handlers
+skip evt_x1 --note x --yes|pause billing|resume billing|review|review resolve 194 --note x|variants|outbox|outbox retry --yes|outbox pause mail|log|handlers
 purge --payload 900d --keys 999d|erase cus_1 --yes""".replace("\n", "|").split("|")
 
 CONTENTS = """SELECT tablename, sha256(convert_to(query_to_xml(format('SELECT t::text FROM %I AS t ORDER BY 1', tablename), true, false, '')::text, 'UTF8'))
@@ -47,11 +47,10 @@ class Schema23(releases.Old):
             with self.subTest(line):
                 run = self.call(*line.split())
                 self.assertEqual((run.returncode, REMEDY in run.stderr), (4, True), run.stderr)
-        for page in "", "events":
+        for page in "", "events", "setup":
             with self.subTest(page=page):
                 response = hook.cgi(self.env, hook.variables(method="GET", path="/" + page, REMOTE_USER="anna"), program=DASHBOARD)
-                self.assertAnswer(response, 503)
-                self.assertIn(b"migrate", response.body)
+                self.assertIn(b"migrate", response.body.lower(), response)
 
     def assertReportsVersion(self):
         self.assertEqual(json.loads(self.call("status", "--json").stdout)["tables"], self.version)

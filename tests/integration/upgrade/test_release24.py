@@ -27,7 +27,7 @@ class Release(releases.SideBySide):
         """Each release replays the other's spool files, and then knows their events as duplicates."""
         spool = "spool = %s/spool\n" % self.dir
         for name, writer, reader in ("old", self.programs, NEW), ("new", NEW, self.programs):
-            body = senders.body_of(name)
+            body = hook.event(name, "push", {"id": name})
             request = {**hook.variables(body, path="/deploys"), **senders.github("a secret's text", body, 0, name)}, body
             self.configure("host=%s dbname=none" % hook.NOWHERE, spool)
             self.assertAnswer(hook.cgi(self.env, *request, program=writer.responder), 200, "spooled")
@@ -35,6 +35,7 @@ class Release(releases.SideBySide):
             subprocess.run([reader.operator, "worker", "--drain"], env=self.env, capture_output=True, check=True)
             self.assertEqual([os.listdir("%s/spool/%s" % (self.dir, part)) for part in ("new", "retry", "bad")], [[], [], []])
             self.assertEqual(self.db.count("webhook_inbox", "event_id = 'gh-%s' AND processed_at IS NOT NULL" % name), 1)
+            self.assertEqual(self.db.count("members", "id = '%s'" % name), 1)
             self.assertAnswer(hook.cgi(self.env, *request, program=reader.responder), 200, "duplicate")
 
     def test_payment_stays_a_duplicate(self):
