@@ -5,7 +5,7 @@
 #define HOOKONCE_ADMIN_PREVIEW_H
 
 #include "conf/conf.h"
-#include "inbox/inbox.h"
+#include "inbox/receive.h"
 
 #define PREVIEW_TIMEOUT_MS 5000
 
@@ -26,7 +26,7 @@ struct preview {
 
 /* Previews the delivery of an event that has no receipt. A handler's failure is returned. */
 enum status preview_delivery(struct db *db, const struct receipt *receipt,
-                             const struct handler *handler, struct preview *preview) MUST_CHECK;
+                             struct preview *preview) MUST_CHECK;
 
 /* Previews the retry, replay or next attempt of a stored event. conf and endpoint may be NULL. A
  * handler's failure is a result. timeout_ms applies to the handler, and again to reading the rows.

@@ -1,12 +1,12 @@
-/* delivery.h: what is known of a request in hand, and its log line. Owns the body, the verified
- * body and the event, which are made in this order. */
+/* delivery.h: one request from a provider, from its intake to its response. Owns the body, the
+ * verified body and the event, which are made in this order. */
 #ifndef HOOKONCE_DELIVERY_H
 #define HOOKONCE_DELIVERY_H
 
 #include "common/log.h"
 #include "conf/tenant.h"
 #include "http/http.h"
-#include "inbox/inbox.h"
+#include "inbox/receipt.h"
 #include "provider/event.h"
 #include "provider/protocol.h"
 #include "provider/scheme.h"
@@ -29,7 +29,7 @@ struct store_limits {
 
 struct delivery {
     const struct http_request *request;
-    struct http_reply *reply; /* status: how far the delivery came */
+    struct http_reply *reply; /* its status says how far the delivery has got */
     int64_t began;            /* clock.h, milliseconds */
     const struct conf_endpoint *endpoint;
     struct tenant *tenant; /* owns endpoint, if that is a tenant's */
@@ -47,17 +47,16 @@ struct delivery {
     struct buf context;    /* headers and query parameters to store, as a JSON object; or empty */
     bool spoolable;        /* the spool takes the delivery if the database does not */
     bool replayed;         /* read from the spool: the provider will not retry it */
-    const char *challenge; /* the provider's question, answered and not recorded; NULL: none */
+    const char *challenge; /* the provider's challenge, which is not recorded; NULL: none */
     int64_t spooled_ms;    /* how long it waited in the spool */
-    const char *parks;     /* why all its events are parked; NULL: no reason */
     const char **keys;     /* chosen for each event (receipt_key.h); it and each may be NULL */
-    struct db_rows *key_rows; /* own their texts */
+    struct db_rows *key_rows; /* owns the texts of keys */
     bool ambiguous_key;       /* one of them may be another event's */
     struct receive_result result;
-    const char *db_error;   /* what the database said, or "" */
+    const char *db_error;   /* the database's error, or "" */
     const char *conf_error; /* what is wrong with the configuration, or "" */
-    bool stored;            /* committed together with other deliveries */
-    bool declined;          /* a batch's statement left it out */
+    bool stored;            /* committed in a batch */
+    bool left_out;          /* a batch's statement left it out */
     bool queued;            /* another delivery of its batch was stored alone before it */
     int tries;              /* tries to store */
     int losses;             /* tries that lost the database session */
@@ -77,8 +76,6 @@ enum status delivery_follow_up(struct delivery *d) MUST_CHECK;
 /* Fills d->elements if the endpoint takes each element of a list as an event. ST_NOMEM. */
 enum status delivery_split(struct delivery *d) MUST_CHECK;
 
-/* Returns whether the endpoint's settings cannot take effect without a stored request context. */
-bool delivery_needs_context(const struct delivery *d) MUST_CHECK;
 /* Adds "test", "builtin_handlers" and "original" to the request context, where they apply.
  * ST_NOMEM. */
 enum status delivery_annotate(struct delivery *d) MUST_CHECK;
@@ -95,7 +92,7 @@ void delivery_forget_keys(struct delivery *d);
 /* Adds a JSON member to the request context. ST_NOMEM. */
 enum status delivery_add_context(struct delivery *d, const char *member) MUST_CHECK;
 
-/* Describes the receipt, which points into the delivery. ST_NOMEM. */
+/* Describes the receipt, which points into the delivery, without its handler. ST_NOMEM. */
 enum status delivery_receipt(struct delivery *d, struct receipt *receipt) MUST_CHECK;
 
 /* Adds the result of a stored delivery to a log line. */

@@ -1,9 +1,9 @@
 /* handler.h: what an event does to the business tables.
- * A handler is a row: an effect, SQL over a relation named receipt, and a function that reads the
- * event and binds the effect's parameters. The effect runs in the statement that writes the
- * receipt, on the caller's connection and in the caller's transaction: an effect never commits and
- * never calls out. receipt holds the event's row (provider, endpoint, event_id, account, livemode)
- * exactly when the statement is to apply the event.
+ * A handler in C has two halves: its effect, which is SQL over a relation named receipt, and a
+ * function that reads the event and binds the effect's parameters. The effect becomes a part of the
+ * statement that writes the receipt (receive.sql), so it never commits and never calls out. receipt
+ * holds the event's row (provider, endpoint, event_id, account, livemode) exactly when the
+ * statement is to apply the event.
  *
  * To add a handler: write a file src/inbox/handler_NAME.c that ends in a table, and give the table
  * a row in handler.c. */
@@ -14,15 +14,16 @@
 #include "common/status.h"
 #include "postgres/db.h"
 #include "provider/event.h"
+#include <stdio.h>
 
-/* Why an event can never be applied, for a person to read. No payload. */
+/* Why an event can never be applied, for the operator. It never quotes the payload. */
 struct park {
     char why[DB_ERROR_MAX];
 };
 
 struct handler {
     const char *type; /* NULL: end of the table */
-    /* Further WITH queries, each ", name AS (…)", over receipt and the parameters from $11 on;
+    /* Further WITH queries, each ", name AS (…)", over receipt and the parameters $11 to $24;
      * NULL: only the receipt is written. */
     const char *effect;
     /* Adds the effect's parameters; needed without an effect too. ST_PARK with *park filled when
@@ -33,7 +34,7 @@ struct handler {
 /* Returns the handler for a provider's event type, NULL when there is none. */
 const struct handler *handler_find(const char *provider, const char *type);
 
-/* Returns the n-th of all handlers, and the provider; NULL behind the last. */
+/* Returns the n-th of all handlers, and its provider; NULL after the last. */
 const struct handler *handler_nth(size_t n, const char **provider);
 
 /* Adds the handler's parameters; a NULL handler has none. ST_PARK with *park filled, ST_NOMEM. */
@@ -41,6 +42,10 @@ enum status handler_bind(const struct handler *handler, const struct event *even
                          struct db_params *params, struct park *park) MUST_CHECK;
 
 /* Fills park with "FIELD WHY". Always returns ST_PARK. */
-enum status handler_park(struct park *park, const char *field, const char *why);
+static inline enum status handler_park(struct park *park, const char *field, const char *why)
+{
+    snprintf(park->why, sizeof(park->why), "%s %s", field, why);
+    return ST_PARK;
+}
 
 #endif

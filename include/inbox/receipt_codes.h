@@ -12,9 +12,4 @@
 /* Begins the history entry of a retry, as CODE_SKIPPED begins that of a skip. */
 #define CODE_REQUEUED "given back"
 
-/* Conditions on a row of webhook_inbox. */
-#define WAS_FILTERED                                                                               \
-    "(last_error IN ('" CODE_FILTERED_LIVEMODE "', '" CODE_FILTERED_ACCOUNT "') IS TRUE)"
-#define WAS_SKIPPED "starts_with(last_error, '" CODE_SKIPPED "')"
-
 #endif

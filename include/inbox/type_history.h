@@ -1,26 +1,20 @@
-/* type_history.h: how the last events of each endpoint and type were applied. It predicts the
- * cheapest statement and how many deliveries may wait for each other. Every statement checks the
- * bindings itself, so a wrong prediction costs only time. A zeroed struct is empty. */
+/* type_history.h: how the last events of each endpoint and type were applied, for responders and
+ * workers. It predicts the cheapest statement, and which functions are too slow for a batch. Every
+ * statement checks the bindings itself, so a wrong prediction costs only time. A zeroed struct is
+ * empty. */
 #ifndef HOOKONCE_TYPE_HISTORY_H
 #define HOOKONCE_TYPE_HISTORY_H
 
-#include "inbox/apply.h"
+#include "inbox/receipt.h"
 
 #define TYPE_HISTORY_SIZE 256
 
-enum type_kind {
-    TYPE_UNKNOWN,
-    TYPE_UNBOUND, /* ignored, or applied by a handler in C */
-    TYPE_BOUND,
-    TYPE_SHARED, /* bound with shared_transaction */
-    TYPE_FAILING /* its last event could not be applied */
-};
-
 struct type_record {
-    uint32_t hash; /* 0: unused */
-    enum type_kind kind;
-    int run_us;      /* the function's longest recent run */
-    uint32_t ran_at; /* the low bits of clock_ms */
+    uint32_t hash;        /* 0: unused */
+    enum binding binding; /* as the last statement found it; BINDING_UNKNOWN after a failure */
+    int last_us;          /* the function's last run; 0: none */
+    int longest_us;       /* its longest recent run */
+    uint32_t ran_at;      /* the low bits of clock_ms */
 };
 
 struct type_history {
@@ -38,6 +32,10 @@ void type_history_duplicate(struct type_record *type);
 /* Records a statement that failed after so many milliseconds. */
 void type_history_failed(struct type_record *type, int64_t ms);
 
+/* Returns whether a function was bound to the type. */
+bool type_history_is_bound(const struct type_record *type) MUST_CHECK;
+/* Returns whether no event of the type has been applied, and none has failed. */
+bool type_history_is_new(const struct type_record *type) MUST_CHECK;
 /* Returns how many runs of a bound type's function fit into one round trip; at least 1. */
 int type_history_room(const struct type_record *type) MUST_CHECK;
 /* Returns whether the type's handler has recently been slow, and taken more than ms. */

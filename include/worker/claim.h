@@ -1,26 +1,25 @@
-/* claim.h: works receipts that wait. claim_next counts the attempt, takes a lease and commits
- * before any work; process_claimed locks and checks the receipt again and runs the effect, in one
- * transaction. So the attempt of a worker that dies is counted, and two workers on one receipt
- * (after a lease ran out) have one effect. Sessions as in inbox.h. All times are the database's. */
+/* claim.h: processes receipts that were stored without their effect. claim_next counts the attempt,
+ * takes a lease and commits before any work; process_claimed then runs the effect and marks the
+ * receipt in one transaction. So the attempt of a worker that dies is counted, and two workers on
+ * one receipt (after a lease has expired) have one effect. Sessions are as in inbox/receive.h. All
+ * times are the database's. */
 #ifndef HOOKONCE_CLAIM_H
 #define HOOKONCE_CLAIM_H
 
 #include "common/compiler.h"
 #include "common/status.h"
-#include "inbox/apply.h"
-#include "inbox/handler.h"
-#include "inbox/inbox.h"
+#include "inbox/receipt.h"
 #include "postgres/db.h"
 #include "worker/due_list.h"
 
 #define CLAIM_BATCH_MAX 100
-#define CLAIM_SHORT_MS  60   /* the time limit of a receipt that is worked with others */
+#define CLAIM_SHORT_MS  60   /* the time limit of a receipt in a batch */
 #define CLAIM_GRACE_MS  5000 /* beyond the statement timeout, until the backend is abandoned */
 
 struct claim_policy {
-    int max_attempts;  /* after so many a receipt rests */
+    int max_attempts;  /* after so many a receipt is dead-lettered */
     int lease_seconds; /* for so long no other worker takes a claimed receipt */
-    int batch; /* fresh receipts in one claim; a receipt that failed before is claimed alone */
+    int batch; /* new receipts in one claim; a receipt that failed before is claimed alone */
     struct db_limits limits;
 };
 
@@ -33,27 +32,21 @@ struct claims {
     int count;
 };
 
-/* What a claim may share with its neighbours. */
-enum claim_kind {
-    CLAIM_SHARED, /* a transaction: no function is bound, or its binding opts in */
-    CLAIM_BOUND,  /* a round trip: a bound function gets its own transaction */
-    CLAIM_ALONE   /* nothing: it failed before, or a handler in C needs its large payload */
-};
-
 /* How the work on one receipt ended. */
 struct work_result {
     enum outcome outcome; /* processed, ignored, parked; duplicate: another worker was faster */
     struct park parked;
-    char error[DB_ERROR_MAX]; /* why the work failed, "": no failure */
-    bool dead_lettered;       /* the last attempt failed: the receipt rests */
+    struct binding_run run;
+    char error[DB_ERROR_MAX]; /* why the work failed; "": no failure */
+    bool dead_lettered;       /* the last attempt failed */
 };
 
-/* Claims due receipts, oldest first, committed on return. ST_OK with count 0: nothing is due.
- * The caller keeps the list from claim to claim. */
+/* Claims due receipts, oldest first; the claim is committed on return. ST_OK with count 0: nothing
+ * is due. The caller keeps the list from one claim to the next. */
 enum status claim_next(struct db *db, const struct claim_policy *policy, struct due_list *due,
                        struct claims *claims) MUST_CHECK;
-/* Claims one receipt that has had no attempt, or is held. ST_OK with count 0: a worker claimed it
- * first, or its endpoint is paused. */
+/* Claims one receipt that has had no attempt, or is held by a pause. ST_OK with count 0: a worker
+ * claimed it first, or its endpoint is still paused. */
 enum status claim_receipt(struct db *db, const struct claim_policy *policy,
                           const struct receipt *receipt, struct claims *claims) MUST_CHECK;
 void claims_release(struct claims *claims);
@@ -61,32 +54,28 @@ const char *claim_event_id(const struct claims *claims, int i);
 const char *claim_event_type(const struct claims *claims, int i);
 const char *claim_endpoint(const struct claims *claims, int i);
 int claim_attempts(const struct claims *claims, int i);
-bool claim_is_bound(const struct claims *claims, int i);
-enum claim_kind claim_kind(const struct claims *claims, int i);
+/* Returns the binding as claim_next found it. */
+enum binding claim_binding(const struct claims *claims, int i);
 
-/* Works the i-th claim. ST_OK: done, parked, or done by another worker. After any other status the
- * effect was rolled back, and the error and the time of the next attempt are committed. If the
- * database is gone, the receipt is due again when the lease ends. */
+/* Processes the i-th claim. ST_OK: it is done, parked, or was done by another worker. After any
+ * other status the effect was rolled back, and the error and the time of the next attempt are
+ * committed. If the database is gone, the receipt is due again when the lease ends. */
 enum status process_claimed(struct db *db, const struct claim_policy *policy,
                             const struct claims *claims, int i,
                             struct work_result *result) MUST_CHECK;
 
-/* Works the claims from the i-th to before end that are of its kind, at most DB_BATCH_MAX, in
- * one round trip. Returns how many that covers, at least one. Sets done[n] and outcome[n] if claim
- * i + n was committed; call process_claimed for the others. */
-int process_together(struct db *db, const struct claims *claims, int i, int end, bool *done,
-                     enum outcome *outcome);
+/* Processes the i-th claim and its neighbours before end in one round trip, at most DB_BATCH_MAX.
+ * Returns how many that covers, at least one. Sets done[n] and results[n] if claim i + n was
+ * committed. No failure is recorded: call process_claimed for the others. */
+int process_batch(struct db *db, const struct claims *claims, int i, int end, bool *done,
+                  struct work_result *results);
 
-/* Gives the i-th claim's event, which the caller releases, and how to apply the event. For
- * claim_together.c; not for CLAIM_ALONE. */
-enum status claim_restore(const struct claims *claims, int i, struct event *event,
-                          struct apply_input *what) MUST_CHECK;
-
-/* Gives back the claims from the i-th on, unworked: due as before, the attempt not counted. */
+/* Releases the claims from the i-th on without work: they are due as before, and the attempt is not
+ * counted. */
 void claim_release(struct db *db, const struct claim_policy *policy, const struct claims *claims,
                    int i);
 
-/* Puts receipts to rest, with a review, when the last attempt died with its process. */
+/* Dead-letters the receipts whose worker died during their last attempt, with a review. */
 enum status claim_sweep(struct db *db, const struct claim_policy *policy,
                         int *dead_lettered) MUST_CHECK;
 

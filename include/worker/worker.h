@@ -2,20 +2,18 @@
 #ifndef HOOKONCE_WORKER_H
 #define HOOKONCE_WORKER_H
 
+#include "inbox/type_history.h"
 #include "postgres/db.h"
 #include "postgres/queue.h"
 #include "worker/claim.h"
 
-#define WORKER_TYPE_SLOTS 251
-
 struct worker {
     const struct claim_policy *policy;
     struct due_list due;
-    int64_t claim_ms; /* the last claim's duration: at least a round trip and a commit */
-    bool slow[WORKER_TYPE_SLOTS]; /* by hash of the event type: its function's last run */
-    struct claims claims;         /* claimed receipts */
-    int tried;                    /* claims before this index were tried together */
-    bool done[CLAIM_BATCH_MAX];   /* which of those are finished; the rest is worked one by one */
+    struct type_history types;
+    struct claims claims;
+    int tried;                  /* the claims before this index were tried in a batch */
+    bool done[CLAIM_BATCH_MAX]; /* which of those are finished; the others are processed alone */
 };
 
 /* Returns a queue of receipts over the session db; the queue ends when nothing is due. worker must

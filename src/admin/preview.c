@@ -30,11 +30,10 @@ static enum status read_written(struct db *db, const struct receive_result *resu
     return status;
 }
 
-enum status preview_delivery(struct db *db, const struct receipt *receipt,
-                             const struct handler *handler, struct preview *preview)
+enum status preview_delivery(struct db *db, const struct receipt *receipt, struct preview *preview)
 {
     struct receive_result result;
-    enum status status = receive_trial(db, receipt, handler, &result);
+    enum status status = receive_trial(db, inbox_limits.statement_ms, NULL, receipt, &result);
 
     *preview = (struct preview){0};
     if (status == ST_OK)
@@ -48,35 +47,30 @@ enum status preview_delivery(struct db *db, const struct receipt *receipt,
 /* The columns of preview_stored_sql. */
 enum { PROVIDER, ENDPOINT, EVENT_ID, EVENT_TYPE, PAYLOAD, UNPROCESSED, BUILT_IN, IGNORED };
 
-/* Applies a receipt in any state. First notes the session's counts of written rows, which may
- * include earlier transactions, for preview_written_sql. */
-/* clang-format off */
-static const char reapply_sql[] =
-    APPLY_UPDATE
-    "   WHERE w.provider = $1 AND w.endpoint = $2 AND w.event_id = $3\n"
-    "     AND (SELECT set_config('hookonce.written_before', jsonb_object_agg(relid,\n"
-    "                   ARRAY[n_tup_ins + n_tup_upd + n_tup_del, n_tup_del])::text, true)\n"
-    "            FROM pg_stat_xact_user_tables) IS NOT NULL\n"
-    APPLY_WRITTEN("true", "false");
-/* clang-format on */
+/* Notes the session's counts of written rows, which may include earlier transactions, for
+ * preview_written_sql. */
+static const char note_counts_sql[] =
+    "SELECT set_config('hookonce.written_before', jsonb_object_agg(relid,\n"
+    "         ARRAY[n_tup_ins + n_tup_upd + n_tup_del, n_tup_del])::text, true)\n"
+    "  FROM pg_stat_xact_user_tables";
 
-/* Leaves the transaction open. */
+/* Applies a stored receipt, whatever its state. Leaves the transaction open. */
 static enum status reapply(struct db *db, const struct db_limits *limits,
                            const struct db_rows *stored, struct receive_result *result)
 {
     const char *provider = db_value(stored, 0, PROVIDER), *type = db_value(stored, 0, EVENT_TYPE);
     struct event event;
-    struct apply_input what = {
-        .write = reapply_sql,
+    const struct receipt receipt = {
+        .provider = provider,
+        .endpoint = db_value(stored, 0, ENDPOINT),
+        .event = &event,
         .handler = db_true(stored, 0, BUILT_IN) ? handler_find(provider, type) : NULL,
-        .event = &event};
+        .row = ROW_PREVIEWED};
     enum status status = event_restore(scheme_find(provider), db_value(stored, 0, EVENT_ID), type,
                                        db_value(stored, 0, PAYLOAD), &event);
 
-    for (int i = 0; i < APPLY_RECEIPT_PARAMS; i++)
-        db_text(&what.receipt, i <= EVENT_TYPE ? db_value(stored, 0, i) : NULL);
     if (status == ST_OK)
-        status = apply_event(db, limits, &what, &result->outcome, &result->parked);
+        status = receive_trial(db, limits->statement_ms, note_counts_sql, &receipt, result);
     event_release(&event);
     return status == ST_OK ? run_deferred(db) : status;
 }

@@ -2,7 +2,7 @@
 
 #include "common/audience.h"
 #include "common/text.h"
-#include "inbox/apply.h"
+#include "inbox/receipt.h"
 #include "inbox/receipt_codes.h"
 #include "outbox/sink_state.h"
 
@@ -91,7 +91,7 @@ const char *view_label(const char *stored)
         {CODE_SKIPPED, "skipped", false},
         {CODE_REQUEUED, "requeued", false},
         {SINK_RESUME_HINT, ADVICE(SINK_RESUME_HINT, ""), true},
-        {APPLY_WANTS_OBJECT,
+        {PARK_WANTS_OBJECT,
          ADVICE("the handler needs the full object: run hookonce reconcile",
                 "the handler needs the full object"),
          true},

@@ -12,18 +12,17 @@
 #include "conf/tenant.h"
 #include "inbox/event_filter.h"
 #include "inbox/handler.h"
-#include "inbox/inbox.h"
+#include "inbox/receive.h"
 #include "postgres/db.h"
 #include "preview.h"
 
 #include <stdio.h>
 #include <string.h>
 
-static enum status try_event(struct db *db, const struct receipt *receipt,
-                             const struct handler *handler, bool json)
+static enum status try_event(struct db *db, const struct receipt *receipt, bool json)
 {
     struct preview preview;
-    enum status status = preview_delivery(db, receipt, handler, &preview);
+    enum status status = preview_delivery(db, receipt, &preview);
 
     if (status == ST_OK && json) {
         status = preview_print_json(&preview);
@@ -108,8 +107,9 @@ static enum status test_file(struct db *db, const struct conf_endpoint *endpoint
     if (status == ST_OK) {
         status = event_restore(endpoint->policy.scheme, "hookonce handlers test", type,
                                payload.data, &event);
+        receipt.handler = status == ST_OK ? event_handler(endpoint, &event) : NULL;
         if (status == ST_OK)
-            status = try_event(db, &receipt, event_handler(endpoint, &event), json);
+            status = try_event(db, &receipt, json);
         else
             (void)cmd_fail(status, "%s is not an event: expected a JSON object or array", path);
         event_release(&event);

@@ -84,11 +84,6 @@ static void add_original(const struct delivery *d, struct buf *out)
     original_record(&d->endpoint->policy, d->request, d->context.data, &d->event, places, out);
 }
 
-bool delivery_needs_context(const struct delivery *d)
-{
-    return d->endpoint->forwards.count > 0 || !d->endpoint->builtin_handlers;
-}
-
 enum status delivery_describe(const struct delivery *d,
                               void (*add)(const struct delivery *d, int i,
                                           const struct event *event, struct buf *out),
@@ -172,7 +167,8 @@ enum status delivery_receipt(struct delivery *d, struct receipt *receipt)
                                 .event = &d->event,
                                 .request = d->context.len > 0 ? d->context.data : NULL,
                                 .rules = d->rules.data,
-                                .forwards = forwards};
+                                .forwards = forwards,
+                                .test = d->test || d->replayed};
     for (int i = 0; forwards && i < d->endpoint->forwards.count; i++)
         receipt->ordered |= d->endpoint->forwards.sinks[i]->order != NULL;
     return buf_status(&d->rules, ST_INTERNAL);

@@ -1,4 +1,4 @@
-#include "inbox/plan.h"
+#include "plan.h"
 
 #include "common/clock.h"
 #include "inbox/event_filter.h"
@@ -24,29 +24,35 @@ int plan_effect_ms(const struct delivery *d, int64_t deadline)
 struct plan plan_event(const struct delivery *d, const struct event *event, int64_t deadline)
 {
     const struct handler *handler = event_handler(d->endpoint, event);
-    const char *unwanted = event_filter(d->endpoint, event);
+    const char *filtered = event_filter(d->endpoint, event);
     int limit_ms = plan_effect_ms(d, deadline);
 
     if (event->unreadable != NULL)
-        return (struct plan){.action = PLAN_PARK, .why = event->unreadable};
-    if (unwanted != NULL)
-        return (struct plan){.action = PLAN_IGNORE, .why = unwanted};
+        return (struct plan){.mode = PLAN_PARK};
+    if (filtered != NULL)
+        return (struct plan){.mode = PLAN_FILTERED, .why = filtered};
     if (d->endpoint->mode == MODE_SYNC && !d->replayed)
-        return (struct plan){.action = PLAN_SYNC, .handler = handler};
+        return (struct plan){.mode = PLAN_SYNC, .handler = handler};
     return (struct plan){limit_ms > 0 ? PLAN_AUTO : PLAN_ASYNC, handler, NULL, limit_ms};
 }
 
-enum status plan_run(struct db *db, const struct plan *plan, const struct receipt *receipt,
-                     struct receive_result *result)
+struct type_record *plan_history(const struct plan *plan, struct store_state *state,
+                                 const struct delivery *d)
 {
-    switch (plan->action) {
-    case PLAN_AUTO:
-        return receive_auto(db, receipt, plan->handler, plan->limit_ms, result);
-    case PLAN_ASYNC:
-        return receive_async(db, receipt, plan->handler, result);
-    case PLAN_IGNORE:
-        return receive_unwanted(db, receipt, plan->why, result);
-    default:
-        return receive_sync(db, receipt, plan->handler, result);
-    }
+    return plan_applies(plan)
+               ? type_history_find(&state->types, d->endpoint->section, d->event.type)
+               : NULL;
+}
+
+void plan_item(const struct plan *plan, const struct receipt *receipt, struct receive_item *item)
+{
+    static const enum action actions[] = {[PLAN_SYNC] = ACTION_APPLY,
+                                          [PLAN_AUTO] = ACTION_APPLY,
+                                          [PLAN_ASYNC] = ACTION_QUEUE,
+                                          [PLAN_FILTERED] = ACTION_IGNORE,
+                                          [PLAN_PARK] = ACTION_QUEUE}; /* item_prepare parks it */
+
+    *item = (struct receive_item){
+        .receipt = *receipt, .action = actions[plan->mode], .reason = plan->why};
+    item->receipt.handler = plan->handler;
 }

@@ -2,6 +2,8 @@
 
 #include "common/clock.h"
 #include "common/jsonquote.h"
+#include "common/log.h"
+#include "inbox/receive.h"
 #include "provider/id_rules.h"
 
 #include <limits.h>
@@ -51,8 +53,9 @@ static void add_event(const struct delivery *d, int i, const struct event *event
     buf_text(out, "}");
 }
 
-/* Compares an event with a purged receipt under its previous id. In doubt it is a duplicate, whose
- * body is kept for review: applying it could double it, and dropping it could lose it. */
+/* Compares an event with a purged receipt under its previous id. If that is ambiguous, it is a
+ * duplicate whose body is kept for review: applying it could double it, and dropping it could lose
+ * it. */
 static enum status compare_purged(struct delivery *d, int row, bool *same)
 {
     const struct db_rows *rows = d->key_rows;
@@ -84,7 +87,7 @@ static enum status take_key(struct delivery *d, int row)
     return status;
 }
 
-static enum status look_up(struct db *db, struct delivery *d, bool old_schema, struct buf *events)
+static enum status look_up(struct db *db, struct delivery *d, struct buf *events)
 {
     static const struct db_limits until_deadline = {.by_index = true};
     struct db_params params = {0};
@@ -100,7 +103,6 @@ static enum status look_up(struct db *db, struct delivery *d, bool old_schema, s
     db_json(&params, events->data, events->len);
     db_int(&params, conf_duplicate_window(d->endpoint));
     db_int(&params, d->spooled_ms + clock_ms() - d->began);
-    db_bool(&params, old_schema && d->replayed);
     db_int(&params, d->signature.age);
     status = db_transaction(db, &until_deadline, receipt_keys_sql, &params, &d->key_rows);
     for (int row = 0; status == ST_OK && row < db_rows_count(d->key_rows); row++)
@@ -108,7 +110,7 @@ static enum status look_up(struct db *db, struct delivery *d, bool old_schema, s
     return status;
 }
 
-enum status receipt_keys_choose(struct db *db, struct delivery *d, bool old_schema)
+enum status receipt_keys_choose(struct db *db, struct delivery *d)
 {
     struct buf events;
     enum status status;
@@ -118,7 +120,7 @@ enum status receipt_keys_choose(struct db *db, struct delivery *d, bool old_sche
     buf_init(&events, INT_MAX);
     status = delivery_describe(d, add_event, &events);
     if (status == ST_OK && events.len > 0)
-        status = look_up(db, d, old_schema, &events);
+        status = look_up(db, d, &events);
     buf_release(&events);
     return status;
 }
@@ -128,6 +130,35 @@ void receipt_key_apply(const struct delivery *d, int i, struct event *event)
     event->id = delivery_key(d, i, event);
     if (d->keys != NULL && d->keys[i] != NULL)
         event->older_id = NULL;
-    if (d->parks != NULL)
-        event->unreadable = d->parks;
+}
+
+bool receipt_key_is_missing(const struct event *event)
+{
+    return (event->lacks_id || event->lacks_type) && event->unreadable == NULL;
+}
+
+/* A unique index decides between concurrent deliveries. */
+static const char report_sql[] =
+    "INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)\n"
+    "SELECT $1, $2, $3, 'unidentified', jsonb_build_object('error', $4, 'advice', $5)\n"
+    " WHERE NOT EXISTS (SELECT FROM webhook_reviews\n"
+    "                    WHERE provider = $1 AND endpoint = $2 AND reason = 'unidentified')\n"
+    "ON CONFLICT DO NOTHING";
+
+void receipt_key_report_missing(struct db *db, const struct receipt *receipt)
+{
+    struct db_params params = {0};
+    struct db_rows *rows;
+
+    db_text(&params, receipt->provider);
+    db_text(&params, receipt->endpoint);
+    db_text(&params, receipt->event->id);
+    db_text(&params, receipt->event->lacks_id
+                         ? "events without a usable id are stored under their digest"
+                         : "events without a usable type are stored as " EVENT_TYPE_UNKNOWN);
+    db_text(&params, "check the endpoint's id and type keys against this event");
+    if (db_transaction(db, &inbox_limits, report_sql, &params, &rows) != ST_OK)
+        log_say("endpoint %s: cannot open the review for an event without an id or type: %s",
+                receipt->endpoint, db_error(db));
+    db_rows_free(rows);
 }

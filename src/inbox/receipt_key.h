@@ -8,8 +8,15 @@
 #include "inbox/delivery.h"
 
 /* Fills d->keys, in one round trip or none. */
-enum status receipt_keys_choose(struct db *db, struct delivery *d, bool old_schema) MUST_CHECK;
-/* Gives the delivery's i-th event its chosen key, if it has one, and d->parks. */
+enum status receipt_keys_choose(struct db *db, struct delivery *d) MUST_CHECK;
+/* Gives the delivery's i-th event its chosen key, if it has one. */
 void receipt_key_apply(const struct delivery *d, int i, struct event *event);
+
+/* Returns whether the event came without a usable id or type, and so needs a review. A parked event
+ * has a review of its own. */
+bool receipt_key_is_missing(const struct event *event) MUST_CHECK;
+/* Opens that review for a committed receipt, unless the endpoint has had one. A failure is only
+ * logged: the event is safe, and the next such event tries again. */
+void receipt_key_report_missing(struct db *db, const struct receipt *receipt);
 
 #endif

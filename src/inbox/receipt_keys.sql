@@ -1,13 +1,12 @@
 -- Chooses keys: $1 provider, $2 endpoint, $3 the events, $4 the duplicate window in seconds, $5 the
--- milliseconds since the delivery arrived, $6 whether it was spooled and its receipt cannot say so,
--- $7 the age of its signature in seconds, so that a replay falls into its original's window.
+-- milliseconds since the delivery arrived, $6 the age of its signature in seconds, so that a
+-- replay falls into its original's window.
 --
 -- The occurrences of a recurring id have the keys ID, ID~0000000002 and so on. Each one's window
--- starts when it arrived, however long it then waited in the spool. Before schema version 13 there
--- is no column for that wait, so a spooled occurrence has the key ID@SECONDS of its arrival.
--- to_jsonb reads the columns that those versions lack.
+-- starts when it arrived, however long it then waited in the spool. An occurrence that was spooled
+-- for a schema before version 13 has the key ID@SECONDS of its arrival.
 WITH clock AS (
-  SELECT arrived, arrived - make_interval(secs => $4 + greatest($7, 0)) AS earliest,
+  SELECT arrived - make_interval(secs => $4 + greatest($6, 0)) AS earliest,
          arrived + make_interval(secs => $4 + 60) AS latest -- a receipt is written after its arrival
     FROM (SELECT now() - $5 * interval '1 millisecond') AS delivery (arrived)
 ), given AS (
@@ -16,7 +15,7 @@ WITH clock AS (
     FROM jsonb_to_recordset($3) AS e (n integer, id text, recurs boolean, type text, previous text,
                                       previous_expires boolean, body text)
 ), inbox AS NOT MATERIALIZED (
-  SELECT event_id, event_type, payload, received_at, to_jsonb(w) AS whole
+  SELECT event_id, event_type, payload, received_at, request, purged_digest
     FROM webhook_inbox AS w WHERE provider = $1 AND endpoint = $2
 )
 SELECT n,
@@ -34,7 +33,7 @@ SELECT n,
          )
          SELECT coalesce(
            (SELECT event_id FROM recent
-             WHERE received_at - coalesce(whole #>> '{request,spooled_ms}', '0')::bigint * interval '1 millisecond'
+             WHERE received_at - coalesce(request ->> 'spooled_ms', '0')::bigint * interval '1 millisecond'
                    BETWEEN earliest AND latest
              ORDER BY received_at LIMIT 1),
            (SELECT event_id FROM inbox
@@ -42,7 +41,6 @@ SELECT n,
                                 AND stem || '@' || extract(epoch FROM latest)::bigint
                AND left(event_id, -10) = stem || '@'
              ORDER BY event_id LIMIT 1),
-           CASE WHEN $6 THEN stem || '@' || extract(epoch FROM arrived)::bigint END,
            (SELECT stem || to_char(right(event_id, 10)::bigint + 1, 'FM"~"0000000000') FROM numbered
              ORDER BY event_id DESC LIMIT 1),
            (SELECT stem || '~0000000002' FROM inbox WHERE event_id = id),
@@ -51,7 +49,7 @@ SELECT n,
   FROM clock, given LEFT JOIN LATERAL (
          -- The last column compares with a purged payload. It is null if purge left no digest.
          SELECT event_id, type, nullif(payload, '{}')::text, body::jsonb::text,
-                nullif((whole ->> 'purged_digest')::bytea, '') = substr(sha256(convert_to(body::jsonb::text, 'UTF8')), 1, 16)
+                nullif(purged_digest, '') = substr(sha256(convert_to(body::jsonb::text, 'UTF8')), 1, 16)
            FROM inbox
           WHERE event_id = previous AND (received_at >= earliest OR NOT previous_expires)
           LIMIT 1) AS earlier ON true

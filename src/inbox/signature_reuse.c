@@ -1,21 +1,9 @@
 #include "signature_reuse.h"
 
+#include "inbox/receive.h"
 #include "provider/redelivery.h"
 
 #include <limits.h>
-
-static const char available_sql[] =
-    "SELECT has_table_privilege(to_regclass('hookonce_signatures'), 'INSERT')";
-
-static enum status check_table(struct db *db, struct store_state *state)
-{
-    struct db_rows *rows;
-    enum status status = db_transaction(db, &inbox_limits, available_sql, NULL, &rows);
-
-    state->has_signatures = status == ST_OK && db_true(rows, 0, 0);
-    db_rows_free(rows);
-    return status;
-}
 
 static void add_event(const struct delivery *d, int i, const struct event *event, struct buf *out)
 {
@@ -58,7 +46,7 @@ static const char *scope_of(const struct conf_endpoint *e)
     return e->has_tenants || scheme_signs(e->policy.scheme, "{body}") ? e->name : "";
 }
 
-static enum status claim(struct db *db, const struct delivery *d)
+static enum status claim_signature(struct db *db, const struct delivery *d)
 {
     /* Without a token, two events of one second can have the same signature. */
     bool strict = d->signature.late || redelivery_has_token(d->endpoint->policy.scheme);
@@ -80,21 +68,7 @@ static enum status claim(struct db *db, const struct delivery *d)
     return status;
 }
 
-enum status signature_reuse_check(struct db *db, struct store_state *state, struct delivery *d)
+enum status signature_reuse_check(struct db *db, const struct delivery *d)
 {
-    enum status status;
-
-    if (d->signature.digest_len == 0)
-        return ST_OK;
-    status = state->has_signatures ? ST_OK : check_table(db, state);
-    if (status != ST_OK)
-        return status;
-    if (!state->has_signatures) {
-        if (d->signature.late && !conf_given(d->endpoint, "tolerance"))
-            d->parks = "its signature is old, and detecting a replay requires a schema migration";
-        return ST_OK;
-    }
-    status = claim(db, d);
-    state->has_signatures = !status_of_database(status);
-    return status;
+    return d->signature.digest_len == 0 ? ST_OK : claim_signature(db, d);
 }

@@ -5,11 +5,9 @@
 #define HOOKONCE_SIGNATURE_REUSE_H
 
 #include "inbox/delivery.h"
-#include "inbox/store_state.h"
 
 /* Does nothing for a signature without a digest (scheme.h). ST_SIG_REUSED: it came with other
- * events before. Without the table an old signature cannot be checked, and d->parks is set. */
-enum status signature_reuse_check(struct db *db, struct store_state *state,
-                                  struct delivery *d) MUST_CHECK;
+ * events before. */
+enum status signature_reuse_check(struct db *db, const struct delivery *d) MUST_CHECK;
 
 #endif

@@ -5,13 +5,14 @@
 
 #include "common/clock.h"
 #include "inbox/handler.h"
+#include "inbox/statement.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-extern const char reconcile_compare_sql[], reconcile_seen_types_sql[],
-    reconcile_usual_version_sql[];
+extern const char reconcile_compare_given_sql[], reconcile_compare_result_sql[],
+    reconcile_seen_types_sql[], reconcile_usual_version_sql[];
 
 enum { DB_MS = 120000 /* a month of receipts may be read */ };
 
@@ -164,6 +165,7 @@ static enum status classify_missing(struct reconcile *r, struct provider_event *
 enum status reconcile_compare(struct reconcile *r, struct provider_event *events, int count)
 {
     struct json_object *json = as_json(r, events, count);
+    const char *sql;
     struct db_params params = {0};
     struct db_rows *rows = NULL;
     struct buf types, others;
@@ -181,9 +183,10 @@ enum status reconcile_compare(struct reconcile *r, struct provider_event *events
     db_bool(&params, r->all);
     db_text(&params, types.data == NULL ? "" : types.data);
     db_text(&params, others.data == NULL ? "" : others.data);
-    status = buf_failed(&types) || buf_failed(&others)
+    sql = statement_with_binding(reconcile_compare_given_sql, reconcile_compare_result_sql);
+    status = sql == NULL || buf_failed(&types) || buf_failed(&others)
                  ? reconcile_fail(r, ST_NOMEM, "out of memory")
-                 : reconcile_query(r, reconcile_compare_sql, &params, &rows);
+                 : reconcile_query(r, sql, &params, &rows);
     for (int i = 0; status == ST_OK && i < db_rows_count(rows); i++)
         status = classify_missing(r, &events[(int)db_number(rows, i, 0)],
                                   db_value(rows, i, 1)[0] == 't');

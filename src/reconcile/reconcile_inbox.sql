@@ -1,6 +1,6 @@
 -- What reconcile needs to know about the inbox to classify the events in a provider's list.
 
--- name: reconcile_compare
+-- name: reconcile_compare_given
 -- Returns the events that have no receipt: the number n, and whether the event is wanted.
 --   $1 the listed events, [{"n", "id", "type"}]
 --   $2 provider, $3 endpoint
@@ -18,17 +18,17 @@ WITH RECURSIVE walk AS (
     FROM walk WHERE name IS NOT NULL AND strpos($3, '/') = 0
 ), endpoints AS (
   SELECT name FROM walk WHERE strpos(name || $3, '/') = 0 UNION SELECT $3
+), given AS (
+  SELECT n, id, $2 AS provider, type AS event_type, type = ANY (string_to_array($6, ' ')) AS has_c_handler
+    FROM jsonb_to_recordset($1) AS e(n integer, id text, type text)
 )
-SELECT e.n,
-       $5 OR $4 IS NOT NULL OR e.type = ANY (string_to_array($6, ' '))
-          OR EXISTS (SELECT FROM webhook_handlers AS h
-                      WHERE h.provider = $2
-                        AND (h.event_type = e.type
-                             OR right(h.event_type, 1) = '*'
-                                AND starts_with(e.type, left(h.event_type, -1))))
-  FROM jsonb_to_recordset($1) AS e(n integer, id text, type text)
- WHERE ($4::text IS NULL OR starts_with(e.type, rtrim($4, '*'))
-        AND (right($4, 1) = '*' OR e.type = $4))
+
+-- name: reconcile_compare_result
+-- Follows the choice of binding (inbox/receive.sql), which turns given into bound.
+SELECT e.n, $5 OR $4 IS NOT NULL OR has_c_handler OR handler IS NOT NULL
+  FROM bound AS e
+ WHERE ($4::text IS NULL OR starts_with(e.event_type, rtrim($4, '*'))
+        AND (right($4, 1) = '*' OR e.event_type = $4))
    AND NOT EXISTS (SELECT FROM webhook_inbox AS w
                     WHERE w.provider = $2 AND w.event_id = e.id
                       AND w.endpoint = ANY (ARRAY(SELECT name FROM endpoints))

@@ -9,7 +9,7 @@
 #include "common/clock.h"
 #include "common/jsontext.h"
 #include "common/stop.h"
-#include "inbox/apply.h"
+#include "inbox/receipt.h"
 #include "provider/field.h"
 #include "worker/worker.h"
 
@@ -474,7 +474,7 @@ static enum status fetch_objects(struct reconcile *r)
 
     db_text(&params, r->endpoint->policy.scheme->provider);
     db_text(&params, r->endpoint->name);
-    db_text(&params, APPLY_WANTS_OBJECT);
+    db_text(&params, PARK_WANTS_OBJECT);
     db_until(r->db, clock_ms() + DB_MS);
     status = db_ready(r->db);
     if (status == ST_OK)

@@ -15,9 +15,9 @@
 #include "common/log.h"
 #include "conf/conf.h"
 #include "healthz.h"
+#include "inbox/batch.h"
 #include "inbox/delivery.h"
 #include "inbox/store.h"
-#include "inbox/store_together.h"
 #include "intake.h"
 #include "provider/challenge.h"
 #include "report.h"
@@ -172,7 +172,7 @@ static void serve_other_method(struct responder *responder, struct http_request 
 
 static void add_pending(struct responder *responder, const struct delivery *d)
 {
-    int limit = store_together_room(&responder->site->store, d);
+    int limit = batch_room(&responder->site->store, d);
 
     if (responder->pending == 0 || limit < responder->pending_limit)
         responder->pending_limit = limit;
@@ -250,11 +250,11 @@ void responder_store(void *self, void *const *taken, int count)
     struct breaker breaker;
     bool succeeded;
 
-    if (!store_together_helps(&site->store, count) || spool_in_outage(site->conf))
+    if (!batch_helps(&site->store, count) || spool_in_outage(site->conf))
         return;
     if (!breaker_enter(&breaker, site, BREAKER_BATCH))
         return;
-    succeeded = store_together(site->db, &site->store, deliveries, count);
+    succeeded = batch_store(site->db, &site->store, deliveries, count);
     adjust_batch_limit(responder, count, succeeded);
 
     /* The circuit breaker is told only of a quick success. After a failure, step 3 tries each
@@ -292,7 +292,7 @@ bool responder_finish(void *self, void *taken, bool may_block)
             return false;
         d->reply->status = store_alone(responder, d);
     }
-    store_together_note(&responder->site->store, d);
+    batch_note_result(&responder->site->store, d);
     end_delivery(responder, d);
     responder->pending--;
     return true;

@@ -1,8 +1,10 @@
 #include "worker/claim.h"
 
 #include "common/buf.h"
-#include "inbox/pause_sql.h"
+#include "inbox/pipeline.h"
+#include "inbox/receive.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,137 +24,19 @@ const struct claim_policy claim_policy_default = {
 static const struct db_limits claim_limits = {
     .statement_ms = 5000, .lock_ms = 2000, .by_index = true};
 
-/* False if the receipt w was stored with builtin_handlers = off. Before schema version 13 the name
- * request resolves to the outer null. */
-#define RUNS_BUILT_IN                                                                              \
-    "(SELECT (SELECT request -> 'builtin_handlers' IS NULL FROM (SELECT w.*) AS stored)\n"         \
-    "   FROM (SELECT NULL::jsonb AS request) AS absent)"
+/* Limits of each receipt in a batch: sixteen receipts take less than a second, so that a stop does
+ * not wait longer. A slower receipt gets more time when it is processed alone. */
+static const struct db_limits batch_limits = {.statement_ms = CLAIM_SHORT_MS, .lock_ms = 50};
 
-/* Claims the first receipts that are still due among the keys $5: $1 lease in seconds, $2 most
- * attempts, $3 how many, $4 the types with a handler in C. A receipt that failed before is claimed
- * alone, so that a crash counts against no other receipt. Only handlers in C need the payload, and
- * only small ones come with the claim; the stored size, which may be compressed, is known without
- * reading it. */
-/* clang-format off */
-static const char claim_sql[] =
-    "WITH due AS (\n"
-    "  SELECT w.*, place\n"
-    "    FROM jsonb_array_elements($5) WITH ORDINALITY AS listed (key, place), LATERAL (\n"
-    "         SELECT provider, endpoint, event_id, attempts, available_at FROM webhook_inbox\n"
-    "          WHERE provider = key ->> 0 AND endpoint = key ->> 1 AND event_id = key ->> 2\n"
-    "            AND " APPLY_UNPROCESSED " AND available_at <= now() AND attempts < $2\n"
-    "            FOR UPDATE SKIP LOCKED) AS w\n"
-    "   ORDER BY place LIMIT $3\n"
-    "), first AS (\n"
-    "  SELECT * FROM due ORDER BY place LIMIT 1\n"
-    "), picked AS (\n"
-    "  SELECT due.provider, due.endpoint, due.event_id, due.available_at AS due_at, due.place\n"
-    "    FROM due, first\n"
-    "   WHERE due.place = first.place OR first.attempts = 0 AND due.attempts = 0\n"
-    "), claimed AS (\n"
-    "  UPDATE webhook_inbox AS w\n"
-    "     SET attempts = w.attempts + 1, available_at = now() + make_interval(secs => $1)\n"
-    "    FROM picked\n"
-    "   WHERE (w.provider, w.endpoint, w.event_id)\n"
-    "       = (picked.provider, picked.endpoint, picked.event_id)\n"
-    "  RETURNING picked.*, w.event_type, w.payload, w.attempts,\n"
-    "            w.provider || ' ' || w.event_type = ANY (string_to_array($4, ','))\n"
-    "            AND " RUNS_BUILT_IN " AS in_c\n"
-    ")\n"
-    "SELECT provider, endpoint, event_id, event_type,\n"
-    "       CASE WHEN NOT in_c THEN '{}'\n"
-    "            WHEN pg_column_size(payload) <= 16384\n"
-    "            THEN (SELECT body FROM (SELECT payload::text AS body OFFSET 0) AS once\n"
-    "                   WHERE octet_length(body) <= 32768) END,\n"
-    "       attempts, in_c, to_json(due_at) #>> '{}',\n"
-    "       binding.*, used\n"
-    "  FROM (SELECT coalesce(min(place) FILTER (WHERE place NOT IN (SELECT place FROM picked)) - 1,\n"
-    "                        max(place), jsonb_array_length($5)) FROM due) AS keys (used)\n"
-    "       CROSS JOIN (SELECT false AS shared_transaction) AS before_version_23\n"
-    "       LEFT JOIN claimed AS c ON true\n"
-    "       LEFT JOIN LATERAL (\n"
-    "         SELECT event_type AS pattern, shared_transaction FROM webhook_handlers\n"
-    "          WHERE provider = c.provider AND " APPLY_MATCHES("c.event_type") "\n"
-    "            AND (event_type = c.event_type OR NOT in_c)\n"
-    "          ORDER BY event_type = c.event_type DESC, length(event_type) DESC LIMIT 1\n"
-    "       ) AS binding ON true\n"
-    " ORDER BY place";
-/* clang-format on */
+extern const char claim_next_given_sql[], claim_next_result_sql[], claim_receipt_sql[],
+    claim_payload_sql[], claim_retry_later_sql[], claim_release_sql[], claim_dead_letter_sql[],
+    claim_sweep_sql[];
 
-enum { PROVIDER, ENDPOINT, EVENT_ID, EVENT_TYPE, PAYLOAD, ATTEMPTS, BUILT_IN, DUE_AT };
-enum { BINDING = DUE_AT + 1, OPTED_IN, KEYS_USED };
+/* The columns of a claim. */
+enum { PROVIDER, ENDPOINT, EVENT_ID, EVENT_TYPE, PAYLOAD, ATTEMPTS, HAS_C_HANDLER, DUE_AT };
+enum { FUNCTION = DUE_AT + 1, SHARES_TRANSACTION, KEYS_USED };
 
-/* Reads a payload that was too large for the claim. A receipt that is gone needs none. */
-static const char payload_sql[] =
-    "SELECT coalesce((SELECT payload FROM webhook_inbox\n"
-    "                  WHERE provider = $1 AND endpoint = $2 AND event_id = $3), '{}')";
-
-/* Writes the outcome of a receipt that is not processed yet: $1 to $3 key, $4 type, $5 attempt. A
- * worker whose lease is over may still apply the receipt, but not park a receipt that another
- * worker has claimed. bound and $10 as in apply.h; $6 to $8 are not used. */
-#define PROCESS(condition)                                                                         \
-    APPLY_UPDATE                                                                                   \
-    "   WHERE w.provider = $1 AND w.endpoint = $2 AND w.event_id = $3\n"                           \
-    "     AND " APPLY_UNPROCESSED "\n"                                                             \
-    "     AND (bound.outcome IS NOT NULL OR w.attempts = $5)" condition                            \
-    "\n" APPLY_WRITTEN("true", "false")
-
-static const char process_sql[] = PROCESS("");
-
-/* For a shared transaction: writes nothing if a function was bound after the claim. */
-static const char process_shared_sql[] = PROCESS(" AND bound.handler IS NULL");
-
-/* The same for a binding that opted in: writes nothing if it was changed after the claim. */
-static const char process_opted_in_sql[] = PROCESS(" AND bound.shared");
-
-/* Puts a receipt to rest with a review: $4 the error, $5 the attempt that failed. */
-static const char rest_sql[] =
-    "WITH receipt AS (\n"
-    "  UPDATE webhook_inbox\n"
-    "     SET available_at = 'infinity', last_error = $4\n"
-    "   WHERE provider = $1 AND endpoint = $2 AND event_id = $3\n"
-    "     AND " APPLY_UNPROCESSED " AND attempts = $5\n"
-    "  RETURNING provider, endpoint, event_id, attempts\n"
-    ")\n"
-    "INSERT INTO webhook_reviews AS r (provider, endpoint, event_id, reason, detail)\n"
-    "SELECT provider, endpoint, event_id, 'attempts_exhausted',\n"
-    "       jsonb_build_object('error', $4, 'attempts', attempts)\n"
-    "  FROM receipt\n" APPLY_REVIEW_AGAIN "RETURNING 1";
-
-/* Keeps the error and sets the time of the next attempt: $4 the error, $5 the attempt that failed.
- * Changes nothing when another worker has claimed the receipt since. */
-static const char fail_sql[] =
-    "UPDATE webhook_inbox\n"
-    "   SET last_error = $4, available_at = now() + " INBOX_BACKOFF(
-        "attempts") "\n"
-                    " WHERE provider = $1 AND endpoint = $2 AND event_id = $3\n"
-                    "   AND " APPLY_UNPROCESSED " AND attempts = $5";
-
-/* Undoes a claim: $4 is the attempt that the claim counted, $5 the place in the queue. */
-static const char give_back_sql[] =
-    "UPDATE webhook_inbox SET attempts = attempts - 1, available_at = $5::timestamptz\n"
-    " WHERE provider = $1 AND endpoint = $2 AND event_id = $3\n"
-    "   AND " APPLY_UNPROCESSED " AND attempts = $4";
-
-/* Puts receipts to rest whose last attempt ended with its process: $1 most attempts. */
-static const char sweep_sql[] =
-    "WITH dead AS (\n"
-    "  SELECT provider, endpoint, event_id FROM webhook_inbox\n"
-    "   WHERE processed_at IS NULL AND available_at <= now() AND attempts >= $1\n"
-    "     FOR UPDATE SKIP LOCKED\n"
-    "), rested AS (\n"
-    "  UPDATE webhook_inbox AS w\n"
-    "     SET available_at = 'infinity',\n"
-    "         last_error = coalesce(w.last_error, 'the process ended during the last attempt')\n"
-    "    FROM dead\n"
-    "   WHERE (w.provider, w.endpoint, w.event_id)\n"
-    "       = (dead.provider, dead.endpoint, dead.event_id)\n"
-    "  RETURNING w.provider, w.endpoint, w.event_id, w.attempts, w.last_error\n"
-    ")\n"
-    "INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)\n"
-    "SELECT provider, endpoint, event_id, 'attempts_exhausted',\n"
-    "       jsonb_build_object('error', last_error, 'attempts', attempts)\n"
-    "  FROM rested\n" APPLY_REVIEW_AGAIN "RETURNING 1";
+/* Claiming */
 
 /* Lists the handlers in C as "PROVIDER TYPE,". */
 static void list_built_in(struct buf *types)
@@ -165,10 +49,11 @@ static void list_built_in(struct buf *types)
         buf_format(types, "%s %s,", provider, handler->type);
 }
 
-/* Claims among the list's next keys, and passes those that need no further look. */
+/* Claims among the list's next keys, and advances the list past those that need no further look. */
 static enum status claim_listed(struct db *db, const struct claim_policy *policy,
                                 struct due_list *due, struct claims *claims)
 {
+    const char *sql = statement_with_binding(claim_next_given_sql, claim_next_result_sql);
     struct db_params params = {0};
     enum status status = ST_NOMEM;
     struct buf types, keys;
@@ -181,8 +66,8 @@ static enum status claim_listed(struct db *db, const struct claim_policy *policy
     db_int(&params, policy->batch);
     db_text(&params, types.data);
     db_json(&params, keys.data, keys.len);
-    if (!buf_failed(&types) && !buf_failed(&keys))
-        status = db_transaction(db, &claim_limits, claim_sql, &params, &claims->rows);
+    if (sql != NULL && !buf_failed(&types) && !buf_failed(&keys))
+        status = db_transaction(db, &claim_limits, sql, &params, &claims->rows);
     buf_release(&types);
     buf_release(&keys);
     if (status != ST_OK)
@@ -219,16 +104,6 @@ enum status claim_next(struct db *db, const struct claim_policy *policy, struct 
         status = claim_listed(db, policy, due, claims);
     return status == ST_OK && claims->count == 0 ? claim_afresh(db, policy, due, claims) : status;
 }
-
-/* Claims the receipt with the key $1 to $3 for $4 seconds; the columns of process_claimed. */
-static const char claim_receipt_sql[] =
-    "UPDATE webhook_inbox AS w\n"
-    "   SET attempts = attempts + 1, available_at = now() + make_interval(secs => $4)\n"
-    " WHERE provider = $1 AND endpoint = $2 AND event_id = $3\n"
-    "   AND (attempts = 0 OR available_at >= " PAUSE_HORIZON " AND isfinite(available_at))\n"
-    "   AND " APPLY_UNPROCESSED "\n"
-    "RETURNING provider, endpoint, event_id, event_type, payload, attempts, " RUNS_BUILT_IN
-    ", NULL, NULL";
 
 enum status claim_receipt(struct db *db, const struct claim_policy *policy,
                           const struct receipt *receipt, struct claims *claims)
@@ -273,151 +148,48 @@ int claim_attempts(const struct claims *claims, int i)
     return (int)db_number(claims->rows, i, ATTEMPTS);
 }
 
-bool claim_is_bound(const struct claims *claims, int i)
+enum binding claim_binding(const struct claims *claims, int i)
 {
-    return db_value(claims->rows, i, BINDING) != NULL;
+    if (db_value(claims->rows, i, FUNCTION) == NULL)
+        return BINDING_NONE;
+    return db_true(claims->rows, i, SHARES_TRANSACTION) ? BINDING_SHARED : BINDING_OWN;
 }
 
-enum claim_kind claim_kind(const struct claims *claims, int i)
+/* Sets $1 to $3 to the receipt's key. */
+static void bind_key(struct db_params *params, const struct claims *claims, int i)
 {
-    if (claim_attempts(claims, i) != 1 || db_value(claims->rows, i, PAYLOAD) == NULL)
-        return CLAIM_ALONE;
-    return claim_is_bound(claims, i) && !db_true(claims->rows, i, OPTED_IN) ? CLAIM_BOUND
-                                                                            : CLAIM_SHARED;
-}
-
-static void claim_key(struct db_params *params, const struct claims *claims, int i)
-{
-    params->count = 0;
     for (int column = PROVIDER; column <= EVENT_ID; column++)
         db_text(params, db_value(claims->rows, i, column));
 }
 
-/* Runs a statement over the receipt. *changed: whether it returned a row; NULL: it returns none. */
-static enum status commit_claim(struct db *db, const struct claim_policy *policy, const char *sql,
-                                const struct db_params *params, bool *changed)
+/* Sets $1 to $3 to the receipt's key, and $4 to the claimed attempt. */
+static void bind_claim(struct db_params *params, const struct claims *claims, int i)
+{
+    bind_key(params, claims, i);
+    db_int(params, claim_attempts(claims, i));
+}
+
+/* Commits a statement, and sets *count to the number of rows that it returned. */
+static enum status commit(struct db *db, const struct db_limits *limits, const char *sql,
+                          const struct db_params *params, int *count)
 {
     struct db_rows *rows;
-    enum status status = db_transaction(db, &policy->limits, sql, params, &rows);
+    enum status status = db_transaction(db, limits, sql, params, &rows);
 
-    if (status == ST_OK && changed != NULL)
-        *changed = db_rows_count(rows) > 0;
+    *count = status == ST_OK ? db_rows_count(rows) : 0;
     db_rows_free(rows);
-    return status;
-}
-
-/* Returns whether the receipt rests now. False too when another worker has it. */
-static bool claim_rest(struct db *db, const struct claim_policy *policy,
-                       const struct claims *claims, int i, const char *error)
-{
-    struct db_params params = {0};
-    bool dead_lettered = false;
-
-    claim_key(&params, claims, i);
-    db_text(&params, error);
-    db_int(&params, claim_attempts(claims, i));
-    (void)!commit_claim(db, policy, rest_sql, &params, &dead_lettered);
-    return dead_lettered;
-}
-
-static enum status restore_from(const struct claims *claims, int i, const char *payload,
-                                struct event *event, struct apply_input *what)
-{
-    const char *provider = db_value(claims->rows, i, PROVIDER);
-    const char *type = claim_event_type(claims, i);
-
-    *what = (struct apply_input){
-        .write = process_sql,
-        .handler = db_true(claims->rows, i, BUILT_IN) ? handler_find(provider, type) : NULL,
-        .event = event};
-    claim_key(&what->receipt, claims, i);
-    db_text(&what->receipt, type);
-    db_int(&what->receipt, claim_attempts(claims, i));
-    while (what->receipt.count < APPLY_RECEIPT_PARAMS)
-        db_text(&what->receipt, NULL);
-    return event_restore(scheme_find(provider), claim_event_id(claims, i), type, payload, event);
-}
-
-enum status claim_restore(const struct claims *claims, int i, struct event *event,
-                          struct apply_input *what)
-{
-    enum status status = restore_from(claims, i, db_value(claims->rows, i, PAYLOAD), event, what);
-
-    if (claim_kind(claims, i) == CLAIM_SHARED)
-        what->write = claim_is_bound(claims, i) ? process_opted_in_sql : process_shared_sql;
-    return status;
-}
-
-/* Runs the effect over the claimed receipt, as a delivery would have done. */
-static enum status claim_work(struct db *db, const struct claim_policy *policy,
-                              const struct claims *claims, int i, struct work_result *result)
-{
-    struct apply_input what;
-    struct event event = {0};
-    const char *payload = db_value(claims->rows, i, PAYLOAD);
-    struct db_rows *large = NULL;
-    struct db_params key = {0};
-    enum status status = ST_OK;
-
-    claim_key(&key, claims, i);
-    if (payload == NULL)
-        status = db_transaction(db, &policy->limits, payload_sql, &key, &large);
-    if (status == ST_OK)
-        status = restore_from(claims, i, payload != NULL ? payload : db_value(large, 0, 0), &event,
-                              &what);
-    if (status == ST_OK)
-        status = apply_event(db, &policy->limits, &what, &result->outcome, &result->parked);
-    event_release(&event);
-    db_rows_free(large);
-    return status;
-}
-
-/* Commits the failure: the receipt waits for the next attempt, or rests after the last. Opens a
- * lost session again; if that fails too, the receipt is due when the lease ends. */
-static void claim_fail(struct db *db, const struct claim_policy *policy,
-                       const struct claims *claims, int i, struct work_result *result)
-{
-    struct db_params params = {0};
-
-    if (db_ready(db) != ST_OK)
-        return;
-    if (claim_attempts(claims, i) >= policy->max_attempts) {
-        result->dead_lettered = claim_rest(db, policy, claims, i, result->error);
-        return;
-    }
-    claim_key(&params, claims, i);
-    db_text(&params, result->error);
-    db_int(&params, claim_attempts(claims, i));
-    (void)!commit_claim(db, policy, fail_sql, &params, NULL);
-}
-
-enum status process_claimed(struct db *db, const struct claim_policy *policy,
-                            const struct claims *claims, int i, struct work_result *result)
-{
-    int64_t deadline = db_within(db, policy->limits.statement_ms + CLAIM_GRACE_MS);
-    enum status status;
-
-    memset(result, 0, sizeof(*result));
-    status = claim_work(db, policy, claims, i, result);
-    db_until(db, deadline);
-    if (status == ST_OK)
-        return ST_OK;
-    strncpy(result->error, db_error(db)[0] != '\0' ? db_error(db) : status_text(status),
-            sizeof(result->error) - 1);
-    claim_fail(db, policy, claims, i, result);
     return status;
 }
 
 void claim_release(struct db *db, const struct claim_policy *policy, const struct claims *claims,
                    int i)
 {
-    for (; i < claims->count; i++) {
+    for (int count; i < claims->count; i++) {
         struct db_params params = {0};
 
-        claim_key(&params, claims, i);
-        db_int(&params, claim_attempts(claims, i));
+        bind_claim(&params, claims, i);
         db_text(&params, db_value(claims->rows, i, DUE_AT));
-        if (commit_claim(db, policy, give_back_sql, &params, NULL) != ST_OK)
+        if (commit(db, &policy->limits, claim_release_sql, &params, &count) != ST_OK)
             return; /* the receipts are due again when the lease ends */
     }
 }
@@ -425,14 +197,193 @@ void claim_release(struct db *db, const struct claim_policy *policy, const struc
 enum status claim_sweep(struct db *db, const struct claim_policy *policy, int *dead_lettered)
 {
     struct db_params params = {0};
-    struct db_rows *rows;
-    enum status status;
 
-    *dead_lettered = 0;
     db_int(&params, policy->max_attempts);
-    status = db_transaction(db, &claim_limits, sweep_sql, &params, &rows);
+    return commit(db, &claim_limits, claim_sweep_sql, &params, dead_lettered);
+}
+
+/* Processing one claim */
+
+/* Describes the claimed receipt and its event. event_release must follow. */
+static enum status restore(const struct claims *claims, int i, const char *payload,
+                           struct event *event, struct receipt *receipt)
+{
+    const char *provider = db_value(claims->rows, i, PROVIDER), *type = claim_event_type(claims, i);
+
+    *receipt = (struct receipt){
+        .provider = provider,
+        .endpoint = claim_endpoint(claims, i),
+        .event = event,
+        .handler = db_true(claims->rows, i, HAS_C_HANDLER) ? handler_find(provider, type) : NULL,
+        .row = ROW_CLAIMED,
+        .attempt = claim_attempts(claims, i)};
+    return event_restore(scheme_find(provider), claim_event_id(claims, i), type, payload, event);
+}
+
+/* Runs the effect as a delivery would have done. */
+static enum status apply_claim(struct db *db, const struct claim_policy *policy,
+                               const struct claims *claims, int i, struct work_result *result)
+{
+    const char *payload = db_value(claims->rows, i, PAYLOAD);
+    struct receive_result applied = {0};
+    struct db_rows *large = NULL;
+    struct db_params key = {0};
+    struct event event = {0};
+    struct receipt receipt;
+    enum status status = ST_OK;
+
+    bind_key(&key, claims, i);
+    if (payload == NULL)
+        status = db_transaction(db, &policy->limits, claim_payload_sql, &key, &large);
     if (status == ST_OK)
-        *dead_lettered = db_rows_count(rows);
-    db_rows_free(rows);
+        status =
+            restore(claims, i, payload != NULL ? payload : db_value(large, 0, 0), &event, &receipt);
+    if (status == ST_OK)
+        status = receive_apply(db, &policy->limits, &receipt, &applied);
+    *result = (struct work_result){
+        .outcome = applied.outcome, .parked = applied.parked, .run = applied.run};
+    event_release(&event);
+    db_rows_free(large);
     return status;
+}
+
+/* Commits a failure: the receipt waits for its next attempt, or is dead-lettered after the last.
+ * Opens a lost session again; if that fails too, the receipt is due when the lease ends. */
+static void record_failure(struct db *db, const struct claim_policy *policy,
+                           const struct claims *claims, int i, struct work_result *result)
+{
+    bool was_last = claim_attempts(claims, i) >= policy->max_attempts;
+    struct db_params params = {0};
+    int reviews;
+
+    if (db_ready(db) != ST_OK)
+        return;
+    bind_claim(&params, claims, i);
+    db_text(&params, result->error);
+    if (!was_last)
+        db_int(&params, receive_backoff_us(claim_attempts(claims, i)));
+    (void)!commit(db, &policy->limits, was_last ? claim_dead_letter_sql : claim_retry_later_sql,
+                  &params, &reviews);
+    result->dead_lettered = reviews > 0;
+}
+
+enum status process_claimed(struct db *db, const struct claim_policy *policy,
+                            const struct claims *claims, int i, struct work_result *result)
+{
+    int64_t deadline = db_within(db, policy->limits.statement_ms + CLAIM_GRACE_MS);
+    enum status status = apply_claim(db, policy, claims, i, result);
+
+    db_until(db, deadline);
+    if (status == ST_OK)
+        return ST_OK;
+    snprintf(result->error, sizeof(result->error), "%s",
+             db_error(db)[0] != '\0' ? db_error(db) : status_text(status));
+    record_failure(db, policy, claims, i, result);
+    return status;
+}
+
+/* Processing a batch. A commit is most of what a receipt costs, so receipts share a transaction
+ * unless their function needs its own. */
+
+/* What a claim may share with its neighbours. */
+enum sharing {
+    SHARES_COMMIT,     /* no function is bound, or its binding opts in */
+    SHARES_ROUND_TRIP, /* its function needs a transaction of its own */
+    SHARES_NOTHING     /* it failed before, or a handler in C needs its large payload */
+};
+
+struct batch_item {
+    const char *object; /* the id of the event's object */
+    struct event event;
+    struct receive_item item;
+};
+
+static enum sharing sharing_of(const struct claims *claims, int i)
+{
+    if (claim_attempts(claims, i) != 1 || db_value(claims->rows, i, PAYLOAD) == NULL)
+        return SHARES_NOTHING;
+    return claim_binding(claims, i) == BINDING_OWN ? SHARES_ROUND_TRIP : SHARES_COMMIT;
+}
+
+/* Only neighbours are combined, so that no receipt overtakes a bound function. */
+static int count_alike(const struct claims *claims, int i, int end)
+{
+    enum sharing sharing = sharing_of(claims, i);
+    int count = 1;
+
+    while (sharing != SHARES_NOTHING && count < DB_BATCH_MAX && i + count < end &&
+           sharing_of(claims, i + count) == sharing)
+        count++;
+    return count;
+}
+
+/* The binding may have changed since the claim; the statement then leaves the receipt alone. */
+static enum status prepare_item(const struct claims *claims, int i, struct batch_item *b)
+{
+    enum status status =
+        restore(claims, i, db_value(claims->rows, i, PAYLOAD), &b->event, &b->item.receipt);
+
+    if (status != ST_OK)
+        return status;
+    b->object = pipeline_object(&b->event);
+    b->item.action = ACTION_APPLY;
+    b->item.receipt.expected = claim_binding(claims, i);
+    return item_prepare(&b->item);
+}
+
+/* Sorts by object: all processes lock objects in the same order, so no deadlock arises. */
+static int compare_items(const void *a, const void *b)
+{
+    const struct batch_item *x = *(struct batch_item *const *)a,
+                            *y = *(struct batch_item *const *)b;
+    int order = strcmp(x->object, y->object);
+
+    return order != 0 ? order : (x > y) - (x < y);
+}
+
+/* Functions run in the order of the queue; a batch without any is sorted. */
+static void commit_batch(struct db *db, struct batch_item *batch, int count, bool shares_commit)
+{
+    int64_t deadline = db_within(db, count * batch_limits.statement_ms + CLAIM_GRACE_MS);
+    struct batch_item *order[DB_BATCH_MAX] = {NULL};
+    struct receive_item *items[DB_BATCH_MAX];
+    bool has_function = false;
+    int committed;
+
+    for (int i = 0; i < count; i++) {
+        order[i] = &batch[i];
+        has_function |= batch[i].item.receipt.expected != BINDING_NONE;
+    }
+    if (!has_function)
+        qsort(order, (size_t)count, sizeof(struct batch_item *), compare_items);
+    for (int i = 0; i < count; i++)
+        items[i] = &order[i]->item;
+    (void)!pipeline_commit(db, &batch_limits, items, count, shares_commit ? count : 0, &committed);
+    db_until(db, deadline);
+}
+
+int process_batch(struct db *db, const struct claims *claims, int i, int end, bool *done,
+                  struct work_result *results)
+{
+    int count = count_alike(claims, i, end);
+    struct batch_item *batch = count > 1 ? calloc((size_t)count, sizeof(*batch)) : NULL;
+    enum status status = ST_OK;
+
+    memset(done, 0, sizeof(*done) * (size_t)count);
+    if (batch == NULL)
+        return count;
+    for (int n = 0; status == ST_OK && n < count; n++)
+        status = prepare_item(claims, i + n, &batch[n]);
+    if (status == ST_OK)
+        commit_batch(db, batch, count, sharing_of(claims, i) == SHARES_COMMIT);
+    for (int n = 0; n < count; n++) {
+        const struct receive_item *item = &batch[n].item;
+
+        done[n] = item->done;
+        results[n] = (struct work_result){
+            .outcome = item->outcome, .parked = item->parked, .run = item->run};
+        event_release(&batch[n].event);
+    }
+    free(batch);
+    return count;
 }

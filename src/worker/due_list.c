@@ -4,20 +4,7 @@
 
 enum { KEYS_MIN = 400, KEYS_MAX = 16000 };
 
-/* $1 most attempts, $2 how many, $3 the Unix time to start from, or null. The first row also has
- * the next scan's start, which allows for deliveries that have yet to commit. Its key is null if
- * nothing is due. */
-static const char due_sql[] =
-    "SELECT key, floor(extract(epoch FROM\n"
-    "         greatest('epoch', least(available_at, now() - interval '5 seconds'))))::bigint\n"
-    "  FROM (SELECT) AS always LEFT JOIN (\n"
-    "       SELECT json_build_array(provider, endpoint, event_id) AS key, available_at\n"
-    "         FROM webhook_inbox\n"
-    "        WHERE processed_at IS NULL AND attempts < $1 AND available_at <= now()\n"
-    "          AND available_at >= coalesce(to_timestamp($3), '-infinity')\n"
-    "        ORDER BY available_at LIMIT $2) AS due ON true\n"
-    " ORDER BY available_at";
-
+extern const char due_list_sql[];
 enum { KEY, SINCE };
 
 /* With stale statistics, a bitmap scan would read and sort the whole backlog. */
@@ -37,7 +24,7 @@ enum status due_list_read(struct due_list *due, struct db *db, const struct db_l
     int wanted = keys_wanted(due);
     int64_t began = clock_ms();
     struct db_params params = {0};
-    const struct db_statement statements[] = {{plan_sql, NULL}, {due_sql, &params}};
+    const struct db_statement statements[] = {{plan_sql, NULL}, {due_list_sql, &params}};
     struct db_rows *results[] = {NULL, NULL};
     enum status status;
 

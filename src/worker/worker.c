@@ -1,7 +1,6 @@
 #include "worker/worker.h"
 
 #include "common/clock.h"
-#include "common/digest.h"
 #include "common/log.h"
 
 #include <inttypes.h>
@@ -10,13 +9,11 @@ static enum status worker_claim(const struct queue *q, int most, int *count)
 {
     struct worker *worker = q->self;
     struct claim_policy policy = *worker->policy;
-    int64_t began = clock_ms();
     enum status status;
 
     worker->due.polling = !q->drain;
     policy.batch = most;
     status = claim_next(q->db, &policy, &worker->due, &worker->claims);
-    worker->claim_ms = clock_ms() - began;
     *count = worker->claims.count;
     worker->tried = 0;
     return status;
@@ -50,17 +47,16 @@ static void log_worked(const struct claims *claims, int i, const struct work_res
     log_end(&line);
 }
 
-static size_t type_slot(const struct claims *claims, int i)
+static struct type_record *history_of(struct worker *worker, int i)
 {
-    return digest_quick(claim_event_type(claims, i)) % WORKER_TYPE_SLOTS;
+    return type_history_find(&worker->types, "", claim_event_type(&worker->claims, i));
 }
 
-/* Returns the first claim from the i-th on whose function would time out among others. */
-static int next_slow(const struct worker *worker, int i)
+/* Returns the first claim from the i-th on whose function would time out in a batch. */
+static int next_slow(struct worker *worker, int i)
 {
-    const struct claims *claims = &worker->claims;
-
-    while (i < claims->count && !(claim_is_bound(claims, i) && worker->slow[type_slot(claims, i)]))
+    while (i < worker->claims.count && (claim_binding(&worker->claims, i) == BINDING_NONE ||
+                                        history_of(worker, i)->last_us <= CLAIM_SHORT_MS * 1000))
         i++;
     return i;
 }
@@ -72,29 +68,29 @@ static void work_alone(const struct queue *q, int i)
     struct work_result result;
     enum status status = process_claimed(q->db, worker->policy, &worker->claims, i, &result);
 
-    if (claim_is_bound(&worker->claims, i))
-        worker->slow[type_slot(&worker->claims, i)] =
-            clock_ms() - began > CLAIM_SHORT_MS + worker->claim_ms;
+    if (status == ST_OK)
+        type_history_applied(history_of(worker, i), &result.run);
+    else
+        type_history_failed(history_of(worker, i), clock_ms() - began);
     log_worked(&worker->claims, i, &result, status, began);
     worker->done[i] = true;
 }
 
-static void work_together(const struct queue *q, int i)
+static void work_batch(const struct queue *q, int i)
 {
     struct worker *worker = q->self;
-    enum outcome outcome[DB_BATCH_MAX];
+    struct work_result results[DB_BATCH_MAX];
     int64_t began = clock_ms();
 
-    worker->tried = i + process_together(q->db, &worker->claims, i, next_slow(worker, i),
-                                         &worker->done[i], outcome);
+    worker->tried = i + process_batch(q->db, &worker->claims, i, next_slow(worker, i),
+                                      &worker->done[i], results);
     for (int n = i; n < worker->tried; n++) {
         if (worker->done[n])
-            log_worked(&worker->claims, n, &(struct work_result){.outcome = outcome[n - i]}, ST_OK,
-                       began);
+            log_worked(&worker->claims, n, &results[n - i], ST_OK, began);
     }
 }
 
-/* Works several claims together, or one alone. Either may take long or lose the session, so the
+/* Processes a batch of claims, or one alone. Either may take long or lose the session, so the
  * caller checks both after each. */
 static int worker_work(const struct queue *q, int i)
 {
@@ -104,7 +100,7 @@ static int worker_work(const struct queue *q, int i)
     if (i < worker->tried)
         work_alone(q, i);
     else
-        work_together(q, i);
+        work_batch(q, i);
     while (next < worker->tried && worker->done[next])
         next++;
     return next - i;
@@ -114,7 +110,8 @@ static void worker_release(const struct queue *q, int i)
 {
     struct worker *worker = q->self;
 
-    if (i < worker->claims.count) /* they keep their place, which the list has passed */
+    if (i <
+        worker->claims.count) /* released receipts keep their place, which the list has passed */
         due_list_release(&worker->due);
     claim_release(q->db, worker->policy, &worker->claims, i);
     claims_release(&worker->claims);
@@ -132,9 +129,23 @@ static void worker_finish(const struct queue *q)
     due_list_release(&((struct worker *)q->self)->due);
 }
 
+/* Locks one due receipt if there is a synchronous standby: nothing changes, but COMMIT waits for
+ * the standby. */
+static const char probe_sql[] =
+    "SELECT 1 FROM webhook_inbox WHERE processed_at IS NULL AND available_at <= now()\n"
+    "   AND current_setting('synchronous_standby_names') <> ''\n"
+    " ORDER BY available_at LIMIT 1 FOR UPDATE SKIP LOCKED";
+
+/* Milliseconds until the next receipt is due, or null. A receipt that polls have left for seconds
+ * is held for some other reason, and does not count. */
+static const char next_due_sql[] =
+    "SELECT ceil(1000 * extract(epoch FROM min(available_at) - now()))::bigint FROM webhook_inbox\n"
+    " WHERE processed_at IS NULL\n"
+    "   AND available_at > now() - interval '3 seconds' AND available_at < 'infinity'";
+
 static const char *worker_next_due(const struct queue *q UNUSED)
 {
-    return QUEUE_NEXT_DUE("webhook_inbox", "processed_at IS NULL");
+    return next_due_sql;
 }
 
 static const struct queue_kind receipts = {
@@ -143,7 +154,7 @@ static const struct queue_kind receipts = {
     .work = worker_work,
     .release = worker_release,
     .sweep = worker_sweep,
-    .probe_sql = QUEUE_PROBE("webhook_inbox", "processed_at IS NULL"),
+    .probe_sql = probe_sql,
     .next_due_sql = worker_next_due,
     .finish = worker_finish,
 };

@@ -120,10 +120,10 @@ class Paths(Forward, ListCase):
         for version, path in enumerate(sorted(glob.glob(hook.ROOT + "/db/0*.sql")), 1):
             with open(path) as f:
                 self.db.sql(f.read())
-            if version in (12, 18):
+            if version in (12, 18, 23):
                 answer = r.request(hook.signed(event("evt_1")), event("evt_1"))
-                self.assertAnswer(answer, 500, "schema_missing")
-                self.assertIn("run hookonce migrate", answer.log + r.log)
+                self.assertAnswer(answer, 503, "schema_too_old")
+                self.assertIn("hookonce migrate", answer.log + r.log)
         self.assertAnswer(r.request(hook.signed(event("evt_1")), event("evt_1")), 200, "accepted")
 
     def test_builtin_handlers_off(self):

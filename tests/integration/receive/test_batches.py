@@ -105,7 +105,7 @@ class Batches(hook.Case):
 
     @hook.slow
     def test_same_result_as_single_deliveries(self):
-        """The reference is plain CGI, which always runs the full statement."""
+        """The reference is plain CGI, which stores each event alone and without a prediction."""
         reference = hook.Database()
         self.addCleanup(reference.close)
         reference.sql(NOTING)
@@ -228,6 +228,19 @@ class Batches(hook.Case):
         self.assertEqual(self.db.count("webhook_inbox", "deliveries >= 9"), 6)
         self.assertEqual((self.db.count("webhook_variants"), self.db.count("ledger_entries")), (1, 3))
         assert_noted_once(self)
+
+    def test_wrong_predictions(self):
+        """A binding applies from its COMMIT on, whatever the process remembers of the type."""
+        for kind, unbound in ("plan.updated", "ignored"), ("invoice.paid", "processed"):
+            for count in 1, 4:
+                noted_before, booked = self.db.counts("noted", "ledger_entries")
+                self.assertEqual(self.send([self.new(kind) for _ in range(count)]), [unbound] * count)
+                self.db.sql("INSERT INTO webhook_handlers VALUES ('stripe', '%s', 'note(jsonb)')" % kind)
+                self.assertEqual(self.send([self.new(kind) for _ in range(count)]), ["processed"] * count)
+                self.db.sql("DELETE FROM webhook_handlers WHERE event_type = '%s'" % kind)
+                self.assertEqual(self.send([self.new(kind) for _ in range(count)]), [unbound] * count)
+                self.assertEqual(self.db.counts("noted", "ledger_entries"), [noted_before + count, booked + 2 * count * (unbound == "processed")])
+        self.assertEqual(self.db.count("webhook_inbox", "deliveries <> 1"), 0)
 
     def test_older_ids(self):
         def order():

@@ -12,7 +12,7 @@ RECURRING = "id = body:id\nrecurring = du* other\nduplicate_window = 1d\nmode = 
 
 
 class Recurring(retry_case.Case):
-    def check_window(self):
+    def test_window(self):
         """The window starts with the first delivery: duplicates do not extend it."""
         self.endpoint(RECURRING)
         for _ in range(3):
@@ -21,14 +21,11 @@ class Recurring(retry_case.Case):
             self.expect("duplicate", EVENT)
             self.advance(hook.PATIENCE + 1)
         self.assertEqual(self.effects(), ["a", "a~0000000002", "a~0000000003"])
-
-    def test_window(self):
-        self.check_window()
         self.expect("processed", {"id": "b", "type": "paid"})
         self.advance(2 * DAY)
         self.expect("duplicate", {"id": "b", "type": "paid"})
 
-    def check_spool(self):
+    def test_spool(self):
         """Deliveries count by their arrival, also when the files are replayed again after a crash."""
         self.endpoint(RECURRING)
         self.expect("processed", EVENT)
@@ -45,15 +42,14 @@ class Recurring(retry_case.Case):
         self.assertEqual(len(self.effects()), 3)
         self.expect("processed", EVENT)
 
-    def test_spool(self):
-        self.check_spool()
-
-    @hook.slow
-    def test_old_schemas(self):
-        self.use_schema(6)
-        self.check_window()
-        self.use_schema(12)
-        self.check_spool()
+    def test_key_from_a_spool_before_schema_13(self):
+        """That schema had no column for the wait in the spool, so the key has the time of arrival."""
+        self.endpoint(RECURRING)
+        self.expect("processed", EVENT)
+        self.db.sql("UPDATE webhook_inbox SET event_id = 'a@%d'" % time.time())
+        self.expect("duplicate", EVENT)
+        self.db.sql("UPDATE webhook_inbox SET event_id = 'a@%d'" % (time.time() - 2 * DAY))
+        self.expect("processed", EVENT)
 
     def test_replay_after_the_window(self):
         self.endpoint(RECURRING + retry_case.TIMED + "retry_window = 1d\n")
@@ -125,21 +121,13 @@ class PreviousId(retry_case.Case):
         self.expect("processed", event, **headers)
         self.endpoint("id = %s\nprevious_id = %s\nretry_changes = tries.n\nretry_window = 1d\n" % (new, old))
 
-    def check_retries(self):
+    def test_retries(self):
         for new in "for due use body:id + body:at", "content\neach = body":
             self.correct("body:id", new, {**EVENT, "at": 1, "tries": [{"n": 1}]})
             self.advance(9 * DAY)
             self.expect("duplicate", {"tries": [{"n": 2}], "at": 1, **EVENT})
             self.expect("processed", {**EVENT, "at": 2, "tries": [{"n": 1}]})
             self.expect("duplicate", {**EVENT, "at": 2, "tries": [{"n": 2}]})
-
-    def test_retries(self):
-        self.check_retries()
-
-    @hook.slow
-    def test_schema_12(self):
-        self.use_schema(12)
-        self.check_retries()
 
     def test_purged_or_expired(self):
         self.correct("body:id", "digest", EVENT)

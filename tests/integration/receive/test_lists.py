@@ -147,6 +147,17 @@ class Lists(scheme_case.ListCase):
         hook.wait_for(lambda: self.db.count("pg_stat_user_tables", inbox + " AND n_tup_upd >= 208"), 60)
         self.assertLess(int(self.db.one("SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_user_tables WHERE " + inbox)), 4000)
 
+    def test_redeliveries_are_found_by_index(self):
+        """The same for receipts that still wait, which another statement counts."""
+        self.db.sql("VACUUM ANALYZE webhook_inbox")
+        r = self.begin("mode = async\n")
+        for ids in [[0]] * 9 + [range(400)] + [[n] for n in range(40)]:
+            self.assertAnswer(self.post(r, events(ids)), 200)
+        r.stop()
+        inbox = "relname = 'webhook_inbox'"
+        hook.wait_for(lambda: self.db.count("pg_stat_user_tables", inbox + " AND n_tup_upd >= 49"), 60)
+        self.assertLess(int(self.db.one("SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_user_tables WHERE " + inbox)), 2000)
+
     def test_odd_elements(self):
         r = self.begin()
         for n in 1, 2:

@@ -92,16 +92,6 @@ class SignatureReuse(retry_case.Case):
         for word, at, event_id in ("processed", self.at, "a"), ("signature_reused", self.at, "b"), ("processed", now, "c"), ("processed", now, "d"):
             self.expect(word, EVENT, at=at, Id=event_id)
 
-    @hook.slow
-    def test_before_migrate(self):
-        self.use_schema(12)
-        self.configure(mailgun="")
-        self.mailgun("parked", "a", "t1")
-        self.command("retry", "a", "--yes")
-        self.drain(mailgun="tolerance = 1d")
-        self.mailgun("ignored", "b", "t2")
-        self.assertEqual(self.db.count("webhook_inbox", "processed_at IS NULL"), 0)
-
     def test_two_endpoints(self):
         keys = retry_case.TIMED + "id = header:Id\nretry_window = 1d\n"
         self.endpoint(keys + "[endpoint b]\npath = /b\nprovider = hmac\nsecret = %s\nheader = X-Sign\ntype = is:t\n" % hook.SECRET + keys)

@@ -210,8 +210,8 @@ class Routes(Case):
         self.cli("pause", "sync")
         self.assertIn("already paused", self.cli("pause", "sync"))
         self.assertEqual(self.db.count("hookonce_actions", "command ~ '^(pause|resume) '"), 1)
-        self.db.sql("DROP TABLE hookonce_pauses CASCADE")
-        self.assertIn("run hookonce migrate", self.operator("pause", "sync").stderr)
+        self.db.sql("DELETE FROM hookonce_versions WHERE version > 20")
+        self.assertIn("hookonce migrate", self.operator("pause", "sync").stderr)
 
 
 @hook.slow

@@ -209,7 +209,7 @@ class Command(hook.Case):
         self.assertIn("\nshopify orders/*: the handler function was renamed: bind the new name", self.handlers())
 
     def test_list_of_older_tables(self):
-        """Tables at version 6 hold a function's number: before hookonce migrate the list is the same."""
+        """Tables at version 6 hold a function's number. The list asks for hookonce migrate, which finds the name."""
         self.db.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public")
         for name in sorted(os.listdir(hook.ROOT + "/db"))[:6]:
             with open(os.path.join(hook.ROOT, "db", name)) as f:
@@ -217,8 +217,10 @@ class Command(hook.Case):
         self.db.sql(note("mine") + note("gone") + bind("a", "mine(jsonb)") + bind("b", "gone(jsonb)"))
         oid = self.db.one("SELECT 'gone(jsonb)'::regprocedure::oid")
         self.db.sql("DROP FUNCTION gone(jsonb); ALTER FUNCTION mine RENAME TO yours")
+        self.assertIn("hookonce migrate", run("handlers", "--database", self.db.url, env=hook.environment())[2])
+        self.assertEqual(run("migrate", "--database", self.db.url, env=hook.environment())[0], 0)
         self.assertEqual([row for row in self.listed("--endpoint", "of-stripe") if row[2] == "SQL"],
-                         [("of-stripe", "a", "SQL", "yours(jsonb)", "in force"), ("of-stripe", "b", "SQL", "oid %s" % oid, "dropped")])
+                         [("of-stripe", "a", "SQL", "yours(jsonb)", "in force"), ("of-stripe", "b", "SQL", '"oid %s"()' % oid, "dropped")])
 
     def test_without_a_configuration(self):
         """With --database what is bound is listed, whether or not there is a file, and whoever may read it."""

@@ -167,8 +167,8 @@ class Upgrade(hook.Case):
             with open(os.path.join(hook.ROOT, "db", name)) as f:
                 self.db.sql(f.read())
         a = self.cgi(thing(1))
-        self.assertAnswer(a, 500, "schema_missing")
-        self.assertIn("42P01 relation", a.log)
+        self.assertAnswer(a, 503, "schema_too_old")
+        self.assertIn("hookonce migrate", a.log)
         subprocess.run([hook.OPERATOR, "migrate", "--database", self.db.url], check=True, stdout=subprocess.DEVNULL)
         self.assertAnswer(self.cgi(thing(1)), 200, "ignored")
 

@@ -2,7 +2,7 @@
 #include "common/clock.h"
 #include "database.h"
 #include "inbox/handler.h"
-#include "inbox/inbox.h"
+#include "inbox/receive.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -24,7 +24,8 @@ static enum outcome receive(struct db *db, const char *id, const char *type, con
     test_event(text, &event);
     receipt.event = &event;
     db_until(db, clock_ms() + TEST_BUDGET_MS);
-    status = receive_sync(db, &receipt, handler_find("stripe", event.type), &result);
+    receipt.handler = handler_find("stripe", event.type);
+    status = receive_sync(db, &receipt, &result);
     cr_assert_eq(status, ST_OK, "%s: %s", text, db_error(db));
     event_release(&event);
     return result.outcome;

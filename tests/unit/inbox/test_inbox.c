@@ -1,5 +1,5 @@
 /* inbox: receipt and effect, together or not at all (guarantees 1, 2 and 6). */
-#include "inbox/inbox.h"
+#include "inbox/receive.h"
 
 #include "common/clock.h"
 #include "database.h"
@@ -24,8 +24,9 @@ static enum status receive(struct db *db, const char *text, struct receive_resul
     receipt.event = &event;
     db_until(db, clock_ms() + TEST_BUDGET_MS);
     status = db_ready(db);
+    receipt.handler = handler_find("stripe", event.type);
     if (status == ST_OK)
-        status = receive_sync(db, &receipt, handler_find("stripe", event.type), result);
+        status = receive_sync(db, &receipt, result);
     event_release(&event);
     return status;
 }
@@ -112,9 +113,8 @@ Test(inbox, the_key_is_provider_endpoint_and_id)
         test_event(paid, &event);
         receipt.event = &event;
         db_until(db, clock_ms() + TEST_BUDGET_MS);
-        cr_assert_eq(
-            receive_sync(db, &receipt, handler_find(keys[i].provider, event.type), &result), ST_OK,
-            "%s", db_error(db));
+        receipt.handler = handler_find(keys[i].provider, event.type);
+        cr_assert_eq(receive_sync(db, &receipt, &result), ST_OK, "%s", db_error(db));
         cr_expect_neq(result.outcome, OUTCOME_DUPLICATE, "%s %s", keys[i].provider,
                       keys[i].endpoint);
         event_release(&event);
@@ -330,7 +330,6 @@ enum way { SYNC, ASYNC, AUTO, UNWANTED, UNREAD, WAYS };
 static enum outcome deliver(struct db *db, enum way way, const char *text, const char *id,
                             const char *older)
 {
-    static const struct handler *const none = NULL;
     struct receipt receipt = {.provider = "shopify", .endpoint = "shop"};
     struct receive_result result = {0};
     struct event event;
@@ -339,18 +338,19 @@ static enum outcome deliver(struct db *db, enum way way, const char *text, const
     test_event(text, &event);
     event.id = id;
     event.older_id = older;
+    receipt.handler = way == UNREAD ? handler_find("stripe", "invoice.paid") : NULL;
     receipt.event = &event;
     db_until(db, clock_ms() + TEST_BUDGET_MS);
     if (way == SYNC)
-        status = receive_sync(db, &receipt, none, &result);
+        status = receive_sync(db, &receipt, &result);
     else if (way == ASYNC)
-        status = receive_async(db, &receipt, none, &result);
+        status = receive_async(db, &receipt, &result);
     else if (way == AUTO)
-        status = receive_auto(db, &receipt, none, 4000, &result);
+        status = receive_auto(db, &receipt, 4000, &result);
     else if (way == UNWANTED)
-        status = receive_unwanted(db, &receipt, "not for this endpoint", &result);
+        status = receive_filtered(db, &receipt, "not for this endpoint", &result);
     else if (way == UNREAD)
-        status = receive_async(db, &receipt, handler_find("stripe", "invoice.paid"), &result);
+        status = receive_async(db, &receipt, &result);
     cr_assert_eq(status, ST_OK, "way %d: %s", (int)way, db_error(db));
     event_release(&event);
     return result.outcome;

@@ -3,6 +3,8 @@
 
 #include "common/clock.h"
 #include "database.h"
+#include "inbox/receive.h"
+#include "inbox/statement.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -204,20 +206,18 @@ Test(claim, failure_is_kept)
 Test(claim, backoff_is_bounded)
 {
     static const int attempts[] = {0, 1, 5, 8, 9, 20, 30, 63, 64, 1023, 1024, 2000, 2147483647};
-    struct db *db = test_session();
-    char sql[640];
 
     for (size_t i = 0; i < ARRAY_LEN(attempts); i++) {
-        snprintf(
-            sql, sizeof(sql),
-            "SELECT (max(d) <= least(300, 2 ^ least(%d, 20)) AND min(d) >= 0 AND max(d) > 0)::int"
-            " FROM (SELECT extract(epoch FROM " INBOX_BACKOFF(
-                "a") ") AS d"
-                     " FROM (SELECT %d AS a FROM generate_series(1, 50)) AS x) AS y",
-            attempts[i], attempts[i]);
-        cr_expect_eq(test_number(db, sql), 1, "%d", attempts[i]);
+        int64_t most = (attempts[i] < 9 ? 1 << attempts[i] : 300) * INT64_C(1000000), longest = 0;
+
+        for (int n = 0; n < 50; n++) {
+            int64_t delay = receive_backoff_us(attempts[i]);
+
+            cr_expect(delay >= 0 && delay <= most, "%d", attempts[i]);
+            longest = delay > longest ? delay : longest;
+        }
+        cr_expect_gt(longest, 0, "%d", attempts[i]);
     }
-    db_free(db);
 }
 
 /* Guarantee 7: at the limit a receipt rests, with a review; given back, it has the same limit. */
@@ -371,11 +371,12 @@ Test(claim, receipt_of_an_async_delivery)
     test_event(text, &event);
     receipt.event = &event;
     db_until(db, clock_ms() + TEST_BUDGET_MS);
-    cr_assert_eq(receive_async(db, &receipt, NULL, &received), ST_OK, "%s", db_error(db));
+    cr_assert_eq(receive_async(db, &receipt, &received), ST_OK, "%s", db_error(db));
     cr_expect_eq(received.outcome, OUTCOME_ACCEPTED);
-    cr_assert_eq(receive_async(db, &receipt, NULL, &received), ST_OK);
+    cr_assert_eq(receive_async(db, &receipt, &received), ST_OK);
     cr_expect_eq(received.outcome, OUTCOME_DUPLICATE);
-    cr_assert_eq(receive_sync(db, &receipt, handler_find("stripe", event.type), &received), ST_OK);
+    receipt.handler = handler_find("stripe", event.type);
+    cr_assert_eq(receive_sync(db, &receipt, &received), ST_OK);
     cr_expect_eq(received.outcome, OUTCOME_DUPLICATE);
     cr_expect_eq(test_number(db, "SELECT count(*) FROM ledger_entries"), 0);
     cr_assert_eq(work_one(db, &p, &worked), ST_OK);
@@ -462,11 +463,11 @@ Test(claim, any_number_of_effects)
     for (int n = 0; n <= 100; n++) {
         int i = n % 100; /* the first one once more */
         struct handler handler = {"a.b", effects[i], bind_nothing};
-        struct apply_input what = {.write = "", .handler = &handler, .event = &event};
-        struct db_params params;
+        struct receive_item item = {.receipt = {.event = &event, .handler = &handler}};
 
         snprintf(effects[i], sizeof(effects[i]), "%*d", (int)sizeof(effects[i]) - 1, i);
-        cr_assert_eq(apply_statement(&what, &params, &sql), ST_OK, "effect %d", i);
+        cr_assert_eq(item_prepare(&item), ST_OK, "effect %d", i);
+        sql = item.sql;
         cr_assert_not_null(strstr(sql, effects[i]));
         first = n == 0 ? sql : first;
     }

@@ -1,0 +1,81 @@
+/* receipt.h: an event's row in webhook_inbox, as the caller describes it, and what became of it.
+ * The structs own nothing: the event and the texts must outlive them. */
+#ifndef HOOKONCE_RECEIPT_H
+#define HOOKONCE_RECEIPT_H
+
+#include "inbox/handler.h"
+#include "postgres/db.h"
+#include "provider/event.h"
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Why a thin event is parked whose handler needs the object (it raised SQLSTATE HK002). hookonce
+ * reconcile fetches the object and applies the event. Queries compare last_error with this text. */
+#define PARK_WANTS_OBJECT "its object is wanted: run hookonce reconcile"
+
+/* How an SQL function is bound to an event's type. */
+enum binding {
+    BINDING_UNKNOWN,
+    BINDING_NONE,  /* the event is ignored, or applied by a handler in C */
+    BINDING_OWN,   /* the function needs a transaction of its own */
+    BINDING_SHARED /* the function may share a transaction with other events */
+};
+
+/* Whether the row exists, and on what terms the caller may apply it. */
+enum receipt_row {
+    ROW_NEW,       /* to be inserted, unless the event is a duplicate */
+    ROW_UNCLAIMED, /* stored; applied only if no attempt has been made */
+    ROW_CLAIMED,   /* stored and claimed by the caller; applied unless it is processed */
+    ROW_PREVIEWED  /* stored; applied in any state, and then rolled back */
+};
+
+struct receipt {
+    const char *provider;
+    const char *endpoint;
+    const struct event *event;
+    const struct handler *handler; /* the handler in C; NULL: none */
+    enum receipt_row row;
+    int attempt; /* with ROW_CLAIMED */
+
+    /* A prediction, which allows a shorter statement or a shared transaction. The statement checks
+     * it, so a wrong one costs only time. */
+    enum binding expected;
+
+    /* With ROW_NEW: */
+    const char *request; /* the request context in JSON; NULL: none */
+    const char *rules;   /* for a duplicate with a different body (redelivery.h); NULL: none */
+    bool forwards;       /* rules has the member "forward" (forward_rules.h) */
+    bool ordered;        /* a forward may lock its aggregate until COMMIT */
+    bool test;           /* may be test traffic, which its outbox messages must inherit */
+    bool left_out;       /* a batch's statement has just returned no row for the event */
+};
+
+enum outcome {
+    OUTCOME_PROCESSED, /* the receipt and its effect are committed */
+    OUTCOME_DUPLICATE, /* the receipt existed, or was processed by someone else */
+    OUTCOME_IGNORED,   /* there is no handler: only the receipt is committed */
+    OUTCOME_ACCEPTED,  /* the receipt is committed; its effect or a forward is pending */
+    OUTCOME_SPOOLED,   /* no commit is confirmed: the delivery is in the spool */
+    OUTCOME_PARKED     /* no retry can help: the receipt is committed with a review */
+};
+
+/* Returns the outcome's word, such as "processed". */
+const char *outcome_word(enum outcome outcome);
+
+/* The binding that a statement found. */
+struct binding_run {
+    enum binding binding; /* BINDING_UNKNOWN: the statement did not tell */
+    int64_t us;           /* the statement's duration at the server; 0: no function ran */
+};
+
+/* The result of a delivery that succeeded. */
+struct receive_result {
+    enum outcome outcome;
+    bool other_body; /* duplicate: the body differs from the first delivery's */
+    struct binding_run run;
+    int elements, duplicates;   /* counted in a body that is a list of events */
+    struct park parked;         /* why the event was parked */
+    char failure[DB_ERROR_MAX]; /* error of the effect, which a worker will retry; "": none */
+};
+
+#endif

@@ -1,0 +1,274 @@
+/* Round trips, statements and commits are most of what a delivery costs, and after an outage many
+ * deliveries arrive at once. If their common transaction fails, they are stored one by one, the
+ * quick ones first, so a failure harms no other delivery. */
+#include "inbox/batch.h"
+
+#include "common/clock.h"
+#include "duplicates.h"
+#include "inbox/pipeline.h"
+#include "plan.h"
+#include "receipt_key.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    ROUND_TRIP_MS = 1500,
+    STATEMENT_MS = 500, /* a slower event is stored alone, with more time */
+    LOCK_MS = 50,       /* once a round trip has failed */
+    TIMEOUTS_MAX = 3,   /* then the remaining deliveries need their time for themselves */
+    UNTRIED_ROOM = 2,   /* until it is known that no function replaces the handler in C */
+    STORM = 16,         /* after so many consecutive duplicates, more are expected */
+};
+
+struct batch_item {
+    struct delivery *delivery;
+    struct plan plan;
+    struct type_record *type; /* NULL: no handler runs */
+    const char *object;       /* the id of the object that its handler locks, or "" */
+    bool separate;            /* needs a transaction of its own */
+    struct receive_item item;
+};
+
+/* Sorts by object: all processes lock objects in the same order, so no deadlock arises. Separate
+ * transactions follow in the order of arrival. */
+static int compare_items(const void *a, const void *b)
+{
+    const struct batch_item *x = *(struct batch_item *const *)a,
+                            *y = *(struct batch_item *const *)b;
+    int order = x->separate - y->separate;
+
+    if (order == 0 && !x->separate) {
+        order = strcmp(x->object, y->object);
+        if (order == 0)
+            order = strcmp(x->item.receipt.endpoint, y->item.receipt.endpoint);
+        if (order == 0)
+            order = strcmp(x->delivery->event.id, y->delivery->event.id);
+    }
+    return order != 0 ? order : (x > y) - (x < y);
+}
+
+/* Returns whether the delivery needs no query besides its statement, and then its plan. */
+static bool plan_batched(const struct delivery *d, struct plan *plan)
+{
+    if (d->elements.get != NULL || receipt_key_is_missing(&d->event) ||
+        d->signature.digest_len > 0 || conf_recurs(d->endpoint, d->event.type))
+        return false;
+    *plan = plan_event(d, &d->event, clock_ms() + ROUND_TRIP_MS);
+    return plan->mode != PLAN_PARK;
+}
+
+int batch_room(struct store_state *state, const struct delivery *d)
+{
+    const struct type_record *type;
+    struct plan plan;
+
+    if (!plan_batched(d, &plan))
+        return 1;
+    type = plan_history(&plan, state, d);
+    if (type == NULL || type->binding == BINDING_NONE)
+        return DB_BATCH_MAX;
+    if (type_history_is_bound(type))
+        return type_history_room(type);
+    return type_history_is_new(type) && plan.handler != NULL ? UNTRIED_ROOM : 1;
+}
+
+/* Returns whether the delivery can be in a batch, and then fills b. */
+static bool describe(struct store_state *state, struct delivery *d, struct batch_item *b)
+{
+    struct receipt receipt;
+    bool locks_object;
+
+    if (!plan_batched(d, &b->plan) || delivery_receipt(d, &receipt) != ST_OK)
+        return false;
+    plan_item(&b->plan, &receipt, &b->item);
+    b->delivery = d;
+    b->type = plan_history(&b->plan, state, d);
+    locks_object =
+        b->type != NULL && (b->plan.handler != NULL || b->type->binding == BINDING_SHARED);
+    b->object = locks_object ? pipeline_object(&d->event) : "";
+    return true;
+}
+
+/* Returns whether the item stays in the batch. A function runs here only if it is known to be
+ * quick, and never while an ordered forward holds its lock (see receive_auto). Only the database
+ * knows the aggregates of ordered forwards, so their locks cannot be sorted here. */
+static bool prepare(struct batch_item *b)
+{
+    struct receipt *receipt = &b->item.receipt;
+    bool bound = b->type != NULL && type_history_is_bound(b->type);
+
+    if (bound && (receipt->ordered || type_history_room(b->type) == 1))
+        return false;
+    receipt->expected = bound ? b->type->binding : BINDING_NONE;
+    b->separate = receipt->ordered || receipt->expected == BINDING_OWN;
+    return item_prepare(&b->item) == ST_OK && !item_parks(&b->item);
+}
+
+/* Copies of one event all wait for the same receipt, so giving up early would help none of them. */
+static struct db_limits limits_of(struct batch_item *const *all, int count)
+{
+    struct db_limits limits = {.statement_ms = ROUND_TRIP_MS};
+
+    for (int i = 0; i < count; i++) {
+        const struct delivery *d = all[i]->delivery;
+        bool copy = strcmp(d->event.id, all[0]->delivery->event.id) == 0;
+        int most = copy && !all[i]->separate ? ROUND_TRIP_MS : STATEMENT_MS;
+
+        if (all[i]->plan.mode == PLAN_AUTO && d->endpoint->deadline_ms < most)
+            most = d->endpoint->deadline_ms;
+        if (most < limits.statement_ms)
+            limits.statement_ms = most;
+    }
+    return limits;
+}
+
+/* Returns the clock_ms at which the first delivery has used half of its time. */
+static int64_t halftime_of(struct batch_item *const *all, int count)
+{
+    int64_t first = INT64_MAX;
+
+    for (int i = 0; i < count; i++) {
+        const struct delivery *d = all[i]->delivery;
+        int64_t half = d->began + d->endpoint->budget_ms / 2;
+
+        if (half < first)
+            first = half;
+    }
+    return first;
+}
+
+static void mark_stored(const struct batch_item *b)
+{
+    b->delivery->stored = true;
+    b->delivery->tries = 1;
+    item_result(&b->item, &b->delivery->result);
+}
+
+/* Runs one round trip. *committed counts the items before the transaction that failed. */
+static enum status commit_items(struct db *db, const struct db_limits *limits,
+                                struct batch_item *const *all, int count, int *committed)
+{
+    struct receive_item *items[DB_BATCH_MAX];
+    enum status status;
+    int shared = 0;
+
+    for (int i = 0; i < count; i++) {
+        items[i] = &all[i]->item;
+        shared += !all[i]->separate;
+    }
+    *committed = 0;
+    db_until(db, clock_ms() + ROUND_TRIP_MS);
+    status = db_ready(db);
+    if (status == ST_OK)
+        status = pipeline_commit(db, limits, items, count, shared, committed);
+    for (int i = 0; i < *committed; i++) {
+        all[i]->delivery->left_out = !all[i]->item.done;
+        if (all[i]->item.done)
+            mark_stored(all[i]);
+        if (all[i]->item.done && all[i]->type != NULL)
+            type_history_applied(all[i]->type, &all[i]->item.run);
+    }
+    return status;
+}
+
+/* Leaves out each item that fails. Returns false if the common transaction failed, or if any
+ * transaction timed out: a type's history does not show slow triggers. */
+static bool commit_all(struct db *db, struct batch_item *const *all, int count)
+{
+    struct db_limits limits = limits_of(all, count);
+    bool common_succeeded = true;
+    int timeouts = 0;
+
+    for (int at = 0, committed; at < count && timeouts < TIMEOUTS_MAX;) {
+        enum status status = commit_items(db, &limits, all + at, count - at, &committed);
+
+        at += committed;
+        if (at == count)
+            break;
+        if (!db_connected(db) || clock_left(halftime_of(all + at, count - at)) == 0)
+            return false;
+        timeouts += status == ST_DB_TIMEOUT;
+        limits.lock_ms = LOCK_MS;
+        if (all[at]->separate) {
+            at++;
+            continue;
+        }
+        common_succeeded = false;
+        for (int i = at; i < count; i++)
+            all[i]->separate = true;
+    }
+    return common_succeeded && timeouts == 0;
+}
+
+/* Returns false if the session was lost. */
+static bool count_duplicates(struct db *db, struct batch_item **all, int count)
+{
+    int statement_ms = limits_of(all, count).statement_ms;
+    struct receive_item *items[DB_BATCH_MAX];
+    enum status status;
+
+    qsort(all, (size_t)count, sizeof(struct batch_item *), compare_items);
+    for (int i = 0; i < count; i++)
+        items[i] = &all[i]->item;
+    db_until(db, clock_ms() + ROUND_TRIP_MS);
+    status = db_ready(db);
+    if (status == ST_OK)
+        status = duplicates_count_plain(db, statement_ms, items, count);
+    for (int i = 0; i < count; i++) {
+        if (all[i]->item.done)
+            mark_stored(all[i]);
+        if (all[i]->item.done && all[i]->type != NULL)
+            type_history_duplicate(all[i]->type);
+    }
+    return status == ST_OK || db_connected(db);
+}
+
+static bool store_items(struct db *db, const struct store_state *state, struct batch_item **all,
+                        int count)
+{
+    int n = 0;
+
+    if (state->duplicates == STORM && !count_duplicates(db, all, count))
+        return false;
+    for (int i = 0; i < count; i++) {
+        if (!all[i]->delivery->stored && prepare(all[i]))
+            all[n++] = all[i];
+    }
+    qsort(all, (size_t)n, sizeof(struct batch_item *), compare_items);
+    return n < 2 || commit_all(db, all, n);
+}
+
+void batch_note_result(struct store_state *state, const struct delivery *d)
+{
+    if (d->reply->status != ST_OK || d->result.outcome != OUTCOME_DUPLICATE || d->result.other_body)
+        state->duplicates = 0;
+    else if (state->duplicates < STORM)
+        state->duplicates++;
+}
+
+bool batch_helps(const struct store_state *state, int count)
+{
+    return count > 1 || state->duplicates == STORM;
+}
+
+bool batch_store(struct db *db, struct store_state *state, struct delivery *const *all, int count)
+{
+    struct batch_item *items = calloc((size_t)count, sizeof(*items));
+    struct batch_item *order[DB_BATCH_MAX] = {NULL};
+    bool went_well = true;
+    int n = 0;
+
+    if (items == NULL)
+        return true;
+    for (int i = 0; i < count && n < DB_BATCH_MAX; i++) {
+        if (describe(state, all[i], &items[i]))
+            order[n++] = &items[i];
+    }
+    if (n > 0)
+        went_well = store_items(db, state, order, n);
+    if (db_connected(db))
+        state->down_since = 0;
+    free(items);
+    return went_well;
+}

@@ -1,0 +1,44 @@
+/* plan.h: decides what is committed for an event before the response. Single deliveries, batches,
+ * lists and spool replays all ask here; no other code interprets the endpoint's mode. */
+#ifndef HOOKONCE_PLAN_H
+#define HOOKONCE_PLAN_H
+
+#include "inbox/delivery.h"
+#include "inbox/statement.h"
+#include "inbox/store_state.h"
+
+enum plan_mode {
+    PLAN_SYNC,     /* the receipt with its effect, or nothing */
+    PLAN_AUTO,     /* the receipt with its effect, or else the receipt alone */
+    PLAN_ASYNC,    /* the receipt alone, for a worker */
+    PLAN_FILTERED, /* the receipt as ignored: the event is not for this endpoint */
+    PLAN_PARK,     /* the receipt with a review: the event is unreadable */
+};
+
+struct plan {
+    enum plan_mode mode;
+    const struct handler *handler; /* the handler in C; NULL: none */
+    const char *why;               /* for PLAN_FILTERED */
+    int limit_ms;                  /* for the effect with PLAN_AUTO */
+};
+
+/* deadline: clock_ms by which the database work must end. */
+struct plan plan_event(const struct delivery *d, const struct event *event, int64_t deadline);
+
+/* Returns whether the plan runs a handler, if there is one. */
+static inline bool plan_applies(const struct plan *plan)
+{
+    return plan->mode == PLAN_SYNC || plan->mode == PLAN_AUTO;
+}
+
+/* Returns the milliseconds that a delivery's effects may take from now on; 0: none. */
+int plan_effect_ms(const struct delivery *d, int64_t deadline);
+
+/* Returns the history of the delivery's type; NULL if the plan runs no handler. */
+struct type_record *plan_history(const struct plan *plan, struct store_state *state,
+                                 const struct delivery *d);
+
+/* Describes the planned statement, for a batch or a list. */
+void plan_item(const struct plan *plan, const struct receipt *receipt, struct receive_item *item);
+
+#endif

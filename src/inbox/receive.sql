@@ -1,0 +1,313 @@
+-- The receive statement: writes an event's receipt and its effect together.
+--
+-- Every event goes through this text, whether it arrives alone, in a batch or a list, or comes from
+-- the spool, reconcile, a worker or a preview. PostgreSQL pays for a statement's size at every
+-- execution, so statement.c joins only the parts that an event needs, in the order of this file:
+--
+--   1. given     the events: one, a batch or a list
+--   2. event     the function that is bound to each, and the state that its receipt gets
+--   3. written   the receipt: an INSERT, or an UPDATE if it was stored earlier
+--   4. receipt   the effect of a handler in C, or the review of a parked event
+--   5. result    a row for each receipt; a bound function is called here
+--   6. forwards  if the endpoint has any
+--
+-- Steps 4 to 6 read only what step 3 wrote, so an effect cannot happen without its receipt, or for
+-- a duplicate. If an effect fails, the whole statement fails and the receipt is not written.
+--
+-- Rare cases stay out of the statement: it leaves such an event alone and returns no row for it.
+-- receive.c then runs receive_redelivery, at the end of this file.
+--
+-- The parts are written for one event. One rule derives the form for a batch: the parameters
+-- become arrays and get the subscript [n], and the lines marked --batch supply n.
+--
+-- Parameters:
+--   $1 provider, $10 rules for redeliveries and forwards (these two are never arrays)
+--   $2 endpoint, $3 event id, $4 type, $5 payload, $6 exact bytes, $7 account, $8 livemode,
+--   $9 request context
+--   $11 to $24 belong to the handler in C
+--   $25 to $31 are named in the first part; $32 is described at receive_update
+
+
+-- 1. The events ----------------------------------------------------------------------------------
+
+-- name: receive_given
+WITH given AS (
+    SELECT $1 AS provider, $2 AS endpoint, $3 AS event_id, $4 AS event_type, $5 AS payload,
+           $6 AS raw_body, $7 AS account, $8 AS livemode, $9 AS request,
+           $25 AS has_c_handler, $26 AS if_unbound, $27 AS if_bound, $28 AS if_shared,
+           $29 AS reason, $30 AS delay_us, $31 AS older_id
+      -- Without the subquery, PostgreSQL would plan the statement again for each length.
+      --batch FROM unnest((SELECT $3)) WITH ORDINALITY AS ids (id, n)
+)
+
+-- name: receive_given_list
+-- A list may have thousands of elements, for which subscripts would take quadratic time. Its
+-- receipts are locked in key order, which prevents deadlocks; delay_us keeps the order of the list
+-- for workers. Two kinds of elements are left to receive_redelivery: those that repeat an id, and
+-- those whose receipt a running handler may have locked.
+WITH given AS (
+    SELECT DISTINCT ON (event_id COLLATE "C") $1 AS provider, *
+      FROM unnest((SELECT $2), (SELECT $3), (SELECT $4), (SELECT $5), (SELECT $6), (SELECT $7),
+                  (SELECT $8), (SELECT $9), (SELECT $25), (SELECT $26), (SELECT $27), (SELECT $28),
+                  (SELECT $29), (SELECT $30), (SELECT $31))
+           AS e (endpoint, event_id, event_type, payload, raw_body, account, livemode, request,
+                 has_c_handler, if_unbound, if_bound, if_shared, reason, delay_us, older_id)
+     WHERE (SELECT processed_at IS NULL FROM webhook_inbox AS w
+             WHERE (w.provider, w.endpoint, w.event_id) = ($1, e.endpoint, e.event_id)) IS NOT TRUE
+     ORDER BY event_id COLLATE "C", delay_us
+)
+
+
+-- 2. The handler and the state -------------------------------------------------------------------
+
+-- name: receive_binding
+-- Finds the SQL function that is bound to each event's type; handler is null if there is none. The
+-- most specific binding wins, and only an exact one replaces a handler in C. Because the statement
+-- makes this choice itself, a new binding applies from its COMMIT on.
+, bound AS (
+    SELECT given.*, handler, shared_transaction
+      FROM given LEFT JOIN LATERAL (
+           SELECT handler, shared_transaction FROM webhook_handlers AS b
+            WHERE b.provider = given.provider
+              AND (b.event_type = given.event_type
+                   OR NOT has_c_handler AND right(b.event_type, 1) = '*'
+                      AND starts_with(given.event_type, left(b.event_type, -1)))
+-- name: receive_most_specific
+            -- Optional: which of several bindings wins matters only if the function is called.
+            ORDER BY b.event_type = given.event_type DESC, length(b.event_type) DESC
+-- name: receive_binding_end
+            LIMIT 1) AS binding ON true
+)
+
+-- name: receive_any_binding
+-- Saves that look-up where the state is the same for every binding, as in mode async.
+, bound AS (SELECT *, NULL AS handler, false AS shared_transaction FROM given)
+
+-- name: receive_state
+-- The caller says which state the receipt gets for each kind of binding (the table in statement.c):
+-- processed, ignored, waiting, failing or parked. An event whose state is null is left out.
+, event AS (
+    SELECT * FROM bound, LATERAL (
+           SELECT CASE WHEN handler IS NULL THEN if_unbound
+                       WHEN shared_transaction THEN if_shared
+                       ELSE if_bound END AS state
+           OFFSET 0) AS once -- without OFFSET, PostgreSQL would repeat the CASE at each use
+)
+
+
+-- 3. The receipt ---------------------------------------------------------------------------------
+
+-- name: receive_insert
+, written AS (
+    INSERT INTO webhook_inbox AS w (provider, endpoint, event_id, event_type, payload, raw_body,
+                                    account, livemode, request,
+                                    outcome, processed_at, available_at, attempts, last_error)
+    SELECT provider, endpoint, event_id, event_type, payload, raw_body, account, livemode, request,
+           CASE WHEN state IN ('processed', 'ignored') THEN state END,
+           CASE WHEN state IN ('processed', 'ignored') THEN now() END,
+           CASE WHEN state = 'parked' THEN 'infinity'
+                ELSE now() + delay_us * interval '1 microsecond' END,
+           CASE WHEN state = 'failing' THEN 1 ELSE 0 END,
+           CASE WHEN state = if_unbound THEN reason END
+      FROM event
+     WHERE state IS NOT NULL
+-- name: receive_unless_older
+       -- Optional: an earlier release may have stored this event under another id.
+       AND (older_id IS NULL OR NOT hookonce_has_receipt(provider, endpoint, older_id))
+-- name: receive_on_conflict
+        -- A concurrent delivery of the same event waits here until the first one has ended. After
+        -- a COMMIT it finds the receipt and only counts itself; after a ROLLBACK it inserts its own.
+        -- Counting is a write, so the response to a duplicate waits for replication too.
+        ON CONFLICT (provider, endpoint, event_id) DO UPDATE
+       SET deliveries = w.deliveries + 1, last_delivery_at = now()
+        -- A different body is a rare case. Stripe changes pending_webhooks with each attempt.
+     WHERE w.event_type = excluded.event_type
+       AND (excluded.raw_body IS NULL OR excluded.raw_body = w.raw_body)
+       AND (record_image_eq(ROW(w.payload), ROW(excluded.payload))
+            OR w.payload - 'pending_webhooks' = excluded.payload - 'pending_webhooks')
+    -- The outcome is read from the row as written, because a trigger changes the row if its
+    -- endpoint is paused.
+    RETURNING endpoint, event_id, payload, account, livemode, available_at, attempts, last_error,
+              CASE WHEN deliveries > 1 THEN 'duplicate'
+                   WHEN available_at = 'infinity' THEN 'parked'
+                   WHEN available_at >= '9000-01-01' THEN 'paused'
+                   ELSE coalesce(outcome, 'accepted') END AS outcome
+              --batch , array_position($3, event_id) AS n
+)
+
+-- name: receive_update
+-- Takes the place of the INSERT for a receipt that was stored without its effect. A concurrent
+-- attempt waits here for the row's lock, then finds the receipt processed and gets no row.
+-- $32 is the attempt that the caller has claimed: 0 if it holds no claim, null for a preview.
+, written AS (
+    UPDATE webhook_inbox AS w
+       SET outcome = CASE WHEN state IN ('processed', 'ignored') THEN state END,
+           processed_at = CASE WHEN state IN ('processed', 'ignored') THEN now() END,
+           available_at = CASE state WHEN 'parked' THEN 'infinity'
+                                     WHEN 'failing' THEN now() + delay_us * interval '1 microsecond'
+                                     ELSE w.available_at END,
+           attempts = w.attempts + (state = 'failing')::integer,
+           last_error = CASE WHEN state = if_unbound THEN reason END
+      FROM event
+     WHERE (w.provider, w.endpoint, w.event_id) = ($1, $2, $3) AND state IS NOT NULL
+       -- Inside CASE, "processed_at IS NULL" cannot lead the planner to the index of the backlog.
+       AND CASE WHEN $32 IS NULL THEN true
+                WHEN w.processed_at IS NOT NULL THEN false
+                WHEN $32 = 0 THEN w.attempts = 0 AND isfinite(w.available_at)
+                -- After its lease has expired, a worker may still apply the event, but must not
+                -- park a receipt that another worker has claimed.
+                ELSE state <> 'parked' OR w.attempts = $32 END
+    RETURNING w.endpoint, w.event_id, w.payload, w.account, w.livemode, w.attempts, w.last_error,
+              CASE WHEN w.outcome IS NOT NULL THEN w.outcome
+                   WHEN w.available_at = 'infinity' THEN 'parked'
+                   ELSE 'accepted' END AS outcome
+)
+
+
+-- 4. The effect ----------------------------------------------------------------------------------
+
+-- name: receive_receipt
+-- The rows that a handler in C applies (handler.h). Its effect follows this part.
+, receipt AS (
+    SELECT $1 AS provider, endpoint, event_id, account, livemode
+           --batch , n
+      FROM written WHERE outcome = 'processed'
+)
+
+-- name: receive_receipt_unless_bound
+-- The same in a statement that may call a function instead.
+, receipt AS (
+    SELECT $1 AS provider, endpoint, event_id, account, livemode
+      FROM written WHERE outcome = 'processed' AND (SELECT handler IS NULL FROM event)
+)
+
+-- name: receive_park
+-- The effect for an event that can never be applied: a review for the operator.
+, review AS (
+    INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)
+    SELECT $1, endpoint, event_id, 'parked',
+           jsonb_build_object('error', last_error, 'attempts', attempts)
+      FROM written WHERE outcome = 'parked'
+        ON CONFLICT (provider, endpoint, event_id, reason) DO UPDATE
+       SET detail = excluded.detail, created_at = now(), resolved_at = NULL, note = NULL
+)
+
+
+-- 5. The result: the event id and the outcome ----------------------------------------------------
+
+-- name: receive_result
+SELECT event_id, outcome FROM written
+
+-- name: receive_lock_order
+-- Ends the result of a batch with invoices. Reading them first locks each event's receipt and
+-- invoice before those of the next event, in the same order as separate statements do.
+ WHERE (SELECT count(*) FROM invoice) >= 0
+
+-- name: receive_call
+-- The result for one event, which calls the bound function if there is one. The outcome is then
+-- followed by the kind of binding and by the microseconds that the statement took: "processed own
+-- 840". Outbox messages that a handler or a trigger writes take their source from hookonce.source.
+SELECT written.event_id, concat_ws(' ', outcome,
+       CASE WHEN shared_transaction THEN 'shared' WHEN handler IS NOT NULL THEN 'own' END,
+       CASE WHEN outcome <> 'processed' THEN NULL
+            WHEN set_config('hookonce.source', concat_ws(
+                     encode(timestamptz_send(statement_timestamp()), 'hex'), '', $1, $2, $3), true)
+                 IS NULL OR handler IS NULL THEN NULL
+            WHEN webhook_call(handler, written.payload, jsonb_build_object(
+                     'provider', $1, 'endpoint', $2, 'event_id', $3, 'event_type', $4,
+                     'account', written.account, 'livemode', written.livemode)) IS NOT NULL
+            THEN (date_part('epoch', clock_timestamp() - statement_timestamp()) * 1e6)::bigint END)
+  FROM written, event
+
+
+-- 6. The forwards --------------------------------------------------------------------------------
+
+-- name: receive_forward
+-- Queues the forwards of new receipts in the outbox, and adds a row to the result for each.
+UNION ALL
+SELECT hookonce_forward($1, endpoint, array_agg(event_id ORDER BY available_at), $10 -> 'forward'),
+       'forwarded'
+  FROM written WHERE outcome <> 'duplicate' GROUP BY endpoint
+
+
+-- Statements for events that have a receipt already ----------------------------------------------
+
+-- name: receive_redelivery
+-- Counts the events that the receive statement left out, and keeps each body that differs from its
+-- receipt's as a variant. An event without a receipt gets no row, and is then received again.
+--
+-- $1 provider, $2 endpoint; the arrays $3 event id, $4 type, $5 payload, $6 exact bytes if they
+-- differ from the payload, $7 bytes to keep, $8 older id; $9 request context, $10 rules, $11
+-- whether this delivery has committed nothing yet.
+--
+-- Returns the event's position, whether to log that the body differs, and
+-- whether the receipt still waits for its first attempt.
+WITH given AS MATERIALIZED (
+    -- Several events may share an older id, so the payload must match too. A purged payload
+    -- matches, unless the id is a clamped integer, which all future events would share.
+    SELECT e.*, coalesce((
+             SELECT event_id FROM webhook_inbox AS w
+              WHERE (w.provider, w.endpoint, w.event_id) = ($1, $2, older_id)
+                AND (w.payload = e.payload OR w.payload = '{}' AND (
+                     w.event_id !~ '18446744073709551615|-9223372036854775808'
+                     OR w.purged_digest = substr(sha256(convert_to(e.payload::text, 'UTF8')), 1, 16)))
+           ), id) AS key
+      FROM unnest((SELECT $3), (SELECT $4), (SELECT $5), (SELECT $6), (SELECT $7), (SELECT $8))
+           WITH ORDINALITY AS e (id, event_type, payload, raw_body, kept_body, older_id, n)
+), receipts AS MATERIALIZED (
+    -- Locks the receipts in key order, but skips those that a running handler has locked: a slow
+    -- handler must not hold up a list.
+    SELECT provider, endpoint, event_id, times,
+           CASE WHEN processed_at IS NULL
+                THEN (SELECT 'locked' FROM webhook_inbox
+                       WHERE (provider, endpoint, event_id) = ($1, $2, key)
+                         FOR NO KEY UPDATE SKIP LOCKED)
+                ELSE (SELECT 'locked' FROM webhook_inbox
+                       WHERE (provider, endpoint, event_id) = ($1, $2, key)
+                         FOR NO KEY UPDATE) END AS lock
+      FROM (SELECT key, count(*) AS times FROM given GROUP BY key ORDER BY key COLLATE "C") AS keys,
+           LATERAL (SELECT provider, endpoint, event_id, processed_at FROM webhook_inbox
+                     WHERE (provider, endpoint, event_id) = ($1, $2, key) LIMIT 1) AS found
+), counted AS (
+    -- A skipped receipt is not counted, unless nothing else is written: the response needs a
+    -- COMMIT that waits for replication.
+    UPDATE webhook_inbox AS w SET deliveries = w.deliveries + times, last_delivery_at = now()
+      FROM receipts AS r
+     -- ANY rules out a merge join. Planned while the inbox was small, that would read all of it.
+     WHERE w.provider = ANY (ARRAY[r.provider]) AND (w.endpoint, w.event_id) = (r.endpoint, r.event_id)
+       AND (lock IS NOT NULL OR $11 AND (SELECT count(lock) = 0 FROM receipts))
+    RETURNING w.event_id
+), compared AS MATERIALIZED (
+    SELECT given.*, stored.* FROM given, LATERAL (
+           SELECT w.event_type <> given.event_type
+                  OR given.raw_body IS NOT NULL AND w.raw_body IS DISTINCT FROM given.raw_body
+                  OR w.payload <> given.payload
+                     AND w.payload - 'pending_webhooks' <> given.payload - 'pending_webhooks' AS differs,
+                  w.payload = '{}' AS purged,
+                  processed_at IS NULL AND attempts = 0 AND available_at < '9000-01-01' AS waits
+             FROM webhook_inbox AS w
+            WHERE (w.provider, w.endpoint, w.event_id) = ($1, $2, key) LIMIT 1) AS stored
+     -- Reading counted first takes the locks before any variant is kept.
+     WHERE (SELECT count(*) FROM counted) >= 0
+), kept AS MATERIALIZED (
+    SELECT webhook_keep_variant($1, $2, key, event_type, payload, kept_body, $9, $10) AS variant
+      FROM compared WHERE differs ORDER BY n
+), variants AS MATERIALIZED (
+    -- One update for each variant: an update for each element would take quadratic time.
+    SELECT webhook_count_variant(variant, count(*)) FROM kept
+     WHERE variant IS NOT NULL GROUP BY variant
+)
+SELECT n, differs AND NOT purged,
+       waits AND NOT differs AND key NOT IN (SELECT event_id FROM receipts WHERE lock IS NULL),
+       (SELECT count(*) FROM variants)
+  FROM compared
+
+-- name: receive_duplicate
+-- Counts a plain duplicate, with $1 to $6 as in the receive statement. In a storm of duplicates it
+-- is tried first, because it sets up no INSERT, trigger or effect.
+UPDATE webhook_inbox SET deliveries = deliveries + 1, last_delivery_at = now()
+ WHERE (provider, endpoint, event_id) = ($1, $2, $3) AND event_type = $4
+   AND ($6 IS NULL OR raw_body = $6)
+   AND (record_image_eq(ROW(payload), ROW($5))
+        OR payload - 'pending_webhooks' = $5 - 'pending_webhooks')
+RETURNING 1

@@ -1,0 +1,119 @@
+-- The statements with which workers claim receipts and record failures. The effect itself runs in
+-- the receive statement (src/inbox/receive.sql).
+--
+-- Where a receipt is found by its key, "unprocessed" is written with coalesce. No index has the
+-- condition in that form, so PostgreSQL uses the primary key, whatever the statistics say about a
+-- backlog.
+
+-- name: claim_next_given
+-- Claims the first receipts that are still due among the keys $5: counts the attempt and takes a
+-- lease. $1 lease in seconds, $2 most attempts, $3 how many, $4 the types with a handler in C.
+-- A receipt that failed before is claimed alone, so that a crash counts against no other receipt.
+-- receive_binding and claim_next_result follow this part.
+WITH due AS (
+    SELECT w.*, place
+      FROM jsonb_array_elements($5) WITH ORDINALITY AS listed (key, place), LATERAL (
+           SELECT provider, endpoint, event_id, attempts, available_at FROM webhook_inbox
+            WHERE provider = key ->> 0 AND endpoint = key ->> 1 AND event_id = key ->> 2
+              AND coalesce(processed_at, 'infinity') = 'infinity'
+              AND available_at <= now() AND attempts < $2
+              FOR UPDATE SKIP LOCKED) AS w
+     ORDER BY place LIMIT $3
+), first AS (
+    SELECT * FROM due ORDER BY place LIMIT 1
+), picked AS (
+    SELECT due.provider, due.endpoint, due.event_id, due.available_at AS due_at, due.place
+      FROM due, first
+     WHERE due.place = first.place OR first.attempts = 0 AND due.attempts = 0
+), given AS (
+    UPDATE webhook_inbox AS w
+       SET attempts = w.attempts + 1, available_at = now() + make_interval(secs => $1)
+      FROM picked
+     WHERE (w.provider, w.endpoint, w.event_id) = (picked.provider, picked.endpoint, picked.event_id)
+    RETURNING picked.*, w.event_type, w.payload, w.attempts,
+              w.provider || ' ' || w.event_type = ANY (string_to_array($4, ','))
+              AND w.request -> 'builtin_handlers' IS NULL AS has_c_handler
+)
+
+-- name: claim_next_result
+-- Only handlers in C need the payload, and only a small one comes with the claim. Its stored size,
+-- which may be compressed, is known without reading it. The last column counts the keys that need
+-- no further look; if nothing was claimed, one row has only that column.
+SELECT provider, endpoint, event_id, event_type,
+       CASE WHEN NOT has_c_handler THEN '{}'
+            WHEN pg_column_size(payload) <= 16384
+            THEN (SELECT body FROM (SELECT payload::text AS body OFFSET 0) AS once
+                   WHERE octet_length(body) <= 32768) END,
+       attempts, has_c_handler, to_json(due_at) #>> '{}', handler, shared_transaction, used
+  FROM (SELECT coalesce(min(place) FILTER (WHERE place NOT IN (SELECT place FROM picked)) - 1,
+                        max(place), jsonb_array_length($5))
+          FROM due) AS keys (used)
+       LEFT JOIN bound ON true
+ ORDER BY place
+
+-- name: claim_receipt
+-- Claims the receipt with the key $1 to $3 for $4 seconds, if it has had no attempt or is held by
+-- a pause. The columns are those of claim_next_result.
+UPDATE webhook_inbox
+   SET attempts = attempts + 1, available_at = now() + make_interval(secs => $4)
+ WHERE (provider, endpoint, event_id) = ($1, $2, $3)
+   AND coalesce(processed_at, 'infinity') = 'infinity'
+   AND (attempts = 0 OR available_at >= '9000-01-01' AND isfinite(available_at))
+RETURNING provider, endpoint, event_id, event_type, payload, attempts,
+          request -> 'builtin_handlers' IS NULL, NULL, NULL, NULL
+
+-- name: claim_payload
+-- Reads a payload that was too large for the claim. A receipt that is gone needs none.
+SELECT coalesce((SELECT payload FROM webhook_inbox
+                  WHERE (provider, endpoint, event_id) = ($1, $2, $3)), '{}')
+
+-- name: claim_retry_later
+-- Records the error $5 of the attempt $4, and schedules the next one $6 microseconds from now. Like
+-- the next two statements, it changes nothing if another worker has claimed the receipt since.
+UPDATE webhook_inbox SET last_error = $5, available_at = now() + $6 * interval '1 microsecond'
+ WHERE (provider, endpoint, event_id) = ($1, $2, $3) AND attempts = $4
+   AND coalesce(processed_at, 'infinity') = 'infinity'
+
+-- name: claim_release
+-- Undoes the claim that counted the attempt $4, and restores the receipt's place in the queue, $5.
+UPDATE webhook_inbox SET attempts = attempts - 1, available_at = $5::timestamptz
+ WHERE (provider, endpoint, event_id) = ($1, $2, $3) AND attempts = $4
+   AND coalesce(processed_at, 'infinity') = 'infinity'
+
+-- name: claim_dead_letter
+-- Dead-letters a receipt with a review, after its last attempt $4 failed with the error $5.
+WITH dead_letter AS (
+    UPDATE webhook_inbox SET available_at = 'infinity', last_error = $5
+     WHERE (provider, endpoint, event_id) = ($1, $2, $3) AND attempts = $4
+       AND coalesce(processed_at, 'infinity') = 'infinity'
+    RETURNING provider, endpoint, event_id, attempts, last_error
+)
+INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)
+SELECT provider, endpoint, event_id, 'attempts_exhausted',
+       jsonb_build_object('error', last_error, 'attempts', attempts)
+  FROM dead_letter
+    ON CONFLICT (provider, endpoint, event_id, reason) DO UPDATE
+   SET detail = excluded.detail, created_at = now(), resolved_at = NULL, note = NULL
+RETURNING 1
+
+-- name: claim_sweep
+-- Dead-letters the receipts whose worker died during their last attempt. $1 most attempts.
+WITH abandoned AS (
+    SELECT provider, endpoint, event_id FROM webhook_inbox
+     WHERE processed_at IS NULL AND available_at <= now() AND attempts >= $1
+       FOR UPDATE SKIP LOCKED
+), dead_letters AS (
+    UPDATE webhook_inbox AS w
+       SET available_at = 'infinity',
+           last_error = coalesce(w.last_error, 'the process ended during the last attempt')
+      FROM abandoned AS a
+     WHERE (w.provider, w.endpoint, w.event_id) = (a.provider, a.endpoint, a.event_id)
+    RETURNING w.provider, w.endpoint, w.event_id, w.attempts, w.last_error
+)
+INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)
+SELECT provider, endpoint, event_id, 'attempts_exhausted',
+       jsonb_build_object('error', last_error, 'attempts', attempts)
+  FROM dead_letters
+    ON CONFLICT (provider, endpoint, event_id, reason) DO UPDATE
+   SET detail = excluded.detail, created_at = now(), resolved_at = NULL, note = NULL
+RETURNING 1
