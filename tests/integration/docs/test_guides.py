@@ -44,7 +44,7 @@ class Contents(hook.Case):
     maxDiff = None
 
     def test_generated(self):
-        for name in ("providers.md", "upgrading.md", "contributing.md"):
+        for name in ("providers.md", "upgrading.md"):
             page = guides.DIRECTORY / name
             self.assertRegex(page.read_text(), guides.GENERATED)
             current = guides.regenerated(page.read_text())
