@@ -2,7 +2,6 @@
 #ifndef HOOKONCE_IDS_H
 #define HOOKONCE_IDS_H
 
-#include "admin/known_ids.h"
 #include "admin/selection.h"
 #include "cli/cmd.h"
 

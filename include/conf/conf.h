@@ -78,8 +78,8 @@ struct conf_endpoint {
     bool builtin_handlers;
 
     /* What the provider expects of a response. The file overrides the provider's defaults. */
-    bool sends_once; /* it never retries */
-    int patience_ms; /* the provider's timeout for a response */
+    bool sends_once;         /* it never retries */
+    int provider_timeout_ms; /* the provider's timeout for a response */
     bool wants_401, wants_204;
     const char *reply; /* the response body; NULL: the outcome in JSON */
     int budget_ms;     /* the part of the provider's timeout that the responder may use */
@@ -224,7 +224,7 @@ struct conf {
     struct conf_text *texts;         /* owns all strings of the configuration */
     bool starved;                    /* an allocation failed while loading */
     struct conf_file *files;         /* that were read, for conf_changed */
-    struct conf_variable *variables; /* read as env:NAME, for conf_fits */
+    struct conf_variable *variables; /* read as env:NAME, for conf_variables_match */
     struct tenant *tenants;          /* opened by tenant_endpoint */
 };
 
@@ -254,7 +254,7 @@ void conf_find(const struct conf_lookup *lookup, char path[CONF_PATH_MAX]);
 
 /* Loads path ("": the environment) into *out, which the caller frees with conf_free. After ST_CONF,
  * error holds "FILE:LINE: problem: remedy" and *out holds whatever could be read, such as the log
- * file. After ST_OK, individual sections may still have errors: see conf_wrong. */
+ * file. After ST_OK, individual sections may still have errors: see conf_section_error. */
 enum status conf_load(const char *path, const struct conf_lookup *lookup, struct conf **out,
                       char error[CONF_ERROR_MAX]) MUST_CHECK;
 /* Makes a configuration from a connection string alone, written like the key "database" (also as
@@ -270,9 +270,9 @@ void conf_free(struct conf *conf);
 bool conf_changed(const struct conf *conf) MUST_CHECK;
 /* Returns whether every env:NAME that was resolved while loading has the same value for this
  * request. If not, the request needs a configuration of its own. */
-bool conf_fits(const struct conf *conf, const struct conf_lookup *lookup) MUST_CHECK;
+bool conf_variables_match(const struct conf *conf, const struct conf_lookup *lookup) MUST_CHECK;
 /* Returns the error of the n-th section that has one, counting from 0; NULL after the last. */
-const char *conf_wrong(const struct conf *conf, int n) MUST_CHECK;
+const char *conf_section_error(const struct conf *conf, int n) MUST_CHECK;
 /* Returns whether a name consists of 1 to max_len letters, digits, - and _. Such a name is safe in
  * a log line and in a shell command. */
 bool conf_plain_name(const char *name, size_t max_len) MUST_CHECK;
@@ -285,7 +285,7 @@ bool conf_sink_files_ok(const struct conf_sink *sink, char error[CONF_ERROR_MAX]
 /* Returns the first error in a sink, or in a section of unknown kind, which may be a misspelled
  * sink; NULL if there is none. While there is one, no message may be sent: it would count as
  * delivered although one sink never received it. */
-const char *conf_wrong_sink(const struct conf *conf) MUST_CHECK;
+const char *conf_sink_error(const struct conf *conf) MUST_CHECK;
 
 /* Returns the endpoint for a request path, ignoring a final slash; NULL if there is none. A fixed
  * segment takes precedence over {tenant} and {secret}, from left to right, and "*" comes last. If
@@ -308,7 +308,7 @@ bool conf_hides_paths(const struct conf *conf) MUST_CHECK;
 /* Returns whether an endpoint, named in the database, has been removed from the configuration and
  * so receives no deliveries. Also true for a tenant whose secret file is gone. False if conf is
  * NULL. */
-bool conf_lacks(const struct conf *conf, const char *endpoint) MUST_CHECK;
+bool conf_endpoint_removed(const struct conf *conf, const char *endpoint) MUST_CHECK;
 /* Returns the endpoint with a name, NULL when there is none. For SECTION/TENANT returns the
  * section, whose settings are the tenant's, whether or not the tenant exists. */
 const struct conf_endpoint *conf_endpoint(const struct conf *conf, const char *name);

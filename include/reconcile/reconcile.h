@@ -13,7 +13,6 @@
 #include "http/web.h"
 #include "postgres/db.h"
 #include "responder/respond.h"
-#include <json-c/json_object.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -76,7 +75,7 @@ struct reconcile {
 enum status reconcile(struct reconcile *r) MUST_CHECK;
 
 /* Returns whether the endpoint's provider is supported, that is, has an API that lists events. */
-bool reconcile_asks(const struct conf_endpoint *endpoint) MUST_CHECK;
+bool reconcile_supports(const struct conf_endpoint *endpoint) MUST_CHECK;
 
 /* Checks api and api_key without a request. true also for an unsupported provider. */
 bool reconcile_configured(const struct conf_endpoint *endpoint,

@@ -6,7 +6,7 @@
 #include "common/text.h"
 #include "erase_stores.h"
 #include "spool/spool.h"
-#include "spool/spool_peek.h"
+#include "spool/spool_record.h"
 
 #include <errno.h>
 #include <limits.h>

@@ -111,7 +111,7 @@ enum status cmd_conf(const char *path, enum conf_need need, struct conf **out)
         (void)cmd_fail(ST_OK, "or run the command with sudo");
     if (*out == NULL)
         return status;
-    for (int n = 0; (wrong = conf_wrong(*out, n)) != NULL; n++)
+    for (int n = 0; (wrong = conf_section_error(*out, n)) != NULL; n++)
         (void)cmd_fail(ST_OK, "%s", wrong);
     if (status == ST_OK && (*out)->log != NULL)
         log_open((*out)->log);

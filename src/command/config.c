@@ -81,7 +81,7 @@ static enum status print_conf(struct command *c)
     if (!db_readable(c->conf->database, wrong))
         return cmd_fail(ST_CONF, "%s: database: %s", c->conf->source, wrong);
     buf_init(&out, 1 << 20);
-    if (conf_wrong(c->conf, 0) != NULL)
+    if (conf_section_error(c->conf, 0) != NULL)
         return ST_CONF; /* cmd_conf has said why */
     warn_of_credentials(c->conf);
     warn_of_tenants(c->conf);

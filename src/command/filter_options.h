@@ -3,7 +3,6 @@
 #define HOOKONCE_FILTER_OPTIONS_H
 
 #include "admin/events.h"
-#include "admin/receipts.h"
 #include "cli/cmd.h"
 
 /* The first rows of a command's options. */

@@ -1,9 +1,8 @@
 /* hookonce outbox: lists, retries and skips messages, and pauses and resumes sinks. */
 #include "outbox.h"
 
-#include "admin/forwards.h"
+#include "admin/events.h"
 #include "admin/messages.h"
-#include "admin/receipts.h"
 #include "admin/sinks.h"
 #include "cli/ids.h"
 #include "cli/print.h"

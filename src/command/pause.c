@@ -38,7 +38,7 @@ static enum status check_known(struct command *c)
 
     if (c->conf == NULL && c->config != NULL)
         status = cmd_conf(c->config, CONF_NO_SECRETS, &c->conf);
-    if (status != ST_OK || (c->conf != NULL && !conf_lacks(c->conf, c->args[0])))
+    if (status != ST_OK || (c->conf != NULL && !conf_endpoint_removed(c->conf, c->args[0])))
         return status;
     status = events_other_endpoints(c->db, c->args[0], &others);
     if (status == ST_OK && db_rows_count(others) > 0)

@@ -8,6 +8,7 @@
 #include "conf/tenant.h"
 
 #include <inttypes.h>
+#include <json-c/json_object.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -175,7 +176,7 @@ static enum status reconcile_endpoint(struct command *c, const struct conf_endpo
 /* Sites differ, so in a directory an endpoint that is not set up for reconcile is no error. */
 static bool is_selected(const struct command *c, const struct conf_endpoint *e)
 {
-    return c->site == NULL || e->wrong != NULL || (e->api_key != NULL && reconcile_asks(e));
+    return c->site == NULL || e->wrong != NULL || (e->api_key != NULL && reconcile_supports(e));
 }
 
 /* Lists the usable endpoints that are selected, and reports the others. */

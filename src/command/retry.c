@@ -1,4 +1,4 @@
-#include "admin/receipts.h"
+#include "admin/events.h"
 #include "change_events.h"
 #include "common/text.h"
 

@@ -1,4 +1,4 @@
-#include "admin/receipts.h"
+#include "admin/events.h"
 #include "change_events.h"
 
 static const struct cmd_option options[] = {

@@ -134,10 +134,10 @@ static void apply_time_defaults(struct conf_endpoint *e)
 {
     int max_deadline;
 
-    if (e->patience_ms == 0)
-        e->patience_ms = PROVIDER_TIMEOUT_MS;
+    if (e->provider_timeout_ms == 0)
+        e->provider_timeout_ms = PROVIDER_TIMEOUT_MS;
     e->budget_ms =
-        min_int(e->patience_ms / 5 * 4, e->sends_once ? NO_RETRIES_BUDGET_MS : BUDGET_MS);
+        min_int(e->provider_timeout_ms / 5 * 4, e->sends_once ? NO_RETRIES_BUDGET_MS : BUDGET_MS);
     max_deadline = min_int(e->budget_ms - RECORD_MS, DEADLINE_MS);
     e->deadline_ms = e->deadline_ms == 0 ? max_deadline : min_int(e->deadline_ms, max_deadline);
 }

@@ -303,7 +303,7 @@ const struct conf_key conf_main_keys[] = {
     {CONF_ENDPOINT, "sends_once", CONF_SWITCH, IN_ENDPOINT(sends_once),
      .wrong = "must be on (the provider never retries a failed delivery) or off",
      .alias = "no_retries", .help = "whether the provider never retries a failed delivery"},
-    {CONF_ENDPOINT, "patience", CONF_TIME, IN_ENDPOINT(patience_ms), NULL, 2000, 60000,
+    {CONF_ENDPOINT, "patience", CONF_TIME, IN_ENDPOINT(provider_timeout_ms), NULL, 2000, 60000,
      .wrong = "must be a time from 2s to 60s", .alias = "provider_timeout",
      .help = "provider timeout: how long the provider waits for a response"},
     {CONF_ENDPOINT, "wants_401", CONF_SWITCH, IN_ENDPOINT(wants_401),

@@ -168,8 +168,8 @@ bool conf_absolute_path(const char *path, char out[CONF_PATH_MAX]) MUST_CHECK;
 void conf_track_file(struct conf *conf, const char *path, FILE *file);
 void conf_free_files(struct conf *conf);
 
-/* Records a variable's value for conf_fits. name must live as long as the configuration. value is
- * NULL if the variable is not set. */
+/* Records a variable's value for conf_variables_match. name must live as long as the configuration.
+ * value is NULL if the variable is not set. */
 void conf_track_variable(struct conf *conf, const char *name, const char *value);
 void conf_free_variables(struct conf *conf);
 

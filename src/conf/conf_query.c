@@ -158,7 +158,7 @@ bool conf_url_reaches(const struct conf *conf, const char *url,
             (path != NULL && conf_path_matches(endpoint->path, path, NULL)));
 }
 
-bool conf_lacks(const struct conf *conf, const char *endpoint)
+bool conf_endpoint_removed(const struct conf *conf, const char *endpoint)
 {
     const struct conf_endpoint *e = conf == NULL ? NULL : conf_endpoint(conf, endpoint);
 
@@ -179,7 +179,7 @@ const struct conf_endpoint *conf_endpoint(const struct conf *conf, const char *n
     return NULL;
 }
 
-const char *conf_wrong_sink(const struct conf *conf)
+const char *conf_sink_error(const struct conf *conf)
 {
     const char *wrong = conf->unknown;
 
@@ -188,7 +188,7 @@ const char *conf_wrong_sink(const struct conf *conf)
     return wrong;
 }
 
-const char *conf_wrong(const struct conf *conf, int n)
+const char *conf_section_error(const struct conf *conf, int n)
 {
     for (int i = 0; i < conf->count; i++) {
         if (conf->endpoints[i].wrong != NULL && n-- == 0)

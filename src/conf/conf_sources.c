@@ -125,7 +125,7 @@ void conf_free_variables(struct conf *conf)
     }
 }
 
-bool conf_fits(const struct conf *conf, const struct conf_lookup *lookup)
+bool conf_variables_match(const struct conf *conf, const struct conf_lookup *lookup)
 {
     const struct conf_variable *tracked = conf->variables;
 

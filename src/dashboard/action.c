@@ -2,9 +2,9 @@
  * run in the request's own session. */
 #include "action.h"
 
+#include "admin/events.h"
 #include "admin/messages.h"
 #include "admin/pause.h"
-#include "admin/receipts.h"
 #include "admin/reviews.h"
 #include "admin/sinks.h"
 #include "child.h"
@@ -315,7 +315,7 @@ enum status action_pause(struct page *p, const struct action *action, const char
     struct actor actor;
     enum status status;
 
-    if (conf_lacks(p->conf, endpoint)) {
+    if (conf_endpoint_removed(p->conf, endpoint)) {
         p->code = 404;
         action_report(p, false, "This endpoint is not configured. Nothing was changed.");
         return ST_OK;

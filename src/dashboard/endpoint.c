@@ -13,8 +13,8 @@ static enum status add_reconcile(struct page *p, const char *name)
 {
     const struct conf_endpoint *endpoint = conf_endpoint(p->conf, name);
 
-    if (!p->changes || endpoint == NULL || endpoint->wrong != NULL || !reconcile_asks(endpoint) ||
-        (endpoint->has_tenants && tenant_of(name) == NULL))
+    if (!p->changes || endpoint == NULL || endpoint->wrong != NULL ||
+        !reconcile_supports(endpoint) || (endpoint->has_tenants && tenant_of(name) == NULL))
         return ST_OK;
     ui_card(&p->html, NULL);
     ui_row(&p->html, TONE_PLAIN, NULL, "Missed events");

@@ -54,7 +54,8 @@ void traffic_read(const struct health *health, const struct db_rows *rows, const
     const struct conf_endpoint *section =
         endpoint != NULL && health->conf != NULL ? conf_endpoint(health->conf, endpoint) : NULL;
 
-    *traffic = (struct traffic){.known = section != NULL && !conf_lacks(health->conf, endpoint)};
+    *traffic = (struct traffic){.known = section != NULL &&
+                                         !conf_endpoint_removed(health->conf, endpoint)};
     if (section != NULL && section->wrong == NULL)
         traffic->provider = section->policy.scheme->provider;
     for (int row = 0; row < db_rows_count(rows); row++) {
@@ -229,7 +230,7 @@ void pause_form(struct page *p, const struct health *health, const char *endpoin
         page_action(p, "resume-endpoint", "Resume", "endpoint", endpoint);
         return;
     }
-    if (!p->changes || health->pauses == NULL || conf_lacks(p->conf, endpoint))
+    if (!p->changes || health->pauses == NULL || conf_endpoint_removed(p->conf, endpoint))
         return;
     page_form(p, "");
     page_hidden(p, "endpoint", endpoint);

@@ -1,6 +1,6 @@
 #include "events.h"
 
-#include "admin/receipts.h"
+#include "admin/events.h"
 #include "common/clock.h"
 #include "common/text.h"
 #include "export.h"

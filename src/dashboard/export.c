@@ -1,6 +1,6 @@
 #include "export.h"
 
-#include "admin/receipts.h"
+#include "admin/events.h"
 #include "common/log.h"
 #include "common/stop.h"
 #include "ui.h"

@@ -25,7 +25,7 @@ static const struct claim_policy receipts = {
 static bool sends_messages(const struct site *site)
 {
     return site->conf->sink_count > 0 && !conf_has_sink(site->conf, SINK_STDOUT) &&
-           conf_wrong_sink(site->conf) == NULL &&
+           conf_sink_error(site->conf) == NULL &&
            !(conf_has_sink(site->conf, SINK_EXEC) && is_confined());
 }
 

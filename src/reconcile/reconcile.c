@@ -40,7 +40,7 @@ static const struct reconcile_provider *find_provider(const struct conf_endpoint
     return NULL;
 }
 
-bool reconcile_asks(const struct conf_endpoint *endpoint)
+bool reconcile_supports(const struct conf_endpoint *endpoint)
 {
     return find_provider(endpoint) != NULL;
 }

@@ -198,7 +198,7 @@ enum status site_load(struct sites *sites, const struct conf_lookup *lookup, str
         conf_free(conf);
         return status;
     }
-    for (int n = 0; (wrong = conf_wrong(conf, n)) != NULL; n++)
+    for (int n = 0; (wrong = conf_section_error(conf, n)) != NULL; n++)
         log_say("%s", wrong);
     site->error[0] = '\0';
     return use_conf(sites, site, conf, NULL);
@@ -223,7 +223,7 @@ static const char *find_new_error(const struct conf *old, const struct conf *con
         if (e->wrong != NULL && !endpoint_is_invalid(old, e->name))
             return e->wrong;
     }
-    return conf_wrong_sink(old) == NULL ? conf_wrong_sink(conf) : NULL;
+    return conf_sink_error(old) == NULL ? conf_sink_error(conf) : NULL;
 }
 
 /* Logs in to the database of a changed configuration. The caller frees *db. */

@@ -70,7 +70,8 @@ static void name_site(const struct conf_lookup *lookup, struct buf *name)
  * Requests may share a file whose secrets and database are variables of the request. */
 static bool fits(const struct slot *slot, const struct conf_lookup *lookup)
 {
-    return slot->site.conf != NULL && (lookup->param == NULL || conf_fits(slot->site.conf, lookup));
+    return slot->site.conf != NULL &&
+           (lookup->param == NULL || conf_variables_match(slot->site.conf, lookup));
 }
 
 /* Returns the index of the entry with that name and these variables; -1: there is none. */

@@ -87,7 +87,7 @@ static void reload_for_replay(struct sites *sites, struct slot *slot)
 
     if (slot->site.replay.failures > 0 &&
         clock_left(slot->next_file_check + RELOAD_DELAY_MS) == 0 &&
-        conf_fits(slot->site.conf, &lookup))
+        conf_variables_match(slot->site.conf, &lookup))
         site_refresh(sites, &lookup, slot);
 }
 

@@ -18,7 +18,8 @@ int duration_index(int64_t ms)
 
 int duration_slow_ms(const struct conf_endpoint *endpoint)
 {
-    return endpoint->patience_ms / 2 < SLOW_MAX_MS ? endpoint->patience_ms / 2 : SLOW_MAX_MS;
+    return endpoint->provider_timeout_ms / 2 < SLOW_MAX_MS ? endpoint->provider_timeout_ms / 2
+                                                           : SLOW_MAX_MS;
 }
 
 static void merge(struct duration_bucket *b, const struct duration_bucket *more)

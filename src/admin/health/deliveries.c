@@ -26,20 +26,20 @@ static enum remedy offer_reconcile(const struct health *h, struct finding *f)
     if (e != NULL && e->has_tenants && tenant_of(f->subject) == NULL)
         return REMEDY_NONE; /* reconcile needs one tenant, not a whole section */
     f->remedy_since = f->since - DELIVERY_DELAY;
-    f->lacks_api_key = e != NULL && reconcile_asks(e) && e->written_key.count == 0;
-    return h->conf == NULL || (e != NULL && reconcile_asks(e)) ? REMEDY_RECONCILE : REMEDY_NONE;
+    f->lacks_api_key = e != NULL && reconcile_supports(e) && e->written_key.count == 0;
+    return h->conf == NULL || (e != NULL && reconcile_supports(e)) ? REMEDY_RECONCILE : REMEDY_NONE;
 }
 
 static void classify_failed(struct health *h, struct finding *f, const struct db_rows *rows,
                             int row)
 {
     const struct conf_endpoint *e = health_endpoint(h, f->subject);
-    bool lost = e != NULL && e->sends_once && !reconcile_asks(e);
+    bool lost = e != NULL && e->sends_once && !reconcile_supports(e);
 
     f->code = FINDING_DELIVERIES_FAILED;
     f->severity = severity_of(f->count, h->thresholds.warn_failed, h->thresholds.crit_failed);
     f->remedy = offer_reconcile(h, f);
-    if (!conf_lacks(h->conf, f->subject))
+    if (!conf_endpoint_removed(h->conf, f->subject))
         findings_add(&h->findings, f, "%s%s", lost ? "lost, as the provider never retries: " : "",
                      db_value(rows, row, RULE_DETAIL));
 }
@@ -50,7 +50,8 @@ static void classify_rejected(struct health *h, struct finding *f, const struct 
 {
     bool misrouted = db_true(rows, row, REJECTED_MISROUTED);
 
-    if (conf_lacks(h->conf, f->subject) || (!misrouted && f->count < h->thresholds.warn_rejected))
+    if (conf_endpoint_removed(h->conf, f->subject) ||
+        (!misrouted && f->count < h->thresholds.warn_rejected))
         return;
     f->code = misrouted ? FINDING_DELIVERIES_MISROUTED : FINDING_DELIVERIES_REJECTED;
     f->remedy = REMEDY_REJECTED;
@@ -64,7 +65,7 @@ static void classify_filtered(struct health *h, struct finding *f, const struct 
 {
     f->code = FINDING_EVENTS_FILTERED;
     f->remedy_since = f->since - 1; /* f->since may have been rounded up */
-    if (!conf_lacks(h->conf, f->subject))
+    if (!conf_endpoint_removed(h->conf, f->subject))
         findings_add(&h->findings, f, "%s", db_value(rows, row, RULE_DETAIL));
 }
 
@@ -144,7 +145,7 @@ static void evaluate_activity(struct health *h)
     for (int row = 0; row < db_rows_count(h->endpoints); row++) {
         const char *name = db_value(h->endpoints, row, HEALTH_ENDPOINT);
 
-        if (name[0] == '\0' || conf_lacks(h->conf, name))
+        if (name[0] == '\0' || conf_endpoint_removed(h->conf, name))
             continue;
         h->hour_failed += db_number(h->endpoints, row, HEALTH_FAILED_NOW);
         h->hour_rejected += db_number(h->endpoints, row, HEALTH_REFUSED_NOW);

@@ -150,7 +150,7 @@ static void add_endpoints(struct buf *out, const struct health *health, const ch
         if (db_value(rows, row, HEALTH_LAST) == NULL)
             continue;
         if (column == HEALTH_SILENT)
-            value = value[0] == 't' && !conf_lacks(health->conf, endpoint) ? "1" : "0";
+            value = value[0] == 't' && !conf_endpoint_removed(health->conf, endpoint) ? "1" : "0";
         buf_text(out, name);
         metrics_add_label(out, true, "endpoint", endpoint);
         buf_format(out, "} %s\n", value);
@@ -222,7 +222,7 @@ static void add_timeouts(struct buf *out, const struct conf *conf)
         if (conf->endpoints[i].wrong != NULL)
             continue;
         begin_series(out, name, conf->endpoints[i].name);
-        buf_format(out, "} %g\n", conf->endpoints[i].patience_ms / 1000.0);
+        buf_format(out, "} %g\n", conf->endpoints[i].provider_timeout_ms / 1000.0);
     }
 }
 

@@ -44,7 +44,7 @@ bool response_times_at(const struct health *health, int n, struct response_times
                                      .p95_ms = db_number(rows, n, P95),
                                      .p99_ms = db_number(rows, n, P99),
                                      .max_ms = db_number(rows, n, LONGEST),
-                                     .timeout_ms = e != NULL ? e->patience_ms : 0,
+                                     .timeout_ms = e != NULL ? e->provider_timeout_ms : 0,
                                      .slow_ms = e != NULL ? duration_slow_ms(e) : 0};
     response_buckets_read(db_value(rows, n, HISTOGRAM), times->buckets);
     return true;
@@ -59,12 +59,12 @@ static void classify_slow(struct health *h, struct finding *f, const struct db_r
     f->code = FINDING_RESPONSES_SLOW;
     if (e != NULL && e->mode == MODE_ASYNC)
         f->advice = "check the database's load, locks and connection time";
-    if (!conf_lacks(h->conf, f->subject))
+    if (!conf_endpoint_removed(h->conf, f->subject))
         findings_add(&h->findings, f, "the last %s responses took up to %s%s%s",
                      db_value(rows, row, SLOW_AMONG),
                      response_time_text(db_number(rows, row, SLOW_LONGEST), longest),
                      e != NULL ? "; the provider times out after " : "",
-                     e != NULL ? response_time_text(e->patience_ms, timeout) : "");
+                     e != NULL ? response_time_text(e->provider_timeout_ms, timeout) : "");
 }
 
 enum status evaluate_response_times(struct health *h, struct db *db)

@@ -46,8 +46,8 @@ void doctor_sinks(struct doctor *d, const struct conf *conf)
 static void report_response(struct doctor *d, struct web_response *response, enum status status,
                             int64_t ms)
 {
-    const char *foreign = status == ST_OK ? server_error_answer(response, false) : NULL;
-    const char *text = status == ST_OK ? signer_answer(response) : response->error;
+    const char *foreign = status == ST_OK ? server_error_explain(response, false) : NULL;
+    const char *text = status == ST_OK ? signer_response_line(response) : response->error;
 
     if (status != ST_OK)
         doctor_report(d, DOCTOR_FAILED, "address", "%s: %s", text,

@@ -104,12 +104,12 @@ static void selftest_post(struct trial *t, const struct test *test)
     }
     t->code = response.code;
     t->foreign =
-        status == ST_OK ? server_error_answer(&response, test->pad > 0 && t->is_reached) : NULL;
+        status == ST_OK ? server_error_explain(&response, test->pad > 0 && t->is_reached) : NULL;
     t->is_reached = t->is_reached || (status == ST_OK && t->foreign == NULL);
     if (t->foreign != NULL)
         snprintf(t->got, sizeof(t->got), "%d, but not from hookonce", response.code);
     else if (status == ST_OK)
-        snprintf(t->got, sizeof(t->got), "%d %s", response.code, signer_answer(&response));
+        snprintf(t->got, sizeof(t->got), "%d %s", response.code, signer_response_line(&response));
     else
         snprintf(t->got, sizeof(t->got), "%s", response.error);
     buf_release(&response.body);

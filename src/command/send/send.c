@@ -111,7 +111,7 @@ static enum status call_target(const struct conf_sink *target, const struct web_
         return cmd_fail(ST_NOMEM, "out of memory");
     status = web_call(web, call, &response);
     if (status == ST_OK) {
-        printf("%d %s %s\n", response.code, signer_answer(&response), id);
+        printf("%d %s %s\n", response.code, signer_response_line(&response), id);
         status = conf_sink_succeeds(target, response.code) ? ST_OK : ST_REFUSED;
     } else {
         (void)cmd_fail(status, "could not send %s: %s", id, response.error);

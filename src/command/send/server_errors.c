@@ -42,7 +42,7 @@ static const struct meaning meanings[] = {
     {504, DOWN},
 };
 
-const char *server_error_answer(const struct web_response *response, bool is_long)
+const char *server_error_explain(const struct web_response *response, bool is_long)
 {
     const char *body = response->body.data;
 

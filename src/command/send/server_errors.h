@@ -7,7 +7,7 @@
 
 /* Returns the explanation; NULL if the response is from hookonce. is_long: the event was larger
  * than 128 KiB, and hookonce has responded to a short one. */
-const char *server_error_answer(const struct web_response *response, bool is_long);
+const char *server_error_explain(const struct web_response *response, bool is_long);
 
 /* Returns whether the web server sent the file hookonce.fcgi instead of running it. */
 bool server_error_program(const struct web_response *response);

@@ -253,7 +253,7 @@ enum status signer_send(struct web *web, const char *url, const struct scheme_si
                           "use cgi-bin, or the .htaccess from httpd-conf",
                           url);
     } else {
-        printf("%d %s %s\n", response.code, signer_answer(&response), what);
+        printf("%d %s %s\n", response.code, signer_response_line(&response), what);
         status = response.code == 200 || response.code == 204 ? ST_OK : ST_REFUSED;
     }
     buf_release(&response.body);
@@ -284,7 +284,7 @@ static void clean(char *text)
     }
 }
 
-const char *signer_answer(struct web_response *response)
+const char *signer_response_line(struct web_response *response)
 {
     char *outcome = response->outcome + strspn(response->outcome, " ");
     char *body = response->body.data;

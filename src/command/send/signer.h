@@ -46,7 +46,7 @@ enum status signer_send(struct web *web, const char *url, const struct scheme_si
                         const char *what) MUST_CHECK;
 /* Returns the first line of the response's body, or the outcome if the provider requires another
  * body. Control characters are replaced. */
-const char *signer_answer(struct web_response *response);
+const char *signer_response_line(struct web_response *response);
 /* Warns on stderr if a file is not plain UTF-8 or is invalid JSON, which receivers reject. The file
  * is still sent unchanged, because the signature covers its exact bytes. */
 void signer_warn_malformed(const char *path, const struct buf *file);

@@ -61,7 +61,7 @@ struct queue worker_spool_queue(struct worker_spool *w, const struct claim_polic
 
 bool job_can_dispatch(const struct conf *conf)
 {
-    return conf != NULL && conf->sink_count > 0 && conf_wrong_sink(conf) == NULL;
+    return conf != NULL && conf->sink_count > 0 && conf_sink_error(conf) == NULL;
 }
 
 int job_idle_poll(const struct job *job)

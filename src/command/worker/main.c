@@ -66,8 +66,8 @@ static const char *reload_obstacle(const struct job *job, const struct reload_so
         return s->error;
     if (!job->dispatches)
         return NULL;
-    if (conf_wrong_sink(s->next) != NULL)
-        return conf_wrong_sink(s->next);
+    if (conf_sink_error(s->next) != NULL)
+        return conf_sink_error(s->next);
     if (s->next->sink_count == 0 ||
         conf_has_sink(s->next, SINK_STDOUT) != conf_has_sink(job->conf, SINK_STDOUT) ||
         (!same_sink_names(s->next, job->conf) && conf_same_session(s->next, job->conf)))
@@ -265,7 +265,7 @@ static enum status start_job(const struct command *c, struct job *job)
     job->url_source = c->url_source;
     if (status == ST_OK && job->dispatches && job->conf->sink_count == 0)
         status = cmd_fail(ST_CONF, "%s has no sink: add a section [sink NAME]", job->conf->source);
-    if (job->dispatches && conf_wrong_sink(job->conf) != NULL)
+    if (job->dispatches && conf_sink_error(job->conf) != NULL)
         status = ST_CONF; /* cmd_conf has said why */
     if (job->works && job->drain && job_can_dispatch(job->conf))
         job->dispatches = true;

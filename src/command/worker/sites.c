@@ -213,7 +213,7 @@ static enum status choose_queues(struct job *job)
     if (job->works && !job->drain)
         return ST_OK;
     job->dispatches = job_can_dispatch(job->conf) && !conf_has_sink(job->conf, SINK_STDOUT);
-    if (conf_wrong_sink(job->conf) != NULL)
+    if (conf_sink_error(job->conf) != NULL)
         return job->works ? ST_OK : cmd_fail(ST_CONF, "no messages are sent: a sink is invalid");
     if (conf_has_sink(job->conf, SINK_STDOUT))
         return cmd_fail(ST_CONF, "no messages are sent: a sink of type stdout needs "

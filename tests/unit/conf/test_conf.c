@@ -114,10 +114,10 @@ static enum status load_all(const char *file, const struct conf_lookup *lookup, 
 {
     enum status status = conf_load(file, lookup, conf, error);
 
-    if (status == ST_OK && conf_wrong(*conf, 0) == NULL)
+    if (status == ST_OK && conf_section_error(*conf, 0) == NULL)
         return ST_OK;
     if (status == ST_OK)
-        snprintf(error, CONF_ERROR_MAX, "%s", conf_wrong(*conf, 0));
+        snprintf(error, CONF_ERROR_MAX, "%s", conf_section_error(*conf, 0));
     conf_free(*conf);
     *conf = NULL;
     return status == ST_OK ? ST_CONF : status;
@@ -1045,9 +1045,9 @@ Test(conf, one_mistake_of_many)
         whole = with_dir(text.data);
         put_text("hookonce.conf", whole, 0600);
         cr_assert_eq(conf_load(path, &nothing, &conf, error), ST_OK, "%s%s", text.data, error);
-        cr_expect_not_null(conf_wrong(conf, 0), "%s", text.data);
-        cr_expect_null(conf_wrong(conf, 1), "%s", text.data);
-        cr_expect_eq(conf_wrong_sink(conf) == NULL, cases[i].sinks, "%s", text.data);
+        cr_expect_not_null(conf_section_error(conf, 0), "%s", text.data);
+        cr_expect_null(conf_section_error(conf, 1), "%s", text.data);
+        cr_expect_eq(conf_sink_error(conf) == NULL, cases[i].sinks, "%s", text.data);
         e = conf_route(conf, "/a");
         cr_expect(e == &conf->endpoints[0] && e->wrong == NULL, "%s", text.data);
         cr_expect_eq((const void *)conf_endpoint(conf, "a"), (const void *)e, "%s", text.data);
@@ -1404,7 +1404,7 @@ Test(conf, environment_without_a_secret)
     unsetenv("STRIPE_WEBHOOK_SECRET");
     cr_assert_eq(conf_load("", &lookup, &conf, error), ST_OK, "%s", error);
     cr_expect_str_eq(conf->database, "postgresql:///x");
-    cr_expect_null(conf_wrong(conf, 0));
+    cr_expect_null(conf_section_error(conf, 0));
     conf_free(conf);
 }
 

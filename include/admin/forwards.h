@@ -1,2 +1,0 @@
-/* Deprecated: include messages.h. */
-#include "admin/messages.h"

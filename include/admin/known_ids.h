@@ -1,2 +1,0 @@
-/* Deprecated: include selection.h. */
-#include "admin/selection.h"

@@ -1,2 +1,0 @@
-/* Deprecated: include events.h. */
-#include "admin/events.h"

@@ -1,2 +1,0 @@
-/* spool_peek.h: spool_peek is declared in spool_record.h. */
-#include "spool/spool_record.h"
