@@ -9,7 +9,7 @@ MUTANTS = {
                                                       "left(current_setting('hookonce.source', true), 16)")],
          ["outbox/test_message_source.py::Source::test_worker"]),
         ("outbox: migrate forgets a pause", [("db/016_sinks.sql", "SET note = note WHERE", "SET note = note WHERE false AND")],
-         ["outbox/test_outbox_actions.py::Messages::test_schema_12_and_its_rows"]),
+         ["outbox/test_outbox_actions.py::Messages::test_rows_of_schema_12"]),
         ("pause: resume misses an uncommitted receipt", [("db/024_tenants.sql", "lock_shared(730947123", "lock_shared(0")],
          ["worker/test_pause.py::Races::test_resume_waits_for_an_uncommitted_receipt"]),
         ("pause: events are applied", [("db/024_tenants.sql", "    NEW.outcome := NULL;\n", "")], ["worker/test_pause.py::Quick::test_modes"]),
@@ -37,7 +37,7 @@ MUTANTS = {
          ["worker/test_example_handlers.py::Orders::test_unknown_order"]),
         ("the ledger has no key of the business",
          [("db/002_billing.sql", "UNIQUE (invoice_id, kind)", "CHECK (kind <> '')"),
-          ("src/inbox/handler_invoice.c", "ON CONFLICT (invoice_id, kind) DO NOTHING", "ON CONFLICT DO NOTHING")],
+          ("src/inbox/handler_invoice.sql", "ON CONFLICT (invoice_id, kind) DO NOTHING", "ON CONFLICT DO NOTHING")],
          ["handler_invoice/two_events_for_one_payment"]),
     ),
     4: (

@@ -139,7 +139,7 @@ static void suggest_spool(struct doctor *d, const struct conf *conf)
 
 static bool is_variable(const char *written)
 {
-    return written != NULL && strncmp(written, "env:", 4) == 0;
+    return conf_env_of(written) != NULL;
 }
 
 static void check_placement(struct doctor *d, const struct conf *conf)
