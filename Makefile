@@ -147,7 +147,7 @@ schema: all ## regenerate db/schema.sql from a migrated database
 	@B=$(B) python3 tests/tools/schema_sql.py
 
 .PHONY: docs
-docs: all ## regenerate the provider list and the SQL statement in src/doc
+docs: all ## regenerate the provider lists in src/doc
 	@B=$(B) RECORD=1 pytest-3 -q tests/integration/docs/test_guides.py -k test_generated
 
 .PHONY: screenshot

@@ -84,22 +84,6 @@ def preset_changes():
     return "| Change | Presets |\n|---|---|\n" + "".join("| %s | %s |\n" % change for change in changes.items() if change[1])
 
 
-def receipt_statement():
-    """The statement that books a payment, as a trigger on the ledger sees it."""
-    db = hook.Database()
-    try:
-        db.sql("""CREATE TABLE seen (query text);
-                  CREATE FUNCTION see() RETURNS trigger LANGUAGE plpgsql AS
-                      'BEGIN INSERT INTO seen VALUES (current_query()); RETURN NEW; END';
-                  CREATE TRIGGER see BEFORE INSERT ON ledger_entries FOR EACH ROW EXECUTE FUNCTION see()""")
-        body = hook.paid("evt_1")
-        response = hook.cgi(hook.environment(db), hook.signed(body), body)
-        assert response.word == "processed", response
-        return "```sql\n%s\n```\n" % db.one("SELECT query FROM seen").strip()
-    finally:
-        db.close()
-
-
 def regenerated(text):
-    generators = {"providers": provider_list, "presets": preset_changes, "statement": receipt_statement}
+    generators = {"providers": provider_list, "presets": preset_changes}
     return GENERATED.sub(lambda match: match[1] + generators[match[2]](), text)

@@ -56,10 +56,10 @@ static void check_secrets(struct doctor *d, const struct conf_endpoint *e)
 static const char *absent_variable(const struct conf_endpoint *e)
 {
     for (int i = 0; i < e->written.count; i++) {
-        const char *text = e->written.of[i].text;
+        const char *name = conf_env_of(e->written.of[i].text);
 
-        if (strncmp(text, "env:", 4) == 0 && getenv(text + 4) == NULL)
-            return text + 4;
+        if (name != NULL && getenv(name) == NULL)
+            return name;
     }
     return NULL;
 }
