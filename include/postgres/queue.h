@@ -13,19 +13,6 @@
 
 #define QUEUE_POLL_MS 210 /* pause between two claims while nothing is due */
 
-/* Locks one due row if there is a synchronous standby: nothing changes, but COMMIT waits for it. */
-#define QUEUE_PROBE(table, waiting)                                                                \
-    "SELECT 1 FROM " table " WHERE " waiting " AND available_at <= now()\n"                        \
-    "   AND current_setting('synchronous_standby_names') <> ''\n"                                  \
-    " ORDER BY available_at LIMIT 1 FOR UPDATE SKIP LOCKED"
-
-/* Milliseconds until the next row is due, or null. Rows that polls have left for seconds are held
- * for some other reason, and do not count. */
-#define QUEUE_NEXT_DUE(table, waiting)                                                             \
-    "SELECT ceil(1000 * extract(epoch FROM min(available_at) - now()))::bigint FROM " table "\n"   \
-    " WHERE " waiting                                                                              \
-    " AND available_at > now() - interval '3 seconds' AND available_at < 'infinity'"
-
 struct queue;
 
 /* The functions for one kind of queue. On each call the session is ready and its deadline set. */
@@ -39,8 +26,12 @@ struct queue_kind {
     /* Releases the items from the i-th on, if any, and frees the claim. */
     void (*release)(const struct queue *q, int i);
     enum status (*sweep)(const struct queue *q, int *dead_lettered);
-    const char *probe_sql;                              /* QUEUE_PROBE */
-    const char *(*next_due_sql)(const struct queue *q); /* QUEUE_NEXT_DUE */
+    /* Locks one due row if there is a synchronous standby. That changes nothing, but makes COMMIT
+     * wait for the standby. */
+    const char *probe_sql;
+    /* Returns a query for the milliseconds until the next row is due, or null. Rows that have been
+     * due for seconds are held for some other reason, and must not count. */
+    const char *(*next_due_sql)(const struct queue *q);
     /* For a kind that keeps work or state between claims, else NULL; the session may be lost. wait
      * takes the place of sleeping, and finish completes the work when the loop ends. */
     void (*wait)(const struct queue *q, int ms);

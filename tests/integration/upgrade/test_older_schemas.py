@@ -58,7 +58,7 @@ class Schema23(releases.Old):
             self.assertRegex(self.call(command).stdout, r"(?s)schema[^\n]* %d\b.*%s" % (self.version, REMEDY))
 
     def test_spool_migrate_replay(self):
-        self.configure(self.db.url, "spool = %s/spool\n" % self.dir)
+        self.configure(self.db.url, "dashboard_operators = anna\nspool = %s/spool\n" % self.dir)
         before = self.db.sql(CONTENTS)
         r = self.responder_of(releases.NEW)
         worker = self.start(releases.NEW.operator, "worker", stderr=r.log_file)
