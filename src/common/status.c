@@ -106,6 +106,8 @@ const char *status_word(enum status s)
 
 const char *status_text(enum status s)
 {
+    if (s == ST_DB_SCHEMA_OLD)
+        return ADVICE(row(s)->text, "the schema is too old (migrate it on the Setup page)");
     return s == ST_DB_SCHEMA ? ADVICE(row(s)->text, "a table or privilege is missing")
                              : row(s)->text;
 }

@@ -1,5 +1,7 @@
 #include "db_gate.h"
 
+#include "common/audience.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -28,11 +30,11 @@ static enum status take_result(struct db *db, enum status status)
         db->gate.by_catalogue = true;
         db->resend = true;
     }
-    /* 22P02 is the failing cast; 42P01 is an inbox without hookonce_versions, before version 9 */
-    if (!failed_with(db, "22P02") && !failed_with(db, "42P01"))
+    /* the failing cast, a missing hookonce_versions, a missing column: see db_gate.sql */
+    if (!failed_with(db, "22P02") && !failed_with(db, "42P01") && !failed_with(db, "42703"))
         return status;
-    snprintf(db->error, sizeof(db->error),
-             "----- version %d or later is required: run hookonce migrate", DB_SCHEMA_OLDEST);
+    snprintf(db->error, sizeof(db->error), "----- version %d or later is required%s",
+             DB_SCHEMA_OLDEST, ADVICE(": run hookonce migrate", ""));
     return ST_DB_SCHEMA_OLD;
 }
 

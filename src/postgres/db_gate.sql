@@ -8,12 +8,11 @@ SELECT 'webhook_inbox'::regclass
 
 -- name: db_gate_version
 -- Fails unless version $1 or a later one was applied. Before version 9 the table had another name,
--- so one that the search_path finds in a different schema than the inbox does not count.
-SELECT CASE WHEN EXISTS (SELECT FROM hookonce_versions
-                          WHERE version >= $1
-                            AND (pg_identify_object('pg_class'::regclass, tableoid, 0)).schema
-                              = (pg_identify_object('pg_class'::regclass, 'webhook_inbox'::regclass, 0)).schema)
-            THEN '0' ELSE 'the schema is too old: run hookonce migrate' END::integer
+-- so the search_path might find another installation's. Naming a recent column of the inbox rules
+-- that out, and is cheaper than comparing the two tables' schemas.
+SELECT CASE WHEN EXISTS (SELECT FROM hookonce_versions WHERE version >= $1)
+            THEN '0' ELSE 'the schema is too old: run hookonce migrate' END::integer,
+       (NULL::webhook_inbox).padding
 
 -- name: db_gate_catalogue
 -- The same check for a role that may not read hookonce_versions, such as the purge role of
