@@ -16,20 +16,20 @@
 
 /* The columns of health.endpoints (activity.sql). */
 enum {
-    HEALTH_ENDPOINT,     /* "": requests to a path that no endpoint has */
-    HEALTH_LAST,         /* seconds since the last event; NULL: none, or too long ago */
-    HEALTH_USUAL,        /* events expected in that time, from earlier weeks; NULL: no history */
-    HEALTH_SILENT,       /* whether that time without an event is unusual */
-    HEALTH_SUCCEEDED,    /* 2xx responses within a day */
-    HEALTH_REFUSED,      /* 4xx responses within a day */
-    HEALTH_FAILED,       /* 5xx responses within a day */
-    HEALTH_REFUSED_NOW,  /* 4xx responses in about the last hour */
-    HEALTH_REFUSED_FOR,  /* reason and error of the last 4xx response */
-    HEALTH_REFUSED_LAST, /* seconds since the last 4xx response */
-    HEALTH_FAILED_NOW,   /* the same three for 5xx responses */
+    HEALTH_ENDPOINT,      /* "": requests to a path that no endpoint has */
+    HEALTH_LAST,          /* seconds since the last event; NULL: none, or too long ago */
+    HEALTH_USUAL,         /* events expected in that time, from earlier weeks; NULL: no history */
+    HEALTH_SILENT,        /* whether that time without an event is unusual */
+    HEALTH_SUCCEEDED,     /* 2xx responses within a day */
+    HEALTH_REJECTED,      /* 4xx responses within a day */
+    HEALTH_FAILED,        /* 5xx responses within a day */
+    HEALTH_REJECTED_NOW,  /* 4xx responses in about the last hour */
+    HEALTH_REJECTED_FOR,  /* reason and error of the last 4xx response */
+    HEALTH_REJECTED_LAST, /* seconds since the last 4xx response */
+    HEALTH_FAILED_NOW,    /* the same three for 5xx responses */
     HEALTH_FAILED_FOR,
     HEALTH_FAILED_LAST,
-    HEALTH_REFUSED_FIRST, /* time of the day's first 4xx response */
+    HEALTH_REJECTED_FIRST, /* time of the day's first 4xx response */
     HEALTH_FAILED_FIRST,
     HEALTH_LAST_AT,   /* time of the last event, in seconds since 1970 */
     HEALTH_GAP_SINCE, /* an unusual silence that ended recently */
@@ -92,7 +92,8 @@ struct health {
     struct db_rows *unexpected_roles; /* of schema_unexpected_roles; NULL: none */
     int64_t responders;               /* persistent processes; -1: unknown, or none in 7 days */
     int64_t gone_seconds;   /* since the last responder ended, if no response followed; else -1 */
-    int64_t tables, needed; /* schema versions; tables 0: unknown */
+    int64_t schema_version; /* of the database; 0: unknown */
+    int64_t schema_needed;  /* the newest migration of this program */
 
     struct db_rows *response_times; /* for response_times.h; may be NULL */
 
@@ -131,7 +132,7 @@ enum {
     TRAFFIC_DAY,
     TRAFFIC_REPEATS,
     TRAFFIC_WAITING,
-    TRAFFIC_RESTING,
+    TRAFFIC_DEAD,
     TRAFFIC_BARS, /* "HOURS_AGO EVENTS UNPROCESSED" for each hour, separated by commas */
 };
 /* Lists each endpoint's last 48 hours. Tenants are added up under their section, except the one

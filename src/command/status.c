@@ -122,10 +122,10 @@ static void print_endpoints(const struct db_rows *rows)
 
         printf("  %-20s %-12s %9s %9s %9s%s\n", name[0] == '\0' ? "(unknown path)" : name,
                last == NULL ? "-" : text_age(strtoll(last, NULL, 10), age),
-               db_value(rows, row, HEALTH_SUCCEEDED), db_value(rows, row, HEALTH_REFUSED),
+               db_value(rows, row, HEALTH_SUCCEEDED), db_value(rows, row, HEALTH_REJECTED),
                db_value(rows, row, HEALTH_FAILED),
                db_value(rows, row, HEALTH_SILENT)[0] == 't' ? "   unusually silent" : "");
-        print_last_error(rows, row, "rejected", HEALTH_REFUSED_FOR, HEALTH_REFUSED_LAST);
+        print_last_error(rows, row, "rejected", HEALTH_REJECTED_FOR, HEALTH_REJECTED_LAST);
         print_last_error(rows, row, "failed", HEALTH_FAILED_FOR, HEALTH_FAILED_LAST);
     }
 }
@@ -147,9 +147,9 @@ static void print_response_times(const struct health *health)
 
 static void print_outdated_schema(const struct health *health)
 {
-    if (health->tables > 0 && health->tables < health->needed)
+    if (health->schema_version > 0 && health->schema_version < health->schema_needed)
         printf("schema      %8" PRId64 "   %" PRId64 " is required: run hookonce migrate\n",
-               health->tables, health->needed);
+               health->schema_version, health->schema_needed);
 }
 
 static void print_responders(const struct health *health)

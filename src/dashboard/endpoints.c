@@ -31,7 +31,7 @@ static void read_events(const struct db_rows *rows, int row, struct traffic *t)
     t->events += db_number(rows, row, TRAFFIC_DAY);
     t->duplicates += db_number(rows, row, TRAFFIC_REPEATS);
     t->pending += db_number(rows, row, TRAFFIC_WAITING);
-    t->dead += db_number(rows, row, TRAFFIC_RESTING);
+    t->dead += db_number(rows, row, TRAFFIC_DEAD);
     read_hours(db_value(rows, row, TRAFFIC_BARS), t->hours);
 }
 
@@ -40,7 +40,7 @@ static void read_responses(const struct db_rows *rows, int row, struct traffic *
     char age[TEXT_AGE_MAX];
 
     t->known = true;
-    t->rejected += db_number(rows, row, HEALTH_REFUSED);
+    t->rejected += db_number(rows, row, HEALTH_REJECTED);
     t->failed += db_number(rows, row, HEALTH_FAILED);
     if (db_value(rows, row, HEALTH_LAST) != NULL)
         snprintf(t->last_event, sizeof(t->last_event), "%s ago",

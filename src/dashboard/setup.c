@@ -83,20 +83,20 @@ static void add_conf(struct page *p, const struct findings *list)
 
 static void add_tables(struct page *p, const struct health *health)
 {
-    bool whole = health->tables == health->needed;
+    bool whole = health->schema_version == health->schema_needed;
 
     begin_line(p, "tables", whole);
     if (whole)
         buf_text(&p->html, "up to date");
-    else if (health->tables == 0)
+    else if (health->schema_version == 0)
         buf_text(&p->html, "not created yet");
     else
         buf_format(&p->html, "schema version %" PRId64 ", but %" PRId64 " is required",
-                   health->tables, health->needed);
+                   health->schema_version, health->schema_needed);
     if (!whole && p->changes) {
         ui_row_actions(&p->html);
         page_form(p, "");
-        page_primary(p, "migrate", health->tables == 0 ? "Create tables" : "Migrate");
+        page_primary(p, "migrate", health->schema_version == 0 ? "Create tables" : "Migrate");
         buf_text(&p->html, "</form>");
     }
     ui_row_end(&p->html);
@@ -132,7 +132,7 @@ static bool add_deliveries(struct page *p, const struct health *health, const ch
             continue;
         if (last != NULL)
             buf_format(&p->html, "<br>last event %s ago", text_age(strtoll(last, NULL, 10), age));
-        add_last_error(p, rows, row, "rejected", HEALTH_REFUSED_LAST, HEALTH_REFUSED_FOR);
+        add_last_error(p, rows, row, "rejected", HEALTH_REJECTED_LAST, HEALTH_REJECTED_FOR);
         add_last_error(p, rows, row, "failed", HEALTH_FAILED_LAST, HEALTH_FAILED_FOR);
         return last != NULL;
     }
@@ -197,7 +197,7 @@ static void add_database(struct page *p, const struct health *health)
     const struct finding *failure =
         findings_find(&health->findings, FINDING_DATABASE_UNAVAILABLE, NULL);
 
-    if (failure == NULL && health->tables > 0)
+    if (failure == NULL && health->schema_version > 0)
         failure = findings_find(&health->findings, FINDING_SCHEMA_UNUSABLE, NULL);
     begin_line(p, "database", failure == NULL);
     html_text(&p->html, failure != NULL ? failure->detail : "connected");

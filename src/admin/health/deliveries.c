@@ -84,10 +84,10 @@ static void evaluate_rejected_count(struct health *h, int row)
     struct finding f = endpoint_warning(h, row, FINDING_DELIVERIES_REJECTED, HEALTH_LAST_AT);
     int64_t limit = h->thresholds.warn_rejected;
 
-    f.count = db_number(h->endpoints, row, HEALTH_REFUSED_NOW);
+    f.count = db_number(h->endpoints, row, HEALTH_REJECTED_NOW);
     if (limit >= 0 && f.count > 0 && f.count >= limit &&
         findings_find(&h->findings, f.code, f.subject) == NULL)
-        findings_add(&h->findings, &f, "%s", db_value(h->endpoints, row, HEALTH_REFUSED_FOR));
+        findings_add(&h->findings, &f, "%s", db_value(h->endpoints, row, HEALTH_REJECTED_FOR));
 }
 
 /* If deliveries have been failing or rejected for most of a silent period, that finding explains
@@ -148,7 +148,7 @@ static void evaluate_activity(struct health *h)
         if (name[0] == '\0' || conf_endpoint_removed(h->conf, name))
             continue;
         h->hour_failed += db_number(h->endpoints, row, HEALTH_FAILED_NOW);
-        h->hour_rejected += db_number(h->endpoints, row, HEALTH_REFUSED_NOW);
+        h->hour_rejected += db_number(h->endpoints, row, HEALTH_REJECTED_NOW);
         evaluate_rejected_count(h, row);
         evaluate_silence(h, row);
         evaluate_gap(h, row);

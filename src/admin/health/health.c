@@ -26,7 +26,7 @@ void health_init(struct health *health)
         .now = clock_wall(),
         .responders = -1,
         .gone_seconds = -1,
-        .needed = migrations[migrations_count - 1].version,
+        .schema_needed = migrations[migrations_count - 1].version,
     };
 }
 
@@ -152,7 +152,7 @@ static enum status run_steps(struct health *h, struct db *db)
 static void load_version(struct health *h, struct db *db)
 {
     db_require_schema(db, false);
-    h->tables = schema_version(db);
+    h->schema_version = schema_version(db);
     db_require_schema(db, true);
 }
 

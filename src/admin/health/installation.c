@@ -62,12 +62,12 @@ static void add_outdated_schema(struct health *h, enum severity severity)
         .code = FINDING_SCHEMA_OUTDATED, .severity = severity, .subject = "database"};
     const char *advice = ADVICE(": run hookonce migrate", "");
 
-    if (h->tables > 0)
+    if (h->schema_version > 0)
         findings_add(&h->findings, &f,
-                     "the schema version is %" PRId64 ", %" PRId64 " is required%s", h->tables,
-                     h->needed, advice);
+                     "the schema version is %" PRId64 ", %" PRId64 " is required%s",
+                     h->schema_version, h->schema_needed, advice);
     else /* the role may not read the version */
-        findings_add(&h->findings, &f, "schema version %" PRId64 " is required%s", h->needed,
+        findings_add(&h->findings, &f, "schema version %" PRId64 " is required%s", h->schema_needed,
                      advice);
 }
 
@@ -226,7 +226,7 @@ enum status evaluate_installation(struct health *h, struct db *db)
     char age[TEXT_AGE_MAX];
 
     evaluate_host(h);
-    if (h->tables > 0 && h->tables < h->needed)
+    if (h->schema_version > 0 && h->schema_version < h->schema_needed)
         add_outdated_schema(h, SEVERITY_WARNING);
     if (h->gone_seconds >= RESTART_SECONDS)
         findings_add(&h->findings, &down, "no responder has run for %s",

@@ -69,8 +69,8 @@ static void add_figures(struct jsonbuild root, const struct health *h)
 
 static void add_versions(struct jsonbuild root, const struct health *h)
 {
-    jsonbuild_number(root, "tables", h->tables);
-    jsonbuild_number(root, "tables_needed", h->needed);
+    jsonbuild_number(root, "tables", h->schema_version);
+    jsonbuild_number(root, "tables_needed", h->schema_needed);
 }
 
 static void add_sinks(struct jsonbuild list, const struct health *h)

@@ -108,11 +108,11 @@ static void add_queues(struct buf *out, const struct queue_stats *s)
 
 static void add_versions(struct buf *out, const struct health *health)
 {
-    if (health->tables > 0)
+    if (health->schema_version > 0)
         add_number(out, "hookonce_tables_version", "Schema version of the database.",
-                   health->tables);
+                   health->schema_version);
     add_number(out, "hookonce_tables_version_needed", "Schema version that the programs require.",
-               health->needed);
+               health->schema_needed);
 }
 
 static void add_programs(struct buf *out, const struct queue_stats *s, const struct health *health)

@@ -128,8 +128,8 @@ static bool check_tables(struct doctor *d, struct db *db, const char *schema)
         report_no_tables(d, db);
         return false;
     }
-    if (d->health.tables > 0)
-        doctor_report(d, DOCTOR_OK, "tables", "schema version %" PRId64, d->health.tables);
+    if (d->health.schema_version > 0)
+        doctor_report(d, DOCTOR_OK, "tables", "schema version %" PRId64, d->health.schema_version);
     db_require_schema(db, true);
     return check_privileges(d, db, schema);
 }
