@@ -199,8 +199,6 @@ int scheme_tolerance(const struct scheme *scheme);
 bool scheme_takes(const struct scheme *scheme, const char *key);
 /* Returns the name of the signature header, NULL if the signatures are not in a header. */
 const char *scheme_header(const struct scheme *scheme);
-/* Message about a provider that is not in the table. */
-extern const char scheme_unknown[];
 /* Returns the timestamp if it is an element of the signature's header, such as "t="; else NULL. */
 const char *scheme_time_element(const struct scheme *scheme);
 /* Returns the timestamp if it has a place of its own, a header's name or "body:PATH"; else NULL. */

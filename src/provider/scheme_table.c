@@ -409,10 +409,6 @@ static const struct scheme table[] = {
     },
 };
 
-const char scheme_unknown[] =
-    "is not a known provider: use stripe, standard-webhooks, github, gitlab, shopify, slack, square, "
-    "paddle, paypal, lemonsqueezy, razorpay, woocommerce, twilio, twilio-events, mollie-classic, sns or hmac";
-
 const struct scheme *scheme_find(const char *provider)
 {
     for (size_t i = 0; i < ARRAY_LEN(table); i++) {

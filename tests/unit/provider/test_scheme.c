@@ -522,7 +522,6 @@ Test(scheme, table)
         const char *name = scheme->provider;
 
         cr_expect_eq(scheme_find(name), scheme, "%s", name);
-        cr_expect_not_null(strstr(scheme_unknown, name), "%s", name);
         cr_expect(scheme_sends_secret(scheme) || scheme_content_known(scheme->signed_text), "%s",
                   name);
         if (strcmp(name, "hmac") == 0)
