@@ -401,7 +401,8 @@ PLACES = 755:$(B)/hookonce:$(PREFIX)/bin/hookonce 755:$(B)/hookonce.fcgi:$(FCGID
 	755:httpd-conf/spawn-fcgi.sh:$(FCGIDIR)/spawn-fcgi.sh \
 	$(foreach f,$(UNITS),644:$(f):$(UNITDIR)/$(notdir $(f))) \
 	644:httpd-conf/systemd/hookonce.sysusers:$(SYSUSERSDIR)/hookonce.conf
-REAL_NAMES = sed 's|/usr/local/lib/hookonce|@F@|g; s|/usr/local/share/doc/hookonce|@D@|g; s|/usr/local|$(PREFIX)|g; \
+REAL_NAMES = sed -f httpd-conf/packaging/guide-links.sed \
+	-e 's|/usr/local/lib/hookonce|@F@|g; s|/usr/local/share/doc/hookonce|@D@|g; s|/usr/local|$(PREFIX)|g; \
 	s|@F@|$(FCGIDIR)|g; s|@D@|$(DOCDIR)|g; s|=/usr/bin:/usr/bin:|=/usr/bin:|; \
 	s|httpd-conf/systemd/|httpd-conf/|g; s|httpd-conf/monitoring/|httpd-conf/|g; s|src/doc/|guides/|g'
 

@@ -36,11 +36,11 @@ put 644 LICENSE hookonce/licences/hookonce
 for file in db/0*.sql "$dir"/inside/licences/*; do
     put 644 "$file" "hookonce/$(basename "$(dirname "$file")")/${file##*/}"
 done
-for file in db/roles.sql db/examples/*.* httpd-conf/crontab.example; do
+for file in db/schema.sql db/roles.sql db/examples/*.* httpd-conf/crontab.example; do
     put 644 "$file" "hookonce/$file"
 done
 for file in src/doc/*.md src/doc/examples/orders.*; do
-    put 644 "$file" "hookonce/guides/${file#src/doc/}"
+    sed -f httpd-conf/packaging/guide-links.sed "$file" | put 644 /dev/stdin "hookonce/guides/${file#src/doc/}"
 done
 for file in src/man/*; do # as HTML: shared hosts often have no shell
     mandoc -T html "$file" >"$dir/man.html"
