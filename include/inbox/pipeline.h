@@ -21,6 +21,7 @@ const char *pipeline_object(const struct event *event);
 
 /* The parameters of a statement for several events. A zeroed struct is empty. */
 struct item_arrays {
+    bool is_list; /* for pipeline_commit_list: the events share one request context */
     struct db_arrays events, effects, states;
     struct statement_needs needs;
     struct db_params params;

@@ -10,7 +10,13 @@
 #include "postgres/db.h"
 
 /* The numbers of some parameters; receive.sql lists them all. */
-enum { PARAM_PROVIDER = 1, PARAM_RULES = 10, PARAM_LAST_OF_EFFECT = 24, PARAM_OLDER_ID = 31 };
+enum {
+    PARAM_PROVIDER = 1,
+    PARAM_REQUEST = 9,
+    PARAM_RULES = 10,
+    PARAM_LAST_OF_EFFECT = 24,
+    PARAM_OLDER_ID = 31
+};
 
 /* The effect of the built-in handlers, and the only one that is written for batches too. */
 extern const char invoice_effect_sql[];
@@ -99,7 +105,7 @@ void statement_add_bytes(struct db_params *params, const struct receipt *receipt
 void statement_pad_effect(struct db_params *params);
 
 /* Returns a statement that chooses bindings as the receive statement does; NULL without memory.
- * before ends with a WITH query "given" that has the columns provider, event_type and
+ * before ends with a WITH query "hookonce_given" that has the columns provider, event_type and
  * has_c_handler. after reads the query "bound", which adds handler and shared_transaction. Both
  * must be constants. */
 const char *statement_with_binding(const char *before, const char *after) MUST_CHECK;

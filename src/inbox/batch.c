@@ -51,11 +51,12 @@ static int compare_items(const void *a, const void *b)
 /* Returns whether the delivery needs no query besides its statement, and then its plan. */
 static bool plan_batched(const struct delivery *d, struct plan *plan)
 {
-    if (d->elements.get != NULL || receipt_key_is_missing(&d->event) ||
-        d->signature.digest_len > 0 || conf_recurs(d->endpoint, d->event.type))
+    if (d->elements.get != NULL || d->event.unreadable != NULL ||
+        receipt_key_is_missing(&d->event) || d->signature.digest_len > 0 ||
+        conf_recurs(d->endpoint, d->event.type))
         return false;
     *plan = plan_event(d, &d->event, clock_ms() + ROUND_TRIP_MS);
-    return plan->mode != PLAN_PARK;
+    return true;
 }
 
 int batch_room(struct store_state *state, const struct delivery *d)

@@ -155,7 +155,7 @@ static void allow_time_for(struct list_job *job, size_t elements)
  * before, and have no receipt under an older id. */
 static enum status receive_elements(struct list_job *job, bool again)
 {
-    struct item_arrays list = {0};
+    struct item_arrays list = {.is_list = true};
     struct db_rows *rows = NULL;
     enum status status = ST_OK;
     size_t count = 0;

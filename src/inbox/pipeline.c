@@ -17,7 +17,8 @@ static void add_row(struct db_arrays *arrays, const struct db_params *params, in
 
 void item_arrays_add(struct item_arrays *arrays, const struct receive_item *item)
 {
-    add_row(&arrays->events, &item->params, PARAM_PROVIDER + 1, PARAM_RULES - 1);
+    add_row(&arrays->events, &item->params, PARAM_PROVIDER + 1,
+            arrays->is_list ? PARAM_REQUEST - 1 : PARAM_REQUEST);
     add_row(&arrays->effects, &item->params, PARAM_RULES + 1, item->last_of_effect);
     add_row(&arrays->states, &item->params, PARAM_LAST_OF_EFFECT + 1, PARAM_OLDER_ID);
     arrays->needs.binding |= item->needs.binding;
@@ -42,6 +43,8 @@ static enum status bind_arrays(struct item_arrays *arrays, const struct receipt 
     params->count = 0;
     db_text(params, common->provider);
     status = db_arrays_bind(&arrays->events, params);
+    if (arrays->is_list)
+        db_json(params, common->request, 0);
     db_json(params, common->forwards ? common->rules : NULL, 0);
     if (status == ST_OK)
         status = db_arrays_bind(&arrays->effects, params);
@@ -71,7 +74,7 @@ const char *pipeline_object(const struct event *event)
 /* Only the built-in effect is written for arrays. */
 static bool fits_arrays(const struct receive_item *item)
 {
-    return !item->needs.update && !item->needs.call && !item_parks(item);
+    return !item->needs.update && !item->needs.call;
 }
 
 /* An upsert cannot change a row twice, so neither receipt nor invoice may be the same. */

@@ -27,8 +27,8 @@ struct plan plan_event(const struct delivery *d, const struct event *event, int6
     const char *filtered = event_filter(d->endpoint, event);
     int limit_ms = plan_effect_ms(d, deadline);
 
-    if (event->unreadable != NULL)
-        return (struct plan){.mode = PLAN_PARK};
+    if (event->unreadable != NULL) /* no handler may see it; item_prepare parks it */
+        return (struct plan){.mode = PLAN_ASYNC};
     if (filtered != NULL)
         return (struct plan){.mode = PLAN_FILTERED, .why = filtered};
     if (d->endpoint->mode == MODE_SYNC && !d->replayed)
@@ -49,8 +49,7 @@ void plan_item(const struct plan *plan, const struct receipt *receipt, struct re
     static const enum action actions[] = {[PLAN_SYNC] = ACTION_APPLY,
                                           [PLAN_AUTO] = ACTION_APPLY,
                                           [PLAN_ASYNC] = ACTION_QUEUE,
-                                          [PLAN_FILTERED] = ACTION_IGNORE,
-                                          [PLAN_PARK] = ACTION_QUEUE}; /* item_prepare parks it */
+                                          [PLAN_FILTERED] = ACTION_IGNORE};
 
     *item = (struct receive_item){
         .receipt = *receipt, .action = actions[plan->mode], .reason = plan->why};

@@ -12,7 +12,6 @@ enum plan_mode {
     PLAN_AUTO,     /* the receipt with its effect, or else the receipt alone */
     PLAN_ASYNC,    /* the receipt alone, for a worker */
     PLAN_FILTERED, /* the receipt as ignored: the event is not for this endpoint */
-    PLAN_PARK,     /* the receipt with a review: the event is unreadable */
 };
 
 struct plan {

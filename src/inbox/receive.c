@@ -25,6 +25,8 @@ struct job {
     struct receive_item item;
 };
 
+/* Sends BEGIN, the statement and COMMIT in one round trip. ST_OK: the server confirmed the COMMIT.
+ */
 static enum status run_statement(struct job *job)
 {
     struct receive_item *item = &job->item;

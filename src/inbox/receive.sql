@@ -4,12 +4,12 @@
 -- the spool, reconcile, a worker or a preview. PostgreSQL pays for a statement's size at every
 -- execution, so statement.c joins only the parts that an event needs, in the order of this file:
 --
---   1. given     the events: one, a batch or a list
---   2. event     the function that is bound to each, and the state that its receipt gets
---   3. written   the receipt: an INSERT, or an UPDATE if it was stored earlier
---   4. receipt   the effect of a handler in C, or the review of a parked event
---   5. result    a row for each receipt; a bound function is called here
---   6. forwards  if the endpoint has any
+--   1. The events: one, a batch or a list.
+--   2. The function that is bound to each, and the state that its receipt gets.
+--   3. The receipt, "written": an INSERT, or an UPDATE if it was stored earlier.
+--   4. The effect of a handler in C, or the review of a parked event.
+--   5. The forwards, if the endpoint has any.
+--   6. The result, a row for each receipt. A bound function is called here.
 --
 -- Steps 4 to 6 read only what step 3 wrote, so an effect cannot happen without its receipt, or for
 -- a duplicate. If an effect fails, the whole statement fails and the receipt is not written.
@@ -19,6 +19,9 @@
 --
 -- The parts are written for one event. One rule derives the form for a batch: the parameters
 -- become arrays and get the subscript [n], and the lines marked --batch supply n.
+--
+-- A user's handler in C adds its own WITH queries. It may use any name but bound, written, receipt
+-- and those that begin with hookonce_.
 --
 -- Parameters:
 --   $1 provider, $10 rules for redeliveries and forwards (these two are never arrays)
@@ -31,7 +34,7 @@
 -- 1. The events ----------------------------------------------------------------------------------
 
 -- name: receive_given
-WITH given AS (
+WITH hookonce_given AS NOT MATERIALIZED (
     SELECT $1 AS provider, $2 AS endpoint, $3 AS event_id, $4 AS event_type, $5 AS payload,
            $6 AS raw_body, $7 AS account, $8 AS livemode, $9 AS request,
            $25 AS has_c_handler, $26 AS if_unbound, $27 AS if_bound, $28 AS if_shared,
@@ -45,16 +48,18 @@ WITH given AS (
 -- receipts are locked in key order, which prevents deadlocks; delay_us keeps the order of the list
 -- for workers. Two kinds of elements are left to receive_redelivery: those that repeat an id, and
 -- those whose receipt a running handler may have locked.
-WITH given AS (
-    SELECT DISTINCT ON (event_id COLLATE "C") $1 AS provider, *
-      FROM unnest((SELECT $2), (SELECT $3), (SELECT $4), (SELECT $5), (SELECT $6), (SELECT $7),
-                  (SELECT $8), (SELECT $9), (SELECT $25), (SELECT $26), (SELECT $27), (SELECT $28),
-                  (SELECT $29), (SELECT $30), (SELECT $31))
-           AS e (endpoint, event_id, event_type, payload, raw_body, account, livemode, request,
-                 has_c_handler, if_unbound, if_bound, if_shared, reason, delay_us, older_id)
-     WHERE (SELECT processed_at IS NULL FROM webhook_inbox AS w
-             WHERE (w.provider, w.endpoint, w.event_id) = ($1, e.endpoint, e.event_id)) IS NOT TRUE
-     ORDER BY event_id COLLATE "C", delay_us
+-- The elements share the request context, so here $9 is not an array.
+WITH hookonce_given AS (
+    SELECT $1 AS provider, $9 AS request, * FROM (
+        SELECT DISTINCT ON (event_id COLLATE "C") *
+          FROM unnest((SELECT $2), (SELECT $3), (SELECT $4), (SELECT $5), (SELECT $6), (SELECT $7),
+                      (SELECT $8), (SELECT $25), (SELECT $26), (SELECT $27), (SELECT $28),
+                      (SELECT $29), (SELECT $30), (SELECT $31))
+               AS e (endpoint, event_id, event_type, payload, raw_body, account, livemode,
+                     has_c_handler, if_unbound, if_bound, if_shared, reason, delay_us, older_id)
+         WHERE (SELECT processed_at IS NULL FROM webhook_inbox AS w
+                 WHERE (w.provider, w.endpoint, w.event_id) = ($1, e.endpoint, e.event_id)) IS NOT TRUE
+         ORDER BY event_id COLLATE "C", delay_us) AS elements
 )
 
 
@@ -66,7 +71,7 @@ WITH given AS (
 -- makes this choice itself, a new binding applies from its COMMIT on.
 , bound AS (
     SELECT given.*, handler, shared_transaction
-      FROM given LEFT JOIN LATERAL (
+      FROM hookonce_given AS given LEFT JOIN LATERAL (
            SELECT handler, shared_transaction FROM webhook_handlers AS b
             WHERE b.provider = given.provider
               AND (b.event_type = given.event_type
@@ -81,12 +86,12 @@ WITH given AS (
 
 -- name: receive_any_binding
 -- Saves that look-up where the state is the same for every binding, as in mode async.
-, bound AS (SELECT *, NULL AS handler, false AS shared_transaction FROM given)
+, bound AS (SELECT *, NULL AS handler, false AS shared_transaction FROM hookonce_given)
 
 -- name: receive_state
 -- The caller says which state the receipt gets for each kind of binding (the table in statement.c):
 -- processed, ignored, waiting, failing or parked. An event whose state is null is left out.
-, event AS (
+, hookonce_event AS (
     SELECT * FROM bound, LATERAL (
            SELECT CASE WHEN handler IS NULL THEN if_unbound
                        WHEN shared_transaction THEN if_shared
@@ -108,8 +113,9 @@ WITH given AS (
            CASE WHEN state = 'parked' THEN 'infinity'
                 ELSE now() + delay_us * interval '1 microsecond' END,
            CASE WHEN state = 'failing' THEN 1 ELSE 0 END,
+           -- The reason is void if a function takes the place of the handler in C that gave it.
            CASE WHEN state = if_unbound THEN reason END
-      FROM event
+      FROM hookonce_event
      WHERE state IS NOT NULL
 -- name: receive_unless_older
        -- Optional: an earlier release may have stored this event under another id.
@@ -125,9 +131,9 @@ WITH given AS (
        AND (excluded.raw_body IS NULL OR excluded.raw_body = w.raw_body)
        AND (record_image_eq(ROW(w.payload), ROW(excluded.payload))
             OR w.payload - 'pending_webhooks' = excluded.payload - 'pending_webhooks')
-    -- The outcome is read from the row as written, because a trigger changes the row if its
-    -- endpoint is paused.
-    RETURNING endpoint, event_id, payload, account, livemode, available_at, attempts, last_error,
+    -- The outcome is read from the row as written. A new row has the default deliveries = 1. If its
+    -- endpoint is paused, a trigger has cleared its outcome and made it due after the year 9000.
+    RETURNING endpoint, event_id, payload, account, livemode, attempts, last_error,
               CASE WHEN deliveries > 1 THEN 'duplicate'
                    WHEN available_at = 'infinity' THEN 'parked'
                    WHEN available_at >= '9000-01-01' THEN 'paused'
@@ -148,7 +154,7 @@ WITH given AS (
                                      ELSE w.available_at END,
            attempts = w.attempts + (state = 'failing')::integer,
            last_error = CASE WHEN state = if_unbound THEN reason END
-      FROM event
+      FROM hookonce_event
      WHERE (w.provider, w.endpoint, w.event_id) = ($1, $2, $3) AND state IS NOT NULL
        -- Inside CASE, "processed_at IS NULL" cannot lead the planner to the index of the backlog.
        AND CASE WHEN $32 IS NULL THEN true
@@ -178,7 +184,7 @@ WITH given AS (
 -- The same in a statement that may call a function instead.
 , receipt AS (
     SELECT $1 AS provider, endpoint, event_id, account, livemode
-      FROM written WHERE outcome = 'processed' AND (SELECT handler IS NULL FROM event)
+      FROM written WHERE outcome = 'processed' AND (SELECT handler IS NULL FROM hookonce_event)
 )
 
 -- name: receive_park
@@ -193,41 +199,49 @@ WITH given AS (
 )
 
 
--- 5. The result: the event id and the outcome ----------------------------------------------------
+-- name: receive_lock_order
+-- Steps 5 and 6 are branches of one UNION, which run in their order. In a batch with invoices, this
+-- branch without rows comes first. Reading the invoices locks each event's receipt and invoice
+-- before those of the next event, in the same order as separate statements do.
+SELECT NULL::text, NULL::text FROM invoice WHERE id IS NULL
+UNION ALL
+
+
+-- 5. The forwards --------------------------------------------------------------------------------
+
+-- name: receive_forward
+-- Queues the forwards of new receipts in the outbox, in the order of a list, and returns a row for
+-- each. An ordered forward takes its place in the queue here, before any handler runs.
+SELECT hookonce_forward($1, endpoint, array_agg(event_id ORDER BY delay_us), $10 -> 'forward'),
+       'forwarded'
+  FROM hookonce_given
+ -- With IS TRUE, PostgreSQL uses a hash table. A join might take quadratic time for a long list.
+ WHERE (event_id IN (SELECT event_id FROM written WHERE outcome <> 'duplicate')) IS TRUE
+ GROUP BY endpoint
+UNION ALL
+
+
+-- 6. The result: the event id and the outcome ----------------------------------------------------
 
 -- name: receive_result
 SELECT event_id, outcome FROM written
 
--- name: receive_lock_order
--- Ends the result of a batch with invoices. Reading them first locks each event's receipt and
--- invoice before those of the next event, in the same order as separate statements do.
- WHERE (SELECT count(*) FROM invoice) >= 0
-
 -- name: receive_call
--- The result for one event, which calls the bound function if there is one. The outcome is then
--- followed by the kind of binding and by the microseconds that the statement took: "processed own
--- 840". Outbox messages that a handler or a trigger writes take their source from hookonce.source.
-SELECT written.event_id, concat_ws(' ', outcome,
-       CASE WHEN shared_transaction THEN 'shared' WHEN handler IS NOT NULL THEN 'own' END,
-       CASE WHEN outcome <> 'processed' THEN NULL
-            WHEN set_config('hookonce.source', concat_ws(
-                     encode(timestamptz_send(statement_timestamp()), 'hex'), '', $1, $2, $3), true)
-                 IS NULL OR handler IS NULL THEN NULL
-            WHEN webhook_call(handler, written.payload, jsonb_build_object(
-                     'provider', $1, 'endpoint', $2, 'event_id', $3, 'event_type', $4,
-                     'account', written.account, 'livemode', written.livemode)) IS NOT NULL
-            THEN (date_part('epoch', clock_timestamp() - statement_timestamp()) * 1e6)::bigint END)
-  FROM written, event
-
-
--- 6. The forwards --------------------------------------------------------------------------------
-
--- name: receive_forward
--- Queues the forwards of new receipts in the outbox, and adds a row to the result for each.
-UNION ALL
-SELECT hookonce_forward($1, endpoint, array_agg(event_id ORDER BY available_at), $10 -> 'forward'),
-       'forwarded'
-  FROM written WHERE outcome <> 'duplicate' GROUP BY endpoint
+-- The result for one event, which calls its bound function. The outcome is then followed by the
+-- kind of binding and by the microseconds that the statement took: "processed own 840".
+SELECT event_id, concat_ws(' ', outcome, binding, CASE WHEN called IS NOT NULL
+           THEN (date_part('epoch', clock_timestamp() - statement_timestamp()) * 1e6)::bigint END)
+  FROM (SELECT w.event_id, outcome,
+               CASE WHEN shared_transaction THEN 'shared'
+                    WHEN handler IS NOT NULL THEN 'own' END AS binding,
+               -- Outbox messages that a handler or a trigger writes take their source from this.
+               set_config('hookonce.source', concat_ws(
+                   encode(timestamptz_send(statement_timestamp()), 'hex'), '', $1, $2, $3), true),
+               CASE WHEN outcome = 'processed' AND handler IS NOT NULL
+                    THEN webhook_call(handler, w.payload, jsonb_build_object(
+                         'provider', $1, 'endpoint', $2, 'event_id', $3, 'event_type', $4,
+                         'account', w.account, 'livemode', w.livemode)) END AS called
+          FROM written AS w, hookonce_event) AS applied
 
 
 -- Statements for events that have a receipt already ----------------------------------------------
@@ -289,9 +303,14 @@ WITH given AS MATERIALIZED (
             WHERE (w.provider, w.endpoint, w.event_id) = ($1, $2, key) LIMIT 1) AS stored
      -- Reading counted first takes the locks before any variant is kept.
      WHERE (SELECT count(*) FROM counted) >= 0
+), turn AS MATERIALIZED (
+    -- Two deliveries must not keep the same variant at once, and one of them may have skipped the
+    -- receipt's lock. This lock is the last, so it is never held while waiting for a handler.
+    SELECT pg_advisory_xact_lock(730947124, hashtext(current_schema || ':' || $2))
+     WHERE EXISTS (SELECT FROM compared WHERE differs)
 ), kept AS MATERIALIZED (
     SELECT webhook_keep_variant($1, $2, key, event_type, payload, kept_body, $9, $10) AS variant
-      FROM compared WHERE differs ORDER BY n
+      FROM compared WHERE differs AND EXISTS (SELECT FROM turn) ORDER BY n
 ), variants AS MATERIALIZED (
     -- One update for each variant: an update for each element would take quadratic time.
     SELECT webhook_count_variant(variant, count(*)) FROM kept

@@ -19,15 +19,20 @@ extern const char receive_given_sql[], receive_given_list_sql[], receive_binding
 enum { EVENT_ID, OUTCOME };
 
 /* The state that each action gives a receipt: without a bound function, with one, and with one that
- * may share a transaction. use_c_handler and expect_binding adjust a row for an event. */
+ * may share a transaction. Two things change a row for an event. A handler in C counts as a
+ * function, or parks an event that it cannot read (use_c_handler). A prediction leaves the other
+ * cases out (expect_binding). */
+/* clang-format off */
 static const struct item_states action_states[] = {
-    [ACTION_APPLY] = {"ignored", "processed", "processed"},
-    [ACTION_QUEUE] = {"waiting", "waiting", "waiting"},
-    [ACTION_QUEUE_IF_HANDLED] = {"ignored", "waiting", "waiting"},
-    [ACTION_IGNORE] = {"ignored", "ignored", "ignored"},
-    [ACTION_FAIL] = {"failing", "failing", "failing"},
-    [ACTION_PARK] = {"parked", "parked", "parked"},
+    /*                            if_unbound  if_bound     if_shared */
+    [ACTION_APPLY]            = {"ignored",   "processed", "processed"},
+    [ACTION_QUEUE]            = {"waiting",   "waiting",   "waiting"},
+    [ACTION_QUEUE_IF_HANDLED] = {"ignored",   "waiting",   "waiting"},
+    [ACTION_IGNORE]           = {"ignored",   "ignored",   "ignored"},
+    [ACTION_FAIL]             = {"failing",   "failing",   "failing"},
+    [ACTION_PARK]             = {"parked",    "parked",    "parked"},
 };
+/* clang-format on */
 
 /* The text */
 
@@ -144,13 +149,13 @@ const char *statement_text(enum statement_input input, const struct statement_ne
         add_part(&form, needs->call ? receive_receipt_unless_bound_sql : receive_receipt_sql);
     if (needs->effect != NULL)
         add_part(&form, needs->effect);
-
-    add_part(&form, needs->call ? receive_call_sql : receive_result_sql);
     if (form.batch && needs->effect == invoice_effect_sql)
         add_part(&form, receive_lock_order_sql);
 
     if (needs->forward)
         add_part(&form, receive_forward_sql);
+
+    add_part(&form, needs->call ? receive_call_sql : receive_result_sql);
     return text_of(&form);
 }
 
@@ -281,15 +286,17 @@ static bool needs_binding(const struct receive_item *item)
            strcmp(item->states.if_unbound, item->states.if_bound) != 0;
 }
 
-/* The part that calls a function also tells outbox messages their source. Only the common case goes
- * without it: a new, real event that is ignored or has the built-in effect. */
+/* The part that calls a function also tells outbox messages their source. Only the most common
+ * events go without it: new ones that are expected to be ignored, or to get the built-in effect. */
 static bool needs_call(const struct receive_item *item)
 {
     const struct receipt *receipt = &item->receipt;
+    bool is_common = receipt->row == ROW_NEW && receipt->expected == BINDING_NONE &&
+                     !receipt->test && !receipt->ordered;
 
-    return item->action == ACTION_APPLY &&
-           (receipt->expected != BINDING_NONE || receipt->row != ROW_NEW || receipt->test ||
-            (item->needs.effect != NULL && item->needs.effect != invoice_effect_sql));
+    if (item->needs.effect != NULL && item->needs.effect != invoice_effect_sql)
+        return true;
+    return item->action == ACTION_APPLY && !is_common;
 }
 
 static bool involves_handler(enum action action)
@@ -303,7 +310,8 @@ enum status item_prepare(struct receive_item *item)
     bool is_new = receipt->row == ROW_NEW;
     enum status status = ST_OK;
 
-    if (receipt->event->unreadable != NULL && involves_handler(item->action)) {
+    /* A stored receipt was parked for this once, and an operator has retried it since. */
+    if (is_new && receipt->event->unreadable != NULL && involves_handler(item->action)) {
         item->action = ACTION_PARK;
         snprintf(item->parked.why, sizeof(item->parked.why), "%s", receipt->event->unreadable);
     }

@@ -25,7 +25,7 @@ static enum status receive_as_planned(struct db *db, const struct plan *plan,
         return receive_auto(db, receipt, plan->limit_ms, result);
     case PLAN_FILTERED:
         return receive_filtered(db, receipt, plan->why, result);
-    default: /* which parks an unreadable event */
+    default:
         return receive_async(db, receipt, result);
     }
 }

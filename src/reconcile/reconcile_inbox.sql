@@ -18,13 +18,13 @@ WITH RECURSIVE walk AS (
     FROM walk WHERE name IS NOT NULL AND strpos($3, '/') = 0
 ), endpoints AS (
   SELECT name FROM walk WHERE strpos(name || $3, '/') = 0 UNION SELECT $3
-), given AS (
+), hookonce_given AS (
   SELECT n, id, $2 AS provider, type AS event_type, type = ANY (string_to_array($6, ' ')) AS has_c_handler
     FROM jsonb_to_recordset($1) AS e(n integer, id text, type text)
 )
 
 -- name: reconcile_compare_result
--- Follows the choice of binding (inbox/receive.sql), which turns given into bound.
+-- Follows the choice of binding (inbox/receive.sql), which turns hookonce_given into bound.
 SELECT e.n, $5 OR $4 IS NOT NULL OR has_c_handler OR handler IS NOT NULL
   FROM bound AS e
  WHERE ($4::text IS NULL OR starts_with(e.event_type, rtrim($4, '*'))

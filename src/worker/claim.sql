@@ -25,7 +25,7 @@ WITH due AS (
     SELECT due.provider, due.endpoint, due.event_id, due.available_at AS due_at, due.place
       FROM due, first
      WHERE due.place = first.place OR first.attempts = 0 AND due.attempts = 0
-), given AS (
+), hookonce_given AS (
     UPDATE webhook_inbox AS w
        SET attempts = w.attempts + 1, available_at = now() + make_interval(secs => $1)
       FROM picked

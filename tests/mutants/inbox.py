@@ -2,7 +2,7 @@
 
 MUTANTS = {
     1: (
-        ("a queued event is not forwarded", [("src/inbox/receive.sql", "WHERE outcome <> 'duplicate' GROUP BY", "WHERE outcome NOT IN ('duplicate', 'accepted') GROUP BY")],
+        ("a queued event is not forwarded", [("src/inbox/receive.sql", "WHERE outcome <> 'duplicate'", "WHERE outcome NOT IN ('duplicate', 'accepted')")],
          ["forward/test_forward.py::Paths::test_modes"]),
         ("the receipt is committed before the work", [("src/inbox/receive.c", "    return receive(db, &inbox_limits, receipt, ACTION_APPLY,", "    (void)!receive_async(db, receipt, result);\n    return receive(db, &inbox_limits, receipt, ACTION_APPLY,")],
          ["inbox/a_failure_leaves_nothing"]),
@@ -20,10 +20,12 @@ MUTANTS = {
          ["receive/test_batches.py::Batches::test_storm_of_duplicates"]),
         ("a new event in a storm is a duplicate", [("src/inbox/duplicates.c", "db_rows_count(rows[i]) > 0", "true")],
          ["receive/test_batches.py::Batches::test_storm_of_duplicates"]),
-        ("a differing duplicate is dropped", [("src/inbox/receive.sql", "FROM compared WHERE differs", "FROM compared WHERE false")],
+        ("a differing duplicate is dropped", [("src/inbox/receive.sql", "WHERE differs AND EXISTS", "WHERE false AND EXISTS")],
          ["receive/test_never_lost.py::NeverLost::test_one_history"]),
-        ("a differing duplicate in a list is dropped", [("src/inbox/receive.sql", "FROM compared WHERE differs", "FROM compared WHERE false")],
+        ("a differing duplicate in a list is dropped", [("src/inbox/receive.sql", "WHERE differs AND EXISTS", "WHERE false AND EXISTS")],
          ["receive/test_lists.py::Lists::test_one_key_twice"]),
+        ("two lists keep one variant at once", [("src/inbox/receive.sql", " AND EXISTS (SELECT FROM turn)", "")],
+         ["receive/test_lists.py::Lists::test_concurrent_lists_keep_a_variant_once"]),
         ("a list scans the inbox for each element", [("src/inbox/pipeline.c", ".by_index = true", ".by_index = false")],
          ["receive/test_lists.py::Lists::test_receipts_are_found_by_index"]),
         ("a list is done when its receipts are stored", [("src/inbox/list.c", "= ACTION_QUEUE_IF_HANDLED", "= ACTION_IGNORE")],
@@ -44,7 +46,7 @@ MUTANTS = {
          ["receive/test_batches.py::Batches::test_older_ids"]),
         ("a function shares a transaction after opting out", [("src/inbox/statement.c", "expected == BINDING_NONE || expected == BINDING_SHARED", "expected == BINDING_NONE")],
          ["receive/test_batches.py::Batches::test_functions_share_a_round_trip"]),
-        ("a bound event gets the handler in C too", [("src/inbox/receive.sql", " AND (SELECT handler IS NULL FROM event)", "")],
+        ("a bound event gets the handler in C too", [("src/inbox/receive.sql", " AND (SELECT handler IS NULL FROM hookonce_event)", "")],
          ["receive/test_batches.py::Batches::test_wrong_predictions"]),
         ("a repeat writes its receipt again", [("src/inbox/receive.sql", "WHEN deliveries > 1 THEN", "WHEN false THEN")],
          ["inbox/repeats_are_counted", "inbox/eight_at_the_same_moment"]),
@@ -56,6 +58,8 @@ MUTANTS = {
     4: (
         ("the last status told stays", [("src/inbox/handler_invoice.sql", "WHEN i.status IN ('paid', 'void') THEN i.status", "WHEN true THEN excluded.status")],
          ["handler_invoice/any_order_of_a_paid_invoice", "handler_invoice/any_order_of_a_void_invoice"]),
+        ("a list's forwards are out of order", [("src/inbox/receive.sql", "event_id ORDER BY delay_us", "event_id")],
+         ["receive/test_lists.py::Lists::test_forwards_keep_the_order"]),
     ),
     5: (
         ("a tenant uses up another's signature", [("src/inbox/signature_reuse.c", "e->has_tenants || ", "")],
@@ -68,7 +72,7 @@ MUTANTS = {
          ["receive/test_lists.py::Lists::test_failures_stay_with_their_element"]),
         ("a list waits for a handler that has one of its elements", [("src/inbox/receive.sql", " SKIP LOCKED", "")],
          ["receive/test_lists.py::Lists::test_element_locked_by_a_worker"]),
-        ("a batch locks all receipts before its invoices", [("src/inbox/receive.sql", "WHERE (SELECT count(*) FROM invoice) >= 0", "WHERE true")],
+        ("a batch locks all receipts before its invoices", [("src/inbox/receive.sql", "FROM invoice WHERE id IS NULL", "WHERE false")],
          ["receive/test_batches.py::Batches::test_lock_order"]),
         ("a slow function is batched", [("src/inbox/type_history.c", "if (type->last_us > type->longest_us)", "if (false)")],
          ["receive/test_batches.py::Batches::test_slow_function_runs_alone"]),

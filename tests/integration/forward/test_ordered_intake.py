@@ -30,3 +30,28 @@ class OrderedIntake(Forward):
         self.forward("latest = on")
         self.deliver(event("a", "order.handled"))
         self.assertEqual((self.db.count("webhook_inbox", "attempts = 1 AND processed_at IS NULL"), self.sent()), (1, ["a"]))
+
+    def test_place_is_taken_before_a_handler_in_mode_sync(self):
+        """Otherwise an event with a slow handler would supersede a later one."""
+        self.handler("INSERT INTO effects SELECT source_event_id FROM outbox WHERE sink IS NOT NULL")
+        self.forward("latest = on", endpoint="mode = sync")
+        self.deliver(event("a", "order.handled"))
+        self.assertEqual(self.db.sql("TABLE effects"), [("a",)])
+
+    def test_messages_of_triggers_have_a_source(self):
+        self.db.sql("CREATE FUNCTION announce() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO outbox"
+                    " (aggregate_type, aggregate_id, event_type, payload) VALUES ('trigger', TG_TABLE_NAME, 'x', '{}'); RETURN NEW; END $$;"
+                    + "".join("CREATE TRIGGER announce AFTER INSERT ON %s FOR EACH ROW EXECUTE FUNCTION announce();" % table
+                              for table in ("ledger_entries", "webhook_reviews")))
+        self.forward("order = all")
+        self.deliver(hook.paid("a"))
+        self.deliver(hook.paid("b", amount_paid=0.5), "parked")
+        self.assertEqual(self.db.sql("SELECT aggregate_id, source_event_id FROM outbox WHERE aggregate_type = 'trigger' ORDER BY id"),
+                         [("ledger_entries", "a"), ("webhook_reviews", "b")])
+
+    def test_retry_applies_an_event_that_was_unreadable(self):
+        self.forward("order = all")
+        self.deliver(hook.event("a", "invoice.paid", {"id": "in_1", "amount_paid": 5}, account=""), "parked")
+        self.cli("retry", "a", "--yes")
+        self.cli("worker", "--drain")
+        self.assertEqual(self.db.sql("SELECT amount FROM ledger_entries"), [("5",)])

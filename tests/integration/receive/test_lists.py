@@ -176,6 +176,27 @@ class Lists(scheme_case.ListCase):
         self.operator("worker", "--drain")
         self.assertEqual(sorted(self.applied()), list(range(60)))
 
+    def test_concurrent_lists_keep_a_variant_once(self):
+        """The second list skips the receipt that the first has locked, but must wait for its variant."""
+        first, second = self.begin("mode = async\n"), self.begin("mode = async\n")
+        self.post(first, events([1]))
+        self.db.sql("""CREATE FUNCTION block() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_xact_lock_shared(1); RETURN NEW; END';
+            CREATE TRIGGER block AFTER INSERT ON webhook_variants FOR EACH ROW EXECUTE FUNCTION block()""")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            with servers.Lock(self.db, "SELECT pg_advisory_lock(1)"):
+                posts = []
+                for n, r in enumerate((first, second), 1):
+                    posts.append(pool.submit(self.post, r, events([1, 10 + n], do={1: "other"})))
+                    hook.wait_for(lambda: self.db.count("pg_locks", "NOT granted") == n, 60)
+            self.assertEqual([post.result().status for post in posts], [200, 200])
+        self.assertEqual(self.db.sql("SELECT event_id, deliveries FROM webhook_variants"), [("1", "2")])
+
+    def test_forwards_keep_the_order(self):
+        """Also that of an element that is parked."""
+        self.post(self.begin("forward = app\n[sink app]\ntype = http\nurl = http://127.0.0.1:1/\norder = all\n"), [*events([3]), 1, *events([2])])
+        self.assertEqual(self.db.sql("SELECT coalesce(w.payload ->> 'eventId', 'parked') FROM outbox"
+                                     " JOIN webhook_inbox AS w ON event_id = source_event_id ORDER BY id"), [("3",), ("parked",), ("2",)])
+
     def test_responder_role(self):
         env, role = self.role()
         hook.psql(self.db.url, "\\set responder %s\n\\i %s/db/roles.sql\nGRANT ALL ON effects, effects_n_seq TO %s" % (role, hook.ROOT, role))

@@ -403,3 +403,30 @@ Test(inbox, older_id_that_waits)
                  1);
     db_free(db);
 }
+
+static enum status bind_nothing(const struct event *event UNUSED, struct db_params *params UNUSED,
+                                struct park *park UNUSED)
+{
+    return ST_OK;
+}
+
+/* Guarantee 10: the statement's own names hide neither a user's queries nor a user's tables. */
+Test(inbox, names_in_a_users_effect)
+{
+    static const struct handler handler = {
+        "invoice.paid",
+        ", event AS (INSERT INTO given SELECT event_id FROM receipt UNION TABLE given)",
+        bind_nothing};
+    struct event event;
+    struct receipt receipt = {
+        .provider = "stripe", .endpoint = "billing", .event = &event, .handler = &handler};
+    struct db *db = test_session();
+    struct receive_result result;
+
+    test_run(db, "CREATE TABLE given (id text)");
+    test_event(paid, &event);
+    cr_expect_eq(receive_sync(db, &receipt, &result), ST_OK, "%s", db_error(db));
+    cr_expect_str_eq(test_text(db, "TABLE given"), "evt_1");
+    event_release(&event);
+    db_free(db);
+}
