@@ -46,7 +46,7 @@ CREATE TABLE webhook_inbox (
     livemode         boolean,
     -- The exact bytes, if jsonb cannot hold them or the endpoint forwards.
     raw_body         bytea,
-    -- {"headers": {...}, "query": {...}} of the delivery. The signature does not cover them.
+    -- {"headers": {...}, "query": {...}} of the delivery. The signature does not cover them. hookonce adds members of its own, such as "test", "builtin_handlers" and, for forwards, "original".
     request          jsonb,
     -- A digest of the removed payload, to recognize a redelivery; empty: unknown.
     purged_digest    bytea,
@@ -1455,7 +1455,7 @@ CREATE TABLE hookonce_durations (
     -- -infinity: the sums of purged rows.
     hour      timestamptz NOT NULL,
     endpoint  text        NOT NULL,
-    -- As in webhook_answers.
+    -- As in webhook_answers, but without the suffix for test traffic.
     process   text        NOT NULL,
     -- True for test traffic.
     test      boolean     NOT NULL,
@@ -1800,7 +1800,7 @@ SELECT coalesce(idempotency_key, 'outbox:' || id) AS id, aggregate_type AS aggre
 -- =================================================================================================================
 -- Schema version
 -- =================================================================================================================
--- Programs check this table once in each session, and do nothing on a schema that is too old.
+-- Programs check this table once in each session, and write nothing to a schema that is too old.
 
 -- The applied migrations.
 CREATE TABLE hookonce_versions (

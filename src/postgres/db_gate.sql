@@ -10,12 +10,14 @@ SELECT 'webhook_inbox'::regclass
 -- Fails unless version $1 or a later one was applied. Before version 9 the table had another name,
 -- so the search_path might find another installation's. Naming a recent column of the inbox rules
 -- that out, and is cheaper than comparing the two tables' schemas.
-SELECT CASE WHEN EXISTS (SELECT FROM hookonce_versions WHERE version >= $1)
-            THEN '0' ELSE 'the schema is too old: run hookonce migrate' END::integer,
+-- Fails with 22012 if the table shows no row: after a dump without data, or under row-level security.
+SELECT CASE WHEN EXISTS (SELECT FROM hookonce_versions WHERE version >= $1) THEN '0'
+            WHEN (SELECT 1 / count(*) FROM hookonce_versions) >= 0
+            THEN 'the schema is too old: run hookonce migrate' END::integer,
        (NULL::webhook_inbox).padding
 
 -- name: db_gate_catalogue
--- The same check for a role that may not read hookonce_versions, such as the purge role of
+-- The same check for a role that sees no row of hookonce_versions, such as the purge role of
 -- db/roles.sql. It recognizes version 24 in the catalogue, and must change with DB_SCHEMA_OLDEST:
 -- version 23 added padding, and version 24 replaced this line of hookonce_hold.
 SELECT CASE WHEN EXISTS (SELECT FROM pg_class AS inbox JOIN pg_attribute ON attrelid = inbox.oid

@@ -22,7 +22,7 @@ struct prepared {
 struct gate {
     bool off;          /* see db_require_schema */
     bool passed;       /* the version was checked since the last login */
-    bool by_catalogue; /* the role may not read hookonce_versions */
+    bool by_catalogue; /* the role sees no row of hookonce_versions */
 };
 
 struct db {

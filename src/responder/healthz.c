@@ -53,5 +53,7 @@ enum status healthz_check(struct site *site, struct delivery *d)
     status = ping_database(site, spools ? PING_WITH_SPOOL_MS : PING_MS);
     d->db_error = db_error(site->db);
     d->reply->outcome = status == ST_OK ? "healthy" : "spooling";
-    return status == ST_OK || spools ? ST_OK : ST_DB_DOWN;
+    if (status == ST_OK || spools)
+        return ST_OK;
+    return status == ST_DB_SCHEMA_OLD ? status : ST_DB_DOWN;
 }

@@ -253,9 +253,10 @@ static void add_spools(struct buf *out, const struct spool_health *spools, bool 
 
     if (spools->local.name == NULL && total.files + total.bad == 0)
         return;
-    add_number(out, "hookonce_database_up",
-               "0 if the database is unavailable and only this host's spool is reported.",
-               database_up);
+    add_number(
+        out, "hookonce_database_up",
+        "0 if the database is unavailable or unusable, and only this host's spool is reported.",
+        database_up);
     add_number(out, "hookonce_spool_files", "Spooled deliveries.", total.files);
     add_number(out, "hookonce_spool_bytes", "Size of the spooled deliveries.", total.bytes);
     add_number(out, "hookonce_spool_oldest_seconds", "Age of the oldest spooled delivery.",

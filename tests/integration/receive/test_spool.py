@@ -249,9 +249,11 @@ class Replay(Case):
         self.addCleanup(old.close)
         for name in sorted(os.listdir(hook.ROOT + "/db"))[:12]:
             hook.psql(old.url, "BEGIN;\n\\i '%s/db/%s'\nCOMMIT" % (hook.ROOT, name))
+        healthz = hook.variables(method="GET", path="/healthz")
+        self.configure(old.url, "healthz = on", stripe="")
+        self.assertAnswer(hook.cgi(self.env, healthz, b""), 503, "schema_too_old")
         self.configure(old.url, "healthz = on", stripe="", github="")
         responder = self.responder()
-        healthz = hook.variables(method="GET", path="/healthz")
         for n in range(3):  # more failures than open a circuit breaker
             self.assertAnswer(responder.request(*payment("e%d" % n)), 503, "schema_too_old")
             self.assertAnswer(responder.request(*push("g%d" % n)), 200, "spooled")

@@ -97,3 +97,15 @@ Test(db_gate, version_belongs_to_the_inbox)
     cr_expect_eq(db_end(db, db_begin(db, &limits)), ST_DB_SCHEMA_OLD, "%s", db_error(db));
     db_free(db);
 }
+
+/* A dump without data, or a test suite that truncates every table, leaves a usable schema. */
+Test(db_gate, empty_version_table)
+{
+    struct db *owner = owner_session(), *db = test_session();
+
+    test_run(owner, "TRUNCATE hookonce_versions");
+    cr_expect_eq(insert(db), ST_OK, "%s", db_error(db));
+    cr_expect_eq(test_number(owner, "SELECT count(*) FROM written"), 1);
+    db_free(db);
+    db_free(owner);
+}
