@@ -31,7 +31,7 @@ struct queue_kind {
     const char *probe_sql;
     /* Returns a query for the milliseconds until the next row is due, or null. Rows that have been
      * due for seconds are held for some other reason, and must not count. */
-    const char *(*next_due_sql)(const struct queue *q);
+    const char *next_due_sql;
     /* For a kind that keeps work or state between claims, else NULL; the session may be lost. wait
      * takes the place of sleeping, and finish completes the work when the loop ends. */
     void (*wait)(const struct queue *q, int ms);

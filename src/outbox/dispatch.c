@@ -209,11 +209,6 @@ static enum status dispatch_sweep(const struct queue *q, int *dead)
     return status == ST_OK ? routing_adopt(active->db, active->conf) : status;
 }
 
-static const char *dispatch_next_due(const struct queue *q UNUSED)
-{
-    return dispatch_next_due_sql;
-}
-
 static const struct queue_kind messages = {
     .name = "messages",
     .claim = dispatch_claim,
@@ -221,7 +216,7 @@ static const struct queue_kind messages = {
     .release = dispatch_release,
     .sweep = dispatch_sweep,
     .probe_sql = dispatch_probe_sql,
-    .next_due_sql = dispatch_next_due,
+    .next_due_sql = dispatch_next_due_sql,
     .wait = dispatch_wait,
     .finish = dispatch_finish,
 };

@@ -143,11 +143,6 @@ static const char next_due_sql[] =
     " WHERE processed_at IS NULL\n"
     "   AND available_at > now() - interval '3 seconds' AND available_at < 'infinity'";
 
-static const char *worker_next_due(const struct queue *q UNUSED)
-{
-    return next_due_sql;
-}
-
 static const struct queue_kind receipts = {
     .name = "receipts",
     .claim = worker_claim,
@@ -155,7 +150,7 @@ static const struct queue_kind receipts = {
     .release = worker_release,
     .sweep = worker_sweep,
     .probe_sql = probe_sql,
-    .next_due_sql = worker_next_due,
+    .next_due_sql = next_due_sql,
     .finish = worker_finish,
 };
 
