@@ -133,12 +133,16 @@ WITH hookonce_given AS (
             OR w.payload - 'pending_webhooks' = excluded.payload - 'pending_webhooks')
     -- The outcome is read from the row as written. A new row has the default deliveries = 1. If its
     -- endpoint is paused, a trigger has cleared its outcome and made it due after the year 9000.
-    RETURNING endpoint, event_id, payload, account, livemode, attempts, last_error,
+    RETURNING event_id,
               CASE WHEN deliveries > 1 THEN 'duplicate'
                    WHEN available_at = 'infinity' THEN 'parked'
                    WHEN available_at >= '9000-01-01' THEN 'paused'
                    ELSE coalesce(outcome, 'accepted') END AS outcome
+-- name: receive_row_for_effect
+              -- Optional: what an effect or a function reads.
+              , endpoint, payload, account, livemode, attempts, last_error
               --batch , array_position($3, event_id) AS n
+-- name: receive_insert_end
 )
 
 -- name: receive_update

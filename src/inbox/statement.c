@@ -11,9 +11,10 @@
 extern const char receive_given_sql[], receive_given_list_sql[], receive_binding_sql[],
     receive_most_specific_sql[], receive_binding_end_sql[], receive_any_binding_sql[],
     receive_state_sql[], receive_insert_sql[], receive_unless_older_sql[],
-    receive_on_conflict_sql[], receive_update_sql[], receive_receipt_sql[],
-    receive_receipt_unless_bound_sql[], receive_park_sql[], receive_result_sql[],
-    receive_lock_order_sql[], receive_call_sql[], receive_forward_sql[];
+    receive_on_conflict_sql[], receive_row_for_effect_sql[], receive_insert_end_sql[],
+    receive_update_sql[], receive_receipt_sql[], receive_receipt_unless_bound_sql[],
+    receive_park_sql[], receive_result_sql[], receive_lock_order_sql[], receive_call_sql[],
+    receive_forward_sql[];
 
 /* The columns of the result. */
 enum { EVENT_ID, OUTCOME };
@@ -126,6 +127,17 @@ static void add_binding(struct form *form, bool most_specific)
     add_part(form, receive_binding_end_sql);
 }
 
+static void add_insert(struct form *form, const struct statement_needs *needs)
+{
+    add_part(form, receive_insert_sql);
+    if (needs->older_id)
+        add_part(form, receive_unless_older_sql);
+    add_part(form, receive_on_conflict_sql);
+    if (needs->effect != NULL || needs->call)
+        add_part(form, receive_row_for_effect_sql);
+    add_part(form, receive_insert_end_sql);
+}
+
 /* Takes the six steps of receive.sql. */
 const char *statement_text(enum statement_input input, const struct statement_needs *needs)
 {
@@ -139,11 +151,10 @@ const char *statement_text(enum statement_input input, const struct statement_ne
         add_part(&form, receive_any_binding_sql);
     add_part(&form, receive_state_sql);
 
-    add_part(&form, needs->update ? receive_update_sql : receive_insert_sql);
-    if (needs->older_id)
-        add_part(&form, receive_unless_older_sql);
-    if (!needs->update)
-        add_part(&form, receive_on_conflict_sql);
+    if (needs->update)
+        add_part(&form, receive_update_sql);
+    else
+        add_insert(&form, needs);
 
     if (needs->effect != NULL && needs->effect != receive_park_sql)
         add_part(&form, needs->call ? receive_receipt_unless_bound_sql : receive_receipt_sql);
