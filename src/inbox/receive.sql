@@ -78,8 +78,9 @@ WITH hookonce_given AS (
                    OR NOT has_c_handler AND right(b.event_type, 1) = '*'
                       AND starts_with(given.event_type, left(b.event_type, -1)))
 -- name: receive_most_specific
-            -- Optional: which of several bindings wins matters only if the function is called.
-            ORDER BY b.event_type = given.event_type DESC, length(b.event_type) DESC
+            -- Optional: needed only if patterns can match and the function is called. The exact
+            -- binding becomes null and comes first, and then the longest pattern.
+            ORDER BY length(nullif(b.event_type, given.event_type)) DESC NULLS FIRST
 -- name: receive_binding_end
             LIMIT 1) AS binding ON true
 )
@@ -111,7 +112,7 @@ WITH hookonce_given AS (
            CASE WHEN state IN ('processed', 'ignored') THEN state END,
            CASE WHEN state IN ('processed', 'ignored') THEN now() END,
            CASE WHEN state = 'parked' THEN 'infinity'
-                ELSE now() + delay_us * interval '1 microsecond' END,
+                ELSE now() + delay_us::float8 * interval '1 microsecond' END,
            CASE WHEN state = 'failing' THEN 1 ELSE 0 END,
            -- The reason is void if a function takes the place of the handler in C that gave it.
            CASE WHEN state = if_unbound THEN reason END
@@ -154,7 +155,8 @@ WITH hookonce_given AS (
        SET outcome = CASE WHEN state IN ('processed', 'ignored') THEN state END,
            processed_at = CASE WHEN state IN ('processed', 'ignored') THEN now() END,
            available_at = CASE state WHEN 'parked' THEN 'infinity'
-                                     WHEN 'failing' THEN now() + delay_us * interval '1 microsecond'
+                                     WHEN 'failing'
+                                     THEN now() + delay_us::float8 * interval '1 microsecond'
                                      ELSE w.available_at END,
            attempts = w.attempts + (state = 'failing')::integer,
            last_error = CASE WHEN state = if_unbound THEN reason END
@@ -232,9 +234,9 @@ SELECT event_id, outcome FROM written
 
 -- name: receive_call
 -- The result for one event, which calls its bound function. The outcome is then followed by the
--- kind of binding and by the microseconds that the statement took: "processed own 840".
+-- kind of binding and by the seconds that the statement took: "processed own 0.00084".
 SELECT event_id, concat_ws(' ', outcome, binding, CASE WHEN called IS NOT NULL
-           THEN (date_part('epoch', clock_timestamp() - statement_timestamp()) * 1e6)::bigint END)
+           THEN date_part('epoch', clock_timestamp() - statement_timestamp()) END)
   FROM (SELECT w.event_id, outcome,
                CASE WHEN shared_transaction THEN 'shared'
                     WHEN handler IS NOT NULL THEN 'own' END AS binding,

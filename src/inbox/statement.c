@@ -146,7 +146,7 @@ const char *statement_text(enum statement_input input, const struct statement_ne
     add_part(&form, input == INPUT_LIST ? receive_given_list_sql : receive_given_sql);
 
     if (needs->binding)
-        add_binding(&form, needs->call);
+        add_binding(&form, needs->most_specific);
     else
         add_part(&form, receive_any_binding_sql);
     add_part(&form, receive_state_sql);
@@ -344,6 +344,7 @@ enum status item_prepare(struct receive_item *item)
     bind_states(item);
     item->needs.binding = needs_binding(item);
     item->needs.call = needs_call(item);
+    item->needs.most_specific = item->needs.call && receipt->handler == NULL;
     item->sql = statement_text(INPUT_EVENT, &item->needs);
     return item->sql == NULL ? ST_NOMEM : status;
 }
@@ -389,7 +390,7 @@ struct receive_row receive_row(const struct db_rows *rows, int row)
         read.run.binding = BINDING_OWN;
     else if (take_word(&words, "shared"))
         read.run.binding = BINDING_SHARED;
-    read.run.us = strtoll(words, NULL, 10);
+    read.run.us = (int64_t)(strtod(words, NULL) * 1e6);
     return read;
 }
 

@@ -26,7 +26,7 @@ static enum status take_result(struct db *db, enum status status)
     db->gate.passed = status == ST_OK;
     if (status != ST_DB_SQL && status != ST_DB_SCHEMA)
         return status;
-    if ((failed_with(db, "42501") || failed_with(db, "22012")) && !db->gate.by_catalogue) {
+    if ((failed_with(db, "42501") || failed_with(db, "22003")) && !db->gate.by_catalogue) {
         db->gate.by_catalogue = true;
         db->resend = true;
     }

@@ -10,10 +10,11 @@ SELECT 'webhook_inbox'::regclass
 -- Fails unless version $1 or a later one was applied. Before version 9 the table had another name,
 -- so the search_path might find another installation's. Naming a recent column of the inbox rules
 -- that out, and is cheaper than comparing the two tables' schemas.
--- Fails with 22012 if the table shows no row: after a dump without data, or under row-level security.
+-- Fails with 22003 (out of range) if the table shows no row: after a dump without data, or under
+-- row-level security.
 SELECT CASE WHEN EXISTS (SELECT FROM hookonce_versions WHERE version >= $1) THEN '0'
-            WHEN (SELECT 1 / count(*) FROM hookonce_versions) >= 0
-            THEN 'the schema is too old: run hookonce migrate' END::integer,
+            WHEN EXISTS (SELECT FROM hookonce_versions) THEN 'the schema is too old: run hookonce migrate'
+            ELSE '9999999999' END::integer,
        (NULL::webhook_inbox).padding
 
 -- name: db_gate_catalogue
