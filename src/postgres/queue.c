@@ -286,8 +286,7 @@ int queue_until_due(const struct queue *q, int ms)
     struct db_rows *rows = NULL;
     int64_t due = 0;
 
-    if (ready(q, CLAIM_MS) == ST_OK &&
-        db_query(q->db, q->kind->next_due_sql, NULL, &rows) == ST_OK)
+    if (ready(q, CLAIM_MS) == ST_OK && db_query(q->db, q->kind->next_due_sql, NULL, &rows) == ST_OK)
         due = db_value(rows, 0, 0) != NULL ? db_number(rows, 0, 0) : ms;
     db_rows_free(rows);
     return due < ms ? (int)due : ms;
