@@ -184,8 +184,8 @@ enum status cmd_db_fail(struct db *db, enum status status)
     if (strncmp(error, "42P01 ", 6) == 0 && (rows = find_other_inbox(db)) != NULL)
         return report_elsewhere(db, rows, status, "");
     if (status == ST_DB_SCHEMA_OLD) /* the session's error only repeats this */
-        return cmd_fail(status, "the schema is too old, version %d or later is required%s",
-                        DB_SCHEMA_OLDEST, ADVICE(": run hookonce migrate", ""));
+        return cmd_fail(status, "%s: version %d or later is required", status_text(status),
+                        DB_SCHEMA_OLDEST);
     return cmd_fail(status, "%s: %s", status_text(status), error);
 }
 

@@ -7,6 +7,7 @@ import subprocess
 import hook
 from dashboard_case import Program
 
+BROWSER_ADVICE = "migrate it on the Setup page"  # the dashboard never names a command
 COMMANDS = (
     "list", "find x", "tail", "export", "show x", "preview x", "retry --yes", "skip x --note n --yes", "pause shop", "resume shop",
     "forward shop --since 1h --yes", "review", "review resolve 1 --note n", "variants", "variants apply 1 --yes", "outbox",
@@ -39,7 +40,7 @@ class OldSchema(Program):
         for line in COMMANDS:
             got = self.hookonce(line)
             self.assertEqual(got.returncode, 4, (line, got.stderr))
-            self.assertIn("hookonce migrate", got.stderr, line)
+            self.assertIn(BROWSER_ADVICE if line == "page" else "hookonce migrate", got.stderr, line)
 
     def test_setup_migrates(self):
         got = self.hookonce("setup --yes --endpoint shop --server none --user " + pwd.getpwuid(os.geteuid()).pw_name)
@@ -48,9 +49,9 @@ class OldSchema(Program):
 
     def test_dashboard(self):
         for to in PAGES:
-            self.assertIn("hookonce migrate", " ".join(self.page(to, 503).texts), to)
+            self.assertIn(BROWSER_ADVICE, " ".join(self.page(to, 503).texts), to)
         for fields in ACTIONS:
-            self.assertIn("hookonce migrate", " ".join(self.do(503, **fields).texts), fields)
+            self.assertIn(BROWSER_ADVICE, " ".join(self.do(503, **fields).texts), fields)
         for to, status in ("", 503), ("setup", 200):
             page = self.page(to, status)
             self.assertIn("schema version 23, but", " ".join(page.texts), to)
