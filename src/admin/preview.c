@@ -55,8 +55,8 @@ static const char note_counts_sql[] =
     "  FROM pg_stat_xact_user_tables";
 
 /* Applies a stored receipt, whatever its state. Leaves the transaction open. */
-static enum status reapply(struct db *db, const struct db_limits *limits,
-                           const struct db_rows *stored, struct receive_result *result)
+static enum status reapply(struct db *db, int timeout_ms, const struct db_rows *stored,
+                           struct receive_result *result)
 {
     const char *provider = db_value(stored, 0, PROVIDER), *type = db_value(stored, 0, EVENT_TYPE);
     struct event event;
@@ -70,17 +70,17 @@ static enum status reapply(struct db *db, const struct db_limits *limits,
                                        db_value(stored, 0, PAYLOAD), &event);
 
     if (status == ST_OK)
-        status = receive_trial(db, limits->statement_ms, note_counts_sql, &receipt, result);
+        status = receive_trial(db, timeout_ms, note_counts_sql, &receipt, result);
     event_release(&event);
     return status == ST_OK ? run_deferred(db) : status;
 }
 
-static enum status preview_handler(struct db *db, const struct db_limits *limits,
-                                   const struct db_rows *stored, struct preview *preview)
+static enum status preview_handler(struct db *db, int timeout_ms, const struct db_rows *stored,
+                                   struct preview *preview)
 {
     struct receive_result result = {0};
-    const int64_t deadline = db_within(db, limits->statement_ms + GRACE_MS);
-    enum status status = reapply(db, limits, stored, &result);
+    const int64_t deadline = db_within(db, timeout_ms + GRACE_MS);
+    enum status status = reapply(db, timeout_ms, stored, &result);
 
     db_until(db, deadline);
     if (status == ST_OK) {
@@ -130,18 +130,17 @@ static enum status preview_stored(struct db *db, const struct conf *conf,
                                   const struct db_rows *stored, int timeout_ms,
                                   struct preview *preview)
 {
-    const struct db_limits limits = {.statement_ms = timeout_ms, .trial = true};
     struct events_change change = {.action = db_true(stored, 0, IGNORED) ? EVENTS_RETRY_IGNORED
                                                                          : EVENTS_RETRY_OR_REPLAY,
                                    .filter = {.endpoint = db_value(stored, 0, ENDPOINT),
                                               .ids = db_value(stored, 0, EVENT_ID)}};
-    const struct db_limits own_limits = {.lock_ms = timeout_ms, .trial = true};
+    const struct db_limits limits = {.lock_ms = timeout_ms, .trial = true};
     enum status status = events_select(db, conf, &change);
 
     if (status == ST_OK)
-        status = preview_forwards(db, &own_limits, &change, preview);
+        status = preview_forwards(db, &limits, &change, preview);
     if (status == ST_OK && (change.receipts > 0 || db_true(stored, 0, UNPROCESSED)))
-        status = preview_handler(db, &limits, stored, preview);
+        status = preview_handler(db, timeout_ms, stored, preview);
     else if (status == ST_OK && db_rows_count(preview->forwards) == 0)
         status = reject(preview, change.excluded > 0
                                      ? "is excluded by the endpoint's livemode or account setting"

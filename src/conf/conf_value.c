@@ -1,5 +1,5 @@
 /* Parses and prints the value of a key according to its type: durations, sizes, switches, words,
- * strings and secrets. Also owns the strings of a configuration, and records its errors. */
+ * strings and secrets. Also records the errors of a configuration. */
 #include "common/audience.h"
 #include "conf_keys.h"
 
@@ -8,32 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-
-struct conf_text {
-    struct conf_text *next;
-    char text[];
-};
-
-const char *conf_text_add(struct conf_text **list, const char *text)
-{
-    size_t room = strlen(text) + 1;
-    struct conf_text *kept = malloc(sizeof(*kept) + room);
-
-    if (kept == NULL)
-        return NULL;
-    kept->next = *list;
-    *list = kept;
-    return memcpy(kept->text, text, room);
-}
-
-void conf_texts_free(struct conf_text *list)
-{
-    for (struct conf_text *next; list != NULL; list = next) {
-        next = list->next;
-        explicit_bzero(list->text, strlen(list->text)); /* secrets, and passwords in URLs */
-        free(list);
-    }
-}
 
 #define DAY_MS     86400000L
 #define LONGEST_MS (1000 * DAY_MS)

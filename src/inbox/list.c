@@ -114,6 +114,20 @@ static void read_receipts(struct list_job *job, size_t ids, const struct db_rows
     }
 }
 
+/* GCC's analyzer loses track of memory that is stored in an element of an array. */
+#pragma GCC diagnostic push
+#if __GNUC__ >= 10
+#pragma GCC diagnostic ignored "-Wanalyzer-malloc-leak"
+#endif
+/* The result names an element by its id, when its event has long been released. */
+static bool keep_id(struct element *e, const char *id)
+{
+    if (e->id == NULL)
+        e->id = strdup(id);
+    return e->id != NULL;
+}
+#pragma GCC diagnostic pop
+
 /* No handler runs in a list's statement: a slow or failing one must not hold up the others. */
 static enum status add_element(struct list_job *job, int index, bool again,
                                struct item_arrays *list)
@@ -126,9 +140,7 @@ static enum status add_element(struct list_job *job, int index, bool again,
             p->item.action = ACTION_QUEUE_IF_HANDLED;
         p->item.delay_us = index + 1;
         p->item.has_no_older_receipt = again;
-        free(p->element->id);
-        p->element->id = strdup(p->event.id);
-        status = p->element->id == NULL ? ST_NOMEM : item_prepare(&p->item);
+        status = keep_id(p->element, p->event.id) ? item_prepare(&p->item) : ST_NOMEM;
     }
     if (status == ST_OK) {
         item_arrays_add(list, &p->item);

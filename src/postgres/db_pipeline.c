@@ -282,6 +282,11 @@ static void end_round_trip(struct db *db)
     abandon_backend(db);
 }
 
+/* GCC's analyzer loses track of memory that is stored in an element of an array. */
+#pragma GCC diagnostic push
+#if __GNUC__ >= 10
+#pragma GCC diagnostic ignored "-Wanalyzer-malloc-leak"
+#endif
 /* Allocates before anything is sent, so that a confirmed COMMIT always has its rows. */
 static bool allocate_rows(const struct db *db, const struct db_step *steps, size_t count)
 {
@@ -294,6 +299,7 @@ static bool allocate_rows(const struct db *db, const struct db_step *steps, size
     }
     return true;
 }
+#pragma GCC diagnostic pop
 
 enum status db_pipeline(struct db *db, const struct db_step *steps, size_t count, int *commits)
 {

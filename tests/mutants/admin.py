@@ -7,10 +7,10 @@ MUTANTS = {
         ("outbox: skip ignores --limit", [("src/admin/messages.c", "filter->limit", "0")],
          ["outbox/test_outbox_actions.py::Messages::test_limit_and_page"]),
         ("outbox: a redacted message is replayed", [("src/admin/messages.c", " AND NOT redacted", "")],
-         ["outbox/test_outbox_actions.py::Messages::test_rows_of_schema_12"]),
+         ["outbox/test_outbox_actions.py::Messages::test_redacted_is_never_sent"]),
         ("pause: a skipped event is forwarded", [("src/admin/events_change.sql", "$12 AND held", "false AND held")],
          ["worker/test_pause.py::Quick::test_skip"]),
-        ("a preview is committed", [("src/admin/preview.c", ".statement_ms = timeout_ms, .trial = true", ".statement_ms = timeout_ms")],
+        ("a preview is committed", [("src/inbox/receive.c", ", .trial = true", "")],
          ["cli/test_preview.py::Preview::test_rows_of_a_held_event"]),
     ),
     2: (

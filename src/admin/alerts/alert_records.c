@@ -9,6 +9,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* GCC's analyzer loses track of the array when a pointer into it is returned. */
+#pragma GCC diagnostic push
+#if __GNUC__ >= 10
+#pragma GCC diagnostic ignored "-Wanalyzer-malloc-leak"
+#endif
 void *alert_list_add(struct alert_list *list, size_t size)
 {
     if (list->count == list->capacity) {
@@ -22,6 +27,7 @@ void *alert_list_add(struct alert_list *list, size_t size)
     }
     return memset((char *)list->of + (size_t)list->count++ * size, 0, size);
 }
+#pragma GCC diagnostic pop
 
 static bool read_field(struct json_object *item, const struct record_field *field, char *record)
 {

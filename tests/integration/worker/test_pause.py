@@ -42,6 +42,7 @@ class Quick(Case):
             self.cli("worker", "--drain")
             self.assertEqual(self.db.counts("effects", "ledger_entries", "outbox"), [0, 0, 0])
             self.assertEqual(self.db.count("hookonce_receipts", "state = 'paused' AND attempts = 0"), 3)
+            self.assertEqual(self.db.count("webhook_inbox", "processed_at IS NULL AND outcome IS NOT NULL"), 0)
             self.assertIn("3 applied, 0 failed, 0 left", self.cli("resume", mode, "--database", url))
             self.assertEqual((self.effects(), self.db.count("ledger_entries")), (["b", "a"], 1))
         self.cli("pause", "auto")
