@@ -101,11 +101,12 @@ void sql_expand(struct buf *out, const char *sql, const struct sql_part *extra)
 
 const char *sql_expand_constant(const char *sql)
 {
-    static struct expansion {
+    struct expansion {
         const char *source;
         struct buf text;
         struct expansion *next;
-    } * cache;
+    };
+    static struct expansion *cache;
     struct expansion *entry;
 
     for (entry = cache; entry != NULL; entry = entry->next) {

@@ -95,11 +95,12 @@ static char *join_parts(const struct form *form)
  * address of its text, so each text is made only once. */
 static const char *text_of(const struct form *form)
 {
-    static struct known {
+    struct known {
         struct known *next;
         struct form form;
         char *text;
-    } * all;
+    };
+    static struct known *all;
     struct known *known;
 
     for (known = all; known != NULL; known = known->next) {
