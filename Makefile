@@ -312,7 +312,7 @@ bench: test-deps ## run the benchmarks (25 minutes)
 	@$(if $(BENCH),,B=$(B) python3 tests/bench/workloads.py $(BASELINE:%=--baseline %))
 	@$(if $(BENCH),,B=$(B) python3 tests/bench/outbox.py)
 
-$(B)/load: tests/bench/load.c $(call OBJ,$(addprefix common/,digest encode buf clock))
+$(B)/load: tests/bench/load.c $(call OBJ,$(addprefix common/,digest encode buf clock random))
 	$(CC) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(CRYPTO_LIBS)
 
 $(B)/delay: tests/bench/delay.c

@@ -133,14 +133,11 @@ enum status db_batch(struct db *db, const struct db_limits *limits,
                      const struct db_statement *statements, int count,
                      struct db_rows **rows) MUST_CHECK;
 
-/* Runs up to DB_BATCH_MAX statements, each in its own transaction, in one round trip; not for
- * trials. Stops at the first failure and returns it. *committed counts the confirmed statements,
- * whose rows must be freed; the other rows are NULL. After ST_DB_LOST and ST_DB_TIMEOUT, later
- * statements may have been committed too. */
-enum status db_separately(struct db *db, const struct db_limits *limits,
-                          const struct db_statement *statements, int count, struct db_rows **rows,
-                          int *committed) MUST_CHECK;
-/* As db_separately, but the first `shared` statements are one transaction. */
+/* Runs up to DB_BATCH_MAX statements in one round trip; not for trials. The first `shared`
+ * statements are one transaction, and each of the others has its own. Stops at the first failure
+ * and returns it. *committed counts the confirmed statements, whose rows must be freed; the other
+ * rows are NULL. After ST_DB_LOST and ST_DB_TIMEOUT, later statements may have been committed
+ * too. */
 enum status db_transactions(struct db *db, const struct db_limits *limits,
                             const struct db_statement *statements, int count, int shared,
                             struct db_rows **rows, int *committed) MUST_CHECK;

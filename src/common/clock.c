@@ -1,11 +1,11 @@
 #include "common/clock.h"
 
 #include "common/compiler.h"
+#include "common/random.h"
 
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
 #include <time.h>
 
 int64_t clock_us(void)
@@ -52,13 +52,9 @@ int64_t clock_half(int64_t deadline_ms)
 
 void clock_jitter(int low_ms, int high_ms, int64_t deadline_ms)
 {
-    unsigned dice = 0;
-    int ms;
+    int ms = low_ms + (int)(random_bits() % (unsigned)(high_ms - low_ms + 1));
     struct timespec t;
 
-    if (getrandom(&dice, sizeof(dice), GRND_NONBLOCK) != (ssize_t)sizeof(dice))
-        dice = (unsigned)clock_ms();
-    ms = low_ms + (int)(dice % (unsigned)(high_ms - low_ms + 1));
     if (ms > clock_left(deadline_ms))
         ms = clock_left(deadline_ms);
     t.tv_sec = ms / 1000;

@@ -1,12 +1,12 @@
 #include "inbox/receive.h"
 
 #include "common/clock.h"
+#include "common/random.h"
 #include "duplicates.h"
 #include "inbox/statement.h"
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
 
 enum {
     TRIES = 3,         /* of an event that the statement keeps leaving out */
@@ -155,11 +155,8 @@ enum status receive_trial(struct db *db, int statement_ms, const char *first_sql
 
 int64_t receive_backoff_us(int attempts)
 {
-    uint32_t dice;
-
-    if (getrandom(&dice, sizeof(dice), GRND_NONBLOCK) != (ssize_t)sizeof(dice))
-        dice = (uint32_t)clock_wall_us();
-    return dice % (backoff_ms(BACKOFF_FIRST_MS, BACKOFF_MAX_MS, attempts) * 1000);
+    return (uint32_t)random_bits() %
+           (backoff_ms(BACKOFF_FIRST_MS, BACKOFF_MAX_MS, attempts) * 1000);
 }
 
 /* Mode auto */

@@ -322,7 +322,8 @@ enum status item_prepare(struct receive_item *item)
     bool is_new = receipt->row == ROW_NEW;
     enum status status = ST_OK;
 
-    /* A stored receipt was parked for this once, and an operator has retried it since. */
+    /* A handler must not get an unreadable event by accident, so a new one is parked. A stored one
+     * comes here only because an operator has retried it, and is not parked again. */
     if (is_new && receipt->event->unreadable != NULL && involves_handler(item->action)) {
         item->action = ACTION_PARK;
         snprintf(item->parked.why, sizeof(item->parked.why), "%s", receipt->event->unreadable);

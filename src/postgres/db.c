@@ -248,13 +248,6 @@ enum status db_transactions(struct db *db, const struct db_limits *limits,
     return status;
 }
 
-enum status db_separately(struct db *db, const struct db_limits *limits,
-                          const struct db_statement *statements, int count, struct db_rows **rows,
-                          int *committed)
-{
-    return db_transactions(db, limits, statements, count, 0, rows, committed);
-}
-
 enum status db_transaction(struct db *db, const struct db_limits *limits, const char *sql,
                            const struct db_params *params, struct db_rows **rows)
 {

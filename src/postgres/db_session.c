@@ -1,6 +1,7 @@
 #include "db_session.h"
 
 #include "common/clock.h"
+#include "common/random.h"
 #include "db_prepared.h"
 #include "db_string.h"
 #include "postgres/fault.h"
@@ -12,7 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 #define ADDRESS_MS "1500" /* milliseconds until TCP gives up a silent address */
@@ -261,11 +261,7 @@ void db_take_connection(struct db *db, struct db *from)
 
 static int64_t new_marker(void)
 {
-    uint64_t bits;
-
-    if (getrandom(&bits, sizeof(bits), GRND_NONBLOCK) != (ssize_t)sizeof(bits))
-        bits = (uint64_t)getpid() << 40 ^ (uint64_t)clock_ms();
-    return (int64_t)(bits & INT64_MAX);
+    return (int64_t)(random_bits() & INT64_MAX);
 }
 
 /* PgBouncer has no specific SQLSTATE for this, so its text selects the hint. The hint replaces

@@ -3,6 +3,7 @@
 
 #include "common/audience.h"
 #include "common/clock.h"
+#include "common/random.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -14,7 +15,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/vfs.h>
@@ -327,13 +327,11 @@ static bool write_flushed(struct spool *s, int fd, const struct buf *content)
 
 bool spool_write(struct spool *s, int64_t arrived_us, const struct buf *content)
 {
-    uint64_t unique = (uint64_t)getpid(); /* suffices where getrandom fails */
     char name[48];
     bool written;
     int fd;
 
-    (void)!getrandom(&unique, sizeof(unique), GRND_NONBLOCK);
-    snprintf(name, sizeof(name), "%016" PRId64 ".%016" PRIx64, arrived_us, unique);
+    snprintf(name, sizeof(name), "%016" PRId64 ".%016" PRIx64, arrived_us, random_bits());
     fd = openat(s->dirs[SPOOL_TMP], name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
         return spool_fail(s, errno, "cannot create a file");
