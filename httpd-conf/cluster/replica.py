@@ -1,10 +1,12 @@
 """Builds a copy of a site's database with logical replication, and verifies it."""
+import contextlib
 import os
 import subprocess
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from typing import IO, Any
 
+from psycopg2.errors import ObjectInUse, UndefinedObject
 from psycopg2.extensions import make_dsn
 
 from clusters import Failure, Session, wait_until
@@ -61,9 +63,12 @@ def unsubscribe(copy: Session, name: str) -> None:
 
 
 def drop_slots(source: Session, site: str) -> None:
+    """The copy may still be subscribed. It can then reconnect to a slot, or drop one itself, between the two statements."""
     slots = "FROM pg_replication_slots WHERE database = %s AND slot_name ~ %s"
-    source.terminate("SELECT active_pid " + slots + " AND active", site, OWN_SLOTS)
-    source.run("SELECT pg_drop_replication_slot(slot_name) " + slots, site, OWN_SLOTS)
+    while source.run("SELECT 1 " + slots, site, OWN_SLOTS):
+        source.terminate("SELECT active_pid " + slots + " AND active", site, OWN_SLOTS)
+        with contextlib.suppress(ObjectInUse, UndefinedObject):
+            source.run("SELECT pg_drop_replication_slot(slot_name) " + slots, site, OWN_SLOTS)
 
 
 class Replica:

@@ -59,6 +59,22 @@ SELECT lo_get(oid), lomacl FROM pg_largeobject_metadata;
 SELECT * FROM "Keyless *.%"; SELECT * FROM cache; SELECT * FROM total; SELECT count(*) FROM parts;
 INSERT INTO "Keyed *.%" DEFAULT VALUES RETURNING id; DELETE FROM "Keyed *.%" WHERE id > 1; SELECT setval('"Keyed *.%_id_seq"', 1)"""
 
+# hookonce-cluster recover, delayed once after it has disconnected the copy, until the copy is back.
+RECOVER_SLOWLY = """
+import pathlib, sys, clusters, move
+terminate = clusters.Session.terminate
+
+def terminate_and_wait(session, processes, *parameters):
+    terminate(session, processes, *parameters)
+    if "pg_replication_slots" in processes:
+        clusters.Session.terminate = terminate
+        clusters.wait_until(lambda: session.run(processes, *parameters))
+        print("reconnected")
+
+clusters.Session.terminate = terminate_and_wait
+move.recover(clusters.load(pathlib.Path(sys.argv[1])))
+"""
+
 
 def url(cluster, database="postgres", user="postgres"):
     return "host=%s/sock dbname=%s user=%s" % (SERVERS[cluster], database, user)
@@ -118,6 +134,7 @@ class Move(unittest.TestCase):
     def setUp(self):
         self.site = next(NAMES)
         self.succeed("add", self.site, "--to", "a")
+        self.addCleanup(self.succeed, "abort", self.site)  # a failed test's subscription would use up the replication workers
         self.owner("a", "CREATE TABLE orders (id bigserial PRIMARY KEY, event_id text)")
 
     def owner(self, cluster, text):
@@ -213,6 +230,12 @@ class Move(unittest.TestCase):
         self.assertEqual(steps, ROLLBACK_STEPS + UNCOMMITTED_STEPS + COMMITTED_STEPS, "a step that no test interrupts")
         self.assert_settled_on("b")
         self.assertIn("already on cluster b", self.succeed("move", self.site, "--to", "b"))
+
+    def test_copy_reconnects_before_its_slot_is_dropped(self):
+        self.crash_at("pause the site")
+        run = subprocess.run([*PYTHON, "-c", RECOVER_SLOWLY, self.config], cwd=stack.SHIPPED, capture_output=True, text=True, timeout=hook.PATIENCE)
+        self.assertEqual((run.returncode, run.stdout), (0, "reconnected\n"), run.stderr)
+        self.assert_settled_on("a")
 
     def test_killed_mover_reopens_the_site_by_itself(self):
         with self.writing():
