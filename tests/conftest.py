@@ -1,4 +1,4 @@
-"""pytest set-up: a fresh private PostgreSQL cluster for each test file, and the order in which files start."""
+"""pytest set-up: a clean private PostgreSQL cluster for each test file, and the order in which files start."""
 import collections
 import contextlib
 import fcntl
@@ -25,6 +25,11 @@ LONGEST = ("test_stack", "test_move", "test_memory", "test_fault_injection", "te
            "test_never_lost", "test_sdk_oracles", "test_signature_schemes", "test_fcgi", "test_dashboard", "test_guide_examples",
            "test_demo", "test_reconcile", "test_verdicts", "test_timeouts", "test_dashboard_actions", "test_id_lists",
            "test_doctor", "test_conformance", "test_retry_schedules")
+
+CLUSTER_STATE = """SELECT pg_postmaster_start_time(), count(*) FROM pg_stat_activity WHERE backend_type IN ('client backend', 'walsender');
+SELECT datname, datacl, datconnlimit, datallowconn FROM pg_database ORDER BY oid;
+SELECT * FROM pg_authid ORDER BY oid; TABLE pg_auth_members; TABLE pg_db_role_setting; TABLE pg_replication_slots;
+SELECT count(*) FROM pg_depend; SELECT nspname, nspacl FROM pg_namespace ORDER BY oid"""
 
 # Waits for the end of its input, which comes however pytest ends, even by SIGKILL.
 CLEAN_UP = """cat
@@ -72,6 +77,7 @@ def pytest_configure(config):
     for psql in sorted(glob.glob("/usr/lib/postgresql/*/bin/psql")):  # Debian's /usr/bin/psql is a slow wrapper
         os.environ["PATH"] = os.path.dirname(psql) + ":" + os.environ["PATH"]
     directory, config.storage = private_directories(config)
+    config.new_cluster_state = None
     server = directory + "/pg"
     if not hasattr(config, "workerinput"):  # xdist's workers inherit this from the first process
         os.environ["TEST_RUN_DIRECTORY"] = config.storage
@@ -135,6 +141,17 @@ def create_base_cluster(directory):
         remove_cluster()
 
 
+def cluster_state():
+    """Everything in the running cluster that a test file could leave to the next one. None: it does not run."""
+    import hook
+    import postgres
+    try:
+        rows = hook.server_session(hook.CONNINFO).run(CLUSTER_STATE)
+    except postgres.Refused:
+        return None
+    return rows, {path: pathlib.Path(path).read_text() for path in glob.glob(hook.SERVER + "/data/*.conf")}
+
+
 def remove_cluster():
     import hook
     hook.with_tables.cache_clear()
@@ -150,11 +167,18 @@ def base_cluster():
 
 @pytest.fixture(scope="module", autouse=True)
 def cluster(base_cluster, pytestconfig):
-    """The connection string of this file's cluster. No role, setting or database outlives the file."""
+    """The connection string of this file's cluster. No role, setting or database outlives the file:
+    the next file gets the same cluster only if this one has left it as it was."""
     import hook
-    yield cluster_sh("start", hook.SERVER, "fsync = off", "max_wal_size = 256MB",  # a killed server loses nothing without fsync
-                     EMPTY_CLUSTER=base_cluster, CLUSTER_DATA=pytestconfig.storage + "/data")
-    remove_cluster()
+    if pytestconfig.new_cluster_state is None:
+        cluster_sh("start", hook.SERVER, "fsync = off", "max_wal_size = 256MB",  # a killed server loses nothing without fsync
+                   EMPTY_CLUSTER=base_cluster, CLUSTER_DATA=pytestconfig.storage + "/data")
+        pytestconfig.new_cluster_state = cluster_state()
+    os.truncate(hook.SERVER + "/server.log", 0)
+    yield hook.CONNINFO
+    if cluster_state() != pytestconfig.new_cluster_state:
+        pytestconfig.new_cluster_state = None
+        remove_cluster()
 
 
 @pytest.fixture(scope="class", autouse=True)

@@ -121,12 +121,13 @@ def url_of(database, server=CONNINFO):
 
 
 def create_template(server):
-    """TEMPLATE gets its name only after a successful migration. Its catalogues are vacuumed, or every copy would
-    have to pass over the rows that the migrations left dead. The tables are not, because that would change plans."""
+    """TEMPLATE gets its name only after a successful migration. Its catalogues are compacted, or every test would
+    copy and read the rows that the migrations left dead. The tables are not, because that would change plans."""
     db = Database(migrate=False, server=server)
     subprocess.run([OPERATOR, "migrate", "--database", db.url], check=True, stdout=subprocess.DEVNULL)
-    db.sql("VACUUM FREEZE " + db.one("SELECT string_agg(oid::regclass::text, ', ') FROM pg_class"
-                                     " WHERE relkind = 'r' AND relnamespace = 'pg_catalog'::regnamespace"))
+    catalogues = db.one("SELECT string_agg(oid::regclass::text, ', ') FROM pg_class"
+                        " WHERE relkind = 'r' AND NOT relisshared AND relnamespace = 'pg_catalog'::regnamespace")
+    db.sql("VACUUM (FULL, FREEZE) " + catalogues)
     db.session.close()
     server_session(server).run("ALTER DATABASE %s RENAME TO %s" % (db.name, TEMPLATE))
 

@@ -5,10 +5,15 @@
 #include "support.h"
 
 #include <criterion/criterion.h>
+#include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+static const char list_sql[] = "SELECT datname, substring(datname FROM '[0-9]+$') FROM pg_database"
+                               " WHERE datname ~ '^unit_(template_)?[0-9]+$'";
 
 static char conninfo[1024];
 
@@ -17,31 +22,88 @@ static struct db *open_session(const char *info)
     struct db *db = db_new(info);
 
     cr_assert_not_null(db);
+    db_require_schema(db, false);
     db_until(db, clock_ms() + TEST_BUDGET_MS);
     cr_assert_eq(db_ready(db), ST_OK, "%s", db_error(db));
     return db;
 }
 
-struct db *test_session(void)
+/* The tables are not in the schema public, so that a statement that assumes it fails. */
+static void choose_database(const char *name)
 {
-    const char *server = getenv("DATABASE_URL");
+    snprintf(conninfo, sizeof(conninfo), "%s dbname=%s options='-c search_path=unit'",
+             getenv("DATABASE_URL"), name);
+}
+
+static void create_template(struct db *server, const char *name)
+{
     char sql[128];
     struct db *db;
     int applied;
 
-    cr_assert_not_null(server, "DATABASE_URL must name the tests' private cluster");
-    if (conninfo[0] != '\0')
-        return open_session(conninfo);
-    db = open_session(server);
-    snprintf(sql, sizeof(sql), "DROP SCHEMA IF EXISTS unit_%1$ld CASCADE; CREATE SCHEMA unit_%1$ld",
-             (long)getpid());
-    test_run(db, sql);
-    db_free(db);
-    snprintf(conninfo, sizeof(conninfo), "%s options='-c search_path=unit_%ld'", server,
-             (long)getpid());
+    test_run(server, "DROP DATABASE IF EXISTS unit_unfinished");
+    test_run(server, "CREATE DATABASE unit_unfinished TEMPLATE template0");
+    choose_database("unit_unfinished");
     db = open_session(conninfo);
-    db_require_schema(db, false);
+    test_run(db, "CREATE SCHEMA unit");
     cr_assert_eq(schema_migrate(db, &applied), ST_OK, "%s", db_error(db));
+    db_free(db);
+    snprintf(sql, sizeof(sql), "ALTER DATABASE unit_unfinished RENAME TO %s", name);
+    test_run(server, sql);
+}
+
+/* Drops the databases of processes that have ended. Returns whether the template is still there. */
+static bool drop_abandoned(struct db *server, const char *template)
+{
+    struct db_rows *rows;
+    bool found = false;
+    char sql[128];
+
+    cr_assert_eq(db_query(server, list_sql, NULL, &rows), ST_OK, "%s", db_error(server));
+    for (int i = 0; i < db_rows_count(rows); i++) {
+        pid_t owner = (pid_t)db_number(rows, i, 1);
+
+        found = found || strcmp(db_value(rows, i, 0), template) == 0;
+        snprintf(sql, sizeof(sql), "DROP DATABASE %s WITH (FORCE)", db_value(rows, i, 0));
+        if (owner == getpid() || (kill(owner, 0) != 0 && errno == ESRCH))
+            test_run(server, sql);
+    }
+    db_rows_free(rows);
+    return found;
+}
+
+/* Migrating takes ten times as long as copying, so a run migrates one template. The template is
+ * named after Criterion's runner, and each copy after its test's process. */
+static void create_database(void)
+{
+    struct db *server = open_session(getenv("DATABASE_URL"));
+    bool has_strategy = test_number(server, "SHOW server_version_num") >= 150000;
+    char template[32], name[32], sql[128];
+
+    snprintf(template, sizeof(template), "unit_template_%ld", (long)getppid());
+    snprintf(name, sizeof(name), "unit_%ld", (long)getpid());
+    test_run(server, "SELECT pg_advisory_lock(1)"); /* tests may run in parallel */
+    if (!drop_abandoned(server, template))
+        create_template(server, template);
+    snprintf(sql, sizeof(sql), "CREATE DATABASE %s TEMPLATE %s %s", name, template,
+             has_strategy ? "STRATEGY file_copy" : "");
+    test_run(server, sql);
+    db_free(server);
+    choose_database(name);
+}
+
+const char *test_conninfo(void)
+{
+    cr_assert_not_null(getenv("DATABASE_URL"), "DATABASE_URL must name the tests' private cluster");
+    if (conninfo[0] == '\0')
+        create_database();
+    return conninfo;
+}
+
+struct db *test_session(void)
+{
+    struct db *db = open_session(test_conninfo());
+
     db_require_schema(db, true);
     return db;
 }

@@ -1,13 +1,14 @@
-/* What the tests of the database layers share: a schema of their own each, in the
- * database that DATABASE_URL names, with the tables of db/ in it. */
+/* What the tests of the database layers share: each test gets a migrated database of its own, on
+ * the server that DATABASE_URL names. */
 #ifndef HOOKONCE_TESTS_DATABASE_H
 #define HOOKONCE_TESTS_DATABASE_H
 
 #include "postgres/db.h"
 #include "provider/event.h"
 
-/* A ready session whose search_path is this process's own schema, made and migrated at
- * the first call. Further calls (from children too) give further sessions to it. */
+/* Returns the connection string of the test's database, which the first call creates. */
+const char *test_conninfo(void);
+/* Returns a new session in that database, also in a child process. */
 struct db *test_session(void);
 /* The number that a query gives. */
 long test_number(struct db *db, const char *sql);

@@ -18,7 +18,7 @@ static void report(void *to UNUSED, const char *id UNUSED, const char *type UNUS
     snprintf(outcome, sizeof(outcome), "%s", what);
 }
 
-/* A configuration of one endpoint over the test's own schema. */
+/* A configuration of one endpoint over the test's own database. */
 static struct conf *configure(const char *provider, char path[64])
 {
     char text[4096], error[CONF_ERROR_MAX];
@@ -30,9 +30,9 @@ static struct conf *configure(const char *provider, char path[64])
     fd = mkstemp(path);
     cr_assert_geq(fd, 0);
     snprintf(text, sizeof(text),
-             "database = %s options='-c search_path=unit_%ld'\n[endpoint a]\npath = /a\n"
+             "database = %s\n[endpoint a]\npath = /a\n"
              "provider = %s\nsecret = whsec_dGhlIHRlc3QncyBvd24gc2VjcmV0\n",
-             getenv("DATABASE_URL"), (long)getpid(), provider);
+             test_conninfo(), provider);
     file = fdopen(fd, "w");
     cr_assert_not_null(file);
     fputs(text, file);
