@@ -26,6 +26,9 @@ LONGEST = ("test_stack", "test_move", "test_memory", "test_fault_injection", "te
            "test_demo", "test_reconcile", "test_verdicts", "test_timeouts", "test_dashboard_actions", "test_id_lists",
            "test_doctor", "test_conformance", "test_retry_schedules")
 
+SETTINGS = ("fsync = off",  # a killed server loses nothing without it
+            "autovacuum = off",  # it would change plans, and take transaction ids, at a random point of a test
+            "max_wal_size = 256MB")
 CLUSTER_STATE = """SELECT pg_postmaster_start_time(), count(*) FROM pg_stat_activity WHERE backend_type IN ('client backend', 'walsender');
 SELECT datname, datacl, datconnlimit, datallowconn FROM pg_database ORDER BY oid;
 SELECT * FROM pg_authid ORDER BY oid; TABLE pg_auth_members; TABLE pg_db_role_setting; TABLE pg_replication_slots;
@@ -171,8 +174,7 @@ def cluster(base_cluster, pytestconfig):
     the next file gets the same cluster only if this one has left it as it was."""
     import hook
     if pytestconfig.new_cluster_state is None:
-        cluster_sh("start", hook.SERVER, "fsync = off", "max_wal_size = 256MB",  # a killed server loses nothing without fsync
-                   EMPTY_CLUSTER=base_cluster, CLUSTER_DATA=pytestconfig.storage + "/data")
+        cluster_sh("start", hook.SERVER, *SETTINGS, EMPTY_CLUSTER=base_cluster, CLUSTER_DATA=pytestconfig.storage + "/data")
         pytestconfig.new_cluster_state = cluster_state()
     os.truncate(hook.SERVER + "/server.log", 0)
     yield hook.CONNINFO

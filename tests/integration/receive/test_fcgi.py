@@ -512,12 +512,6 @@ class Endurance(hook.Case):
 class Cost(hook.Case):
     """What a delivery costs the database, counted on the wire."""
 
-    @classmethod
-    def setUpClass(cls):
-        """Transaction ids are counted for the whole cluster, and an automatic ANALYZE takes one."""
-        hook.psql(hook.CONNINFO, "ALTER SYSTEM SET autovacuum = off")
-        hook.cluster("restart")
-
     def flights(self, r, body, count, secret=hook.SECRET):
         """How often the responder wrote to the database while it took so many deliveries."""
         hook.wait_for(lambda: len(hook.sockets(r.pid)) == 1, what="the end of the last request's connection")

@@ -91,6 +91,7 @@ class Soak(hook.Case):
                                     "spooled", "forwards"), 0)
         self.lock, self.over = threading.Lock(), False
         self.configure()
+        hook.psql(hook.CONNINFO, "ALTER SYSTEM SET autovacuum = on; SELECT pg_reload_conf()")
         self.db.sql(NOTING)
         self.db.sql("CREATE TABLE applied (id text)")
         self.socket = hook.Responder(self.env, 0)
