@@ -57,6 +57,7 @@ class Removed(unittest.TestCase):
             self.run_("sh hookonce.postrm purge; mkdir -p /var/lib/nginx /var/log/nginx; nginx -t")
 
 
+@hook.slow
 @unittest.skipUnless(shutil.which("logrotate"), "no logrotate here")
 class Log(unittest.TestCase):
     def test_nothing_is_lost(self):
