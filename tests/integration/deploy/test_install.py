@@ -49,6 +49,7 @@ class Install(unittest.TestCase):
             self.assertIn("/opt/hooks/bin/hookonce", named)
             self.assertEqual([path for path in named if path.rstrip(".")[1:] not in installed], [])
 
+    @hook.slow
     def test_uninstall(self):
         """Takes away what install wrote and nothing else, not even what stands in the same folders."""
         with tempfile.TemporaryDirectory() as root:
@@ -107,8 +108,8 @@ class Clone(hook.Case):
         """What git has is enough: cloned by a URL, built and installed, it books a signed payment once."""
         with tempfile.TemporaryDirectory() as folder:
             subprocess.run(["git", "clone", "-q", "file://" + hook.ROOT, folder + "/hookonce"], check=True)
-            subprocess.run(["make", "-s", "-j2", "-C", folder + "/hookonce", "install", "PREFIX=%s/usr" % folder], check=True, stdout=subprocess.DEVNULL,
-                           env={**os.environ, "MAKEFLAGS": ""})
+            subprocess.run(["make", "-s", "-j2", "-C", folder + "/hookonce", "install", "OPT=-O0", "PREFIX=%s/usr" % folder], check=True,
+                           stdout=subprocess.DEVNULL, env={**os.environ, "MAKEFLAGS": ""})
             subprocess.run([folder + "/usr/bin/hookonce", "config"], env=self.env, check=True, stdout=subprocess.DEVNULL)
             body = hook.paid("evt_1")
             for word in ("processed", "duplicate"):

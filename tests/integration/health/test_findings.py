@@ -13,7 +13,7 @@ import health_case
 import hook
 
 SCENARIOS = {}
-QUICK = {"database_unavailable", "deliveries_failed", "events_dead"}
+QUICK = {"database_unavailable", "deliveries_failed"}
 
 
 def scenario(steps):

@@ -331,6 +331,7 @@ class Subscriptions(Example):
         bodies = [subscription("evt_%d_%s" % (n, NUMBER), *event, id="sub_" + NUMBER) for n, event in enumerate(events)]
         return self.end_states(bodies, "SELECT status, split_part(changed_by, '_', 2) FROM subscriptions WHERE id = 'sub_%s'" % NUMBER)
 
+    @hook.slow
     def test_every_order(self):
         """Ties of type, of status and of all but the id included: one end state for all orders."""
         self.assertEqual(self.histories(("created", "incomplete", 100, None), ("updated", "past_due", 100), ("updated", "active", 100),
@@ -522,6 +523,7 @@ class Returns(Example):
         self.assertEqual(self.db.sql(self.booked.replace("PAYMENT", "pi_sample")), [("-2000", "-2000", "t")])
         self.assertEqual(self.db.sql("SELECT * FROM payment_invoices"), [("pi_sample", "in_sample")])
 
+    @hook.slow
     def test_story_of_an_invoice(self):
         """Paid, and refunded in two parts, of which one fails later, in the shape of each API version:
         what is left of the invoice is exact, the refund that comes before the payment included."""
@@ -545,11 +547,13 @@ class Returns(Example):
                 self.assertEqual(self.db.count("webhook_reviews"), 0)
                 self.db.empty("webhook_inbox", "invoices", "ledger_entries", "outbox", "payment_returns", "payment_return_facts", "payment_invoices")
 
+    @hook.slow
     def test_told_twice(self):
         """Both by its own events and by the sum of the charge, and under other ids again: booked once."""
         self.come_to([refund("evt_1_" + NUMBER, "re_1" + NUMBER, 500), charge("evt_2_" + NUMBER, 500), refund("evt_3_" + NUMBER, "re_2" + NUMBER, 700),
                       charge("evt_4_" + NUMBER, 1200), charge("evt_5_" + NUMBER, 1200)], -1200, 0)
 
+    @hook.slow
     def test_again_after_a_failure(self):
         """A refund fails and is made again: the second one counts."""
         self.come_to([refund("evt_1_" + NUMBER, "re_1" + NUMBER, 2000), charge("evt_2_" + NUMBER, 2000),
@@ -619,6 +623,7 @@ class Returns(Example):
         self.come_to([dispute("evt_1_" + NUMBER, "funds_withdrawn", "needs_response", out), dispute("evt_2_" + NUMBER, "closed", "lost", out),
                       dispute("evt_3_" + NUMBER, "funds_reinstated", "won", out, back), dispute("evt_4_" + NUMBER, "closed", "won", out, back)], 0, 0)
 
+    @hook.slow
     def test_dispute_lost(self):
         """Lost, beside a refund of the rest; an inquiry takes nothing."""
         self.come_to([dispute("evt_1_" + NUMBER, "created", "needs_response"), dispute("evt_2_" + NUMBER, "funds_withdrawn", "needs_response", moved(-1500)),
@@ -671,6 +676,7 @@ class OrderReturns(Example):
     def paid(self, event_id, created=1760200000, **changes):
         return session(event_id + NUMBER, order="order-" + NUMBER, id="cs_" + NUMBER, payment_intent="pi_" + NUMBER, created=created, **changes)
 
+    @hook.slow
     def test_every_order(self):
         """Paid, refunded in two parts, all within a second: refunded in the end, and the last message says so."""
         events = [self.paid("evt_1_"), refund("evt_2_" + NUMBER, "re_1" + NUMBER, 500), charge("evt_3_" + NUMBER, 500),
@@ -800,6 +806,7 @@ class PayPal(Example):
             {"rel": "self", "href": "https://api.paypal.com/v2/payments/refunds/" + refund_id},
             {"rel": "up", "href": "https://api.paypal.com/v2/payments/captures/C" + NUMBER}], **resource})
 
+    @hook.slow
     def test_every_order(self):
         """Paid, refunded in two parts, one of them told twice, all at the same time."""
         events = [self.paid(1), self.refund(2, "R1", "5.50"), self.refund(3, "R2", "14.50"), self.refund(4, "R1", "5.50"), self.paid(5)]
