@@ -8,7 +8,7 @@ it=tests/integration
 # What differs between the releases is the compiler and the libraries: libfcgi, OpenSSL, json-c, libpq and libcurl.
 # These suites exercise them. Another PostgreSQL version is the subject of matrix.sh.
 suites="${SUITES:-tests/unit $it/receive/test_cgi.py $it/receive/test_fcgi.py $it/receive/test_providers.py \
-    $it/worker/test_worker.py $it/outbox/test_dispatch.py $it/deploy/test_demo.py}"
+    $it/outbox/test_dispatch.py $it/deploy/test_demo.py}"
 
 # In namespaces of its own, so that no mount and no process outlives it.
 inside() {

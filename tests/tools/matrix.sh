@@ -22,6 +22,7 @@ suites="${SUITES:-$it/worker/test_example_handlers.py $it/outbox/test_dispatch.p
     $it/database/test_timeouts.py $it/worker/test_claims.py $it/receive/test_lists.py $it/receive/test_variants.py \
     $it/outbox/test_sink_queues.py $it/outbox/test_queue_locks.py $it/database/test_flat_costs.py $it/worker/test_pause.py
     $it/receive/test_batches.py $it/forward tests/unit}"
+[ -n "${SUITES:-}" ] || export UNIT='@(claim|db|db_gate|handler_invoice|inbox|reconcile|schema)/*' # those with a database
 [ $# -gt 0 ] || set -- $(sed 's/\..*//' tests/tools/matrix.versions)
 
 install_server() {

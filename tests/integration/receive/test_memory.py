@@ -72,7 +72,7 @@ class Memory(hook.Case):
     def test_valgrind(self):
         """No unit test reads what was not written, writes beside, or leaks. UNIT selects some of them."""
         with tempfile.TemporaryDirectory() as folder:
-            run = subprocess.Popen(["valgrind", "-q", "--trace-children=yes", "--leak-check=full", "--show-leak-kinds=definite",
+            run = subprocess.Popen(["valgrind", "-q", "--trace-children=yes", "--leak-check=full", "--show-leak-kinds=definite", "--read-inline-info=no",
                                     "--suppressions=" + os.path.join(hook.TESTS, "data/valgrind.supp"),
                                     "--log-file=%s/%%p" % folder, os.path.join(hook.BUILD, "tests"), "--jobs", "2",
                                     "--color=never", "--filter", os.environ.get("UNIT") or "*/*"],
