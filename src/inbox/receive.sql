@@ -128,10 +128,11 @@ WITH hookonce_given AS (
         ON CONFLICT (provider, endpoint, event_id) DO UPDATE
        SET deliveries = w.deliveries + 1, last_delivery_at = now()
         -- A different body is a rare case. Stripe changes pending_webhooks with each attempt.
+        -- The casts save every new session a search through all the operators named "-".
      WHERE w.event_type = excluded.event_type
        AND (excluded.raw_body IS NULL OR excluded.raw_body = w.raw_body)
        AND (record_image_eq(ROW(w.payload), ROW(excluded.payload))
-            OR w.payload - 'pending_webhooks' = excluded.payload - 'pending_webhooks')
+            OR w.payload - 'pending_webhooks'::text = excluded.payload - 'pending_webhooks'::text)
     -- The outcome is read from the row as written. A new row has the default deliveries = 1. If its
     -- endpoint is paused, a trigger has cleared its outcome and made it due after the year 9000.
     RETURNING event_id,
