@@ -38,7 +38,9 @@ class Case(scheme_case.Shape):
 
     def paypal(self):
         key, pem = os.path.join(self.dir, "key"), os.path.join(self.dir, "pem")
-        scheme_case.openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", pem, "-subj", "/CN=" + scheme_case.PAYPAL_CERT_NAME)
+        with open(key, "wb") as f:
+            f.write(hook.rsa_key("its own"))
+        scheme_case.openssl("req", "-x509", "-key", key, "-out", pem, "-subj", "/CN=" + scheme_case.PAYPAL_CERT_NAME)
         os.chmod(pem, 0o600)
         api = "http://127.0.0.1:%d" % hook.free_port()  # never called, because the certificate is configured
 

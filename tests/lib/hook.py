@@ -4,6 +4,7 @@ TEST_CLUSTER and TEST_CONNINFO a disposable cluster from tests/tools/cluster.sh.
 """
 import atexit
 import contextlib
+import fcntl
 import functools
 import glob
 import hashlib
@@ -376,6 +377,20 @@ def http(port, body=b"", method="POST", path=PATH, headers=None, length=True, ti
 def deliver(port, body, secret=SECRET, path=PATH, **more):
     return http(port, body, path=path, headers={"Content-Type": "application/json",
                                                 "Stripe-Signature": sign(body, secret)}, **more)
+
+
+@functools.lru_cache(None)
+def rsa_key(name):
+    """A private key as PEM, a different one for each name. Generating one takes half a second, so a test run shares them."""
+    path = os.path.join(os.environ.get("TEST_RUN_DIRECTORY", _scratch), name + ".rsa")
+    with open(path, "a+b") as f:
+        fcntl.flock(f, fcntl.LOCK_EX)
+        f.seek(0)
+        key = f.read()
+        if not key:
+            key = subprocess.run(["openssl", "genrsa", "2048"], capture_output=True, check=True).stdout
+            f.write(key)
+    return key
 
 
 def port_is_free(port):

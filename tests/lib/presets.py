@@ -87,9 +87,11 @@ DIGEST = "{digest}"
 @functools.lru_cache(None)
 def pair(kind, which):
     """A key pair: the private key's PEM, and the public key as such providers show it."""
-    how = {"rsa": ("RSA", "-pkeyopt", "rsa_keygen_bits:2048"), "ecdsa": ("EC", "-pkeyopt", "ec_paramgen_curve:P-256"),
-           "ed25519": ("ED25519",)}[kind]
-    key = subprocess.run(["openssl", "genpkey", "-algorithm", *how], capture_output=True, check=True).stdout
+    if kind == "rsa":
+        key = hook.rsa_key(which)
+    else:
+        how = {"ecdsa": ("EC", "-pkeyopt", "ec_paramgen_curve:P-256"), "ed25519": ("ED25519",)}[kind]
+        key = subprocess.run(["openssl", "genpkey", "-algorithm", *how], capture_output=True, check=True).stdout
     return key, b64(subprocess.run(["openssl", "pkey", "-pubout", "-outform", "DER"], input=key, capture_output=True, check=True).stdout)
 
 

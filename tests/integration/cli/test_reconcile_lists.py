@@ -1,6 +1,5 @@
 """hookonce reconcile for the providers of src/reconcile/list_table.c."""
 import email.utils
-import functools
 import json
 import pathlib
 import time
@@ -11,11 +10,6 @@ from event_apis import DAY, SECRET
 from receiver import Receiver
 from scheme_case import PAYPAL_CERT_NAME, Shape, openssl
 from sql_handlers import bind, note
-
-
-@functools.cache
-def rsa_key():
-    return openssl("genrsa", "2048")
 
 
 class Case(Shape):
@@ -226,7 +220,7 @@ class PayPal(WithSubscriptions, Case):
 
     def deliver(self, event):
         key, certificate = pathlib.Path(self.dir, "key"), pathlib.Path(self.dir, "certificate")
-        key.write_bytes(rsa_key())
+        key.write_bytes(hook.rsa_key("its own"))
         certificate.write_bytes(openssl("req", "-x509", "-key", key, "-subj", "/CN=" + PAYPAL_CERT_NAME))
         certificate.chmod(0o600)
         self.api.signing_key = key

@@ -525,7 +525,7 @@ class PayPal(Shape):
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
         self.addCleanup(self.server.shutdown)
         self.url = "http://127.0.0.1:%d" % self.server.server_port
-        self.file("ca.key", openssl("genrsa", "2048"))
+        self.file("ca.key", hook.rsa_key("authority"))
         self.file("ca.pem", openssl("req", "-x509", "-key", self.at("ca.key"), "-subj", "/CN=Own Root", "-days", "30"))
         self.answer[self.PATH] = self.issue("good", self.NAME)
         self.env.update(SSL_CERT_FILE=self.at("ca.pem"), TMPDIR=self.dir)
@@ -541,7 +541,7 @@ class PayPal(Shape):
 
     def issue(self, name, host, days="10"):
         """A key, and its certificate as PayPal's server has it: alone, with Windows' line ends."""
-        self.file(name, openssl("genrsa", "2048"))
+        self.file(name, hook.rsa_key(name))
         self.file(name + ".csr", openssl("req", "-new", "-key", self.at(name), "-subj", "/CN=" + host))
         return openssl("x509", "-req", "-in", self.at(name + ".csr"), "-CA", self.at("ca.pem"), "-CAkey", self.at("ca.key"),
                        "-set_serial", "7", "-days", days).replace(b"\n", b"\r\n")
