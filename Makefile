@@ -64,7 +64,7 @@ MIGRATIONS = $(sort $(wildcard db/0*.sql))
 BUILD_PACKAGES = gcc libc6-dev pkg-config libfcgi-dev libpq-dev libssl-dev libjson-c-dev libcurl4-openssl-dev
 PACKAGES = $(BUILD_PACKAGES) postgresql lighttpd
 # What the suites of make debian need; the other quick tests add TEST_PACKAGES.
-CORE_TEST_PACKAGES = libcriterion-dev python3 python3-pytest python3-pytest-timeout python3-pytest-xdist curl faketime strace procps openssl php-cli
+CORE_TEST_PACKAGES = libcriterion-dev python3 python3-pytest python3-pytest-xdist curl faketime strace procps openssl php-cli
 TEST_PACKAGES = $(CORE_TEST_PACKAGES) apache2 libapache2-mod-fcgid nginx-light spawn-fcgi pgbouncer prometheus systemd mandoc jq
 SLOW_PACKAGES = git libinih-dev python3-aiosmtpd chromium php-pgsql python3-django python3-psycopg2 valgrind multiwatch mmdebstrap \
 	patroni python3-etcd etcd-server haproxy logrotate
@@ -194,7 +194,7 @@ test-all: test-programs slow-deps ## run all tests
 test-boot: test-deps ## install on a clean Debian 13 under systemd-nspawn, and reboot it (root)
 	@tests/packages.sh git mmdebstrap systemd-container
 	@+$(SUBMAKE) all
-	@B=$(B) BOOT_PACKAGES="$(PACKAGES) $(DEB_PACKAGES)" pytest-3 --timeout=0 tests/integration/deploy/test_boot.py
+	@B=$(B) BOOT_PACKAGES="$(PACKAGES) $(DEB_PACKAGES)" HANG_SECONDS=0 pytest-3 tests/integration/deploy/test_boot.py
 
 slow-deps:
 	@tests/packages.sh $(SLOW_PACKAGES)
@@ -265,7 +265,7 @@ debian: ## build and test on the other Debian release, 12 or 13 (5 minutes)
 # TIME in seconds; SEED reproduces a run.
 soak: test-deps ## run random deliveries and crashes for an hour, then verify the ledger
 	@+$(SUBMAKE) all
-	@B=$(B) SOAK_SECONDS=$(or $(TIME),3600) SOAK_SEED=$(or $(SEED),0) pytest-3 -s --timeout=0 -m slow tests/integration/receive/test_soak.py
+	@B=$(B) SOAK_SECONDS=$(or $(TIME),3600) SOAK_SEED=$(or $(SEED),0) HANG_SECONDS=0 pytest-3 -s -m slow tests/integration/receive/test_soak.py
 
 FUZZ_TARGETS = $(filter-out input,$(basename $(notdir $(wildcard tests/fuzz/*.c))))
 

@@ -1,6 +1,7 @@
 """pytest set-up: a clean private PostgreSQL cluster for each test file, and the order in which files start."""
 import collections
 import contextlib
+import faulthandler
 import fcntl
 import glob
 import os
@@ -17,6 +18,7 @@ CLUSTER_SH = str(TESTS / "tools/cluster.sh")
 BUILD = os.environ.get("B", "build")
 PROGRAMS = ("/hookonce", "/hookonce.fcgi", "/hookonce-page.cgi")
 TEST_PROGRAMS = ("/tests", "/nomem", "-faults/hookonce.fcgi")
+HANG_SECONDS = int(os.environ.get("HANG_SECONDS", 1800))  # 0: no limit
 
 # These start first, so that no worker is left alone with one at the end. The others follow by file size.
 LONGEST = ("test_stack", "test_move", "test_memory", "test_fault_injection", "test_debian_package", "test_tarball", "test_web_servers",
@@ -28,6 +30,7 @@ LONGEST = ("test_stack", "test_move", "test_memory", "test_fault_injection", "te
 
 SETTINGS = ("fsync = off",  # a killed server loses nothing without it
             "autovacuum = off",  # it would change plans, and take transaction ids, at a random point of a test
+            "shared_preload_libraries = plpgsql",  # or each of thousands of short sessions would load it
             "max_wal_size = 256MB")
 CLUSTER_STATE = """SELECT pg_postmaster_start_time(), count(*) FROM pg_stat_activity WHERE backend_type IN ('client backend', 'walsender');
 SELECT datname, datacl, datconnlimit, datallowconn FROM pg_database ORDER BY oid;
@@ -81,6 +84,7 @@ def pytest_configure(config):
         os.environ["PATH"] = os.path.dirname(psql) + ":" + os.environ["PATH"]
     directory, config.storage = private_directories(config)
     config.new_cluster_state = None
+    config.stderr = os.dup(2)  # pytest redirects descriptor 2 during a test
     server = directory + "/pg"
     if not hasattr(config, "workerinput"):  # xdist's workers inherit this from the first process
         os.environ["TEST_RUN_DIRECTORY"] = config.storage
@@ -91,6 +95,19 @@ def pytest_configure(config):
 def pytest_sessionstart(session):
     if missing(PROGRAMS) and not session.config.option.collectonly:
         raise pytest.UsageError("not built: %s; run make test-programs" % missing(PROGRAMS))
+
+
+@pytest.hookimpl(hookwrapper=True)
+def limit_time(item):
+    """A hanging test would keep the run from ever reporting. Prints the stacks and ends the test's process,
+    which unlike an exception also works while the test waits inside libpq or for a thread."""
+    if HANG_SECONDS > 0:
+        faulthandler.dump_traceback_later(HANG_SECONDS, exit=True, file=item.config.stderr)
+    yield
+    faulthandler.cancel_dump_traceback_later()
+
+
+pytest_runtest_setup = pytest_runtest_call = pytest_runtest_teardown = limit_time
 
 
 def pytest_terminal_summary(terminalreporter, exitstatus):
@@ -145,7 +162,7 @@ def create_base_cluster(directory):
 
 
 def cluster_state():
-    """Everything in the running cluster that a test file could leave to the next one. None: it does not run."""
+    """The cluster's start time, sessions, databases, roles, slots and settings. None: it does not run."""
     import hook
     import postgres
     try:
@@ -164,7 +181,7 @@ def remove_cluster():
 
 @pytest.fixture(scope="session")
 def base_cluster():
-    """initdb and hookonce migrate run once per test run; each file copies their result, which is much cheaper."""
+    """initdb and hookonce migrate run once per test run; each cluster is a copy of their result, which is much cheaper."""
     return create_once(os.environ["TEST_RUN_DIRECTORY"] + "/base", create_base_cluster)
 
 
@@ -176,6 +193,7 @@ def cluster(base_cluster, pytestconfig):
     if pytestconfig.new_cluster_state is None:
         cluster_sh("start", hook.SERVER, *SETTINGS, EMPTY_CLUSTER=base_cluster, CLUSTER_DATA=pytestconfig.storage + "/data")
         pytestconfig.new_cluster_state = cluster_state()
+        assert pytestconfig.new_cluster_state is not None, "the new cluster's state cannot be read"
     os.truncate(hook.SERVER + "/server.log", 0)
     yield hook.CONNINFO
     if cluster_state() != pytestconfig.new_cluster_state:

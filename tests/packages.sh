@@ -35,7 +35,6 @@ is_usable() {
     libcriterion-dev) pkg-config --exists criterion ;;
     libapache2-mod-fcgid) test -e /usr/lib/apache2/modules/mod_fcgid.so ;;
     python3-pytest-xdist) python3 -c 'import xdist' ;;
-    python3-pytest-timeout) python3 -c 'import pytest_timeout' ;;
     python3-*) python3 -c "import ${1#python3-}" ;;
     php-pgsql) php -m | grep -q pgsql ;;
     php-codesniffer) has phpcs ;;

@@ -10,10 +10,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static const char list_sql[] = "SELECT datname, substring(datname FROM '[0-9]+$') FROM pg_database"
-                               " WHERE datname ~ '^unit_(template_)?[0-9]+$'";
+                               " WHERE datname ~ '^unit_(template_[0-9]+_)?[0-9]+$'";
 
 static char conninfo[1024];
 
@@ -73,18 +74,22 @@ static bool drop_abandoned(struct db *server, const char *template)
 }
 
 /* Migrating takes ten times as long as copying, so a run migrates one template. The template is
- * named after Criterion's runner, and each copy after its test's process. */
+ * named after this build and Criterion's runner, and each copy after its test's process. */
 static void create_database(void)
 {
     struct db *server = open_session(getenv("DATABASE_URL"));
     bool has_strategy = test_number(server, "SHOW server_version_num") >= 150000;
-    char template[32], name[32], sql[128];
+    char template[64], name[32], sql[192];
+    struct stat program;
 
-    snprintf(template, sizeof(template), "unit_template_%ld", (long)getppid());
+    cr_assert_eq(stat("/proc/self/exe", &program), 0);
+    snprintf(template, sizeof(template), "unit_template_%ld_%ld", (long)program.st_mtime,
+             (long)getppid());
     snprintf(name, sizeof(name), "unit_%ld", (long)getpid());
     test_run(server, "SELECT pg_advisory_lock(1)"); /* tests may run in parallel */
     if (!drop_abandoned(server, template))
         create_template(server, template);
+    test_run(server, "SELECT pg_advisory_unlock(1)");
     snprintf(sql, sizeof(sql), "CREATE DATABASE %s TEMPLATE %s %s", name, template,
              has_strategy ? "STRATEGY file_copy" : "");
     test_run(server, sql);

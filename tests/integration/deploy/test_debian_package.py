@@ -58,7 +58,7 @@ class Removed(unittest.TestCase):
 
 
 @hook.slow
-@unittest.skipUnless(shutil.which("logrotate"), "no logrotate here")
+@unittest.skipUnless(os.path.exists("/usr/sbin/logrotate"), "no logrotate here")
 class Log(unittest.TestCase):
     def test_nothing_is_lost(self):
         """Neither by logrotate nor by the programs, which move a log of 16 MB to hookonce.log.1 themselves."""
@@ -69,7 +69,7 @@ class Log(unittest.TestCase):
                 with open(os.path.join(folder, name), "w") as f:
                     f.write(text)
             os.chmod(f.name, 0o640)
-            subprocess.run(["logrotate", "-f", "-s", folder + "/state", folder + "/conf"], check=True)
+            subprocess.run(["/usr/sbin/logrotate", "-f", "-s", folder + "/state", folder + "/conf"], check=True)
             logs = glob.glob(folder + "/hookonce.log*")
             self.assertNotIn(folder + "/hookonce.log", logs)
             self.assertEqual(sorted(subprocess.run(["zcat", "-f", *logs], check=True, capture_output=True, text=True).stdout.splitlines()), ["moved by the program", "now"])
