@@ -24,9 +24,9 @@ inside() {
     tar -c --exclude='./build*' --exclude=./var --exclude=./.git . | tar -x -C "$root/home/me/hookonce"
     chroot "$root" sh -c 'chown -R me:me /home/me && chmod 700 /home/me'
     echo "Debian $release is there after $(($(date +%s) - began)) s"
-    # Of lint, only the quick checks whose verdict depends on the version of their tool.
+    # Only the checks whose verdict depends on the version of their tool; check-paths is the compiler's analyzer.
     within me "make -s -j$(nproc) OPT=-O2 all faults build/tests && pytest-3 -n 6 -m 'not slow' $suites &&
-        make -s -j$(nproc) check-format check-man check-scripts"
+        make -s -j$(nproc) check-format check-man check-scripts check-paths"
     within root "pytest-3 -m 'not slow' $it/cli/test_doctor.py && make -s run ONCE=1" # its servers have no way through the home
 }
 
