@@ -119,7 +119,7 @@ class Tree:
             shutil.copytree(os.path.join(ROOT, name), os.path.join(self.path, name), ignore=shutil.ignore_patterns("__pycache__"))
         for name in ("Makefile", ".pytest.ini"):
             shutil.copy2(os.path.join(ROOT, name), self.path)
-        shutil.copytree(os.path.join(ROOT, binaries), os.path.join(self.path, "build"))
+        shutil.copytree(os.path.join(ROOT, binaries), os.path.join(self.path, "build"), ignore=shutil.ignore_patterns("deb"))
         releases = os.path.join(ROOT, "build-release")  # built once, for the upgrade tests
         os.makedirs(releases, exist_ok=True)
         os.symlink(releases, os.path.join(self.path, "build-release"))
