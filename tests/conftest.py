@@ -28,7 +28,7 @@ LONGEST = ("test_stack", "test_move", "test_memory", "test_fault_injection", "te
            "test_demo", "test_reconcile", "test_verdicts", "test_timeouts", "test_dashboard_actions", "test_id_lists",
            "test_doctor", "test_conformance", "test_retry_schedules")
 
-SETTINGS = ("fsync = off",  # a killed server loses nothing without it
+SETTINGS = ("fsync = off",  # the tests kill servers, but never the machine
             "autovacuum = off",  # it would change plans, and take transaction ids, at a random point of a test
             "shared_preload_libraries = plpgsql",  # or each of thousands of short sessions would load it
             "max_wal_size = 256MB")
@@ -99,8 +99,8 @@ def pytest_sessionstart(session):
 
 @pytest.hookimpl(hookwrapper=True)
 def limit_time(item):
-    """A hanging test would keep the run from ever reporting. Prints the stacks and ends the test's process,
-    which unlike an exception also works while the test waits inside libpq or for a thread."""
+    """A hanging test would keep the run from ever reporting, so after HANG_SECONDS this prints the stacks and ends the
+    process. Raising an exception would not work while the test waits inside libpq."""
     if HANG_SECONDS > 0:
         faulthandler.dump_traceback_later(HANG_SECONDS, exit=True, file=item.config.stderr)
     yield

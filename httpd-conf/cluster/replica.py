@@ -63,7 +63,8 @@ def unsubscribe(copy: Session, name: str) -> None:
 
 
 def drop_slots(source: Session, site: str) -> None:
-    """The copy may still be subscribed. It can then reconnect to a slot, or drop one itself, between the two statements."""
+    """Drops the slots that moves have made for the site. A copy that is still subscribed can reconnect after it was
+    disconnected, or drop a slot itself. The drop then fails, so both steps are repeated until no slot is left."""
     slots = "FROM pg_replication_slots WHERE database = %s AND slot_name ~ %s"
     while source.run("SELECT 1 " + slots, site, OWN_SLOTS):
         source.terminate("SELECT active_pid " + slots + " AND active", site, OWN_SLOTS)
