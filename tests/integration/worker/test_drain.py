@@ -79,7 +79,8 @@ class Cgi(worker_case.WorkerCase):
 
     def test_no_fork_without_work(self):
         body = hook.paid("evt_1")
-        run = subprocess.run(["strace", "-e", "trace=%process", hook.FCGI], input=body, capture_output=True,
+        # raw=execve keeps the program's path out of the trace: the checkout may be named clone or fork.
+        run = subprocess.run(["strace", "-e", "trace=%process", "-e", "raw=execve", hook.FCGI], input=body, capture_output=True,
                              env={**self.env, **hook.signed(body), "ASAN_OPTIONS": "detect_leaks=0"})
         self.assertIn(b"accepted", run.stdout)
         self.assertNotRegex(run.stderr, b"clone|fork")
