@@ -1,4 +1,4 @@
--- The hookonce schema, version 24
+-- The hookonce schema, version 25
 --
 -- This file is for reading: it shows the result of all migrations. To install or upgrade, run hookonce migrate,
 -- which also revokes a host's default grants. Privileges are in roles.sql.
@@ -1181,6 +1181,29 @@ RETURNS timestamptz LANGUAGE sql STABLE AS $$
                 ELSE first_sent_at + make_interval(secs => (seen_by ->> sink)::float8) END
 $$;
 
+-- The failed attempts to deliver a message: for each sink, the first one and the latest nine.
+CREATE TABLE hookonce_attempts (
+    -- outbox.id
+    message_id  bigint      NOT NULL,
+    -- The attempt's fencing token.
+    lease_token bigint      NOT NULL,
+    -- When the attempt started.
+    at          timestamptz NOT NULL,
+    -- Its number, which starts again at 1 after an operator's retry.
+    attempt     integer     NOT NULL,
+    -- How long it took.
+    duration_ms integer     NOT NULL,
+    -- The HTTP status code, or a command's exit status; null if there was none.
+    status      integer,
+    -- As in [sink NAME].
+    sink        text        NOT NULL,
+    -- The URL without its secrets; null if the sink has no URL.
+    destination text,
+    -- The cause, with the start of the response. Secrets are masked.
+    error       text        NOT NULL,
+    PRIMARY KEY (message_id, lease_token)
+);
+
 -- A sink gets no messages while it is paused, gone or throttled. A sink without a row is active.
 CREATE TABLE hookonce_sinks (
     -- As in [sink NAME].
@@ -1817,7 +1840,7 @@ INSERT INTO hookonce_versions (version, name) VALUES
     (1, 'inbox'), (2, 'billing'), (3, 'handlers'), (4, 'outbox'), (5, 'lean'), (6, 'backlog'), (7, 'bindings'),
     (8, 'waiting'), (9, 'names'), (10, 'answers'), (11, 'traces'), (12, 'views'), (13, 'variants'), (14, 'spool'),
     (15, 'signals'), (16, 'sinks'), (17, 'search'), (18, 'queues'), (19, 'forwards'), (20, 'signatures'),
-    (21, 'pauses'), (22, 'responses'), (23, 'storage'), (24, 'tenants');
+    (21, 'pauses'), (22, 'responses'), (23, 'storage'), (24, 'tenants'), (25, 'attempts');
 
 -- Only the owner may call these functions, and the roles that roles.sql names.
 REVOKE ALL ON FUNCTION hookonce_cascade_forwards, hookonce_claim_rejected, hookonce_erased_key, hookonce_forget,

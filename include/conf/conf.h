@@ -130,6 +130,12 @@ struct conf_header {
 };
 
 /* Where outbox messages go. */
+/* At most count attempts in each period. */
+struct conf_rate {
+    int count; /* 0: no limit */
+    int period_ms;
+};
+
 struct conf_sink {
     const char *name;
     const char *wrong; /* as in struct conf_endpoint */
@@ -138,6 +144,8 @@ struct conf_sink {
     const char *command;         /* for exec */
     int timeout_ms;
     int concurrency;           /* limit on concurrent attempts in one process */
+    bool concurrency_given;    /* false: concurrency is the default */
+    struct conf_rate rate;     /* limit on attempts, across all dispatchers */
     const char *success_codes; /* for conf_sink_succeeds; NULL: 2xx */
     struct conf_header headers[CONF_HEADERS_MAX];
     int header_count;

@@ -13,7 +13,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define SINK_ERROR_MAX 512
+#define SINK_ERROR_MAX       512
+#define SINK_DESTINATION_MAX 256
 
 struct sink_pool;
 
@@ -50,6 +51,10 @@ struct sink_result {
     bool gone;                  /* the receiver wants no more messages: HTTP 410 */
     const char *dead_reason;    /* the reason to dead-letter it at once, or NULL */
     char error[SINK_ERROR_MAX]; /* one line of UTF-8 */
+
+    /* For the history of failed attempts: */
+    int status;                             /* the HTTP or exit status; 0: there was none */
+    char destination[SINK_DESTINATION_MAX]; /* the URL without its secrets, in UTF-8; or "" */
 };
 
 /* Returns NULL without memory. Loads and opens nothing yet. */

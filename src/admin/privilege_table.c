@@ -51,6 +51,10 @@ const struct privilege privileges[] = {
      NULL},
     {"FUNCTION", "hookonce_queue_advance(bigint[], bigint[])", "EXECUTE", ROLE_OPERATOR, NULL},
 
+    {"TABLE", "hookonce_attempts", "SELECT", ROLE_OPERATOR, NULL},
+    {"TABLE", "hookonce_attempts", "INSERT", ROLE_OPERATOR, NULL},
+    {"TABLE", "hookonce_attempts", "DELETE", ROLE_OPERATOR, NULL},
+
     {"TABLE", "hookonce_sinks", "SELECT", ROLE_OPERATOR | ROLE_PURGE | ROLE_MONITOR, NULL},
     {"TABLE", "hookonce_sinks", "INSERT", ROLE_OPERATOR, NULL},
     {"TABLE", "hookonce_sinks", "UPDATE", ROLE_OPERATOR, NULL},

@@ -168,6 +168,7 @@ static const char *set_concurrency(struct conf_target *t, const char *value)
     if (!conf_number(value, 1, CONCURRENCY_MAX, false, &number))
         return "must be a number from 1 to 256";
     t->sink->concurrency = (int)number;
+    t->sink->concurrency_given = true;
     return NULL;
 }
 
