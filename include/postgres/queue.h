@@ -33,8 +33,9 @@ struct queue_kind {
      * due for seconds are held for some other reason, and must not count. */
     const char *next_due_sql;
     /* For a kind that keeps work or state between claims, else NULL; the session may be lost. wait
-     * takes the place of sleeping, and finish completes the work when the loop ends. */
-    void (*wait)(const struct queue *q, int ms);
+     * takes the place of sleeping: it returns early when fd (-1: none) is readable, and does not
+     * read it. finish completes the work when the loop ends. */
+    void (*wait)(const struct queue *q, int fd, int ms);
     void (*finish)(const struct queue *q);
 };
 
@@ -65,6 +66,7 @@ struct queue {
     int lease_ms;     /* how long a claim lasts */
     int work_ms;      /* longest time that one item takes */
     int turn_fd;      /* lock file: only the idle process that holds the lock polls; -1: none */
+    int wake_fd;      /* readable after a wake-up (wake.h); -1: none */
     int idle_poll_ms; /* without work, disconnect and back off up to this pause; 0: never */
     bool drain;       /* end when nothing is due */
     int64_t until_ms; /* begin nothing after this time (clock.h); INT64_MAX: no end */

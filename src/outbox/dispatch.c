@@ -166,7 +166,7 @@ static void dispatch_release(const struct queue *q UNUSED, int i UNUSED)
 }
 
 /* Attempts in flight go on while the database is unavailable. */
-static void dispatch_wait(const struct queue *q, int ms)
+static void dispatch_wait(const struct queue *q, int fd, int ms)
 {
     struct active_attempts *active = &((struct dispatcher *)q->self)->active;
     int64_t until = clock_ms() + ms;
@@ -179,7 +179,7 @@ static void dispatch_wait(const struct queue *q, int ms)
             active_attempts_are_stalled(active))
             (void)!stop_wait(-1, clock_left(step));
     }
-    (void)!stop_wait(-1, clock_left(until));
+    (void)!stop_wait(fd, clock_left(until));
 }
 
 static void dispatch_finish(const struct queue *q)
@@ -249,6 +249,7 @@ struct queue dispatch_queue(struct dispatcher *d)
                           .batch = d->active.policy->batch,
                           .lease_ms = INT32_MAX, /* each attempt tracks its own lease */
                           .turn_fd = -1,
+                          .wake_fd = -1,
                           .drain = true,
                           .until_ms = INT64_MAX};
 }

@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/stop.h"
+#include "postgres/wake.h"
 
 #include <stdio.h>
 #include <sys/file.h>
@@ -117,7 +118,8 @@ static void pass_turn(const struct queue *q)
         flock(q->turn_fd, LOCK_UN);
 }
 
-static void queue_wait(const struct queue *q, int ms)
+/* Waits for ms, or until a wake-up arrives on wake_fd (-1: none), and takes the wake-ups. */
+static void queue_wait(const struct queue *q, int wake_fd, int ms)
 {
     int64_t until = clock_ms() + ms;
 
@@ -125,11 +127,11 @@ static void queue_wait(const struct queue *q, int ms)
         int step = q->observer != NULL && ms > OBSERVE_MS ? OBSERVE_MS : ms;
 
         if (q->kind->wait != NULL)
-            q->kind->wait(q, step);
+            q->kind->wait(q, wake_fd, step);
         else
-            (void)!stop_wait(-1, step);
+            (void)!stop_wait(wake_fd, step);
         ms = clock_left(until);
-    } while (ms > 0 && !time_is_up(q));
+    } while (!wake_take(wake_fd) && ms > 0 && !time_is_up(q));
 }
 
 static void queue_finish(const struct queue *q)
@@ -234,7 +236,7 @@ static void wait_for_database(const struct queue *q, enum status status, int64_t
     if (earlier_failures == 0)
         log_say("%s (%s): retrying", status_text(status), db_error(q->db));
     pass_turn(q); /* another process may still have a session */
-    queue_wait(q, status == ST_DB_DENIED ? DENIED_MS : ms);
+    queue_wait(q, -1, status == ST_DB_DENIED ? DENIED_MS : ms);
 }
 
 /* Checks that commits are confirmed. While the synchronous standby is down, each claim would be
@@ -307,7 +309,7 @@ static bool queue_sleep(const struct queue *q, int64_t idle_ms)
         return false;
     heartbeat_pause(q, ms);
     db_close(q->db);
-    queue_wait(q, ms);
+    queue_wait(q, q->wake_fd, ms);
     if (time_is_up(q))
         (void)!connect_for(q, AWAKE_MS); /* for the last heartbeat */
     return true;
@@ -322,7 +324,7 @@ static enum status queue_poll(const struct queue *q)
     while (!time_is_up(q)) {
         if (count == 0 && !my_turn(q)) { /* a process that just had work polls without a turn */
             (void)heartbeat_send(q);
-            queue_wait(q, QUEUE_POLL_MS);
+            queue_wait(q, -1, QUEUE_POLL_MS);
             continue;
         }
         status = next_batch(q, &next_sweep, &count);
@@ -341,7 +343,7 @@ static enum status queue_poll(const struct queue *q)
             awake = clock_ms();
             next_sweep = 0;
         } else {
-            queue_wait(q, QUEUE_POLL_MS);
+            queue_wait(q, q->wake_fd, QUEUE_POLL_MS);
         }
     }
     queue_finish(q);

@@ -164,6 +164,7 @@ struct queue worker_queue(struct worker *worker, const struct claim_policy *poli
                           .lease_ms = policy->lease_seconds * 1000,
                           .work_ms = policy->limits.statement_ms,
                           .turn_fd = -1,
+                          .wake_fd = -1,
                           .drain = true,
                           .until_ms = INT64_MAX};
 }
