@@ -1,43 +1,21 @@
 """One dispatcher with default settings and HTTP sinks, on a private PostgreSQL that flushes its commits; medians.
-    [B=BUILD] python3 tests/bench/outbox.py [--rounds N] [--sizes N...] [--only isolation|latency|backlog]
+    [B=BUILD] python3 tests/bench/outbox.py [--rounds N] [--sizes N...] [--only isolation|latency|backlog|failures]
+                                            [--events N] [--timeout TIME] [--seed N]
 """
 import argparse
-import asyncio
 import os
 import statistics
 import subprocess
 import sys
 import tempfile
-import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
 
 import hook  # noqa: E402
 from dispatch_case import SECRET  # noqa: E402
-
-LOOP = asyncio.new_event_loop()
-
-
-class Receiver:
-    """Responds after a delay, at little cost, and notes when."""
-
-    def __init__(self, delay=0):
-        self.delay, self.times = delay, []
-        server = asyncio.run_coroutine_threadsafe(asyncio.start_server(self.serve, "127.0.0.1", 0), LOOP).result()
-        self.port = server.sockets[0].getsockname()[1]
-
-    async def serve(self, reader, writer):
-        try:
-            while True:
-                head = (await reader.readuntil(b"\r\n\r\n")).lower()
-                await reader.readexactly(int(head.split(b"content-length:")[1].split()[0]))
-                if self.delay:
-                    await asyncio.sleep(self.delay)
-                writer.write(b"HTTP/1.1 204 No Content\r\n\r\n")
-                self.times.append(time.monotonic())
-        except (asyncio.IncompleteReadError, OSError):
-            writer.close()
+from failures import failures  # noqa: E402
+from sink_receiver import Receiver  # noqa: E402
 
 
 def cpu_ms(pid):
@@ -66,9 +44,9 @@ def run(server, messages, aggregates, seconds, delay=0, other_port=None):
         began = time.monotonic()
         with subprocess.Popen([hook.OPERATOR, "dispatch", "--config", conf.name], env=hook.environment(), stderr=subprocess.DEVNULL) as p:
             try:
-                while len(receiver.times) < messages and time.monotonic() < began + seconds:
+                while len(receiver.deliveries) < messages and time.monotonic() < began + seconds:
                     time.sleep(0.01)
-                sent, took = len(receiver.times), time.monotonic() - began
+                sent, took = len(receiver.deliveries), time.monotonic() - began
                 cpu = cpu_ms(p.pid) + sum(cpu_ms(pid) for pid, in ask(backends))
             finally:
                 p.terminate()
@@ -103,13 +81,17 @@ def backlog(server, args):
 
 
 def main():
-    parts = {part.__name__: part for part in (isolation, latency, backlog)}
-    parser = argparse.ArgumentParser(description=__doc__)
+    parts = {part.__name__: part for part in (isolation, latency, backlog, failures)}
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--sizes", type=int, nargs="+", default=[1000, 10000, 100000])
     parser.add_argument("--only", choices=parts, nargs="+", default=parts)
+    parser.add_argument("--events", type=int, default=1000, help="failures: the size of the backlog")
+    parser.add_argument("--timeout", help="failures: the sink's timeout, such as 2s, instead of its default")
+    parser.add_argument("--seed", type=int, default=1, help="failures: selects the events that fail")
     args = parser.parse_args()
-    threading.Thread(target=LOOP.run_forever, daemon=True).start()
+    if args.rounds < 1 or args.events < 5:
+        parser.error("--rounds must be at least 1, and --events at least 5")
     with tempfile.TemporaryDirectory(dir="/var/tmp") as directory:
         os.chmod(directory, 0o755)
         server = subprocess.check_output([os.path.join(hook.TESTS, "tools/cluster.sh"), "start", directory + "/pg"], text=True).strip()
