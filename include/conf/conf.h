@@ -129,13 +129,13 @@ struct conf_header {
     struct conf_secret written;
 };
 
-/* Where outbox messages go. */
 /* At most count attempts in each period. */
 struct conf_rate {
     int count; /* 0: no limit */
     int period_ms;
 };
 
+/* Where outbox messages go. */
 struct conf_sink {
     const char *name;
     const char *wrong; /* as in struct conf_endpoint */
@@ -252,6 +252,8 @@ struct conf_lookup {
  * leading spaces) or the NAME, as a pointer into written; NULL for anything else, or for NULL. */
 const char *conf_file_of(const char *written) MUST_CHECK;
 const char *conf_env_of(const char *written) MUST_CHECK;
+/* Returns whether a value is written as env:NAME or file:PATH. */
+bool conf_is_reference(const char *value) MUST_CHECK;
 
 /* Returns a variable, NULL when absent or empty. */
 const char *conf_variable(const struct conf_lookup *lookup, const char *name);

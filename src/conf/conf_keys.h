@@ -60,6 +60,7 @@ struct conf_key {
     bool repeats;              /* may be given more than once */
     bool of_spool;             /* applies only if there is a spool */
     bool of_forward;           /* only for a sink that an endpoint forwards to */
+    bool soft_default;         /* writing the default changes its meaning: printed as a comment */
     bool raw;                  /* quotes around the value are part of it */
     bool hashes;               /* " #" is part of the value and does not start a comment */
     enum conf_scope of;        /* for a key of an endpoint */
@@ -181,8 +182,6 @@ void conf_texts_free(struct conf_text *list);
 const char *conf_keep(struct conf *conf, const char *text) MUST_CHECK;
 /* Sets *to to a copy of a key's value. Returns NULL, or what is wrong. */
 const char *conf_set_text(struct conf_target *target, const char **to, const char *value);
-/* Returns whether a value is written as env:NAME or file:PATH. */
-bool conf_is_reference(const char *value) MUST_CHECK;
 
 /* Parses an integer from low to high. With units, a suffix K, M or G multiplies it by a power of
  * 1024. */

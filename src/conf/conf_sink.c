@@ -5,6 +5,7 @@
 
 #include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -125,7 +126,7 @@ bool conf_sink_succeeds(const struct conf_sink *sink, int code)
     return false;
 }
 
-enum { TYPE_MAX = 512, CONCURRENCY_MAX = 256 };
+enum { TYPE_MAX = 512, CONCURRENCY_MAX = 256, RATE_MAX = 1000000, MINUTE_MS = 60000 };
 
 static const struct conf_word types[] = {
     {"http", SINK_HTTP}, {"exec", SINK_EXEC}, {"stdout", SINK_STDOUT}, {NULL, 0}};
@@ -175,6 +176,47 @@ static const char *set_concurrency(struct conf_target *t, const char *value)
 static void show_concurrency(const struct conf_target *t, struct buf *out)
 {
     buf_format(out, "%d", t->sink->concurrency);
+}
+
+/* Returns the period of a rate in milliseconds, given the text after its number; 0: invalid. */
+static int rate_period(const char *text)
+{
+    static const char *const second[] = {"s", "sec", "secs", "second", "seconds", NULL};
+    static const char *const minute[] = {"m", "min", "mins", "minute", "minutes", NULL};
+
+    text += strspn(text, " \t");
+    if (text[0] == '\0')
+        return 1000;
+    if (text[0] != '/' && strncasecmp(text, "per", 3) != 0)
+        return 0;
+    text += text[0] == '/' ? 1 : 3;
+    text += strspn(text, " \t");
+    return is_among(second, text) ? 1000 : is_among(minute, text) ? MINUTE_MS : 0;
+}
+
+static const char *set_rate(struct conf_target *t, const char *value)
+{
+    char *unit;
+    long count = strtol(value, &unit, 10);
+    int period_ms = rate_period(unit);
+
+    if (strcasecmp(value, "off") == 0)
+        return NULL;
+    if (!isdigit((unsigned char)value[0]) || count < 1 || count > RATE_MAX || period_ms == 0)
+        return "must be off, or a whole number of messages from 1 to 1000000 per second or "
+               "minute, such as 10/s or 30/min";
+    t->sink->rate = (struct conf_rate){.count = (int)count, .period_ms = period_ms};
+    return NULL;
+}
+
+static void show_rate(const struct conf_target *t, struct buf *out)
+{
+    const struct conf_rate *rate = &t->sink->rate;
+
+    if (rate->count == 0)
+        buf_text(out, "off");
+    else
+        buf_format(out, "%d/%s", rate->count, rate->period_ms == MINUTE_MS ? "min" : "s");
 }
 
 static const char *set_window(struct conf_target *t, const char *value)
@@ -288,7 +330,9 @@ const struct conf_key conf_sink_keys[] = {
     {CONF_SINK, "timeout", CONF_TIME, IN_SINK(timeout_ms), "15s", 100, 3600000,
      .wrong = "must be a duration from 100ms to 1h", .help = "time limit for one attempt"},
     {CONF_SINK, "concurrency", .set = set_concurrency, .show = show_concurrency,
-     .help = "attempts in flight per process (16; exec: 1)"},
+     .soft_default = true, .help = "attempts in flight per process (16; exec: 1)"},
+    {CONF_SINK, "rate", .set = set_rate, .show = show_rate,
+     .help = "limit on attempts across all dispatchers, such as 10/s or 600/min"},
     {CONF_SINK, "idempotency_window", .set = set_window, .show = show_window,
      .help = "how long the receiver remembers a message's id"},
     {CONF_SINK, "event_type", .repeats = true, .set = set_event_type, .show = show_event_type,

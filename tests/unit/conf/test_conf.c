@@ -803,6 +803,46 @@ Test(conf, route_url)
     conf_free(conf);
 }
 
+Test(conf, rate)
+{
+#define RATE GOOD "[sink s]\ntype = stdout\nrate = "
+    static const struct {
+        const char *text, *printed;
+        int count, period_ms;
+    } rates[] = {
+        {RATE "10/s", "\nrate = 10/s\n", 10, 1000},
+        {RATE "10", "\nrate = 10/s\n", 10, 1000},
+        {RATE "10 Per Second", "\nrate = 10/s\n", 10, 1000},
+        {RATE "600/M", "\nrate = 600/min\n", 600, 60000},
+        {RATE "600 / min", "\nrate = 600/min\n", 600, 60000},
+        {RATE "off", "\nrate = off\n", 0, 0},
+    };
+    static const struct mistake mistakes[] = {
+        {"zero", RATE "0\n", 8, "rate", "10/s"},
+        {"negative", RATE "-1/s\n", 8, "rate", "10/s"},
+        {"a fraction", RATE "0.5/s\n", 8, "whole number", "30/min"},
+        {"too large", RATE "99999999999999999999/s\n", 8, "rate", "1000000"},
+        {"another unit", RATE "10/ms\n", 8, "rate", "second or minute"},
+        {"a duration", RATE "10s\n", 8, "rate", "10/s"},
+        {"empty", RATE "\n", 8, "rate", "10/s"},
+    };
+
+    expect_mistakes(mistakes, ARRAY_LEN(mistakes));
+    for (size_t i = 0; i < ARRAY_LEN(rates); i++) {
+        struct conf *conf = load(rates[i].text);
+        struct buf out;
+
+        cr_expect_eq(conf->sinks[0].rate.count, rates[i].count, "%s", rates[i].text);
+        cr_expect_eq(conf->sinks[0].rate.period_ms, rates[i].period_ms, "%s", rates[i].text);
+        buf_init(&out, 1 << 16);
+        conf_print(conf, &out);
+        cr_expect_not_null(strstr(out.data, rates[i].printed), "%s", out.data);
+        cr_expect_not_null(strstr(out.data, "\n# concurrency = 16\n"), "%s", out.data);
+        buf_release(&out);
+        conf_free(conf);
+    }
+}
+
 /* Guards that a sink has what its type needs, and that what it takes is judged as it is written. */
 Test(conf, sinks)
 {
