@@ -481,6 +481,8 @@ static void report_failure(struct sink_attempt *a)
 
     a->result.seen = run->end != EXEC_NOT_STARTED;
     a->result.timed_out = run->end == EXEC_TIMED_OUT;
+    if (run->end == EXEC_EXITED && WIFEXITED(run->code))
+        a->result.status = WEXITSTATUS(run->code);
     describe_end(run, a->sink->timeout_ms, a->result.error);
     append_last_line(a->result.error, ": ", &run->err);
     append_last_line(a->result.error, run->err.count > 0 ? "; stdout: " : ": ", &run->out);

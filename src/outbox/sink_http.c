@@ -1,5 +1,6 @@
 /* The http sink: posts a message and interprets the response. */
 #include "common/jsontext.h"
+#include "conf/tenant.h"
 #include "outbox/sink_request.h"
 #include "sink_driver.h"
 
@@ -109,6 +110,59 @@ static void mask_secrets(const struct conf_sink *sink, const char *credentials, 
             len = 3;
         }
     }
+}
+
+/* Returns where the host begins in a URL's authority of len bytes. NULL if the port is not a
+ * number: the text may then be the start of a password that contains a slash. */
+static const char *host_in(const char *authority, size_t len)
+{
+    const char *end = authority + len, *host = end, *port;
+
+    while (host > authority && host[-1] != '@')
+        host--;
+    port = host + strcspn(host, host[0] == '[' ? "]/?#" : ":/?#");
+    port += strspn(port, "]:0123456789");
+    return port == end ? host : NULL;
+}
+
+/* Copies as much of a URL as fits, and percent-encodes what is not printable ASCII. */
+static void write_ascii(const char *url, char out[SINK_DESTINATION_MAX])
+{
+    size_t len = 0;
+
+    for (; *url != '\0' && len + sizeof("%FF") <= SINK_DESTINATION_MAX; url++) {
+        if (*url > ' ' && *url < 0x7f)
+            out[len++] = *url;
+        else
+            len += (size_t)snprintf(out + len, sizeof("%FF"), "%%%02X", (unsigned char)*url);
+    }
+    out[len] = '\0';
+}
+
+/* Writes a message's URL without credentials, query and tokens. The whole path is hidden if the URL
+ * comes from a file or a variable, because it was put there to keep it secret. */
+static void write_destination(const struct conf_sink *sink, const char *tenant,
+                              char out[SINK_DESTINATION_MAX])
+{
+    const char *url = sink->policy.url, *authority = strstr(url, "://") + 3;
+    const char *path = authority + strcspn(authority, "/?#");
+    const char *host = host_in(authority, (size_t)(path - authority));
+    char shown[SCHEME_SECRET_MAX + 1];
+    struct buf expanded;
+    int len;
+
+    if (host == NULL || strlen(url) + strlen("***") >= sizeof(shown))
+        return;
+    len = snprintf(shown, sizeof(shown), "%.*s%.*s", (int)(authority - url), url,
+                   (int)(path - host), host);
+    snprintf(shown + len, sizeof(shown) - (size_t)len, "%.*s", (int)strcspn(path, "?#"), path);
+    if (conf_is_reference(sink->url.text) && strlen(shown + len) > 1)
+        snprintf(shown + len, sizeof(shown) - (size_t)len, "/***");
+    mask_url(sink, shown + len);
+    buf_init(&expanded, RESPONSE_MAX);
+    tenant_expand(shown, tenant != NULL ? tenant : CONF_TENANT_PART, &expanded);
+    write_ascii(buf_failed(&expanded) ? "" : expanded.data, out);
+    buf_release(&expanded);
 }
 
 /* Returns the end of the tag that a text begins with; for a style sheet or script, the end of the
@@ -240,6 +294,7 @@ static bool http_advance(struct sink_attempt *a)
 
     if (response == NULL)
         return false;
+    a->result.status = response->code;
     if (http->forward && response->outcome[0] != '\0')
         snprintf(a->result.error, SINK_ERROR_MAX,
                  "HTTP %d from hookonce itself: forward to the application's URL instead",
@@ -262,6 +317,7 @@ static const char *http_start(struct sink_attempt *a, const struct sink_message 
                                   .timeout_ms = a->sink->timeout_ms,
                                   .response_max = RESPONSE_MAX};
 
+    write_destination(a->sink, message->tenant, a->result.destination);
     if (status != ST_OK)
         return status_text(status);
     http->forward = message->event_id != NULL;

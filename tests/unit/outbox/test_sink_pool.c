@@ -238,3 +238,46 @@ Test(sink_pool, renewal_keeps_the_command_running)
     finish(0);
     cr_expect(result.delivered, "%s", result.error);
 }
+
+Test(sink_pool, result_has_status_and_destination)
+{
+    char expected[64];
+
+    snprintf(expected, sizeof(expected), "%.*s", (int)strcspn(url, "?"), url);
+    dprintf(accept_request(0), "HTTP/1.1 502 x\r\nContent-Length: 0\r\n\r\n");
+    finish(0);
+    cr_expect_eq(result.status, 502);
+    cr_expect_str_eq(result.destination, expected);
+    exec.command = "exit 7";
+    start(&exec, 0);
+    finish(0);
+    cr_expect_eq(result.status, 7);
+    cr_expect_str_eq(result.destination, "");
+}
+
+/* Each URL has a port that does not exist, so the attempt fails without a connection. */
+Test(sink_pool, destination_has_no_secrets)
+{
+#define HOST "127.0.0.1:99999"
+    static const struct {
+        const char *written, *url, *shown;
+    } cases[] = {
+        {NULL, "http://" HOST "/webhooks/{tenant}#top", "http://" HOST "/webhooks/Acme2024"},
+        {NULL, "https://me:p@ss@" HOST "/in?key=a", "https://" HOST "/in"},
+        {NULL, "http://" HOST "/services/aZ09bY18", "http://" HOST "/services/***"},
+        {NULL, "http://" HOST "/caf\xe9", "http://" HOST "/caf%E9"},
+        {NULL, "http://[::1]:99999?key=a", "http://[::1]:99999"},
+        {NULL, "http://localhost:pass/word@" HOST "/", ""},
+        {"env:URL", "http://" HOST "/a/b", "http://" HOST "/***"},
+    };
+
+    message.tenant = "Acme2024";
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        http.url.text = cases[i].written != NULL ? cases[i].written : cases[i].url;
+        http.policy.url = cases[i].url;
+        start(&http, 0);
+        finish(0);
+        cr_expect_eq(result.status, 0);
+        cr_expect_str_eq(result.destination, cases[i].shown);
+    }
+}
