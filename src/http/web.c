@@ -38,7 +38,6 @@ static bool start_curl(struct web *web, char *error)
         return false;
     }
     web->lib = loaded;
-    web->authorities = ca_bundle();
     if (web->curl == NULL)
         web->curl = web->lib.curl_easy_init();
     else
@@ -145,6 +144,16 @@ static struct curl_slist *header_list(const struct curl *lib, const char *lines)
     return list;
 }
 
+static void set_authorities(const struct web *web)
+{
+    static const char *bundle; /* looked up once, to save each request a system call */
+
+    if (bundle == NULL)
+        bundle = ca_bundle();
+    if (bundle != NULL)
+        web->lib.curl_easy_setopt(web->curl, CURLOPT_CAINFO, bundle);
+}
+
 static void set_options(const struct web *web, const struct web_call *call,
                         struct call_state *state)
 {
@@ -153,8 +162,7 @@ static void set_options(const struct web *web, const struct web_call *call,
 
     set(curl, CURLOPT_URL, call->url);
     set(curl, CURLOPT_PROTOCOLS_STR, "http,https");
-    if (web->authorities != NULL)
-        set(curl, CURLOPT_CAINFO, web->authorities);
+    set_authorities(web);
     set(curl, CURLOPT_USERAGENT, "hookonce/" HOOKONCE_VERSION);
     if (call->body != NULL) {
         set(curl, CURLOPT_POSTFIELDS, call->body);

@@ -20,10 +20,10 @@
     X(curl_multi_cleanup)                                                                          \
     X(curl_multi_info_read)                                                                        \
     X(curl_multi_init)                                                                             \
-    X(curl_multi_perform)                                                                          \
-    X(curl_multi_poll)                                                                             \
     X(curl_multi_remove_handle)                                                                    \
     X(curl_multi_setopt)                                                                           \
+    X(curl_multi_socket_action)                                                                    \
+    X(curl_multi_timeout)                                                                          \
     X(curl_slist_append)                                                                           \
     X(curl_slist_free_all)
 
@@ -34,8 +34,7 @@ struct curl {
 
 struct web {
     struct curl lib;
-    const char *authorities; /* a file of certificates; NULL: libcurl knows the system's own */
-    CURL *curl;              /* NULL until the first call */
+    CURL *curl; /* NULL until the first call */
 };
 
 /* A call in progress. */

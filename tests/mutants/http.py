@@ -6,6 +6,10 @@ MUTANTS = {
          ["receive/test_group_commit.py::Together::test_a_body_that_comes_late"]),
     ),
     7: (
+        ("hung requests evict idle connections", [("src/http/web_multi.c", "GROUP_TRANSFERS_MAX = 64", "GROUP_TRANSFERS_MAX = 6400")],
+         ["sink_pool/hung_requests_evict_no_connection"]),
+        ("a crashing request uses up idle connections", [("src/http/web_multi.c", "CURLOPT_FRESH_CONNECT, 1L", "CURLOPT_FRESH_CONNECT, 0L")],
+         ["sink_pool/crashing_request_spares_idle_connections"]),
         ("the web server ends the drain", [("src/http/http_cgi.c", "child = fork();", "child = -1;")], ["worker/test_drain.py::Cgi::test_lighttpd"]),
         ("each CGI request leaves a process", [("src/http/http_cgi.c", "flock(fd, LOCK_EX | LOCK_NB) == 0", "true")], ["worker/test_drain.py::Cgi::test_flood"]),
         ("gathering starves the drain", [("src/http/http_fcgi.c", "CHAIN_MS = 100", "CHAIN_MS = 1000000")], ["worker/test_drain.py::FastCgi::test_drain_is_not_starved"]),

@@ -118,6 +118,58 @@ Test(sink_pool, requests_overlap_and_reuse_connections)
     read_request(fd);
 }
 
+Test(sink_pool, request_on_idle_connection_is_sent_at_once)
+{
+    int fd = accept_request(0);
+
+    dprintf(fd, OK "\r\n");
+    finish(0);
+    start(&http, 0);
+    cr_expect_eq(poll(&(struct pollfd){fd, POLLIN, 0}, 1, LONG_MS / 10), 1);
+}
+
+Test(sink_pool, crashing_request_spares_idle_connections)
+{
+    struct pollfd idle[2] = {{accept_request(0), POLLIN, 0}, {accept_request(1), POLLIN, 0}};
+    struct pollfd next[2] = {{listener, POLLIN, 0}};
+    int used;
+
+    for (int n = 0; n < 2; n++) {
+        dprintf(idle[n].fd, OK "\r\n");
+        finish(n);
+    }
+    start(&http, 0);
+    cr_assert_eq(poll(idle, 2, LONG_MS), 1);
+    used = idle[1].revents != 0;
+    read_request(idle[used].fd);
+    close(idle[used].fd);
+    next[1] = idle[!used];
+    while (poll(next, 2, 1) == 0)
+        cr_assert_null(sink_pool_wait(pool, 0, &result), "%s", result.error);
+    cr_expect(next[0].revents != 0 && next[1].revents == 0);
+}
+
+/* More requests hang than one connection cache holds. */
+Test(sink_pool, hung_requests_evict_no_connection)
+{
+    static char hung[300];
+    int fd;
+
+    for (size_t i = 0; i < sizeof(hung); i++) {
+        cr_assert_eq(sink_pool_start(pool, &http, &message, &hung[i]), ST_OK);
+        run_until_readable(listener);
+        cr_assert_geq(accept(listener, NULL, NULL), 0);
+    }
+    fd = accept_request(0);
+    dprintf(fd, OK "\r\n");
+    finish(0);
+    start(&http, 0);
+    read_request(fd);
+    dprintf(fd, OK "\r\n");
+    finish(0);
+    cr_expect(result.delivered, "%s", result.error);
+}
+
 Test(sink_pool, blocked_caller_causes_no_timeout)
 {
     dprintf(accept_request(0), OK "Connection: close\r\n\r\n"); /* the first is slow in valgrind */
