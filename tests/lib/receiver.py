@@ -15,9 +15,9 @@ class Receiver(http.server.ThreadingHTTPServer):
     daemon_threads = True
     request_queue_size = 128
 
-    def __init__(self, answer=lambda request: 200, tls=None):
+    def __init__(self, answer=lambda request: 200, tls=None, port=0):
         self.requests, self.answer, self.lock = [], answer, threading.Lock()
-        super().__init__(("127.0.0.1", 0), Handler)
+        super().__init__(("127.0.0.1", port), Handler)
         if tls is not None:
             self.socket = tls.wrap_socket(self.socket, server_side=True)
         self.url = "http%s://127.0.0.1:%d" % ("" if tls is None else "s", self.server_port)

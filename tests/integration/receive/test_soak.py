@@ -1,7 +1,7 @@
 """A history made at random: thousands of events, each delivered late, early, again and at once, to
 endpoints of every mode with a spool, while responders, workers, dispatchers and PostgreSQL are killed.
-Some events are forwarded to an application that fails in turn. At the end every event that got a 200
-is applied once, in the application too, and the ledger is exact to the unit.
+Some events are forwarded, unordered, with order and with latest, to an application that fails and is killed too.
+At the end every event that got a 200 is applied once, in the application too, and the ledger is exact to the unit.
 
 SOAK_SECONDS says how long (30), SOAK_SEED repeats a history: the same events, deliveries and kills.
 """
@@ -10,19 +10,23 @@ import os
 import queue
 import random
 import signal
+import socket
 import subprocess
+import sys
 import tempfile
 import threading
 import time
 
 import hook
-import postgres
+import soak_application
+import soak_forwards
 from noting import NOTING, assert_noted_once
 from receiver import KEY, Receiver
 
 SECONDS = float(os.environ.get("SOAK_SECONDS", "30"))
 SEED = int(os.environ.get("SOAK_SEED", "0")) or random.randrange(1, 10**6)
 RATE = 250  # invoices a second, each with several events and more deliveries
+INVOICES_PER_ACCOUNT = 60  # an account is the aggregate of ordered forwards; its events arrive close together
 PROVIDERS, RESPONDERS = 24, 6
 MODES = ("sync", "async", "auto")
 
@@ -34,7 +38,7 @@ def history(rng, tally, seconds):
         serial += 1
         now = serial / RATE
         invoice, amount = "in_%d" % serial, rng.choice((rng.randrange(1, 10**6), rng.randrange(1, 10**14)))
-        fields = {"customer": "cus_%d" % (serial % 97), "currency": "eur", "amount_paid": amount}
+        fields = {"customer": "cus_%d" % (serial % 97), "account": "acct_%d" % (serial // INVOICES_PER_ACCOUNT), "currency": "eur", "amount_paid": amount}
         told = [("paid", "invoice.paid", "paid")]
         told += [("new", "invoice.created", "draft")] * rng.randrange(2) + [("open", "invoice.finalized", "open")] * rng.randrange(2)
         told += [("succ", "invoice.payment_succeeded", "paid")] * rng.randrange(2)
@@ -88,18 +92,19 @@ class Soak(hook.Case):
         print("SOAK_SEED=%d SOAK_SECONDS=%g" % (SEED, seconds), flush=True)
         rng = random.Random(SEED)
         self.tally = dict.fromkeys(("events", "invoices", "amount", "deliveries", "unanswered", "refused", "kills", "database",
-                                    "spooled", "forwards"), 0)
-        self.lock, self.over = threading.Lock(), False
+                                    "spooled"), 0)
+        self.lock, self.over, self.forwards = threading.Lock(), False, soak_forwards.Forwards()
         self.configure()
         hook.psql(hook.CONNINFO, "ALTER SYSTEM SET autovacuum = on; SELECT pg_reload_conf()")
         self.db.sql(NOTING)
-        self.db.sql("CREATE TABLE applied (id text)")
+        self.db.sql(soak_application.TABLE)
         self.socket = hook.Responder(self.env, 0)
         self.addCleanup(self.socket.stop)
         self.kept = {"responder": Kept(RESPONDERS, lambda: subprocess.Popen(
             [hook.FCGI], env=self.env, stdin=self.socket.listener, stderr=subprocess.DEVNULL)),
             "worker": Kept(2, lambda: self.operator("worker", "--lease", "3s", "--timeout", "1s")),
-            "dispatch": Kept(2, lambda: self.operator("dispatch", "--lease", "4s"))}
+            "dispatch": Kept(2, lambda: self.operator("dispatch", "--lease", "4s")),
+            "application": Kept(1, lambda: self.application("unreliable"))}
         deliveries = queue.Queue(500)
         providers = [threading.Thread(target=self.provider, args=(deliveries, n)) for n in range(PROVIDERS)]
         for t in providers:
@@ -126,41 +131,28 @@ class Soak(hook.Case):
         self.assertGreater(self.tally["kills"], seconds)
 
     def configure(self):
-        self.got, self.app_thread = set(), threading.local()
+        self.got, self.application_port = set(), hook.free_port()
 
         def answer(request):
             request.server.requests.clear()
             self.got.add(request.headers["webhook-id"])
             return 200 if random.random() < 0.98 else 500
-        receiver, app = Receiver(answer), Receiver(self.application)
+        receiver = Receiver(answer)
         self.addCleanup(receiver.close)
-        self.addCleanup(app.close)
         folder = tempfile.TemporaryDirectory(prefix="hooksoak", dir="/var/tmp")  # /tmp may be a tmpfs
         self.addCleanup(folder.cleanup)
         with open(folder.name + "/conf", "w") as f:
             os.chmod(f.name, 0o600)
             f.write("database = %s\nspool = %s/spool\n" % (self.db.url, folder.name))
             for mode in MODES:
-                f.write("[endpoint %s]\npath = /%s\nprovider = stripe\nsecret = %s\nmode = %s\nforward = %s\n" % (mode, mode, hook.SECRET, mode, mode))
-                f.write("[sink %s]\ntype = http\nurl = %s/%s\nevent_type = noted.own\nonce = on\ntimeout = 2s\n" % (mode, app.url, mode))
+                f.write("[endpoint %s]\npath = /%s\nprovider = stripe\nsecret = %s\nmode = %s\n" % (mode, mode, hook.SECRET, mode))
+                f.write(soak_forwards.configuration(mode, self.application_port))
             f.write("[sink http]\ntype = http\nurl = %s\nsecret = whsec_%s\ntimeout = 2s\n" % (receiver.url, KEY))
         self.conf, self.env = f.name, hook.environment(HOOKONCE_CONF=f.name)
         subprocess.run([hook.OPERATOR, "config"], env=self.env, check=True, stdout=subprocess.DEVNULL)
 
-    def application(self, request):
-        """Applies an event with hookonce_once. May roll back and still respond with 200, or commit and then fail."""
-        request.server.requests.clear()
-        event_id, fate = request.headers["Hookonce-Event-Id"], random.random()
-        self.count(forwards=1)
-        local = self.app_thread
-        try:
-            local.connection = getattr(local, "connection", None) or postgres.Connection(self.db.url)
-            local.connection.run("BEGIN; INSERT INTO applied SELECT '%s' WHERE hookonce_once('%s', '%s')" % (event_id, request.path[1:], event_id))
-            local.connection.run("ROLLBACK" if fate < 0.02 else "COMMIT")
-        except postgres.Refused:
-            local.connection = None
-            return 500
-        return request.hang_up() if fate > 0.98 else 500 if fate > 0.96 else 200
+    def application(self, *args):
+        return subprocess.Popen([sys.executable, "-B", soak_application.__file__, self.db.url, str(self.application_port), *args])
 
     def count(self, **amounts):
         with self.lock:
@@ -175,7 +167,7 @@ class Soak(hook.Case):
         """Delivers, and again until it is answered 200."""
         rng = random.Random(n)
         for endpoint, body in iter(deliveries.get, None):
-            status = 0
+            status, first_sent = 0, time.monotonic()
             while status != 200:
                 try:
                     response = self.socket.request(hook.signed(body, path="/" + endpoint), body, 20)
@@ -186,6 +178,7 @@ class Soak(hook.Case):
                            spooled=status == 200 and response.word == "spooled")
                 if status != 200:
                     time.sleep(rng.uniform(0.02, 0.5))
+            self.forwards.acknowledged(endpoint, body, first_sent, time.monotonic(), response.word == "spooled")
 
     def break_things(self, rng, seconds):
         """Something is killed, stopped or cut off every few moments."""
@@ -193,7 +186,7 @@ class Soak(hook.Case):
             time.sleep(rng.uniform(0.01, 0.3))
             what = rng.random()
             if what < 0.8:
-                p = rng.choice(self.kept[rng.choice(("responder", "responder", "responder", "worker", "dispatch"))].processes)
+                p = rng.choice(self.kept[rng.choice(("responder", "responder", "responder", "worker", "dispatch", "application"))].processes)
                 p.send_signal(rng.choice((signal.SIGKILL, signal.SIGKILL, signal.SIGTERM, signal.SIGSTOP)))
                 time.sleep(rng.uniform(0, 0.2))
                 p.send_signal(signal.SIGCONT)
@@ -210,26 +203,34 @@ class Soak(hook.Case):
                         " WHERE application_name LIKE 'hookonce%' AND random() < 0.5"], capture_output=True)
 
     def settle(self):
-        """Leases and waits are over, and everything is worked."""
+        """Leases and waits are over, the application has recovered, and everything is worked."""
+        application = self.application()
+        self.addCleanup(application.wait)
+        self.addCleanup(application.kill)
+        hook.wait_for(self.application_listens, what="the application")
         for _ in range(5):
             for table, done in (("webhook_inbox", "processed_at"), ("outbox", "published_at")):
                 self.db.sql("UPDATE %s SET available_at = now() WHERE %s IS NULL AND available_at < 'infinity'" % (table, done))
+            self.db.sql("UPDATE hookonce_queue SET available_at = now() WHERE available_at > now() AND available_at < 'infinity';"
+                        "UPDATE hookonce_sinks SET throttled_until = NULL")
             for command in ("worker", "dispatch"):
                 self.assertEqual(self.operator(command, "--drain").wait(300), 0)
+
+    def application_listens(self):
+        with socket.socket() as s:
+            return s.connect_ex(("127.0.0.1", self.application_port)) == 0
 
     def check(self):
         t = self.tally
         print("%(events)d events, %(deliveries)d deliveries (%(unanswered)d without a response, %(refused)d rejected, %(spooled)d spooled), "
-              "%(forwards)d forward attempts, %(kills)d kills, %(database)d of the database" % t, flush=True)
+              "%(kills)d kills, %(database)d of the database" % t, flush=True)
         self.assertEqual(self.db.sql("SELECT count(*), count(processed_at), count(*) FILTER (WHERE last_error IS NOT NULL AND processed_at IS NULL)"
                                      " FROM webhook_inbox"), [(str(t["events"]), str(t["events"]), "0")])
         self.assertEqual(self.db.sql("SELECT count(*), sum(amount), count(DISTINCT invoice_id) FROM ledger_entries"),
                          [(str(t["invoices"]), str(t["amount"]), str(t["invoices"]))])
         self.assertEqual(self.db.sql("SELECT count(*), sum(amount_paid) FROM invoices WHERE status = 'paid'"), [(str(t["invoices"]), str(t["amount"]))])
         self.assertEqual(self.db.sql("SELECT count(*), count(published_at) FROM outbox WHERE sink IS NULL"), [(str(t["invoices"]),) * 2])
-        forwarded = self.db.sql("SELECT event_id FROM webhook_inbox WHERE event_type = 'noted.own' ORDER BY 1")
-        print("%d events forwarded" % len(forwarded), flush=True)
-        self.assertEqual(self.db.sql("SELECT id FROM applied ORDER BY 1"), forwarded)
-        self.assertEqual(self.db.count("outbox", "published_at IS NULL"), 0)
+        self.assertEqual((self.db.count("outbox", "published_at IS NULL"), self.db.count("hookonce_queue")), (0, 0))
         self.assertEqual(os.listdir(os.path.dirname(self.conf) + "/spool/new"), [])
         self.assertEqual(len(self.got), t["invoices"])
+        self.forwards.check(self)
