@@ -1,8 +1,8 @@
 /* sites.h: runs a command for each site of a configuration directory. One run for one site is
  * called a turn. The calling process only lists the directory and schedules turns. Each turn is a
  * child process that switches to the site's user before it opens the site's file, and that talks to
- * the parent only through pipes. A child's output is kept in memory that later children do not
- * inherit. */
+ * the parent only through pipes and wake-ups. A child's output is kept in memory that later
+ * children do not inherit. */
 #ifndef HOOKONCE_CLI_SITES_H
 #define HOOKONCE_CLI_SITES_H
 
@@ -33,6 +33,7 @@ struct site_result {
     bool worked;  /* work was claimed */
     bool more;    /* the turn ended before the work did */
     int next_ms;  /* when to poll again, at the latest */
+    bool moved;   /* wake_fd listens for an inbox that the site no longer uses */
 };
 
 /* What a child is told about its turn. */
@@ -41,6 +42,7 @@ struct site_turn {
     int number;       /* from 0 */
     int idle_poll_ms; /* the default interval for a directory of this size */
     bool last;        /* the parent is exiting: only record that */
+    int wake_fd;      /* of wake_open, or -1. Between turns, a wake-up on it starts the next one */
 };
 
 struct site_plan {

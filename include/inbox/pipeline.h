@@ -15,6 +15,10 @@ enum status pipeline_commit(struct db *db, const struct db_limits *limits,
                             struct receive_item *const *items, int count, int shared,
                             int *committed) MUST_CHECK;
 
+/* Wakes the daemons for which committed receive statements have left work (wake.h). rows holds
+ * the statements' results. The functions of this file call it themselves. */
+void pipeline_wake(struct db *db, struct db_rows *const *rows, int count);
+
 /* Returns the id of the object that the event's handler probably locks, or "". Events that share a
  * transaction are sorted by it. */
 const char *pipeline_object(const struct event *event);

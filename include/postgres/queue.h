@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define QUEUE_POLL_MS 210 /* pause between two claims while nothing is due */
+#define QUEUE_POLL_MS 210 /* between two claims while nothing is due, unless a wake-up comes */
 
 struct queue;
 
@@ -67,6 +67,7 @@ struct queue {
     int work_ms;      /* longest time that one item takes */
     int turn_fd;      /* lock file: only the idle process that holds the lock polls; -1: none */
     int wake_fd;      /* readable after a wake-up (wake.h); -1: none */
+    int processes;    /* that share wake_fd; 0 counts as 1 */
     int idle_poll_ms; /* without work, disconnect and back off up to this pause; 0: never */
     bool drain;       /* end when nothing is due */
     int64_t until_ms; /* begin nothing after this time (clock.h); INT64_MAX: no end */

@@ -1,5 +1,7 @@
 #include "admin/audit.h"
 
+#include "postgres/wake.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -87,7 +89,10 @@ enum status audit_end(struct db *db, struct actor *actor, enum status status,
 {
     if (status == ST_OK && *changed > 0)
         status = write_entry(db, actor, *changed);
-    return db_end(db, status);
+    status = db_end(db, status);
+    if (status == ST_OK && *changed > 0)
+        wake_send(db, WAKE_ALL);
+    return status;
 }
 
 enum status audit_record(struct db *db, struct actor *actor, int64_t changed)

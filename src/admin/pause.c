@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/stop.h"
+#include "postgres/wake.h"
 #include "worker/claim.h"
 
 #include <limits.h>
@@ -244,6 +245,8 @@ static enum status drain(struct resume *r)
         status = applies ? apply_backlog(r, &count) : release_most(r);
         if (status == ST_OK)
             status = try_lift(r, !applies);
+        if (!applies || r->result->finished)
+            wake_send(r->db, WAKE_WORKERS);
         lag += count >= previous ? count : 0;
     }
     return status;

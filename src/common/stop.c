@@ -1,5 +1,7 @@
+#define _GNU_SOURCE /* ppoll */
 #include "common/stop.h"
 
+#include <poll.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -33,7 +35,7 @@ void stop_install(void)
     sigaction(SIGPIPE, &ignore, NULL);
 }
 
-/* Counts pending signals too: while there is something to read, epoll_pwait returns without
+/* Counts pending signals too: while there is something to read, a wait returns without
  * delivering signals, so that under load no stop would ever arrive. */
 bool stop_requested(void)
 {
@@ -48,28 +50,22 @@ bool stop_requested(void)
     return requested != 0;
 }
 
-/* Returns an epoll set of one descriptor, or of none (fd < 0). Exclusive: when several processes
- * wait on a listening socket, a connection wakes one process, and not all. */
-static int watch(int fd)
-{
-    static int set = -1, watched = -1;
-    struct epoll_event event = {.events = EPOLLIN | EPOLLEXCLUSIVE};
-
-    if (set < 0)
-        set = epoll_create1(EPOLL_CLOEXEC);
-    if (fd == watched)
-        return set;
-    if (watched >= 0)
-        epoll_ctl(set, EPOLL_CTL_DEL, watched, NULL);
-    watched = fd < 0 || epoll_ctl(set, EPOLL_CTL_ADD, fd, &event) != 0 ? -1 : fd;
-    return set;
-}
-
 bool stop_wait(int fd, int timeout_ms)
 {
-    struct epoll_event event;
+    const struct timespec timeout = {timeout_ms / 1000, timeout_ms % 1000 * 1000000L};
+    struct pollfd p = {fd, POLLIN, 0};
 
-    if (requested)
-        return false;
-    return epoll_pwait(watch(fd), &event, 1, timeout_ms, &while_waiting) > 0;
+    return !requested && ppoll(&p, 1, timeout_ms < 0 ? NULL : &timeout, &while_waiting) > 0;
+}
+
+bool stop_wait_exclusive(int fd, int timeout_ms)
+{
+    static int set = -1;
+    struct epoll_event event = {.events = EPOLLIN | EPOLLEXCLUSIVE};
+
+    if (set < 0) {
+        set = epoll_create1(EPOLL_CLOEXEC);
+        epoll_ctl(set, EPOLL_CTL_ADD, fd, &event);
+    }
+    return !requested && epoll_pwait(set, &event, 1, timeout_ms, &while_waiting) > 0;
 }

@@ -205,7 +205,7 @@ int http_serve_fcgi(const struct http_handler *handler)
         return status_exit(ST_IO);
     }
     while (next != NULL || (!stop_requested() && failed == 0)) {
-        if (next == NULL && !stop_wait(0, handler->idle(handler->self, supervised)))
+        if (next == NULL && !stop_wait_exclusive(0, handler->idle(handler->self, supervised)))
             continue;
         if (next == NULL)
             gather_until = clock_ms() + CHAIN_MS;

@@ -1,6 +1,7 @@
 #include "inbox/pipeline.h"
 
 #include "conf/tenant.h"
+#include "postgres/wake.h"
 #include "provider/field.h"
 
 #include <stdlib.h>
@@ -52,16 +53,37 @@ static enum status bind_arrays(struct item_arrays *arrays, const struct receipt 
     return status == ST_OK ? db_arrays_bind(&arrays->states, params) : status;
 }
 
+void pipeline_wake(struct db *db, struct db_rows *const *rows, int count)
+{
+    int whom = 0;
+
+    for (int n = 0; n < count; n++) {
+        for (int i = 0; i < db_rows_count(rows[n]) && whom != WAKE_ALL; i++) {
+            struct receive_row row = receive_row(rows[n], i);
+
+            if (row.forward || row.outcome == OUTCOME_PROCESSED) /* a handler may write messages */
+                whom |= WAKE_DISPATCHERS;
+            else if (row.outcome == OUTCOME_ACCEPTED && !row.paused)
+                whom |= WAKE_WORKERS;
+        }
+    }
+    wake_send(db, whom);
+}
+
 enum status pipeline_commit_list(struct db *db, const struct receipt *common,
                                  struct item_arrays *list, struct db_rows **rows)
 {
     static const struct db_limits until_deadline = {.by_index = true};
     const char *sql = statement_text(INPUT_LIST, &list->needs);
+    enum status status;
 
     *rows = NULL;
     if (sql == NULL || bind_arrays(list, common) != ST_OK)
         return ST_NOMEM;
-    return db_transaction(db, &until_deadline, sql, &list->params, rows);
+    status = db_transaction(db, &until_deadline, sql, &list->params, rows);
+    if (status == ST_OK)
+        pipeline_wake(db, rows, 1);
+    return status;
 }
 
 const char *pipeline_object(const struct event *event)
@@ -145,6 +167,7 @@ enum status pipeline_commit(struct db *db, const struct db_limits *limits,
     }
     if (status == ST_OK)
         status = db_transactions(db, limits, p.statements, p.count, p.shared, rows, &confirmed);
+    pipeline_wake(db, rows, confirmed);
     *committed = 0;
     for (int n = 0; n < confirmed; n++) {
         for (int i = 0; i < p.items[n]; i++)

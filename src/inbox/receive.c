@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/random.h"
 #include "duplicates.h"
+#include "inbox/pipeline.h"
 #include "inbox/statement.h"
 
 #include <stdio.h>
@@ -39,6 +40,8 @@ static enum status run_statement(struct job *job)
         return status;
     statements[1].sql = item->sql;
     status = db_batch(job->db, job->limits, statements + first, 2 - first, rows + first);
+    if (status == ST_OK && !job->limits->trial)
+        pipeline_wake(job->db, &rows[1], 1);
     if (status == ST_OK)
         item_read(item, rows[1]);
     db_rows_free(rows[0]);

@@ -4,6 +4,7 @@
 #include "inbox/receive.h"
 #include "list.h"
 #include "plan.h"
+#include "postgres/wake.h"
 #include "receipt_key.h"
 #include "signature_reuse.h"
 
@@ -85,7 +86,9 @@ static enum status connect_and_store(struct db *db, struct store_state *state, s
     if (status != ST_OK)
         return status;
     state->down_since = 0;
+    wake_hold_workers(db, true); /* some receipts are committed first, and then applied here */
     status = store_once(db, state, d);
+    wake_hold_workers(db, false);
     d->losses += status == ST_DB_LOST;
     return status;
 }

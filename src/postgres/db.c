@@ -24,6 +24,7 @@ struct round_trip {
     struct db_step steps[DB_STEPS_MAX];
     size_t count;
     struct db_params limits, schema, gate;
+    struct db_rows *gate_rows;
     char statement_ms[16], lock_ms[16];
 };
 
@@ -75,6 +76,7 @@ static void round_trip_init(struct round_trip *t, const struct db *db,
 {
     t->count = 0; /* the steps are too many to clear each time */
     t->limits = t->schema = t->gate = (struct db_params){0};
+    t->gate_rows = NULL;
     db_text(&t->schema, db->schema);
     snprintf(t->statement_ms, sizeof(t->statement_ms), "%d", statement_ms(db, limits));
     snprintf(t->lock_ms, sizeof(t->lock_ms), "%d", limits->lock_ms);
@@ -109,7 +111,7 @@ static void add_begin(struct round_trip *t, const struct db *db, const struct db
     if (db->schema[0] != '\0')
         add_step(t, db->needs_inbox ? db_own_schema_sql : db_schema_sql, &t->schema, NULL);
     if (first)
-        t->count += gate_steps(db, &t->steps[t->count], &t->gate);
+        t->count += gate_steps(db, &t->steps[t->count], &t->gate, &t->gate_rows);
 }
 
 /* In a failed transaction, COMMIT succeeds with the tag ROLLBACK, so the tag is checked. more:

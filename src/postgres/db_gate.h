@@ -9,7 +9,9 @@
 #include "db_pipeline.h"
 
 /* Writes the steps that must follow BEGIN and the settings, and returns their number:
- * DB_GATE_STEPS, or 0 if no check is due. params is zeroed storage that must outlive the steps. */
-size_t gate_steps(const struct db *db, struct db_step *steps, struct db_params *params);
+ * DB_GATE_STEPS, or 0 if no check is due. params and rows are zeroed storage that must outlive the
+ * steps. */
+size_t gate_steps(const struct db *db, struct db_step *steps, struct db_params *params,
+                  struct db_rows **rows);
 
 #endif

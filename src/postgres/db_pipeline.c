@@ -251,7 +251,7 @@ static enum status read_results(struct db *db, const struct db_step *steps, size
         if (status == ST_OK)
             status = read_result(db, steps[i].tag, steps[i].rows != NULL ? *steps[i].rows : NULL);
         if (steps[i].on_result != NULL)
-            status = steps[i].on_result(db, status);
+            status = steps[i].on_result(db, status, steps[i].rows);
         if (status == ST_OK && steps[i].tag != NULL && strcmp(steps[i].tag, "COMMIT") == 0)
             ++*commits;
         if (status == ST_OK)

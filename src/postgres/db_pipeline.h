@@ -19,7 +19,7 @@ struct db_step {
     bool flush;            /* the server sends the results so far before it runs the next step */
     struct db_rows **rows; /* receives the result; NULL: the result is discarded */
     /* Is told how the step ended, and returns the status that counts; may be NULL. */
-    enum status (*on_result)(struct db *db, enum status status);
+    enum status (*on_result)(struct db *db, enum status status, struct db_rows **rows);
 };
 
 /* Each transaction takes up to 8 steps for BEGIN, the settings, a statement and COMMIT. The schema

@@ -252,6 +252,7 @@ void db_take_connection(struct db *db, struct db *from)
     moved.conninfo = db->conninfo;
     moved.shared |= db->shared;
     moved.gate = db->gate;
+    moved.wake = db->wake;
     memcpy(moved.schema, db->schema, sizeof(moved.schema));
     *db = moved;
     db->pq->PQsetNoticeReceiver(db->conn, receive_notice, db);

@@ -8,6 +8,7 @@
 #include "pq.h"
 
 #define SESSION_STATEMENTS 64
+#define SESSION_QUEUES     2
 #define DB_SCHEMA_MAX      64 /* bytes of a name in PostgreSQL, with the NUL */
 
 /* A statement that was used before. */
@@ -23,6 +24,20 @@ struct gate {
     bool off;          /* see db_require_schema */
     bool passed;       /* the version was checked since the last login */
     bool by_catalogue; /* the role sees no row of hookonce_versions */
+    uint64_t inbox;    /* a hash that identifies the inbox (wake.h); 0: not known yet */
+};
+
+/* What a sender of wake-ups knows about the listeners of one queue. */
+struct wake_slots {
+    unsigned empty;  /* a bit for each slot without a listener */
+    int64_t scan_at; /* when to try all slots again (clock.h, milliseconds) */
+};
+
+/* The state of wake.h. Like the gate, it describes a schema. */
+struct wake_sender {
+    struct wake_slots slots[SESSION_QUEUES];
+    bool holds_workers;
+    int put_off; /* flags for wake_send */
 };
 
 struct db {
@@ -35,6 +50,7 @@ struct db {
     bool standby;        /* the server rejected BEGIN READ WRITE */
     bool resend;         /* repeat the transaction: standby or gate has just changed */
     struct gate gate;
+    struct wake_sender wake;
     char *conninfo;
     const char *name;   /* application_name, unless the connection string has one */
     int64_t deadline;   /* clock.h, milliseconds */

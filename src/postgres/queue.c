@@ -19,6 +19,7 @@ enum {
     BACKOFF_MAX_MS = 5000,
     DENIED_MS = 60000, /* pause after a rejected login: hosts ban clients that keep trying */
     OBSERVE_MS = 500,
+    HEAD_START_MS = 2,
     HEARTBEAT_EACH_MS = 15000,
     HEARTBEAT_GRACE_MS = 2 * HEARTBEAT_EACH_MS, /* so that one heartbeat may be missed */
     HEARTBEAT_WRITE_MS = 1000,
@@ -118,8 +119,8 @@ static void pass_turn(const struct queue *q)
         flock(q->turn_fd, LOCK_UN);
 }
 
-/* Waits for ms, or until a wake-up arrives on wake_fd (-1: none), and takes the wake-ups. */
-static void queue_wait(const struct queue *q, int wake_fd, int ms)
+/* Waits for ms. Returns true, and early, once a wake-up is pending on wake_fd (-1: none). */
+static bool queue_wait(const struct queue *q, int wake_fd, int ms)
 {
     int64_t until = clock_ms() + ms;
 
@@ -130,8 +131,35 @@ static void queue_wait(const struct queue *q, int wake_fd, int ms)
             q->kind->wait(q, wake_fd, step);
         else
             (void)!stop_wait(wake_fd, step);
+        if (wake_pending(wake_fd))
+            return true;
         ms = clock_left(until);
-    } while (!wake_take(wake_fd) && ms > 0 && !time_is_up(q));
+    } while (ms > 0 && !time_is_up(q));
+    return false;
+}
+
+/* What an idle process knows about wake-ups. */
+struct idler {
+    struct wake_pace pace;
+    bool woken; /* the last wait ended with a wake-up */
+};
+
+/* Waits for ms, or until this process has taken a wake-up. The process whose turn it is gets a head
+ * start, because its session is ready. The others step in if it is busy. */
+static void wait_for_work(const struct queue *q, struct idler *idler, int ms)
+{
+    int64_t until = clock_ms() + ms;
+    int pause = wake_pace_pause(&idler->pace);
+
+    idler->woken = false;
+    if (pause > 0)
+        (void)queue_wait(q, -1, pause < ms ? pause : ms);
+    while (!idler->woken && clock_left(until) > 0 && !time_is_up(q) &&
+           queue_wait(q, q->wake_fd, clock_left(until))) {
+        if (!my_turn(q))
+            (void)queue_wait(q, -1, HEAD_START_MS);
+        idler->woken = wake_take(q->wake_fd);
+    }
 }
 
 static void queue_finish(const struct queue *q)
@@ -236,7 +264,7 @@ static void wait_for_database(const struct queue *q, enum status status, int64_t
     if (earlier_failures == 0)
         log_say("%s (%s): retrying", status_text(status), db_error(q->db));
     pass_turn(q); /* another process may still have a session */
-    queue_wait(q, -1, status == ST_DB_DENIED ? DENIED_MS : ms);
+    (void)queue_wait(q, -1, status == ST_DB_DENIED ? DENIED_MS : ms);
 }
 
 /* Checks that commits are confirmed. While the synchronous standby is down, each claim would be
@@ -296,7 +324,7 @@ int queue_until_due(const struct queue *q, int ms)
 
 /* Sleeps without a session, so that the database can suspend. Each pause is four times the idle
  * time so far, until idle_poll_ms limits it. Returns false if work is due too soon. */
-static bool queue_sleep(const struct queue *q, int64_t idle_ms)
+static bool queue_sleep(const struct queue *q, struct idler *idler, int64_t idle_ms)
 {
     int ms = clock_until_multiple(q->idle_poll_ms);
 
@@ -309,7 +337,7 @@ static bool queue_sleep(const struct queue *q, int64_t idle_ms)
         return false;
     heartbeat_pause(q, ms);
     db_close(q->db);
-    queue_wait(q, q->wake_fd, ms);
+    wait_for_work(q, idler, ms);
     if (time_is_up(q))
         (void)!connect_for(q, AWAKE_MS); /* for the last heartbeat */
     return true;
@@ -318,16 +346,22 @@ static bool queue_sleep(const struct queue *q, int64_t idle_ms)
 static enum status queue_poll(const struct queue *q)
 {
     int64_t next_sweep = 0, worked = clock_ms(), awake = worked, failures = 0;
+    struct idler idler = {.pace.processes = q->processes};
     int count = 0;
     enum status status;
 
     while (!time_is_up(q)) {
-        if (count == 0 && !my_turn(q)) { /* a process that just had work polls without a turn */
+        /* a process that just had work, or was woken, claims without a turn */
+        if (count == 0 && !idler.woken && !my_turn(q)) {
             (void)heartbeat_send(q);
-            queue_wait(q, -1, QUEUE_POLL_MS);
+            wait_for_work(q, &idler, QUEUE_POLL_MS);
             continue;
         }
         status = next_batch(q, &next_sweep, &count);
+        (void)wake_listen(q->wake_fd, q->db, q->kind->name);
+        if (idler.woken)
+            wake_pace_count(&idler.pace, count > 0);
+        idler.woken = false;
         if (status != ST_OK) {
             wait_for_database(q, status, failures++);
             count = 0;
@@ -339,11 +373,11 @@ static enum status queue_poll(const struct queue *q)
         if (count > 0) {
             worked = awake = clock_ms();
         } else if (q->idle_poll_ms > 0 && clock_ms() - awake >= AWAKE_MS &&
-                   queue_sleep(q, clock_ms() - worked)) {
+                   queue_sleep(q, &idler, clock_ms() - worked)) {
             awake = clock_ms();
             next_sweep = 0;
         } else {
-            queue_wait(q, q->wake_fd, QUEUE_POLL_MS);
+            wait_for_work(q, &idler, QUEUE_POLL_MS);
         }
     }
     queue_finish(q);

@@ -1,15 +1,192 @@
+#define _GNU_SOURCE /* dup3, recvmmsg */
 #include "postgres/wake.h"
 
-#include <sys/socket.h>
+#include "common/clock.h"
+#include "db_session.h"
 
-enum { TAKE_MAX = 64 /* a flood must not keep the caller reading */ };
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+enum {
+    SCAN_MS = 100, /* how long a sender skips the slots that it found empty; less than a poll */
+    RENEW_MS = 100,
+    TAKE_AT_ONCE = 64,
+    TAKE_ROUNDS = 16,  /* a flood must not keep the caller reading */
+    COST_WORK_MS = 20, /* between two claims in a steady stream of wake-ups with work */
+    COST_IDLE_MS = 50, /* the same without work */
+    BURST_MS = 250,
+};
+
+static const struct {
+    int flag;
+    const char *name;
+} queues[SESSION_QUEUES] = {{WAKE_WORKERS, "receipts"}, {WAKE_DISPATCHERS, "messages"}};
+
+struct address {
+    struct sockaddr_un un;
+    socklen_t len;
+};
+
+/* The name is "hookonce-INBOX-QUEUE-SLOT"; the slot is its last character. */
+static struct address address_of(const struct db *db, const char *queue, int slot)
+{
+    struct address a = {.un.sun_family = AF_UNIX};
+    int len = snprintf(a.un.sun_path + 1, sizeof(a.un.sun_path) - 1,
+                       "hookonce-%016" PRIx64 "-%.16s-%d", db->gate.inbox, queue, slot);
+
+    a.len = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)len);
+    return a;
+}
+
+int wake_open(void)
+{
+    return socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+}
+
+/* Sending */
+
+/* Returns the process's socket for sending. Unread datagrams count against their sender's buffer,
+ * so one stopped daemon could block the wake-ups of all others: the socket is therefore replaced
+ * regularly. A forked child may have closed the descriptor, and must not close its number again. */
+static int sender(void)
+{
+    static int fd = -1;
+    static pid_t owner;
+    static int64_t renew_at;
+
+    if (clock_left(renew_at) > 0)
+        return fd;
+    if (fd >= 0 && owner == getpid())
+        close(fd);
+    fd = wake_open();
+    owner = getpid();
+    renew_at = clock_ms() + RENEW_MS;
+    return fd;
+}
+
+/* Under load, this takes one system call for each daemon that listens. */
+static void wake_queue(const struct db *db, const char *queue, struct wake_slots *slots)
+{
+    if (clock_left(slots->scan_at) == 0)
+        *slots = (struct wake_slots){.scan_at = clock_ms() + SCAN_MS};
+    for (int slot = 0; slot < WAKE_SLOTS; slot++) {
+        struct address to;
+
+        if ((slots->empty & 1U << slot) != 0)
+            continue;
+        to = address_of(db, queue, slot);
+        if (sendto(sender(), "", 0, MSG_DONTWAIT | MSG_NOSIGNAL, (struct sockaddr *)&to.un,
+                   to.len) < 0 &&
+            errno != EAGAIN)
+            slots->empty |= 1U << slot;
+    }
+}
+
+void wake_send(struct db *db, int whom)
+{
+    if (db->wake.holds_workers) {
+        db->wake.put_off |= whom & WAKE_WORKERS;
+        whom &= ~WAKE_WORKERS;
+    }
+    for (size_t i = 0; db->gate.inbox != 0 && i < ARRAY_LEN(queues); i++) {
+        if ((whom & queues[i].flag) != 0)
+            wake_queue(db, queues[i].name, &db->wake.slots[i]);
+    }
+}
+
+void wake_hold_workers(struct db *db, bool held)
+{
+    int put_off = db->wake.put_off;
+
+    db->wake.holds_workers = held;
+    db->wake.put_off = 0;
+    wake_send(db, put_off);
+}
+
+/* Listening */
+
+/* If all slots are taken, the socket stays unbound until the next call. */
+static void bind_free_slot(int fd, const struct db *db, const char *queue)
+{
+    for (int slot = 0; slot < WAKE_SLOTS; slot++) {
+        const struct address a = address_of(db, queue, slot);
+
+        /* EINVAL: another process has just bound the shared socket */
+        if (bind(fd, (const struct sockaddr *)&a.un, a.len) == 0 || errno != EADDRINUSE)
+            return;
+    }
+}
+
+static bool replace_socket(int fd)
+{
+    int fresh = wake_open();
+    bool replaced;
+
+    if (fresh < 0)
+        return false;
+    replaced = dup3(fresh, fd, O_CLOEXEC) >= 0;
+    close(fresh);
+    return replaced;
+}
+
+bool wake_listen(int fd, const struct db *db, const char *queue)
+{
+    const struct address wanted = address_of(db, queue, 0);
+    struct address bound = {.len = sizeof(bound.un)};
+    bool has_name;
+
+    if (fd < 0 || db->gate.inbox == 0 ||
+        getsockname(fd, (struct sockaddr *)&bound.un, &bound.len) != 0)
+        return false;
+    if (bound.len == wanted.len && memcmp(&bound.un, &wanted.un, wanted.len - 1) == 0)
+        return false;
+    has_name = bound.len > offsetof(struct sockaddr_un, sun_path);
+    if (has_name && !replace_socket(fd))
+        return false;
+    bind_free_slot(fd, db, queue);
+    return has_name;
+}
+
+bool wake_pending(int fd)
+{
+    struct pollfd p = {fd, POLLIN, 0};
+
+    return fd >= 0 && poll(&p, 1, 0) > 0;
+}
 
 bool wake_take(int fd)
 {
-    char byte;
-    int taken = 0;
+    struct mmsghdr discarded[TAKE_AT_ONCE] = {0};
+    int count = TAKE_AT_ONCE;
+    bool taken = false;
 
-    while (fd >= 0 && taken < TAKE_MAX && recv(fd, &byte, 1, MSG_DONTWAIT) >= 0)
-        taken++;
-    return taken > 0;
+    for (int round = 0; fd >= 0 && count == TAKE_AT_ONCE && round < TAKE_ROUNDS; round++) {
+        count = recvmmsg(fd, discarded, TAKE_AT_ONCE, MSG_DONTWAIT, NULL);
+        taken = taken || count > 0;
+    }
+    return taken;
+}
+
+static int64_t share_of(const struct wake_pace *pace, int ms)
+{
+    return (int64_t)ms * (pace->processes > 1 ? pace->processes : 1);
+}
+
+void wake_pace_count(struct wake_pace *pace, bool found_work)
+{
+    if (pace->full_at < clock_ms())
+        pace->full_at = clock_ms();
+    pace->full_at += share_of(pace, found_work ? COST_WORK_MS : COST_IDLE_MS);
+}
+
+int wake_pace_pause(const struct wake_pace *pace)
+{
+    return clock_left(pace->full_at - share_of(pace, BURST_MS));
 }

@@ -24,7 +24,7 @@ bool stop_requested(void)
     return served;
 }
 
-bool stop_wait(int fd UNUSED, int timeout_ms UNUSED)
+bool stop_wait_exclusive(int fd UNUSED, int timeout_ms UNUSED)
 {
     served = true;
     return true;

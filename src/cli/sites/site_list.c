@@ -39,6 +39,8 @@ static char *name_of(const char *file)
 static void free_entry(struct site_entry *site)
 {
     site_output_free(site->output);
+    if (site->schedule != NULL && site->schedule->wake_fd >= 0)
+        close(site->schedule->wake_fd);
     free(site->schedule);
     free(site->name);
     free(site->file);
@@ -54,6 +56,8 @@ static struct site_entry *new_entry(const char *file)
     site->file = strdup(file);
     site->name = name_of(file);
     site->schedule = calloc(1, sizeof(*site->schedule));
+    if (site->schedule != NULL)
+        site->schedule->wake_fd = -1;
     if (site->file != NULL && site->name != NULL && site->schedule != NULL)
         return site;
     free_entry(site);

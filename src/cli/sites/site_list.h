@@ -14,8 +14,12 @@ struct site_schedule {
     int64_t worked_at; /* 0: never */
     int failures;      /* consecutive turns */
     bool running;
-    bool removed; /* from the directory: dropped when no turn runs */
-    bool changed; /* the entry is new or differs since the last turn began */
+    bool removed;      /* from the directory: dropped when no turn runs */
+    bool changed;      /* the entry is new or differs since the last turn began */
+    int wake_fd;       /* see site_wake.h; -1: none */
+    bool woken;        /* a wake-up has arrived since the last turn ended */
+    int wake_pause_ms; /* after a turn, until a wake-up may start the next */
+    int64_t ended_at;  /* of the last turn */
     ino_t inode;
     struct timespec ctime;
     /* Hashes of lines that are not logged again. */

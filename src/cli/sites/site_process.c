@@ -11,6 +11,7 @@
 #include "common/user.h"
 #include "conf/site_file.h"
 #include "site_output.h"
+#include "site_wake.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -109,13 +110,13 @@ static enum status become_site_user(const char *path)
     return user != self ? drop_privileges(user) : ST_OK;
 }
 
-enum { REPORT_FD = SITE_REPORTS + 1, LAST_READS_MAX = 1024 };
+enum { REPORT_FD = SITE_REPORTS + 1, WAKE_FD, LAST_READS_MAX = 1024 };
 
 /* A child's message to the parent. It is smaller than PIPE_BUF, so it arrives in one piece. It has
  * only integers, because the child is untrusted and may send any bytes. */
 struct report {
     int phase, limit_ms;
-    int status, skipped, worked, more, next_ms;
+    int status, skipped, worked, more, next_ms, moved;
 };
 
 static void send_report(const struct report *report)
@@ -150,8 +151,9 @@ static bool mark_levels(void)
     return setenv("JOURNAL_STREAM", stream, 1) == 0;
 }
 
-/* Leaves the child none of the operator's descriptors, and no controlling terminal. */
-static bool isolate(const int ends[SITE_PIPES])
+/* Leaves the child none of the operator's descriptors, and no controlling terminal. Moves the
+ * site's socket to WAKE_FD. */
+static bool isolate(const int ends[SITE_PIPES], int *wake_fd)
 {
     static int own[SITE_PIPES]; /* static, or gcc 14's analyzer reports a leak */
     sigset_t none;
@@ -161,7 +163,12 @@ static bool isolate(const int ends[SITE_PIPES])
         if (own[i] < 0)
             return false;
     }
-    close_from(REPORT_FD + 1);
+    if (*wake_fd >= 0)
+        *wake_fd = dup2(*wake_fd, WAKE_FD);
+    if (*wake_fd >= 0 && fcntl(WAKE_FD, F_SETFD, FD_CLOEXEC) != 0)
+        return false;
+    close_from(*wake_fd >= 0 ? WAKE_FD + 1 : WAKE_FD);
+    site_wake_restore_limit();
     signal(SIGTERM, SIG_DFL);
     sigemptyset(&none);
     return freopen("/dev/null", "r", stdin) != NULL && setsid() >= 0 && mark_levels() &&
@@ -171,19 +178,20 @@ static bool isolate(const int ends[SITE_PIPES])
 static _Noreturn void run_child(const int ends[SITE_PIPES], pid_t parent,
                                 const struct site_plan *plan, const struct site_turn *turn)
 {
+    struct site_turn own = *turn;
     struct site_result r = {0};
 
-    if (!isolate(ends))
+    if (!isolate(ends, &own.wake_fd))
         _exit(EXIT_FAILURE);
     as_user_init(NULL); /* it would run the whole directory again */
     site_file_use_directory();
     r.status = become_site_user(turn->path);
     prctl(PR_SET_PDEATHSIG, SIGTERM); /* setuid clears it */
     if (r.status == ST_OK && getppid() == parent)
-        r.status = plan->run(plan->self, turn, &r);
+        r.status = plan->run(plan->self, &own, &r);
     fflush(stdout);
     send_report(&(struct report){SITE_DONE, SITE_CONNECT_MS, (int)r.status, r.skipped, r.worked,
-                                 r.more, r.next_ms});
+                                 r.more, r.next_ms, r.moved});
     _exit(EXIT_SUCCESS);
 }
 
@@ -259,7 +267,7 @@ static long read_report(struct site_process *p)
     p->phase = (enum site_phase)r.phase;
     p->kill_at = r.limit_ms > 0 ? clock_ms() + r.limit_ms : INT64_MAX;
     p->result = (struct site_result){(enum status)r.status, r.skipped != 0, r.worked != 0,
-                                     r.more != 0, r.next_ms};
+                                     r.more != 0,           r.next_ms,      r.moved != 0};
     return got;
 }
 

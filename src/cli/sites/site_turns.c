@@ -12,6 +12,7 @@
 #include "site_list.h"
 #include "site_output.h"
 #include "site_process.h"
+#include "site_wake.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -145,17 +146,19 @@ static void site_pool_make_room(struct site_pool *pool)
         site_process_stop(first);
 }
 
-/* Relays output for at most ms, and kills the processes that are overdue. */
-static void site_pool_wait(struct site_pool *pool, int ms)
+/* Relays output for at most ms or until fd (-1: none) is readable, and kills the processes that are
+ * overdue. */
+static void site_pool_wait(struct site_pool *pool, int fd, int ms)
 {
-    struct pollfd fds[SITE_POOL_MAX * SITE_PIPES + 1];
+    struct pollfd fds[SITE_POOL_MAX * SITE_PIPES + 2];
     struct signalfd_siginfo info;
     int count = pool->count * SITE_PIPES;
 
     for (int i = 0; i < count; i++)
         fds[i] = (struct pollfd){pool->of[i / SITE_PIPES].pipes[i % SITE_PIPES], POLLIN, 0};
     fds[count] = (struct pollfd){pool->signal_fd, POLLIN, 0};
-    if (poll(fds, (nfds_t)count + 1, ms) < 0)
+    fds[count + 1] = (struct pollfd){fd, POLLIN, 0};
+    if (poll(fds, (nfds_t)count + 2, ms) < 0)
         return;
     if (fds[count].revents != 0)
         (void)!read(pool->signal_fd, &info, sizeof(info));
@@ -226,6 +229,7 @@ struct turns {
     struct site_list *list;
     struct site_pool pool;
     char directory[PATH_MAX]; /* absolute: children leave the working directory */
+    struct site_wake wake;
     bool last;
     bool scan_failed;
     int64_t next_scan;
@@ -294,12 +298,14 @@ static void end_turn(const struct turns *t, struct site_entry *site, struct site
         s->due = clock_ms() + retry_delay(t, site);
     else
         s->due = clock_ms() + (result.more ? 0 : idle_delay(site));
+    site_wake_watch(&t->wake, site, idle_interval(t));
 }
 
 static void start_turn(struct turns *t, struct site_entry *site)
 {
     char path[PATH_MAX + NAME_MAX + 1], error[128];
-    const struct site_turn turn = {path, site->turns, idle_interval(t), t->last};
+    const struct site_turn turn = {path, site->turns, idle_interval(t), t->last,
+                                   site_wake_socket(&t->wake, site)};
     struct site_process *p = &t->pool.of[t->pool.count];
 
     snprintf(path, sizeof(path), "%s/%s", t->directory, site->file);
@@ -350,7 +356,8 @@ static void wait_for_turns(struct turns *t, int ms)
 {
     struct site_process ended;
 
-    site_pool_wait(&t->pool, ms);
+    site_pool_wait(&t->pool, t->wake.set, ms);
+    site_wake_collect(&t->wake, t->list);
     while (site_pool_reap(&t->pool, &ended))
         end_turn(t, ended.site, ended.result);
 }
@@ -467,11 +474,14 @@ enum status sites_run(const struct site_plan *plan, struct site_list *list)
     fflush(stdout);
     stop_install();
     site_process_prepare();
+    t.wake =
+        plan->repeat ? site_wake_init(SITE_POOL_MAX * SITE_PIPES) : (struct site_wake){.set = -1};
     order_first_turns(&t);
     run_turns(&t);
     finish_turns(&t);
     if (plan->repeat)
         run_last_turns(&t);
+    site_wake_release(&t.wake);
     site_pool_release(&t.pool);
     return ST_OK;
 }

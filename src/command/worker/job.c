@@ -96,6 +96,8 @@ static enum status run_queue(const struct job *job, struct queue queue, int64_t 
 
     queue.heartbeat = &heartbeat;
     queue.turn_fd = own_lock(job->lock_fd);
+    queue.wake_fd = job->wake_fd;
+    queue.processes = job->processes;
     queue.drain = job->drain;
     queue.idle_poll_ms = job_idle_poll(job);
     queue.until_ms = until_ms;

@@ -20,6 +20,8 @@ struct job {
     int64_t until_ms;
     int idle_poll_ms; /* -1: as configured */
     int lock_fd;
+    int wake_fd;                           /* of wake_open; -1: none */
+    int processes;                         /* that share the two */
     const struct queue_observer *observer; /* may be NULL */
 };
 

@@ -6,11 +6,13 @@
 #include "common/log.h"
 #include "common/stop.h"
 #include "job.h"
+#include "postgres/wake.h"
 #include "sites.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 /* A running worker or dispatcher follows changes of its configuration and of its secret files. A
  * file may be read while it is being written, so a change is used only once it is valid and has
@@ -229,7 +231,7 @@ static enum status read_policy(const struct command *c, struct job *job)
     job->drain = c->value[DRAIN] != NULL;
     job->replays_all = job->drain;
     job->idle_poll_ms = c->value[IDLE_POLL] != NULL ? (int)n[IDLE_POLL] : -1;
-    job->lock_fd = -1;
+    job->lock_fd = job->wake_fd = -1;
     job->until_ms = c->value[MAX_TIME] != NULL ? clock_ms() + n[MAX_TIME] : INT64_MAX;
     return ST_OK;
 }
@@ -247,10 +249,15 @@ static enum status run_jobs(struct job *job, int64_t jobs)
 
     if (lock != NULL)
         job->lock_fd = fileno(lock);
+    if (!job->drain)
+        job->wake_fd = wake_open();
+    job->processes = (int)jobs;
     stop_install();
     status = jobs == 1 ? run_job(job, 0) : supervise(&all);
     if (lock != NULL)
         fclose(lock);
+    if (job->wake_fd >= 0)
+        close(job->wake_fd);
     return status;
 }
 

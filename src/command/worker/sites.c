@@ -3,6 +3,7 @@
 #include "cli/cmd.h"
 #include "common/clock.h"
 #include "common/stop.h"
+#include "postgres/wake.h"
 
 #include <poll.h>
 #include <sys/stat.h>
@@ -22,7 +23,9 @@ struct turn {
     struct db *db;
     struct queue_observer observer;
     struct queue_heartbeat heartbeat;
+    struct wake_pace pace;
     enum site_phase phase;
+    bool woken; /* the last pause ended with a wake-up */
     bool outdated;
     int64_t next_check, next_sweep, worked_at; /* clock_ms */
 };
@@ -118,11 +121,19 @@ static bool has_no_receipts(struct turn *t)
     return due > 0;
 }
 
+/* Lets the parent hear of the site's next work. The session must have run a transaction. */
+static void listen_for_work(struct turn *t, const struct queue *queue)
+{
+    t->result->moved |= wake_listen(t->given->wake_fd, t->db, queue->kind->name);
+}
+
 /* Drains the queue once. If that ends the turn, sets *over and the time of the next poll. */
 static enum status poll_queue(struct turn *t, struct queue queue, bool *over)
 {
+    int64_t worked_at = t->worked_at;
     enum status status;
 
+    queue.wake_fd = t->given->wake_fd;
     queue.heartbeat = &t->heartbeat;
     queue.observer = &t->observer;
     queue.until_ms = t->job.until_ms;
@@ -131,13 +142,18 @@ static enum status poll_queue(struct turn *t, struct queue queue, bool *over)
         queue_leave(&queue);
         return ST_OK;
     }
+    (void)wake_take(queue.wake_fd);
     if (t->job.works && !t->result->worked && has_no_receipts(t)) {
+        listen_for_work(t, &queue);
         queue_beat(&queue);
         return ST_OK;
     }
     status = queue_drain(&queue, &t->next_sweep);
     if (status != ST_OK)
         return cmd_db_fail(t->db, status);
+    listen_for_work(t, &queue);
+    if (t->woken)
+        wake_pace_count(&t->pace, t->worked_at != worked_at);
     if (must_end(t))
         t->result->more = t->phase == SITE_WORKING || t->outdated;
     else if (t->result->worked && clock_ms() - t->worked_at < LINGER_MS)
@@ -149,9 +165,13 @@ static enum status poll_queue(struct turn *t, struct queue queue, bool *over)
 
 static void linger(struct turn *t)
 {
+    int pause = wake_pace_pause(&t->pace);
+
     if (t->phase != SITE_LINGERING)
         enter(t, SITE_LINGERING);
-    (void)!stop_wait(-1, QUEUE_POLL_MS);
+    if (pause > 0)
+        (void)!stop_wait(-1, pause);
+    t->woken = stop_wait(t->given->wake_fd, pause < QUEUE_POLL_MS ? QUEUE_POLL_MS - pause : 0);
 }
 
 static enum status poll_receipts(struct turn *t)
