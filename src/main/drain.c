@@ -54,9 +54,11 @@ static enum status send_messages(struct site *site, int64_t until)
     return status;
 }
 
+/* A rejected delivery starts no drain, so that forged requests cost the database nothing. */
 static bool works_queues(const struct site *site)
 {
-    return site->conf->drain_ms > 0 && !db_denied(site->db) && !breaker_is_wary(site);
+    return site->conf->drain_ms > 0 && site->drain_requested && !db_denied(site->db) &&
+           !breaker_is_wary(site);
 }
 
 static bool replays_spool(const struct site *site)
@@ -84,6 +86,7 @@ void drain_site(struct site *site)
         spool_replay_once(site->conf, site->db);
     if (!works_queues(site))
         return;
+    site->drain_requested = false;
     site_reserve_connection(site);
     db_until(site->db, clock_ms() + CONNECT_MS);
     status = db_ready(site->db);

@@ -164,6 +164,8 @@ static void serve_other_method(struct responder *responder, struct http_request 
             reply->status = intake_challenge(responder->site->conf, &d);
         fill_reply(&d);
     }
+    if (reads && responder->site != NULL)
+        responder->site->drain_requested = true;
     reply->head = reply->status == ST_OK && method_is(request, "HEAD");
     if (!is_healthz || reply->status != ST_OK)
         report_log_response(&d);
@@ -204,6 +206,7 @@ void *responder_take(void *self, struct http_request *request, struct http_reply
         end_delivery(responder, d);
         return NULL;
     }
+    responder->site->drain_requested = true;
     add_pending(responder, d);
     return d;
 }
