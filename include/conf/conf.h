@@ -325,6 +325,8 @@ const struct conf_endpoint *conf_endpoint(const struct conf *conf, const char *n
 
 /* Returns whether a key is set, in the file or by the endpoint's preset. */
 bool conf_given(const struct conf_endpoint *e, const char *key) MUST_CHECK;
+/* Returns whether the file sets a global key. */
+bool conf_given_global(const struct conf *conf, const char *key) MUST_CHECK;
 /* Returns whether the provider may reuse an id for a new event of this type (NULL: of any type). */
 bool conf_recurs(const struct conf_endpoint *e, const char *type) MUST_CHECK;
 /* Returns for how many seconds after its first delivery such an id counts as a duplicate. */

@@ -56,6 +56,11 @@ bool conf_given(const struct conf_endpoint *e, const char *key)
     return e->lines[conf_key_find(CONF_ENDPOINT, key)] > 0;
 }
 
+bool conf_given_global(const struct conf *conf, const char *key)
+{
+    return conf->lines[conf_key_find(CONF_GLOBAL, key)] > 0;
+}
+
 bool conf_set_defaults(enum conf_section section, struct conf_target *target)
 {
     const struct conf_key *key;

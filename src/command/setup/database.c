@@ -248,6 +248,21 @@ enum status setup_reach_database(const struct setup *s, const struct conf *conf)
     return down ? ST_DB_DOWN : ST_OK;
 }
 
+static const char dispatchers_sql[] =
+    "SELECT count(*) FROM webhook_workers\n"
+    " WHERE queue = 'messages' AND daemon AND alive_until > now()";
+
+bool setup_has_dispatcher(const struct setup *s, const struct conf *conf)
+{
+    int64_t count = 0;
+    struct db *db;
+
+    if (open_url(database_url(s, conf), conf->schema, &db, true) == ST_OK)
+        (void)!db_count(db, dispatchers_sql, NULL, &count);
+    db_free(db);
+    return count > 0;
+}
+
 enum status setup_database(const struct setup *s, const struct conf *conf)
 {
     const char *url = database_url(s, conf);

@@ -395,8 +395,8 @@ enum status setup_files(const struct setup *s)
     return status;
 }
 
-/* Inserts the key at the top, below a first line that is a comment. */
-static enum status add_operator(const struct setup *s)
+/* Inserts a global key at the top, below a first line that is a comment. */
+static enum status add_global(const struct setup *s, const char *key, const char *value)
 {
     struct buf old, text;
     enum status status = read_old(s, &old);
@@ -406,11 +406,22 @@ static enum status add_operator(const struct setup *s)
         size_t head = old.data[0] == '#' ? lines_length(old.data, 1) : 0;
 
         buf_add(&text, old.data, head);
-        buf_format(&text, "dashboard_operators = %s\n%s", s->login, old.data + head);
-        status = buf_failed(&text) ? ST_NOMEM : setup_write(s, s->conf, &text, 0640);
+        buf_format(&text, "%s = %s\n%s", key, value, old.data + head);
+        status =
+            buf_failed(&text) ? ST_NOMEM : setup_write(s, s->conf, &text, s->root ? 0640 : 0600);
     }
     buf_wipe(&old);
     buf_wipe(&text);
+    return status;
+}
+
+enum status setup_drain(const struct setup *s)
+{
+    enum status status = s->dry ? ST_OK : add_global(s, "drain", SETUP_DRAIN);
+
+    if (status == ST_OK)
+        setup_created(s, "drain = %s in %s, to forward without waiting for cron", SETUP_DRAIN,
+                      s->conf);
     return status;
 }
 
@@ -422,7 +433,7 @@ enum status setup_operator(const struct setup *s)
     if (status == ST_OK && conf != NULL && conf->page_operators != NULL) {
         setup_kept(s, "dashboard_operators = %s; other logins are read-only", conf->page_operators);
     } else if (status == ST_OK) {
-        status = s->dry ? ST_OK : add_operator(s);
+        status = s->dry ? ST_OK : add_global(s, "dashboard_operators", s->login);
         if (status == ST_OK)
             setup_created(s, "dashboard_operators = %s in %s", s->login, s->conf);
     }

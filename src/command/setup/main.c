@@ -399,6 +399,18 @@ static enum status take_user(const struct command *c, struct setup *s, struct in
                      s->conf, s->user);
 }
 
+/* Returns whether a forward would wait for cron unless the responder sends it. Root is told to
+ * start a dispatcher instead, because a FastCGI process accepts no delivery while it drains. With a
+ * sink of type exec, drain would turn off the sandbox; with one of type stdout, it sends nothing.
+ */
+static bool needs_drain(const struct setup *s, const struct conf *conf)
+{
+    if (s->forward == NULL || s->root)
+        return false;
+    return conf == NULL || (!conf_given_global(conf, "drain") && !conf_has_sink(conf, SINK_EXEC) &&
+                            !conf_has_sink(conf, SINK_STDOUT) && !setup_has_dispatcher(s, conf));
+}
+
 static enum status make_all(const struct setup *s, const struct conf *conf)
 {
     enum status status = s->root ? setup_user(s) : ST_OK;
@@ -407,6 +419,8 @@ static enum status make_all(const struct setup *s, const struct conf *conf)
         status = setup_database(s, conf);
     if (status == ST_OK && s->name != NULL)
         status = setup_files(s);
+    if (status == ST_OK && s->drains)
+        status = setup_drain(s);
     if (status == ST_OK)
         status = setup_web(s);
     if (status == ST_OK && s->login != NULL)
@@ -449,6 +463,7 @@ static enum status setup_run(struct command *c)
         status = setup_reach_database(&setup, conf);
     if (status == ST_OK)
         status = take_secret(c, &setup);
+    setup.drains = status == ST_OK && needs_drain(&setup, conf);
     if (status == ST_OK)
         status = make_all(&setup, conf);
     conf_free(conf);

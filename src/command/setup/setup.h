@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+#define SETUP_DRAIN "20s"                 /* the value of drain for a forward without a daemon */
 #define SETUP_USERS "/etc/hookonce.users" /* the dashboard's logins */
 
 struct setup {
@@ -24,6 +25,7 @@ struct setup {
     const char *name; /* the endpoint's name; NULL: no endpoint is set up */
     const char *path;
     const char *forward;                  /* the application's URL; NULL: none */
+    bool drains;                          /* drain is to be added to the configuration */
     const struct preset *provider;        /* NULL: none was asked for */
     const struct conf_endpoint *existing; /* to extend; NULL: the endpoint is new */
     const char *database; /* a connection string; NULL: as in the existing configuration */
@@ -53,6 +55,9 @@ enum status setup_load_conf(const struct setup *s, struct conf **conf) MUST_CHEC
 /* Writes the secret and the configuration. Writes no configuration that hookonce could not read. */
 enum status setup_files(const struct setup *s) MUST_CHECK;
 
+/* Adds the key drain to the configuration. */
+enum status setup_drain(const struct setup *s) MUST_CHECK;
+
 /* Creates the tables and, for root on a local server, also the role, the database and the
  * privileges. Uses the database of conf, or of s if conf is NULL. Fails if the two name different
  * databases. */
@@ -60,6 +65,8 @@ enum status setup_database(const struct setup *s, const struct conf *conf) MUST_
 
 /* Returns whether the database is on libpq's default socket. */
 bool setup_database_is_local(const struct setup *s, const struct conf *conf) MUST_CHECK;
+/* Returns whether a dispatcher runs as a daemon for the existing configuration. */
+bool setup_has_dispatcher(const struct setup *s, const struct conf *conf) MUST_CHECK;
 /* Checks that the database server responds, so that no secret is typed in vain. Root starts a local
  * server that was installed but never enabled. */
 enum status setup_reach_database(const struct setup *s, const struct conf *conf) MUST_CHECK;

@@ -157,7 +157,12 @@ static void print_dispatcher_steps(const struct setup *s)
 {
     const char *option = s->named ? " --config " : "", *file = s->named ? s->conf : "";
 
-    puts("   Forwarding needs a dispatcher (see guides/forwarding.md):");
+    if (s->drains)
+        puts("   The responder sends each forward after its response. Under FastCGI it accepts no\n"
+             "   delivery meanwhile, so if you can run hookonce dispatch, set drain = off.\n"
+             "   Retries need this cron job (see guides/forwarding.md):");
+    else
+        puts("   Forwarding needs a dispatcher (see guides/forwarding.md):");
     if (!s->root)
         printf("   * * * * * hookonce worker --drain --max-time 50s%s%s 2>>hookonce-worker.log\n",
                option, file);

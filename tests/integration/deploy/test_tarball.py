@@ -187,7 +187,7 @@ class Archive(unittest.TestCase):
     def check_cron(self, host, port):
         """A cron that can only call an address works what waits."""
         conf = host.read("home/me/.hookonce.conf")
-        host.write("home/me/.hookonce.conf", "healthz = on\ndrain = 20s\n" + conf + "mode = async\n")
+        host.write("home/me/.hookonce.conf", "healthz = on\n" + conf + "mode = async\n")
         body = hook.paid("evt_4", "in_evt_4")
         self.assertEqual(hook.deliver(port, body, path="/cgi-bin/hookonce.fcgi/webhooks/stripe").word, "accepted")
         self.assertEqual(hook.http(port, method="GET", path="/cgi-bin/hookonce.fcgi/webhooks/healthz").word, "healthy")

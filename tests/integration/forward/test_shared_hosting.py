@@ -1,4 +1,5 @@
 """Forwarding without a daemon: plain CGI behind Apache, the PHP example, and least-privilege roles."""
+import concurrent.futures
 import os
 import re
 import shutil
@@ -64,5 +65,13 @@ class SharedHosting(hook.Case):
         with servers.Lock(self.db, "LOCK orders"):
             self.deliver(NAMES[:1], "accepted")
         self.deliver(NAMES[1:], "accepted")
+        hook.wait_for(lambda: self.delivered() == len(NAMES), what="the forwards")
+        self.assertEqual(example_apps.orders(self.db), NAMES)
+
+    def test_concurrent_deliveries(self):
+        """More deliveries arrive together than drains may run, and none is left for cron."""
+        self.host("drain = 20s\n")
+        with concurrent.futures.ThreadPoolExecutor(10) as senders:
+            list(senders.map(lambda name: self.deliver([name], "accepted"), NAMES))
         hook.wait_for(lambda: self.delivered() == len(NAMES), what="the forwards")
         self.assertEqual(example_apps.orders(self.db), NAMES)
