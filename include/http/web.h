@@ -1,7 +1,8 @@
 /* web.h: an HTTP client: one request and its response, bounded in time and memory. libcurl
  * does the work, loaded at the first call (library.h). Follows no redirect, and speaks only http
  * and https. A struct web keeps connections open between calls. Errors contain no URL: paths and
- * queries hold other people's tokens. */
+ * queries hold other people's tokens. The environment's proxy variables apply, except to
+ * loopback hosts. */
 #ifndef HOOKONCE_WEB_H
 #define HOOKONCE_WEB_H
 
@@ -23,6 +24,7 @@ struct web_call {
     size_t len;
     int timeout_ms;      /* for the whole call, the connection included */
     size_t response_max; /* bytes to read of the response's body, at most */
+    const char *ca_file; /* the CAs to trust, in PEM; NULL: those of the system */
     bool stoppable;      /* a request to stop (stop.h) ends the call within a second */
 };
 

@@ -16,22 +16,14 @@ static size_t read_text(char *to, size_t size, size_t count, void *self)
 }
 
 /* A local relay often offers STARTTLS with a self-signed certificate. */
-static long tls_mode(const char *url)
+static long tls_mode(const char *url, bool loopback)
 {
-    static const char *const local[] = {"smtp://localhost", "smtp://127.0.0.1", "smtp://[::1]"};
-
     if (strchr(url, '@') != NULL)
         return CURLUSESSL_ALL;
-    for (size_t i = 0; i < ARRAY_LEN(local); i++) {
-        size_t len = strlen(local[i]);
-
-        if (strncmp(url, local[i], len) == 0 && strchr(":/", url[len]) != NULL)
-            return CURLUSESSL_NONE;
-    }
-    return CURLUSESSL_TRY;
+    return loopback && strncmp(url, "smtp://", 7) == 0 ? CURLUSESSL_NONE : CURLUSESSL_TRY;
 }
 
-static CURLcode submit(const struct web *web, const struct smtp_mail *mail)
+static CURLcode submit(const struct web *web, const struct smtp_mail *mail, bool loopback)
 {
     __typeof__(web->lib.curl_easy_setopt) set = web->lib.curl_easy_setopt;
     struct curl_slist *recipients = web->lib.curl_slist_append(NULL, mail->to);
@@ -41,7 +33,7 @@ static CURLcode submit(const struct web *web, const struct smtp_mail *mail)
     if (recipients == NULL)
         return CURLE_OUT_OF_MEMORY;
     set(web->curl, CURLOPT_PROTOCOLS_STR, "smtp,smtps");
-    set(web->curl, CURLOPT_USE_SSL, tls_mode(mail->url));
+    set(web->curl, CURLOPT_USE_SSL, tls_mode(mail->url, loopback));
     set(web->curl, CURLOPT_MAIL_FROM, mail->from);
     set(web->curl, CURLOPT_MAIL_RCPT, recipients);
     set(web->curl, CURLOPT_UPLOAD, 1L);
@@ -60,7 +52,7 @@ bool smtp_send(const struct smtp_mail *mail, char error[WEB_ERROR_MAX])
     struct call_state state;
 
     if (web != NULL && web_prepare(web, &call, &state, &response) == ST_OK) {
-        web_read_result(web, submit(web, mail), &state);
+        web_read_result(web, submit(web, mail, state.loopback), &state);
         web->lib.curl_slist_free_all(state.headers);
     }
     snprintf(error, WEB_ERROR_MAX, "%s", response.error);

@@ -5,6 +5,7 @@
 #include "common/library.h"
 #include "common/stop.h"
 #include "common/version.h"
+#include "loopback.h"
 #include "web_curl.h"
 
 #include <stdio.h>
@@ -144,14 +145,42 @@ static struct curl_slist *header_list(const struct curl *lib, const char *lines)
     return list;
 }
 
-static void set_authorities(const struct web *web)
+static void set_authorities(const struct web *web, const char *ca_file)
 {
     static const char *bundle; /* looked up once, to save each request a system call */
 
+    if (ca_file != NULL) {
+        web->lib.curl_easy_setopt(web->curl, CURLOPT_CAINFO, ca_file);
+        web->lib.curl_easy_setopt(web->curl, CURLOPT_CAPATH, (const char *)NULL);
+#if CURL_AT_LEAST_VERSION(7, 87, 0)
+        /* otherwise, a replaced file is ignored for a day */
+        web->lib.curl_easy_setopt(web->curl, CURLOPT_CA_CACHE_TIMEOUT, 0L);
+#endif
+        return;
+    }
     if (bundle == NULL)
         bundle = ca_bundle();
     if (bundle != NULL)
         web->lib.curl_easy_setopt(web->curl, CURLOPT_CAINFO, bundle);
+}
+
+/* Finds out whether a URL leads to this machine. libcurl's parser extracts the host, so that it is
+ * the one that the request goes to. Returns false without memory. */
+static bool find_loopback(const struct curl *lib, const char *url, bool *loopback)
+{
+    CURLU *parsed = lib->curl_url();
+    CURLUcode rc = CURLUE_OUT_OF_MEMORY;
+    char *host = NULL;
+
+    if (parsed != NULL)
+        rc = lib->curl_url_set(parsed, CURLUPART_URL, url,
+                               CURLU_GUESS_SCHEME | CURLU_NON_SUPPORT_SCHEME);
+    if (rc == CURLUE_OK)
+        rc = lib->curl_url_get(parsed, CURLUPART_HOST, &host, 0);
+    *loopback = rc == CURLUE_OK && loopback_is_host(host);
+    lib->curl_free(host);
+    lib->curl_url_cleanup(parsed);
+    return rc != CURLUE_OUT_OF_MEMORY;
 }
 
 static void set_options(const struct web *web, const struct web_call *call,
@@ -162,7 +191,9 @@ static void set_options(const struct web *web, const struct web_call *call,
 
     set(curl, CURLOPT_URL, call->url);
     set(curl, CURLOPT_PROTOCOLS_STR, "http,https");
-    set_authorities(web);
+    if (state->loopback) /* a proxy would see the request, and take the address for its own */
+        set(curl, CURLOPT_PROXY, "");
+    set_authorities(web, call->ca_file);
     set(curl, CURLOPT_USERAGENT, "hookonce/" HOOKONCE_VERSION);
     if (call->body != NULL) {
         set(curl, CURLOPT_POSTFIELDS, call->body);
@@ -227,7 +258,8 @@ enum status web_prepare(struct web *web, const struct web_call *call, struct cal
     buf_init(&response->body, call->response_max);
     if (!start_curl(web, response->error))
         return ST_REFUSED;
-    state->headers = header_list(&web->lib, call->headers);
+    if (find_loopback(&web->lib, call->url, &state->loopback))
+        state->headers = header_list(&web->lib, call->headers);
     if (state->headers == NULL) {
         snprintf(response->error, WEB_ERROR_MAX, "out of memory");
         return ST_NOMEM;

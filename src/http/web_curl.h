@@ -16,6 +16,7 @@
     X(curl_easy_reset)                                                                             \
     X(curl_easy_setopt)                                                                            \
     X(curl_easy_strerror)                                                                          \
+    X(curl_free)                                                                                   \
     X(curl_multi_add_handle)                                                                       \
     X(curl_multi_cleanup)                                                                          \
     X(curl_multi_info_read)                                                                        \
@@ -25,7 +26,11 @@
     X(curl_multi_socket_action)                                                                    \
     X(curl_multi_timeout)                                                                          \
     X(curl_slist_append)                                                                           \
-    X(curl_slist_free_all)
+    X(curl_slist_free_all)                                                                         \
+    X(curl_url)                                                                                    \
+    X(curl_url_cleanup)                                                                            \
+    X(curl_url_get)                                                                                \
+    X(curl_url_set)
 
 struct curl {
 #define CURL_MEMBER(name) __typeof__ (&(name))(name);
@@ -42,6 +47,7 @@ struct call_state {
     struct web_response *response;
     struct curl_slist *headers; /* of the request */
     size_t body_max;
+    bool loopback;       /* the URL's host is this machine */
     bool headers_done;   /* all headers of the response have arrived */
     bool truncated;      /* the body is longer than wanted */
     bool quota_spent;    /* X-RateLimit-Remaining: 0 */
