@@ -143,9 +143,11 @@ struct conf_sink {
     struct scheme_policy policy; /* for http: the URL and the secrets, of which the first signs */
     const char *command;         /* for exec */
     int timeout_ms;
-    int concurrency;           /* limit on concurrent attempts in one process */
-    bool concurrency_given;    /* false: concurrency is the default */
-    struct conf_rate rate;     /* limit on attempts, across all dispatchers */
+    int concurrency;        /* limit on concurrent attempts in one process */
+    bool concurrency_given; /* false: concurrency is the default */
+    struct conf_rate rate;  /* limit on attempts, across all dispatchers */
+    const char *written_ca_file;
+    const char *ca_file;       /* absolute; NULL: trust the system's CAs */
     const char *success_codes; /* for conf_sink_succeeds; NULL: 2xx */
     struct conf_header headers[CONF_HEADERS_MAX];
     int header_count;
@@ -154,6 +156,7 @@ struct conf_sink {
     long window;
     struct conf_patterns event_types, aggregate_types;
     struct conf_secret url; /* as written in the file */
+    bool url_given;         /* false: there is none, or it is that of forward = URL */
     struct conf_secrets written;
     int line;
     int lines[CONF_KEYS_MAX];

@@ -53,24 +53,47 @@ static void resolve_header(struct conf_reader *r, struct conf_header *header)
     explicit_bzero(text, sizeof(text));
 }
 
-/* Checks that only an HTTP sink has the keys "header" and "success_codes", and resolves the
- * headers' values. */
+/* Checks that only an HTTP sink has the keys "header", "success_codes" and "ca_file", and resolves
+ * their values. */
 static void check_http_keys(struct conf_reader *r, struct conf_sink *sink)
 {
     if (sink->type != SINK_HTTP && (sink->header_count > 0 || sink->success_codes != NULL))
         conf_error(r, sink->line,
                    "sink \"%s\": header and success_codes require type = http: remove them",
                    sink->name);
+    if (sink->type != SINK_HTTP && sink->written_ca_file != NULL)
+        conf_error(r, sink->line, "sink \"%s\": ca_file requires type = http: remove it",
+                   sink->name);
+    conf_check_ca_file(r, sink);
     if (r->lookup->need == CONF_NO_SECRETS)
         return;
     for (int i = 0; i < sink->header_count && conf_reader_ok(r); i++)
         resolve_header(r, &sink->headers[i]);
 }
 
+/* Rejects a section that has neither a type nor a destination, if it looks like the settings of an
+ * endpoint's forward = URL under the wrong name. */
+static void check_misnamed(struct conf_reader *r, const struct conf_sink *sink)
+{
+    const struct conf *conf = r->target.conf;
+
+    if (sink->type != SINK_UNSET || sink->url.text != NULL || sink->command != NULL)
+        return;
+    for (int i = 0; i < conf->sink_count; i++) {
+        if (conf->sinks[i].implicit)
+            conf_error(r, sink->line,
+                       "sink \"%s\" has no type: add type = http, exec or stdout; or, if these are "
+                       "the settings of an endpoint's forward = URL, name the section after the "
+                       "endpoint, as in [sink %s]",
+                       sink->name, conf->sinks[i].name);
+    }
+}
+
 void conf_check_sink(struct conf_reader *r, struct conf_sink *sink)
 {
     bool http = sink->type == SINK_HTTP;
 
+    check_misnamed(r, sink);
     if (sink->type == SINK_UNSET)
         conf_error(r, sink->line, "sink \"%s\" has no type: add type = http, exec or stdout",
                    sink->name);
@@ -114,28 +137,55 @@ static struct conf_sink *find_sink(struct conf *conf, const char *name)
     return NULL;
 }
 
-/* Creates the sink of forward = URL. Returns NULL after an error. */
-static struct conf_sink *url_sink(struct conf_reader *r, const struct conf_secret *url)
+/* Creates the sink of forward = URL for an endpoint that has no section for it. Returns NULL after
+ * an error. */
+static struct conf_sink *add_implicit_sink(struct conf_reader *r, int line)
 {
     const struct conf_target outer = r->target;
-    const char *name = outer.endpoint->name;
     struct conf_sink *sink = NULL;
 
-    if (find_sink(outer.conf, name) != NULL) {
+    r->target.line = line;
+    if (conf_begin_sink(r, outer.endpoint->name)) {
+        sink = r->target.sink;
+        sink->implicit = true;
+    }
+    r->target = outer;
+    return sink;
+}
+
+/* Returns whether a sink was written for another destination than this URL. */
+static bool sends_elsewhere(const struct conf_sink *sink, const char *url)
+{
+    return (sink->type != SINK_UNSET && sink->type != SINK_HTTP) || sink->command != NULL ||
+           (sink->url.text != NULL && strcmp(sink->url.text, url) != 0);
+}
+
+/* Returns the sink of forward = URL, which has the endpoint's name. A section of that name holds
+ * its other settings. Returns NULL after an error. */
+static struct conf_sink *url_sink(struct conf_reader *r, const struct conf_secret *url)
+{
+    const char *name = r->target.endpoint->name;
+    struct conf_sink *sink = find_sink(r->target.conf, name);
+
+    if (sink != NULL && sink->forwarded != NULL) {
         conf_error(r, url->line,
                    "forward = URL creates the sink \"%s\", which already exists: put the URL in "
                    "a [sink NAME] section and write forward = NAME",
                    name);
         return NULL;
     }
-    r->target.line = url->line;
-    if (conf_begin_sink(r, name)) {
-        sink = r->target.sink;
-        sink->type = SINK_HTTP;
-        sink->url = *url;
-        sink->implicit = true;
+    if (sink != NULL && sends_elsewhere(sink, url->text)) {
+        conf_error(r, url->line,
+                   "forward = URL uses the section [sink %s], which already exists with another "
+                   "destination: remove its type, url and command; or write forward = %s to send "
+                   "there; or rename the section if it is meant for other messages",
+                   name, name);
+        return NULL;
     }
-    r->target = outer;
+    if (sink == NULL)
+        sink = add_implicit_sink(r, url->line);
+    if (sink != NULL && sink->url.text == NULL)
+        sink->url = *url;
     return sink;
 }
 
@@ -161,6 +211,8 @@ static void link_sink(struct conf_reader *r, struct conf_endpoint *e, int n)
                    sink->forwarded->name, sink->name);
     else
         sink->forwarded = e;
+    if (sink->type == SINK_UNSET && sink->command == NULL)
+        sink->type = SINK_HTTP;
     if (sink->wrong != NULL)
         conf_error(r, written->line, "cannot forward to sink \"%s\": %s", sink->name, sink->wrong);
 }

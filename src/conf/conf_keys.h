@@ -129,6 +129,9 @@ bool conf_needs_api_key(const struct conf_endpoint *e) MUST_CHECK;
 /* Validates a sink, applies its defaults and reads its secrets. */
 void conf_check_sink(struct conf_reader *r, struct conf_sink *sink);
 
+/* Validates a sink's ca_file, if it has one, and makes the path absolute. */
+void conf_check_ca_file(struct conf_reader *r, struct conf_sink *sink);
+
 /* Returns the offset of a final {secret} in a path, 0 if there is none. */
 size_t conf_secret_offset(const char *path) MUST_CHECK;
 /* Returns NULL, or what is wrong with the braces in an endpoint's path. */

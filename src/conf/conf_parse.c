@@ -243,9 +243,59 @@ static char *extract_value(struct conf_reader *r, const struct conf_key *key, ch
     return trim_blanks(text);
 }
 
+static void reject_unknown_key(struct conf_reader *r, const char *name, int line)
+{
+    char known[1024];
+
+    conf_error(r, line, "unknown key%s%s%s: valid keys in this section: %s",
+               looks_like_key(name) ? " \"" : "", looks_like_key(name) ? name : "",
+               looks_like_key(name) ? "\"" : "", known_keys(r->where, known, sizeof(known)));
+}
+
+/* Returns whether a line in an endpoint's section is a sink's setting. Both have a key "header",
+ * but only a sink's has a name and a value. */
+static bool is_sink_setting(const char *name, char *value)
+{
+    int n = conf_key_find(CONF_SINK, name);
+    const char *comment = find_comment(value, "#;"), *colon = strchr(value, ':');
+
+    if (n < 0 || conf_key_find(CONF_ENDPOINT, name) < 0)
+        return n >= 0;
+    return n == conf_key_find(CONF_SINK, "header") && colon != NULL &&
+           (comment == NULL || colon < comment);
+}
+
+/* Rejects a sink's key in an endpoint's section. This waits until the whole section is parsed,
+ * because the remedy depends on the key "forward". */
+static void reject_sink_key(struct conf_reader *r, const char *name, int line)
+{
+    const struct conf_endpoint *e = r->target.endpoint;
+    const char *sink = e->forwards.written[0].text;
+
+    if (sink != NULL)
+        conf_error(r, line,
+                   "this %s is a setting of the forward's sink, not of the endpoint: keep the "
+                   "forward line, and move this line to a section [sink %s]",
+                   name, conf_plain_name(sink, CONF_NAME_MAX) ? sink : e->name);
+    else if (strcmp(name, "header") == 0)
+        conf_error(r, line, "header must be the name of a header, such as X-Signature");
+    else
+        reject_unknown_key(r, name, line);
+}
+
+static void reject_sink_keys(struct conf_reader *r)
+{
+    const struct conf_key *key;
+
+    for (size_t n = 0; r->target.endpoint != NULL && (key = conf_key_at(n)) != NULL; n++) {
+        if (key->section == CONF_SINK && r->target.endpoint->lines[n] > 0)
+            reject_sink_key(r, key->name, r->target.endpoint->lines[n]);
+    }
+}
+
 static void read_key(struct conf_reader *r, char *line)
 {
-    char *value = line + strcspn(line, "=:"), known[1024];
+    char *value = line + strcspn(line, "=:");
     const struct conf_key *key;
     const char *wrong;
     int n, *at;
@@ -257,11 +307,14 @@ static void read_key(struct conf_reader *r, char *line)
     }
     *value++ = '\0';
     line = trim_blanks(line);
+    if (r->target.endpoint != NULL && is_sink_setting(line, value)) {
+        /* for reject_sink_keys */
+        r->target.endpoint->lines[conf_key_find(CONF_SINK, line)] = r->target.line;
+        return;
+    }
     n = conf_key_find(r->where, line);
     if (n < 0) {
-        conf_error(r, r->target.line, "unknown key%s%s%s: valid keys in this section: %s",
-                   looks_like_key(line) ? " \"" : "", looks_like_key(line) ? line : "",
-                   looks_like_key(line) ? "\"" : "", known_keys(r->where, known, sizeof(known)));
+        reject_unknown_key(r, line, r->target.line);
         return;
     }
     key = conf_key_at((size_t)n);
@@ -303,11 +356,14 @@ void conf_read_lines(struct conf_reader *r, struct buf *text)
         at += strncmp(at, "\r\n", 2) == 0 ? 2 : 1;
         line[len] = '\0';
         line = trim_blanks(line);
-        if (line[0] == '[')
+        if (line[0] == '[') {
+            reject_sink_keys(r);
             open_section(r, line);
-        else if (strchr("#;", line[0]) == NULL && reads_keys(r))
+        } else if (strchr("#;", line[0]) == NULL && reads_keys(r)) {
             read_key(r, line);
+        }
     }
+    reject_sink_keys(r);
     r->target.endpoint = NULL;
     r->target.sink = NULL;
     r->target.alerts = NULL;

@@ -22,7 +22,9 @@ static const char *const reserved[] = {"Content-Length",
                                        "webhook-signature",
                                        NULL};
 /* The value of any other header is treated as a secret. */
-static const char *const not_secret[] = {"Accept", "Content-Type", "Host", "User-Agent", NULL};
+static const char *const not_secret[] = {
+    "Accept",           "Content-Type",      "Host", "User-Agent", "X-Forwarded-Host",
+    "X-Forwarded-Port", "X-Forwarded-Proto", NULL};
 
 static bool is_among(const char *const *names, const char *name)
 {
@@ -152,14 +154,16 @@ static const char *set_url(struct conf_target *t, const char *value)
 {
     t->conf->holds_secret = t->conf->holds_secret || has_credentials(value);
     t->sink->url.line = t->line;
+    t->sink->url_given = true;
     return conf_set_text(t, &t->sink->url.text, value);
 }
 
 static void show_url(const struct conf_target *t, struct buf *out)
 {
-    const char *url = t->sink->url.text == NULL ? "" : t->sink->url.text;
+    const char *url = t->sink->url.text;
 
-    buf_text(out, has_credentials(url) ? CONF_MASK : url);
+    if (t->sink->url_given)
+        buf_text(out, has_credentials(url) ? CONF_MASK : url);
 }
 
 static const char *set_concurrency(struct conf_target *t, const char *value)
@@ -325,6 +329,8 @@ const struct conf_key conf_sink_keys[] = {
      .help = "http: custom request header, as NAME: VALUE"},
     {CONF_SINK, "success_codes", CONF_TEXT, IN_SINK(success_codes), .check = check_codes,
      .help = "http: status codes that mean delivered (2xx)"},
+    {CONF_SINK, "ca_file", CONF_TEXT, IN_SINK(written_ca_file),
+     .help = "http: PEM file with the CAs to trust instead of the system's"},
     {CONF_SINK, "command", CONF_TEXT, IN_SINK(command), .raw = true, .hashes = true,
      .check = check_command, .help = "exec: run by /bin/sh"},
     {CONF_SINK, "timeout", CONF_TIME, IN_SINK(timeout_ms), "15s", 100, 3600000,

@@ -10,6 +10,7 @@
 #include "common/clock.h"
 #include "common/detach.h"
 #include "common/log.h"
+#include "conf/sink_advice.h"
 #include "sink_driver.h"
 #include "sink_headers.h"
 
@@ -486,6 +487,8 @@ static void report_failure(struct sink_attempt *a)
     describe_end(run, a->sink->timeout_ms, a->result.error);
     append_last_line(a->result.error, ": ", &run->err);
     append_last_line(a->result.error, run->err.count > 0 ? "; stdout: " : ": ", &run->out);
+    if (run->end == EXEC_TIMED_OUT)
+        sink_advice_append(a->sink, SINK_TIMED_OUT, a->result.error, SINK_ERROR_MAX);
     log_tail(a, "says", &run->err, e->logged);
     log_tail(a, "stdout", &run->out, 0);
 }

@@ -1,5 +1,6 @@
 /* The http sink: posts a message and interprets the response. */
 #include "common/jsontext.h"
+#include "conf/sink_advice.h"
 #include "conf/tenant.h"
 #include "outbox/sink_request.h"
 #include "sink_driver.h"
@@ -139,8 +140,8 @@ static void write_ascii(const char *url, char out[SINK_DESTINATION_MAX])
     out[len] = '\0';
 }
 
-/* Writes a message's URL without credentials, query and tokens. The whole path is hidden if the URL
- * comes from a file or a variable, because it was put there to keep it secret. */
+/* Writes a message's URL without credentials, query and tokens. None of the path is shown if the
+ * URL comes from a file or a variable, because it was put there to keep it secret. */
 static void write_destination(const struct conf_sink *sink, const char *tenant,
                               char out[SINK_DESTINATION_MAX])
 {
@@ -247,10 +248,25 @@ static const char *hint(const struct conf_sink *sink, int code)
     if (code == 410)
         return ": the receiver accepts no more messages";
     if (code >= 300 && code < 400)
-        return sink->implicit
+        return sink->implicit || sink->forwarded != NULL /* listing the code would lose events */
                    ? ": redirects are not followed; use the final URL"
                    : ": redirects are not followed; fix url, or list the code in success_codes";
     return code < 300 ? ": not listed in success_codes" : "";
+}
+
+/* Names the setting that helps, if there is one. */
+static void add_advice(struct sink_attempt *a, const struct web_response *response)
+{
+    const struct conf_sink *sink = a->sink;
+    int code = response->code;
+
+    if (code == 0 && response->timed_out)
+        sink_advice_append(sink, SINK_TIMED_OUT, a->result.error, SINK_ERROR_MAX);
+    else if (response->untrusted)
+        sink_advice_append(sink, SINK_UNTRUSTED, a->result.error, SINK_ERROR_MAX);
+    else if (code >= 300 && code < 400 && sink->forwarded != NULL &&
+             strncasecmp(sink->policy.url, "http:", 5) == 0)
+        sink_advice_append(sink, SINK_REDIRECTED, a->result.error, SINK_ERROR_MAX);
 }
 
 /* Returns whether the receiver may have acted on the message. 4xx and 503 mean that it has not,
@@ -285,6 +301,7 @@ static void read_failure(struct sink_attempt *a, struct web_response *response)
     else
         snprintf(result->error, SINK_ERROR_MAX, "HTTP %d%s%s%s", code, hint(a->sink, code),
                  excerpt[0] == '\0' ? "" : ": ", excerpt);
+    add_advice(a, response);
 }
 
 static bool http_advance(struct sink_attempt *a)
@@ -315,7 +332,8 @@ static const char *http_start(struct sink_attempt *a, const struct sink_message 
                                   .body = message->len > 0 ? message->body : "",
                                   .len = message->len,
                                   .timeout_ms = a->sink->timeout_ms,
-                                  .response_max = RESPONSE_MAX};
+                                  .response_max = RESPONSE_MAX,
+                                  .ca_file = a->sink->ca_file};
 
     write_destination(a->sink, message->tenant, a->result.destination);
     if (status != ST_OK)

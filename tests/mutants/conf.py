@@ -2,6 +2,8 @@
 
 MUTANTS = {
     1: (
+        ("settings replace the destination of forward = URL", [("src/conf/conf_check_sink.c", "sink != NULL && sends_elsewhere(", "false && sends_elsewhere(")],
+         ["forward/test_sink_settings.py::UrlSection::test_errors_say_what_to_write"]),
         ("a new site uses another's inbox", [("src/conf/session.c", "conf->site != NULL", "false")],
          ["sites/test_pool.py::Directory::test_an_unmigrated_schema_does_not_use_anothers_inbox"]),
         ("HubSpot's property changes share a key", [("src/conf/presets/hubspot.conf", " + body:propertyName", "")],

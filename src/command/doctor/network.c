@@ -5,6 +5,7 @@
 #include "command/send/server_errors.h"
 #include "command/send/signer.h"
 #include "common/clock.h"
+#include "conf/sink_advice.h"
 #include "conf/tenant.h"
 
 #include <inttypes.h>
@@ -13,22 +14,37 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { SINK_MS = 10000, SINK_RESPONSE_MAX = 4096 };
+enum { SINK_MAX_MS = 30000, SINK_RESPONSE_MAX = 4096 };
+
+static void report_unreachable(struct doctor *d, const struct conf_sink *sink,
+                               const struct web_response *response)
+{
+    char error[2 * WEB_ERROR_MAX];
+
+    snprintf(error, sizeof(error), "%s%s", response->error,
+             response->untrusted ? "" : ": check its url and the firewall");
+    if (response->untrusted)
+        sink_advice_append(sink, SINK_UNTRUSTED, error, sizeof(error));
+    else if (response->timed_out && sink->timeout_ms <= SINK_MAX_MS)
+        sink_advice_append(sink, SINK_TIMED_OUT, error, sizeof(error));
+    doctor_report(d, DOCTOR_FAILED, sink->name, "the sink cannot be reached: %s", error);
+}
 
 /* Sends a GET, which the receiver cannot mistake for a message. Any response shows that it is
  * running. */
 static void check_sink(struct doctor *d, struct web *web, const struct conf_sink *sink)
 {
-    const struct web_call call = {
-        .url = sink->policy.url, .timeout_ms = SINK_MS, .response_max = SINK_RESPONSE_MAX};
+    const struct web_call call = {.url = sink->policy.url,
+                                  .timeout_ms = sink->timeout_ms < SINK_MAX_MS ? sink->timeout_ms
+                                                                               : SINK_MAX_MS,
+                                  .response_max = SINK_RESPONSE_MAX,
+                                  .ca_file = sink->ca_file};
     struct web_response response;
 
     if (web_call(web, &call, &response) == ST_OK)
         doctor_report(d, DOCTOR_OK, sink->name, "the sink is reachable");
     else
-        doctor_report(d, DOCTOR_FAILED, sink->name,
-                      "the sink cannot be reached: %s: check its url and the firewall",
-                      response.error);
+        report_unreachable(d, sink, &response);
     buf_release(&response.body);
 }
 

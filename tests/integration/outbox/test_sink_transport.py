@@ -96,7 +96,7 @@ class Http(Transport):
         subprocess.run(["gcc", "-shared", "-fPIC", "-x", "c", "-", "-o", self.file], input=HANGING_RESOLVER, text=True, check=True)
         self.configure(crm=["type = http", "url = http://%s.invalid/" % ("x" * 64), SECRET, "timeout = 200ms"])
         self.command("dispatch", "--drain", LD_PRELOAD=str(self.file))
-        self.assertEqual(self.error(), "timed out after 200 ms while connecting or sending")
+        self.assertEqual(self.error(), "timed out after 200 ms while connecting or sending; to allow more time, set a longer timeout in [sink crm]")
 
 
 class Commands(Transport):

@@ -181,7 +181,9 @@ Test(sink_pool, blocked_caller_causes_no_timeout)
     finish(0);
     cr_expect(result.delivered, "%s", result.error);
     finish(1);
-    cr_expect_str_eq(result.error, "timed out after 3000 ms while waiting for the response");
+    cr_expect_str_eq(
+        result.error,
+        "timed out after 3000 ms while waiting for the response; to allow more time, set a longer timeout in [sink app]");
     cr_expect(result.timed_out && result.seen);
 }
 

@@ -1,0 +1,43 @@
+#include "conf/sink_advice.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { ADVICE_MAX = 256 };
+
+static bool is_alert_channel(const struct conf_sink *sink)
+{
+    return sink->implicit && sink->forwarded == NULL;
+}
+
+/* Returns the advice up to the place that it refers to. */
+static const char *remedy(const struct conf_sink *sink, enum sink_problem problem)
+{
+    if (problem == SINK_TIMED_OUT)
+        return "to allow more time, set a longer timeout";
+    if (problem == SINK_REDIRECTED)
+        return "if the application requires HTTPS, set header = X-Forwarded-Proto: https";
+    if (is_alert_channel(sink))
+        return "to trust a private CA, set SSL_CERT_FILE";
+    return sink->ca_file == NULL
+               ? "to trust a private CA or a self-signed certificate, set ca_file"
+               : "the certificate must be current, name the URL's host, and come from a CA of "
+                 "ca_file";
+}
+
+void sink_advice_append(const struct conf_sink *sink, enum sink_problem problem, char *error,
+                        size_t room)
+{
+    char advice[ADVICE_MAX];
+    size_t len = strlen(error);
+
+    if (is_alert_channel(sink))
+        snprintf(advice, sizeof(advice), "; %s in %s", remedy(sink, problem),
+                 problem == SINK_TIMED_OUT ? "[alerts]" : "the environment");
+    else
+        snprintf(advice, sizeof(advice), "; %s in %s[sink %s]", remedy(sink, problem),
+                 sink->implicit ? "a new section " : "", sink->name);
+    if (len + strlen(advice) >= room)
+        len = room - strlen(advice) - 1;
+    snprintf(error + len, room - len, "%s", advice);
+}

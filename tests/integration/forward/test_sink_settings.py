@@ -1,0 +1,216 @@
+"""The settings of forward = URL, ca_file, proxy variables, and the errors that name a setting."""
+import os
+import pathlib
+import ssl
+import subprocess
+import tempfile
+import threading
+
+import hook
+from forward_case import STRIPE, Forward, event
+from receiver import Receiver
+from scheme_case import openssl
+
+NEW_KEY = ("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2")
+
+
+class Settings(Forward):
+    def setUp(self):
+        super().setUp()
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        self.files = pathlib.Path(directory.name)
+
+    def to_url(self, *sink_keys, url=None):
+        """Configures forward = URL, with a section for its sink if there are keys."""
+        section = "[sink billing]\n" + "\n".join(sink_keys) if sink_keys else ""
+        self.configure("%sforward = %s\n%s\n" % (STRIPE, url or self.app.url, section))
+
+    def receiver(self, *args, **more):
+        r = Receiver(*args, **more)
+        self.addCleanup(r.close)
+        return r
+
+    def error(self):
+        return self.db.one("SELECT last_error FROM hookonce_forwards")
+
+    def doctor(self):
+        return self.operator("doctor", "--sinks", env=hook.environment(), timeout=hook.PATIENCE).stdout
+
+
+class UrlSection(Settings):
+    def test_settings_keep_the_queue(self):
+        self.to_url()
+        self.deliver(event("evt_1"))
+        self.to_url("timeout = 1m", "rate = 100/s", "header = Host: shop.example", "header = X-Forwarded-Proto: https")
+        self.assertEqual([(r.headers["Host"], r.headers["X-Forwarded-Proto"]) for r in self.dispatch()], [("shop.example", "https")])
+
+    def test_equivalent_forms_print_and_load(self):
+        url, secret = self.app.url, self.files / "secret"
+        secret.touch(0o600)
+        secret.write_text(hook.SECRET)
+        for forward, keys in ((url, ""), (url, "type = http\nurl = " + url), ("billing", "url = " + url)):
+            with self.subTest(forward=forward, keys=keys):
+                self.configure("[sink billing]\n%s\nrate = 600 per minute\nheader = X-Forwarded-Proto: https\n%sforward = %s\n"
+                               % (keys, STRIPE.replace(hook.SECRET, "file:%s" % secret), forward))
+                printed = self.cli("config")
+                self.configure(printed[printed.index("[endpoint"):])
+                self.assertEqual(self.settings(self.cli("config")), self.settings(printed))
+                self.assertLessEqual({"type = http", "rate = 600/min", "# concurrency = 16"}, self.settings(printed))
+
+    @staticmethod
+    def settings(printed):
+        return set(printed.splitlines()) - {"# default:"}
+
+    def test_errors_say_what_to_write(self):
+        forward = "forward = %s\n" % self.app.url
+        for text, error in (
+                *((forward + line, "move this line to a section [sink billing]")
+                  for line in ("timeout = 1m", "header = Host: shop.example", "rate = 1/s", "ca_file = /ca.pem", "once = on")),
+                ("timeout = 1m\nforward = app\n" + self.sink("app"), "move this line to a section [sink app]"),
+                ("timeout = 1m", 'unknown key "timeout"'), ("header = Host: shop.example", "the name of a header"),
+                (forward + self.sink("billing"), "remove its type, url and command; or write forward = billing"),
+                (forward + "[sink billing]\ntype = stdout", "another destination"),
+                (forward + "[sink app]\ntimeout = 1m", "name the section after the endpoint, as in [sink billing]"),
+                ("forward = billing\n[sink billing]\ntimeout = 1m", "add url = ")):
+            with self.subTest(text):
+                self.assertIn(error, self.refused(STRIPE + text))
+
+    @hook.slow
+    def test_running_dispatcher_picks_up_the_section(self):
+        self.to_url()
+        dispatcher = subprocess.Popen([hook.OPERATOR, "dispatch", "--config", self.conf], env=hook.environment(), stderr=subprocess.DEVNULL)
+        self.addCleanup(dispatcher.wait, hook.PATIENCE)
+        self.addCleanup(dispatcher.terminate)
+        self.app.answer = lambda request: 200 if request.headers["Host"] == "shop.example" else 403
+        self.deliver(event("evt_1"))
+        hook.wait_for(self.error)
+        self.to_url("header = Host: shop.example")
+        hook.wait_for(lambda: self.again() or self.forwards("published_at IS NOT NULL"))
+
+    def test_tenants(self):
+        (self.files / "acme").touch(0o600)
+        (self.files / "acme").write_text(hook.SECRET)
+        self.configure("[endpoint billing]\npath = /t/{tenant}\nprovider = stripe\nsecret = file:%s/{tenant}\nforward = %s/{tenant}\n"
+                       "[sink billing]\nheader = Host: shop.example\n" % (self.files, self.app.url))
+        self.deliver(event("evt_1"), path="/t/acme")
+        self.assertEqual([(r.path, r.headers["Host"]) for r in self.dispatch()], [("/acme", "shop.example")])
+
+
+class Advice(Settings):
+    @hook.slow
+    def test_timeout(self):
+        done = threading.Event()
+        self.addCleanup(done.set)
+        self.app.answer = lambda request: done.wait() and 200
+        self.to_url("timeout = 100ms")
+        self.deliver(event("evt_1"))
+        self.dispatch("--max-attempts", "1")
+        advice = "; to allow more time, set a longer timeout in [sink billing]"
+        self.assertRegex(self.error(), "^timed out after 100 ms while ")
+        self.assertTrue(self.error().endswith(advice), self.error())
+        self.assertIn(advice, self.doctor())
+
+    @hook.slow
+    def test_timeout_of_a_command(self):
+        self.configure(STRIPE + "forward = job\n[sink job]\ntype = exec\ncommand = sleep 600\ntimeout = 100ms\n")
+        self.deliver(event("evt_1"))
+        self.dispatch("--max-attempts", "1")
+        self.assertEqual(self.error(), "timed out after 100 ms; to allow more time, set a longer timeout in [sink job]")
+
+    def test_redirect_does_not_suggest_success_codes(self):
+        self.app.answer = lambda request: 308
+        self.forward()
+        self.deliver(event("evt_1"))
+        self.dispatch()
+        self.assertEqual(self.error(), "HTTP 308: redirects are not followed; use the final URL; if the application requires HTTPS, "
+                                       "set header = X-Forwarded-Proto: https in [sink app]")
+
+
+class PrivateCa(Settings):
+    def authority(self, name):
+        path = self.files / name
+        openssl(*NEW_KEY, "-subj", "/CN=" + name, "-keyout", "%s.key" % path, "-out", path)
+        path.chmod(0o644)
+        return path
+
+    def serve(self, ca):
+        pem = self.files / "server"
+        openssl(*NEW_KEY, "-subj", "/CN=app", "-addext", "subjectAltName=IP:127.0.0.1", "-CA", ca, "-CAkey", "%s.key" % ca,
+                "-keyout", "%s.key" % pem, "-out", pem)
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(pem, "%s.key" % pem)
+        self.app = self.receiver(tls=tls)
+
+    def test_trusted_only_with_ca_file(self):
+        ca = self.authority("ours")
+        self.serve(ca)
+        self.to_url()
+        self.deliver(event("evt_1"))
+        self.assertEqual(self.sent(), [])
+        self.assertRegex(self.error(), r"^SSL certificate problem: .*, set ca_file in a new section \[sink billing\]$")
+        self.to_url("ca_file = %s" % ca)
+        self.again()
+        self.assertEqual(self.sent(), ["evt_1"])
+
+    @hook.slow
+    def test_doctor(self):
+        ca = self.authority("ours")
+        self.serve(ca)
+        for keys, url, finding in (
+                ([], None, "set ca_file in a new section [sink billing]"), (["ca_file = %s" % ca], None, "the sink is reachable"),
+                (["ca_file = %s" % self.authority("other")], None, "come from a CA of ca_file in [sink billing]"),
+                (["ca_file = %s" % ca], self.app.url.replace("127.0.0.1", "localhost"), "name the URL's host")):
+            self.to_url(*keys, url=url)
+            report = self.doctor()
+            self.assertIn(finding, report)
+            self.assertNotIn("firewall", report)
+
+    @hook.slow
+    def test_running_dispatcher_reads_a_replaced_file(self):
+        ca, other = self.authority("ours"), self.authority("other")
+        self.serve(ca)
+        self.to_url("ca_file = %s" % other)
+        dispatcher = subprocess.Popen([hook.OPERATOR, "dispatch", "--config", self.conf], env=hook.environment(), stderr=subprocess.DEVNULL)
+        self.addCleanup(dispatcher.wait, hook.PATIENCE)
+        self.addCleanup(dispatcher.terminate)
+        self.deliver(event("evt_1"))
+        hook.wait_for(self.error)
+        os.replace(ca, other)
+        hook.wait_for(lambda: self.again() or self.app.requests)
+
+    def test_unusable_file_rejects_no_delivery(self):
+        (self.files / "damaged").write_text("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")
+        for n, (path, error) in enumerate(((self.files / "missing", "cannot be read"), ("ca.pem", "absolute path"),
+                                           (self.files / "damaged", "PEM file"), (self.files, "PEM file"))):
+            with self.subTest(path):
+                self.assertIn(error, self.refused("%sforward = %s\n[sink billing]\nca_file = %s\n" % (STRIPE, self.app.url, path)))
+                self.deliver(event("evt_%d" % n))
+        self.assertIn("ca_file requires type = http", self.refused(STRIPE + "[sink log]\ntype = stdout\nca_file = /ca.pem\n"))
+
+
+class Proxy(Settings):
+    def run_behind_proxy(self, *args, variable="http_proxy"):
+        """Returns the URLs that the proxy was asked for."""
+        proxy = self.receiver()
+        run = self.operator(*args, env=hook.environment(**{variable: proxy.url}), timeout=hook.PATIENCE)
+        self.assertEqual(run.returncode, 0, run)
+        return [request.path for request in proxy.requests]
+
+    def test_loopback_is_reached_directly(self):
+        hosts = ("127.0.0.1", "LOCALHOST", "app.localhost", "user:password@127.1")
+        self.configure(STRIPE + "".join("forward = s%d\n" % n for n in range(len(hosts))) + "".join(
+            "[sink s%d]\nurl = http://%s:%d/\n" % (n, host, self.app.server_port) for n, host in enumerate(hosts)))
+        self.deliver(event("evt_1"))
+        self.assertEqual(self.run_behind_proxy("dispatch", "--drain"), [])
+        self.assertEqual(len(self.app.requests), len(hosts))
+
+    def test_alerts_too(self):
+        self.configure(STRIPE + "[alerts]\nwebhook = %s\n" % self.app.url)
+        self.assertEqual(self.run_behind_proxy("alerts", "test", variable="all_proxy"), [])
+        self.assertEqual(len(self.app.requests), 1)
+
+    def test_other_hosts_use_the_proxy(self):
+        self.to_url(url="http://localhost.invalid/in")
+        self.deliver(event("evt_1"))
+        self.assertEqual(self.run_behind_proxy("dispatch", "--drain"), ["http://localhost.invalid/in"])
