@@ -61,6 +61,7 @@ GRANT EXECUTE ON FUNCTION hookonce_seen_since(timestamptz, jsonb, boolean, text)
 GRANT EXECUTE ON FUNCTION hookonce_queue_summarize(bigint[], jsonb, bigint) TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_queue_advance(bigint[], bigint[]) TO :"role";
 GRANT SELECT, INSERT, DELETE ON TABLE hookonce_attempts TO :"role";
+GRANT SELECT, INSERT, UPDATE ON TABLE hookonce_rates TO :"role";
 GRANT SELECT, INSERT, UPDATE ON TABLE hookonce_sinks TO :"role";
 GRANT SELECT, INSERT, UPDATE, DELETE ON TABLE hookonce_pauses TO :"role";
 GRANT SELECT, INSERT, UPDATE (detail, created_at, resolved_at, note) ON TABLE webhook_reviews TO :"role";

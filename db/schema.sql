@@ -1,4 +1,4 @@
--- The hookonce schema, version 25
+-- The hookonce schema, version 26
 --
 -- This file is for reading: it shows the result of all migrations. To install or upgrade, run hookonce migrate,
 -- which also revokes a host's default grants. Privileges are in roles.sql.
@@ -800,7 +800,8 @@ CREATE TABLE ledger_entries (
 -- =================================================================================================================
 -- A handler writes messages in its own transaction. A dispatcher routes each message, by adding a row to
 -- hookonce_queue for every sink that takes it, and then sends it. From then on the delivery columns of outbox
--- summarize those rows, and an UPDATE of the columns applies to all of them.
+-- summarize those rows, and an UPDATE of the columns applies to all of them. A forward needs no routing, because
+-- its sink is known: it is queued when it is written.
 
 -- Outgoing messages and forwards. The statement that applies an event sets hookonce.source, from which the source_*
 -- columns take their defaults. The statement's start time in that setting keeps it from outliving the statement.
@@ -851,12 +852,14 @@ CREATE TABLE outbox (
     redacted        boolean     DEFAULT false,
     -- Set only in a forward, which goes to this sink alone.
     sink            text,
-    -- A hash of the sinks and filters that routed it. Null: not routed yet. 0: route it again.
+    -- A hash of the sinks and filters that routed it. Null: not routed yet. 0: route it again. 1: a forward that was queued when it was written.
     routing         bigint,
     -- A replay goes only to these sinks.
     replay_sinks    text[],
     -- The sinks for which it was skipped.
     skipped_sinks   text[],
+    -- True for a forward that shares its aggregate with others, because its sink has order or latest.
+    ordered         boolean     NOT NULL DEFAULT false,
     PRIMARY KEY (id),
     UNIQUE (idempotency_key)
 );
@@ -983,9 +986,10 @@ BEGIN
                                      IS NOT DISTINCT FROM (OLD.first_sent_at, OLD.seen_by, OLD.lease_token) THEN first_sent_at
                                 ELSE hookonce_seen_since(NEW.first_sent_at, NEW.seen_by, NEW.lease_token IS NOT NULL, sink) END,
            blocked = blocked AND NEW.attempts <= OLD.attempts
-                     AND (SELECT true FROM hookonce_queue
-                           WHERE (order_key, message_id * 1) < (q.order_key, q.message_id) AND order_key >= q.order_key
-                           ORDER BY order_key DESC, message_id * 1 DESC LIMIT 1) IS TRUE
+                     AND (arrived_at IS NOT NULL
+                          OR (SELECT true FROM hookonce_queue
+                               WHERE (order_key, message_id * 1) < (q.order_key, q.message_id) AND order_key >= q.order_key
+                               ORDER BY order_key DESC, message_id * 1 DESC LIMIT 1) IS TRUE)
      WHERE message_id = OLD.id;
 
     IF NOT FOUND AND NEW.skipped_sinks IS NOT DISTINCT FROM OLD.skipped_sinks
@@ -1095,6 +1099,8 @@ CREATE TABLE hookonce_queue (
     sink          text        NOT NULL,
     -- Why the last attempt failed.
     last_error    text,
+    -- For an ordered forward, as in hookonce_arrivals. Such rows are sent in this order instead of by id.
+    arrived_at    timestamptz,
     PRIMARY KEY (message_id, sink)
 ) WITH (autovacuum_vacuum_scale_factor = 0.02, autovacuum_vacuum_threshold = 1000, vacuum_truncate = off);
 
@@ -1108,8 +1114,13 @@ CREATE INDEX hookonce_queue_order ON hookonce_queue (order_key, (message_id * 1)
 -- Finds the first row of an aggregate without reading the dead entries of delivered rows.
 CREATE INDEX hookonce_queue_heads ON hookonce_queue ((~order_key)) WHERE blocked::integer = 0;
 
+-- Finds the next ordered forward of an aggregate. "# 1" reserves the index for that look-up.
+CREATE INDEX hookonce_queue_arrival ON hookonce_queue ((order_key # 1), arrived_at, (message_id * 1))
+    WHERE blocked AND arrived_at IS NOT NULL;
+
 -- Writes the delivery columns of messages that the caller has locked. A message shows the first of its deliveries
--- that is in flight, dead-lettered, scheduled or blocked, and is finished when none is left.
+-- that is in flight, dead-lettered, scheduled or blocked, and is finished when none is left. The first lease of an
+-- unordered forward is written only if it is renewed, after half a second; until then the views read it from the queue.
 -- delivered: {"MESSAGE_ID": "{the sinks that have just received it}"}
 CREATE FUNCTION hookonce_queue_summarize(ids bigint[], delivered jsonb DEFAULT NULL, routed bigint DEFAULT NULL)
 RETURNS void LANGUAGE plpgsql SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
@@ -1132,17 +1143,23 @@ BEGIN
                         max(available_at) FILTER (WHERE available_at = 'infinity'),
                         min(CASE WHEN blocked THEN 'infinity' ELSE available_at END), now()),
                max(lease_token) FILTER (WHERE leased OR available_at <= now()),
-               coalesce(max(CASE WHEN leased OR NOT blocked THEN attempts ELSE 0 END), o.attempts),
+               coalesce(max(CASE WHEN leased OR NOT blocked THEN attempts ELSE 0 END),
+                        greatest(o.attempts, (delivered ? o.id::text)::integer)),
                CASE WHEN count(*) = 0 AND o.skipped_sinks IS NOT NULL THEN 'skipped'
                     ELSE coalesce(min(last_error) FILTER (WHERE available_at = 'infinity'),
                                   min(last_error) FILTER (WHERE attempts > 0), min(last_error)) END,
-               CASE WHEN count(*) = 0 THEN o.first_sent_at ELSE min(first_sent_at) END,
+               CASE WHEN count(*) > 0 THEN min(first_sent_at)
+                    ELSE coalesce(o.first_sent_at, CASE WHEN delivered ? o.id::text THEN now() END) END,
                jsonb_object_agg(sink, extract(epoch FROM first_sent_at - earliest)::bigint)
                  FILTER (WHERE first_sent_at IS NOT NULL)
           FROM (SELECT *, lease_token IS NOT NULL AND available_at > now() AND available_at < 'infinity' AS leased,
                        min(first_sent_at) OVER () AS earliest
                   FROM hookonce_queue WHERE message_id = o.id) AS deliveries)
-     WHERE id = ANY (ids) AND coalesce(published_at, '-infinity') = '-infinity';
+     WHERE id = ANY (ids) AND coalesce(published_at, '-infinity') = '-infinity'
+       -- Most forwards are delivered within milliseconds of their first claim, which is therefore not written.
+       AND (sink IS NULL OR ordered OR delivered ? id::text
+            OR (SELECT true FROM hookonce_queue
+                 WHERE message_id = o.id AND attempts = 1 AND first_sent_at = now() AND lease_token IS NOT NULL) IS NULL);
     PERFORM set_config('hookonce.summarizing', coalesce(was, ''), true);
 END $$;
 
@@ -1161,9 +1178,27 @@ BEGIN
                                  ORDER BY order_key, message_id * 1 LIMIT 1) AS successor,
                        LATERAL (SELECT message_id, sink FROM hookonce_queue
                                  WHERE message_id = successor.message_id AND sink = successor.sink AND blocked
+                                   AND arrived_at IS NULL
                                    FOR NO KEY UPDATE SKIP LOCKED) AS locked LOOP
         UPDATE hookonce_queue SET blocked = false, available_at = greatest(available_at, now())
          WHERE message_id = head.message_id AND sink = head.sink;
+        ids := ids || head.message_id;
+    END LOOP;
+    -- Ordered forwards go by arrival instead of by id.
+    FOR head IN SELECT earliest.* FROM unnest(order_keys) AS gone (key),
+                       LATERAL (SELECT order_key, message_id, arrived_at FROM hookonce_queue
+                                 WHERE order_key # 1 = gone.key # 1 AND blocked AND arrived_at IS NOT NULL
+                                 ORDER BY arrived_at, message_id * 1 LIMIT 1) AS earliest LOOP
+        -- A claim would block the head again behind an unblocked row with a lower id, so that row must not wait.
+        UPDATE hookonce_queue SET follows = false WHERE message_id = ANY (ARRAY(
+            SELECT message_id FROM hookonce_queue
+             WHERE (~order_key) = (~head.order_key) AND blocked::integer = 0 AND message_id + 0 < head.message_id AND follows
+               FOR NO KEY UPDATE SKIP LOCKED));
+        CONTINUE WHEN EXISTS (SELECT FROM hookonce_queue WHERE (~order_key) = (~head.order_key) AND blocked::integer = 0
+                                 AND (arrived_at, message_id + 0) < (head.arrived_at, head.message_id));
+        UPDATE hookonce_queue SET blocked = false, follows = false, available_at = greatest(available_at, now())
+         WHERE message_id = (SELECT message_id FROM hookonce_queue WHERE message_id = head.message_id AND blocked
+                                FOR NO KEY UPDATE SKIP LOCKED);
         ids := ids || head.message_id;
     END LOOP;
     IF ids IS NOT NULL THEN
@@ -1204,9 +1239,18 @@ CREATE TABLE hookonce_attempts (
     PRIMARY KEY (message_id, lease_token)
 );
 
+-- Enforces the rate of a sink across all dispatchers.
+CREATE TABLE hookonce_rates (
+    -- As in [sink NAME].
+    sink    text        NOT NULL,
+    -- When the sink may get its next attempt.
+    next_at timestamptz NOT NULL,
+    PRIMARY KEY (sink)
+);
+
 -- A sink gets no messages while it is paused, gone or throttled. A sink without a row is active.
 CREATE TABLE hookonce_sinks (
-    -- As in [sink NAME].
+    -- As in [sink NAME]; SINK/TENANT for one tenant of a sink whose URL has {tenant}.
     name            text        NOT NULL,
     -- When an operator paused it; null: not paused.
     paused_at       timestamptz,
@@ -1214,7 +1258,7 @@ CREATE TABLE hookonce_sinks (
     pause_note      text,
     -- True after the receiver responded with 410.
     gone            boolean     NOT NULL DEFAULT false,
-    -- Set when the receiver is overloaded or timed out.
+    -- Set when the receiver has asked for a pause.
     throttled_until timestamptz,
     -- When it was last found gone or throttled.
     failed_at       timestamptz,
@@ -1311,10 +1355,12 @@ BEGIN
                 PERFORM pg_advisory_xact_lock_shared(730947121, hashtext(current_schema || ':' || target)),
                         pg_advisory_xact_lock(730947122, hashtext(current_schema || ':' || target || ':' || subject));
             END IF;
+            -- The trigger hookonce_enqueue adds the forward to its sink's queue.
             INSERT INTO outbox (sink, aggregate_type, aggregate_id, event_type, payload, idempotency_key,
-                                source_provider, source_endpoint, source_event_id, test)
+                                source_provider, source_endpoint, source_event_id, test, ordered, routing)
             VALUES (target, 'forward:' || target, subject, receipt.event_type, jsonb_build_object('event_id', event),
-                    concat_ws(':', 'webhook', event, $1, $2, 'to', target), $1, $2, event, receipt.test)
+                    concat_ws(':', 'webhook', event, $1, $2, 'to', target), $1, $2, event, receipt.test,
+                    receipt.ordered_by IS NOT NULL, 1)
             ON CONFLICT (idempotency_key) DO NOTHING;
             CONTINUE WHEN NOT FOUND;
             touched := touched || subject;
@@ -1343,6 +1389,112 @@ BEGIN
                     WHERE value = p OR right(p, 1) = '*' AND starts_with(value, left(p, -1)));
 END $$;
 
+-- When the event of each ordered forward arrived. order and latest go by this time, however late an event is stored.
+CREATE TABLE hookonce_arrivals (
+    -- outbox.id
+    message_id bigint      NOT NULL,
+    -- As in hookonce_queue.
+    order_key  bigint      NOT NULL,
+    -- Forwards with equal times are ordered by id.
+    arrived_at timestamptz NOT NULL,
+    PRIMARY KEY (message_id)
+);
+
+-- Finds the newest forward of an aggregate, and the one that precedes a given time.
+CREATE INDEX hookonce_arrivals_order ON hookonce_arrivals (order_key, arrived_at, (message_id * 1));
+
+-- Returns the order_key of a forward, as a dispatcher computes it when it routes a message.
+CREATE FUNCTION hookonce_order_key(sink text, aggregate_id text) RETURNS bigint LANGUAGE sql IMMUTABLE AS $$
+    SELECT hashtextextended(sink, hashtextextended(aggregate_id, hashtextextended('forward:' || sink, 0)))
+$$;
+
+-- Decides when a new ordered forward arrived, and queues it at that place among the unsent forwards of its aggregate.
+-- The caller holds the aggregate's advisory lock.
+CREATE FUNCTION hookonce_enqueue_ordered(forward outbox) RETURNS void
+LANGUAGE plpgsql SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    key       bigint := hookonce_order_key(forward.sink, forward.aggregate_id);
+    newest    timestamptz;
+    arrival   timestamptz;
+    waits     boolean;
+    overtaken bigint[];
+BEGIN
+    SELECT arrived_at INTO newest FROM hookonce_arrivals WHERE order_key = key ORDER BY arrived_at DESC LIMIT 1;
+    -- An event that was stored late says when it arrived. A spool that did not say so has left a row in the history.
+    SELECT least(received_at, timestamptz 'epoch' + (request ->> 'arrived_us')::bigint * interval '1 microsecond',
+                 CASE WHEN received_at < now() AND (request ? 'arrived_us') IS NOT TRUE
+                      THEN (SELECT min(at) FROM hookonce_history AS h WHERE (h.endpoint, h.event_id) = (w.endpoint, w.event_id)) END)
+      INTO arrival FROM webhook_inbox AS w
+     WHERE (provider, endpoint, event_id) = (forward.source_provider, forward.source_endpoint, forward.source_event_id);
+    -- An event that is arriving now is the newest, even if it waited for a lock or a clock was set back.
+    IF arrival >= now() THEN
+        arrival := greatest(arrival, newest);
+    END IF;
+
+    -- The lock keeps the preceding forward in the queue, so that whoever deletes it sees this one and unblocks it.
+    waits := EXISTS (SELECT FROM hookonce_queue
+                      WHERE message_id = (SELECT message_id FROM hookonce_arrivals WHERE order_key = key AND arrived_at <= arrival
+                                           ORDER BY arrived_at DESC, message_id * 1 DESC LIMIT 1)
+                        FOR KEY SHARE SKIP LOCKED);
+    IF arrival < newest THEN
+        -- Forwards that arrived later must wait for this one, unless they are being sent or applied.
+        WITH later AS MATERIALIZED (
+          SELECT message_id FROM hookonce_queue
+           WHERE (~order_key) = (~key) AND blocked::integer = 0 AND arrived_at > arrival
+             AND (lease_token IS NULL OR available_at <= now())
+             AND (SELECT true FROM outbox WHERE id = message_id FOR UPDATE SKIP LOCKED)
+             FOR NO KEY UPDATE SKIP LOCKED
+        ), changed AS (
+          UPDATE hookonce_queue SET blocked = true WHERE message_id = ANY (ARRAY(TABLE later)) RETURNING message_id
+        )
+        SELECT array_agg(message_id) INTO overtaken FROM changed;
+    END IF;
+    INSERT INTO hookonce_arrivals VALUES (forward.id, key, arrival);
+    INSERT INTO hookonce_queue (message_id, sink, order_key, arrived_at, available_at, attempts, blocked, follows)
+    VALUES (forward.id, forward.sink, key, arrival, now(), 0, waits, (NOT waits AND arrival >= newest) IS TRUE);
+    PERFORM hookonce_queue_summarize(overtaken || CASE WHEN waits THEN ARRAY[forward.id] END);
+END $$;
+
+-- Queues a new forward with the owner's privileges, because a responder may not write to the queues.
+CREATE FUNCTION hookonce_enqueue() RETURNS trigger
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    path text; -- an assignment costs less than PERFORM
+BEGIN
+    path := set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true);
+    IF NEW.ordered THEN
+        PERFORM hookonce_enqueue_ordered(NEW);
+    ELSE
+        INSERT INTO hookonce_queue (message_id, sink, order_key, available_at, attempts)
+        VALUES (NEW.id, NEW.sink, hookonce_order_key(NEW.sink, NEW.aggregate_id), now(), 0);
+    END IF;
+    RETURN NULL;
+END $$;
+
+-- Does not run for rows that are restored from a dump.
+CREATE TRIGGER hookonce_enqueue AFTER INSERT ON outbox FOR EACH ROW
+    WHEN (NEW.routing = 1 AND NEW.sink IS NOT NULL AND NEW.created_at = now()) EXECUTE FUNCTION hookonce_enqueue();
+
+-- Deletes the rows of hookonce_arrivals with their forwards.
+CREATE FUNCTION hookonce_forget_arrival() RETURNS trigger
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off AS $$
+BEGIN
+    PERFORM set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true);
+    IF TG_OP = 'DELETE' THEN
+        DELETE FROM hookonce_arrivals WHERE message_id = OLD.id;
+    ELSE
+        DELETE FROM hookonce_arrivals;
+    END IF;
+    RETURN NULL;
+END $$;
+
+-- Deletes the row of one forward.
+CREATE TRIGGER hookonce_forget_arrival AFTER DELETE ON outbox FOR EACH ROW
+    WHEN (OLD.sink IS NOT NULL) EXECUTE FUNCTION hookonce_forget_arrival();
+
+-- Deletes all rows.
+CREATE TRIGGER hookonce_forget_arrivals AFTER TRUNCATE ON outbox EXECUTE FUNCTION hookonce_forget_arrival();
+
 -- The marks of hookonce_once. A marked forward is not sent again, so a deliberate replay deletes its mark.
 CREATE TABLE hookonce_applied (
     -- outbox.id
@@ -1370,21 +1522,29 @@ CREATE CONSTRAINT TRIGGER hookonce_in_transaction AFTER INSERT ON hookonce_appli
 -- For an application that shares this database. True: apply the event, in this transaction. False: it was already
 -- applied. A second caller waits for the first one's COMMIT or ROLLBACK. A tenant's event is named TENANT/ID.
 CREATE FUNCTION hookonce_once(sink text, event_id text) RETURNS boolean
-LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off AS $$
+LANGUAGE plpgsql SECURITY DEFINER
+SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     stack text;
+    home  regnamespace;
+    path  text; -- an assignment costs less than PERFORM
     ours  bigint;
 BEGIN
-    -- The tables are in this function's schema, which may have changed since it was created. If one owner has
-    -- several installations, the call stack names the one that was called.
+    -- The tables are in this function's schema, which may have changed since it was created. The call stack names
+    -- the function as it was called when the session first used it: "PL/pgSQL function hooks.hookonce_once(...".
     GET DIAGNOSTICS stack = PG_CONTEXT;
-    PERFORM set_config('search_path', format('pg_catalog, %s, pg_temp', (
-        SELECT pronamespace::regnamespace
+    SELECT pronamespace INTO home FROM pg_proc
+     WHERE oid = to_regproc(CASE WHEN stack LIKE 'PL/pgSQL function %' THEN substr(split_part(stack, '(text,text)', 1), 19) END)
+       AND pg_get_userbyid(proowner) = current_user;
+    IF home IS NULL THEN -- the schema was renamed since, or the server's messages are translated
+        SELECT pronamespace INTO home
           FROM (SELECT pronamespace, oid::regprocedure::text AS signature, count(*) OVER () AS installations
                   FROM pg_proc WHERE proname = 'hookonce_once' AND prosecdef
                                  AND pg_get_userbyid(proowner) = current_user) AS own
          WHERE installations = 1 OR strpos(split_part(stack, chr(10), 1), signature) > 0
-         ORDER BY length(signature) DESC LIMIT 1)), true);
+         ORDER BY length(signature) DESC LIMIT 1;
+    END IF;
+    path := set_config('search_path', format('pg_catalog, %s, pg_temp', home), true);
     -- The lock makes claims skip the forward until this transaction ends. A timeout can still be recorded.
     SELECT max(id) INTO ours
       FROM (SELECT id FROM outbox AS o
@@ -1405,8 +1565,8 @@ BEGIN
     RETURN FOUND;
 END $$;
 
--- For latest = on: skips the unsent forwards of an aggregate, except the newest and one that is being sent or
--- applied. anchor is always null; its type tells the function which schema the tables are in.
+-- For latest = on: skips the unsent forwards of an aggregate, except one that is being sent or applied, and the one
+-- that arrived last, which may have been sent already. anchor is always null; its type tells the function which schema the tables are in.
 CREATE FUNCTION hookonce_supersede(anchor hookonce_applied, sink text, aggregate_id text) RETURNS void
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off AS $$
 #variable_conflict use_column
@@ -1418,7 +1578,9 @@ BEGIN
          WHERE published_at IS NULL AND aggregate_type = 'forward:' || $2 AND aggregate_id = $3 AND sink = $2
     ), older AS MATERIALIZED (
         SELECT id, (SELECT true FROM hookonce_applied WHERE message = id) AS applied FROM outbox
-         WHERE id = ANY (ARRAY(SELECT id FROM unsent ORDER BY id DESC OFFSET 1))
+         WHERE id = ANY (ARRAY(TABLE unsent))
+           AND id <> (SELECT message_id FROM hookonce_arrivals WHERE order_key = hookonce_order_key($2, $3)
+                       ORDER BY arrived_at DESC, message_id * 1 DESC LIMIT 1)
            AND coalesce(published_at, '-infinity') = '-infinity'
            AND (lease_token IS NULL OR available_at <= now() OR available_at = 'infinity')
            FOR UPDATE SKIP LOCKED
@@ -1698,14 +1860,20 @@ CREATE VIEW hookonce_forwards AS
 SELECT id, source_provider AS provider, source_endpoint AS endpoint, source_event_id AS event_id, sink,
        CASE WHEN published_at IS NOT NULL THEN CASE WHEN sink = ANY (delivered_to) THEN 'processed' ELSE 'ignored' END
             WHEN available_at = 'infinity' THEN CASE WHEN attempts > 0 THEN 'resting' ELSE 'waiting' END
-            WHEN last_error IS NOT NULL AND (attempts > 0 OR available_at > now()) THEN 'failing'
-            WHEN attempts > 0 THEN 'working'
+            WHEN attempts > 0 OR first_lease IS NOT NULL THEN CASE WHEN last_error IS NULL THEN 'working' ELSE 'failing' END
+            WHEN last_error IS NOT NULL AND available_at > now() THEN 'failing'
             ELSE 'waiting' END AS state,
-       attempts, last_error, created_at, CASE WHEN published_at IS NULL THEN available_at END AS available_at,
+       CASE WHEN first_lease IS NULL THEN attempts ELSE 1 END AS attempts, last_error, created_at,
+       CASE WHEN published_at IS NULL THEN coalesce(first_lease, available_at) END AS available_at,
        published_at AS finished_at, (SELECT at FROM hookonce_applied WHERE message = id) AS applied_at,
-       published_at IS NULL AND lease_token IS NOT NULL AND available_at > now() AND isfinite(available_at) AS sending,
+       published_at IS NULL
+         AND coalesce(first_lease > now(), lease_token IS NOT NULL AND available_at > now() AND isfinite(available_at)) AS sending,
        redacted, test
-  FROM outbox WHERE sink IS NOT NULL;
+  FROM outbox,
+       LATERAL (SELECT CASE WHEN published_at IS NULL AND attempts = 0
+                            THEN (SELECT available_at FROM hookonce_queue
+                                   WHERE message_id = id AND lease_token IS NOT NULL LIMIT 1) END) AS queued (first_lease)
+ WHERE sink IS NOT NULL;
 
 -- Events, each with the worst state among its receipt and its forwards. The second branch has the events with an
 -- unsent forward. Look-ups use a hash, an aggregate or OFFSET 0: with stale statistics, a join would be quadratic.
@@ -1755,11 +1923,14 @@ SELECT created_at, aggregate_type, aggregate_id, event_type,
             THEN CASE WHEN skipped_at IS NOT NULL OR last_error = 'skipped' THEN 'skipped'
                       WHEN delivered_to IS NULL THEN 'ignored' ELSE 'published' END
             WHEN available_at = 'infinity' THEN CASE WHEN attempts > 0 THEN 'resting' ELSE 'behind' END
-            WHEN lease_token IS NOT NULL AND available_at > now() THEN 'sending'
-            WHEN attempts = 0 AND last_error IS NULL THEN 'waiting'
+            WHEN coalesce(first_lease, CASE WHEN lease_token IS NOT NULL THEN available_at END) > now() THEN 'sending'
+            WHEN attempts = 0 AND last_error IS NULL AND first_lease IS NULL THEN 'waiting'
             ELSE 'failing' END AS state,
-       attempts, published_at, delivered_to, last_error
-  FROM outbox;
+       CASE WHEN first_lease IS NULL THEN attempts ELSE 1 END AS attempts, published_at, delivered_to, last_error
+  FROM outbox,
+       LATERAL (SELECT CASE WHEN published_at IS NULL AND attempts = 0 AND sink IS NOT NULL
+                            THEN (SELECT available_at FROM hookonce_queue
+                                   WHERE message_id = id AND lease_token IS NOT NULL LIMIT 1) END) AS queued (first_lease);
 
 -- Reviews, without their details.
 CREATE VIEW hookonce_reviews AS
@@ -1840,10 +2011,10 @@ INSERT INTO hookonce_versions (version, name) VALUES
     (1, 'inbox'), (2, 'billing'), (3, 'handlers'), (4, 'outbox'), (5, 'lean'), (6, 'backlog'), (7, 'bindings'),
     (8, 'waiting'), (9, 'names'), (10, 'answers'), (11, 'traces'), (12, 'views'), (13, 'variants'), (14, 'spool'),
     (15, 'signals'), (16, 'sinks'), (17, 'search'), (18, 'queues'), (19, 'forwards'), (20, 'signatures'),
-    (21, 'pauses'), (22, 'responses'), (23, 'storage'), (24, 'tenants'), (25, 'attempts');
+    (21, 'pauses'), (22, 'responses'), (23, 'storage'), (24, 'tenants'), (25, 'attempts'), (26, 'forward_queue');
 
 -- Only the owner may call these functions, and the roles that roles.sql names.
-REVOKE ALL ON FUNCTION hookonce_cascade_forwards, hookonce_claim_rejected, hookonce_erased_key, hookonce_forget,
-    hookonce_hold, hookonce_keep_rejections, hookonce_message_changed, hookonce_once, hookonce_pad,
-    hookonce_sink_from_review, hookonce_sink_to_review, hookonce_supersede, hookonce_unmark, webhook_mark_test FROM
-    PUBLIC;
+REVOKE ALL ON FUNCTION hookonce_cascade_forwards, hookonce_claim_rejected, hookonce_enqueue,
+    hookonce_enqueue_ordered, hookonce_erased_key, hookonce_forget, hookonce_forget_arrival, hookonce_hold,
+    hookonce_keep_rejections, hookonce_message_changed, hookonce_once, hookonce_pad, hookonce_sink_from_review,
+    hookonce_sink_to_review, hookonce_supersede, hookonce_unmark, webhook_mark_test FROM PUBLIC;

@@ -92,6 +92,10 @@ void delivery_forget_keys(struct delivery *d);
 /* Adds a JSON member to the request context. ST_NOMEM. */
 enum status delivery_add_context(struct delivery *d, const char *member) MUST_CHECK;
 
+/* For an event that is stored late: notes when it arrived, or would have, in microseconds since
+ * 1970 by the database's clock. Its forwards are ordered by that time. ST_NOMEM. */
+enum status delivery_note_arrival(struct delivery *d, int64_t arrived_us) MUST_CHECK;
+
 /* Describes the receipt, which points into the delivery, without its handler. ST_NOMEM. */
 enum status delivery_receipt(struct delivery *d, struct receipt *receipt) MUST_CHECK;
 

@@ -32,9 +32,9 @@ int responder_idle(void *self, bool supervised);
 void responder_handle(struct responder *responder, struct http_request *request,
                       struct http_reply *reply);
 /* Likewise, but checks no signature: for an event that this process has fetched from the provider's
- * API. */
+ * API. arrived_us: when the event would have arrived, as for delivery_note_arrival; 0: unknown. */
 void responder_recover(struct responder *responder, struct http_request *request,
-                       struct http_reply *reply);
+                       int64_t arrived_us, struct http_reply *reply);
 
 /* Returns the site of the last request; NULL: none. */
 const struct site *responder_site(const struct responder *responder);

@@ -9,8 +9,9 @@
 /* The columns of spool_db_depths. */
 enum { DEPTH_NAME, DEPTH_FILES, DEPTH_BYTES, DEPTH_OLDEST_SECONDS, DEPTH_FAILING, DEPTH_BAD };
 
-/* Returns ST_OK if the inbox accepts writes at all. Writes nothing. */
-enum status spool_db_writable(struct db *db) MUST_CHECK;
+/* Returns ST_OK if the inbox accepts writes at all. Writes nothing. Also measures by how much the
+ * database's clock is ahead of this host's. */
+enum status spool_db_check(struct db *db, int64_t *clock_offset_us) MUST_CHECK;
 /* Adds the arrival to the history of receipts, once. ids: one per line. */
 enum status spool_db_note_arrival(struct db *db, const struct conf_endpoint *endpoint,
                                   const char *ids, int64_t arrived_us) MUST_CHECK;

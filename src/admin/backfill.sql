@@ -1,10 +1,12 @@
 -- name: backfill_select
 -- Finds the events that lack a forward. $1 provider, $2 the endpoint's section, $3 the forwarding rules of one sink,
 -- $4 period, $5 event keys or null. The first row has the counts; each further row is a batch of one endpoint's event
--- ids, in order of arrival. If the sink has "latest = on", events after the period are read too, because an old event
--- must not replace a newer one that was forwarded.
+-- ids, in order of arrival. For a sink with "latest = on", the counts say beforehand how many events are superseded,
+-- and these are left out. That takes the events after the period too.
 WITH stored AS MATERIALIZED (
-  SELECT endpoint, event_id, event_type, received_at, pg_column_size(payload) <= 12 AND raw_body IS NULL AS purged,
+  SELECT endpoint, event_id, event_type, received_at,
+         least(received_at, timestamptz 'epoch' + (request ->> 'arrived_us')::bigint * interval '1 microsecond') AS arrived_at,
+         pg_column_size(payload) <= 12 AND raw_body IS NULL AS purged,
          received_at <@ (SELECT $4::tstzrange)
            AND ($5 IS NULL OR concat_ws(' ', $1, endpoint, event_id) IN (SELECT unnest((SELECT $5::text[]))))
            AND (outcome = 'ignored' AND starts_with(last_error, 'given up') AND erased_at IS NULL) IS NOT TRUE AS chosen,
@@ -17,13 +19,13 @@ WITH stored AS MATERIALIZED (
      AND ($3 -> 0 ? 'latest' OR received_at < coalesce(upper($4::tstzrange), 'infinity'))
 ), matching AS (
   SELECT *, series IS NOT NULL
-            AND row_number() OVER (PARTITION BY endpoint, series ORDER BY received_at DESC, forwarded DESC, event_id DESC) > 1 AS superseded
+            AND row_number() OVER (PARTITION BY endpoint, series ORDER BY arrived_at DESC, forwarded DESC, event_id DESC) > 1 AS superseded
     FROM stored
    WHERE forwarded OR endpoint || ' ' || event_id IN (
            SELECT endpoint || ' ' || hookonce_forward($1, endpoint, array_agg(event_id), jsonb_set($3, '{0,preview}', 'true'))
              FROM stored WHERE chosen AND NOT forwarded GROUP BY endpoint)
 ), missing AS (
-  SELECT endpoint, event_id, row_number() OVER (PARTITION BY endpoint ORDER BY received_at, event_id) - 1 AS n
+  SELECT endpoint, event_id, row_number() OVER (PARTITION BY endpoint ORDER BY arrived_at, received_at, event_id) - 1 AS n
     FROM matching WHERE NOT forwarded AND NOT superseded
 )
 SELECT -1 AS batch, NULL AS ids, (SELECT count(*) FROM missing), count(*) FILTER (WHERE forwarded),

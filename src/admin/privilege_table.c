@@ -55,6 +55,10 @@ const struct privilege privileges[] = {
     {"TABLE", "hookonce_attempts", "INSERT", ROLE_OPERATOR, NULL},
     {"TABLE", "hookonce_attempts", "DELETE", ROLE_OPERATOR, NULL},
 
+    {"TABLE", "hookonce_rates", "SELECT", ROLE_OPERATOR, NULL},
+    {"TABLE", "hookonce_rates", "INSERT", ROLE_OPERATOR, NULL},
+    {"TABLE", "hookonce_rates", "UPDATE", ROLE_OPERATOR, NULL},
+
     {"TABLE", "hookonce_sinks", "SELECT", ROLE_OPERATOR | ROLE_PURGE | ROLE_MONITOR, NULL},
     {"TABLE", "hookonce_sinks", "INSERT", ROLE_OPERATOR, NULL},
     {"TABLE", "hookonce_sinks", "UPDATE", ROLE_OPERATOR, NULL},

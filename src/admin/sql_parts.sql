@@ -78,7 +78,9 @@ coalesce(redacted, isfinite(published_at) AND payload = '{}', false)
 -- name: messages_with_state
 -- A relation of all messages with their keys and states. The view hookonce_messages has the same states, but no ids.
 -- maybe_unsent repeats the condition of the index hookonce_outbox_unsent, which finds ignored and skipped messages.
-(SELECT id, idempotency_key, aggregate_type, aggregate_id, event_type, payload, created_at, published_at, attempts,
+-- first_lease is the end of a forward's first lease, which at first only its queue has.
+(SELECT id, idempotency_key, aggregate_type, aggregate_id, event_type, payload, created_at, published_at,
+        CASE WHEN first_lease IS NULL THEN attempts ELSE 1 END AS attempts,
         last_error, delivered_to, source_provider, source_endpoint, source_event_id,
         :message_key AS key, :message_redacted AS redacted,
         published_at IS NOT NULL AND (delivered_to IS NULL OR last_error IS NOT NULL OR skipped_at IS NOT NULL) AS maybe_unsent,
@@ -87,10 +89,13 @@ coalesce(redacted, isfinite(published_at) AND payload = '{}', false)
                        WHEN delivered_to IS NULL THEN 'ignored' ELSE 'published' END
              WHEN available_at = 'infinity' AND attempts > 0 THEN 'resting'
              WHEN available_at = 'infinity' AND attempts = 0 THEN 'behind'
-             WHEN lease_token IS NOT NULL AND available_at > now() THEN 'sending'
-             WHEN attempts = 0 AND last_error IS NULL THEN 'waiting'
+             WHEN coalesce(first_lease, CASE WHEN lease_token IS NOT NULL THEN available_at END) > now() THEN 'sending'
+             WHEN attempts = 0 AND last_error IS NULL AND first_lease IS NULL THEN 'waiting'
              ELSE 'failing' END AS state
-   FROM outbox)
+   FROM outbox,
+        LATERAL (SELECT CASE WHEN published_at IS NULL AND attempts = 0 AND sink IS NOT NULL
+                             THEN (SELECT available_at FROM hookonce_queue
+                                    WHERE message_id = id AND lease_token IS NOT NULL LIMIT 1) END) AS queued (first_lease))
 
 
 -- Variants: these parts are about a row v of webhook_variants.

@@ -1,6 +1,7 @@
 -- name: variants_promote
 -- Stores the variant $1 as a pending event with the id $2, the account $3 and the livemode $4, and marks the variant
--- and its retries as applied. Returns 0 if that was done before.
+-- and its retries as applied. Returns 0 if that was done before. The request notes when the variant arrived, which is
+-- the place of its forwards in their order.
 WITH marked AS (
   UPDATE webhook_variants SET applied_as = $2
    WHERE applied_as IS NULL AND (provider, endpoint, event_id, core_digest)
@@ -8,7 +9,8 @@ WITH marked AS (
   RETURNING *
 ), receipt AS (
   INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, raw_body, request, account, livemode)
-  SELECT provider, endpoint, $2, event_type, payload, raw_body, request, $3, $4
+  SELECT provider, endpoint, $2, event_type, payload, raw_body,
+         jsonb_build_object('arrived_us', (extract(epoch FROM received_at) * 1000000)::bigint) || request, $3, $4
     FROM marked WHERE id = $1
   ON CONFLICT DO NOTHING RETURNING 1
 )

@@ -9,6 +9,8 @@
 #include "provider/redelivery.h"
 #include "provider/test_mark.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -126,6 +128,14 @@ enum status delivery_add_context(struct delivery *d, const char *member)
     buf_release(&d->context);
     d->context = marked;
     return buf_status(&marked, ST_NOMEM);
+}
+
+enum status delivery_note_arrival(struct delivery *d, int64_t arrived_us)
+{
+    char member[48];
+
+    snprintf(member, sizeof(member), "\"arrived_us\":%" PRId64, arrived_us);
+    return d->endpoint->forwards.count > 0 ? delivery_add_context(d, member) : ST_OK;
 }
 
 enum status delivery_annotate(struct delivery *d)

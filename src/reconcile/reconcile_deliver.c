@@ -1,6 +1,7 @@
 /* Delivers missing events through the responder: at once, or oldest first from a backlog. */
 #include "reconcile_internal.h"
 
+#include "common/clock.h"
 #include "common/log.h"
 #include "common/stop.h"
 
@@ -51,6 +52,13 @@ static void keep_line(void *to, const char *line, size_t len)
     snprintf(to, LOG_LINE_MAX, "%.*s", (int)len, line);
 }
 
+/* Providers date their events to the second, and take a moment to send them. */
+static int64_t would_have_arrived_us(const struct provider_event *event)
+{
+    return event->created > 0 && event->created < clock_wall() ? (event->created + 1) * 1000000 - 1
+                                                               : 0;
+}
+
 void reconcile_deliver(struct reconcile *r, const struct provider_event *event)
 {
     struct local_request local = {.r = r, .body = event->text, .left = event->len};
@@ -60,7 +68,7 @@ void reconcile_deliver(struct reconcile *r, const struct provider_event *event)
 
     snprintf(local.length, sizeof(local.length), "%zu", event->len);
     log_to(keep_line, line);
-    responder_recover(r->responder, &request, &reply);
+    responder_recover(r->responder, &request, would_have_arrived_us(event), &reply);
     log_to(NULL, NULL);
     if (reply.status == ST_OK) {
         r->done++;

@@ -51,6 +51,7 @@ struct responder {
 
     bool never_spools;    /* responder_handle */
     bool skips_signature; /* responder_recover */
+    int64_t recovered_us; /* likewise: when the event would have arrived; 0: unknown */
     bool needs_trim;      /* a large body was read since responder_after */
 };
 
@@ -202,6 +203,8 @@ void *responder_take(void *self, struct http_request *request, struct http_reply
     reply->status = find_site(responder, d);
     if (reply->status == ST_OK)
         reply->status = intake_delivery(responder->site->conf, d, responder->skips_signature);
+    if (reply->status == ST_OK && responder->recovered_us > 0)
+        reply->status = delivery_note_arrival(d, responder->recovered_us);
     if (reply->status != ST_OK || d->challenge != NULL) { /* there is no event to store */
         end_delivery(responder, d);
         return NULL;
@@ -312,11 +315,13 @@ void responder_handle(struct responder *responder, struct http_request *request,
 }
 
 void responder_recover(struct responder *responder, struct http_request *request,
-                       struct http_reply *reply)
+                       int64_t arrived_us, struct http_reply *reply)
 {
     responder->skips_signature = true;
+    responder->recovered_us = arrived_us;
     responder_handle(responder, request, reply);
     responder->skips_signature = false;
+    responder->recovered_us = 0;
 }
 
 const struct site *responder_site(const struct responder *responder)

@@ -1,9 +1,11 @@
 #include "spool/spool_db.h"
 
+#include "common/clock.h"
+
 #include <stdio.h>
 #include <unistd.h>
 
-enum { NAME_LEN = CONF_PATH_MAX + 80 };
+enum { NAME_LEN = CONF_PATH_MAX + 80, CLOCK_SLACK_US = 20000 };
 
 extern const char spool_db_arrival_sql[], spool_db_report_sql[], spool_db_depths_sql[];
 
@@ -17,11 +19,23 @@ static enum status execute(struct db *db, const char *sql, const struct db_param
 }
 
 /* Fails on a standby, and if the table is missing, locked or forbidden. */
-static const char writable_sql[] = "INSERT INTO webhook_inbox (provider) SELECT '' WHERE false";
+static const char writable_sql[] =
+    "WITH nothing AS (INSERT INTO webhook_inbox (provider) SELECT '' WHERE false)\n"
+    "SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint";
 
-enum status spool_db_writable(struct db *db)
+/* Clocks that agree as far as a round trip can tell get the offset 0. Otherwise the error of each
+ * measurement could swap two events that were spooled in quick succession. */
+enum status spool_db_check(struct db *db, int64_t *clock_offset_us)
 {
-    return execute(db, writable_sql, NULL);
+    int64_t before = clock_wall_us(), after, theirs;
+    enum status status = db_count(db, writable_sql, NULL, &theirs);
+
+    after = clock_wall_us();
+    if (status == ST_OK)
+        *clock_offset_us = theirs < before - CLOCK_SLACK_US || theirs > after + CLOCK_SLACK_US
+                               ? theirs - after
+                               : 0;
+    return status;
 }
 
 enum status spool_db_note_arrival(struct db *db, const struct conf_endpoint *endpoint,

@@ -39,19 +39,20 @@ struct pass {
     bool forced; /* ignores the outage marker and the retry delay */
 
     struct spool spool;
-    struct buf due; /* struct spool_entry */
+    struct buf due;          /* struct spool_entry */
+    int64_t clock_offset_us; /* by which the database's clock is ahead of this host's */
     bool needs_report;
     bool changed;    /* a file was stored or moved */
     bool unfinished; /* the time ran out */
 };
 
-static enum status check_database(const struct pass *p)
+static enum status check_database(struct pass *p)
 {
     enum status status;
 
     db_until(p->db, clock_ms() + p->connect_ms);
     status = db_ready(p->db);
-    return status == ST_OK ? spool_db_writable(p->db) : status;
+    return status == ST_OK ? spool_db_check(p->db, &p->clock_offset_us) : status;
 }
 
 static enum status set_aside(struct pass *p, const struct spool_entry *entry, enum spool_dir to,
@@ -121,6 +122,8 @@ static enum status store_record(struct pass *p, const struct spool_entry *entry,
     delivery_init(&d, NULL, NULL);
     d.endpoint = &adjusted;
     status = spool_record_restore(r, &d);
+    if (status == ST_OK)
+        status = delivery_note_arrival(&d, r->arrived_us + p->clock_offset_us);
     if (status == ST_OK)
         status = store(p->db, &p->state->store, &d);
     if (status == ST_OK)

@@ -1,0 +1,39 @@
+"""A forward is queued with its receipt, and its row in outbox is written once more: when it is finished."""
+import threading
+
+import hook
+from forward_case import Forward, event
+
+
+class ForwardCost(Forward):
+    def test_outbox_row_is_updated_once(self):
+        self.db.sql("CREATE TABLE updates (finished boolean);"
+                    "CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS"
+                    " 'BEGIN INSERT INTO updates VALUES (NEW.published_at IS NOT NULL); RETURN NULL; END';"
+                    "CREATE TRIGGER note AFTER UPDATE ON outbox FOR EACH ROW EXECUTE FUNCTION note()")
+        self.forward()
+        self.deliver(event("evt_1"))
+        self.assertEqual(self.db.sql("SELECT sink FROM hookonce_queue"), [("app",)])
+        # The claim as a dispatcher makes it. A real one would renew the lease if the machine stalled.
+        self.db.sql("UPDATE hookonce_queue SET attempts = 1, lease_token = 1, first_sent_at = now(), available_at = now() + '1 hour';"
+                    "SELECT hookonce_queue_summarize('{1}')")
+        self.assertEqual(self.db.sql("SELECT state, attempts, sending, available_at > now() FROM hookonce_forwards"), [("working", "1", "t", "t")])
+        self.assertEqual(self.db.sql("SELECT state, attempts FROM hookonce_messages"), [("sending", "1")])
+        self.assertRegex(self.cli("outbox"), "sending +1 ")
+        self.db.sql("DELETE FROM hookonce_queue; SELECT hookonce_queue_summarize('{1}', '{\"1\": \"{app}\"}')")
+        self.assertEqual(self.db.sql("TABLE updates"), [("t",)])
+        self.assertEqual(self.db.sql("SELECT attempts, delivered_to, first_sent_at IS NOT NULL FROM outbox"), [("1", "{app}", "t")])
+
+    @hook.slow
+    def test_long_attempt_shows_in_outbox(self):
+        gate = threading.Event()
+        self.addCleanup(gate.set)
+        self.app.answer = lambda request: gate.wait(hook.PATIENCE) and 200
+        self.forward("timeout = 5m")
+        self.deliver(event("evt_1"))
+        running = threading.Thread(target=self.dispatch)
+        running.start()
+        hook.wait_for(lambda: self.db.count("outbox", "attempts = 1 AND lease_token IS NOT NULL AND available_at > now()"), 30)
+        gate.set()
+        running.join()
+        self.assertEqual(self.db.sql("SELECT state, attempts FROM hookonce_forwards"), [("processed", "1")])
