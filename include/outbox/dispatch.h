@@ -16,6 +16,7 @@ struct outbox_policy {
     int batch;          /* most messages per sink in one claim */
     int grace_ms;       /* at shutdown, how long to retry recording a result */
     int timeout_max_ms; /* sinks with a longer timeout are left to other dispatchers; 0: none */
+    int patience_ms;    /* a drain waits out a sink's pacing if each pause is at most this long */
 };
 extern const struct outbox_policy outbox_policy_default;
 

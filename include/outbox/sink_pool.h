@@ -46,8 +46,8 @@ struct sink_result {
     bool delivered;
     bool seen;                  /* if not delivered: the sink may have the message all the same */
     int retry_after;            /* seconds that the receiver asks to wait, 0 when it names none */
-    bool overloaded;            /* the receiver is overloaded or limits the rate */
-    bool timed_out;             /* the attempt timed out */
+    bool throttles;             /* the receiver asks for a pause: HTTP 429, or Retry-After */
+    bool unavailable;           /* a timeout, lost connection or gateway error, as in an outage */
     bool gone;                  /* the receiver wants no more messages: HTTP 410 */
     const char *dead_reason;    /* the reason to dead-letter it at once, or NULL */
     char error[SINK_ERROR_MAX]; /* one line of UTF-8 */
@@ -72,6 +72,9 @@ enum status sink_pool_start(struct sink_pool *pool, const struct conf_sink *sink
  * its tag and fills result; NULL: none has ended. Call again with 0 to collect a batch. Returns at
  * once from an empty pool. A stop signal does not end the wait. */
 void *sink_pool_wait(struct sink_pool *pool, int timeout_ms, struct sink_result *result) MUST_CHECK;
+
+/* Makes sink_pool_wait also return when fd is readable; -1: no descriptor does. Never reads it. */
+void sink_pool_watch(struct sink_pool *pool, int fd);
 
 /* Moves an attempt's lease_until, after the database has renewed the lease. Unknown tags are
  * ignored. */

@@ -1,5 +1,6 @@
 /* sink_state.h: which sinks are held, that is, get no messages. Every function works in the open
- * transaction, or else in one of its own. */
+ * transaction, or else in one of its own. If a sink's URL has {tenant}, each tenant is a separate
+ * destination, and is held under the name SINK/TENANT. */
 #ifndef HOOKONCE_OUTBOX_SINK_STATE_H
 #define HOOKONCE_OUTBOX_SINK_STATE_H
 
@@ -10,7 +11,7 @@ enum sink_state {
     SINK_ACTIVE,
     SINK_PAUSED,    /* by an operator, until it is resumed */
     SINK_GONE,      /* the receiver responded with 410; until it is resumed */
-    SINK_THROTTLED, /* the receiver is overloaded or timed out; ends by itself */
+    SINK_THROTTLED, /* the receiver asked for a pause; ends by itself */
 };
 /* Returns "active", "paused", "gone" or "throttled". */
 const char *sink_state_name(enum sink_state state);
@@ -23,6 +24,9 @@ struct sink_hold {
     int seconds_left;   /* of SINK_THROTTLED */
     const char *detail; /* the operator's note or the receiver's error; may be NULL */
 };
+
+/* Returns the tenant if the hold is that of one of the sink's tenants, else NULL. */
+const char *sink_hold_tenant(const struct sink_hold *hold, const char *sink);
 
 #define SINK_RESUME_HINT   " (hookonce outbox resume restarts it)" /* stored in last_error */
 #define SINK_HOLD_TEXT_MAX 512
@@ -49,7 +53,7 @@ enum status sink_state_fail(struct db *db, const char *name, const char *error, 
 /* *changed is 0 if the sink is paused already. note may be NULL. */
 enum status sink_state_pause(struct db *db, const char *name, const char *note,
                              int64_t *changed) MUST_CHECK;
-/* Ends every hold of a sink or, with name NULL, all sinks' holds except pauses. */
+/* Ends every hold of a sink and of its tenants or, with name NULL, all holds except pauses. */
 enum status sink_state_resume(struct db *db, const char *name, const char *note,
                               int64_t *changed) MUST_CHECK;
 

@@ -167,7 +167,7 @@ static const char sink_resolve_sql[] =
 static const char sink_resume_sql[] =
     "UPDATE hookonce_sinks\n"
     "   SET gone = false, throttled_until = NULL, error = NULL, message = NULL, resume_note = $2\n"
-    " WHERE name = $3 AND (gone OR throttled_until > now())";
+    " WHERE split_part(name, '/', 1) = $3 AND (gone OR throttled_until > now())";
 
 static const struct action {
     const char *default_states, *review_note;

@@ -1,15 +1,16 @@
 -- name: sinks_make_due
--- Ends the delays of the resumed sink $1. A message that is not routed yet does not record which sink delayed it,
--- so all of those become due.
+-- Ends the delays of the resumed sink $1, or SINK/TENANT. A message that is not routed yet does not record which sink
+-- delayed it, so all of those become due.
 WITH unrouted AS (
   UPDATE outbox SET available_at = now()
    WHERE published_at IS NULL AND routing IS NULL AND attempts >= 0
      AND available_at > now() AND isfinite(available_at) AND lease_token IS NULL
 ), due AS (
   UPDATE hookonce_queue SET available_at = now()
-   WHERE sink = $1 AND NOT blocked
+   WHERE sink = split_part($1, '/', 1) AND NOT blocked
      AND available_at > now() AND isfinite(available_at) AND lease_token IS NULL
-     AND (SELECT true FROM outbox WHERE id = message_id FOR NO KEY UPDATE)
+     AND (SELECT true FROM outbox
+           WHERE id = message_id AND split_part($1, '/', 2) IN ('', split_part(source_endpoint, '/', 2)) FOR NO KEY UPDATE)
   RETURNING message_id
 )
 SELECT hookonce_queue_summarize(array_agg(message_id)) FROM due

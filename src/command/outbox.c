@@ -291,13 +291,28 @@ static enum status check_sink_name(struct command *c)
                : cmd_fail(ST_USAGE, "%s needs one sink name", c->cmd->name);
 }
 
-/* For --dry-run: finds out whether the sink is not yet in the wanted state. */
+/* Warns like warn_unknown_sink, for a name that may be SINK/TENANT. */
+static void warn_unknown_destination(const struct conf *conf, const char *name)
+{
+    char sink[CONF_ENDPOINT_MAX + 1];
+
+    snprintf(sink, sizeof(sink), "%.*s", (int)strcspn(name, "/"), name);
+    warn_unknown_sink(conf, sink);
+}
+
+/* For --dry-run: finds out whether the sink is not yet in the wanted state. Resuming a sink also
+ * ends the holds that its tenants' receivers have asked for. */
 static enum status preview_sink(const struct command *c, enum sink_state wanted, int64_t *changed)
 {
     struct sink_holds holds = {0};
     enum status status = sink_holds_load(c->db, &holds);
 
     *changed = sink_holds_find(&holds, c->args[0]).state != wanted;
+    for (int i = 0; wanted == SINK_ACTIVE && i < holds.count; i++) {
+        const struct sink_hold hold = sink_holds_at(&holds, i);
+
+        *changed |= hold.state != SINK_PAUSED && sink_hold_tenant(&hold, c->args[0]) != NULL;
+    }
     sink_holds_release(&holds);
     return status;
 }
@@ -312,7 +327,7 @@ static enum status outbox_pause(struct command *c)
 
     if (status != ST_OK)
         return status;
-    warn_unknown_sink(c->conf, sink);
+    warn_unknown_destination(c->conf, sink);
     printf("sink %s %s\n", sink,
            changed == 0 ? "is already paused"
            : c->dry_run ? "would be paused"
@@ -331,7 +346,7 @@ static enum status outbox_resume(struct command *c)
     if (status != ST_OK)
         return status;
     if (changed == 0)
-        warn_unknown_sink(c->conf, sink);
+        warn_unknown_destination(c->conf, sink);
     printf("sink %s %s\n", sink,
            changed == 0 ? "is already active"
            : c->dry_run ? "would be resumed"

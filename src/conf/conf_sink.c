@@ -128,7 +128,7 @@ bool conf_sink_succeeds(const struct conf_sink *sink, int code)
     return false;
 }
 
-enum { TYPE_MAX = 512, CONCURRENCY_MAX = 256, RATE_MAX = 1000000, MINUTE_MS = 60000 };
+enum { TYPE_MAX = 512, RATE_MAX = 1000000, MINUTE_MS = 60000 };
 
 static const struct conf_word types[] = {
     {"http", SINK_HTTP}, {"exec", SINK_EXEC}, {"stdout", SINK_STDOUT}, {NULL, 0}};
@@ -170,7 +170,7 @@ static const char *set_concurrency(struct conf_target *t, const char *value)
 {
     long number;
 
-    if (!conf_number(value, 1, CONCURRENCY_MAX, false, &number))
+    if (!conf_number(value, 1, CONF_CONCURRENCY_MAX, false, &number))
         return "must be a number from 1 to 256";
     t->sink->concurrency = (int)number;
     t->sink->concurrency_given = true;

@@ -10,6 +10,8 @@
 #include "table.h"
 #include "ui.h"
 
+#include <stdio.h>
+
 static void add_state(struct buf *out, const struct sink_backlog *sink, enum sink_state state)
 {
     html_cell(out, "state", "state");
@@ -19,6 +21,26 @@ static void add_state(struct buf *out, const struct sink_backlog *sink, enum sin
         ui_badge(out, TONE_BAD, "Failing");
     else
         ui_badge(out, TONE_GOOD, sink_state_name(state));
+}
+
+/* Lists the first few tenants of a sink that are held separately. */
+static void add_held_tenants(struct buf *out, const char *sink, const struct sink_holds *holds)
+{
+    enum { SHOWN_MAX = 5 };
+    int count = 0;
+
+    for (int i = 0; i < holds->count; i++) {
+        const struct sink_hold hold = sink_holds_at(holds, i);
+        const char *tenant = sink_hold_tenant(&hold, sink);
+        char text[CONF_ENDPOINT_MAX + 32];
+
+        if (tenant == NULL || count++ >= SHOWN_MAX)
+            continue;
+        snprintf(text, sizeof(text), "tenant %s is %s", tenant, sink_state_name(hold.state));
+        html_element(out, "small", text);
+    }
+    if (count > SHOWN_MAX)
+        buf_format(out, "<small>and %d more</small>", count - SHOWN_MAX);
 }
 
 static void add_sink(struct page *p, const struct sink_backlog *sink,
@@ -36,6 +58,7 @@ static void add_sink(struct page *p, const struct sink_backlog *sink,
         buf_format(out, "<small>%s for %s</small>", sink_state_name(hold.state),
                    text_age(hold.age, age));
     html_element(out, "small", hold.detail);
+    add_held_tenants(out, sink->name, holds);
     add_state(out, sink, hold.state);
     ui_count_cell(out, "pending", sink->waiting, false);
     ui_count_cell(out, "retrying", sink->failing, true);

@@ -11,6 +11,10 @@
 /* Deliveries wait while a FastCGI process drains, so its timeouts are limited. */
 enum { CONNECT_MS = 1000, TIMEOUT_MAX_MS = 60000 /* for a sink */ };
 
+/* Each delivery starts a drain, so none lingers for a sink with a low rate: that is left to cron.
+ */
+enum { PATIENCE_MS = 250 };
+
 /* Batches are small, so that the process soon accepts deliveries again. */
 static const struct claim_policy receipts = {
     .max_attempts = 10,
@@ -37,6 +41,7 @@ static enum status send_messages(struct site *site, int64_t until)
     struct queue queue;
     enum status status;
 
+    policy.patience_ms = PATIENCE_MS;
     if (site->persistent) {
         policy.timeout_max_ms = TIMEOUT_MAX_MS;
         policy.grace_ms = CONNECT_MS;

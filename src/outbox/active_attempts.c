@@ -4,20 +4,41 @@
 #include "common/log.h"
 #include "common/stop.h"
 #include "forward.h"
+#include "sink_rate.h"
 
 #include <string.h>
+
+enum { FIRST_RENEWAL_MS = 500 };
 
 static struct sink_scheduler *scheduler_of(struct active_attempts *active, const struct attempt *a)
 {
     return &active->schedulers[a->sink - active->conf->sinks];
 }
 
-/* Lets one scheduler, or with NULL each, start or return its claimed attempts. */
-static void offer(struct active_attempts *active, const struct sink_scheduler *only, bool closing)
+static bool any_claimed(const struct active_attempts *active)
+{
+    for (int i = 0; i < active->conf->sink_count; i++) {
+        if (active->schedulers[i].claimed > 0)
+            return true;
+    }
+    return false;
+}
+
+/* Lets the schedulers start their claimed attempts or, with closing, return them. */
+static void offer(struct active_attempts *active, bool closing)
 {
     for (struct attempt *a = active->list; a != NULL; a = a->next) {
-        if (a->state == ATTEMPT_CLAIMED && (only == NULL || only == scheduler_of(active, a)))
+        if (a->state == ATTEMPT_CLAIMED)
             sink_scheduler_offer(scheduler_of(active, a), a, active->pool, closing);
+    }
+}
+
+/* Returns the claimed attempts for a destination that has just asked for a pause. */
+static void withdraw(struct active_attempts *active, const struct attempt *held)
+{
+    for (struct attempt *a = active->list; a != NULL; a = a->next) {
+        if (a->state == ATTEMPT_CLAIMED && attempt_same_destination(held, a))
+            sink_scheduler_offer(scheduler_of(active, a), a, active->pool, true);
     }
 }
 
@@ -42,49 +63,52 @@ bool active_attempts_are_stalled(const struct active_attempts *active)
            !any_in_state(active, ATTEMPT_CLAIMED);
 }
 
-/* Returns whether the policy allows sending to the sink. */
+/* Returns whether the policy allows sending to the sink, and its rate can be enforced. */
 static bool serves(const struct active_attempts *active, const struct conf_sink *sink)
 {
-    return active->policy->timeout_max_ms == 0 ||
-           sink->timeout_ms <= active->policy->timeout_max_ms;
+    return (sink->rate.count == 0 || active->has_rates) &&
+           (active->policy->timeout_max_ms == 0 ||
+            sink->timeout_ms <= active->policy->timeout_max_ms);
 }
 
-/* Fills in how many messages each sink wants; returns whether any does. */
-static bool count_wanted(const struct active_attempts *active, int batch, int *wanted)
+/* Fills in what each sink wants; returns whether any wants something. */
+static bool collect_demands(struct active_attempts *active, int batch)
 {
     bool any = false;
 
     for (int i = 0; i < active->conf->sink_count; i++) {
-        wanted[i] = serves(active, &active->conf->sinks[i])
-                        ? sink_scheduler_wants(&active->schedulers[i], batch)
-                        : 0;
-        any = any || wanted[i] > 0;
+        active->claims[i].demand = serves(active, &active->conf->sinks[i])
+                                       ? sink_scheduler_wants(&active->schedulers[i], batch)
+                                       : (struct sink_demand){0};
+        any = any || active->claims[i].demand.most > 0;
     }
     return any;
 }
 
-bool active_attempts_have_room(const struct active_attempts *active)
+bool active_attempts_have_room(struct active_attempts *active)
 {
-    int wanted[CONF_SINKS_MAX];
-
-    return count_wanted(active, 1, wanted);
+    return collect_demands(active, 1);
 }
 
-/* Makes an attempt for each row of a claim, and subtracts it from its sink's entry in wanted. */
+/* Makes an attempt for each row of a claim, counts it in got, and moves its lane's cursor. */
 static enum status read_claim(struct active_attempts *active, const struct db_rows *rows,
-                              int64_t lease_until, int *wanted, struct attempt **list)
+                              int64_t lease_until, int got[][LANES], struct attempt **list)
 {
     for (int row = 0; row < db_rows_count(rows); row++) {
+        struct attempt *a;
         int i = 0;
 
         while (strcmp(active->conf->sinks[i].name, db_value(rows, row, CLAIM_SINK)) != 0)
             i++;
-        *list = attempt_new(rows, row, &active->conf->sinks[i], lease_until);
-        if (*list == NULL)
+        a = attempt_new(rows, row, &active->conf->sinks[i], lease_until);
+        if (a == NULL)
             return ST_NOMEM; /* the other rows are due again when their leases end */
-        sink_cursor_pass(&active->cursors[i], db_number(rows, row, CLAIM_DUE_US), (*list)->row);
-        list = &(*list)->next;
-        wanted[i]--;
+        if (!active->claims[i].demand.newest)
+            sink_cursor_pass(&active->claims[i].cursors[attempt_lane(a)],
+                             db_number(rows, row, CLAIM_DUE_US), a->row);
+        got[i][attempt_lane(a)]++;
+        *list = a;
+        list = &a->next;
     }
     return ST_OK;
 }
@@ -107,31 +131,89 @@ static void admit(struct active_attempts *active, struct attempt *list, bool clo
     }
 }
 
-/* Claims wanted[i] deliveries for each sink, starting at its cursor. On return wanted[i] is the
- * number that the sink did not get. */
-static enum status claim_wanted(struct active_attempts *active, int *wanted, struct attempt **list,
-                                bool *again)
+/* Tells the cursors of the lanes that a claim has read whether they have caught up. Returns whether
+ * the sink got less than it wanted. */
+static bool end_claim(struct sink_claim *claim, const int got[LANES], int64_t began)
+{
+    const struct sink_demand *demand = &claim->demand;
+    int left = demand->most;
+
+    for (int i = 0; i < LANES; i++) {
+        enum lane lane = sink_demand_lane(demand, i);
+        int wanted = demand->of_lane[lane] < left ? demand->of_lane[lane] : left;
+
+        if (wanted > 0 && !demand->newest)
+            sink_cursor_end(&claim->cursors[lane], began, got[lane] < wanted);
+        left -= got[lane];
+    }
+    return left > 0;
+}
+
+/* Claims what the sinks want. *starved and *again as in active_attempts_claim. */
+static enum status claim_demands(struct active_attempts *active, struct attempt **list,
+                                 bool *starved, bool *again)
 {
     int64_t began = clock_ms();
-    bool requested[CONF_SINKS_MAX] = {false};
+    int got[CONF_SINKS_MAX][LANES] = {{0}};
     struct db_rows *rows = NULL;
     enum status status;
 
     for (int i = 0; i < active->conf->sink_count; i++) {
-        requested[i] = wanted[i] > 0;
-        sink_cursor_begin(&active->cursors[i]);
+        for (enum lane lane = 0; lane < LANES; lane++)
+            sink_cursor_begin(&active->claims[i].cursors[lane]);
     }
-    status =
-        sink_queue_claim(active->db, active->policy, active->conf, wanted, active->cursors, &rows);
+    status = sink_queue_claim(active->db, active->policy, active->conf, active->claims, &rows);
     if (status == ST_OK && db_rows_count(rows) > 0 && db_value(rows, 0, CLAIM_ROW) == NULL)
         *again = true;
     else if (status == ST_OK)
         status = read_claim(active, rows, began + active->policy->lease_seconds * INT64_C(1000),
-                            wanted, list);
+                            got, list);
     db_rows_free(rows);
     for (int i = 0; status == ST_OK && i < active->conf->sink_count; i++) {
-        if (requested[i])
-            sink_cursor_end(&active->cursors[i], began, wanted[i] > 0);
+        struct sink_scheduler *scheduler = &active->schedulers[i];
+        bool exhausted = end_claim(&active->claims[i], got[i], began);
+
+        sink_scheduler_claimed(scheduler, &active->claims[i].demand, exhausted);
+        if (exhausted && scheduler->slots_used + got[i][LANE_UNTRIED] + got[i][LANE_RETRIES] == 0)
+            *starved = true;
+    }
+    return status;
+}
+
+/* Takes permits for a sink's claimed attempts, and returns the attempts that get none. That happens
+ * only if another dispatcher has used them, because the sink claims nothing before its next one. */
+static enum status take_permits(struct active_attempts *active, struct sink_scheduler *scheduler,
+                                struct attempt *list)
+{
+    struct sink_permits permits;
+    enum status status;
+    int wanted = 0;
+
+    for (const struct attempt *a = list; a != NULL; a = a->next)
+        wanted += a->sink == scheduler->sink && a->state == ATTEMPT_CLAIMED;
+    if (wanted == 0 && scheduler->rate_until != 0)
+        return ST_OK;
+    status = sink_rate_take(active->db, scheduler->sink, wanted, &permits);
+    if (status != ST_OK)
+        return status;
+    scheduler->rate_until = clock_ms() + permits.wait_ms;
+    scheduler->rate_backlog = permits.backlog;
+    for (struct attempt *a = list; a != NULL; a = a->next) {
+        if (a->sink == scheduler->sink && a->state == ATTEMPT_CLAIMED && permits.granted-- <= 0)
+            a->state = ATTEMPT_RETURNED;
+    }
+    return ST_OK;
+}
+
+/* Applies the sinks' rates to a list. An empty list only finds out the time of the first permits.
+ */
+static enum status apply_rates(struct active_attempts *active, struct attempt *list)
+{
+    enum status status = ST_OK;
+
+    for (int i = 0; status == ST_OK && active->has_rates && i < active->conf->sink_count; i++) {
+        if (active->conf->sinks[i].rate.count > 0)
+            status = take_permits(active, &active->schedulers[i], list);
     }
     return status;
 }
@@ -139,24 +221,30 @@ static enum status claim_wanted(struct active_attempts *active, int *wanted, str
 enum status active_attempts_claim(struct active_attempts *active, int batch, bool *starved,
                                   bool *again)
 {
-    int wanted[CONF_SINKS_MAX] = {0};
     struct attempt *claimed = NULL;
     enum status status;
 
-    if (!count_wanted(active, batch, wanted))
-        return ST_OK;
     db_until(active->db, clock_ms() + SINK_QUEUE_MS);
-    status = claim_wanted(active, wanted, &claimed, again);
+    status = apply_rates(active, NULL);
+    if (status != ST_OK || !collect_demands(active, batch))
+        return status;
+    status = claim_demands(active, &claimed, starved, again);
     if (status == ST_OK)
         status = forward_prepare(active->db, claimed);
+    if (status == ST_OK)
+        status = apply_rates(active, claimed);
     admit(active, claimed, status != ST_OK);
-    for (int i = 0; status == ST_OK && i < active->conf->sink_count; i++) {
-        if (wanted[i] > 0) {
-            active->schedulers[i].next_claim = clock_ms() + QUEUE_POLL_MS;
-            *starved = *starved || active->schedulers[i].running == 0;
-        }
-    }
     return status;
+}
+
+int64_t active_attempts_next_change(const struct active_attempts *active, int64_t latest)
+{
+    for (int i = 0; i < active->conf->sink_count; i++) {
+        int64_t next = sink_scheduler_next_change(&active->schedulers[i]);
+
+        latest = next < latest ? next : latest;
+    }
+    return latest;
 }
 
 void active_attempts_run(struct active_attempts *active, int64_t until, int64_t close_at)
@@ -164,49 +252,67 @@ void active_attempts_run(struct active_attempts *active, int64_t until, int64_t 
     for (;;) {
         struct attempt *a;
         struct sink_scheduler *scheduler;
+        int64_t step;
 
-        if (any_in_state(active, ATTEMPT_CLAIMED))
-            offer(active, NULL, clock_ms() >= close_at || stop_requested());
-        a = attempt_collect(active->pool, clock_left(until));
+        if (any_claimed(active))
+            offer(active, clock_ms() >= close_at || stop_requested());
+        step = active_attempts_next_change(active, until);
+        a = attempt_collect(active->pool, clock_left(step));
+        if (a == NULL && step < until && clock_left(step) == 0 && any_claimed(active))
+            continue;
         if (a == NULL)
             return;
         scheduler = scheduler_of(active, a);
         sink_scheduler_ended(scheduler, a);
-        if (!scheduler->responsive)
-            offer(active, scheduler, true);
+        if (attempt_hold_seconds(a) > 0)
+            withdraw(active, a);
         if (clock_left(until) > sink_scheduler_linger_ms(scheduler))
             until = clock_ms() + sink_scheduler_linger_ms(scheduler);
     }
 }
 
-/* A lease is renewed after a third of its time, which leaves the rest for a database outage. */
-static bool renewal_due(const struct active_attempts *active)
+/* Returns when a running attempt's lease is renewed: after a third of its time, which leaves the
+ * rest for a database outage. A forward's first lease is not in its row of outbox until it has been
+ * renewed (hookonce_queue_summarize), so that is done early. */
+static int64_t renewal_at(const struct active_attempts *active, const struct attempt *a)
 {
-    int64_t limit = clock_ms() + active->policy->lease_seconds * INT64_C(1000) * 2 / 3;
+    int64_t regular = a->message.lease_until - active->policy->lease_seconds * INT64_C(2000) / 3;
+    int64_t early = a->since + FIRST_RENEWAL_MS;
 
-    for (const struct attempt *a = active->list; a != NULL; a = a->next) {
-        if (a->state == ATTEMPT_RUNNING && a->record == RECORD_PENDING &&
-            a->message.lease_until < limit)
-            return true;
-    }
-    return false;
+    return a->forward && a->number == 1 && !a->renewed && early < regular ? early : regular;
 }
 
-/* Throttles or stops each sink whose results call for it. The longest hold wins. */
-static enum status hold_sinks(struct active_attempts *active)
+static bool renewal_due(const struct active_attempts *active, const struct attempt *a, int64_t by)
 {
-    const struct attempt *longest[CONF_SINKS_MAX] = {0};
+    return a->state == ATTEMPT_RUNNING && a->record == RECORD_PENDING &&
+           renewal_at(active, a) <= by;
+}
+
+/* If any lease is due for renewal, marks it and those that will be soon, and returns true. */
+static bool choose_renewals(struct active_attempts *active, int64_t now)
+{
+    bool any = false;
+
+    for (const struct attempt *a = active->list; a != NULL && !any; a = a->next)
+        any = renewal_due(active, a, now);
+    for (struct attempt *a = active->list; a != NULL; a = a->next)
+        a->renewing = any && renewal_due(active, a, now + FIRST_RENEWAL_MS / 2);
+    return any;
+}
+
+/* Throttles or stops each destination whose results ask for it. The longest hold wins. */
+static enum status hold_destinations(struct active_attempts *active)
+{
     enum status status = ST_OK;
 
-    for (const struct attempt *a = active->list; a != NULL; a = a->next) {
-        const struct attempt **kept = &longest[a->sink - active->conf->sinks];
-
-        if (*kept == NULL || attempt_hold_seconds(a) > attempt_hold_seconds(*kept))
-            *kept = a;
-    }
-    for (int i = 0; status == ST_OK && i < active->conf->sink_count; i++) {
-        if (longest[i] != NULL)
-            status = sink_queue_hold(active->db, longest[i]);
+    for (struct attempt *a = active->list; status == ST_OK && a != NULL; a = a->next) {
+        if (a->hold_recorded || attempt_hold_seconds(a) == 0)
+            continue;
+        status = sink_queue_hold(active->db, a);
+        for (struct attempt *b = a; status == ST_OK && b != NULL; b = b->next) {
+            b->hold_recorded |= b->state >= ATTEMPT_ENDED && attempt_same_destination(a, b) &&
+                                attempt_hold_seconds(b) <= attempt_hold_seconds(a);
+        }
     }
     return status;
 }
@@ -239,6 +345,7 @@ static void note_renewals(struct active_attempts *active, int64_t began)
     for (struct attempt *a = active->list; a != NULL; a = a->next) {
         if (a->state == ATTEMPT_RUNNING && a->record == RECORD_DONE) {
             a->record = RECORD_PENDING;
+            a->renewed = true;
             a->message.lease_until = began + active->policy->lease_seconds * INT64_C(1000);
             sink_pool_renew(active->pool, a, a->message.lease_until);
         }
@@ -250,7 +357,7 @@ static void note_renewals(struct active_attempts *active, int64_t began)
 enum status active_attempts_record(struct active_attempts *active)
 {
     int64_t began = clock_ms();
-    bool renew = renewal_due(active);
+    bool renew = choose_renewals(active, began);
     enum status status;
 
     if (!renew && !has_results(active))
@@ -259,11 +366,11 @@ enum status active_attempts_record(struct active_attempts *active)
     status = db_ready(active->db);
     if (status != ST_OK)
         return status;
-    status = hold_sinks(active);
+    status = hold_destinations(active);
     if (status == ST_OK)
         status = forward_confirm(active->db, active->list);
     if (status == ST_OK)
-        status = sink_queue_record(active->db, active->policy, active->list, renew);
+        status = sink_queue_record(active->db, active->policy, active->list, active->has_history);
     note_renewals(active, began);
     retire(active, began);
     active->unrecorded = has_results(active);
@@ -274,7 +381,7 @@ void active_attempts_finish(struct active_attempts *active, int64_t until)
 {
     int64_t last_ran = clock_ms();
 
-    offer(active, NULL, true);
+    offer(active, true);
     while (active->list != NULL) {
         if (any_in_state(active, ATTEMPT_RUNNING)) {
             active_attempts_run(active, clock_ms() + QUEUE_POLL_MS, 0);

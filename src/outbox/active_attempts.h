@@ -14,9 +14,11 @@ struct active_attempts {
     struct sink_pool *pool;
     struct db *db;
     struct sink_scheduler schedulers[CONF_SINKS_MAX]; /* indexed like conf->sinks */
-    struct sink_cursor cursors[CONF_SINKS_MAX];
+    struct sink_claim claims[CONF_SINKS_MAX];
     struct attempt *list; /* oldest first */
     bool unrecorded;      /* the last active_attempts_record left some results unrecorded */
+    /* Whether the role can use hookonce_attempts and hookonce_rates, which schema 24 lacks. */
+    bool has_history, has_rates;
 };
 
 /* Claims up to batch messages for each sink that has room, and starts them. *starved is set if a
@@ -24,11 +26,13 @@ struct active_attempts {
 enum status active_attempts_claim(struct active_attempts *active, int batch, bool *starved,
                                   bool *again) MUST_CHECK;
 /* Returns whether active_attempts_claim would query the database. */
-bool active_attempts_have_room(const struct active_attempts *active);
+bool active_attempts_have_room(struct active_attempts *active);
+/* Returns the next clock_ms at which a sink may get room without any result, or else latest. */
+int64_t active_attempts_next_change(const struct active_attempts *active, int64_t latest);
 /* Returns whether nothing is left but results that could not be recorded. */
 bool active_attempts_are_stalled(const struct active_attempts *active);
-/* Runs the attempts until there are results to record, but not past until. Starts no further
- * attempt after close_at or a request to stop. Both times are clock_ms. */
+/* Runs the attempts until there are results to record or room to claim, but not past until. Starts
+ * no further attempt after close_at or a request to stop. Both times are clock_ms. */
 void active_attempts_run(struct active_attempts *active, int64_t until, int64_t close_at);
 /* Records the results and renews the leases that are due. Connects if necessary. */
 enum status active_attempts_record(struct active_attempts *active) MUST_CHECK;

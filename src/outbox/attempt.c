@@ -137,9 +137,22 @@ double attempt_backoff(const struct attempt *a)
     return seconds > least ? seconds : least;
 }
 
+const char *attempt_tenant_destination(const struct attempt *a)
+{
+    const char *url = a->sink->policy.url;
+
+    return url != NULL && strstr(url, CONF_TENANT_PART) != NULL ? a->message.tenant : NULL;
+}
+
+bool attempt_same_destination(const struct attempt *a, const struct attempt *b)
+{
+    return a->sink == b->sink &&
+           (attempt_tenant_destination(a) == NULL || strcmp(a->tenant, b->tenant) == 0);
+}
+
 int attempt_hold_seconds(const struct attempt *a)
 {
-    if (a->result.delivered || !(a->result.gone || a->result.overloaded || a->result.timed_out))
+    if (a->result.delivered || !(a->result.gone || a->result.throttles))
         return 0;
     if (a->result.gone)
         return HOLD_GONE_SECONDS;

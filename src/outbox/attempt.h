@@ -41,9 +41,12 @@ struct attempt {
     /* Seconds since an earlier attempt may have reached the sink; -1: none did. */
     int64_t seen_seconds;
     enum attempt_state state;
-    int64_t since; /* clock_ms of the claim, then of the start */
-    int ms;        /* how long it ran */
+    int64_t since;    /* clock_ms of the claim, then of the start */
+    int ms;           /* how long it ran */
+    int64_t position; /* among the attempts that its sink's scheduler has started */
     struct sink_result result;
+    bool renewing, renewed; /* its lease: in the next record, and at least once */
+    bool hold_recorded;
     enum { RECORD_PENDING, RECORD_DONE, RECORD_LEASE_LOST } record; /* by sink_queue_record */
     struct signed_request request; /* of a forward; message points into this and event_id */
     char *event_id;
@@ -67,8 +70,12 @@ bool attempt_seen(const struct attempt *a);
 const char *attempt_dead_reason(const struct attempt *a, int max_attempts);
 /* Returns the seconds until a failed attempt is retried. */
 double attempt_backoff(const struct attempt *a);
-/* Returns for how many seconds the sink must get no messages after this result. 0: it is not held.
- * HOLD_GONE_SECONDS: it is held until an operator resumes it. */
+/* Returns the tenant if it has its own URL, and so is held separately from its sink; else NULL. */
+const char *attempt_tenant_destination(const struct attempt *a);
+/* Returns whether two attempts go to the same destination: a sink, or a tenant of a sink. */
+bool attempt_same_destination(const struct attempt *a, const struct attempt *b);
+/* Returns for how many seconds the destination must get no messages after this result. 0: it is not
+ * held. HOLD_GONE_SECONDS: it is held until an operator resumes it. */
 int attempt_hold_seconds(const struct attempt *a);
 #define HOLD_GONE_SECONDS INT32_MAX
 

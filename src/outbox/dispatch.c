@@ -7,6 +7,7 @@
 #include "common/log.h"
 #include "common/stop.h"
 #include "outbox/sink_state.h"
+#include "postgres/wake.h"
 #include "routing.h"
 #include "sink_queue.h"
 
@@ -19,22 +20,56 @@ enum {
     TIDY_MS = 2000,     /* least time between two calls of tidy that drop nothing */
     TIDY_SHARE = 20,    /* tidy takes at most a twentieth of the time */
     RECORD_RETRY_MS = 20,
+    WAKE_MS = 4, /* while attempts are running, the least time between two wake-ups that count */
 };
 
 /* 100 attempts take about three days. */
 const struct outbox_policy outbox_policy_default = {
-    .max_attempts = 100, .lease_seconds = 250, .batch = 16, .grace_ms = 5000};
+    .max_attempts = 100, .lease_seconds = 250, .batch = 16, .grace_ms = 5000, .patience_ms = 5000};
 
 struct dispatcher {
     struct active_attempts active;
     bool permitted; /* the role has the privileges to dispatch */
     bool warned;    /* the log has asked for them */
-    bool refreshed; /* routing_refresh has run */
+    bool warned_of_rates;
+    bool knows_tables; /* find_tables has run */
+    bool refreshed;    /* routing_refresh has run */
     struct routing_cursor routing;
     bool advanced; /* a round has moved the cursors */
     bool more_to_route;
-    int64_t started, next_route, next_tidy; /* clock_ms */
+    int64_t started, next_route, next_tidy, next_wake; /* clock_ms */
+    int64_t earliest_route;                            /* after a wake-up */
 };
+
+static const struct conf_sink *sink_with_rate(const struct conf *conf)
+{
+    for (int i = 0; i < conf->sink_count; i++) {
+        if (conf->sinks[i].rate.count > 0)
+            return &conf->sinks[i];
+    }
+    return NULL;
+}
+
+/* Finds out which of the tables that schema 24 lacks can be used. Each sweep looks again. */
+static enum status find_tables(struct dispatcher *d)
+{
+    struct active_attempts *active = &d->active;
+    const struct conf_sink *limited = sink_with_rate(active->conf);
+    enum status status =
+        db_can_use(active->db, "hookonce_attempts", "SELECT, INSERT, DELETE", &active->has_history);
+
+    if (status == ST_OK && limited != NULL)
+        status =
+            db_can_use(active->db, "hookonce_rates", "SELECT, INSERT, UPDATE", &active->has_rates);
+    if (status == ST_OK && limited != NULL && !active->has_rates && !d->warned_of_rates) {
+        log_say("sink %s has a rate, so its messages wait until you run hookonce migrate and "
+                "db/roles.sql",
+                limited->name);
+        d->warned_of_rates = true;
+    }
+    d->knows_tables = status == ST_OK;
+    return status;
+}
 
 /* A role that could claim a message but not record the result would send it again and again. */
 static enum status check_privileges(struct dispatcher *d)
@@ -44,7 +79,7 @@ static enum status check_privileges(struct dispatcher *d)
     d->permitted = status == ST_OK;
     if (status == ST_DB_SCHEMA && !d->warned)
         d->warned = sink_state_request_privileges(d->active.db);
-    return status;
+    return status == ST_OK && !d->knows_tables ? find_tables(d) : status;
 }
 
 /* Lets routing and all sinks poll at once, without their usual pause. */
@@ -52,7 +87,42 @@ static void wake(struct dispatcher *d)
 {
     d->next_route = 0;
     for (int i = 0; i < d->active.conf->sink_count; i++)
-        d->active.schedulers[i].next_claim = 0;
+        d->active.schedulers[i].next_poll = 0;
+}
+
+/* While attempts are running, the loop of queue.h does not wait, and so takes no wake-ups. */
+static void take_wake_up(struct dispatcher *d, int wake_fd)
+{
+    if (clock_ms() < d->next_wake || !wake_take(wake_fd))
+        return;
+    d->next_wake = clock_ms() + WAKE_MS;
+    if (d->earliest_route < d->next_route)
+        d->next_route = d->earliest_route;
+    for (int i = 0; i < d->active.conf->sink_count; i++)
+        sink_scheduler_notify(&d->active.schedulers[i]);
+}
+
+/* Returns whether a sink is waiting for its next poll, which a wake-up would bring forward. */
+static bool any_sink_polls(const struct dispatcher *d)
+{
+    for (int i = 0; i < d->active.conf->sink_count; i++) {
+        if (clock_left(d->active.schedulers[i].next_poll) > 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether due messages are waiting only for a pause that is worth waiting out. */
+static bool any_sink_resumes(const struct dispatcher *d, const struct queue *q)
+{
+    int64_t by = q->drain ? clock_ms() + d->active.policy->patience_ms : INT64_MAX;
+
+    for (int i = 0; i < d->active.conf->sink_count; i++) {
+        if (sink_scheduler_resumes_by(&d->active.schedulers[i],
+                                      by < q->until_ms ? by : q->until_ms))
+            return true;
+    }
+    return false;
 }
 
 static enum status route(struct dispatcher *d, bool *again)
@@ -67,8 +137,8 @@ static enum status route(struct dispatcher *d, bool *again)
     db_until(active->db, began + SINK_QUEUE_MS);
     status = routing_next(active->db, active->conf, &d->routing, &count);
     d->more_to_route = count == ROUTING_BATCH;
-    d->next_route =
-        began + (d->more_to_route ? (clock_ms() - began) * ROUTING_SHARE : QUEUE_POLL_MS);
+    d->earliest_route = began + (clock_ms() - began) * ROUTING_SHARE;
+    d->next_route = d->more_to_route ? d->earliest_route : began + QUEUE_POLL_MS;
     for (int i = 0; count > 0 && i < active->conf->sink_count; i++)
         sink_scheduler_notify(&active->schedulers[i]);
     *again = count > 0;
@@ -101,18 +171,20 @@ static void rewind_cursors(struct dispatcher *d)
 {
     d->routing = (struct routing_cursor){0};
     for (int i = 0; i < d->active.conf->sink_count; i++)
-        d->active.cursors[i] = (struct sink_cursor){0};
+        d->active.claims[i] = (struct sink_claim){0};
     d->advanced = false;
 }
 
 /* Sets *again unless nothing is in flight and nothing is due for any sink. The cursors can skip
  * messages that were committed late, so a drain ends only after a scan from the beginning. */
-static enum status next_round(struct dispatcher *d, int batch, bool drain, bool *again)
+static enum status next_round(const struct queue *q, int batch, bool *again)
 {
+    struct dispatcher *d = q->self;
     struct active_attempts *active = &d->active;
     bool starved = false, was_idle = active->list == NULL;
     enum status status = active_attempts_record(active);
 
+    take_wake_up(d, q->wake_fd);
     if (was_idle)
         wake(d);
     if (status == ST_OK)
@@ -121,14 +193,14 @@ static enum status next_round(struct dispatcher *d, int batch, bool drain, bool 
         status = active_attempts_claim(active, batch, &starved, again);
     if (starved && d->more_to_route)
         d->next_route = 0;
-    *again = *again || !was_idle || active->list != NULL;
-    if (drain && !*again && d->advanced) {
+    *again = *again || !was_idle || active->list != NULL || any_sink_resumes(d, q);
+    if (q->drain && !*again && d->advanced) {
         rewind_cursors(d);
         *again = true;
     } else {
         d->advanced = true;
     }
-    if (status == ST_OK && (clock_ms() >= d->next_tidy || (drain && d->refreshed && !*again)))
+    if (status == ST_OK && (clock_ms() >= d->next_tidy || (q->drain && d->refreshed && !*again)))
         status = tidy(d, again);
     return status;
 }
@@ -141,23 +213,37 @@ static enum status dispatch_claim(const struct queue *q, int most, int *count)
     bool again = false;
 
     if (status == ST_OK)
-        status = next_round(d, most, q->drain, &again);
+        status = next_round(q, most, &again);
     *count = again;
     return status;
 }
 
+/* Lets the attempts run, or a sink's pause pass, until the next round has something to do. */
 static int dispatch_work(const struct queue *q, int i UNUSED)
 {
     struct dispatcher *d = q->self;
     struct active_attempts *active = &d->active;
-    int64_t until = clock_ms() + QUEUE_POLL_MS;
+    int64_t until = active_attempts_next_change(active, d->next_route);
+    int wake_fd = any_sink_polls(d) ? q->wake_fd : -1;
 
-    if (d->next_route < until)
-        until = d->next_route;
-    if (active_attempts_are_stalled(active))
-        (void)!stop_wait(-1, RECORD_RETRY_MS);
-    else if (active->list != NULL)
-        active_attempts_run(active, active_attempts_have_room(active) ? 0 : until, q->until_ms);
+    if (wake_fd >= 0 && clock_left(d->next_wake) > 0) {
+        until = d->next_wake < until ? d->next_wake : until;
+        wake_fd = -1;
+    }
+    if (clock_left(until) > QUEUE_POLL_MS)
+        until = clock_ms() + QUEUE_POLL_MS;
+    if (active_attempts_have_room(active))
+        until = 0;
+    if (active_attempts_are_stalled(active)) {
+        (void)!stop_wait(wake_fd, RECORD_RETRY_MS);
+    } else if (active->list != NULL) {
+        sink_pool_watch(active->pool, wake_fd);
+        active_attempts_run(active, until, q->until_ms);
+        sink_pool_watch(active->pool, -1);
+    } else if (any_sink_resumes(d, q) &&
+               active_attempts_next_change(active, INT64_MAX) < INT64_MAX) {
+        (void)!stop_wait(wake_fd, clock_left(until));
+    }
     return 1;
 }
 
@@ -198,6 +284,7 @@ static enum status dispatch_sweep(const struct queue *q, int *dead)
     enum status status = active_attempts_record(active);
 
     db_until(active->db, deadline);
+    d->knows_tables = false;
     if (status == ST_OK)
         status = check_privileges(d);
     if (status == ST_OK && !d->refreshed) {
@@ -230,7 +317,7 @@ struct dispatcher *dispatch_new(const struct outbox_policy *policy, const struct
         return NULL;
     d->active = (struct active_attempts){.conf = conf, .policy = policy, .pool = pool, .db = db};
     for (int i = 0; i < conf->sink_count; i++)
-        d->active.schedulers[i].sink = &conf->sinks[i];
+        sink_scheduler_init(&d->active.schedulers[i], &conf->sinks[i], conf->sink_count);
     d->started = clock_ms();
     d->next_tidy = d->started + TIDY_MS;
     return d;

@@ -481,7 +481,7 @@ static void report_failure(struct sink_attempt *a)
     const struct exec_run *run = e->run;
 
     a->result.seen = run->end != EXEC_NOT_STARTED;
-    a->result.timed_out = run->end == EXEC_TIMED_OUT;
+    a->result.unavailable = run->end == EXEC_TIMED_OUT;
     if (run->end == EXEC_EXITED && WIFEXITED(run->code))
         a->result.status = WEXITSTATUS(run->code);
     describe_end(run, a->sink->timeout_ms, a->result.error);

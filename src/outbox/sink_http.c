@@ -278,7 +278,8 @@ static bool may_have_acted(const struct web_response *response)
     return response->sent && (code < 400 || code == 409 || (code >= 500 && code != 503));
 }
 
-/* 410 stops the sink; 429, 502, 504 and Retry-After throttle it. */
+/* A failure concerns only its own message, unless the receiver asks for a pause: 410 stops the
+ * destination, and 429 and Retry-After throttle it. */
 static void read_failure(struct sink_attempt *a, struct web_response *response)
 {
     const struct http_attempt *http = a->state;
@@ -288,9 +289,10 @@ static void read_failure(struct sink_attempt *a, struct web_response *response)
 
     result->seen = may_have_acted(response);
     result->retry_after = response->retry_after;
-    result->timed_out = response->timed_out;
+    result->unavailable =
+        response->timed_out || (code == 0 && response->sent) || (code >= 502 && code <= 504);
     result->gone = code == 410;
-    result->overloaded = code == 429 || code == 502 || code == 504 || response->retry_after > 0;
+    result->throttles = code == 429 || response->retry_after > 0;
     /* Some receivers act and then redirect, so each retry could repeat the effect. Forwards are
      * retried all the same: their route was written for a provider, which would retry too. */
     if ((code == 302 || code == 303) && !http->forward)

@@ -20,6 +20,7 @@ struct entry {
 struct sink_pool {
     struct web_multi *web;
     struct entry *entries; /* oldest first */
+    struct pollfd watched;
 };
 
 static const struct sink_driver *const drivers[] = {
@@ -34,6 +35,7 @@ struct sink_pool *sink_pool_new(void)
 
     if (pool == NULL)
         return NULL;
+    sink_pool_watch(pool, -1);
     pool->web = web_multi_new();
     if (pool->web != NULL)
         return pool;
@@ -128,6 +130,8 @@ static void advance_all(struct sink_pool *pool, int timeout_ms)
     struct pollfd fds[WEB_WAIT_FDS_MAX];
     unsigned count = 0;
 
+    if (pool->watched.fd >= 0)
+        fds[count++] = pool->watched;
     for (const struct entry *e = pool->entries; e != NULL && count < ARRAY_LEN(fds); e = e->next) {
         if (e->attempt.wakeup.fd >= 0)
             fds[count++] = e->attempt.wakeup;
@@ -145,10 +149,16 @@ void *sink_pool_wait(struct sink_pool *pool, int timeout_ms, struct sink_result 
     while (tag == NULL && pool->entries != NULL) {
         advance_all(pool, clock_left(until));
         tag = collect(pool, result);
-        if (clock_left(until) == 0)
+        if (clock_left(until) == 0 ||
+            (tag == NULL && pool->watched.fd >= 0 && poll(&pool->watched, 1, 0) > 0))
             break;
     }
     return tag;
+}
+
+void sink_pool_watch(struct sink_pool *pool, int fd)
+{
+    pool->watched = (struct pollfd){.fd = fd, .events = POLLIN};
 }
 
 void sink_pool_renew(struct sink_pool *pool, const void *tag, int64_t lease_until)

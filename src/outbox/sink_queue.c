@@ -1,25 +1,45 @@
 #include "sink_queue.h"
 
+#include "common/clock.h"
 #include "common/jsonbuild.h"
 #include "common/jsontext.h"
 #include "common/log.h"
 #include "outbox/sink_state.h"
 
+#include <stdio.h>
+
 extern const char sink_queue_plan_sql[], sink_queue_privileges_sql[], sink_queue_claim_sql[],
-    sink_queue_record_sql[], sink_queue_held_sql[], sink_queue_sweep_sql[];
+    sink_queue_history_sql[], sink_queue_record_sql[], sink_queue_held_sql[],
+    sink_queue_sweep_sql[];
+
+/* A claim that has caught up starts this much before its cursor, because a delivery becomes visible
+ * only some time after it is due: when its transaction commits. */
+#define OVERLAP_US 1000000
+
+enum status sink_queue_query_after(struct db *db, const struct db_statement *first, const char *sql,
+                                   const struct db_params *params, struct db_rows **rows)
+{
+    static const struct db_limits limits = {
+        .statement_ms = 5000, .lock_ms = 2000, .by_index = true};
+    struct db_statement statements[3] = {{sink_queue_plan_sql, NULL}};
+    struct db_rows *results[3] = {NULL};
+    int count = 1;
+    enum status status;
+
+    if (first != NULL)
+        statements[count++] = *first;
+    statements[count++] = (struct db_statement){sql, params};
+    status = db_batch(db, &limits, statements, count, results);
+    for (int i = 0; i < count - 1; i++)
+        db_rows_free(results[i]);
+    *rows = results[count - 1];
+    return status;
+}
 
 enum status sink_queue_query(struct db *db, const char *sql, const struct db_params *params,
                              struct db_rows **rows)
 {
-    static const struct db_limits limits = {
-        .statement_ms = 5000, .lock_ms = 2000, .by_index = true};
-    const struct db_statement statements[] = {{sink_queue_plan_sql, NULL}, {sql, params}};
-    struct db_rows *results[] = {NULL, NULL};
-    enum status status = db_batch(db, &limits, statements, 2, results);
-
-    db_rows_free(results[0]);
-    *rows = results[1];
-    return status;
+    return sink_queue_query_after(db, NULL, sql, params, rows);
 }
 
 enum status sink_queue_count(struct db *db, const char *sql, const struct db_params *params,
@@ -65,22 +85,43 @@ void sink_cursor_end(struct sink_cursor *c, int64_t began, bool caught_up)
     c->caught_up = caught_up;
 }
 
-static void add_claim_options(struct jsonbuild root, const char *sink, int most,
-                              const struct sink_cursor *cursor)
+static struct jsonbuild add_lane(struct jsonbuild lanes, enum lane lane, int most)
 {
-    const struct jsonbuild options = jsonbuild_add(root, sink, json_object_new_object());
+    const struct jsonbuild options = jsonbuild_add(lanes, NULL, json_object_new_object());
 
+    jsonbuild_add(options, "retries", json_object_new_boolean(lane == LANE_RETRIES));
     jsonbuild_number(options, "most", most);
-    if (!cursor->partial)
-        return;
-    jsonbuild_number(options, "due_us", cursor->due_us);
+    return options;
+}
+
+static void add_cursor(struct jsonbuild options, const struct sink_cursor *cursor)
+{
+    jsonbuild_number(options, "due_us", cursor->due_us - (cursor->caught_up ? OVERLAP_US : 0));
     jsonbuild_number(options, "after_id", cursor->message_id);
     jsonbuild_add(options, "caught_up", json_object_new_boolean(cursor->caught_up));
 }
 
+static void add_claim(struct jsonbuild root, const char *sink, const struct sink_claim *claim)
+{
+    const struct sink_demand *demand = &claim->demand;
+    const struct jsonbuild options = jsonbuild_add(root, sink, json_object_new_object());
+    const struct jsonbuild lanes = jsonbuild_add(options, "lanes", json_object_new_array());
+
+    jsonbuild_number(options, "most", demand->most);
+    if (demand->newest)
+        jsonbuild_add(add_lane(lanes, LANE_UNTRIED, 1), "newest", json_object_new_boolean(true));
+    for (int i = 0; i < LANES; i++) {
+        enum lane lane = sink_demand_lane(demand, i);
+        const struct jsonbuild lane_options = add_lane(lanes, lane, demand->of_lane[lane]);
+
+        if (!demand->newest && claim->cursors[lane].partial)
+            add_cursor(lane_options, &claim->cursors[lane]);
+    }
+}
+
 enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
-                             const struct conf *conf, const int *wanted,
-                             const struct sink_cursor *cursors, struct db_rows **rows)
+                             const struct conf *conf, const struct sink_claim *claims,
+                             struct db_rows **rows)
 {
     struct db_params params = {0};
     struct buf json, sources;
@@ -90,8 +131,8 @@ enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
     buf_init(&json, INT32_MAX);
     buf_init(&sources, INT32_MAX);
     for (int i = 0; i < conf->sink_count; i++) {
-        if (wanted[i] > 0)
-            add_claim_options(root, conf->sinks[i].name, wanted[i], &cursors[i]);
+        if (claims[i].demand.most > 0)
+            add_claim(root, conf->sinks[i].name, &claims[i]);
         if (conf->sinks[i].forwarded != NULL)
             buf_format(&sources, "%s %s\n", conf->sinks[i].name, conf->sinks[i].forwarded->name);
     }
@@ -108,6 +149,26 @@ enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
     return status;
 }
 
+static bool is_to_record(const struct attempt *a)
+{
+    return a->state >= ATTEMPT_ENDED || a->renewing;
+}
+
+/* An attempt that a newer forward supersedes may have failed first. */
+static bool has_failed(const struct attempt *a)
+{
+    return a->state >= ATTEMPT_ENDED && !a->result.delivered && a->result.error[0] != '\0';
+}
+
+static void add_failure(struct jsonbuild out, const struct attempt *a)
+{
+    jsonbuild_text(out, "error", a->result.error);
+    jsonbuild_number(out, "started_ms_ago", clock_ms() - a->since);
+    jsonbuild_number(out, "duration_ms", a->ms);
+    jsonbuild_number(out, "status", a->result.status);
+    jsonbuild_text(out, "destination", a->result.destination);
+}
+
 static void add_outcome(struct jsonbuild root, const struct attempt *a,
                         const struct outbox_policy *policy)
 {
@@ -115,6 +176,8 @@ static void add_outcome(struct jsonbuild root, const struct attempt *a,
     const char *reason = attempt_dead_reason(a, policy->max_attempts);
 
     jsonbuild_number(out, "row", a->row);
+    if (has_failed(a))
+        add_failure(out, a);
     if (a->state == ATTEMPT_SKIPPED || a->result.delivered) {
         jsonbuild_text(out, "outcome", a->state == ATTEMPT_SKIPPED ? "skipped" : "delivered");
         return;
@@ -127,14 +190,14 @@ static void add_outcome(struct jsonbuild root, const struct attempt *a,
     }
     jsonbuild_text(out, "outcome", reason != NULL ? "dead" : "failed");
     jsonbuild_add(out, "wait", json_object_new_double(attempt_backoff(a)));
-    jsonbuild_text(out, "error", a->result.error);
     jsonbuild_text(out, "reason", reason);
 }
 
 enum status sink_queue_record(struct db *db, const struct outbox_policy *policy,
-                              struct attempt *list, bool renew)
+                              struct attempt *list, bool history)
 {
     struct db_params params = {0};
+    const struct db_statement add_history = {sink_queue_history_sql, &params}, *first = NULL;
     struct db_rows *rows = NULL;
     struct buf json;
     const struct jsonbuild root = {json_object_new_object(), &json};
@@ -142,15 +205,19 @@ enum status sink_queue_record(struct db *db, const struct outbox_policy *policy,
 
     buf_init(&json, INT32_MAX);
     for (const struct attempt *a = list; a != NULL; a = a->next) {
-        if (a->state >= (renew ? ATTEMPT_RUNNING : ATTEMPT_ENDED))
+        if (is_to_record(a))
             add_outcome(root, a, policy);
+        if (history && has_failed(a))
+            first = &add_history;
     }
     jsonbuild_finish(root);
     db_json(&params, json.data, json.len);
-    status =
-        buf_failed(&json) ? ST_NOMEM : sink_queue_query(db, sink_queue_record_sql, &params, &rows);
+    status = buf_failed(&json)
+                 ? ST_NOMEM
+                 : sink_queue_query_after(db, first, sink_queue_record_sql, &params, &rows);
     for (struct attempt *a = list; status == ST_OK && a != NULL; a = a->next) {
-        const char *held = jsontext_member(db_value(rows, 0, 0), a->message.token);
+        const char *held =
+            is_to_record(a) ? jsontext_member(db_value(rows, 0, 0), a->message.token) : NULL;
 
         if (held != NULL)
             a->record = held[0] == 't' ? RECORD_DONE : RECORD_LEASE_LOST;
@@ -162,13 +229,15 @@ enum status sink_queue_record(struct db *db, const struct outbox_policy *policy,
 
 enum status sink_queue_hold(struct db *db, const struct attempt *a)
 {
-    const char *name = a->sink->name;
+    const char *tenant = attempt_tenant_destination(a);
     int seconds = attempt_hold_seconds(a);
     bool gone = seconds == HOLD_GONE_SECONDS;
-    enum status status = ST_OK;
+    char name[CONF_ENDPOINT_MAX + 1];
+    enum status status;
 
-    if (seconds > 0)
-        status = sink_state_fail(db, name, a->result.error, a->message.id, gone ? 0 : seconds);
+    snprintf(name, sizeof(name), "%s%s%s", a->sink->name, tenant != NULL ? "/" : "",
+             tenant != NULL ? tenant : "");
+    status = sink_state_fail(db, name, a->result.error, a->message.id, gone ? 0 : seconds);
     if (status == ST_OK && gone)
         log_say("sink %s is stopped: the receiver responded with 410 Gone. Its messages wait for "
                 "hookonce outbox resume %s",

@@ -7,11 +7,12 @@
 #include "attempt.h"
 #include "outbox/dispatch.h"
 #include "postgres/rescan.h"
+#include "sink_scheduler.h"
 
 #define SINK_QUEUE_MS 10000 /* the time limit of one step at the database */
 
-/* Where the next claim starts in a sink's queue; postgres/rescan.h says why. The order within an
- * aggregate does not depend on it. Zeroed, the claim starts at the beginning. */
+/* Where the next claim starts in a lane of a sink's queue; postgres/rescan.h says why. The order
+ * within an aggregate does not depend on it. Zeroed, the claim starts at the beginning. */
 struct sink_cursor {
     bool partial;   /* the claim starts after the position */
     bool caught_up; /* the last claim got less than it wanted: only recent rows are read */
@@ -30,26 +31,36 @@ void sink_cursor_end(struct sink_cursor *c, int64_t began, bool caught_up);
  * are always stale. The caller frees *rows. */
 enum status sink_queue_query(struct db *db, const char *sql, const struct db_params *params,
                              struct db_rows **rows) MUST_CHECK;
-/* The same for a statement whose first value is a count, which is added to *count. */
+/* The same after another statement, whose result is discarded, in one transaction. */
+enum status sink_queue_query_after(struct db *db, const struct db_statement *first, const char *sql,
+                                   const struct db_params *params,
+                                   struct db_rows **rows) MUST_CHECK;
+/* Like sink_queue_query, for a statement whose first value is a count, which is added to *count. */
 enum status sink_queue_count(struct db *db, const char *sql, const struct db_params *params,
                              int *count) MUST_CHECK;
 
 /* Changes nothing. ST_DB_SCHEMA: the role may not use the queues. */
 enum status sink_queue_check_privileges(struct db *db) MUST_CHECK;
 
-/* Claims up to wanted[i] deliveries for each sink of conf that is not held. A row whose CLAIM_ROW
- * is NULL means that more may be due. */
+/* One sink's part of a claim. */
+struct sink_claim {
+    struct sink_demand demand;
+    struct sink_cursor cursors[LANES]; /* not used if demand.newest is set */
+};
+
+/* Claims what claims[i] asks for, for each sink of conf that is not held. A row whose CLAIM_ROW is
+ * NULL means that more may be due. */
 enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
-                             const struct conf *conf, const int *wanted,
-                             const struct sink_cursor *cursors, struct db_rows **rows) MUST_CHECK;
+                             const struct conf *conf, const struct sink_claim *claims,
+                             struct db_rows **rows) MUST_CHECK;
 
-/* Records the attempts of a list that have ended or were returned and, with renew, extends the
- * leases of running ones. Sets each one's a->record, which stays RECORD_PENDING if another
- * transaction has locked the message. */
+/* Records the attempts of a list that have ended or were returned, and extends the leases of those
+ * that are renewing. Sets each one's a->record, which stays RECORD_PENDING if another transaction
+ * has locked the message. history: also add the failures to hookonce_attempts. */
 enum status sink_queue_record(struct db *db, const struct outbox_policy *policy,
-                              struct attempt *list, bool renew) MUST_CHECK;
+                              struct attempt *list, bool history) MUST_CHECK;
 
-/* Throttles an attempt's sink, or marks it as gone, if the result asks for that. */
+/* Throttles an attempt's destination, or marks it as gone, as attempt_hold_seconds says. */
 enum status sink_queue_hold(struct db *db, const struct attempt *a) MUST_CHECK;
 
 /* Writes the reason for the hold into the due deliveries of paused and gone sinks. */

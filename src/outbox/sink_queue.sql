@@ -17,50 +17,60 @@ SELECT FROM hookonce_sinks, hookonce_pauses
 
 -- name: sink_queue_claim
 -- Leases due deliveries, and blocks those that turn out to have an earlier delivery in their aggregate.
---   $1 {sink: {most, and the members of its struct sink_cursor}}
+--   $1 {sink: {most, lanes: [{retries, most, newest, and the members of its struct sink_cursor}]}}
+--      A lane has either the sink's untried deliveries or its retries. Lanes are read in order until the sink has its most.
 --   $2 the lease in seconds
 --   $3 the attempt limit
 --   $4 the forwarding sinks, as lines "SINK ENDPOINT"
 -- Returns the CLAIM_ columns of attempt.h, or a single row of nulls if deliveries were blocked but none was leased.
-WITH due AS MATERIALIZED (
-  SELECT due.*
-    FROM jsonb_each($1) AS wanted (name, options),
-         jsonb_to_record(options) AS given (most integer, due_us bigint, after_id bigint, caught_up boolean), LATERAL (
-         SELECT message_id, sink, head, available_at
-           FROM hookonce_queue AS q, LATERAL (
-                -- A delivery is the head of its aggregate if the sink has no earlier one to send.
-                SELECT CASE WHEN q.follows
-                       THEN (SELECT true FROM hookonce_queue
-                              WHERE (order_key, message_id * 1) < (q.order_key, q.message_id) AND order_key >= q.order_key
-                              ORDER BY order_key DESC, message_id * 1 DESC LIMIT 1)
-                       ELSE (SELECT true FROM hookonce_queue
-                              WHERE (~order_key) = (~q.order_key) AND blocked::integer = 0 AND message_id + 0 < q.message_id
-                              LIMIT 1) END IS NULL OFFSET 0) AS place (head)
-          WHERE sink = wanted.name AND NOT blocked AND isfinite(available_at) AND available_at <= now() AND attempts < $3
-            -- Start after the sink's cursor.
-            AND (available_at, message_id) > (
-                  greatest('-infinity', timestamptz 'epoch' + due_us * interval '1 microsecond',
-                           CASE WHEN caught_up THEN now() - interval '5 seconds' END), coalesce(after_id, 0))
-            -- A replayed message waits while a later one of its aggregate is in flight.
-            AND (SELECT true FROM hookonce_queue
-                  WHERE (~order_key) = (~q.order_key) AND blocked::integer = 0 AND message_id + 0 > q.message_id
-                    AND lease_token IS NOT NULL AND available_at > now() AND available_at < 'infinity' LIMIT 1) IS NULL
-            -- Blocking a delivery needs a lock on an earlier one. FOR UPDATE on the message skips it while an
-            -- application's transaction that called hookonce_once is open. A paused tenant's forwards are skipped too.
-            AND CASE WHEN head OR (SELECT true FROM hookonce_queue
-                                    WHERE (~order_key) = (~q.order_key) AND blocked::integer = 0
-                                      AND message_id + 0 < q.message_id LIMIT 1 FOR SHARE SKIP LOCKED)
-                     THEN (SELECT true FROM outbox
-                            WHERE (outbox.sink IS NULL OR strpos(source_endpoint, '/') = 0
-                                   OR source_endpoint NOT IN (SELECT endpoint FROM hookonce_pauses))
-                              AND id = message_id FOR UPDATE SKIP LOCKED) END
-          ORDER BY available_at, message_id
-          -- A sink gets nothing while it is held, or while the endpoint that forwards to it is paused.
-          LIMIT CASE WHEN EXISTS (SELECT FROM hookonce_sinks WHERE name = wanted.name
-                                     AND (paused_at IS NOT NULL OR gone OR throttled_until > now()))
-                       OR EXISTS (SELECT FROM hookonce_pauses WHERE wanted.name || ' ' || endpoint = ANY (string_to_array($4, E'\n')))
-                     THEN 0 ELSE most END
-            FOR NO KEY UPDATE OF q SKIP LOCKED) AS due
+WITH held AS MATERIALIZED (
+  SELECT name FROM hookonce_sinks WHERE paused_at IS NOT NULL OR gone OR throttled_until > now()
+), due AS MATERIALIZED (
+  SELECT of_sink.* FROM jsonb_each($1) AS wanted (name, options), LATERAL (
+    SELECT of_lane.*
+      FROM jsonb_to_recordset(options -> 'lanes')
+           AS lane (retries boolean, most integer, newest boolean, due_us bigint, after_id bigint, caught_up boolean), LATERAL (
+           SELECT message_id, sink, head, available_at
+             FROM hookonce_queue AS q, LATERAL (
+                  -- A delivery is the head of its aggregate if the sink has no earlier one to send.
+                  SELECT CASE WHEN q.follows
+                         THEN (SELECT true FROM hookonce_queue
+                                WHERE (order_key, message_id * 1) < (q.order_key, q.message_id) AND order_key >= q.order_key
+                                ORDER BY order_key DESC, message_id * 1 DESC LIMIT 1)
+                         ELSE (SELECT true FROM hookonce_queue
+                                WHERE (~order_key) = (~q.order_key) AND blocked::integer = 0 AND message_id + 0 < q.message_id
+                                LIMIT 1) END IS NULL OFFSET 0) AS place (head)
+            WHERE sink = wanted.name AND NOT blocked AND isfinite(available_at) AND available_at <= now()
+              AND (attempts > 0) = retries AND attempts < $3
+              -- Start after the lane's cursor, or at its newest delivery.
+              AND (available_at, message_id) > (
+                    greatest('-infinity', timestamptz 'epoch' + due_us * interval '1 microsecond',
+                             CASE WHEN caught_up THEN now() - interval '5 seconds' END,
+                             (SELECT available_at FROM hookonce_queue
+                               WHERE newest AND sink = wanted.name AND NOT blocked AND isfinite(available_at)
+                                 AND available_at <= now() AND attempts = 0
+                               ORDER BY available_at DESC LIMIT 1)), coalesce(after_id, 0))
+              -- A replayed message waits while a later one of its aggregate is in flight.
+              AND (SELECT true FROM hookonce_queue
+                    WHERE (~order_key) = (~q.order_key) AND blocked::integer = 0 AND message_id + 0 > q.message_id
+                      AND lease_token IS NOT NULL AND available_at > now() AND available_at < 'infinity' LIMIT 1) IS NULL
+              -- Blocking a delivery needs a lock on an earlier one. FOR UPDATE on the message skips it while an
+              -- application's transaction that called hookonce_once is open. The forwards of a tenant that is paused
+              -- or held are skipped too.
+              AND CASE WHEN head OR (SELECT true FROM hookonce_queue
+                                      WHERE (~order_key) = (~q.order_key) AND blocked::integer = 0
+                                        AND message_id + 0 < q.message_id LIMIT 1 FOR SHARE SKIP LOCKED)
+                       THEN (SELECT true FROM outbox
+                              WHERE (outbox.sink IS NULL OR strpos(source_endpoint, '/') = 0
+                                     OR source_endpoint NOT IN (SELECT endpoint FROM hookonce_pauses)
+                                        AND outbox.sink || '/' || split_part(source_endpoint, '/', 2) NOT IN (TABLE held))
+                                AND id = message_id FOR UPDATE SKIP LOCKED) END
+            ORDER BY available_at, message_id LIMIT most
+              FOR NO KEY UPDATE OF q SKIP LOCKED) AS of_lane
+     -- A sink gets nothing while it is held, or while the endpoint that forwards to it is paused.
+     LIMIT CASE WHEN wanted.name IN (TABLE held)
+                  OR EXISTS (SELECT FROM hookonce_pauses WHERE wanted.name || ' ' || endpoint = ANY (string_to_array($4, E'\n')))
+                THEN 0 ELSE (options ->> 'most')::integer END) AS of_sink
 ), behind AS (
   UPDATE hookonce_queue SET blocked = true, attempts = 0, lease_token = NULL
    WHERE message_id = ANY (ARRAY(SELECT message_id FROM due WHERE NOT head))
@@ -89,9 +99,34 @@ SELECT key, lease_token, event_type, aggregate_type, aggregate_id,
                                  aggregate_id, created_at, payload, sink IS NOT NULL AS forward
                             FROM outbox WHERE id = message_id OFFSET 0) AS o ON true
 
+-- name: sink_queue_history
+-- Adds the failures among the results to hookonce_attempts. Precedes sink_queue_record, and has the same parameter.
+-- Each delivery keeps its first failure and its latest nine.
+WITH failed AS MATERIALIZED (
+  SELECT message_id, sink, lease_token, attempts, result.*
+    FROM jsonb_each($1),
+         jsonb_to_record(value) AS result ("row" bigint, error text, started_ms_ago bigint, duration_ms integer,
+                                           status integer, destination text),
+         LATERAL (SELECT * FROM hookonce_queue
+                   WHERE error IS NOT NULL AND message_id = "row" AND lease_token = key::bigint
+                     AND (SELECT true FROM outbox WHERE id = "row" FOR NO KEY UPDATE SKIP LOCKED) OFFSET 0) AS ours
+), dropped AS (
+  DELETE FROM hookonce_attempts WHERE ctid = ANY (ARRAY(
+    SELECT old.ctid FROM failed, LATERAL (
+      SELECT ctid FROM (SELECT ctid, at FROM hookonce_attempts
+                         WHERE message_id = failed.message_id AND sink = failed.sink AND lease_token <> failed.lease_token
+                         ORDER BY at OFFSET 1) AS after_the_first
+       ORDER BY at DESC OFFSET 8) AS old))
+)
+INSERT INTO hookonce_attempts (message_id, lease_token, at, attempt, duration_ms, status, sink, destination, error)
+SELECT message_id, lease_token, now() - started_ms_ago * interval '1 millisecond', attempts, duration_ms,
+       nullif(status, 0), sink, nullif(destination, ''), error
+  FROM failed
+    ON CONFLICT DO NOTHING
+
 -- name: sink_queue_record
 -- Records the results of attempts, and opens a review for each delivery that is dead-lettered.
---   $1 {lease token: {row, outcome, wait, seen, error, reason}}
+--   $1 {lease token: {row, outcome, wait, seen, error, reason, and a failure's details for sink_queue_history}}
 --      outcome: delivered, failed, dead, skipped, returned (never started) or running (the lease is renewed)
 --      wait: the seconds until the delivery is due again
 --      seen: the sink may have the message
@@ -144,15 +179,17 @@ SELECT (SELECT coalesce(json_object_agg(token, recorded), '{}')
        (SELECT hookonce_queue_advance(array_agg(order_key), array_agg(message_id)) FROM delivered HAVING count(*) > 0)
 
 -- name: sink_queue_held
--- Writes the reason $2 into the due deliveries of the held sink $1, so that an operator sees why they wait.
--- Returns how many were changed.
+-- Writes the reason $2 into the due deliveries of the held destination $1, SINK or SINK/TENANT, so that an operator
+-- sees why they wait. Returns how many were changed.
 WITH noted AS (
   UPDATE hookonce_queue SET last_error = $2
-   WHERE sink = $1 AND message_id = ANY (ARRAY(
+   WHERE sink = split_part($1, '/', 1) AND message_id = ANY (ARRAY(
            SELECT message_id FROM hookonce_queue
-            WHERE sink = $1 AND NOT blocked AND isfinite(available_at) AND available_at <= now()
+            WHERE sink = split_part($1, '/', 1) AND NOT blocked AND isfinite(available_at) AND available_at <= now()
               AND last_error IS DISTINCT FROM $2
-              AND (SELECT true FROM outbox WHERE id = message_id FOR NO KEY UPDATE SKIP LOCKED)
+              AND (SELECT true FROM outbox
+                    WHERE id = message_id AND split_part($1, '/', 2) IN ('', split_part(source_endpoint, '/', 2))
+                      FOR NO KEY UPDATE SKIP LOCKED)
             LIMIT 1000 FOR NO KEY UPDATE SKIP LOCKED))
   RETURNING message_id
 )

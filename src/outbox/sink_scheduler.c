@@ -1,6 +1,11 @@
 #include "sink_scheduler.h"
 
 #include "common/clock.h"
+#include "postgres/queue.h"
+#include "sink_rate.h"
+
+#include <string.h>
+#include <sys/resource.h>
 
 enum {
     /* The first response may be 410 or 429, so further requests wait this long for it. */
@@ -9,31 +14,210 @@ enum {
      * returned after AHEAD_MS, because an operator may have skipped them or paused the sink. */
     FAST_MS = 50,
     AHEAD_MS = 1000,
+    /* How long a result waits for those of running attempts, to be recorded in one batch. */
+    LINGER_MS = 5,
+
     /* A failing sink must not take the dispatcher's time from the others. After FAILURES_DOWN
      * consecutive failures, it waits DOWN_MS between claims while other sinks have work. */
     FAILURES_DOWN = 8,
     DOWN_MS = 500,
-    /* How long a result waits for those of running attempts, to be recorded in one batch. */
-    LINGER_MS = 5,
+    /* If as many attempts found the receiver unavailable, each further one adds GAP_STEP_MS to the
+     * gap between attempts. A drain ends once the gap exceeds GAP_DRAIN_MS. */
+    GAP_STEP_MS = 3,
+    GAP_DRAIN_MS = 250,
+    GAP_MAX_MS = 1000,
+
+    /* While untried messages wait, failing retries get a fifth of a slot's time. */
+    RETRY_PAUSE_FACTOR = 4,
+
+    /* Limits on the requests that have given up their slot, and the descriptors left for others. */
+    OVERTAKEN_MAX = 1000,
+    OVERTAKEN_BYTES_MAX = 64 << 20,
+    RESERVED_FILES = 64,
 };
 
-/* Returns how many more attempts may start now. */
-static int room(const struct sink_scheduler *scheduler)
+static int64_t lesser(int64_t a, int64_t b)
 {
-    bool open = scheduler->responsive ||
-                (scheduler->running > 0 && clock_ms() - scheduler->busy_since >= PROBE_MS);
-    int window = open ? scheduler->sink->concurrency : 1;
-
-    return window > scheduler->running ? window - scheduler->running : 0;
+    return a < b ? a : b;
 }
 
-int sink_scheduler_wants(const struct sink_scheduler *scheduler, int batch)
+static int64_t greater(int64_t a, int64_t b)
 {
-    int wanted = scheduler->fast ? batch : room(scheduler);
+    return a > b ? a : b;
+}
 
-    if (scheduler->claimed > 0 || clock_ms() < scheduler->next_claim)
+/* A concurrency that the user has set is a strict limit, and so is that of commands. */
+void sink_scheduler_init(struct sink_scheduler *scheduler, const struct conf_sink *sink, int sinks)
+{
+    struct rlimit files;
+
+    *scheduler = (struct sink_scheduler){.sink = sink, .retries_turn = clock_ms() + QUEUE_POLL_MS};
+    if (sink->type == SINK_HTTP && !sink->concurrency_given &&
+        getrlimit(RLIMIT_NOFILE, &files) == 0) {
+        int64_t spare = (files.rlim_cur < INT32_MAX ? (int64_t)files.rlim_cur : INT32_MAX) / sinks;
+
+        scheduler->overtaken_max = (int)greater(0, lesser(spare - RESERVED_FILES, OVERTAKEN_MAX));
+    }
+}
+
+/* Slots */
+
+static void free_slot(struct sink_scheduler *scheduler, int i)
+{
+    scheduler->slots_used--;
+    memmove(&scheduler->slots[i], &scheduler->slots[i + 1],
+            (size_t)(scheduler->slots_used - i) * sizeof(struct attempt *));
+}
+
+/* Returns when the oldest attempt gives up its slot: a later one has succeeded, which shows that
+ * the receiver has capacity, and it has taken half as long again as is typical. Or INT64_MAX. */
+static int64_t overtaken_at(const struct sink_scheduler *scheduler)
+{
+    const struct attempt *oldest = scheduler->slots[0];
+
+    if (scheduler->slots_used == 0 || oldest->position > scheduler->last_success ||
+        scheduler->overtaken >= scheduler->overtaken_max ||
+        scheduler->overtaken_bytes + oldest->message.len > OVERTAKEN_BYTES_MAX)
+        return INT64_MAX;
+    return oldest->since + scheduler->typical_us * 3 / 2000 + 1;
+}
+
+/* If every slot has hung, nothing can overtake. Returns when a receiver that is usually much faster
+ * gets one more request, to find out whether it works. Each further one waits twice as long. */
+static int64_t extra_slot_at(const struct sink_scheduler *scheduler)
+{
+    int extra = scheduler->slots_used - scheduler->sink->concurrency;
+
+    if (extra < 0 || scheduler->typical_us == 0 || scheduler->overtaken >= scheduler->overtaken_max)
+        return INT64_MAX;
+    return scheduler->slots[scheduler->slots_used - 1]->since +
+           backoff_ms(greater(PROBE_MS, scheduler->typical_us / 100), INT32_MAX, extra);
+}
+
+static void release_overtaken(struct sink_scheduler *scheduler, int64_t now)
+{
+    while (now >= overtaken_at(scheduler)) {
+        scheduler->overtaken++;
+        scheduler->overtaken_bytes += scheduler->slots[0]->message.len;
+        free_slot(scheduler, 0);
+    }
+}
+
+/* Returns how many more attempts may start now. */
+static int room(struct sink_scheduler *scheduler, int64_t now)
+{
+    bool open = scheduler->responsive ||
+                (scheduler->slots_used > 0 && now - scheduler->busy_since >= PROBE_MS);
+    int window = open ? scheduler->sink->concurrency : 1;
+
+    release_overtaken(scheduler, now);
+    if (scheduler->slots_used < window)
+        return window - scheduler->slots_used;
+    return now >= extra_slot_at(scheduler) ? 1 : 0;
+}
+
+/* Claims */
+
+enum lane sink_demand_lane(const struct sink_demand *demand, int i)
+{
+    return (i == 0) == demand->retries_first ? LANE_RETRIES : LANE_UNTRIED;
+}
+
+enum lane attempt_lane(const struct attempt *a)
+{
+    return a->number > 1 ? LANE_RETRIES : LANE_UNTRIED;
+}
+
+/* Returns the least time between two attempts of a lane; 0 unless the receiver seems to be down. */
+static int gap_ms(const struct lane_state *lane)
+{
+    return (int)greater(0, (int64_t)(lane->unavailable - FAILURES_DOWN + 1) * GAP_STEP_MS);
+}
+
+static int lane_wants(struct lane_state *lane, int most, int64_t now)
+{
+    lane->left_out = now < lane->paused_until;
+    if (lane->left_out)
         return 0;
-    return wanted < batch ? wanted : batch;
+    return gap_ms(lane) > 0 && most > 0 ? 1 : most;
+}
+
+/* Retries may hang again, so a quarter of the slots is kept for untried messages. */
+static int room_for_retries(const struct sink_scheduler *scheduler)
+{
+    int concurrency = scheduler->sink->concurrency;
+
+    return (int)greater(0, greater(1, concurrency * 3 / 4) - scheduler->running_retries);
+}
+
+/* Returns whether every slot is taken by an attempt that has not ended quickly. */
+static bool is_saturated(const struct sink_scheduler *scheduler, int64_t now)
+{
+    return scheduler->slots_used >= scheduler->sink->concurrency &&
+           now - scheduler->slots[scheduler->slots_used - 1]->since > FAST_MS;
+}
+
+/* With a rate, nothing is claimed in advance, because it would be sent in a burst. */
+static int claim_size(struct sink_scheduler *scheduler, int batch, int64_t now)
+{
+    const struct conf_rate *rate = &scheduler->sink->rate;
+    int startable = room(scheduler, now);
+
+    if (rate->count > 0)
+        return (int)lesser(lesser(startable, sink_rate_burst(rate)), batch);
+    return scheduler->fast && !is_saturated(scheduler, now) ? batch : (int)lesser(startable, batch);
+}
+
+struct sink_demand sink_scheduler_wants(struct sink_scheduler *scheduler, int batch)
+{
+    struct sink_demand demand = {0};
+    int64_t now = clock_ms();
+    int most;
+
+    if (scheduler->claimed > 0 || now < scheduler->next_poll || now < scheduler->rate_until)
+        return demand;
+    most = claim_size(scheduler, batch, now);
+    demand.of_lane[LANE_UNTRIED] = lane_wants(&scheduler->lanes[LANE_UNTRIED], most, now);
+    demand.of_lane[LANE_RETRIES] = lane_wants(&scheduler->lanes[LANE_RETRIES],
+                                              (int)lesser(most, room_for_retries(scheduler)), now);
+    demand.newest = demand.of_lane[LANE_UNTRIED] > 0 &&
+                    (is_saturated(scheduler, now) ||
+                     (gap_ms(&scheduler->lanes[LANE_UNTRIED]) > 0 && scheduler->started % 2 == 0));
+    demand.retries_first = scheduler->running_retries == 0 && now >= scheduler->retries_turn;
+    demand.most = (int)lesser(demand.newest ? 1 : most,
+                              demand.of_lane[LANE_UNTRIED] + demand.of_lane[LANE_RETRIES]);
+    return demand;
+}
+
+void sink_scheduler_claimed(struct sink_scheduler *scheduler, const struct sink_demand *demand,
+                            bool exhausted)
+{
+    if (demand->retries_first && demand->of_lane[LANE_RETRIES] > 0)
+        scheduler->retries_turn = clock_ms() + QUEUE_POLL_MS;
+    if (exhausted) {
+        scheduler->next_poll = clock_ms() + QUEUE_POLL_MS;
+        scheduler->rate_backlog = false;
+    }
+}
+
+void sink_scheduler_notify(struct sink_scheduler *scheduler)
+{
+    if (scheduler->failures < FAILURES_DOWN)
+        scheduler->next_poll = 0;
+}
+
+/* Attempts */
+
+static void note_start(struct sink_scheduler *scheduler, struct attempt *a)
+{
+    struct lane_state *lane = &scheduler->lanes[attempt_lane(a)];
+
+    if (scheduler->slots_used == 0)
+        scheduler->busy_since = a->since;
+    scheduler->slots[scheduler->slots_used++] = a;
+    scheduler->running_retries += attempt_lane(a) == LANE_RETRIES;
+    a->position = ++scheduler->started;
+    lane->paused_until = a->since + gap_ms(lane);
 }
 
 void sink_scheduler_offer(struct sink_scheduler *scheduler, struct attempt *a,
@@ -43,39 +227,106 @@ void sink_scheduler_offer(struct sink_scheduler *scheduler, struct attempt *a,
 
     if (closing || now - a->since > AHEAD_MS || now >= a->message.lease_until)
         a->state = ATTEMPT_RETURNED;
-    else if (room(scheduler) > 0)
+    else if (room(scheduler, now) > 0)
         attempt_start(a, pool);
     else
         return;
     scheduler->claimed--;
-    if (a->state == ATTEMPT_RUNNING && scheduler->running++ == 0)
-        scheduler->busy_since = now;
+    if (a->state == ATTEMPT_RUNNING)
+        note_start(scheduler, a);
+}
+
+static void note_end(struct sink_scheduler *scheduler, const struct attempt *a)
+{
+    scheduler->running_retries -= attempt_lane(a) == LANE_RETRIES;
+    for (int i = 0; i < scheduler->slots_used; i++) {
+        if (scheduler->slots[i] == a) {
+            free_slot(scheduler, i);
+            return;
+        }
+    }
+    scheduler->overtaken--;
+    scheduler->overtaken_bytes -= a->message.len;
+}
+
+static void note_success(struct sink_scheduler *scheduler, const struct attempt *a)
+{
+    int64_t us = greater(a->ms, 1) * 1000;
+
+    scheduler->typical_us = scheduler->typical_us == 0 ? us : (scheduler->typical_us * 7 + us) / 8;
+    scheduler->last_success = greater(scheduler->last_success, a->position);
+    scheduler->failures = 0;
+}
+
+/* An error from the application itself also proves that the receiver is available. A failure says
+ * nothing about the receiver if a later attempt has had a better result already. */
+static void note_availability(struct sink_scheduler *scheduler, const struct attempt *a)
+{
+    struct lane_state *lane = &scheduler->lanes[attempt_lane(a)];
+
+    if (!a->result.unavailable) {
+        scheduler->last_sign = greater(scheduler->last_sign, a->position);
+        memset(scheduler->lanes, 0, sizeof(scheduler->lanes));
+    } else if (a->position > scheduler->last_sign && gap_ms(lane) < GAP_MAX_MS) {
+        lane->unavailable++;
+    }
 }
 
 /* An exec sink never counts as fast. Few commands are idempotent, so each result is recorded before
  * the next command starts. */
 void sink_scheduler_ended(struct sink_scheduler *scheduler, const struct attempt *a)
 {
-    scheduler->running--;
-    scheduler->fast = a->result.delivered && a->ms <= FAST_MS && scheduler->sink->type != SINK_EXEC;
-    scheduler->responsive = attempt_hold_seconds(a) == 0;
+    bool overtaken = a->position < scheduler->last_success;
+
+    note_end(scheduler, a);
+    note_availability(scheduler, a);
     if (a->result.delivered)
-        scheduler->failures = 0;
-    else if (scheduler->failures < FAILURES_DOWN)
+        note_success(scheduler, a);
+    else if (!overtaken && scheduler->failures < FAILURES_DOWN)
         scheduler->failures++;
     if (scheduler->failures == FAILURES_DOWN)
-        scheduler->next_claim = clock_ms() + DOWN_MS;
+        scheduler->next_poll = clock_ms() + DOWN_MS;
+    if (!a->result.delivered && attempt_lane(a) == LANE_RETRIES)
+        scheduler->retries_turn =
+            greater(scheduler->retries_turn, clock_ms() + (int64_t)a->ms * RETRY_PAUSE_FACTOR);
+
+    scheduler->responsive = attempt_hold_seconds(a) == 0 || attempt_tenant_destination(a) != NULL;
+    if (!overtaken || !scheduler->responsive)
+        scheduler->fast = a->ms <= FAST_MS && scheduler->responsive &&
+                          scheduler->last_success > 0 && scheduler->failures < FAILURES_DOWN &&
+                          scheduler->sink->type != SINK_EXEC;
 }
+
+/* Waiting */
 
 int sink_scheduler_linger_ms(const struct sink_scheduler *scheduler)
 {
     if (scheduler->claimed > 0)
         return FAST_MS;
-    return scheduler->running > 0 ? LINGER_MS : 0;
+    return scheduler->slots_used > 0 ? LINGER_MS : 0;
 }
 
-void sink_scheduler_notify(struct sink_scheduler *scheduler)
+int64_t sink_scheduler_next_change(const struct sink_scheduler *scheduler)
 {
-    if (scheduler->failures < FAILURES_DOWN)
-        scheduler->next_claim = 0;
+    const int64_t times[] = {scheduler->rate_until, scheduler->lanes[LANE_UNTRIED].paused_until,
+                             scheduler->lanes[LANE_RETRIES].paused_until, overtaken_at(scheduler),
+                             extra_slot_at(scheduler)};
+    int64_t now = clock_ms(), next = INT64_MAX;
+
+    for (size_t i = 0; i < ARRAY_LEN(times); i++) {
+        if (times[i] > now)
+            next = lesser(next, times[i]);
+    }
+    return next;
+}
+
+bool sink_scheduler_resumes_by(const struct sink_scheduler *scheduler, int64_t time)
+{
+    for (int i = 0; i < LANES; i++) {
+        const struct lane_state *lane = &scheduler->lanes[i];
+
+        if (lane->left_out && gap_ms(lane) <= GAP_DRAIN_MS && lane->paused_until <= time)
+            return true;
+    }
+    return scheduler->rate_backlog && scheduler->rate_until <= time;
 }

@@ -1,32 +1,86 @@
-/* sink_scheduler.h: decides for one sink how many messages the dispatcher claims and starts, and
- * when. Adapts to the sink's last results, and talks to no database. */
+/* sink_scheduler.h: decides for one sink how many messages the dispatcher claims and starts, which
+ * ones, and when. Adapts to the sink's results, and talks to no database.
+ *
+ * Failing messages must not delay healthy ones, and a receiver that is down must not be flooded:
+ * - Messages that have not been tried yet go before retries, which never get every slot.
+ * - A request that hangs while later ones succeed gives up its slot.
+ * - After a run of failures that suggest an outage, attempts are spaced out, and every second one
+ *   takes the newest message, in case the run was one of bad messages. Any success ends that. */
 #ifndef HOOKONCE_OUTBOX_SINK_SCHEDULER_H
 #define HOOKONCE_OUTBOX_SINK_SCHEDULER_H
 
 #include "attempt.h"
 
-/* Starts zeroed, except for sink. */
-struct sink_scheduler {
-    const struct conf_sink *sink;
-    int claimed, running; /* attempts in these states */
-    int failures;         /* consecutive failed attempts */
-    bool fast;            /* the last attempt succeeded quickly */
-    bool responsive;      /* the last attempt neither throttled nor stopped the sink */
-    int64_t busy_since;   /* clock_ms since which running is above 0 */
-    int64_t next_claim;   /* clock_ms */
+/* The two kinds of delivery that a claim tells apart. */
+enum lane { LANE_UNTRIED, LANE_RETRIES, LANES };
+
+/* What a sink wants from one claim. */
+struct sink_demand {
+    int most;           /* in all; 0: the sink is left out of the claim */
+    int of_lane[LANES]; /* the most from each lane */
+    bool retries_first;
+    bool newest; /* prefer the newest untried message; most is then 1 */
 };
 
-/* Returns how many messages to claim now, at most batch. */
-int sink_scheduler_wants(const struct sink_scheduler *scheduler, int batch);
+/* Returns the lane that the claim reads i-th. */
+enum lane sink_demand_lane(const struct sink_demand *demand, int i);
+enum lane attempt_lane(const struct attempt *a);
+
+struct lane_state {
+    int unavailable;      /* consecutive attempts that found the receiver unavailable */
+    int64_t paused_until; /* clock_ms */
+    bool left_out;        /* the pause kept it out of the last claim */
+};
+
+/* Times are clock_ms. */
+struct sink_scheduler {
+    const struct conf_sink *sink;
+    int claimed;         /* attempts that wait for a slot */
+    int running_retries; /* with or without a slot */
+
+    struct attempt *slots[CONF_CONCURRENCY_MAX]; /* the running attempts that count, oldest first */
+    int slots_used;
+    int overtaken, overtaken_max; /* running attempts that have given up their slot */
+    size_t overtaken_bytes;       /* of their bodies */
+
+    int64_t started;                 /* counts attempts, to tell which of two started later */
+    int64_t last_success, last_sign; /* the latest attempt that succeeded, or got any response */
+    int64_t typical_us;              /* a moving average of the successes' durations; 0: unknown */
+    int failures;                    /* consecutive failed attempts */
+    bool fast;                       /* the last attempt ended quickly */
+    bool responsive;                 /* the last attempt did not ask to hold the sink */
+    int64_t busy_since;              /* since when a slot is in use */
+
+    struct lane_state lanes[LANES];
+    int64_t retries_turn; /* from then on, one claim takes retries first */
+    int64_t next_poll;    /* set after a claim that got less than it wanted */
+    int64_t rate_until;   /* until then the sink's rate allows no attempt */
+    bool rate_backlog;    /* messages are waiting for that time */
+};
+
+/* sinks: how many sinks share the process's file descriptors. */
+void sink_scheduler_init(struct sink_scheduler *scheduler, const struct conf_sink *sink, int sinks);
+
+/* Returns what to claim now, at most batch messages. */
+struct sink_demand sink_scheduler_wants(struct sink_scheduler *scheduler, int batch);
+/* Notes a claim, and whether it got less than it wanted. */
+void sink_scheduler_claimed(struct sink_scheduler *scheduler, const struct sink_demand *demand,
+                            bool exhausted);
+/* Notes that messages may have become due. */
+void sink_scheduler_notify(struct sink_scheduler *scheduler);
+
 /* Starts a claimed attempt if the sink has room. Marks it ATTEMPT_RETURNED instead if it has waited
  * too long, or if closing is set. */
 void sink_scheduler_offer(struct sink_scheduler *scheduler, struct attempt *a,
                           struct sink_pool *pool, bool closing);
 /* Counts a running attempt as ended. */
 void sink_scheduler_ended(struct sink_scheduler *scheduler, const struct attempt *a);
+
 /* Returns how many milliseconds a result may wait for others, to be recorded with them. */
 int sink_scheduler_linger_ms(const struct sink_scheduler *scheduler);
-/* Notes that messages may have become due. */
-void sink_scheduler_notify(struct sink_scheduler *scheduler);
+/* Returns the next time at which the sink may get room although no attempt ends; or INT64_MAX. */
+int64_t sink_scheduler_next_change(const struct sink_scheduler *scheduler);
+/* Returns whether due messages are only waiting for a pause that ends by the given time. */
+bool sink_scheduler_resumes_by(const struct sink_scheduler *scheduler, int64_t time);
 
 #endif

@@ -40,6 +40,14 @@ const char *sink_state_name(enum sink_state state)
     return names[state];
 }
 
+const char *sink_hold_tenant(const struct sink_hold *hold, const char *sink)
+{
+    size_t len = strlen(sink);
+
+    return strncmp(hold->name, sink, len) == 0 && hold->name[len] == '/' ? hold->name + len + 1
+                                                                         : NULL;
+}
+
 const char *sink_hold_text(const struct sink_hold *hold, char out[SINK_HOLD_TEXT_MAX])
 {
     char *end = out;

@@ -31,11 +31,12 @@ ON CONFLICT (name) DO UPDATE SET paused_at = now(), pause_note = $2
 RETURNING 1
 
 -- name: sink_state_resume
--- Resumes the sink $1 with the note $2. If $1 is null, resumes all gone and throttled sinks, but ends no pause.
+-- Resumes the sink $1 and its tenants, with the note $2. If $1 is null, resumes all gone and throttled sinks. Only
+-- the pause of $1 itself is ended.
 UPDATE hookonce_sinks
    SET gone = false, throttled_until = NULL, error = NULL, message = NULL,
-       paused_at = CASE WHEN $1 IS NULL THEN paused_at END,
-       pause_note = CASE WHEN $1 IS NULL THEN pause_note END, resume_note = $2
- WHERE coalesce(name = $1, true) AND (gone OR throttled_until > now())
+       paused_at = CASE WHEN name IS DISTINCT FROM $1 THEN paused_at END,
+       pause_note = CASE WHEN name IS DISTINCT FROM $1 THEN pause_note END, resume_note = $2
+ WHERE coalesce($1 IN (name, split_part(name, '/', 1)), true) AND (gone OR throttled_until > now())
     OR name = $1 AND paused_at IS NOT NULL
 RETURNING 1

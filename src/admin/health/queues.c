@@ -159,11 +159,13 @@ static bool only_forwards(const struct health *h)
     return h->sink_count > 0;
 }
 
-/* Without a configuration, any message may be this sink's. */
-static struct sink_backlog backlog_of(const struct health *h, const char *name)
+/* A held tenant has the backlog of its sink. Without a configuration, any message may be the held
+ * sink's. */
+static struct sink_backlog backlog_of(const struct health *h, const struct sink_hold *hold)
 {
     for (int i = 0; i < h->sink_count; i++) {
-        if (strcmp(h->sinks[i].name, name) == 0)
+        if (strcmp(h->sinks[i].name, hold->name) == 0 ||
+            sink_hold_tenant(hold, h->sinks[i].name) != NULL)
             return h->sinks[i];
     }
     return (struct sink_backlog){.oldest_seconds = h->conf == NULL ? h->queues.unsent_seconds : 0};
@@ -180,7 +182,7 @@ static enum severity severity_of_backlog(const struct health *h, int64_t seconds
 
 static void evaluate_hold(struct health *h, const struct sink_hold *hold)
 {
-    const struct sink_backlog backlog = backlog_of(h, hold->name);
+    const struct sink_backlog backlog = backlog_of(h, hold);
     struct finding f = {.subject = hold->name, .since = hold->since, .count = backlog.waiting};
 
     f.code = hold->state == SINK_PAUSED ? FINDING_SINK_PAUSED : FINDING_SINK_GONE;

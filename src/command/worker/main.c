@@ -270,6 +270,8 @@ static enum status start_job(const struct command *c, struct job *job)
     job->conf = c->conf;
     job->url = c->url;
     job->url_source = c->url_source;
+    if (job->until_ms != INT64_MAX) /* a sink's rate is waited for as long as --max-time allows */
+        job->messages.patience_ms = INT32_MAX;
     if (status == ST_OK && job->dispatches && job->conf->sink_count == 0)
         status = cmd_fail(ST_CONF, "%s has no sink: add a section [sink NAME]", job->conf->source);
     if (job->dispatches && conf_sink_error(job->conf) != NULL)

@@ -324,7 +324,7 @@ class Failures(HeldRetries):
             self.assertTrue(least < wait <= most, wait)
 
     def test_hangs(self):
-        """A receiver that does not answer gets no message for a while, and others do not wait for it; a command neither."""
+        """A timeout delays its own message and does not hold the sink, whether a receiver or a command hangs."""
         for hangs in (self.http(self.receiver(lambda request: time.sleep(60)), "timeout = 200ms"),
                       ["type = exec", "command = sleep 9", "timeout = 200ms"]):
             with self.subTest(hangs[0]):
@@ -332,8 +332,8 @@ class Failures(HeldRetries):
                 self.configure(crm=hangs)
                 put(self.db, "in_1", "A")
                 self.drain()
-                self.assertEqual(self.db.sql("SELECT provider, endpoint, resolved_at > created_at + interval '1 s' FROM webhook_reviews"),
-                                 [("sink", "crm", "t")])
+                self.assertEqual(self.db.count("outbox", "available_at > now() AND last_error LIKE '%timed out%'"), 1)
+                self.assertEqual(self.db.counts("webhook_reviews", "hookonce_sinks"), [0, 0])
 
     def test_two_fail(self):
         """A sink that asks for a long pause does not hold up what another one lacks."""
@@ -401,7 +401,7 @@ class Failures(HeldRetries):
         """A receiver that asks for a pause gets none of the messages until it is over, also from the next process;
         other sinks go on."""
         for code, headers, least, most in ((429, {"Retry-After": "3000"}, 2900, 3001), (503, {"Retry-After": "3000"}, 2900, 3001),
-                                           (429, {}, 0, 3), (502, {}, 0, 3), (504, {}, 0, 3)):
+                                           (429, {}, 0, 3)):
             with self.subTest(code, headers=headers):
                 self.db.empty("outbox", "webhook_reviews")
                 r, other = self.receiver(lambda request: (code, headers, b"")), self.receiver()

@@ -50,7 +50,8 @@ class QueueLocks(hook.Case):
 
     def claim(self, most=9):
         """Returns {message: lease token}."""
-        return {int(row[6]): row[1] for row in self.db.sql(statement("sink_queue_claim", "jsonb, bigint, bigint, text", {"crm": {"most": most}}, 3600, 100, "")) if row[6]}
+        wanted = {"crm": {"most": most, "lanes": [{"retries": retries, "most": most} for retries in (False, True)]}}
+        return {int(row[6]): row[1] for row in self.db.sql(statement("sink_queue_claim", "jsonb, bigint, bigint, text", wanted, 3600, 100, "")) if row[6]}
 
     def deliver_all(self):
         """Returns the messages of each round. Without a sweep, a lost wake-up shows."""

@@ -184,7 +184,7 @@ Test(sink_pool, blocked_caller_causes_no_timeout)
     cr_expect_str_eq(
         result.error,
         "timed out after 3000 ms while waiting for the response; to allow more time, set a longer timeout in [sink app]");
-    cr_expect(result.timed_out && result.seen);
+    cr_expect(result.unavailable && result.seen);
 }
 
 Test(sink_pool, forward_request)

@@ -1,0 +1,189 @@
+"""A failure belongs to its message, unless the receiver asks for a pause. A sink's rate."""
+import json
+import os
+import subprocess
+import threading
+import time
+
+import hook
+from dispatch_case import Dispatch
+from forward_case import Forward, event
+
+
+def kind(request):
+    return json.loads(request.body)["type"]
+
+
+class Case(Dispatch):
+    def setUp(self):
+        super().setUp()
+        self.hold_retries()
+        self.gate = threading.Event()
+        self.addCleanup(self.gate.set)
+
+    def fill(self, event_type, count=1, attempts=0):
+        """Each message is an aggregate of its own, and is due after those before it."""
+        self.db.sql("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload, attempts, available_at)"
+                    " SELECT 'Order', gen_random_uuid(), %s, '{}', %d, clock_timestamp() FROM generate_series(1, %d) AS n"
+                    % (event_type, attempts, count))
+
+    def hangs_on_bad(self):
+        return self.receiver(lambda request: (kind(request) != "bad" or self.gate.wait(hook.PATIENCE)) and 200)
+
+    def daemon(self):
+        self.running.append(subprocess.Popen([hook.OPERATOR, "dispatch"], env=self.env, stderr=subprocess.DEVNULL))
+
+    def wait_until_published(self, count):
+        hook.wait_for(lambda: self.published() == count, 60, "%d published messages" % count)
+
+
+class Isolation(Case):
+    def test_one_drain_gets_past_bad_messages(self):
+        answers = {"500": 500, "502": 502, "503": 503, "504": 504, "good": 200}
+        r = self.receiver(lambda request: answers.get(kind(request)) or request.hang_up())
+        self.configure(crm=self.http(r))
+        self.fill("(ARRAY['500', '502', '503', '504', 'reset'])[n % 5 + 1]", 10)
+        self.fill("'good'")
+        self.drain()
+        self.assertEqual((self.published(), self.db.count("outbox", "attempts = 1"), self.db.count("hookonce_sinks")), (1, 11, 0))
+
+    def test_untried_messages_go_before_retries(self):
+        r = self.hangs_on_bad()
+        self.configure(crm=self.http(r, "timeout = 5m", "concurrency = 4"))
+        self.fill("'bad'", 8, attempts=1)
+        self.daemon()
+        hook.wait_for(lambda: len(r.requests) == 3, 60)
+        self.fill("'good'")
+        self.wait_until_published(1)
+        self.assertEqual([kind(request) for request in r.requests], ["bad"] * 3 + ["good"])
+
+    @hook.slow
+    def test_hung_requests_give_up_their_slots(self):
+        self.configure(crm=self.http(self.hangs_on_bad(), "timeout = 5m"))
+        self.fill("CASE WHEN n % 5 = 0 THEN 'bad' ELSE 'good' END", 300)
+        self.daemon()
+        self.wait_until_published(240)
+
+    @hook.slow
+    def test_newest_message_gets_past_a_full_window(self):
+        r = self.hangs_on_bad()
+        self.configure(crm=self.http(r, "timeout = 5m"))
+        self.fill("'good'")
+        self.daemon()
+        self.wait_until_published(1)
+        self.fill("'bad'", 16)
+        hook.wait_for(lambda: len(r.requests) == 17, 60)
+        self.fill("'good'")
+        self.wait_until_published(2)
+
+    @hook.slow
+    def test_written_concurrency_is_strict(self):
+        r = self.hangs_on_bad()
+        self.configure(crm=self.http(r, "timeout = 5m", "concurrency = 2"), other=self.http(self.receiver(), "event_type = last"))
+        self.fill("CASE WHEN n % 5 = 0 THEN 'bad' ELSE 'good' END", 30)
+        self.daemon()
+        self.wait_until_published(8)
+        self.fill("'last'")
+        hook.wait_for(lambda: self.db.count("outbox", "delivered_to = '{other}'"), 60)
+        self.assertEqual(len(r.requests), 10)
+
+    @hook.slow
+    def test_receiver_that_is_down(self):
+        """It gets a small part of the backlog, at growing intervals. The newest message is among those."""
+        r = self.receiver(lambda request: 502)
+        self.configure(crm=self.http(r))
+        self.fill("n::text", 1000)
+        self.drain("--max-time", "2s")
+        self.assertLess(len(r.requests), 80)
+        r.answer = lambda request: 200 if kind(request) == "good" else 502
+        self.fill("'good'")
+        self.daemon()
+        self.wait_until_published(1)
+        self.assertLess(len(r.requests), 300)
+
+
+class History(Case):
+    def test_first_and_latest_nine(self):
+        r = self.receiver(lambda request: (500, {}, b"failure %d" % len(r.requests)) if kind(request) == "bad" else 200)
+        self.configure(crm=self.http(r))
+        self.fill("'good'")
+        self.drain()
+        self.fill("'bad'")
+        self.drain()
+        self.db.sql("INSERT INTO hookonce_attempts SELECT message_id, -n, at + n * interval '1 microsecond', n, 1, 500, sink, NULL, 'old'"
+                    " FROM hookonce_attempts, generate_series(2, 10) AS n; UPDATE outbox SET attempts = 10 WHERE event_type = 'bad'")
+        self.again()
+        self.drain()
+        rows = self.db.sql("SELECT attempt, status, destination, error FROM hookonce_attempts ORDER BY at")
+        self.assertEqual([int(row[0]) for row in rows], [1, *range(3, 12)])
+        self.assertEqual(rows[-1][1:], ("500", r.url + "/hook", "HTTP 500: failure 3"))
+
+
+class Rate(Case):
+    @hook.slow
+    def test_across_dispatchers(self):
+        """Twenty-one messages at twenty a second cannot be sent within a second, and a drain waits for that."""
+        r = self.receiver()
+        self.configure(crm=self.http(r, "rate = 20/s"))
+        self.fill("'good'", 21)
+        began = time.monotonic()
+        self.drain("--jobs", "3")
+        self.assertGreaterEqual(time.monotonic() - began, 1)
+        self.assertEqual((len(r.requests), self.db.count("outbox", "attempts = 1 AND published_at IS NOT NULL")), (21, 21))
+
+    def test_later_process_keeps_the_rate(self):
+        r, other = self.receiver(), self.receiver()
+        self.configure(crm=self.http(r, "rate = 1/min"), other=self.http(other))
+        self.fill("'good'", 3)
+        for _ in range(2):
+            self.drain("--max-time", "5s")
+        self.assertEqual((len(r.requests), len(other.requests)), (1, 3))
+        self.assertEqual(self.db.sql("SELECT attempts, last_error IS NULL FROM hookonce_queue"), [("0", "t")] * 2)
+        self.db.sql("UPDATE hookonce_rates SET next_at = now()")
+        self.drain()
+        self.assertEqual(len(r.requests), 2)
+
+    @hook.slow
+    def test_without_the_table(self):
+        r, other = self.receiver(), self.receiver()
+        self.configure(crm=self.http(r, "rate = 5/s"), other=self.http(other))
+        self.db.sql("DROP TABLE hookonce_rates")
+        self.fill("'good'")
+        self.assertIn("hookonce migrate", self.drain()[1])
+        self.assertEqual((len(r.requests), len(other.requests)), (0, 1))
+
+
+class Tenants(Forward):
+    def setUp(self):
+        super().setUp()
+        self.hold_retries()
+        os.mkdir(self.dir + "/tenants")
+        for tenant in "ab":
+            with open(os.open("%s/tenants/%s" % (self.dir, tenant), os.O_WRONLY | os.O_CREAT, 0o600), "w") as f:
+                f.write(hook.SECRET)
+        self.configure("[endpoint shops]\npath = /{tenant}\nprovider = stripe\nsecret = file:%s/tenants/{tenant}\n"
+                       "forward = %s/{tenant}\n" % (self.dir, self.app.url))
+
+    def hold_tenant(self, response):
+        self.app.answer = lambda request: response if request.path == "/a" else 200
+        self.deliver(event("1"), path="/a")
+        self.assertEqual(self.sent(), ["1"])
+        self.deliver(event("2"), path="/a")
+        self.deliver(event("3"), path="/b")
+        self.assertEqual(self.sent(), ["3"])
+        self.app.answer = lambda request: 200
+
+    def test_gone(self):
+        self.hold_tenant(410)
+        self.assertEqual(self.forwards("last_error LIKE 'sink shops/a is gone%'"), ["2"])
+        findings = json.loads(self.operator("causes", "--json", env=hook.environment()).stdout)
+        self.assertEqual([(f["subject"], f["count"]) for f in findings if f["code"] == "sink_gone"], [("shops/a", 2)])
+        self.cli("outbox", "resume", "shops/a")
+        self.assertEqual(sorted(self.sent()), ["1", "2"])
+
+    @hook.slow
+    def test_throttled(self):
+        self.hold_tenant((429, {"Retry-After": "3000"}, b""))
+        self.assertIn("would be resumed", self.cli("outbox", "resume", "shops", "--dry-run"))
+        self.cli("outbox", "resume", "shops")
+        self.assertEqual(sorted(self.sent()), ["1", "2"])
