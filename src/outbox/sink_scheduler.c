@@ -33,7 +33,7 @@ enum {
     /* Limits on the requests that have given up their slot, and the descriptors left for others. */
     OVERTAKEN_MAX = 1000,
     OVERTAKEN_BYTES_MAX = 64 << 20,
-    RESERVED_FILES = 64,
+    RESERVED_FILES = 128,
 };
 
 static int64_t lesser(int64_t a, int64_t b)
