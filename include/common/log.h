@@ -23,6 +23,10 @@ struct log_line {
  * line, so that it can be rotated; at 16 MiB it becomes FILE.1. Lines that the file or syslog
  * does not take go to stderr. NULL: stderr, without lines of LOG_INFO. */
 void log_open(const char *where);
+/* Rotates the file that fd 2 is redirected to in the same way, if it is named hookonce*.log:
+ * nothing else rotates the output of a cron job. Files with other names may be shared with other
+ * programs. */
+void log_rotate_stderr(void);
 /* Sets the site that log_begin names; NULL: none. */
 void log_site(const char *name);
 /* Passes all lines to write, whatever log_open says. NULL: log_open decides again. */

@@ -3,6 +3,7 @@
 #include "common/log.h"
 
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <poll.h>
 #include <stdarg.h>
 #include <stdbool.h>
@@ -81,17 +82,45 @@ static void write_stderr(int level, const char *line, size_t len)
         (void)!write(STDERR_FILENO, marked, (size_t)marked_len);
 }
 
-/* Rotates a large file to FILE.1, unless another process has just done it. */
-static void rotate_if_large(int fd)
+/* Rotates a large file to PATH.1, unless another process has just done it. Returns whether it did.
+ */
+static bool rotate_if_large(int fd, const char *path)
 {
     struct stat st, now;
     char older[WHERE_MAX + 2];
+    bool rotated;
 
     if (fstat(fd, &st) != 0 || st.st_size < FILE_MAX || flock(fd, LOCK_EX | LOCK_NB) != 0)
+        return false;
+    snprintf(older, sizeof(older), "%s.1", path);
+    rotated = stat(path, &now) == 0 && now.st_ino == st.st_ino && now.st_dev == st.st_dev &&
+              rename(path, older) == 0;
+    (void)!flock(fd, LOCK_UN);
+    return rotated;
+}
+
+void log_rotate_stderr(void)
+{
+    char path[WHERE_MAX] = "hookonce-worker.log"; /* the usual file, for a host without /proc */
+    const char *slash;
+    struct stat st;
+    ssize_t len;
+    int fd;
+
+    if (fstat(STDERR_FILENO, &st) != 0 || !S_ISREG(st.st_mode) || st.st_size < FILE_MAX)
         return;
-    snprintf(older, sizeof(older), "%s.1", where);
-    if (stat(where, &now) == 0 && now.st_ino == st.st_ino && now.st_dev == st.st_dev)
-        (void)!rename(where, older);
+    len = readlink("/proc/self/fd/2", path, sizeof(path) - 1);
+    if (len > 0)
+        path[len] = '\0';
+    slash = strrchr(path, '/');
+    if (fnmatch("hookonce*.log", slash != NULL ? slash + 1 : path, 0) != 0 ||
+        !rotate_if_large(STDERR_FILENO, path))
+        return;
+    fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_NOCTTY, st.st_mode & 0666);
+    if (fd >= 0) {
+        (void)!dup2(fd, STDERR_FILENO);
+        close(fd);
+    }
 }
 
 static bool write_file(const char *line, size_t len)
@@ -102,7 +131,7 @@ static bool write_file(const char *line, size_t len)
     if (fd < 0)
         return false;
     written = write(fd, line, len) == (ssize_t)len;
-    rotate_if_large(fd);
+    rotate_if_large(fd, where);
     close(fd);
     return written;
 }

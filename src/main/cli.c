@@ -5,6 +5,7 @@
 #include "cli/completion.h"
 #include "cli/names.h"
 #include "common/confine.h"
+#include "common/log.h"
 #include "common/version.h"
 
 #include <errno.h>
@@ -133,6 +134,7 @@ int main(int argc, char **argv)
     enum status status;
 
     disable_core_dumps();
+    log_rotate_stderr();
     signal(SIGPIPE, SIG_IGN);
     /* Not the user's locale: in a Turkish one, I is not the capital of i, and header names would
      * not match. libcurl needs UTF-8 for international host names. */

@@ -18,6 +18,8 @@ MUTANTS = {
          ["receive/test_crash.py::Crashes::test_cut_off_at_every_message"]),
     ),
     7: (
+        ("a cron job's log grows for ever", [("src/common/log.c", "\"hookonce*.log\", slash", "\"none\", slash")],
+         ["outbox/test_expiry.py::CronLog::test_rotation"]),
         ("others may replace a site's file", [("src/common/trusted_path.c", "return good;", "return true;")],
          ["sites/test_directory_privileges.py::Privileges::test_paths_that_others_control"]),
         ("numbers make a text that no worker can read", [("src/common/jsontext.c", "return s->expanded <= EXPANDED_ALL_MAX;", "return true;")], ["jsontext/many_exponents"]),
