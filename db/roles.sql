@@ -61,6 +61,8 @@ GRANT EXECUTE ON FUNCTION hookonce_seen_since(timestamptz, jsonb, boolean, text)
 GRANT EXECUTE ON FUNCTION hookonce_queue_summarize(bigint[], jsonb, bigint) TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_queue_advance(bigint[], bigint[]) TO :"role";
 GRANT SELECT, INSERT, DELETE ON TABLE hookonce_attempts TO :"role";
+GRANT SELECT, UPDATE ON TABLE hookonce_origin TO :"role";
+GRANT EXECUTE ON FUNCTION hookonce_identity(regclass) TO :"role";
 GRANT SELECT, INSERT, UPDATE ON TABLE hookonce_rates TO :"role";
 GRANT SELECT, INSERT, UPDATE ON TABLE hookonce_sinks TO :"role";
 GRANT SELECT, INSERT, UPDATE, DELETE ON TABLE hookonce_pauses TO :"role";
@@ -109,6 +111,7 @@ GRANT EXECUTE ON FUNCTION hookonce_words(jsonb) TO :"role";
 GRANT SELECT, UPDATE (payload, raw_body, processed_at, outcome, last_error, account), DELETE ON TABLE webhook_inbox TO :"purge";
 GRANT SELECT, UPDATE (payload, redacted, aggregate_type, aggregate_id, event_type, idempotency_key, last_error), DELETE ON TABLE outbox TO :"purge";
 GRANT SELECT, UPDATE (last_error) ON TABLE hookonce_queue TO :"purge";
+GRANT SELECT, UPDATE (destination, error), DELETE ON TABLE hookonce_attempts TO :"purge";
 GRANT SELECT, UPDATE (pause_note, error, message, resume_note) ON TABLE hookonce_sinks TO :"purge";
 GRANT SELECT, UPDATE (paused_by, note) ON TABLE hookonce_pauses TO :"purge";
 GRANT SELECT, UPDATE (detail, resolved_at, note), DELETE ON TABLE webhook_reviews TO :"purge";

@@ -129,6 +129,7 @@ CREATE TABLE hookonce_history (
     -- The error, the action or the note.
     what     text        NOT NULL
 );
+ALTER TABLE hookonce_history REPLICA IDENTITY FULL;
 
 -- Finds the history of one event.
 CREATE INDEX hookonce_history_event ON hookonce_history (event_id);
@@ -886,6 +887,55 @@ CREATE INDEX hookonce_outbox_unsent ON outbox (id)
 -- Each lease gets a greater token than all before it, so that a receiver can recognize a late sender.
 CREATE SEQUENCE outbox_lease_tokens;
 
+-- Returns SERVER/TIMELINE/OID of a table. Restoring a dump changes the OID or the server, and a point-in-time
+-- recovery or a failover changes the timeline.
+CREATE FUNCTION hookonce_identity(relation regclass) RETURNS text
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    server   text;
+    timeline text;
+BEGIN
+    -- A host may deny or lack these functions, and a standby has no WAL position of its own.
+    BEGIN
+        server := (pg_control_system()).system_identifier;
+        timeline := left(pg_walfile_name(pg_current_wal_insert_lsn()), 8);
+    EXCEPTION WHEN OTHERS THEN
+        NULL;
+    END;
+    RETURN concat_ws('/', server, timeline, relation::oid);
+END $$;
+
+-- Detects a restore, which sets back the sequences of message ids and fencing tokens. migrate and dispatchers
+-- update the row if the identity has changed. After a restore: UPDATE hookonce_origin SET known_as = DEFAULT.
+CREATE TABLE hookonce_origin (
+    -- Limits the table to one row.
+    only_row boolean NOT NULL DEFAULT true,
+    -- The identity of outbox for which the sequences are valid.
+    known_as text    NOT NULL DEFAULT hookonce_identity('outbox'),
+    PRIMARY KEY (only_row),
+    CHECK (only_row)
+);
+
+-- Advances both sequences to the current time in microseconds. They count more slowly than that clock, so no
+-- earlier copy of the database has used such a value. It stays below 2^53 until the year 2255.
+CREATE FUNCTION hookonce_advance_sequences() RETURNS trigger
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    ids    regclass := pg_get_serial_sequence(format('%I.outbox', TG_TABLE_SCHEMA), 'id');
+    tokens regclass := format('%I.outbox_lease_tokens', TG_TABLE_SCHEMA);
+    clock  bigint   := extract(epoch FROM clock_timestamp()) * 1000000;
+BEGIN
+    PERFORM setval(ids, clock) WHERE coalesce(pg_sequence_last_value(ids), 0) < clock;
+    -- An unused sequence of tokens stays unused: it tells the health check that no dispatcher has run.
+    PERFORM setval(tokens, clock, last IS NOT NULL) FROM pg_sequence_last_value(tokens) AS last
+      WHERE coalesce(last, 0) < clock;
+    RETURN NULL;
+END $$;
+
+-- Runs for every update, because a restored file system snapshot has the same identity.
+CREATE TRIGGER hookonce_advance_sequences AFTER UPDATE ON hookonce_origin FOR EACH ROW
+    EXECUTE FUNCTION hookonce_advance_sequences();
+
 -- erase replaces an idempotency key that contains an e-mail address with its digest. A later message with that key
 -- gets the digest too, and so remains a duplicate. The row lock waits for an erase in progress.
 CREATE FUNCTION hookonce_erased_key() RETURNS trigger
@@ -1238,6 +1288,30 @@ CREATE TABLE hookonce_attempts (
     error       text        NOT NULL,
     PRIMARY KEY (message_id, lease_token)
 );
+
+-- Deletes a message's attempts with its content, because a response may quote personal data.
+CREATE FUNCTION hookonce_forget_attempts() RETURNS trigger
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    PERFORM set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true);
+    IF TG_OP = 'TRUNCATE' THEN
+        DELETE FROM hookonce_attempts;
+    ELSE
+        DELETE FROM hookonce_attempts WHERE message_id = OLD.id;
+    END IF;
+    RETURN NULL;
+END $$;
+
+-- Runs when purge or erase redacts a message, or the receipt of a forward.
+CREATE TRIGGER hookonce_attempts_redacted AFTER UPDATE OF payload, redacted ON outbox FOR EACH ROW
+    WHEN (NEW.redacted) EXECUTE FUNCTION hookonce_forget_attempts();
+
+-- Deletes the attempts of a deleted message.
+CREATE TRIGGER hookonce_attempts_deleted AFTER DELETE ON outbox FOR EACH ROW
+    EXECUTE FUNCTION hookonce_forget_attempts();
+
+-- Deletes all attempts.
+CREATE TRIGGER hookonce_attempts_truncated AFTER TRUNCATE ON outbox EXECUTE FUNCTION hookonce_forget_attempts();
 
 -- Enforces the rate of a sink across all dispatchers.
 CREATE TABLE hookonce_rates (
@@ -1821,6 +1895,7 @@ CREATE TABLE hookonce_index (
     -- False in rows from before schema version 17, which lack e-mail addresses and are ignored.
     has_addresses boolean     NOT NULL DEFAULT false
 );
+ALTER TABLE hookonce_index REPLICA IDENTITY FULL;
 ALTER TABLE hookonce_index
     ALTER words SET STORAGE EXTERNAL;
 
@@ -2007,6 +2082,7 @@ CREATE TABLE hookonce_versions (
     PRIMARY KEY (version)
 );
 
+INSERT INTO hookonce_origin DEFAULT VALUES;
 INSERT INTO hookonce_versions (version, name) VALUES
     (1, 'inbox'), (2, 'billing'), (3, 'handlers'), (4, 'outbox'), (5, 'lean'), (6, 'backlog'), (7, 'bindings'),
     (8, 'waiting'), (9, 'names'), (10, 'answers'), (11, 'traces'), (12, 'views'), (13, 'variants'), (14, 'spool'),
@@ -2014,7 +2090,8 @@ INSERT INTO hookonce_versions (version, name) VALUES
     (21, 'pauses'), (22, 'responses'), (23, 'storage'), (24, 'tenants'), (25, 'attempts'), (26, 'forward_queue');
 
 -- Only the owner may call these functions, and the roles that roles.sql names.
-REVOKE ALL ON FUNCTION hookonce_cascade_forwards, hookonce_claim_rejected, hookonce_enqueue,
-    hookonce_enqueue_ordered, hookonce_erased_key, hookonce_forget, hookonce_forget_arrival, hookonce_hold,
-    hookonce_keep_rejections, hookonce_message_changed, hookonce_once, hookonce_pad, hookonce_sink_from_review,
-    hookonce_sink_to_review, hookonce_supersede, hookonce_unmark, webhook_mark_test FROM PUBLIC;
+REVOKE ALL ON FUNCTION hookonce_advance_sequences, hookonce_cascade_forwards, hookonce_claim_rejected,
+    hookonce_enqueue, hookonce_enqueue_ordered, hookonce_erased_key, hookonce_forget, hookonce_forget_arrival,
+    hookonce_forget_attempts, hookonce_hold, hookonce_keep_rejections, hookonce_message_changed, hookonce_once,
+    hookonce_pad, hookonce_sink_from_review, hookonce_sink_to_review, hookonce_supersede, hookonce_unmark,
+    webhook_mark_test FROM PUBLIC;

@@ -51,9 +51,14 @@ const struct privilege privileges[] = {
      NULL},
     {"FUNCTION", "hookonce_queue_advance(bigint[], bigint[])", "EXECUTE", ROLE_OPERATOR, NULL},
 
-    {"TABLE", "hookonce_attempts", "SELECT", ROLE_OPERATOR, NULL},
+    {"TABLE", "hookonce_attempts", "SELECT", ROLE_OPERATOR | ROLE_PURGE, NULL},
     {"TABLE", "hookonce_attempts", "INSERT", ROLE_OPERATOR, NULL},
-    {"TABLE", "hookonce_attempts", "DELETE", ROLE_OPERATOR, NULL},
+    {"TABLE", "hookonce_attempts", "UPDATE", ROLE_PURGE, "destination, error"},
+    {"TABLE", "hookonce_attempts", "DELETE", ROLE_OPERATOR | ROLE_PURGE, NULL},
+
+    {"TABLE", "hookonce_origin", "SELECT", ROLE_OPERATOR, NULL},
+    {"TABLE", "hookonce_origin", "UPDATE", ROLE_OPERATOR, NULL},
+    {"FUNCTION", "hookonce_identity(regclass)", "EXECUTE", ROLE_OPERATOR, NULL},
 
     {"TABLE", "hookonce_rates", "SELECT", ROLE_OPERATOR, NULL},
     {"TABLE", "hookonce_rates", "INSERT", ROLE_OPERATOR, NULL},

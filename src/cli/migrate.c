@@ -3,6 +3,7 @@
 #include "admin/audit.h"
 #include "admin/schema.h"
 #include "common/audience.h"
+#include "outbox/restore.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -104,6 +105,7 @@ static enum status migrate(struct db *db, const struct cmd *cmd)
 {
     struct command c = {.cmd = cmd, .db = db}; /* for the audit log */
     int applied;
+    bool advanced = false;
     enum status status = schema_migrate(db, &applied);
 
     if (status != ST_OK)
@@ -111,6 +113,10 @@ static enum status migrate(struct db *db, const struct cmd *cmd)
     print_version(applied);
     if (applied > 0)
         status = audit_record(db, cmd_actor(&c, NULL), applied);
+    if (status == ST_OK)
+        status = restore_detect(db, &advanced);
+    if (advanced)
+        puts(RESTORE_NOTICE);
     return status == ST_OK ? build_index(db) : status;
 }
 

@@ -6,6 +6,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/stop.h"
+#include "outbox/restore.h"
 #include "outbox/sink_state.h"
 #include "postgres/wake.h"
 #include "routing.h"
@@ -273,6 +274,17 @@ static void dispatch_finish(const struct queue *q)
     active_attempts_finish(&((struct dispatcher *)q->self)->active, q->until_ms);
 }
 
+/* A sweep precedes the first claim, also after a lost connection. */
+static enum status check_restore(struct db *db)
+{
+    bool advanced;
+    enum status status = restore_detect(db, &advanced);
+
+    if (advanced)
+        log_say(RESTORE_NOTICE);
+    return status;
+}
+
 /* Results are recorded first, so that a last attempt that succeeded is not dead-lettered. The
  * routing is refreshed only once, or dispatchers with different configurations would keep undoing
  * each other's. */
@@ -287,6 +299,8 @@ static enum status dispatch_sweep(const struct queue *q, int *dead)
     d->knows_tables = false;
     if (status == ST_OK)
         status = check_privileges(d);
+    if (status == ST_OK)
+        status = check_restore(active->db);
     if (status == ST_OK && !d->refreshed) {
         status = routing_refresh(active->db, active->conf);
         d->refreshed = status == ST_OK;

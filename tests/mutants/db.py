@@ -2,6 +2,10 @@
 
 MUTANTS = {
     1: (
+        ("a point-in-time recovery is not detected", [("db/025_attempts.sql", "server, timeline, relation", "server, relation")],
+         ["database/test_restored_ids.py::Restored::test_physical_copy"]),
+        ("a restore repeats message ids", [("db/025_attempts.sql", "PERFORM setval(ids, clock) WHERE", "PERFORM WHERE")],
+         ["database/test_restored_ids.py::Restored::test_dump"]),
         ("hookonce_once allows autocommit", [("db/019_forwards.sql", "IF NEW.at = statement_timestamp()", "IF false")],
          ["forward/test_once.py::Once::test_contract"]),
         ("what no sink takes is thrown away", [("db/018_queues.sql", "ELSE 'infinity' END,", "ELSE now() END,")], ["outbox/test_dispatch.py::Sinks::test_nobody_takes_it"]),
@@ -61,6 +65,8 @@ MUTANTS = {
         ("an order that nobody says is paid is paid", [("db/examples/shopify_orders.sql", "WHEN is_paid THEN", "WHEN is_paid IS NOT FALSE THEN")], ["worker/test_example_handlers.py::Shop::test_no_status"]),
     ),
     9: (
+        ("failed attempts outlive a redacted message", [("db/025_attempts.sql", "WHEN (NEW.redacted)", "WHEN (false)")],
+         ["outbox/test_attempt_history.py::Removed::test_with_the_message"]),
         ("samples are unbounded", [("db/024_tenants.sql", "WHERE n > kept", "WHERE false")],
          ["receive/test_rejected_requests.py::Floods::test_junk_displaces_only_junk"]),
         ("a conflict opens no review", [("db/013_variants.sql", "review := webhook_variant_review($1, $2, $3, $4);", "NULL;")],

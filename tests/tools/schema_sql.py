@@ -61,13 +61,15 @@ SELECT pg_get_constraintdef(oid, true) FROM pg_constraint
 
 OPTIONS = "SELECT replace(array_to_string(reloptions, ', '), '=', ' = ') FROM pg_class WHERE oid = '{table}'::regclass"
 
+FULL_IDENTITY = "SELECT 1 FROM pg_class WHERE oid = '{table}'::regclass AND relreplident = 'f'"
+
 PRIVATE_FUNCTIONS = """
 SELECT proname FROM pg_proc
  WHERE pronamespace = 'public'::regnamespace AND NOT has_function_privilege('public', oid, 'EXECUTE') ORDER BY 1"""
 
 # PostgreSQL's way of printing an expression, and a person's.
 SIMPLER = (
-    (r"(?<=')::(text|jsonb)\b", ""),
+    (r"(?<=')::(text|jsonb|regclass)\b", ""),
     (r"= ANY \(ARRAY\[(.*?)\]\)", r"IN (\1)"),
     (r"POSITION\(\((.*?)\) IN \((.*?)\)\)", r"position(\1 IN \2)"),
     (r"NULLIF", "nullif"),
@@ -145,6 +147,8 @@ def table_sql(table, sql):
     lines += [wrap("    " + simplify(text), 8) + "," for text, in sql(CONSTRAINTS.format(table=table.name))]
     ((options,),) = sql(OPTIONS.format(table=table.name))
     text = "CREATE TABLE %s (\n%s\n)%s;\n" % (table.name, "\n".join(lines).rstrip(","), options and " WITH (%s)" % options)
+    if sql(FULL_IDENTITY.format(table=table.name)):
+        text += "ALTER TABLE %s REPLICA IDENTITY FULL;\n" % table.name
     if stored := ["ALTER %s SET STORAGE %s" % (name, storage) for name, _, _, storage, _ in columns if storage]:
         text += "ALTER TABLE %s\n    %s;\n" % (table.name, ",\n    ".join(stored))
     if compressed := ["ALTER %s SET COMPRESSION lz4" % name for name, _, _, _, lz4 in columns if lz4 == "t"]:
@@ -180,7 +184,7 @@ def closing(sql):
     """The last section ends with what no object of the outline has: privileges and rows."""
     functions = ", ".join(name for name, in sql(PRIVATE_FUNCTIONS))
     rows = ", ".join("(%s,\0'%s')" % row for row in sql("SELECT version, name FROM hookonce_versions ORDER BY 1"))
-    return "INSERT INTO hookonce_versions (version, name) VALUES\n%s;\n\n%s\n%s;\n" % (
+    return "INSERT INTO hookonce_origin DEFAULT VALUES;\nINSERT INTO hookonce_versions (version, name) VALUES\n%s;\n\n%s\n%s;\n" % (
         wrap("    " + rows, 4).replace("\0", " "),
         "-- Only the owner may call these functions, and the roles that roles.sql names.",
         wrap("REVOKE ALL ON FUNCTION %s FROM PUBLIC" % functions, 4))

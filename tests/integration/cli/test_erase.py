@@ -19,6 +19,8 @@ EXEMPT = {
     "hookonce_history": "provider endpoint",
     "hookonce_durations": "endpoint process",
     "hookonce_rejections": "endpoint kind reason hint",
+    "hookonce_attempts": "sink",
+    "hookonce_origin": "known_as",
     "hookonce_pauses": "endpoint",
     "hookonce_signatures": "digest events",
     "hookonce_sinks": "name",

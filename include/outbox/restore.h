@@ -1,0 +1,16 @@
+/* restore.h: keeps message ids and fencing tokens from repeating in a restored database, whose
+ * sequences are back at the backup's values. hookonce_origin in db/schema.sql describes how. */
+#ifndef HOOKONCE_OUTBOX_RESTORE_H
+#define HOOKONCE_OUTBOX_RESTORE_H
+
+#include "postgres/db.h"
+
+#define RESTORE_NOTICE                                                                             \
+    "the database was restored, moved or failed over: message ids and fencing tokens now "         \
+    "continue at higher values"
+
+/* Advances both sequences if this database is a copy of the one that last used them, and then sets
+ * *advanced. Does nothing on schema version 24, or without privileges on hookonce_origin. */
+enum status restore_detect(struct db *db, bool *advanced) MUST_CHECK;
+
+#endif

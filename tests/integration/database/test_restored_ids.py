@@ -1,0 +1,86 @@
+"""After a restore, message ids and fencing tokens do not repeat."""
+import os
+import subprocess
+
+import guides
+import hook
+from forward_case import STRIPE, Forward
+
+
+@hook.slow
+class Restored(Forward):
+    """The backup has one unsent message. Two more were sent after it."""
+
+    def setUp(self):
+        super().setUp()
+        self.configure(STRIPE + self.sink("crm", "secret = whsec_" + "A" * 32))
+        self.write(self.db.url)
+
+    def write(self, url):
+        hook.psql(url, "INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload) VALUES ('A', '1', 'T', '{}')")
+
+    def send(self, url):
+        """Returns the ids. Every token must be greater than all before it."""
+        ids = [request.headers["Idempotency-Key"] for request in self.dispatch("--database", url)]
+        tokens = [int(request.headers["Fencing-Token"]) for request in self.app.requests]
+        self.assertEqual(tokens, sorted(set(tokens)))
+        self.assertLess(tokens[-1], 2 ** 53)
+        return ids
+
+    def go_on(self, url):
+        self.write(url)
+        self.write(url)
+        self.assertEqual(self.send(url), ["outbox:1", "outbox:2", "outbox:3"])
+        self.last = 3
+
+    def assertFresh(self, url, backlog=("outbox:1",)):
+        self.write(url)
+        *old, new = self.send(url)
+        self.assertEqual(old, list(backlog))
+        self.assertTrue(self.last < int(new.removeprefix("outbox:")) < 2 ** 53, new)
+        self.last = int(new.removeprefix("outbox:"))
+
+    def documented(self, url):
+        (command,) = guides.blocks("database", "Ids after a restore")
+        self.assertIn(command.strip(), guides.blocks("database", "Backup")[0])
+        subprocess.run(command.replace("-d restored", '-d "$URL"'), shell=True, check=True, env={**os.environ, "URL": url})
+
+    def test_dump(self):
+        """The same dump is restored four times."""
+        dump = subprocess.check_output(["pg_dump", "-Fc", "-d", self.db.url])
+        self.assertNotIn("restored", self.cli("migrate"))
+        self.go_on(self.db.url)
+        for step in "documented", "documented", "migrate", "dispatch":
+            copy = hook.Database(migrate=False)
+            self.addCleanup(copy.close)
+            subprocess.run(["pg_restore", "-1", "-d", copy.url], input=dump, check=True)
+            if step == "documented":
+                self.documented(copy.url)
+                self.assertEqual(copy.one("SELECT is_called FROM outbox_lease_tokens"), "f")
+            elif step == "migrate":
+                self.assertIn("was restored", self.cli("migrate", "--database", copy.url))
+            else:
+                self.assertEqual(self.send(copy.url), ["outbox:1"])
+            self.assertFresh(copy.url, () if step == "dispatch" else ("outbox:1",))
+
+    def test_physical_copy(self):
+        """A snapshot has the same identity, so it needs the command. A recovery ends on a new timeline."""
+        folder = os.path.join(os.path.dirname(hook.SERVER), "recovered")
+        self.addCleanup(hook.cluster, "remove", folder)
+        hook.cluster("start", folder)
+        url = hook.CONNINFO.replace(hook.SERVER, folder)
+        self.cli("migrate", "--database", url)
+        self.write(url)
+        self.go_on(url)
+        rewind = "SELECT setval('outbox_id_seq', 1), setval('outbox_lease_tokens', 1)"
+        hook.psql(url, rewind)
+        self.documented(url)
+        self.assertFresh(url, ())
+        hook.psql(url, rewind)
+        ((data,),) = hook.psql(url, "SHOW data_directory")
+        hook.psql(url, "COPY (SELECT WHERE false) TO '%s/standby.signal'" % data)
+        hook.cluster("restart", folder)
+        self.assertNotIn("restored", self.cli("migrate", "--database", url))
+        hook.psql(url, "SELECT pg_promote()")
+        self.assertIn("was restored", self.cli("migrate", "--database", url))
+        self.assertFresh(url, ())
