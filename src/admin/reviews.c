@@ -1,6 +1,6 @@
 #include "admin/reviews.h"
 
-extern const char reviews_resolve_sql[];
+extern const char reviews_resolve_sql[], reviews_source_sql[];
 
 static const struct view_column columns[] = {
     {"id", "id", "id", VIEW_NUMBER},
@@ -35,6 +35,7 @@ static const struct view_column brief_columns[] = {
      "     ELSE detail::text END",
      "summary", "detail", VIEW_LINE},
     {"extract(epoch FROM now() - created_at)::bigint", "age_seconds", "age", VIEW_AGE},
+    {reviews_source_sql, "source_event_id", NULL, VIEW_TEXT},
     {0},
 };
 
@@ -64,6 +65,7 @@ static const struct view_column resolved_columns[] = {
     {"resolved_at", "resolved_at", NULL, VIEW_TIME},
     {"detail::text", "detail", NULL, VIEW_LINE},
     {"note", "note", "note", VIEW_TEXT},
+    {reviews_source_sql, "source_event_id", NULL, VIEW_TEXT},
     {0},
 };
 

@@ -13,3 +13,11 @@ WITH resolved AS (
 SELECT count(*), EXISTS (SELECT FROM webhook_reviews
                           WHERE id = $1 AND resolved_at IS NULL AND provider = 'sink' AND reason = 'sink_paused')
   FROM resolved
+
+-- name: reviews_source
+-- A column: the event that a review is about, or null. The review of a message has the message's id as its event_id.
+CASE provider WHEN 'sink' THEN NULL
+              WHEN 'outbox' THEN (SELECT source_event_id FROM outbox
+                                   WHERE idempotency_key = event_id
+                                      OR outbox.id = substring(event_id FROM '^outbox:([0-9]{1,18})$')::bigint LIMIT 1)
+              ELSE event_id END

@@ -16,11 +16,12 @@ static const struct style {
     const char *class; /* NULL: by the value */
     const char *link;  /* the page that a value leads to */
     bool badge, omitted;
-    bool in_lead; /* shown below the event type, if the view has one */
+    bool by_source; /* leads to the source event instead, if the view has that column */
+    bool in_lead;   /* shown below the event type, if the view has one */
 } styles[] = {
     {"event_type", .class = "lead"},
-    {"event_id", .class = "id", .link = "event?id", .in_lead = true},
-    {"id", .class = "id", .in_lead = true},
+    {"event_id", .class = "id", .link = "event?id", .by_source = true, .in_lead = true},
+    {"id", .class = "id", .by_source = true, .in_lead = true},
     {"last_error", .class = "id bad", .in_lead = true},
     {"state", .class = "state", .badge = true},
     {"status", .class = "state", .badge = true},
@@ -98,12 +99,31 @@ static bool row_is_open(const struct view *view, const struct db_rows *rows, int
            strcmp(word, "published") != 0;
 }
 
-static void add_content(struct page *p, const struct style *style, const char *value)
+/* Returns whether a value stands for the row's source event: the id of a message or of what a
+ * review is about, or the aggregate of an unordered forward, "[TENANT/]event:ID". */
+static bool names_source(const struct style *style, const char *value, const char *source)
 {
-    if (style->badge)
+    const char *event = strstr(value, "event:");
+
+    return style->by_source || (style->link != NULL && source != NULL && event != NULL &&
+                                strcmp(event + strlen("event:"), source) == 0);
+}
+
+static void add_content(struct page *p, const struct view *view, const struct db_rows *rows,
+                        int row, int i)
+{
+    const struct style style = style_of(view, i);
+    int column = table_column(view, "source_event_id");
+    const char *source = column < 0 ? NULL : db_value(rows, row, column);
+    const char *value = view_cell(view, rows, row, i);
+    bool to_source = column >= 0 && names_source(&style, value, source);
+
+    if (style.badge)
         ui_state(&p->html, value);
-    else if (style->link != NULL)
-        page_link(p, style->link, value, NULL);
+    else if (to_source && source != NULL)
+        page_link(p, "event?id", source, value);
+    else if (!to_source && style.link != NULL)
+        page_link(p, style.link, value, NULL);
     else
         html_text(&p->html, value);
 }
@@ -118,7 +138,7 @@ static void add_lead_lines(struct page *p, const struct view *view, const struct
             continue;
         buf_format(&p->html, "<small class=\"%s\">",
                    row_is_open(view, rows, row) ? style.class : "id");
-        add_content(p, &style, view_cell(view, rows, row, i));
+        add_content(p, view, rows, row, i);
         buf_text(&p->html, "</small>");
     }
 }
@@ -137,7 +157,7 @@ static void add_cell(struct page *p, const struct view *view, const struct db_ro
         html_element(&p->html, "b", value);
         add_lead_lines(p, view, rows, row);
     } else if (value[0] != '\0') {
-        add_content(p, &style, value);
+        add_content(p, view, rows, row, i);
     }
 }
 
