@@ -4,6 +4,7 @@
 #define HOOKONCE_ADMIN_PURGE_H
 
 #include "admin/audit.h"
+#include "conf/conf.h"
 
 enum { PURGE_NEVER = -1, PURGE_STEP_MS = 60000 };
 
@@ -24,12 +25,14 @@ enum purge_count {
     PURGED_MESSAGES,
     PURGED_REVIEWS,
     PURGED_VARIANTS,
-    PURGED_OTHER, /* bookkeeping: neither previewed nor logged */
+    PURGED_UNTAKEN, /* messages that no sink takes */
+    PURGED_OTHER,   /* bookkeeping: neither previewed nor logged */
     PURGE_COUNTS
 };
 
 struct purge {
     int64_t seconds[PURGE_AGES]; /* retention; all but payloads and keys may be PURGE_NEVER */
+    const struct conf *conf;     /* may be NULL; the messages that its sinks take never expire */
     int batch_blocks;            /* blocks of the inbox in each transaction */
     bool logs_options;           /* log a run with new options even if it changed nothing */
     void (*progress)(const struct purge *purge, void *context); /* may be NULL */

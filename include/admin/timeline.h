@@ -45,9 +45,12 @@ enum status timeline_subjects(struct db *db, const struct db_rows *receipts, int
                               struct db_rows **subjects) MUST_CHECK;
 
 struct timeline_step {
-    const char *at; /* local time: 2026-12-16 19:07:51 */
+    const char *at; /* local time: 2026-12-16 19:07:51; "" for a current state */
     const char *what;
     const char *kind; /* see timeline_steps in timeline.sql; may be NULL */
+    /* Only for a failed attempt of a message or forward; otherwise NULL. */
+    const char *error;  /* with the start of the response */
+    const char *detail; /* destination, status and duration */
 };
 
 /* Calls visit for each step in TIMELINE_STEPS. */

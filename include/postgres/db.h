@@ -79,9 +79,9 @@ void db_require_inbox(struct db *db, bool required);
  * with ST_DB_SCHEMA if there is no inbox. Only callers that create, migrate or diagnose the schema
  * turn it off, and they may then assume nothing about the tables. Returns the previous setting. */
 bool db_require_schema(struct db *db, bool required);
-/* Sets *yes if a table that is newer than DB_SCHEMA_OLDEST exists beside the inbox, and the role has
- * all of the privileges on it, such as "INSERT, DELETE". A missing table or privilege is no error.
- * Runs one statement as db_query does, and remembers nothing. */
+/* Sets *yes if a table that is newer than DB_SCHEMA_OLDEST exists beside the inbox, and the role
+ * has all of the privileges on it, such as "INSERT, DELETE", or "" for none. A missing table or
+ * privilege is no error. Runs one statement as db_query does, and remembers nothing. */
 enum status db_can_use(struct db *db, const char *table, const char *privileges,
                        bool *yes) MUST_CHECK;
 /* Returns the schema that comes first, NULL when none was set. */

@@ -315,12 +315,15 @@ static enum status scan_store(struct db *db, struct erase_plan *plan,
                               const struct erase_store *store)
 {
     const struct erase_match unreadable = {.store = store->name, .verdict = ERASE_UNREADABLE};
-    bool readable = true;
-    enum status status;
+    bool exists = true, readable = true;
+    enum status status = ST_OK;
 
     db_until(db, clock_ms() + SCAN_MS);
-    status = store == erase_stores ? ST_OK : check_readable(db, store, &readable);
-    if (status != ST_OK)
+    if (store->is_optional)
+        status = db_can_use(db, store->table, "", &exists);
+    if (exists && store != erase_stores)
+        status = check_readable(db, store, &readable);
+    if (status != ST_OK || !exists)
         return status;
     if (readable)
         return find_matches(db, plan, store);

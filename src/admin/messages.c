@@ -1,10 +1,12 @@
 #include "admin/messages.h"
 
+#include "admin/attempts.h"
 #include "common/jsonbuild.h"
 #include "outbox/sink_state.h"
 
-extern const char messages_for_sink_sql[], messages_deliveries_sql[], messages_retry_sql[],
-    messages_unblock_sql[], messages_sink_replay_sql[], messages_sink_retry_sql[];
+extern const char messages_for_sink_sql[], messages_deliveries_sql[], messages_attempts_sql[],
+    messages_retry_sql[], messages_unblock_sql[], messages_sink_replay_sql[],
+    messages_sink_retry_sql[];
 
 static const char unsent_states[] = "waiting sending failing resting behind";
 
@@ -125,13 +127,14 @@ static const struct view_column delivery_columns[] = {
     {"attempts", "attempts", "att", VIEW_NUMBER},
     {"due", "available_at", "next attempt", VIEW_TIME},
     {"last_error", "last_error", "last error", VIEW_LINE},
+    {messages_attempts_sql, "failed_attempts", NULL, VIEW_JSON},
     {0},
 };
 
 const struct view messages_deliveries_view = {
     .columns = delivery_columns,
     .with = messages_deliveries_sql,
-    .from = "FROM deliveries ORDER BY id, sink",
+    .from = "FROM deliveries AS m ORDER BY id, sink",
 };
 
 enum status messages_deliveries(struct db *db, const char *ids, struct db_rows **rows)
@@ -139,7 +142,7 @@ enum status messages_deliveries(struct db *db, const char *ids, struct db_rows *
     struct db_params params = {0};
 
     db_text(&params, ids);
-    return view_select(db, &messages_deliveries_view, &params, rows);
+    return attempts_select(db, &messages_deliveries_view, &params, rows);
 }
 
 static const char skip_sql[] =
@@ -185,7 +188,7 @@ static const struct action {
                                          sink_resume_sql}},
     [MESSAGES_SKIP] = {.default_states = unsent_states,
                        .review_note = "skipped",
-                       .eligible = "state NOT IN ('published', 'ignored', 'skipped')",
+                       .eligible = "state NOT IN ('published', 'skipped')",
                        .for_all_sinks = {skip_sql, messages_unblock_sql},
                        .for_one_sink = {sink_skip_sql, sink_resolve_sql, sink_resume_sql}},
 };

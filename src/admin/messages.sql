@@ -71,6 +71,13 @@ WITH deliveries AS (
                                                          FROM unnest(string_to_array($1, E'\n')) AS key))
 )
 
+-- name: messages_attempts
+-- A column: the failed attempts of the row m of "deliveries", as JSON. A sink has no row once it is removed or its
+-- message is skipped; its attempts are then listed in the message's first row.
+(SELECT :attempts_json FROM :attempts_of_message AS a
+  WHERE m.sink IS NOT DISTINCT FROM (SELECT d.sink FROM deliveries AS d WHERE d.id = m.id
+                                      ORDER BY d.sink IS DISTINCT FROM a.sink, d.sink LIMIT 1))
+
 -- name: messages_retry
 -- Makes the messages $1 due, with a fresh count of attempts. A finished message is sent to all of its sinks again.
 UPDATE outbox

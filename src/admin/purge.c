@@ -2,6 +2,7 @@
 
 #include "admin/search.h"
 #include "common/clock.h"
+#include "common/jsonbuild.h"
 #include "common/stop.h"
 
 #include <inttypes.h>
@@ -11,9 +12,10 @@ extern const char purge_receipts_sql[], purge_dead_letters_sql[], purge_dead_for
     purge_messages_sql[], purge_reviews_sql[], purge_variants_sql[], purge_responses_sql[],
     purge_test_responses_sql[], purge_durations_sql[], purge_rejections_sql[], purge_failures_sql[],
     purge_workers_sql[], purge_history_sql[], purge_index_sql[], purge_signatures_sql[],
-    purge_preview_sql[], failed_events_settle_sql[];
+    purge_attempts_sql[], purge_untaken_sql[], purge_untaken_preview_sql[], purge_preview_sql[],
+    failed_events_settle_sql[];
 
-enum { PAUSE_MAX_MS = 1000 };
+enum { PAUSE_MAX_MS = 1000, SCAN_MS = 60 * PURGE_STEP_MS };
 
 /* All that is purged before the receipts, in order. purge.sql describes what a step's statement
  * takes and returns. */
@@ -21,23 +23,26 @@ static const struct purge_step {
     enum purge_age age;
     enum purge_count count;
     const char *sql;
+    const char *optional_table; /* the step is left out unless the role may purge this table */
 } steps[] = {
-    {PURGE_DEAD_LETTERS, PURGED_DEAD_LETTERS, purge_dead_forwards_sql},
-    {PURGE_DEAD_LETTERS, PURGED_DEAD_LETTERS, purge_dead_letters_sql},
-    {PURGE_MESSAGES, PURGED_MESSAGES, purge_messages_sql},
-    {PURGE_REVIEWS, PURGED_REVIEWS, purge_reviews_sql},
-    {PURGE_RESPONSES, PURGED_OTHER, failed_events_settle_sql},
-    {PURGE_RESPONSES, PURGED_OTHER, purge_test_responses_sql},
-    {PURGE_RESPONSES, PURGED_OTHER, purge_responses_sql},
-    {PURGE_RESPONSES, PURGED_OTHER, purge_durations_sql},
-    {PURGE_RESPONSES, PURGED_OTHER, purge_rejections_sql},
-    {PURGE_PAYLOADS, PURGED_OTHER, purge_rejections_sql},
-    {PURGE_RESPONSES, PURGED_OTHER, purge_failures_sql},
-    {PURGE_RESPONSES, PURGED_OTHER, purge_workers_sql},
-    {PURGE_KEYS, PURGED_OTHER, purge_history_sql},
-    {PURGE_KEYS, PURGED_OTHER, purge_index_sql},
-    {PURGE_PAYLOADS, PURGED_OTHER, purge_signatures_sql},
-    {PURGE_PAYLOADS, PURGED_VARIANTS, purge_variants_sql},
+    {PURGE_DEAD_LETTERS, PURGED_DEAD_LETTERS, purge_dead_forwards_sql, NULL},
+    {PURGE_DEAD_LETTERS, PURGED_DEAD_LETTERS, purge_dead_letters_sql, NULL},
+    {PURGE_MESSAGES, PURGED_MESSAGES, purge_messages_sql, NULL},
+    {PURGE_KEYS, PURGED_UNTAKEN, purge_untaken_sql, NULL},
+    {PURGE_PAYLOADS, PURGED_OTHER, purge_attempts_sql, "hookonce_attempts"},
+    {PURGE_REVIEWS, PURGED_REVIEWS, purge_reviews_sql, NULL},
+    {PURGE_RESPONSES, PURGED_OTHER, failed_events_settle_sql, NULL},
+    {PURGE_RESPONSES, PURGED_OTHER, purge_test_responses_sql, NULL},
+    {PURGE_RESPONSES, PURGED_OTHER, purge_responses_sql, NULL},
+    {PURGE_RESPONSES, PURGED_OTHER, purge_durations_sql, NULL},
+    {PURGE_RESPONSES, PURGED_OTHER, purge_rejections_sql, NULL},
+    {PURGE_PAYLOADS, PURGED_OTHER, purge_rejections_sql, NULL},
+    {PURGE_RESPONSES, PURGED_OTHER, purge_failures_sql, NULL},
+    {PURGE_RESPONSES, PURGED_OTHER, purge_workers_sql, NULL},
+    {PURGE_KEYS, PURGED_OTHER, purge_history_sql, NULL},
+    {PURGE_KEYS, PURGED_OTHER, purge_index_sql, NULL},
+    {PURGE_PAYLOADS, PURGED_OTHER, purge_signatures_sql, NULL},
+    {PURGE_PAYLOADS, PURGED_VARIANTS, purge_variants_sql, NULL},
 };
 
 /* Runs one transaction and pauses as long as it took, so that deliveries get the disk too. */
@@ -61,18 +66,91 @@ static enum status run_batch(struct db *db, const char *sql, const struct db_par
     return status;
 }
 
-static enum status run_step(struct db *db, const struct purge_step *step, struct purge *purge)
+/* What is known about the site's sinks, to tell which messages none of them takes. */
+struct sinks {
+    struct buf kinds; /* $5 of purge_untaken_messages in purge.sql; empty: unknown */
+    int64_t dispatched;
+};
+
+static const char kinds_sql[] =
+    "SELECT DISTINCT aggregate_type, event_type FROM outbox\n"
+    " WHERE sink IS NULL AND (published_at IS NULL OR published_at = 'infinity')";
+
+static const char dispatched_sql[] =
+    "SELECT (EXISTS (SELECT FROM webhook_workers WHERE queue = 'messages')\n"
+    "        OR EXISTS (SELECT FROM outbox WHERE num_nonnulls(routing, delivered_to) > 0))::integer";
+
+static bool is_taken(const struct conf *conf, const struct db_rows *kinds, int row)
+{
+    for (int i = 0; i < conf->sink_count; i++) {
+        if (conf_sink_takes(&conf->sinks[i], db_value(kinds, row, 0), db_value(kinds, row, 1), ""))
+            return true;
+    }
+    return false;
+}
+
+static enum status find_taken_kinds(struct db *db, const struct conf *conf, struct buf *kinds)
+{
+    const struct jsonbuild root = {json_object_new_array(), kinds};
+    struct db_rows *rows = NULL;
+    enum status status = db_query(db, kinds_sql, NULL, &rows);
+
+    for (int row = 0; status == ST_OK && row < db_rows_count(rows); row++) {
+        if (is_taken(conf, rows, row)) {
+            const struct jsonbuild kind = jsonbuild_add(root, NULL, json_object_new_array());
+
+            jsonbuild_text(kind, NULL, db_value(rows, row, 0));
+            jsonbuild_text(kind, NULL, db_value(rows, row, 1));
+        }
+    }
+    jsonbuild_finish(root);
+    db_rows_free(rows);
+    return buf_failed(kinds) ? ST_NOMEM : status;
+}
+
+/* A configuration without sinks may not be the dispatcher's, and one with an error may lack some.
+ * buf_release(&sinks->kinds) must follow in any case. */
+static enum status find_sinks(struct db *db, const struct conf *conf, struct sinks *sinks)
+{
+    enum status status = db_count(db, dispatched_sql, NULL, &sinks->dispatched);
+
+    buf_init(&sinks->kinds, INT32_MAX);
+    if (status != ST_OK || conf == NULL)
+        return status;
+    if (conf_sink_error(conf) != NULL)
+        sinks->dispatched = 1; /* the cautious assumption */
+    else if (conf->sink_count > 0)
+        status = find_taken_kinds(db, conf, &sinks->kinds);
+    return status;
+}
+
+static void bind_step(struct db_params *params, const struct purge *purge, enum purge_age age,
+                      int64_t from, const struct sinks *sinks)
+{
+    db_int(params, purge->seconds[age]);
+    db_int(params, from);
+    db_int(params, purge->seconds[PURGE_KEYS]);
+    db_int(params, purge->seconds[PURGE_MESSAGES]);
+    db_text(params, sinks->kinds.len > 0 ? sinks->kinds.data : NULL);
+    db_bool(params, sinks->dispatched != 0);
+}
+
+static enum status run_step(struct db *db, const struct purge_step *step, struct purge *purge,
+                            const struct sinks *sinks)
 {
     int64_t from = 0;
+    bool more = true;
+    enum status status = ST_OK;
 
-    for (bool more = true; more && !stop_requested();) {
+    if (step->optional_table != NULL) {
+        db_until(db, clock_ms() + PURGE_STEP_MS);
+        status = db_can_use(db, step->optional_table, "SELECT, DELETE", &more);
+    }
+    while (more && !stop_requested()) {
         struct db_params params = {0};
         struct db_rows *rows;
-        enum status status;
 
-        db_int(&params, purge->seconds[step->age]);
-        db_int(&params, from);
-        db_int(&params, purge->seconds[PURGE_KEYS]);
+        bind_step(&params, purge, step->age, from, sinks);
         status = run_batch(db, step->sql, &params, false, &rows);
         if (status != ST_OK)
             return status;
@@ -81,17 +159,21 @@ static enum status run_step(struct db *db, const struct purge_step *step, struct
         from = db_number(rows, 0, 1);
         db_rows_free(rows);
     }
-    return ST_OK;
+    return status;
 }
 
 static enum status run_steps(struct db *db, struct purge *purge)
 {
-    enum status status = ST_OK;
+    struct sinks sinks = {0};
+    enum status status;
 
+    db_until(db, clock_ms() + SCAN_MS);
+    status = find_sinks(db, purge->conf, &sinks);
     for (size_t i = 0; i < ARRAY_LEN(steps) && status == ST_OK; i++) {
         if (purge->seconds[steps[i].age] != PURGE_NEVER)
-            status = run_step(db, &steps[i], purge);
+            status = run_step(db, &steps[i], purge, &sinks);
     }
+    buf_release(&sinks.kinds);
     return status;
 }
 
@@ -157,6 +239,19 @@ static enum status count_variants(struct db *db, struct purge *purge, int64_t *d
     return status;
 }
 
+static enum status count_untaken(struct db *db, struct purge *purge)
+{
+    struct db_params params = {0};
+    struct sinks sinks = {0};
+    enum status status = find_sinks(db, purge->conf, &sinks);
+
+    bind_step(&params, purge, PURGE_KEYS, 0, &sinks);
+    if (status == ST_OK)
+        status = sql_count(db, purge_untaken_preview_sql, &params, &purge->counts[PURGED_UNTAKEN]);
+    buf_release(&sinks.kinds);
+    return status;
+}
+
 enum status purge_preview(struct db *db, struct purge *purge)
 {
     struct db_params params = {0};
@@ -165,11 +260,13 @@ enum status purge_preview(struct db *db, struct purge *purge)
 
     for (int age = 0; age < PURGE_AGES; age++)
         db_int(&params, purge->seconds[age]);
-    db_until(db, clock_ms() + INT64_C(60) * PURGE_STEP_MS);
+    db_until(db, clock_ms() + SCAN_MS);
     status = db_query(db, purge_preview_sql, &params, &rows);
     for (int count = 0; count < PURGED_VARIANTS && status == ST_OK; count++)
         purge->counts[count] = db_number(rows, 0, count);
     db_rows_free(rows);
+    if (status == ST_OK)
+        status = count_untaken(db, purge);
     return status == ST_OK ? count_variants(db, purge, &purge->counts[PURGED_VARIANTS]) : status;
 }
 

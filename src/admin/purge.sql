@@ -65,7 +65,8 @@ SELECT receipts.*,
 
 
 -- The steps. Each purges one batch of the rows that are older than $1 seconds and have an id above $2. $3 is the
--- retention of keys in seconds. A step returns the number of purged rows, and the next $2, which is null at the end.
+-- retention of keys in seconds; purge_untaken_messages describes $4 to $6.
+-- A step returns the number of purged rows, and the next $2, which is null at the end.
 
 -- name: purge_dead_forwards
 -- Discards the dead-lettered forwards of old events, and blanks and counts their receipts. Triggers mark the forwards
@@ -130,6 +131,57 @@ WITH old AS (
    WHERE o.id = old.id AND NOT done RETURNING 1
 )
 SELECT (SELECT count(*) FROM deleted) + (SELECT count(*) FROM blanked), max(id) FROM old
+
+-- name: purge_untaken_messages
+-- A part: a relation of the messages that no sink takes and that are due to be purged. They are blanked $4 seconds
+-- after they were written, unless $4 is -1, and are expired after both that time and $3 seconds.
+--   $5 the pairs of aggregate type and event type that the configured sinks take; null if unknown
+--   $6 a dispatcher has run
+-- A dispatcher marks such a message with 'infinity', but a site without sinks runs no dispatcher. Where one has run,
+-- a message that is not routed may only be waiting for it. That message is kept until it expires, and if the sinks
+-- are unknown, also until that much time has passed since it was requeued and since a dispatcher was last seen.
+(SELECT id, created_at < expiry AS expired
+   FROM outbox, (SELECT now() - make_interval(secs => nullif($4, -1)), now() - make_interval(secs => greatest($3, $4)))
+                AS cutoff (redaction, expiry)
+  WHERE sink IS NULL AND created_at < greatest(redaction, expiry)
+    AND (published_at = 'infinity'
+         OR published_at IS NULL AND routing IS NULL AND attempts = 0 AND available_at <= now()
+            AND num_nonnulls(delivered_to, replay_sinks, skipped_sinks) = 0
+            AND (NOT $6 OR created_at < expiry
+                           AND ($5 IS NOT NULL
+                                OR available_at < expiry
+                                   AND NOT EXISTS (SELECT FROM webhook_workers WHERE queue = 'messages' AND seen_at > expiry))))
+    AND (aggregate_type, event_type) NOT IN (SELECT value ->> 0, value ->> 1 FROM jsonb_array_elements($5::jsonb)))
+
+-- name: purge_untaken_preview
+SELECT count(*) FROM :purge_untaken_messages AS untaken
+
+-- name: purge_untaken
+-- Blanks or deletes messages that no sink takes. A trigger marks the blanked ones as skipped, so that a later sink
+-- does not get them; purge_messages deletes those.
+WITH old AS (
+  SELECT * FROM :purge_untaken_messages AS untaken WHERE id > $2 ORDER BY id LIMIT 5000 FOR UPDATE SKIP LOCKED
+), deleted AS (
+  DELETE FROM outbox AS o USING old WHERE o.id = old.id AND expired RETURNING 1
+), blanked AS (
+  UPDATE outbox AS o SET payload = '{}', redacted = true FROM old WHERE o.id = old.id AND NOT expired RETURNING 1
+)
+SELECT (SELECT count(*) FROM deleted) + (SELECT count(*) FROM blanked), max(id) FROM old
+
+-- name: purge_attempts
+-- Deletes failed attempts. Those of an unsent message are kept for $3 seconds, because they explain why it is unsent.
+-- A trigger deletes the attempts of a message that is blanked or deleted.
+WITH old AS (
+  SELECT ctid AS place, message_id FROM hookonce_attempts
+   WHERE message_id > $2 AND at < now() - make_interval(secs => $1)
+     AND (at < now() - make_interval(secs => $3)
+          OR (SELECT published_at IS NULL FROM outbox WHERE id = message_id) IS NOT TRUE)
+   ORDER BY message_id LIMIT 5000 FOR UPDATE SKIP LOCKED
+), deleted AS (
+  DELETE FROM hookonce_attempts WHERE ctid = ANY (ARRAY(SELECT place FROM old)) RETURNING 1
+)
+-- The batch may have ended among the attempts of one message, so the next one starts with that message.
+SELECT (SELECT count(*) FROM deleted), max(message_id) - 1 FROM old
 
 -- name: purge_reviews
 -- Deletes resolved reviews.

@@ -53,10 +53,14 @@
     /* pause.sql */                                                                                \
     X(pause_writers)                                                                               \
     X(pause_backlog)                                                                               \
+    /* purge.sql */                                                                                \
+    X(purge_untaken_messages)                                                                      \
     /* reviews.sql */                                                                              \
     X(review_filter)                                                                               \
     /* search.sql */                                                                               \
     X(search_hits)                                                                                 \
+    /* timeline.sql */                                                                             \
+    X(timeline_messages)                                                                           \
     /* messages.sql */                                                                             \
     X(messages_filter)                                                                             \
     /* variants.sql */                                                                             \

@@ -1,5 +1,6 @@
 #include "admin/timeline.h"
 
+#include "admin/attempts.h"
 #include "admin/events.h"
 #include "admin/variants.h"
 #include "common/text.h"
@@ -7,8 +8,8 @@
 #include <json-c/json_object.h>
 #include <json-c/json_tokener.h>
 
-extern const char timeline_steps_sql[], timeline_forwards_sql[], timeline_from_sql[],
-    timeline_subjects_sql[];
+extern const char timeline_steps_sql[], timeline_forwards_sql[], timeline_attempts_sql[],
+    timeline_from_sql[], timeline_subjects_sql[];
 
 /* Scripts rely on the type of each JSON member. So "livemode" ("t" or "f"), "payload" and the times
  * that end in _at are texts, as PostgreSQL writes them. "live", "event", "received" and the like
@@ -44,6 +45,7 @@ static const struct view_column columns[] = {
     [TIMELINE_VARIANTS] = {variants_json_sql, "variants", "variants", VIEW_JSON},
     {"payload", "event", NULL, VIEW_JSON},
     {timeline_forwards_sql, "forwards", NULL, VIEW_JSON},
+    {timeline_attempts_sql, "failed_attempts", NULL, VIEW_JSON},
     {0},
 };
 
@@ -56,7 +58,7 @@ enum status timeline_load(struct db *db, const char *event_id, const char *endpo
 
     events_bind(&bound, &(struct events_filter){.endpoint = endpoint, .ids = event_id});
     db_bool(&bound.params, for_json);
-    return view_select(db, &timeline_view, &bound.params, rows);
+    return attempts_select(db, &timeline_view, &bound.params, rows);
 }
 
 static const char reviews_sql[] =
@@ -100,10 +102,13 @@ void timeline_steps(const char *text, void (*visit)(void *self, const struct tim
 
     for (size_t i = 0; steps != NULL && i < json_object_array_length(steps); i++) {
         const struct json_object *step = json_object_array_get_idx(steps, i);
+        const char *at = member(step, "at");
 
-        visit(self,
-              &(struct timeline_step){text_time(member(step, "at"), time),
-                                      view_label(member(step, "what")), member(step, "kind")});
+        visit(self, &(struct timeline_step){.at = at != NULL ? text_time(at, time) : "",
+                                            .what = view_label(member(step, "what")),
+                                            .kind = member(step, "kind"),
+                                            .error = member(step, "error"),
+                                            .detail = member(step, "detail")});
     }
     json_object_put(steps);
 }

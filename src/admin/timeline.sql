@@ -1,4 +1,4 @@
--- The statements of timeline.c. The first three are pieces of timeline_view, whose parameters are the filters of
+-- The statements of timeline.c. All but the last are pieces of timeline_view, whose parameters are the filters of
 -- sql_parts.sql and $8, which is true for JSON output.
 
 -- name: timeline_from
@@ -23,10 +23,29 @@
            FROM hookonce_forwards
           WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id)) AS f)
 
+-- name: timeline_messages
+-- A part: a relation of the messages and forwards of the receipt i.
+(
+  SELECT * FROM :messages_with_state AS m
+   WHERE (source_provider, source_endpoint, source_event_id) = (i.provider, i.endpoint, i.event_id)
+  UNION ALL
+  -- A message without a recorded source is found by its key.
+  SELECT * FROM (SELECT * FROM :messages_with_state AS m
+                  WHERE idempotency_key >= 'webhook:' || i.event_id || ':'
+                  ORDER BY idempotency_key LIMIT 50) AS near
+   WHERE source_event_id IS NULL AND starts_with(idempotency_key, 'webhook:' || i.event_id || ':')
+)
+
+-- name: timeline_attempts
+-- A column: the failed attempts of the messages and forwards of the receipt i, as JSON.
+(SELECT :attempts_json FROM :timeline_messages AS m, LATERAL :attempts_of_message AS a)
+
 -- name: timeline_steps
 -- A column: all that happened to the receipt i, in order of time, as JSON. In JSON output ($8) a step has no code, so
 -- scripts match its wording, which therefore must not change. Otherwise a step has a kind: a word of its own, or the
 -- state of its receipt, message or forward.
+-- The current state of an unsent message (step 7) comes last. It has no time, except in JSON output, where every step
+-- has one: that of its last failure, or else when it was queued. The same goes for a note on omitted attempts (4.1).
 (WITH history AS (
   SELECT at, attempt, what FROM hookonce_history
    WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id)
@@ -38,19 +57,27 @@
 ), forwards AS (
   SELECT * FROM hookonce_forwards WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id)
 ), messages AS (
-  SELECT * FROM :messages_with_state AS m
-   WHERE (source_provider, source_endpoint, source_event_id) = (i.provider, i.endpoint, i.event_id)
-  UNION ALL
-  -- A message without a recorded source is found by its key.
-  SELECT * FROM (SELECT * FROM :messages_with_state AS m
-                  WHERE idempotency_key >= 'webhook:' || i.event_id || ':'
-                  ORDER BY idempotency_key LIMIT 50) AS near
-   WHERE source_event_id IS NULL AND starts_with(idempotency_key, 'webhook:' || i.event_id || ':')
+  SELECT * FROM :timeline_messages AS m
+), attempts AS (
+  SELECT a.*, CASE WHEN m.id IN (SELECT id FROM forwards) THEN 'forward' ELSE 'message ' || m.event_type END
+              || ' to ' || a.sink AS subject,
+         concat_ws(', ', destination, 'status ' || status, duration_ms || ' ms') AS detail
+    FROM messages AS m, LATERAL :attempts_of_message AS a
+), last_failed AS (
+  -- When each unsent message last failed, as far as that is known. The review of a dead letter tells it too.
+  SELECT id, greatest(
+           (SELECT max(at + duration_ms * interval '1 millisecond') FROM attempts WHERE message_id = m.id),
+           (SELECT max(created_at) FROM webhook_reviews
+             WHERE state = 'resting' AND provider = 'outbox' AND event_id = m.key
+               AND endpoint = ANY (ARRAY(SELECT sink FROM hookonce_queue WHERE message_id = m.id) || ''::text))) AS failed_at
+    FROM messages AS m WHERE published_at IS NULL
 )
-SELECT json_agg(CASE WHEN $8 THEN json_build_object('at', utc, 'what', what)
-                     ELSE json_build_object('at', utc, 'what', what, 'kind', kind) END
-                ORDER BY at, step)
-  FROM (SELECT i.received_at AS at, 0 AS step, 'received' AS kind, 'received' AS what
+SELECT json_agg(CASE WHEN $8 THEN json_build_object('at', utc, 'what', concat(what, ': ' || error, ' (' || detail || ')'))
+                     ELSE json_build_object('at', CASE WHEN step NOT IN (4.1, 7) THEN utc END, 'what', what, 'kind', kind,
+                                            'error', error, 'detail', detail) END
+                ORDER BY step = 7, at, step)
+  FROM (SELECT *, NULL AS error, NULL AS detail FROM (
+        SELECT i.received_at AS at, 0 AS step, 'received' AS kind, 'received' AS what
         UNION ALL
         SELECT at, 1, CASE WHEN attempt IS NOT NULL THEN 'attempt' END,
                CASE WHEN attempt IS NULL THEN what ELSE format('attempt %s failed: %s', attempt, what) END
@@ -64,7 +91,8 @@ SELECT json_agg(CASE WHEN $8 THEN json_build_object('at', utc, 'what', what)
         SELECT created_at, 4, NULL, format('message %s written%s', event_type, CASE WHEN redacted THEN ', since redacted' END)
           FROM messages WHERE id NOT IN (SELECT id FROM forwards)
         UNION ALL
-        SELECT CASE WHEN isfinite(published_at) THEN published_at ELSE now() END, 5, state,
+        SELECT coalesce(nullif(published_at, 'infinity'), failed_at, created_at),
+               CASE WHEN isfinite(published_at) OR state = 'resting' AND failed_at IS NOT NULL THEN 5 ELSE 7 END, state,
                CASE state
                  WHEN 'skipped' THEN format('message %s skipped%s', event_type,
                                             ' after delivery to ' || array_to_string(delivered_to, ', '))
@@ -73,25 +101,30 @@ SELECT json_agg(CASE WHEN $8 THEN json_build_object('at', utc, 'what', what)
                  WHEN 'ignored' THEN format(CASE WHEN $8 THEN 'no sink takes %s'
                                                  ELSE 'no sink matches %s' END, event_type)
                  ELSE format('%s is not sent yet%s', event_type, ': ' || last_error) END
-          FROM messages WHERE id NOT IN (SELECT id FROM forwards)
+          FROM messages LEFT JOIN last_failed USING (id) WHERE id NOT IN (SELECT id FROM forwards)
         UNION ALL
         SELECT created_at, 4, NULL, format('forward to %s queued', sink) FROM forwards
         UNION ALL
         SELECT applied_at, 5, 'applied', format('%s committed hookonce_once', sink) FROM forwards WHERE applied_at IS NOT NULL
         UNION ALL
-        SELECT coalesce(finished_at, now()), 5, state,
+        SELECT coalesce(nullif(finished_at, 'infinity'), failed_at, created_at),
+               CASE WHEN isfinite(finished_at) OR state = 'resting' AND failed_at IS NOT NULL THEN 5 ELSE 7 END, state,
                concat('forward to ', sink,
                       CASE state WHEN 'processed' THEN ' delivered' WHEN 'ignored' THEN ' skipped'
                                  WHEN 'working' THEN ' is being sent' WHEN 'resting' THEN ' is dead-lettered'
                                  WHEN 'failing' THEN ' is failing'
                                  ELSE CASE WHEN isfinite(available_at) THEN ' is waiting' ELSE ' is blocked by an earlier event' END END,
                       ', attempt ' || nullif(attempts, 0), ': ' || nullif(last_error, 'skipped'))
-          FROM forwards
+          FROM forwards LEFT JOIN last_failed USING (id)
         UNION ALL
         SELECT i.last_delivery_at, 6, 'duplicate',
                format(CASE WHEN $8 THEN 'delivered again, %s times by now'
                            ELSE 'redelivered, %s deliveries in total' END, i.deliveries)
-         WHERE i.deliveries > 1) AS steps,
+         WHERE i.deliveries > 1) AS plain
+        UNION ALL
+        SELECT at, 4.1, NULL, format('%s: %s', subject, :attempts_omitted), NULL, NULL FROM attempts AS a WHERE omitted > 0
+        UNION ALL
+        SELECT at, 4.2, 'attempt', format('%s: attempt %s failed', subject, attempt), error, detail FROM attempts) AS steps,
        to_char(at AT TIME ZONE 'UTC', :iso_time_format) AS utc)
 
 -- name: timeline_subjects

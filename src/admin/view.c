@@ -68,7 +68,7 @@ void view_add_select(struct buf *sql, const struct view_column *columns, int cou
 enum status view_select(struct db *db, const struct view *view, const struct db_params *params,
                         struct db_rows **rows)
 {
-    struct buf sql;
+    struct buf sql, expanded;
     enum status status = ST_NOMEM;
 
     *rows = NULL;
@@ -76,8 +76,12 @@ enum status view_select(struct db *db, const struct view *view, const struct db_
     buf_text(&sql, view->with != NULL ? view->with : "");
     view_add_select(&sql, view->columns, view_count(view));
     buf_format(&sql, "\n%s", view->from);
+    buf_init(&expanded, SQL_TEXT_MAX);
     if (!buf_failed(&sql))
-        status = view_query(db, sql.data, params, rows);
+        sql_expand(&expanded, sql.data, view->parts);
+    if (!buf_failed(&sql) && !buf_failed(&expanded))
+        status = view_query(db, expanded.data, params, rows);
+    buf_release(&expanded);
     buf_release(&sql);
     return status;
 }

@@ -93,6 +93,17 @@ static void print_matches(const struct erase_plan *plan)
         text_table(stdout, columns, ARRAY_LEN(columns), &rows, text_width(stdout));
 }
 
+static bool keeps_unsent_messages(const struct erase_plan *plan)
+{
+    const struct erase_match *match;
+
+    for (int n = 0; (match = erase_match_at(plan, n)) != NULL; n++) {
+        if (match->verdict == ERASE_UNPROCESSED && strcmp(match->store, "messages") == 0)
+            return true;
+    }
+    return false;
+}
+
 /* Prints how many records remain, and why, for the verdicts from first on. */
 static void print_remaining(const struct erase_plan *plan, enum erase_verdict first,
                             const char *verb)
@@ -107,6 +118,9 @@ static void print_remaining(const struct erase_plan *plan, enum erase_verdict fi
         if (plan->records[v] > 0)
             printf("  %" PRId64 " %s\n", plan->records[v], verdicts[v].reason);
     }
+    if (keeps_unsent_messages(plan))
+        puts("  a message that no sink takes is never sent: it stays until purge expires it, or "
+             "--unprocessed discards it");
     for (int n = 0; (match = erase_match_at(plan, n)) != NULL; n++) {
         if (match->verdict == ERASE_UNREADABLE)
             printf("  %s not counted: this needs more privileges, or hookonce migrate\n",

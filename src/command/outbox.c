@@ -1,6 +1,7 @@
 /* hookonce outbox: lists, retries and skips messages, and pauses and resumes sinks. */
 #include "outbox.h"
 
+#include "admin/attempts.h"
 #include "admin/events.h"
 #include "admin/messages.h"
 #include "admin/sinks.h"
@@ -129,11 +130,12 @@ static enum status confirm_and_change(struct command *c, enum message_action act
                                       const struct message_filter *filter,
                                       const struct selection *selection)
 {
+    bool by_state = action == MESSAGES_SKIP ? c->value[STATE] != NULL : filter->states != NULL;
     int64_t changed;
     enum status status;
 
     if (selection->count == 0)
-        return report_none(c, filter->states != NULL ? "matches" : wording[action].eligible);
+        return report_none(c, by_state ? "matches" : wording[action].eligible);
     ids_warn_missing(selection, filter->limit > 0 ? "not selected" : wording[action].missing);
     if (!cmd_confirmed(c, selection->count, "message", wording[action].fate, &status))
         return status;
@@ -155,6 +157,8 @@ static enum status run_action(struct command *c, enum message_action action)
     if (action == MESSAGES_RETRY && c->aliased &&
         (c->count > 0 || (filter.sink != NULL && c->period != NULL)) && filter.states == NULL)
         filter.states = "failing resting published"; /* outbox replay */
+    if (action == MESSAGES_SKIP && filter.ids != NULL && filter.states == NULL)
+        filter.states = "waiting sending failing resting behind ignored";
     if (status == ST_OK && action == MESSAGES_RETRY)
         status = warn_redacted(c->db, &filter);
     if (status == ST_OK)
@@ -208,7 +212,7 @@ static const struct cmd cmd_outbox_retry = {
 
 static enum status outbox_skip_check(struct command *c)
 {
-    static const char *const finished[] = {"published", "ignored", "skipped"};
+    static const char *const finished[] = {"published", "skipped"};
 
     for (size_t i = 0; i < ARRAY_LEN(finished); i++) {
         if (names_state(c, finished[i]))
@@ -229,7 +233,8 @@ static const struct cmd cmd_outbox_skip = {
     .args = "[ID...]",
     .summary = "discard unsent messages",
     .text = "Later messages of the same aggregate are then sent. Sinks that are gone or\n"
-            "throttled are tried again; paused sinks stay paused.",
+            "throttled are tried again; paused sinks stay paused. Messages that no sink takes\n"
+            "are skipped only by ID or with --state ignored.",
     .options = skip_options,
     .needs = CMD_URL | CMD_DB | CMD_YES | CMD_DRY | CMD_PERIOD,
     .seconds = 300,
@@ -255,6 +260,19 @@ static enum status outbox_show_check(struct command *c)
     return c->count == 1 ? ST_OK : cmd_fail(ST_USAGE, "outbox show needs one message id");
 }
 
+static enum status print_attempts(const struct command *c)
+{
+    struct db_rows *rows;
+    enum status status = attempts_list(c->db, c->args[0], &rows);
+
+    if (status == ST_OK && db_rows_count(rows) > 0) {
+        puts("\nfailed attempts");
+        view_print_table(&attempts_view, rows);
+    }
+    db_rows_free(rows);
+    return status;
+}
+
 static enum status outbox_show(struct command *c)
 {
     struct db_rows *rows = NULL;
@@ -265,13 +283,13 @@ static enum status outbox_show(struct command *c)
     if (status == ST_OK)
         view_print(c, &messages_deliveries_view, rows);
     db_rows_free(rows);
-    return status;
+    return status == ST_OK && !c->json ? print_attempts(c) : status;
 }
 
 static const struct cmd cmd_outbox_show = {
     .name = "outbox show",
     .args = "ID",
-    .summary = "show a message's state for each sink",
+    .summary = "show a message's state and failed attempts for each sink",
     .needs = CMD_URL | CMD_DB | CMD_JSON,
     .seconds = 300,
     .check = outbox_show_check,

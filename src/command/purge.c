@@ -81,6 +81,9 @@ static void print_counts(const struct purge *p, const char *would)
                would);
     if (p->seconds[PURGE_MESSAGES] != PURGE_NEVER)
         printf("%" PRId64 " messages %sredacted or deleted\n", count[PURGED_MESSAGES], would);
+    if (count[PURGED_UNTAKEN] > 0)
+        printf("%" PRId64 " messages without a sink %sredacted or deleted\n", count[PURGED_UNTAKEN],
+               would);
     if (p->seconds[PURGE_REVIEWS] != PURGE_NEVER)
         printf("%" PRId64 " reviews %sdeleted\n", count[PURGED_REVIEWS], would);
     if (count[PURGED_VARIANTS] > 0)
@@ -96,7 +99,8 @@ static enum status purge(struct command *c)
 {
     struct progress progress = {clock_ms(), clock_ms(), isatty(STDOUT_FILENO) != 0,
                                 c->site != NULL};
-    struct purge p = {.batch_blocks = (int)c->number[BLOCKS],
+    struct purge p = {.conf = c->conf,
+                      .batch_blocks = (int)c->number[BLOCKS],
                       .logs_options = c->value[PURGE_PAYLOADS] != NULL, /* for doctor */
                       .progress = show_progress,
                       .context = &progress,
@@ -124,7 +128,8 @@ const struct cmd cmd_purge = {
     .name = "purge",
     .summary = "redact or delete data past its retention period",
     .text = "Payloads are redacted first. Receipts are kept longer, so that late redeliveries\n"
-            "are still recognized as duplicates. Safe under live traffic and to interrupt.",
+            "are still recognized as duplicates. Messages that no sink takes are deleted after\n"
+            "--keys. Safe under live traffic and to interrupt.",
     .options = options,
     .needs = CMD_URL | CMD_DB | CMD_DRY,
     .seconds = PURGE_STEP_MS / 1000,

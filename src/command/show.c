@@ -54,11 +54,22 @@ static void print_clean(const char *text)
     free(clean);
 }
 
-/* Prints one line of the timeline: "2026-12-16 19:07:51  attempt 1 failed: ...". */
+/* Prints a further line of a step; nothing for NULL. */
+static void print_below(const char *text)
+{
+    if (text == NULL)
+        return;
+    printf("%25s", "");
+    print_clean(text);
+}
+
+/* Prints one step of the timeline: "2026-12-16 19:07:51  attempt 1 failed: ...". */
 static void print_step(void *to UNUSED, const struct timeline_step *step)
 {
-    printf("  %s  ", step->at);
+    printf("  %-19s  ", step->at);
     print_clean(step->what);
+    print_below(step->error);
+    print_below(step->detail);
 }
 
 static void print_variants(const char *json)

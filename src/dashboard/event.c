@@ -52,7 +52,12 @@ static void add_step(void *to, const struct timeline_step *step)
                kind.begins_with_name ? "" : " class=\"sentence\"");
     html_text(out, step->what);
     buf_text(out, "</b>");
-    html_element(out, "small", kind.note);
+    if (step->error != NULL) {
+        buf_text(out, "<small>");
+        html_element(out, "code", step->error);
+        buf_text(out, "</small>");
+    }
+    html_element(out, "small", step->detail != NULL ? step->detail : kind.note);
     buf_text(out, "</div>");
     if (kind.name != NULL)
         ui_badge(out, kind.tone, kind.badge);

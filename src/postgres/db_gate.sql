@@ -40,4 +40,4 @@ SELECT count(*) FROM pg_class AS wanted
  WHERE oid = to_regclass($1)
    AND relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = to_regclass('webhook_inbox'))
    AND (SELECT bool_and(has_table_privilege(wanted.oid, trim(privilege)))
-          FROM unnest(string_to_array($2, ',')) AS privilege)
+          FROM unnest(string_to_array($2, ',')) AS privilege) IS NOT FALSE

@@ -2,6 +2,10 @@
 
 MUTANTS = {
     1: (
+        ("purge expires a message that waits for the dispatcher", [("src/admin/purge.sql", "NOT $6 OR", "true OR")],
+         ["outbox/test_expiry.py::Messages::test_only_what_no_sink_waits_for"]),
+        ("purge expires a message that a configured sink takes", [("src/admin/purge.c", "if (is_taken(conf, rows, row))", "if (is_taken(conf, rows, row) && row < 0)")],
+         ["outbox/test_expiry.py::Messages::test_only_what_no_sink_waits_for"]),
         ("outbox: skip discards messages that were not counted", [("src/admin/messages.c", "AND (id::text IN (SELECT unnest((SELECT $9::text[])))) IS TRUE", "AND true")],
          ["outbox/test_outbox_actions.py::Messages::test_only_the_counted"]),
         ("outbox: skip ignores --limit", [("src/admin/messages.c", "filter->limit", "0")],
@@ -26,6 +30,10 @@ MUTANTS = {
          ["database/test_flat_costs.py::Costs::test_second_purge_writes_nothing"]),
     ),
     9: (
+        ("messages that no sink takes stay for ever", [("src/admin/purge.sql", "WHERE id > $2 ORDER BY id LIMIT 5000", "WHERE false ORDER BY id LIMIT 5000")],
+         ["outbox/test_expiry.py::Messages::test_site_without_sinks"]),
+        ("a dead letter has the time of viewing", [("src/admin/timeline.sql", "nullif(finished_at, 'infinity'), failed_at,", "finished_at, now(),")],
+         ["outbox/test_attempt_history.py::Shown::test_no_step_has_the_time_of_viewing"]),
         ("purge lowers the histogram", [("src/admin/purge.sql", "s.responses + ", "")],
          ["health/test_response_times.py::Histogram::test_purge_changes_nothing"]),
         ("erase takes a longer address", [("src/admin/erase.sql", "THEN string ~* $2 END", "THEN string ~* $3 END")],

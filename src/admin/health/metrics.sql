@@ -29,7 +29,7 @@ SELECT count(*) FILTER (WHERE resolved_at IS NULL), split_part(endpoint, '/', 1)
 -- name: metrics_table_sizes
 -- The sizes of the tables that grow. A site that has dropped the built-in ledger still gets the others.
 SELECT pg_total_relation_size(to_regclass(name)), name
-  FROM unnest('{hookonce_actions,hookonce_history,hookonce_index,invoices,ledger_entries,
+  FROM unnest('{hookonce_actions,hookonce_attempts,hookonce_history,hookonce_index,invoices,ledger_entries,
                 outbox,webhook_answers,webhook_inbox,webhook_reviews}'::text[]) AS name
  WHERE to_regclass(name) IS NOT NULL
 
