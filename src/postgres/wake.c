@@ -16,7 +16,6 @@
 
 enum {
     SCAN_MS = 100, /* how long a sender skips the slots that it found empty; less than a poll */
-    RENEW_MS = 100,
     TAKE_AT_ONCE = 64,
     TAKE_ROUNDS = 16,  /* a flood must not keep the caller reading */
     COST_WORK_MS = 20, /* between two claims in a steady stream of wake-ups with work */
@@ -52,41 +51,28 @@ int wake_open(void)
 
 /* Sending */
 
-/* Returns the process's socket for sending. Unread datagrams count against their sender's buffer,
- * so one stopped daemon could block the wake-ups of all others: the socket is therefore replaced
- * regularly. A forked child may have closed the descriptor, and must not close its number again. */
-static int sender(void)
-{
-    static int fd = -1;
-    static pid_t owner;
-    static int64_t renew_at;
-
-    if (clock_left(renew_at) > 0)
-        return fd;
-    if (fd >= 0 && owner == getpid())
-        close(fd);
-    fd = wake_open();
-    owner = getpid();
-    renew_at = clock_ms() + RENEW_MS;
-    return fd;
-}
-
-/* Under load, this takes one system call for each daemon that listens. */
+/* Sends to each slot that may have a listener. The socket is not kept: unread datagrams count
+ * against their sender's buffer, so one stopped daemon would block the wake-ups of all others. */
 static void wake_queue(const struct db *db, const char *queue, struct wake_slots *slots)
 {
+    int fd;
+
     if (clock_left(slots->scan_at) == 0)
         *slots = (struct wake_slots){.scan_at = clock_ms() + SCAN_MS};
+    fd = slots->empty == (1U << WAKE_SLOTS) - 1 ? -1 : wake_open();
+    if (fd < 0)
+        return;
     for (int slot = 0; slot < WAKE_SLOTS; slot++) {
         struct address to;
 
         if ((slots->empty & 1U << slot) != 0)
             continue;
         to = address_of(db, queue, slot);
-        if (sendto(sender(), "", 0, MSG_DONTWAIT | MSG_NOSIGNAL, (struct sockaddr *)&to.un,
-                   to.len) < 0 &&
+        if (sendto(fd, "", 0, MSG_NOSIGNAL, (struct sockaddr *)&to.un, to.len) < 0 &&
             errno != EAGAIN)
             slots->empty |= 1U << slot;
     }
+    close(fd);
 }
 
 void wake_send(struct db *db, int whom)
