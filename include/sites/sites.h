@@ -34,7 +34,7 @@ struct site {
     struct response_counts counts;
 
     /* The work after a response (main/drain.h). */
-    bool drain_requested;                   /* a request was not a rejected delivery */
+    bool drain_requested;                   /* by any request but a rejected delivery */
     bool alerts_requested;                  /* a request was for healthz, with via_healthz on */
     enum status drained;                    /* how the last drain ended */
     int64_t sweep_receipts, sweep_messages; /* clock_ms of each queue's next sweep (queue.h) */

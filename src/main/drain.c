@@ -59,7 +59,7 @@ static enum status send_messages(struct site *site, int64_t until)
     return status;
 }
 
-/* A rejected delivery starts no drain, so that forged requests cost the database nothing. */
+/* A delivery that an endpoint rejects starts no drain: forgeries must cost the database nothing. */
 static bool works_queues(const struct site *site)
 {
     return site->conf->drain_ms > 0 && site->drain_requested && !db_denied(site->db) &&

@@ -205,11 +205,12 @@ void *responder_take(void *self, struct http_request *request, struct http_reply
         reply->status = intake_delivery(responder->site->conf, d, responder->skips_signature);
     if (reply->status == ST_OK && responder->recovered_us > 0)
         reply->status = delivery_note_arrival(d, responder->recovered_us);
+    if (responder->site != NULL && (reply->status == ST_OK || d->endpoint == NULL))
+        responder->site->drain_requested = true;
     if (reply->status != ST_OK || d->challenge != NULL) { /* there is no event to store */
         end_delivery(responder, d);
         return NULL;
     }
-    responder->site->drain_requested = true;
     add_pending(responder, d);
     return d;
 }
