@@ -6,6 +6,7 @@ MUTANTS = {
          ["database/test_connections.py::Migrate::test_no_second_inbox"]),
     ),
     7: (
+        ("an idle site is not woken", [("src/cli/sites/site_wake.c", "s->running || s->failures > 0", "s->running || s->failures >= 0")], ["worker/test_wake.py::Sites::test_only_the_site_is_woken"]),
         ("a site runs as root", [("src/cli/sites/site_process.c", "user != self ? drop", "false ? drop")], ["sites/test_directory_privileges.py::Privileges::test_commands_run_as_the_owner"]),
         ("a site inherits others' output", [("src/cli/sites/site_output.c", "MADV_DONTFORK", "MADV_NORMAL")],
          ["sites/test_directory_privileges.py::Privileges::test_memory_holds_nothing_of_others"]),

@@ -32,6 +32,9 @@ MUTANTS = {
          ["database/test_connections.py::Pooler::test_left_by_another_program"]),
     ),
     7: (
+        ("a daemon takes the wake-ups of another", [("src/postgres/wake.c", "slots->empty |= 1U << slot;", "slots->empty = ~0U;")], ["worker/test_wake.py::Senders::test_batch_wakes_every_slot"]),
+        ("a sleeping daemon is not woken", [("src/postgres/queue.c", "wait_for_work(q, idler, ms);", "(void)idler, (void)queue_wait(q, -1, ms);")], ["worker/test_wake.py::Sleepers::test_cgi_with_jobs"]),
+        ("every stray wake-up causes a claim", [("src/postgres/queue.c", "if (pause > 0)", "if (pause < 0)")], ["worker/test_wake.py::Sleepers::test_stray_wake_ups_are_limited"]),
         ("a pooler is blamed for its server", [("src/postgres/db_session.c", "return db->silent;", "return db->silent || true;")],
          ["sites/test_breaker.py::Server::test_a_pooler_is_not_blamed"]),
         ("a hung server crashes the pooler", [("src/postgres/db_abandon.c", "POOLER_SECONDS = 3600", "POOLER_SECONDS = 1")],
