@@ -53,12 +53,22 @@ class Shown(Case):
         self.assertRegex(self.cli("outbox", "show", "paid"), r"(?s)attempt 2 is not kept.*crm +3 .* 503 +12 +%s.*busy" % URL)
 
     @hook.slow
+    def test_written_by_the_dispatcher(self):
+        self.hold_retries()
+        self.app.answer = lambda request: 500
+        for _ in range(12):
+            self.db.sql("UPDATE outbox SET available_at = now() WHERE id = 1")
+            self.assertEqual(len(self.dispatch()), 1)
+        self.assertEqual([(a["attempt"], a["omitted_before"], a["status"], a["destination"]) for a in self.shown()["failed_attempts"]],
+                         [(n, 2 if n == 4 else 0, 500, self.app.url + "/app") for n in (1, *range(4, 13))])
+
+    @hook.slow
     def test_no_step_has_the_time_of_viewing(self):
         """Also without the table, as on schema version 24."""
         self.app.answer = lambda request: 403
         self.dispatch("--max-attempts", "1")
         self.db.sql("UPDATE webhook_reviews SET created_at = created_at - interval '2 hours';"
-                    "UPDATE hookonce_attempts SET at = at - interval '2 hours';"
+                    "UPDATE hookonce_attempts SET at = at - interval '3 hours';"
                     "UPDATE webhook_inbox SET processed_at = received_at")
         times = self.db.sql("SELECT to_char(at AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"') FROM unnest(ARRAY["
                             "(SELECT created_at FROM webhook_reviews), (SELECT created_at FROM outbox WHERE id = 2)]) AS at")
@@ -115,6 +125,13 @@ class Removed(Case):
         self.assertRegex(self.cli("erase", "kim@example.org", "--endpoint", "billing", "--yes", "--database", env["DATABASE_URL"]),
                          r"(?s)attempts +billing +error +3 +erase.*3 erased\n0 remaining")
         self.assertEqual(self.db.sql("SELECT DISTINCT error FROM hookonce_attempts"), [("HTTP 422: [erased] is unknown",)])
+
+    @hook.slow
+    def test_without_the_table(self):
+        """As on schema version 24: no command fails, or mentions the history."""
+        self.db.sql("ALTER TABLE hookonce_attempts RENAME TO hidden")
+        for command in ["purge"], ["erase", "evt_1", "--dry-run"], ["outbox", "show", "paid"]:
+            self.assertNotIn("attempts", self.cli(*command))
 
     def test_published_database(self):
         """PostgreSQL rejects changes to a published table that has no replica identity."""
