@@ -29,6 +29,10 @@ class Arrival:
         self.first_sent = self.stored_by = float("inf")
         self.last_acknowledged = 0
 
+    def certainly_before(self, other):
+        """Once an event is stored, a redelivery changes nothing. Until then, any of its spooled deliveries may become the receipt."""
+        return min(self.stored_by, self.last_acknowledged) < other.first_sent
+
 
 class Forwards:
     def __init__(self):
@@ -65,6 +69,7 @@ class Forwards:
             self.check_all_applied(case, kind)
         self.check_no_overlap(case)
         self.check_order(case)
+        self.check_latest(case)
 
     def check_all_applied(self, case, kind):
         def listed(events):
@@ -83,3 +88,11 @@ class Forwards:
         case.assertEqual([(*key, first.id, second.id) for key, applied in self.applied(case.db, "ordered").items()
                           for first, second in itertools.combinations(applied, 2) if second.stored_by < first.first_sent],
                          [], "an event overtook one that was stored before it was sent")
+
+    def check_latest(self, case):
+        expected, applied = self.expected("latest"), self.applied(case.db, "latest")
+        case.assertEqual(set(applied), set(expected))
+        case.assertEqual([(*key, first.id, second.id) for key in applied for first, second in itertools.combinations(applied[key], 2)
+                          if second.certainly_before(first)], [], "an aggregate went back to an earlier event")
+        case.assertEqual([(*key, applied[key][-1].id, arrival.id) for key in expected for arrival in expected[key]
+                          if applied[key][-1].certainly_before(arrival)], [], "an aggregate did not end with its newest event")
