@@ -1594,7 +1594,7 @@ CREATE CONSTRAINT TRIGGER hookonce_in_transaction AFTER INSERT ON hookonce_appli
     INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION hookonce_in_transaction();
 
 -- For an application that shares this database. True: apply the event, in this transaction. False: it was already
--- applied. A second caller waits for the first one's COMMIT or ROLLBACK. A tenant's event is named TENANT/ID.
+-- applied, or has lost its turn. A second caller waits for the first one's COMMIT or ROLLBACK. A tenant's event is named TENANT/ID.
 CREATE FUNCTION hookonce_once(sink text, event_id text) RETURNS boolean
 LANGUAGE plpgsql SECURITY DEFINER
 SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
@@ -1602,7 +1602,7 @@ DECLARE
     stack text;
     home  regnamespace;
     path  text; -- an assignment costs less than PERFORM
-    ours  bigint;
+    ours  record;
 BEGIN
     -- The tables are in this function's schema, which may have changed since it was created. The call stack names
     -- the function as it was called when the session first used it: "PL/pgSQL function hooks.hookonce_once(...".
@@ -1620,22 +1620,30 @@ BEGIN
     END IF;
     path := set_config('search_path', format('pg_catalog, %s, pg_temp', home), true);
     -- The lock makes claims skip the forward until this transaction ends. A timeout can still be recorded.
-    SELECT max(id) INTO ours
-      FROM (SELECT id FROM outbox AS o
-             WHERE o.source_event_id = $2 AND o.sink = $1 AND strpos(o.source_endpoint, '/') = 0 FOR KEY SHARE) AS locked;
-    IF ours IS NULL THEN
-        SELECT max(id) INTO ours
-          FROM (SELECT id FROM outbox AS o
+    SELECT * INTO ours
+      FROM (SELECT id, published_at, available_at, attempts, first_sent_at, last_error FROM outbox AS o
+             WHERE o.source_event_id = $2 AND o.sink = $1 AND strpos(o.source_endpoint, '/') = 0 FOR KEY SHARE) AS locked
+     ORDER BY id + 0 DESC;
+    IF NOT FOUND THEN
+        SELECT * INTO ours
+          FROM (SELECT id, published_at, available_at, attempts, first_sent_at, last_error FROM outbox AS o
                  WHERE o.source_event_id = substring($2 FROM '/(.*)') AND o.sink = $1
-                   AND split_part(o.source_endpoint, '/', 2) = nullif(split_part($2, '/', 1), '') FOR KEY SHARE) AS locked;
+                   AND split_part(o.source_endpoint, '/', 2) = nullif(split_part($2, '/', 1), '') FOR KEY SHARE) AS locked
+         ORDER BY id + 0 DESC;
     END IF;
-    IF ours IS NULL THEN
+    IF NOT FOUND THEN
         RAISE EXCEPTION 'no event % was forwarded to sink %', quote_nullable($2), quote_nullable($1)
             USING ERRCODE = 'HK003',
                   HINT = 'Pass the name of the sink and the Hookonce-Event-Id header; for a tenant, TENANT/ID.';
     END IF;
+    -- A request that has timed out may get here after its forward was superseded, or was blocked behind an event that
+    -- arrived earlier. Applying it now would break the order. A blocked forward is sent again in its turn.
+    IF ours.last_error = 'superseded by a newer event'
+       OR ours.published_at IS NULL AND ours.available_at = 'infinity' AND ours.attempts = 0 AND ours.first_sent_at IS NOT NULL THEN
+        RETURN false;
+    END IF;
     SET CONSTRAINTS hookonce_in_transaction DEFERRED;
-    INSERT INTO hookonce_applied (message) VALUES (ours) ON CONFLICT DO NOTHING;
+    INSERT INTO hookonce_applied (message) VALUES (ours.id) ON CONFLICT DO NOTHING;
     RETURN FOUND;
 END $$;
 

@@ -90,9 +90,9 @@ bool active_attempts_have_room(struct active_attempts *active)
     return collect_demands(active, 1);
 }
 
-/* Makes an attempt for each row of a claim, counts it in got, and moves its lane's cursor. */
+/* Makes an attempt for each row of a claim, counts it in got, and moves its tier's cursor. */
 static enum status read_claim(struct active_attempts *active, const struct db_rows *rows,
-                              int64_t lease_until, int got[][LANES], struct attempt **list)
+                              int64_t lease_until, int got[][TIERS], struct attempt **list)
 {
     for (int row = 0; row < db_rows_count(rows); row++) {
         struct attempt *a;
@@ -104,9 +104,9 @@ static enum status read_claim(struct active_attempts *active, const struct db_ro
         if (a == NULL)
             return ST_NOMEM; /* the other rows are due again when their leases end */
         if (!active->claims[i].demand.newest)
-            sink_cursor_pass(&active->claims[i].cursors[attempt_lane(a)],
+            sink_cursor_pass(&active->claims[i].cursors[attempt_tier(a)],
                              db_number(rows, row, CLAIM_DUE_US), a->row);
-        got[i][attempt_lane(a)]++;
+        got[i][attempt_tier(a)]++;
         *list = a;
         list = &a->next;
     }
@@ -131,20 +131,20 @@ static void admit(struct active_attempts *active, struct attempt *list, bool clo
     }
 }
 
-/* Tells the cursors of the lanes that a claim has read whether they have caught up. Returns whether
+/* Tells the cursors of the tiers that a claim has read whether they have caught up. Returns whether
  * the sink got less than it wanted. */
-static bool end_claim(struct sink_claim *claim, const int got[LANES], int64_t began)
+static bool end_claim(struct sink_claim *claim, const int got[TIERS], int64_t began)
 {
     const struct sink_demand *demand = &claim->demand;
     int left = demand->most;
 
-    for (int i = 0; i < LANES; i++) {
-        enum lane lane = sink_demand_lane(demand, i);
-        int wanted = demand->of_lane[lane] < left ? demand->of_lane[lane] : left;
+    for (int i = 0; i < TIERS; i++) {
+        enum tier tier = demand->order[i];
+        int wanted = demand->of_tier[tier] < left ? demand->of_tier[tier] : left;
 
         if (wanted > 0 && !demand->newest)
-            sink_cursor_end(&claim->cursors[lane], began, got[lane] < wanted);
-        left -= got[lane];
+            sink_cursor_end(&claim->cursors[tier], began, got[tier] < wanted);
+        left -= got[tier];
     }
     return left > 0;
 }
@@ -154,13 +154,13 @@ static enum status claim_demands(struct active_attempts *active, struct attempt 
                                  bool *starved, bool *again)
 {
     int64_t began = clock_ms();
-    int got[CONF_SINKS_MAX][LANES] = {{0}};
+    int got[CONF_SINKS_MAX][TIERS] = {{0}};
     struct db_rows *rows = NULL;
     enum status status;
 
     for (int i = 0; i < active->conf->sink_count; i++) {
-        for (enum lane lane = 0; lane < LANES; lane++)
-            sink_cursor_begin(&active->claims[i].cursors[lane]);
+        for (enum tier tier = 0; tier < TIERS; tier++)
+            sink_cursor_begin(&active->claims[i].cursors[tier]);
     }
     status = sink_queue_claim(active->db, active->policy, active->conf, active->claims, &rows);
     if (status == ST_OK && db_rows_count(rows) > 0 && db_value(rows, 0, CLAIM_ROW) == NULL)
@@ -174,7 +174,7 @@ static enum status claim_demands(struct active_attempts *active, struct attempt 
         bool exhausted = end_claim(&active->claims[i], got[i], began);
 
         sink_scheduler_claimed(scheduler, &active->claims[i].demand, exhausted);
-        if (exhausted && scheduler->slots_used + got[i][LANE_UNTRIED] + got[i][LANE_RETRIES] == 0)
+        if (exhausted && scheduler->slots_used + got[i][TIER_UNTRIED] + got[i][TIER_RETRIES] == 0)
             *starved = true;
     }
     return status;

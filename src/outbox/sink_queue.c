@@ -85,11 +85,11 @@ void sink_cursor_end(struct sink_cursor *c, int64_t began, bool caught_up)
     c->caught_up = caught_up;
 }
 
-static struct jsonbuild add_lane(struct jsonbuild lanes, enum lane lane, int most)
+static struct jsonbuild add_tier(struct jsonbuild tiers, enum tier tier, int most)
 {
-    const struct jsonbuild options = jsonbuild_add(lanes, NULL, json_object_new_object());
+    const struct jsonbuild options = jsonbuild_add(tiers, NULL, json_object_new_object());
 
-    jsonbuild_add(options, "retries", json_object_new_boolean(lane == LANE_RETRIES));
+    jsonbuild_add(options, "retries", json_object_new_boolean(tier == TIER_RETRIES));
     jsonbuild_number(options, "most", most);
     return options;
 }
@@ -105,17 +105,17 @@ static void add_claim(struct jsonbuild root, const char *sink, const struct sink
 {
     const struct sink_demand *demand = &claim->demand;
     const struct jsonbuild options = jsonbuild_add(root, sink, json_object_new_object());
-    const struct jsonbuild lanes = jsonbuild_add(options, "lanes", json_object_new_array());
+    const struct jsonbuild tiers = jsonbuild_add(options, "tiers", json_object_new_array());
 
     jsonbuild_number(options, "most", demand->most);
     if (demand->newest)
-        jsonbuild_add(add_lane(lanes, LANE_UNTRIED, 1), "newest", json_object_new_boolean(true));
-    for (int i = 0; i < LANES; i++) {
-        enum lane lane = sink_demand_lane(demand, i);
-        const struct jsonbuild lane_options = add_lane(lanes, lane, demand->of_lane[lane]);
+        jsonbuild_add(add_tier(tiers, TIER_UNTRIED, 1), "newest", json_object_new_boolean(true));
+    for (int i = 0; i < TIERS; i++) {
+        enum tier tier = demand->order[i];
+        const struct jsonbuild tier_options = add_tier(tiers, tier, demand->of_tier[tier]);
 
-        if (!demand->newest && claim->cursors[lane].partial)
-            add_cursor(lane_options, &claim->cursors[lane]);
+        if (!demand->newest && claim->cursors[tier].partial)
+            add_cursor(tier_options, &claim->cursors[tier]);
     }
 }
 

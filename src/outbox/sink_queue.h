@@ -11,7 +11,7 @@
 
 #define SINK_QUEUE_MS 10000 /* the time limit of one step at the database */
 
-/* Where the next claim starts in a lane of a sink's queue; postgres/rescan.h says why. The order
+/* Where the next claim starts in a tier of a sink's queue; postgres/rescan.h says why. The order
  * within an aggregate does not depend on it. Zeroed, the claim starts at the beginning. */
 struct sink_cursor {
     bool partial;   /* the claim starts after the position */
@@ -45,7 +45,7 @@ enum status sink_queue_check_privileges(struct db *db) MUST_CHECK;
 /* One sink's part of a claim. */
 struct sink_claim {
     struct sink_demand demand;
-    struct sink_cursor cursors[LANES]; /* not used if demand.newest is set */
+    struct sink_cursor cursors[TIERS]; /* not used if demand.newest is set */
 };
 
 /* Claims what claims[i] asks for, for each sink of conf that is not held. A row whose CLAIM_ROW is

@@ -17,8 +17,8 @@ SELECT FROM hookonce_sinks, hookonce_pauses
 
 -- name: sink_queue_claim
 -- Leases due deliveries, and blocks those that turn out to have an earlier delivery in their aggregate.
---   $1 {sink: {most, lanes: [{retries, most, newest, and the members of its struct sink_cursor}]}}
---      A lane has either the sink's untried deliveries or its retries. Lanes are read in order until the sink has its most.
+--   $1 {sink: {most, tiers: [{retries, most, newest, and the members of its struct sink_cursor}]}}
+--      A tier has either the sink's untried deliveries or its retries. Lanes are read in order until the sink has its most.
 --   $2 the lease in seconds
 --   $3 the attempt limit
 --   $4 the forwarding sinks, as lines "SINK ENDPOINT"
@@ -27,9 +27,9 @@ WITH held AS MATERIALIZED (
   SELECT name FROM hookonce_sinks WHERE paused_at IS NOT NULL OR gone OR throttled_until > now()
 ), due AS MATERIALIZED (
   SELECT of_sink.* FROM jsonb_each($1) AS wanted (name, options), LATERAL (
-    SELECT of_lane.*
-      FROM jsonb_to_recordset(options -> 'lanes')
-           AS lane (retries boolean, most integer, newest boolean, due_us bigint, after_id bigint, caught_up boolean), LATERAL (
+    SELECT of_tier.*
+      FROM jsonb_to_recordset(options -> 'tiers')
+           AS tier (retries boolean, most integer, newest boolean, due_us bigint, after_id bigint, caught_up boolean), LATERAL (
            SELECT message_id, sink, head, available_at
              FROM hookonce_queue AS q, LATERAL (
                   -- A delivery is the head of its aggregate if the sink has no earlier one to send.
@@ -42,7 +42,7 @@ WITH held AS MATERIALIZED (
                                 LIMIT 1) END IS NULL OFFSET 0) AS place (head)
             WHERE sink = wanted.name AND NOT blocked AND isfinite(available_at) AND available_at <= now()
               AND (attempts > 0) = retries AND attempts < $3
-              -- Start after the lane's cursor, or at its newest delivery.
+              -- Start after the tier's cursor, or at its newest delivery.
               AND (available_at, message_id) > (
                     greatest('-infinity', timestamptz 'epoch' + due_us * interval '1 microsecond',
                              CASE WHEN caught_up THEN now() - interval '5 seconds' END,
@@ -66,7 +66,7 @@ WITH held AS MATERIALIZED (
                                         AND outbox.sink || '/' || split_part(source_endpoint, '/', 2) NOT IN (TABLE held))
                                 AND id = message_id FOR UPDATE SKIP LOCKED) END
             ORDER BY available_at, message_id LIMIT most
-              FOR NO KEY UPDATE OF q SKIP LOCKED) AS of_lane
+              FOR NO KEY UPDATE OF q SKIP LOCKED) AS of_tier
      -- A sink gets nothing while it is held, or while the endpoint that forwards to it is paused.
      LIMIT CASE WHEN wanted.name IN (TABLE held)
                   OR EXISTS (SELECT FROM hookonce_pauses WHERE wanted.name || ' ' || endpoint = ANY (string_to_array($4, E'\n')))
@@ -132,9 +132,13 @@ SELECT message_id, lease_token, now() - started_ms_ago * interval '1 millisecond
 --      seen: the sink may have the message
 -- Returns {token: whether the lease still held}. A token is missing if its message or delivery is locked: try again.
 WITH result AS MATERIALIZED (
-  SELECT key AS token, (value ->> 'row')::bigint AS id FROM jsonb_each($1)
+  SELECT key AS token, (value ->> 'row')::bigint AS id, value ->> 'outcome' AS outcome FROM jsonb_each($1)
 ), locked AS MATERIALIZED (
-  SELECT id FROM outbox WHERE id = ANY (ARRAY(SELECT id FROM result)) FOR NO KEY UPDATE SKIP LOCKED
+  -- A forward is not superseded while an application's transaction that called hookonce_once is open.
+  SELECT id FROM outbox
+   WHERE id = ANY (ARRAY(SELECT id FROM result
+                          WHERE outcome <> 'skipped' OR (SELECT true FROM outbox WHERE id = result.id FOR UPDATE SKIP LOCKED)))
+     FOR NO KEY UPDATE SKIP LOCKED
 ), ours AS MATERIALIZED (
   -- The deliveries that still have our lease token and could be locked.
   SELECT message_id, sink, lease_token, attempts, $1 -> lease_token::text AS result FROM hookonce_queue

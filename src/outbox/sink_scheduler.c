@@ -118,28 +118,23 @@ static int room(struct sink_scheduler *scheduler, int64_t now)
 
 /* Claims */
 
-enum lane sink_demand_lane(const struct sink_demand *demand, int i)
+enum tier attempt_tier(const struct attempt *a)
 {
-    return (i == 0) == demand->retries_first ? LANE_RETRIES : LANE_UNTRIED;
+    return a->number > 1 ? TIER_RETRIES : TIER_UNTRIED;
 }
 
-enum lane attempt_lane(const struct attempt *a)
+/* Returns the least time between two attempts of a tier; 0 unless the receiver seems to be down. */
+static int gap_ms(const struct tier_state *tier)
 {
-    return a->number > 1 ? LANE_RETRIES : LANE_UNTRIED;
+    return (int)greater(0, (int64_t)(tier->unavailable - FAILURES_DOWN + 1) * GAP_STEP_MS);
 }
 
-/* Returns the least time between two attempts of a lane; 0 unless the receiver seems to be down. */
-static int gap_ms(const struct lane_state *lane)
+static int tier_wants(struct tier_state *tier, int most, int64_t now)
 {
-    return (int)greater(0, (int64_t)(lane->unavailable - FAILURES_DOWN + 1) * GAP_STEP_MS);
-}
-
-static int lane_wants(struct lane_state *lane, int most, int64_t now)
-{
-    lane->left_out = now < lane->paused_until;
-    if (lane->left_out)
+    tier->left_out = now < tier->paused_until;
+    if (tier->left_out)
         return 0;
-    return gap_ms(lane) > 0 && most > 0 ? 1 : most;
+    return gap_ms(tier) > 0 && most > 0 ? 1 : most;
 }
 
 /* Retries may hang again, so a quarter of the slots is kept for untried messages. */
@@ -170,29 +165,32 @@ static int claim_size(struct sink_scheduler *scheduler, int batch, int64_t now)
 
 struct sink_demand sink_scheduler_wants(struct sink_scheduler *scheduler, int batch)
 {
-    struct sink_demand demand = {0};
+    struct sink_demand demand = {.order = {TIER_UNTRIED, TIER_RETRIES}};
     int64_t now = clock_ms();
     int most;
 
     if (scheduler->claimed > 0 || now < scheduler->next_poll || now < scheduler->rate_until)
         return demand;
     most = claim_size(scheduler, batch, now);
-    demand.of_lane[LANE_UNTRIED] = lane_wants(&scheduler->lanes[LANE_UNTRIED], most, now);
-    demand.of_lane[LANE_RETRIES] = lane_wants(&scheduler->lanes[LANE_RETRIES],
+    demand.of_tier[TIER_UNTRIED] = tier_wants(&scheduler->tiers[TIER_UNTRIED], most, now);
+    demand.of_tier[TIER_RETRIES] = tier_wants(&scheduler->tiers[TIER_RETRIES],
                                               (int)lesser(most, room_for_retries(scheduler)), now);
-    demand.newest = demand.of_lane[LANE_UNTRIED] > 0 &&
+    demand.newest = demand.of_tier[TIER_UNTRIED] > 0 &&
                     (is_saturated(scheduler, now) ||
-                     (gap_ms(&scheduler->lanes[LANE_UNTRIED]) > 0 && scheduler->started % 2 == 0));
-    demand.retries_first = scheduler->running_retries == 0 && now >= scheduler->retries_turn;
+                     (gap_ms(&scheduler->tiers[TIER_UNTRIED]) > 0 && scheduler->started % 2 == 0));
+    if (scheduler->running_retries == 0 && now >= scheduler->retries_turn) {
+        demand.order[0] = TIER_RETRIES;
+        demand.order[1] = TIER_UNTRIED;
+    }
     demand.most = (int)lesser(demand.newest ? 1 : most,
-                              demand.of_lane[LANE_UNTRIED] + demand.of_lane[LANE_RETRIES]);
+                              demand.of_tier[TIER_UNTRIED] + demand.of_tier[TIER_RETRIES]);
     return demand;
 }
 
 void sink_scheduler_claimed(struct sink_scheduler *scheduler, const struct sink_demand *demand,
                             bool exhausted)
 {
-    if (demand->retries_first && demand->of_lane[LANE_RETRIES] > 0)
+    if (demand->order[0] == TIER_RETRIES && demand->of_tier[TIER_RETRIES] > 0)
         scheduler->retries_turn = clock_ms() + QUEUE_POLL_MS;
     if (exhausted) {
         scheduler->next_poll = clock_ms() + QUEUE_POLL_MS;
@@ -210,14 +208,14 @@ void sink_scheduler_notify(struct sink_scheduler *scheduler)
 
 static void note_start(struct sink_scheduler *scheduler, struct attempt *a)
 {
-    struct lane_state *lane = &scheduler->lanes[attempt_lane(a)];
+    struct tier_state *tier = &scheduler->tiers[attempt_tier(a)];
 
     if (scheduler->slots_used == 0)
         scheduler->busy_since = a->since;
     scheduler->slots[scheduler->slots_used++] = a;
-    scheduler->running_retries += attempt_lane(a) == LANE_RETRIES;
+    scheduler->running_retries += attempt_tier(a) == TIER_RETRIES;
     a->position = ++scheduler->started;
-    lane->paused_until = a->since + gap_ms(lane);
+    tier->paused_until = a->since + gap_ms(tier);
 }
 
 void sink_scheduler_offer(struct sink_scheduler *scheduler, struct attempt *a,
@@ -238,7 +236,7 @@ void sink_scheduler_offer(struct sink_scheduler *scheduler, struct attempt *a,
 
 static void note_end(struct sink_scheduler *scheduler, const struct attempt *a)
 {
-    scheduler->running_retries -= attempt_lane(a) == LANE_RETRIES;
+    scheduler->running_retries -= attempt_tier(a) == TIER_RETRIES;
     for (int i = 0; i < scheduler->slots_used; i++) {
         if (scheduler->slots[i] == a) {
             free_slot(scheduler, i);
@@ -262,13 +260,13 @@ static void note_success(struct sink_scheduler *scheduler, const struct attempt 
  * nothing about the receiver if a later attempt has had a better result already. */
 static void note_availability(struct sink_scheduler *scheduler, const struct attempt *a)
 {
-    struct lane_state *lane = &scheduler->lanes[attempt_lane(a)];
+    struct tier_state *tier = &scheduler->tiers[attempt_tier(a)];
 
     if (!a->result.unavailable) {
         scheduler->last_sign = greater(scheduler->last_sign, a->position);
-        memset(scheduler->lanes, 0, sizeof(scheduler->lanes));
-    } else if (a->position > scheduler->last_sign && gap_ms(lane) < GAP_MAX_MS) {
-        lane->unavailable++;
+        memset(scheduler->tiers, 0, sizeof(scheduler->tiers));
+    } else if (a->position > scheduler->last_sign && gap_ms(tier) < GAP_MAX_MS) {
+        tier->unavailable++;
     }
 }
 
@@ -286,7 +284,7 @@ void sink_scheduler_ended(struct sink_scheduler *scheduler, const struct attempt
         scheduler->failures++;
     if (scheduler->failures == FAILURES_DOWN)
         scheduler->next_poll = clock_ms() + DOWN_MS;
-    if (!a->result.delivered && attempt_lane(a) == LANE_RETRIES)
+    if (!a->result.delivered && attempt_tier(a) == TIER_RETRIES)
         scheduler->retries_turn =
             greater(scheduler->retries_turn, clock_ms() + (int64_t)a->ms * RETRY_PAUSE_FACTOR);
 
@@ -308,8 +306,8 @@ int sink_scheduler_linger_ms(const struct sink_scheduler *scheduler)
 
 int64_t sink_scheduler_next_change(const struct sink_scheduler *scheduler)
 {
-    const int64_t times[] = {scheduler->rate_until, scheduler->lanes[LANE_UNTRIED].paused_until,
-                             scheduler->lanes[LANE_RETRIES].paused_until, overtaken_at(scheduler),
+    const int64_t times[] = {scheduler->rate_until, scheduler->tiers[TIER_UNTRIED].paused_until,
+                             scheduler->tiers[TIER_RETRIES].paused_until, overtaken_at(scheduler),
                              extra_slot_at(scheduler)};
     int64_t now = clock_ms(), next = INT64_MAX;
 
@@ -322,10 +320,10 @@ int64_t sink_scheduler_next_change(const struct sink_scheduler *scheduler)
 
 bool sink_scheduler_resumes_by(const struct sink_scheduler *scheduler, int64_t time)
 {
-    for (int i = 0; i < LANES; i++) {
-        const struct lane_state *lane = &scheduler->lanes[i];
+    for (int i = 0; i < TIERS; i++) {
+        const struct tier_state *tier = &scheduler->tiers[i];
 
-        if (lane->left_out && gap_ms(lane) <= GAP_DRAIN_MS && lane->paused_until <= time)
+        if (tier->left_out && gap_ms(tier) <= GAP_DRAIN_MS && tier->paused_until <= time)
             return true;
     }
     return scheduler->rate_backlog && scheduler->rate_until <= time;

@@ -12,21 +12,20 @@
 #include "attempt.h"
 
 /* The two kinds of delivery that a claim tells apart. */
-enum lane { LANE_UNTRIED, LANE_RETRIES, LANES };
+enum tier { TIER_UNTRIED, TIER_RETRIES, TIERS };
 
 /* What a sink wants from one claim. */
 struct sink_demand {
-    int most;           /* in all; 0: the sink is left out of the claim */
-    int of_lane[LANES]; /* the most from each lane */
-    bool retries_first;
-    bool newest; /* prefer the newest untried message; most is then 1 */
+    int most;               /* in all; 0: the sink is left out of the claim */
+    int of_tier[TIERS];     /* the most from each tier */
+    enum tier order[TIERS]; /* in which the tiers are read */
+    bool newest;            /* prefer the newest untried message; most is then 1 */
 };
 
-/* Returns the lane that the claim reads i-th. */
-enum lane sink_demand_lane(const struct sink_demand *demand, int i);
-enum lane attempt_lane(const struct attempt *a);
+/* Returns the tier from which an attempt was claimed. */
+enum tier attempt_tier(const struct attempt *a);
 
-struct lane_state {
+struct tier_state {
     int unavailable;      /* consecutive attempts that found the receiver unavailable */
     int64_t paused_until; /* clock_ms */
     bool left_out;        /* the pause kept it out of the last claim */
@@ -51,7 +50,7 @@ struct sink_scheduler {
     bool responsive;                 /* the last attempt did not ask to hold the sink */
     int64_t busy_since;              /* since when a slot is in use */
 
-    struct lane_state lanes[LANES];
+    struct tier_state tiers[TIERS];
     int64_t retries_turn; /* from then on, one claim takes retries first */
     int64_t next_poll;    /* set after a claim that got less than it wanted */
     int64_t rate_until;   /* until then the sink's rate allows no attempt */

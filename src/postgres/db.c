@@ -10,7 +10,7 @@
 enum { SETTINGS_MAX = 4096 }; /* bytes of db_settings_sql and db_by_index_sql */
 
 extern const char db_settings_sql[], db_by_index_sql[], db_schema_sql[], db_own_schema_sql[],
-    db_before_commit_sql[], db_output_settings_sql[];
+    db_before_commit_sql[], db_output_settings_sql[], db_can_use_sql[];
 
 /* Lifts the role's time limit for a session's first statements, which read the server's catalogue
  * and may take longer. */
@@ -341,5 +341,18 @@ enum status db_count(struct db *db, const char *sql, const struct db_params *par
     if (status == ST_OK)
         *count = db_number(rows, 0, 0);
     db_rows_free(rows);
+    return status;
+}
+
+enum status db_can_use(struct db *db, const char *table, const char *privileges, bool *yes)
+{
+    struct db_params params = {0};
+    int64_t usable = 0;
+    enum status status;
+
+    db_text(&params, table);
+    db_text(&params, privileges);
+    status = db_count(db, db_can_use_sql, &params, &usable);
+    *yes = status == ST_OK && usable > 0;
     return status;
 }

@@ -1,4 +1,4 @@
--- The statements that db.c adds to every transaction. All settings are local to the transaction,
+-- The statements of db.c, most of which it adds to every transaction. All settings are local to the transaction,
 -- because a pooler hands the session to other clients in between.
 
 -- name: db_settings
@@ -71,3 +71,12 @@ SELECT set_config('TimeZone', 'UTC', true),
        set_config('quote_all_identifiers', 'off', true),
        set_config('array_nulls', 'on', true),
        set_config('jit', 'off', true)
+
+-- name: db_can_use
+-- Returns 1 if the role has all the privileges $2 on the
+-- table $1. The table must be in the inbox's schema, because a later one in the search_path may be another site's.
+SELECT count(*) FROM pg_class AS wanted
+ WHERE oid = to_regclass($1)
+   AND relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = to_regclass('webhook_inbox'))
+   AND (SELECT bool_and(has_table_privilege(wanted.oid, trim(privilege)))
+          FROM unnest(string_to_array($2, ',')) AS privilege) IS NOT FALSE

@@ -6,8 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-extern const char db_gate_installed_sql[], db_gate_version_sql[], db_gate_catalogue_sql[],
-    db_gate_can_use_sql[];
+extern const char db_gate_installed_sql[], db_gate_version_sql[], db_gate_catalogue_sql[];
 
 enum { INBOX }; /* the column of the version check that identifies the inbox */
 
@@ -60,17 +59,4 @@ size_t gate_steps(const struct db *db, struct db_step *steps, struct db_params *
         .on_result = take_result,
     };
     return DB_GATE_STEPS;
-}
-
-enum status db_can_use(struct db *db, const char *table, const char *privileges, bool *yes)
-{
-    struct db_params params = {0};
-    int64_t usable = 0;
-    enum status status;
-
-    db_text(&params, table);
-    db_text(&params, privileges);
-    status = db_count(db, db_gate_can_use_sql, &params, &usable);
-    *yes = status == ST_OK && usable > 0;
-    return status;
 }

@@ -32,12 +32,3 @@ SELECT current_database(),
                                              WHERE proname = 'hookonce_hold' AND pronamespace = relnamespace
                                                AND strpos(prosrc, 'INTO draining FROM hookonce_pauses WHERE endpoint = NEW.endpoint;') > 0))
             THEN '0' ELSE 'the schema is too old: run hookonce migrate' END::integer
-
--- name: db_gate_can_use
--- For db_can_use; unlike the statements above, it never fails. Returns 1 if the role has all the privileges $2 on the
--- table $1. The table must be in the inbox's schema, because a later one in the search_path may be another site's.
-SELECT count(*) FROM pg_class AS wanted
- WHERE oid = to_regclass($1)
-   AND relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = to_regclass('webhook_inbox'))
-   AND (SELECT bool_and(has_table_privilege(wanted.oid, trim(privilege)))
-          FROM unnest(string_to_array($2, ',')) AS privilege) IS NOT FALSE

@@ -7,6 +7,7 @@ import threading
 import time
 
 import hook
+import postgres
 from forward_case import STRIPE, Forward, event
 from receiver import Receiver
 
@@ -28,6 +29,12 @@ class Case(Forward):
 
     def received(self):
         return [request.headers["Hookonce-Event-Id"] for request in self.app.requests]
+
+    def begin_once(self, event_id):
+        """Returns an application's open transaction, and what hookonce_once has told it."""
+        session = postgres.Connection(self.db.url)
+        session.run("BEGIN")
+        return session, session.run("SELECT hookonce_once('app', '%s')" % event_id)[0][0]
 
     def store(self, *arrivals):
         """Stores and forwards the events that arrived at these seconds of 1970, which are also their ids."""
@@ -81,6 +88,36 @@ class Latest(Case):
         self.cli("reconcile", "billing", "--since", "1d", "--type", "order.paid")
         self.assertEqual((self.sent(), self.forwards("skipped_at IS NOT NULL")), (["live"], ["missed"]))
 
+    def test_stale_request_is_not_applied(self):
+        self.forward("latest = on")
+        for name in "12":
+            self.deliver(event(name))
+        self.assertEqual([self.begin_once(name)[1] for name in "12"], ["f", "t"])
+
+    @hook.slow
+    def test_open_transaction_is_not_superseded(self):
+        """The request fails while its transaction is open, and a newer event waits."""
+        def answer(request):
+            if self.received() == ["1"]:
+                sessions.append(self.begin_once("1")[0])
+                self.deliver(event("2"))
+                return 504
+            return 200
+        sessions, self.app.answer = [], answer
+        self.forward("latest = on")
+        self.deliver(event("1"))
+        # Counts the dispatcher's attempts to record the result.
+        self.db.sql("CREATE SEQUENCE statements; CREATE FUNCTION count_statement() RETURNS trigger LANGUAGE plpgsql AS"
+                    " $$ BEGIN PERFORM nextval('statements'); RETURN NULL; END $$;"
+                    "CREATE TRIGGER counted AFTER DELETE ON hookonce_queue EXECUTE FUNCTION count_statement()")
+        running = threading.Thread(target=self.dispatch)
+        running.start()
+        hook.wait_for(lambda: not running.is_alive() or int(self.db.one("SELECT last_value FROM statements")) > 10, 60)
+        self.assertEqual(self.received(), ["1"])
+        sessions[0].run("COMMIT")
+        running.join()
+        self.assertEqual(self.received(), ["1", "2"])
+
     def test_clock_set_back(self):
         """An event that is stored as it arrives is always the newest."""
         self.forward("latest = on")
@@ -127,6 +164,7 @@ class Order(Case):
             self.store(arrival)
             self.assertEqual(self.sent("--max-attempts", "1"), [str(arrival)])
         self.store(2)
+        self.assertEqual(self.begin_once("5")[1], "f", "a stale request must not overtake")
         self.app.answer = lambda request: 200
         self.assertEqual(self.sent(), [])
         for _ in "1", "5":

@@ -50,7 +50,7 @@ class QueueLocks(hook.Case):
 
     def claim(self, most=9):
         """Returns {message: lease token}."""
-        wanted = {"crm": {"most": most, "lanes": [{"retries": retries, "most": most} for retries in (False, True)]}}
+        wanted = {"crm": {"most": most, "tiers": [{"retries": retries, "most": most} for retries in (False, True)]}}
         return {int(row[6]): row[1] for row in self.db.sql(statement("sink_queue_claim", "jsonb, bigint, bigint, text", wanted, 3600, 100, "")) if row[6]}
 
     def deliver_all(self):
