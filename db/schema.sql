@@ -1392,56 +1392,63 @@ CREATE FUNCTION hookonce_forward(provider text, endpoint text, event_ids text[],
 LANGUAGE plpgsql SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 #variable_conflict use_column
 DECLARE
-    rule    jsonb;
-    target  text;
-    event   text;
-    receipt record;
-    subject text;
-    touched text[];
-    tenant  text := coalesce(nullif(split_part($2, '/', 2), '') || '/', '');
+    rule       jsonb;
+    target     text;
+    matching   record; -- arrays with an element for each event that passes the filters
+    key_suffix text;
+    setting    text;   -- an assignment costs less than PERFORM
+    tenant     text := coalesce(nullif(split_part($2, '/', 2), '') || '/', '');
 BEGIN
     FOR n IN 0..jsonb_array_length(sinks) - 1 LOOP
         rule := sinks -> n;
         target := rule ->> 'sink';
-        touched := '{}';
-        FOREACH event IN ARRAY event_ids LOOP
-            SELECT event_type, test, hookonce_place(rule ->> 'order', payload, request) AS ordered_by INTO receipt
-              FROM webhook_inbox
-             WHERE (provider, endpoint, event_id) = ($1, $2, event) AND event_type <> 'hookonce.selftest'
-               AND coalesce(last_error, '') NOT IN ('not for this endpoint: livemode', 'not for this endpoint: account')
-               AND (raw_body IS NOT NULL OR payload <> '{}')
-               AND (NOT rule ? 'types' OR hookonce_matches(lower(event_type), lower(rule ->> 'types')::jsonb))
-               AND NOT EXISTS (SELECT FROM jsonb_each(rule -> 'when')
-                                WHERE NOT hookonce_matches(hookonce_place(key, payload, request), value));
-            CONTINUE WHEN NOT FOUND;
-            IF rule ? 'preview' THEN
-                RETURN NEXT event;
-                CONTINUE;
-            END IF;
-            subject := tenant || CASE WHEN receipt.ordered_by IS NULL THEN 'event:' || event
-                                      WHEN octet_length(receipt.ordered_by) <= 255 THEN receipt.ordered_by
-                                      ELSE encode(sha256(convert_to(receipt.ordered_by, 'UTF8')), 'hex') END;
-            -- An aggregate's ids must be assigned in commit order. Several events lock the whole sink: a lock
-            -- for each could deadlock, or fill the lock table.
-            IF receipt.ordered_by IS NOT NULL AND cardinality(event_ids) > 1 THEN
-                PERFORM pg_advisory_xact_lock(730947121, hashtext(current_schema || ':' || target));
-            ELSIF receipt.ordered_by IS NOT NULL THEN
-                PERFORM pg_advisory_xact_lock_shared(730947121, hashtext(current_schema || ':' || target)),
-                        pg_advisory_xact_lock(730947122, hashtext(current_schema || ':' || target || ':' || subject));
-            END IF;
-            -- The trigger hookonce_enqueue adds the forward to its sink's queue.
-            INSERT INTO outbox (sink, aggregate_type, aggregate_id, event_type, payload, idempotency_key,
-                                source_provider, source_endpoint, source_event_id, test, ordered, routing)
-            VALUES (target, 'forward:' || target, subject, receipt.event_type, jsonb_build_object('event_id', event),
-                    concat_ws(':', 'webhook', event, $1, $2, 'to', target), $1, $2, event, receipt.test,
-                    receipt.ordered_by IS NOT NULL, 1)
-            ON CONFLICT (idempotency_key) DO NOTHING;
-            CONTINUE WHEN NOT FOUND;
-            touched := touched || subject;
-            RETURN NEXT event;
-        END LOOP;
-        IF rule @> '{"latest": true}' THEN
-            PERFORM hookonce_supersede(NULL, target, aggregate) FROM unnest(touched) AS aggregate GROUP BY aggregate;
+        SELECT array_agg(event) AS events, array_agg(event_type) AS types, array_agg(test) AS tests,
+               array_agg(tenant || CASE WHEN ordered_by IS NULL THEN 'event:' || event
+                                        WHEN octet_length(ordered_by) <= 255 THEN ordered_by
+                                        ELSE encode(sha256(convert_to(ordered_by, 'UTF8')), 'hex') END) AS aggregates,
+               array_agg(ordered_by IS NOT NULL) AS ordered, count(ordered_by) > 0 AS any_ordered
+          INTO matching
+          FROM unnest(event_ids) AS event, LATERAL (
+               SELECT event_type, test, hookonce_place(rule ->> 'order', payload, request) AS ordered_by
+                 FROM webhook_inbox
+                WHERE (provider, endpoint, event_id) = ($1, $2, event) AND event_type <> 'hookonce.selftest'
+                  AND coalesce(last_error, '') NOT IN ('not for this endpoint: livemode', 'not for this endpoint: account')
+                  AND (raw_body IS NOT NULL OR payload <> '{}')
+                  AND (NOT rule ? 'types' OR hookonce_matches(lower(event_type), lower(rule ->> 'types')::jsonb))
+                  AND (NOT rule ? 'when' OR NOT EXISTS (SELECT FROM jsonb_each(rule -> 'when')
+                                                         WHERE NOT hookonce_matches(hookonce_place(key, payload, request), value)))
+               OFFSET 0) AS receipt;
+        CONTINUE WHEN matching.events IS NULL;
+        IF rule ? 'preview' THEN
+            RETURN QUERY SELECT unnest(matching.events);
+            CONTINUE;
+        END IF;
+        -- The forwards of an aggregate are written one transaction at a time. Several events lock the whole sink: a
+        -- lock for each could deadlock, or fill the lock table.
+        IF matching.any_ordered AND cardinality(event_ids) > 1 THEN
+            PERFORM pg_advisory_xact_lock(730947121, hashtext(current_schema || ':' || target));
+        ELSIF matching.any_ordered THEN
+            PERFORM pg_advisory_xact_lock_shared(730947121, hashtext(current_schema || ':' || target)),
+                    pg_advisory_xact_lock(730947122, hashtext(current_schema || ':' || target || ':' || matching.aggregates[1]));
+        END IF;
+
+        -- The setting makes the trigger hookonce_enqueue add the forwards to the sink's queue. A responder may read
+        -- only the key of a message, so the event id is cut out of that.
+        setting := set_config('hookonce.forwarding', CASE WHEN matching.any_ordered THEN 'ordered' ELSE 'unordered' END, true);
+        key_suffix := concat_ws(':', '', $1, $2, 'to', target);
+        RETURN QUERY
+        INSERT INTO outbox (sink, aggregate_type, aggregate_id, event_type, payload, idempotency_key,
+                            source_provider, source_endpoint, source_event_id, test, ordered, routing)
+        SELECT target, 'forward:' || target, aggregate, type, jsonb_build_object('event_id', event),
+               'webhook:' || event || key_suffix, $1, $2, event, test, ordered, 1
+          FROM unnest(matching.events, matching.types, matching.tests, matching.aggregates, matching.ordered)
+               AS m (event, type, test, aggregate, ordered)
+            ON CONFLICT (idempotency_key) DO NOTHING
+        RETURNING left(substr(idempotency_key, length('webhook:') + 1), -length(key_suffix));
+        setting := set_config('hookonce.forwarding', '', true);
+
+        IF FOUND AND rule @> '{"latest": true}' THEN
+            PERFORM hookonce_supersede(NULL, target, aggregate) FROM unnest(matching.aggregates) AS aggregate GROUP BY aggregate;
         END IF;
     END LOOP;
 END $$;
@@ -1484,10 +1491,9 @@ $$;
 
 -- Decides when a new ordered forward arrived, and queues it at that place among the unsent forwards of its aggregate.
 -- The caller holds the aggregate's advisory lock.
-CREATE FUNCTION hookonce_enqueue_ordered(forward outbox) RETURNS void
-LANGUAGE plpgsql SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
+CREATE FUNCTION hookonce_enqueue_ordered(forward bigint, target text, key bigint, provider text, endpoint text, event_id text)
+RETURNS void LANGUAGE plpgsql SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
-    key       bigint := hookonce_order_key(forward.sink, forward.aggregate_id);
     newest    timestamptz;
     arrival   timestamptz;
     waits     boolean;
@@ -1499,7 +1505,7 @@ BEGIN
                  CASE WHEN received_at < now() AND (request ? 'arrived_us') IS NOT TRUE
                       THEN (SELECT min(at) FROM hookonce_history AS h WHERE (h.endpoint, h.event_id) = (w.endpoint, w.event_id)) END)
       INTO arrival FROM webhook_inbox AS w
-     WHERE (provider, endpoint, event_id) = (forward.source_provider, forward.source_endpoint, forward.source_event_id);
+     WHERE (w.provider, w.endpoint, w.event_id) = ($4, $5, $6);
     -- An event that is arriving now is the newest, even if it waited for a lock or a clock was set back.
     IF arrival >= now() THEN
         arrival := greatest(arrival, newest);
@@ -1523,31 +1529,33 @@ BEGIN
         )
         SELECT array_agg(message_id) INTO overtaken FROM changed;
     END IF;
-    INSERT INTO hookonce_arrivals VALUES (forward.id, key, arrival);
+    INSERT INTO hookonce_arrivals VALUES (forward, key, arrival);
     INSERT INTO hookonce_queue (message_id, sink, order_key, arrived_at, available_at, attempts, blocked, follows)
-    VALUES (forward.id, forward.sink, key, arrival, now(), 0, waits, (NOT waits AND arrival >= newest) IS TRUE);
-    PERFORM hookonce_queue_summarize(overtaken || CASE WHEN waits THEN ARRAY[forward.id] END);
+    VALUES (forward, target, key, arrival, now(), 0, waits, (NOT waits AND arrival >= newest) IS TRUE);
+    PERFORM hookonce_queue_summarize(overtaken || CASE WHEN waits THEN ARRAY[forward] END);
 END $$;
 
--- Queues a new forward with the owner's privileges, because a responder may not write to the queues.
+-- Queues new forwards with the owner's privileges, because a responder may not write to the queues.
 CREATE FUNCTION hookonce_enqueue() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-    path text; -- an assignment costs less than PERFORM
+    -- Assignments, because they cost less than PERFORM.
+    path text := set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true);
+    kind text := current_setting('hookonce.forwarding');
 BEGIN
-    path := set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true);
-    IF NEW.ordered THEN
-        PERFORM hookonce_enqueue_ordered(NEW);
-    ELSE
-        INSERT INTO hookonce_queue (message_id, sink, order_key, available_at, attempts)
-        VALUES (NEW.id, NEW.sink, hookonce_order_key(NEW.sink, NEW.aggregate_id), now(), 0);
+    IF kind = 'ordered' THEN
+        PERFORM hookonce_enqueue_ordered(id, sink, hookonce_order_key(sink, aggregate_id),
+                                         source_provider, source_endpoint, source_event_id)
+           FROM (SELECT * FROM forwards WHERE ordered ORDER BY id) AS in_order;
     END IF;
+    INSERT INTO hookonce_queue (message_id, sink, order_key, available_at, attempts)
+    SELECT id, sink, hookonce_order_key(sink, aggregate_id), now(), 0 FROM forwards WHERE NOT ordered;
     RETURN NULL;
 END $$;
 
--- Does not run for rows that are restored from a dump.
-CREATE TRIGGER hookonce_enqueue AFTER INSERT ON outbox FOR EACH ROW
-    WHEN (NEW.routing = 1 AND NEW.sink IS NOT NULL AND NEW.created_at = now()) EXECUTE FUNCTION hookonce_enqueue();
+-- Runs only for the statement of hookonce_forward.
+CREATE TRIGGER hookonce_enqueue AFTER INSERT ON outbox REFERENCING NEW TABLE AS forwards
+    WHEN (current_setting('hookonce.forwarding', true) <> '') EXECUTE FUNCTION hookonce_enqueue();
 
 -- Deletes the rows of hookonce_arrivals with their forwards.
 CREATE FUNCTION hookonce_forget_arrival() RETURNS trigger
@@ -1579,12 +1587,17 @@ CREATE TABLE hookonce_applied (
 );
 
 -- Rejects a mark that is committed by the statement that wrote it: with autocommit, it would precede the effect.
-CREATE FUNCTION hookonce_in_transaction() RETURNS trigger
-LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+CREATE FUNCTION hookonce_in_transaction() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+    stack text;
 BEGIN
-    IF NEW.at = statement_timestamp() THEN
-        RAISE EXCEPTION 'hookonce_once was called outside a transaction'
-            USING ERRCODE = 'HK004', HINT = 'Send BEGIN, the call, the effect and COMMIT as separate statements on one connection.';
+    IF NEW.at OPERATOR(pg_catalog.=) pg_catalog.statement_timestamp() THEN
+        -- After SET CONSTRAINTS ALL IMMEDIATE, which needs a transaction, this runs inside hookonce_once.
+        GET DIAGNOSTICS stack = PG_CONTEXT;
+        IF pg_catalog.strpos(stack, 'hookonce_once(') OPERATOR(pg_catalog.=) 0 THEN
+            RAISE EXCEPTION 'hookonce_once was called outside a transaction'
+                USING ERRCODE = 'HK004', HINT = 'Send BEGIN, the call, the effect and COMMIT as separate statements on one connection.';
+        END IF;
     END IF;
     RETURN NULL;
 END $$;
@@ -1600,37 +1613,43 @@ LANGUAGE plpgsql SECURITY DEFINER
 SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     stack text;
-    home  regnamespace;
-    path  text; -- an assignment costs less than PERFORM
+    home  text;
     ours  record;
 BEGIN
-    -- The tables are in this function's schema, which may have changed since it was created. The call stack names
-    -- the function as it was called when the session first used it: "PL/pgSQL function hooks.hookonce_once(...".
+    -- The tables are in this function's schema, which may have changed since it was created. The call stack has the
+    -- name that the function had when this session first called it: "PL/pgSQL function hooks.hookonce_once(...".
     GET DIAGNOSTICS stack = PG_CONTEXT;
-    SELECT pronamespace INTO home FROM pg_proc
-     WHERE oid = to_regproc(CASE WHEN stack LIKE 'PL/pgSQL function %' THEN substr(split_part(stack, '(text,text)', 1), 19) END)
-       AND pg_get_userbyid(proowner) = current_user;
-    IF home IS NULL THEN -- the schema was renamed since, or the server's messages are translated
-        SELECT pronamespace INTO home
+    home := CASE WHEN stack LIKE 'PL/pgSQL function %.hookonce\_once(%' THEN substr(split_part(stack, '.hookonce_once(', 1), 19) END;
+    -- The catalogue is searched only if the server's messages are translated, or if that name no longer belongs to
+    -- this function: the schema was renamed, and the caller may have put a function of its own in the old place.
+    IF (has_function_privilege(session_user, to_regproc(home || '.hookonce_once'), 'EXECUTE WITH GRANT OPTION')
+        = (session_user = current_user)) IS NOT TRUE THEN
+        SELECT pronamespace::regnamespace INTO home
           FROM (SELECT pronamespace, oid::regprocedure::text AS signature, count(*) OVER () AS installations
                   FROM pg_proc WHERE proname = 'hookonce_once' AND prosecdef
                                  AND pg_get_userbyid(proowner) = current_user) AS own
          WHERE installations = 1 OR strpos(split_part(stack, chr(10), 1), signature) > 0
          ORDER BY length(signature) DESC LIMIT 1;
     END IF;
-    path := set_config('search_path', format('pg_catalog, %s, pg_temp', home), true);
-    -- The lock makes claims skip the forward until this transaction ends. A timeout can still be recorded.
-    SELECT * INTO ours
-      FROM (SELECT id, published_at, available_at, attempts, first_sent_at, last_error FROM outbox AS o
-             WHERE o.source_event_id = $2 AND o.sink = $1 AND strpos(o.source_endpoint, '/') = 0 FOR KEY SHARE) AS locked
-     ORDER BY id + 0 DESC;
-    IF NOT FOUND THEN
-        SELECT * INTO ours
-          FROM (SELECT id, published_at, available_at, attempts, first_sent_at, last_error FROM outbox AS o
-                 WHERE o.source_event_id = substring($2 FROM '/(.*)') AND o.sink = $1
-                   AND split_part(o.source_endpoint, '/', 2) = nullif(split_part($2, '/', 1), '') FOR KEY SHARE) AS locked
-         ORDER BY id + 0 DESC;
+    home := set_config('search_path', format('pg_catalog, %s, pg_temp', home), true); -- costs less than PERFORM
+
+    -- Nearly every call is the first for a forward that is being sent, and needs only this statement. The lock makes
+    -- claims skip the forward until this transaction ends. A timeout can still be recorded.
+    INSERT INTO hookonce_applied (message)
+    SELECT id FROM outbox AS o
+     WHERE source_event_id = $2 AND o.sink = $1 AND source_endpoint NOT LIKE '%/%'
+       AND coalesce(published_at, '-infinity') = '-infinity' AND isfinite(available_at) FOR KEY SHARE
+        ON CONFLICT DO NOTHING;
+    IF FOUND THEN
+        RETURN true;
     END IF;
+
+    -- An event id may itself contain a slash, so it is taken for TENANT/ID only if no other forward matches.
+    SELECT id, last_error, available_at = 'infinity' AND attempts = 0 AND published_at IS NULL AS blocked, first_sent_at
+      INTO ours FROM outbox AS o
+     WHERE source_event_id = ANY (ARRAY[$2, substr($2, strpos($2, '/') + 1)]) AND o.sink = $1
+       AND concat(nullif(split_part(source_endpoint, '/', 2), '') || '/', source_event_id) = $2
+     ORDER BY source_endpoint LIKE '%/%', id DESC LIMIT 1 FOR KEY SHARE;
     IF NOT FOUND THEN
         RAISE EXCEPTION 'no event % was forwarded to sink %', quote_nullable($2), quote_nullable($1)
             USING ERRCODE = 'HK003',
@@ -1638,11 +1657,9 @@ BEGIN
     END IF;
     -- A request that has timed out may get here after its forward was superseded, or was blocked behind an event that
     -- arrived earlier. Applying it now would break the order. A blocked forward is sent again in its turn.
-    IF ours.last_error = 'superseded by a newer event'
-       OR ours.published_at IS NULL AND ours.available_at = 'infinity' AND ours.attempts = 0 AND ours.first_sent_at IS NOT NULL THEN
+    IF ours.last_error = 'superseded by a newer event' OR ours.blocked AND ours.first_sent_at IS NOT NULL THEN
         RETURN false;
     END IF;
-    SET CONSTRAINTS hookonce_in_transaction DEFERRED;
     INSERT INTO hookonce_applied (message) VALUES (ours.id) ON CONFLICT DO NOTHING;
     RETURN FOUND;
 END $$;

@@ -125,10 +125,11 @@ static void admit(struct active_attempts *active, struct attempt *list, bool clo
     for (struct attempt *a = list; a != NULL; a = a->next) {
         if (a->state != ATTEMPT_CLAIMED)
             continue;
-        a->since = clock_ms();
-        scheduler_of(active, a)->claimed++;
-        sink_scheduler_offer(scheduler_of(active, a), a, active->pool, closing);
+        sink_scheduler_admit(scheduler_of(active, a), a);
+        if (closing)
+            sink_scheduler_offer(scheduler_of(active, a), a, active->pool, true);
     }
+    offer(active, false);
 }
 
 /* Tells the cursors of the tiers that a claim has read whether they have caught up. Returns whether
@@ -229,6 +230,7 @@ enum status active_attempts_claim(struct active_attempts *active, int batch, boo
     if (status != ST_OK || !collect_demands(active, batch))
         return status;
     status = claim_demands(active, &claimed, starved, again);
+    active_attempts_refill(active);
     if (status == ST_OK)
         status = forward_prepare(active->db, claimed);
     if (status == ST_OK)
@@ -247,7 +249,7 @@ int64_t active_attempts_next_change(const struct active_attempts *active, int64_
     return latest;
 }
 
-void active_attempts_run(struct active_attempts *active, int64_t until, int64_t close_at)
+void active_attempts_run(struct active_attempts *active, int64_t until)
 {
     for (;;) {
         struct attempt *a;
@@ -255,7 +257,7 @@ void active_attempts_run(struct active_attempts *active, int64_t until, int64_t 
         int64_t step;
 
         if (any_claimed(active))
-            offer(active, clock_ms() >= close_at || stop_requested());
+            offer(active, clock_ms() >= active->close_at || stop_requested());
         step = active_attempts_next_change(active, until);
         a = attempt_collect(active->pool, clock_left(step));
         if (a == NULL && step < until && clock_left(step) == 0 && any_claimed(active))
@@ -269,6 +271,12 @@ void active_attempts_run(struct active_attempts *active, int64_t until, int64_t 
         if (clock_left(until) > sink_scheduler_linger_ms(scheduler))
             until = clock_ms() + sink_scheduler_linger_ms(scheduler);
     }
+}
+
+void active_attempts_refill(struct active_attempts *active)
+{
+    if (any_claimed(active))
+        active_attempts_run(active, 0);
 }
 
 /* Returns when a running attempt's lease is renewed: after a third of its time, which leaves the
@@ -384,7 +392,7 @@ void active_attempts_finish(struct active_attempts *active, int64_t until)
     offer(active, true);
     while (active->list != NULL) {
         if (any_in_state(active, ATTEMPT_RUNNING)) {
-            active_attempts_run(active, clock_ms() + QUEUE_POLL_MS, 0);
+            active_attempts_run(active, clock_ms() + QUEUE_POLL_MS);
             last_ran = clock_ms();
         }
         if (active_attempts_record(active) == ST_OK && !has_results(active))

@@ -17,6 +17,7 @@ struct active_attempts {
     struct sink_claim claims[CONF_SINKS_MAX];
     struct attempt *list; /* oldest first */
     bool unrecorded;      /* the last active_attempts_record left some results unrecorded */
+    int64_t close_at;     /* clock_ms from which claimed attempts are returned instead of started */
     /* Whether the role can use hookonce_attempts and hookonce_rates, which schema 24 lacks. */
     bool has_history, has_rates;
 };
@@ -31,9 +32,12 @@ bool active_attempts_have_room(struct active_attempts *active);
 int64_t active_attempts_next_change(const struct active_attempts *active, int64_t latest);
 /* Returns whether nothing is left but results that could not be recorded. */
 bool active_attempts_are_stalled(const struct active_attempts *active);
-/* Runs the attempts until there are results to record or room to claim, but not past until. Starts
- * no further attempt after close_at or a request to stop. Both times are clock_ms. */
-void active_attempts_run(struct active_attempts *active, int64_t until, int64_t close_at);
+/* Runs the attempts until there are results to record or room to claim, but not past the
+ * clock_ms until. Starts no further attempt after close_at or a request to stop. */
+void active_attempts_run(struct active_attempts *active, int64_t until);
+/* Starts claimed attempts in place of those that have ended, without waiting. Between two steps at
+ * the database, this keeps the receivers busy. */
+void active_attempts_refill(struct active_attempts *active);
 /* Records the results and renews the leases that are due. Connects if necessary. */
 enum status active_attempts_record(struct active_attempts *active) MUST_CHECK;
 /* Waits for the running attempts and records all results. Retries the recording while the leases

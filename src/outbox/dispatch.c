@@ -26,7 +26,7 @@ enum {
 
 /* 100 attempts take about three days. */
 const struct outbox_policy outbox_policy_default = {
-    .max_attempts = 100, .lease_seconds = 250, .batch = 16, .grace_ms = 5000, .patience_ms = 5000};
+    .max_attempts = 100, .lease_seconds = 250, .batch = 64, .grace_ms = 5000, .patience_ms = 5000};
 
 struct dispatcher {
     struct active_attempts active;
@@ -185,6 +185,9 @@ static enum status next_round(const struct queue *q, int batch, bool *again)
     bool starved = false, was_idle = active->list == NULL;
     enum status status = active_attempts_record(active);
 
+    active->close_at = q->until_ms;
+    if (status == ST_OK)
+        active_attempts_refill(active);
     take_wake_up(d, q->wake_fd);
     if (was_idle)
         wake(d);
@@ -239,7 +242,7 @@ static int dispatch_work(const struct queue *q, int i UNUSED)
         (void)!stop_wait(wake_fd, RECORD_RETRY_MS);
     } else if (active->list != NULL) {
         sink_pool_watch(active->pool, wake_fd);
-        active_attempts_run(active, until, q->until_ms);
+        active_attempts_run(active, until);
         sink_pool_watch(active->pool, -1);
     } else if (any_sink_resumes(d, q) &&
                active_attempts_next_change(active, INT64_MAX) < INT64_MAX) {
@@ -261,7 +264,8 @@ static void dispatch_wait(const struct queue *q, int fd, int ms)
     while (active->list != NULL && clock_left(until) > 0 && !stop_requested()) {
         int64_t step = clock_ms() + QUEUE_POLL_MS;
 
-        active_attempts_run(active, step, 0);
+        active->close_at = 0;
+        active_attempts_run(active, step);
         if (db_denied(active->db) || active_attempts_record(active) != ST_OK ||
             active_attempts_are_stalled(active))
             (void)!stop_wait(-1, clock_left(step));
@@ -331,7 +335,8 @@ struct dispatcher *dispatch_new(const struct outbox_policy *policy, const struct
         return NULL;
     d->active = (struct active_attempts){.conf = conf, .policy = policy, .pool = pool, .db = db};
     for (int i = 0; i < conf->sink_count; i++)
-        sink_scheduler_init(&d->active.schedulers[i], &conf->sinks[i], conf->sink_count);
+        sink_scheduler_init(&d->active.schedulers[i], &conf->sinks[i], policy->batch,
+                            conf->sink_count);
     d->started = clock_ms();
     d->next_tidy = d->started + TIDY_MS;
     return d;

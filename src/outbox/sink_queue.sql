@@ -18,7 +18,7 @@ SELECT FROM hookonce_sinks, hookonce_pauses
 -- name: sink_queue_claim
 -- Leases due deliveries, and blocks those that turn out to have an earlier delivery in their aggregate.
 --   $1 {sink: {most, tiers: [{retries, most, newest, and the members of its struct sink_cursor}]}}
---      A tier has either the sink's untried deliveries or its retries. Lanes are read in order until the sink has its most.
+--      A tier has either the sink's untried deliveries or its retries. Tiers are read in order until the sink has its most.
 --   $2 the lease in seconds
 --   $3 the attempt limit
 --   $4 the forwarding sinks, as lines "SINK ENDPOINT"
@@ -30,7 +30,7 @@ WITH held AS MATERIALIZED (
     SELECT of_tier.*
       FROM jsonb_to_recordset(options -> 'tiers')
            AS tier (retries boolean, most integer, newest boolean, due_us bigint, after_id bigint, caught_up boolean), LATERAL (
-           SELECT message_id, sink, head, available_at
+           SELECT q.ctid AS row_version, head, available_at AS due_at
              FROM hookonce_queue AS q, LATERAL (
                   -- A delivery is the head of its aggregate if the sink has no earlier one to send.
                   SELECT CASE WHEN q.follows
@@ -72,28 +72,27 @@ WITH held AS MATERIALIZED (
                   OR EXISTS (SELECT FROM hookonce_pauses WHERE wanted.name || ' ' || endpoint = ANY (string_to_array($4, E'\n')))
                 THEN 0 ELSE (options ->> 'most')::integer END) AS of_sink
 ), behind AS (
+  -- A row that has changed since this statement's snapshot has another ctid, and is left to the next claim.
   UPDATE hookonce_queue SET blocked = true, attempts = 0, lease_token = NULL
-   WHERE message_id = ANY (ARRAY(SELECT message_id FROM due WHERE NOT head))
-     AND ((message_id, sink) IN (SELECT message_id, sink FROM due WHERE NOT head)) IS TRUE
+    FROM due WHERE ctid = row_version AND NOT head
   RETURNING message_id
 ), claimed AS (
   UPDATE hookonce_queue
      SET attempts = attempts + 1, available_at = now() + make_interval(secs => $2),
          lease_token = nextval('outbox_lease_tokens'), first_sent_at = coalesce(first_sent_at, now())
-   WHERE message_id = ANY (ARRAY(SELECT message_id FROM due WHERE head))
-     AND ((message_id, sink) IN (SELECT message_id, sink FROM due WHERE head)) IS TRUE
-  RETURNING *
+    FROM due WHERE ctid = row_version AND head
+  RETURNING message_id, sink, lease_token, attempts, first_sent_at, due_at
 ), changed AS MATERIALIZED (
   SELECT hookonce_queue_summarize(array_agg(message_id))
     FROM (SELECT message_id FROM claimed UNION SELECT message_id FROM behind) AS ids HAVING count(*) > 0
 )
 SELECT key, lease_token, event_type, aggregate_type, aggregate_id,
-       json_build_object('id', key, 'type', event_type,
-                         'timestamp', to_char(created_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
-                         'aggregate_type', aggregate_type, 'aggregate_id', aggregate_id, 'data', payload),
+       CASE WHEN forward THEN '' -- its body is in the receipt
+            ELSE json_build_object('id', key, 'type', event_type,
+                                   'timestamp', to_char(created_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
+                                   'aggregate_type', aggregate_type, 'aggregate_id', aggregate_id, 'data', payload)::text END,
        message_id, attempts, extract(epoch FROM now() - nullif(first_sent_at, now()))::bigint, forward, sink,
-       (SELECT (extract(epoch FROM available_at) * 1000000)::bigint FROM due
-         WHERE (message_id, sink) = (claimed.message_id, claimed.sink))
+       (date_part('epoch', due_at) * 1000000)::bigint
   FROM changed LEFT JOIN claimed ON true
        LEFT JOIN LATERAL (SELECT coalesce(idempotency_key, 'outbox:' || id) AS key, event_type, aggregate_type,
                                  aggregate_id, created_at, payload, sink IS NOT NULL AS forward

@@ -47,11 +47,13 @@ static int64_t greater(int64_t a, int64_t b)
 }
 
 /* A concurrency that the user has set is a strict limit, and so is that of commands. */
-void sink_scheduler_init(struct sink_scheduler *scheduler, const struct conf_sink *sink, int sinks)
+void sink_scheduler_init(struct sink_scheduler *scheduler, const struct conf_sink *sink, int batch,
+                         int sinks)
 {
     struct rlimit files;
 
-    *scheduler = (struct sink_scheduler){.sink = sink, .retries_turn = clock_ms() + QUEUE_POLL_MS};
+    *scheduler = (struct sink_scheduler){
+        .sink = sink, .batch = batch, .retries_turn = clock_ms() + QUEUE_POLL_MS};
     if (sink->type == SINK_HTTP && !sink->concurrency_given &&
         getrlimit(RLIMIT_NOFILE, &files) == 0) {
         int64_t spare = (files.rlim_cur < INT32_MAX ? (int64_t)files.rlim_cur : INT32_MAX) / sinks;
@@ -142,7 +144,7 @@ static int room_for_retries(const struct sink_scheduler *scheduler)
 {
     int concurrency = scheduler->sink->concurrency;
 
-    return (int)greater(0, greater(1, concurrency * 3 / 4) - scheduler->running_retries);
+    return (int)greater(0, greater(1, concurrency * 3 / 4) - scheduler->retries);
 }
 
 /* Returns whether every slot is taken by an attempt that has not ended quickly. */
@@ -153,32 +155,43 @@ static bool is_saturated(const struct sink_scheduler *scheduler, int64_t now)
 }
 
 /* With a rate, nothing is claimed in advance, because it would be sent in a burst. */
-static int claim_size(struct sink_scheduler *scheduler, int batch, int64_t now)
+static bool claims_in_advance(const struct sink_scheduler *scheduler, int64_t now)
+{
+    return scheduler->fast && scheduler->sink->rate.count == 0 && !is_saturated(scheduler, now);
+}
+
+/* A fast sink claims again while half a batch is left, which keeps its receiver busy meanwhile. */
+static bool has_enough(const struct sink_scheduler *scheduler, int64_t now)
+{
+    return scheduler->claimed > (claims_in_advance(scheduler, now) ? scheduler->batch / 2 : 0);
+}
+
+static int claim_size(struct sink_scheduler *scheduler, int limit, int64_t now)
 {
     const struct conf_rate *rate = &scheduler->sink->rate;
     int startable = room(scheduler, now);
 
     if (rate->count > 0)
-        return (int)lesser(lesser(startable, sink_rate_burst(rate)), batch);
-    return scheduler->fast && !is_saturated(scheduler, now) ? batch : (int)lesser(startable, batch);
+        return (int)lesser(lesser(startable, sink_rate_burst(rate)), limit);
+    return claims_in_advance(scheduler, now) ? limit : (int)lesser(startable, limit);
 }
 
-struct sink_demand sink_scheduler_wants(struct sink_scheduler *scheduler, int batch)
+struct sink_demand sink_scheduler_wants(struct sink_scheduler *scheduler, int limit)
 {
     struct sink_demand demand = {.order = {TIER_UNTRIED, TIER_RETRIES}};
     int64_t now = clock_ms();
     int most;
 
-    if (scheduler->claimed > 0 || now < scheduler->next_poll || now < scheduler->rate_until)
+    if (has_enough(scheduler, now) || now < scheduler->next_poll || now < scheduler->rate_until)
         return demand;
-    most = claim_size(scheduler, batch, now);
+    most = claim_size(scheduler, limit, now);
     demand.of_tier[TIER_UNTRIED] = tier_wants(&scheduler->tiers[TIER_UNTRIED], most, now);
     demand.of_tier[TIER_RETRIES] = tier_wants(&scheduler->tiers[TIER_RETRIES],
                                               (int)lesser(most, room_for_retries(scheduler)), now);
     demand.newest = demand.of_tier[TIER_UNTRIED] > 0 &&
                     (is_saturated(scheduler, now) ||
                      (gap_ms(&scheduler->tiers[TIER_UNTRIED]) > 0 && scheduler->started % 2 == 0));
-    if (scheduler->running_retries == 0 && now >= scheduler->retries_turn) {
+    if (scheduler->retries == 0 && now >= scheduler->retries_turn) {
         demand.order[0] = TIER_RETRIES;
         demand.order[1] = TIER_UNTRIED;
     }
@@ -206,6 +219,13 @@ void sink_scheduler_notify(struct sink_scheduler *scheduler)
 
 /* Attempts */
 
+void sink_scheduler_admit(struct sink_scheduler *scheduler, struct attempt *a)
+{
+    a->since = clock_ms();
+    scheduler->claimed++;
+    scheduler->retries += attempt_tier(a) == TIER_RETRIES;
+}
+
 static void note_start(struct sink_scheduler *scheduler, struct attempt *a)
 {
     struct tier_state *tier = &scheduler->tiers[attempt_tier(a)];
@@ -213,7 +233,6 @@ static void note_start(struct sink_scheduler *scheduler, struct attempt *a)
     if (scheduler->slots_used == 0)
         scheduler->busy_since = a->since;
     scheduler->slots[scheduler->slots_used++] = a;
-    scheduler->running_retries += attempt_tier(a) == TIER_RETRIES;
     a->position = ++scheduler->started;
     tier->paused_until = a->since + gap_ms(tier);
 }
@@ -232,11 +251,13 @@ void sink_scheduler_offer(struct sink_scheduler *scheduler, struct attempt *a,
     scheduler->claimed--;
     if (a->state == ATTEMPT_RUNNING)
         note_start(scheduler, a);
+    else
+        scheduler->retries -= attempt_tier(a) == TIER_RETRIES;
 }
 
 static void note_end(struct sink_scheduler *scheduler, const struct attempt *a)
 {
-    scheduler->running_retries -= attempt_tier(a) == TIER_RETRIES;
+    scheduler->retries -= attempt_tier(a) == TIER_RETRIES;
     for (int i = 0; i < scheduler->slots_used; i++) {
         if (scheduler->slots[i] == a) {
             free_slot(scheduler, i);
@@ -299,7 +320,7 @@ void sink_scheduler_ended(struct sink_scheduler *scheduler, const struct attempt
 
 int sink_scheduler_linger_ms(const struct sink_scheduler *scheduler)
 {
-    if (scheduler->claimed > 0)
+    if (has_enough(scheduler, clock_ms()))
         return FAST_MS;
     return scheduler->slots_used > 0 ? LINGER_MS : 0;
 }

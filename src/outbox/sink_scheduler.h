@@ -34,8 +34,9 @@ struct tier_state {
 /* Times are clock_ms. */
 struct sink_scheduler {
     const struct conf_sink *sink;
-    int claimed;         /* attempts that wait for a slot */
-    int running_retries; /* with or without a slot */
+    int batch;   /* the most messages in one claim */
+    int claimed; /* attempts that wait for a slot */
+    int retries; /* that are claimed or running */
 
     struct attempt *slots[CONF_CONCURRENCY_MAX]; /* the running attempts that count, oldest first */
     int slots_used;
@@ -58,16 +59,19 @@ struct sink_scheduler {
 };
 
 /* sinks: how many sinks share the process's file descriptors. */
-void sink_scheduler_init(struct sink_scheduler *scheduler, const struct conf_sink *sink, int sinks);
+void sink_scheduler_init(struct sink_scheduler *scheduler, const struct conf_sink *sink, int batch,
+                         int sinks);
 
-/* Returns what to claim now, at most batch messages. */
-struct sink_demand sink_scheduler_wants(struct sink_scheduler *scheduler, int batch);
+/* Returns what to claim now, at most limit messages. */
+struct sink_demand sink_scheduler_wants(struct sink_scheduler *scheduler, int limit);
 /* Notes a claim, and whether it got less than it wanted. */
 void sink_scheduler_claimed(struct sink_scheduler *scheduler, const struct sink_demand *demand,
                             bool exhausted);
 /* Notes that messages may have become due. */
 void sink_scheduler_notify(struct sink_scheduler *scheduler);
 
+/* Counts a new attempt, which must then be offered until it is started or returned. */
+void sink_scheduler_admit(struct sink_scheduler *scheduler, struct attempt *a);
 /* Starts a claimed attempt if the sink has room. Marks it ATTEMPT_RETURNED instead if it has waited
  * too long, or if closing is set. */
 void sink_scheduler_offer(struct sink_scheduler *scheduler, struct attempt *a,

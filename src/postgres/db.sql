@@ -1,5 +1,5 @@
--- The statements of db.c, most of which it adds to every transaction. All settings are local to the transaction,
--- because a pooler hands the session to other clients in between.
+-- The statements of db.c, most of which it adds to every transaction. All settings are local to the
+-- transaction, because a pooler hands the session to other clients in between.
 
 -- name: db_settings
 -- Follows BEGIN. $1: the statement timeout and $2: the lock timeout, in milliseconds. $3: the random
@@ -73,8 +73,8 @@ SELECT set_config('TimeZone', 'UTC', true),
        set_config('jit', 'off', true)
 
 -- name: db_can_use
--- Returns 1 if the role has all the privileges $2 on the
--- table $1. The table must be in the inbox's schema, because a later one in the search_path may be another site's.
+-- Returns 1 if the role has all the privileges $2 on the table $1. The table must be in the inbox's
+-- schema, because a later one in the search_path may be another site's.
 SELECT count(*) FROM pg_class AS wanted
  WHERE oid = to_regclass($1)
    AND relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = to_regclass('webhook_inbox'))

@@ -177,7 +177,7 @@ static const struct cmd_option dispatch_options[] = {
     [MAX_TIME] = {"max-time", "TIME", "start no new work after TIME (default: no limit)", CMD_TIME},
     [IDLE_POLL] = {"idle-poll", "TIME", "when idle, disconnect and back off to this interval",
                    CMD_TIME},
-    [BATCH] = {"batch", "N", "messages claimed per batch and sink", CMD_NUMBER, "16", 1,
+    [BATCH] = {"batch", "N", "messages claimed per batch and sink", CMD_NUMBER, "64", 1,
                CLAIM_BATCH_MAX},
     [LEASE] = {"lease", "TIME", "how long a claimed message is held", CMD_TIME, "250s"},
     [MAX_ATTEMPTS] = {"max-attempts", "N", "attempts before dead-lettering", CMD_NUMBER, "100", 1,

@@ -103,7 +103,7 @@ class Schema6(Schema23):
 
 class Versions(hook.Case):
     def test_later_schema(self):
-        self.db.sql("INSERT INTO hookonce_versions (version, name) VALUES (25, 'later'); ALTER TABLE webhook_inbox ADD later text")
+        self.db.sql("INSERT INTO hookonce_versions (version, name) VALUES (999, 'later'); ALTER TABLE webhook_inbox ADD later text")
         self.assertAnswer(self.cgi(hook.paid("evt_1")), 200, "processed")
         for line in "worker --drain", "list", "status", "migrate":
             run = subprocess.run([hook.OPERATOR, *line.split()], env=self.env, capture_output=True, text=True)
