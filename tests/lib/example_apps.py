@@ -33,7 +33,7 @@ def checkout(name):
 
 def configuration(url):
     """The guide's lines, to follow an endpoint."""
-    return guides.blocks("forwarding", "Apply each event once")[0].replace(GUIDE_URL, url)
+    return guides.blocks("forwarding", "Use hookonce_once in a shared database")[-1].replace(GUIDE_URL, url)
 
 
 def orders(db):
@@ -65,9 +65,10 @@ class Application:
             os.killpg(self.process.pid, signal.SIGKILL)
             self.process.wait()
 
-    def post(self, body, signature):
+    def post(self, body, signature, event_id=None):
         """Returns the status code, or None if there is no response."""
+        headers = {"Stripe-Signature": signature, "Hookonce-Event-Id": event_id}
         try:
-            return hook.http(self.port, body, path="/stripe", headers={"Stripe-Signature": signature} if signature else {}).status
+            return hook.http(self.port, body, path="/stripe", headers={name: value for name, value in headers.items() if value}).status
         except OSError:
             return None

@@ -25,11 +25,11 @@ function verified(body, header = "") {
     .some((given) => given.length === expected.length && timingSafeEqual(given, expected));
 }
 
-async function apply(event) {
+async function apply(eventId, event) {
   const client = await pool.connect(); // pool.query may use another connection for each statement
   try {
     await client.query("BEGIN");
-    const { rows } = await client.query("SELECT hookonce_once('orders', $1) AS first", [event.id]);
+    const { rows } = await client.query("SELECT hookonce_once('orders', $1) AS first", [eventId]);
     if (rows[0].first && event.type === "checkout.session.completed") {
       const session = event.data.object;
       await client.query("INSERT INTO orders (session_id, amount) VALUES ($1, $2)", [session.id, session.amount_total]);
@@ -46,7 +46,7 @@ createServer(async (request, response) => {
   try {
     const body = await buffer(request);
     if (!verified(body, request.headers["stripe-signature"])) return response.writeHead(400).end("invalid signature");
-    await apply(JSON.parse(body));
+    await apply(request.headers["hookonce-event-id"], JSON.parse(body));
     response.writeHead(204).end();
   } catch (error) {
     console.error(error);

@@ -18,11 +18,11 @@ function verified(string $body, string $header, string $secret): bool
 }
 
 // After an exception, PDO rolls back when the script ends.
-function apply(PDO $db, stdClass $event): void
+function apply(PDO $db, string $eventId, stdClass $event): void
 {
     $db->beginTransaction();
     $once = $db->prepare("SELECT hookonce_once('orders', ?)");
-    $once->execute([$event->id]);
+    $once->execute([$eventId]);
     if ($once->fetchColumn() && $event->type === 'checkout.session.completed') {
         $session = $event->data->object;
         $db->prepare('INSERT INTO orders (session_id, amount) VALUES (?, ?)')
@@ -40,5 +40,5 @@ if (!verified($body, $_SERVER['HTTP_STRIPE_SIGNATURE'] ?? '', $secret)) {
 }
 // Named prepared statements would outlive the transaction on a PgBouncer connection.
 $db = new PDO('pgsql:', options: [PDO::ATTR_EMULATE_PREPARES => true]);
-apply($db, json_decode($body, flags: JSON_THROW_ON_ERROR));
+apply($db, $_SERVER['HTTP_HOOKONCE_EVENT_ID'] ?? '', json_decode($body, flags: JSON_THROW_ON_ERROR));
 http_response_code(204);

@@ -74,7 +74,7 @@ class Crashes(Forward):
             self.errors.append((fault.__name__, args, error))
 
     def relay(self, request):
-        return self.example.post(request.body, request.headers["Stripe-Signature"])
+        return self.example.post(request.body, request.headers["Stripe-Signature"], request.headers["Hookonce-Event-Id"])
 
     def stalled(self):
         return self.db.count("pg_stat_activity", "application_name = 'stalled' AND datname = current_database()")

@@ -54,16 +54,11 @@ class Recipes(Forward):
         self.assertEqual(self.forwards("published_at IS NULL"), [])
 
     def test_local_development(self):
-        commands, stub = guides.blocks("forwarding", "Develop locally")
-        development = hook.Database(migrate=False)
-        self.addCleanup(development.close)
-        development.sql(example_apps.TABLE + stub)
-        example = example_apps.Application(example_apps.php, development.url)
-        self.addCleanup(example.kill)
+        commands, = guides.blocks("forwarding", "Develop locally")
         self.configure(STRIPE)
         self.deliver(example_apps.checkout("1"), "ignored")
-        self.shell(commands.replace(example_apps.GUIDE_URL, example.url) * 2)
-        self.assertEqual(development.count("orders", "amount > 0"), 4)
+        self.shell(commands.replace(example_apps.GUIDE_URL, self.app.url) * 2)
+        self.assertEqual([json.loads(request.body)["type"] for request in self.app.requests], ["checkout.session.completed"] * 4)
 
     def test_backfill_and_replay(self):
         self.db.sql(example_apps.TABLE)
@@ -72,7 +67,7 @@ class Recipes(Forward):
         self.configure(STRIPE)
         self.deliver(example_apps.checkout("1"), "ignored")
         self.configure(STRIPE + example_apps.configuration(example.url))
-        backfill = guides.blocks("forwarding", "Backfill stored events")[0].strip()
+        backfill = guides.blocks("forwarding", "Backfill stored events")[0].strip().replace("billing", "orders")
         for command, orders in ((backfill, 1), (backfill, 1), ("hookonce retry --processed evt_1", 2)):
             self.shell(command + " --yes; hookonce dispatch --drain")
             self.assertEqual(self.db.count("orders"), orders, command)
