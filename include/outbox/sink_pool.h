@@ -9,6 +9,7 @@
 #include "common/compiler.h"
 #include "common/status.h"
 #include "conf/conf.h"
+#include "outbox/forward_key.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -33,9 +34,10 @@ struct sink_message {
 
     /* Forwards only, else NULL. */
     const char *event_id; /* not NULL marks a forward */
+    const char *key;      /* Hookonce-Key */
     const char *tenant;   /* NULL unless the endpoint has tenants */
     /* "Name: value" lines, each ended by a line feed: Content-Type, User-Agent, Host, the
-     * provider's headers and signature. The pool adds Hookonce-Event-Id, Hookonce-Tenant, the
+     * provider's headers and signature. The pool adds the Hookonce-* headers, the
      * sink's custom headers and, if the sink has a secret, a Standard Webhooks signature. */
     const char *headers;
     const char *query; /* URL-encoded and without "?", appended to the sink's URL */
@@ -44,6 +46,7 @@ struct sink_message {
 /* How an attempt ended. */
 struct sink_result {
     bool delivered;
+    enum forward_echo echo;     /* of a forward's key */
     bool seen;                  /* if not delivered: the sink may have the message all the same */
     int retry_after;            /* seconds that the receiver asks to wait, 0 when it names none */
     bool throttles;             /* the receiver asks for a pause: HTTP 429, or Retry-After */

@@ -50,6 +50,7 @@ struct attempt {
     enum { RECORD_PENDING, RECORD_DONE, RECORD_LEASE_LOST } record; /* by sink_queue_record */
     struct signed_request request; /* of a forward; message points into this and event_id */
     char *event_id;
+    char key[FORWARD_KEY_LEN + 1];
     char tenant[CONF_TENANT_MAX + 1];
     char texts[];
 };

@@ -13,7 +13,7 @@
 extern const char forward_messages_sql[], forward_receipt_sql[];
 
 /* The columns of forward_messages_sql. forward_receipt_sql has the first five. */
-enum { EVENT_ID, EVENT_TYPE, REQUEST, RAW_HEX, PAYLOAD, ENDPOINT, APPLIED, NEWER };
+enum { EVENT_ID, EVENT_TYPE, REQUEST, RAW_HEX, PAYLOAD, ENDPOINT, APPLIED, NEWER, KEY };
 
 /* Builds the request from the receipt in a row. Errors as in forward_request. */
 static enum status request_from_row(const struct db_rows *rows, int row,
@@ -136,6 +136,8 @@ static void build(struct attempt *a, const struct conf_endpoint *endpoint,
         fail(a, "cannot build the request", status_text(status == ST_OK ? ST_NOMEM : status));
         return;
     }
+    snprintf(a->key, sizeof(a->key), "%s", db_value(rows, row, KEY));
+    a->message.key = a->key;
     a->message.event_id = a->event_id;
     a->message.body = a->request.body.data;
     a->message.len = a->request.body.len;
@@ -210,7 +212,7 @@ enum status forward_confirm(struct db *db, struct attempt *list)
     for (struct attempt *a = list; status == ST_OK && a != NULL; a = a->next) {
         if (!needs_row(a, ATTEMPT_ENDED))
             continue;
-        if (a->sink->once && a->result.delivered) {
+        if (a->sink->once && a->result.delivered && a->result.echo != ECHO_KEY) {
             fail(a, "the application reported success but committed no hookonce_once",
                  "look for a rollback, or an event type for which it is not called");
             a->result.seen = true;

@@ -3,7 +3,8 @@
 
 -- name: forward_messages
 -- Returns a row for each forward in $1, a comma-separated list of message ids, in that order: the receipt, its
--- endpoint, whether the application has called hookonce_once, and whether the aggregate has a newer unsent forward.
+-- endpoint, whether the application has called hookonce_once, whether the aggregate has a newer unsent forward, and
+-- the forward's Hookonce-Key.
 --   $2 read the receipts
 --   $3 some of the endpoints split lists
 --   $4 look for newer forwards
@@ -14,7 +15,10 @@ SELECT w.event_id, w.event_type, w.request, encode(w.raw_body, 'hex'),
        (SELECT true FROM hookonce_applied WHERE message = o.id),
        (SELECT true FROM outbox
          WHERE $4 AND published_at IS NULL AND aggregate_type = o.aggregate_type
-           AND aggregate_id = o.aggregate_id AND id + 0 > o.id LIMIT 1)
+           AND aggregate_id = o.aggregate_id AND id + 0 > o.id LIMIT 1),
+       -- Applications store the key, so this expression must never change. It does not depend on the row's id or age,
+       -- which differ if the event is received again after a restore.
+       CASE WHEN $2 THEN encode(sha256(convert_to(concat_ws(' ', o.idempotency_key, o.payload ->> 'replay'), 'UTF8')), 'hex') END
   FROM unnest(string_to_array($1, ',')::bigint[]) WITH ORDINALITY AS given (id, n)
   LEFT JOIN LATERAL (SELECT * FROM outbox WHERE id = given.id OFFSET 0) AS o ON true
   LEFT JOIN LATERAL (SELECT * FROM webhook_inbox

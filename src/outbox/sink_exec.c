@@ -23,6 +23,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
@@ -51,6 +52,7 @@ struct exec_run {
     _Atomic int64_t lease_until; /* written by the dispatcher, the rest by the watchdog */
     enum exec_end end;
     int code;
+    enum forward_echo echo;
     struct exec_output out, err;
 };
 
@@ -100,14 +102,17 @@ static void set_message(const struct sink_message *m)
         {"HOOKONCE_AGGREGATE_ID", m->aggregate_id},
         {"HOOKONCE_TOKEN", m->token},
         {"HOOKONCE_EVENT_ID", m->event_id},
+        {"HOOKONCE_KEY", m->key},
         {"HOOKONCE_TENANT", m->tenant},
     };
     struct sink_header h;
 
     for (size_t i = 0; i < ARRAY_LEN(variables); i++)
         set_variable(variables[i][0], variables[i][1], VALUE_MAX);
-    for (const char *lines = m->headers; sink_headers_next(&lines, &h);)
-        set_header(&h);
+    for (const char *lines = m->headers; sink_headers_next(&lines, &h);) {
+        if (!sink_header_is_reserved(&h))
+            set_header(&h);
+    }
 }
 
 static void reset_environment(void)
@@ -165,6 +170,8 @@ struct stream {
     struct exec_output *output;
     char line[EXEC_LINE_MAX];
     size_t len;
+    const char *key; /* of a forward, if this stream can confirm it; else NULL */
+    enum forward_echo echo;
 };
 
 struct watchdog {
@@ -267,6 +274,14 @@ static bool start_shell(struct watchdog *w, const char *command, const struct si
     return true;
 }
 
+static void look_for_echo(struct stream *s)
+{
+    static const char name[] = "Hookonce-Applied:";
+
+    if (s->key != NULL && s->echo != ECHO_KEY && strncasecmp(s->line, name, strlen(name)) == 0)
+        s->echo = forward_key_echo(s->key, s->line + strlen(name));
+}
+
 static void end_line(struct stream *s)
 {
     long n = s->output->count;
@@ -274,6 +289,7 @@ static void end_line(struct stream *s)
     if (s->len == 0)
         return;
     s->line[s->len] = '\0';
+    look_for_echo(s);
     if (n < EXEC_HEAD_LINES)
         memcpy(s->output->head[n], s->line, s->len + 1);
     memcpy(s->output->tail[n % EXEC_TAIL_LINES], s->line, s->len + 1);
@@ -368,6 +384,7 @@ static enum exec_end supervise_shell(struct watchdog *w)
     set_kill_switch(w, 0);
     finish_stream(&w->out);
     finish_stream(&w->err);
+    w->run->echo = w->out.echo;
     return end;
 }
 
@@ -378,6 +395,7 @@ static _Noreturn void exec_watchdog(const struct conf_sink *sink,
 {
     struct watchdog w = {.run = run,
                          .out.output = &run->out,
+                         .out.key = message->key,
                          .err.output = &run->err,
                          .deadline = clock_ms() + sink->timeout_ms};
 
@@ -502,6 +520,7 @@ static bool exec_advance(struct sink_attempt *a)
         log_output(a, LOG_INFO, "says", e->run->err.head[e->logged++]);
     if (!ended)
         return false;
+    a->result.echo = e->run->echo;
     a->result.delivered = e->run->end == EXEC_EXITED && e->run->code == 0;
     if (!a->result.delivered)
         report_failure(a);

@@ -1,5 +1,6 @@
 #include "sink_headers.h"
 
+#include <ctype.h>
 #include <string.h>
 #include <strings.h>
 
@@ -29,4 +30,13 @@ bool sink_headers_find(const char *lines, const char *name, struct sink_header *
             return true;
     }
     return false;
+}
+
+bool sink_header_is_reserved(const struct sink_header *header)
+{
+    static const char prefix[] = "Hookonce";
+    size_t len = strlen(prefix);
+
+    return (size_t)header->name_len > len && strncasecmp(header->name, prefix, len) == 0 &&
+           !isalnum((unsigned char)header->name[len]);
 }

@@ -14,5 +14,8 @@ struct sink_header {
 bool sink_headers_next(const char **lines, struct sink_header *header);
 /* Finds the first header with a name, in any letter case. The name ends at a colon or a NUL. */
 bool sink_headers_find(const char *lines, const char *name, struct sink_header *header);
+/* Returns whether the name is Hookonce-*, in any spelling that CGI maps to the same variable. An
+ * application trusts these headers, so a sender's are not passed on. */
+bool sink_header_is_reserved(const struct sink_header *header);
 
 #endif

@@ -16,6 +16,7 @@ struct http_attempt {
     struct sink_request request;
     struct web_transfer *transfer;
     bool forward;
+    char key[FORWARD_KEY_LEN + 1]; /* "" unless it is a forward */
 };
 
 enum {
@@ -314,6 +315,8 @@ static bool http_advance(struct sink_attempt *a)
     if (response == NULL)
         return false;
     a->result.status = response->code;
+    if (http->key[0] != '\0' && response->code != 0)
+        a->result.echo = forward_key_echo(http->key, response->applied);
     if (http->forward && response->outcome[0] != '\0')
         snprintf(a->result.error, SINK_ERROR_MAX,
                  "HTTP %d from hookonce itself: forward to the application's URL instead",
@@ -341,6 +344,7 @@ static const char *http_start(struct sink_attempt *a, const struct sink_message 
     if (status != ST_OK)
         return status_text(status);
     http->forward = message->event_id != NULL;
+    snprintf(http->key, sizeof(http->key), "%s", message->key != NULL ? message->key : "");
     http->transfer = web_multi_start(a->web, &call);
     return http->transfer == NULL ? status_text(ST_NOMEM) : NULL;
 }

@@ -132,6 +132,8 @@ static void add_headers(struct sink_request *r, const struct conf_sink *sink,
 
     if (m->event_id != NULL)
         add_if_absent(&r->headers, "Hookonce-Event-Id", m->event_id);
+    if (m->key != NULL)
+        add_if_absent(&r->headers, "Hookonce-Key", m->key);
     if (m->tenant != NULL)
         add_if_absent(&r->headers, "Hookonce-Tenant", m->tenant);
     for (int i = 0; i < sink->header_count; i++) {
@@ -139,10 +141,13 @@ static void add_headers(struct sink_request *r, const struct conf_sink *sink,
 
         h = (struct sink_header){custom->name, custom->value, (int)strlen(custom->name),
                                  (int)strlen(custom->value)};
-        add_header(r, &h);
+        if (m->key == NULL || strcasecmp(custom->name, "Hookonce_Key") != 0) /* the same in CGI */
+            add_header(r, &h);
     }
-    for (const char *lines = m->headers; sink_headers_next(&lines, &h);)
-        add_header(r, &h);
+    for (const char *lines = m->headers; sink_headers_next(&lines, &h);) {
+        if (!sink_header_is_reserved(&h))
+            add_header(r, &h);
+    }
     add_if_absent(&r->headers, "Content-Type", "application/json; charset=utf-8");
     add_if_absent(&r->headers, "Idempotency-Key", m->id);
     add_if_absent(&r->headers, "Fencing-Token", m->token);
