@@ -67,7 +67,8 @@ PACKAGES = $(BUILD_PACKAGES) postgresql lighttpd
 CORE_TEST_PACKAGES = libcriterion-dev python3 python3-pytest python3-pytest-xdist curl faketime strace procps openssl php-cli
 TEST_PACKAGES = $(CORE_TEST_PACKAGES) apache2 libapache2-mod-fcgid nginx-light spawn-fcgi pgbouncer prometheus systemd mandoc jq
 SLOW_PACKAGES = git libinih-dev python3-aiosmtpd chromium php-pgsql python3-django python3-psycopg2 valgrind multiwatch mmdebstrap \
-	patroni python3-etcd etcd-server haproxy logrotate
+	patroni python3-etcd etcd-server haproxy logrotate \
+	mariadb-server-core mariadb-client-core python3-pymysql php-mysql php-sqlite3 php-laravel-framework wordpress
 STYLE_PACKAGES = python3 clang-format shellcheck flake8 mandoc
 LINT_PACKAGES = $(STYLE_PACKAGES) clang-tidy cppcheck mypy php-cli php-codesniffer
 DEB_PACKAGES = $(BUILD_PACKAGES) build-essential debhelper fakeroot lintian

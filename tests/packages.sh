@@ -37,6 +37,10 @@ is_usable() {
     python3-pytest-xdist) python3 -c 'import xdist' ;;
     python3-*) python3 -c "import ${1#python3-}" ;;
     php-pgsql) php -m | grep -q pgsql ;;
+    php-mysql) php -m | grep -q pdo_mysql ;;
+    php-sqlite3) php -m | grep -q pdo_sqlite ;;
+    mariadb-server-core) has mariadbd ;;
+    mariadb-client-core) has mariadb ;;
     php-codesniffer) has phpcs ;;
     procps) has pgrep ;;
     prometheus) has promtool ;;

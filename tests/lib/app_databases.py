@@ -1,0 +1,158 @@
+"""Private databases for an application, apart from the cluster that holds the inbox.
+
+Every class has the same interface:
+
+    driver              "mysql", "sqlite" or "pgsql", as PDO and Laravel name them
+    host, port, user    the server, on loopback and without a password; None for SQLite
+    name                the database's name, or the path of SQLite's file
+    url                 all of these as one URL
+    sql(text)           runs statements and returns their rows, each a tuple of texts; NULL is ''
+    reset()             leaves the database empty, so that several tests can share a server
+    kill(), start()     kill -9 and the restart with crash recovery; SQLite has no server, so they do nothing
+    close()             ends the server and deletes its files
+
+The servers write each commit to the operating system but do not sync it: tests kill processes, never the machine.
+"""
+import atexit
+import contextlib
+import os
+import shutil
+import sqlite3
+import subprocess
+import tempfile
+
+import hook
+import postgres
+
+
+def as_text(rows):
+    return [tuple("" if value is None else value.decode() if isinstance(value, bytes) else str(value) for value in row) for row in rows]
+
+
+class Database:
+    host = port = user = None
+
+    def __init__(self):
+        # Below the test run's directory, which is removed however pytest ends.
+        self.directory = tempfile.mkdtemp(prefix=self.driver, dir=os.environ.get("TEST_RUN_DIRECTORY"))
+        os.chmod(self.directory, 0o755)
+
+    def kill(self):
+        pass
+
+    def start(self):
+        pass
+
+    def close(self):
+        self.kill()
+        shutil.rmtree(self.directory, True)
+
+
+class SQLite(Database):
+    driver = "sqlite"
+
+    def __init__(self):
+        super().__init__()
+        self.name = self.directory + "/app.sqlite"
+        self.url = "sqlite://" + self.name
+        self.reset()
+
+    def reset(self):
+        for name in os.listdir(self.directory):
+            os.unlink(os.path.join(self.directory, name))
+        open(self.name, "w").close()
+
+    def sql(self, text):
+        rows, statement = [], ""
+        with contextlib.closing(sqlite3.connect(self.name, timeout=hook.PATIENCE, isolation_level=None)) as connection:
+            for piece in text.split(";"):
+                statement += piece + ";"
+                if sqlite3.complete_statement(statement):
+                    rows += connection.execute(statement).fetchall()
+                    statement = ""
+        return as_text(rows)
+
+
+class MariaDB(Database):
+    driver, host, user, name = "mysql", "127.0.0.1", "root", "app"
+    OPTIONS = ("--innodb-log-file-size=8M", "--innodb-buffer-pool-size=16M", "--innodb-flush-log-at-trx-commit=2",
+               "--innodb-flush-method=fsync", "--skip-name-resolve")
+
+    def __init__(self):
+        super().__init__()
+        self.port = hook.free_port()
+        self.url = "mysql://root@127.0.0.1:%d/app" % self.port
+        self.options = ["--no-defaults", "--datadir=%s/data" % self.directory, "--tmpdir=" + self.directory, *self.OPTIONS]
+        self.options += ["--user=root"] if os.getuid() == 0 else []
+        run = subprocess.run(["mariadb-install-db", *self.options, "--skip-test-db", "--auth-root-authentication-method=normal"],
+                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        assert run.returncode == 0, run.stdout
+        self.start()
+        self.reset()
+
+    def start(self):
+        program = shutil.which("mariadbd", path=os.environ["PATH"] + ":/usr/sbin")
+        self.process = subprocess.Popen([program, *self.options, "--bind-address=127.0.0.1", "--port=%d" % self.port, "--socket=mysql.sock",
+                                         "--character-set-server=utf8mb4", "--log-error=%s/log" % self.directory],
+                                        stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        atexit.register(self.process.kill)
+        hook.wait_for(self.is_ready, 60, "MariaDB")
+
+    def is_ready(self):
+        import pymysql
+        if self.process.poll() is not None:
+            with open(self.directory + "/log") as log:
+                raise AssertionError("MariaDB exited:\n" + log.read())
+        with contextlib.suppress(pymysql.OperationalError), self.connect(None):
+            return True
+
+    def connect(self, database):
+        import pymysql  # here, because the quick tests import this module without it
+        return pymysql.connect(host=self.host, port=self.port, user=self.user, database=database, autocommit=True,
+                               client_flag=pymysql.constants.CLIENT.MULTI_STATEMENTS)
+
+    def sql(self, text, database="app"):
+        with self.connect(database) as connection, connection.cursor() as cursor:
+            cursor.execute(text)
+            rows = list(cursor.fetchall())
+            while cursor.nextset():
+                rows += cursor.fetchall()
+        return as_text(rows)
+
+    def reset(self):
+        self.sql("DROP DATABASE IF EXISTS app; CREATE DATABASE app", None)
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
+
+
+class PostgreSQL(Database):
+    driver, host, user, name = "pgsql", "127.0.0.1", "postgres", "app"
+
+    def __init__(self):
+        # Beside the inbox's cluster, where the test run removes every cluster that is left.
+        self.directory = tempfile.mkdtemp(prefix="app", dir=os.path.dirname(hook.SERVER) or None)
+        os.chmod(self.directory, 0o755)
+        self.port = hook.free_port()
+        self.url = "postgresql://postgres@127.0.0.1:%d/app" % self.port
+        self.start()
+        self.reset()
+
+    def start(self):
+        base = os.path.join(os.environ.get("TEST_RUN_DIRECTORY", hook.NOWHERE), "base")  # copying it is faster than initdb
+        hook.cluster("start", self.directory, "listen_addresses = '127.0.0.1'", "port = %d" % self.port, "fsync = off",
+                     env={**os.environ, "EMPTY_CLUSTER": base if os.path.exists(base) else ""})
+
+    def sql(self, text, database="app"):
+        return postgres.Connection("host=127.0.0.1 port=%d user=postgres dbname=%s" % (self.port, database)).run(text)
+
+    def reset(self):
+        self.sql("DROP DATABASE IF EXISTS app WITH (FORCE)", "postgres")
+        self.sql("CREATE DATABASE app", "postgres")
+
+    def kill(self):
+        hook.cluster("kill", self.directory)
+
+
+ALL = (MariaDB, SQLite, PostgreSQL)
