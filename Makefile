@@ -62,15 +62,16 @@ MIGRATIONS = $(sort $(wildcard db/0*.sql))
 
 # Debian's packages, by what uses them. git and libinih-dev build earlier releases for the upgrade tests.
 BUILD_PACKAGES = gcc libc6-dev pkg-config libfcgi-dev libpq-dev libssl-dev libjson-c-dev libcurl4-openssl-dev
-PACKAGES = $(BUILD_PACKAGES) postgresql lighttpd
+PACKAGES = $(BUILD_PACKAGES) postgresql lighttpd sqlite3
 # What the suites of make debian need; the other quick tests add TEST_PACKAGES.
 CORE_TEST_PACKAGES = libcriterion-dev python3 python3-pytest python3-pytest-xdist curl faketime strace procps openssl php-cli
 TEST_PACKAGES = $(CORE_TEST_PACKAGES) apache2 libapache2-mod-fcgid nginx-light spawn-fcgi pgbouncer prometheus systemd mandoc jq
 SLOW_PACKAGES = git libinih-dev python3-aiosmtpd chromium php-pgsql python3-django python3-psycopg2 valgrind multiwatch mmdebstrap \
 	patroni python3-etcd etcd-server haproxy logrotate \
-	mariadb-server-core mariadb-client-core python3-pymysql php-mysql php-sqlite3 php-laravel-framework wordpress
+	mariadb-server-core mariadb-client-core python3-pymysql php-mysql php-sqlite3 php-laravel-framework wordpress \
+	python3-mysqldb ruby-railties ruby-activerecord ruby-mysql2 ruby-pg ruby-sqlite3 puma
 STYLE_PACKAGES = python3 clang-format shellcheck flake8 mandoc
-LINT_PACKAGES = $(STYLE_PACKAGES) clang-tidy cppcheck mypy php-cli php-codesniffer
+LINT_PACKAGES = $(STYLE_PACKAGES) clang-tidy cppcheck mypy php-cli php-codesniffer rubocop
 DEB_PACKAGES = $(BUILD_PACKAGES) build-essential debhelper fakeroot lintian
 
 # Targets that first install packages then build on every core, unless -j says otherwise.
@@ -79,7 +80,7 @@ SUBMAKE = $(MAKE) --no-print-directory -s $(if $(filter -j%,$(MAKEFLAGS)),,-j$(s
 OBJ = $(patsubst %,$(B)/%.o,$(1))
 TEST_OBJ = $(patsubst tests/%.c,$(B)/%.o,$(wildcard tests/unit/*.c tests/unit/*/*.c)) # they mirror the sources
 
-.PHONY: all run test test-slow test-all test-boot slow-deps test-programs hosting dist faults unit soak fuzz coverage matrix debian mutants bench lint check-format check-headers check-layers check-man check-scripts check-mutants check-types check-php check-javascript check-tidy check-paths check-words asan \
+.PHONY: all run test test-slow test-all test-boot slow-deps test-programs hosting dist faults unit soak fuzz coverage matrix debian mutants bench lint check-format check-headers check-layers check-man check-scripts check-mutants check-types check-php check-ruby check-javascript check-tidy check-paths check-words asan \
 	install uninstall deb clean deps test-deps lint-deps help
 .DELETE_ON_ERROR:
 # No built-in rule is used, and searching them for every file takes most of an up-to-date build's time.
@@ -327,7 +328,7 @@ $(B)/connect: tests/bench/connect.c
 	$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(FCGI_LIBS) $(LIBS) -lpq
 
 CHECKS = check-roles check-format check-headers check-layers check-man check-tidy check-paths check-scripts \
-	check-mutants check-types check-php check-javascript check-words
+	check-mutants check-types check-php check-ruby check-javascript check-words
 
 lint: lint-deps ## run the style checks and static analysis
 	@+$(SUBMAKE) $(CHECKS)
@@ -340,14 +341,18 @@ check-scripts:
 check-mutants:
 	@PYTHONDONTWRITEBYTECODE=1 python3 tests/tools/mutants.py --check
 
-# Debian's Django has no type stubs.
+# Debian's Django has no type stubs. As a namespace package, src/doc/examples/django would be taken for it.
 check-types: lint-deps
-	mypy --strict --ignore-missing-imports --allow-subclassing-any --cache-dir=build-mypy src/doc/examples/*.py db/examples/*.py httpd-conf/cluster/*.py
+	mypy --strict --ignore-missing-imports --allow-subclassing-any --no-namespace-packages --cache-dir=build-mypy \
+		src/doc/examples/*.py src/doc/examples/django/webhook_marks db/examples/*.py httpd-conf/cluster/*.py
 
 # A one-file example both declares and runs code.
 check-php: lint-deps
 	for f in src/doc/examples/*.php httpd-conf/*.php; do php -l $$f || exit 1; done
 	phpcs --standard=PSR12 --exclude=PSR1.Files.SideEffects src/doc/examples/*.php
+
+check-ruby: lint-deps
+	rubocop --cache false --config tests/tools/rubocop.yml src/doc/examples/rails tests/data/stacks/*.ru
 
 check-javascript: lint-deps
 	PYTHONPATH=tests/lib python3 -B tests/tools/eslint.py
@@ -387,6 +392,7 @@ check-paths:
 # httpd-conf is installed flat, without packaging/; REAL_NAMES adjusts the paths in the guides.
 UNITS = $(wildcard $(addprefix httpd-conf/systemd/*.,service socket timer))
 CONF_FILES = $(wildcard httpd-conf/*.* httpd-conf/systemd/* httpd-conf/monitoring/*)
+EXAMPLES = $(sort $(shell find src/doc/examples -type f ! -name '*.pyc'))
 CLUSTER_CODE = $(wildcard httpd-conf/cluster/*.py httpd-conf/cluster/*.sql)
 PLACES = 755:$(B)/hookonce:$(PREFIX)/bin/hookonce 755:$(B)/hookonce.fcgi:$(FCGIDIR)/hookonce.fcgi \
 	755:$(B)/hookonce-page.cgi:$(FCGIDIR)/hookonce-page.cgi \
@@ -395,7 +401,7 @@ PLACES = 755:$(B)/hookonce:$(PREFIX)/bin/hookonce 755:$(B)/hookonce.fcgi:$(FCGID
 	$(foreach f,$(CLUSTER_CODE),644:$(f):$(FCGIDIR)/cluster/$(notdir $(f))) \
 	$(foreach f,$(filter-out $(CLUSTER_CODE) %/hookonce-cluster.sh,$(wildcard httpd-conf/cluster/*.*)),644:$(f):$(DOCDIR)/$(f)) \
 	644:README.md:$(DOCDIR)/README.md \
-	$(foreach f,$(wildcard src/doc/*.md src/doc/*.png src/doc/examples/orders.*),644:$(f):$(f:src/doc/%=$(DOCDIR)/guides/%)) \
+	$(foreach f,$(wildcard src/doc/*.md src/doc/*.png) $(EXAMPLES),644:$(f):$(f:src/doc/%=$(DOCDIR)/guides/%)) \
 	$(foreach f,$(MAN),644:$(f):$(MANDIR)/man$(subst .,,$(suffix $(f)))/$(notdir $(f))) \
 	$(foreach f,$(wildcard db/*.sql db/examples/*.sql) db/README.md,644:$(f):$(DOCDIR)/$(f)) \
 	755:db/examples/mail.py:$(DOCDIR)/db/examples/mail.py \
@@ -423,7 +429,8 @@ install: all $(B)/hookonce.bash ## install under $(DESTDIR)$(PREFIX)
 
 uninstall: ## remove the installed files (use the same PREFIX)
 	@for place in $(PLACES); do rm -f $(DESTDIR)$${place##*:}; done
-	@for folder in $(DOCDIR)/db/examples $(DOCDIR)/db $(FCGIDIR)/cluster $(DOCDIR)/httpd-conf/cluster $(DOCDIR)/httpd-conf $(DOCDIR)/guides/examples $(DOCDIR)/guides $(DOCDIR) $(FCGIDIR); do \
+	@find $(DESTDIR)$(DOCDIR)/guides/examples -type d -empty -delete 2>/dev/null || true
+	@for folder in $(DOCDIR)/db/examples $(DOCDIR)/db $(FCGIDIR)/cluster $(DOCDIR)/httpd-conf/cluster $(DOCDIR)/httpd-conf $(DOCDIR)/guides $(DOCDIR) $(FCGIDIR); do \
 		rmdir $(DESTDIR)$$folder 2>/dev/null || true; done
 
 deb: ## build a Debian package, in build/deb

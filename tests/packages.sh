@@ -35,12 +35,14 @@ is_usable() {
     libcriterion-dev) pkg-config --exists criterion ;;
     libapache2-mod-fcgid) test -e /usr/lib/apache2/modules/mod_fcgid.so ;;
     python3-pytest-xdist) python3 -c 'import xdist' ;;
+    python3-mysqldb) python3 -c 'import MySQLdb' ;;
     python3-*) python3 -c "import ${1#python3-}" ;;
     php-pgsql) php -m | grep -q pgsql ;;
     php-mysql) php -m | grep -q pdo_mysql ;;
     php-sqlite3) php -m | grep -q pdo_sqlite ;;
     mariadb-server-core) has mariadbd ;;
     mariadb-client-core) has mariadb ;;
+    ruby-*) ruby -e "gem '${1#ruby-}'" ;;
     php-codesniffer) has phpcs ;;
     procps) has pgrep ;;
     prometheus) has promtool ;;

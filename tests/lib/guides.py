@@ -53,9 +53,13 @@ def broken_links(pages):
 
 
 def shipping_errors(docdir):
-    """The missing guides and broken links of an installed documentation directory."""
+    """The missing guides, missing or altered examples, and broken links of an installed documentation directory."""
     docdir = pathlib.Path(docdir)
     missing = [page.name for page in DIRECTORY.glob("*.md") if not (docdir / "guides" / page.name).exists()]
+    for file in (DIRECTORY / "examples").rglob("*"):
+        copy = docdir / "guides" / file.relative_to(DIRECTORY)
+        if file.is_file() and file.suffix != ".pyc" and not (copy.exists() and copy.read_bytes() == file.read_bytes()):
+            missing.append(str(copy))
     return missing + broken_links(docdir.rglob("*.md"))
 
 

@@ -39,7 +39,7 @@ done
 for file in db/schema.sql db/roles.sql db/examples/*.* httpd-conf/crontab.example; do
     put 644 "$file" "hookonce/$file"
 done
-for file in src/doc/*.md src/doc/examples/orders.*; do
+for file in src/doc/*.md $(find src/doc/examples -type f ! -name '*.pyc'); do
     sed -f httpd-conf/packaging/guide-links.sed "$file" | put 644 /dev/stdin "hookonce/guides/${file#src/doc/}"
 done
 for file in src/man/*; do # as HTML: shared hosts often have no shell

@@ -1,0 +1,1 @@
+"""Applies each webhook that hookonce forwards exactly once; see decorators.py."""

@@ -1,0 +1,106 @@
+"""A Django project with the app webhook_marks beside it. tests/lib/stack_apps.py describes the modes of its route."""
+import contextlib
+import json
+import os
+import pathlib
+import time
+from urllib.parse import urlsplit
+
+import django
+from django.conf import settings
+from django.core.management import call_command, execute_from_command_line
+from django.db import Error, IntegrityError, connection, models, transaction
+from django.http import HttpResponse
+from django.urls import path
+from django.utils.deprecation import MiddlewareMixin
+from django.views.decorators.csrf import csrf_exempt
+
+url = urlsplit(os.environ["APP_DATABASE"])
+settings.configure(
+    ALLOWED_HOSTS=["127.0.0.1", "localhost"],
+    DATABASES={"default": {"ENGINE": "django.db.backends." + url.scheme.replace("sqlite", "sqlite3"), "HOST": url.hostname, "PORT": url.port,
+                           "USER": url.username, "NAME": url.path[1:] if url.hostname else url.path, "ATOMIC_REQUESTS": "ATOMIC_REQUESTS" in os.environ,
+                           "OPTIONS": {} if url.hostname else {"timeout": 300}},
+               "replica": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}},
+    DATABASE_ROUTERS=["__main__.EmptyReplica"],
+    INSTALLED_APPS=["webhook_marks"],
+    LOGGING_CONFIG=None,
+    MIDDLEWARE=["django.middleware.csrf.CsrfViewMiddleware", "__main__.Middleware"],
+    ROOT_URLCONF="__main__",
+    SECRET_KEY="test",
+    USE_TZ=True,
+)
+
+
+class EmptyReplica:
+    def db_for_read(self, model, **hints):
+        return "replica"
+
+
+class Middleware(MiddlewareMixin):
+    def process_request(self, request):
+        with open("keys", "a") as keys:
+            print(request.headers.get("Hookonce-Key"), file=keys)
+
+    def process_exception(self, request, exception):
+        return HttpResponse() if isinstance(exception, LookupError) else None
+
+
+django.setup()
+from webhook_marks.decorators import apply_once  # noqa: E402
+
+
+class Order(models.Model):
+    session_id = models.TextField()
+
+    class Meta:
+        app_label = "shop"
+        db_table = "orders"
+
+
+def execute(sql):
+    with connection.cursor() as cursor:
+        cursor.execute(sql)
+
+
+def prepare(mode):
+    if mode == "swallow":
+        with contextlib.suppress(Error), transaction.atomic():
+            execute("INSERT INTO orders (session_id) VALUES (NULL)")
+    elif mode == "duplicate":
+        with contextlib.suppress(IntegrityError), transaction.atomic():
+            execute("INSERT INTO customers VALUES (1)")
+    elif mode == "nested":
+        with contextlib.suppress(ValueError), transaction.atomic():
+            Order.objects.create(session_id="undone")
+            raise ValueError
+    elif mode == "reconnect":
+        connection.connection.close()
+        connection.connect()
+
+
+@csrf_exempt
+@apply_once
+def webhook(request):
+    mode = pathlib.Path("mode").read_text()
+    prepare(mode)
+    if mode != "swallow":
+        with transaction.atomic():
+            Order.objects.create(session_id=json.loads(request.body)["data"]["object"]["id"])
+            transaction.on_commit(pathlib.Path("committed").touch)
+    if mode == "stall":
+        pathlib.Path("stalled").touch()
+        while (mode := pathlib.Path("stalled").read_text()) == "":
+            time.sleep(0.01)
+    if mode in ("raise", "rescued"):
+        raise KeyError(mode) if mode == "rescued" else RuntimeError(mode)
+    if mode == "abandon":
+        transaction.set_rollback(True)
+    return HttpResponse("from the route", status=int(mode) if mode.isdigit() else 201)
+
+
+urlpatterns = [path("stripe", webhook)]
+if "MIGRATE" in os.environ:
+    call_command("makemigrations", "webhook_marks", check=True, dry_run=True, verbosity=0)
+    call_command("migrate", verbosity=0)
+execute_from_command_line(["manage.py", "runserver", "--noreload", os.environ["PORT"]])

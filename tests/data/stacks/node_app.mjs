@@ -1,0 +1,93 @@
+// An Express or node:http application with apply-once.mjs beside it. tests/lib/stack_apps.py describes the modes of its route.
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
+import { applyOnce, mysql, postgres, sqlite } from "./apply-once.mjs";
+
+const url = new URL(process.env.APP_DATABASE);
+
+// Each driver is used as an application would: query() on the pool, and connect() for a transaction of its own.
+const drivers = {
+  async "postgresql:"() {
+    const pool = new (await import("pg")).Pool({ connectionString: url.href }).on("error", console.error);
+    return { adapter: postgres(pool), query: (sql) => pool.query(sql), connect: () => pool.connect(), kill: "SELECT pg_terminate_backend(pg_backend_pid())" };
+  },
+  async "mysql:"() {
+    const pool = (await import("mysql2/promise")).createPool(url.href);
+    return { adapter: mysql(pool), query: (sql) => pool.execute(sql), connect: () => pool.getConnection(), kill: "KILL CONNECTION_ID()" };
+  },
+  async "sqlite:"() {
+    const module = await import(process.env.SQLITE_MODULE ?? "libsql");
+    const db = new (module.DatabaseSync ?? module.default)(url.pathname);
+    db.exec("PRAGMA busy_timeout = 300000");
+    const query = async (sql) => db.prepare(sql).run();
+    return { adapter: sqlite(db), query, connect: () => ({ query: async (sql) => db.exec(sql), release() {} }), kill: "INSERT OR ROLLBACK INTO customers VALUES (1)" };
+  },
+};
+const { adapter, query, connect, kill } = await drivers[url.protocol]();
+const once = applyOnce(adapter);
+const insert = (id) => `INSERT INTO orders (session_id) VALUES (${id === null ? "NULL" : `'${id}'`})`;
+const ignore = () => {};
+
+async function transaction(sql, end) {
+  const client = await connect();
+  try {
+    await (client.beginTransaction?.() ?? client.query("BEGIN"));
+    await client.query(sql).catch(ignore);
+    await (client[end]?.() ?? client.query(end));
+  } finally {
+    client.release();
+  }
+}
+
+/** Returns the status. */
+async function work(body) {
+  let mode = readFileSync("mode", "utf8");
+  const { id } = JSON.parse(body).data.object;
+  if (mode === "duplicate") await transaction("INSERT INTO customers VALUES (1)", "rollback");
+  if (mode === "reconnect") await query(kill).catch(ignore);
+  if (mode.startsWith("early")) await sleep(20);
+  if (mode === "nested") {
+    await transaction(insert("undone"), "rollback");
+    await transaction(insert(id), "commit");
+  } else if (mode === "swallow") await query(insert(null)).catch(ignore);
+  else await query(insert(id));
+  if (mode === "stall") {
+    writeFileSync("stalled", "");
+    while ((mode = readFileSync("stalled", "utf8")) === "") await sleep(10);
+  }
+  if (mode === "abandon") await (await connect()).query("BEGIN");
+  if (["raise", "rescued", "early raise"].includes(mode)) throw new Error(mode);
+  return Number(mode) || 201;
+}
+
+async function expressRoute(request, response, next) {
+  if (readFileSync("mode", "utf8").startsWith("early")) {
+    response.status(201).send("from the route");
+    return work(request.body);
+  }
+  work(request.body).then((status) => response.status(status).send("from the route"), next);
+}
+
+function plainRoute(request, response) {
+  const chunks = [];
+  request.on("data", (chunk) => chunks.push(chunk));
+  request.on("end", async () => response.writeHead(await work(Buffer.concat(chunks)).catch(() => 500)).end("from the route"));
+}
+
+// A request that has nothing to do with webhooks.
+const otherRoute = (request, response) => query(insert("other")).then(() => response.end(), () => response.writeHead(503).end());
+
+let handler;
+if (process.env.EXPRESS) {
+  const { default: express } = await import("express");
+  handler = express().post("/stripe", express.raw({ type: () => true }), once(expressRoute));
+  handler.use((error, request, response, next) => (error.message === "rescued" ? response.sendStatus(200) : next(error)));
+} else {
+  handler = once(plainRoute);
+}
+createServer((request, response) => {
+  if (request.url === "/other") return otherRoute(request, response);
+  appendFileSync("keys", `${request.headers["hookonce-key"]}\n`);
+  handler(request, response);
+}).listen(process.env.PORT, "127.0.0.1");

@@ -1,0 +1,104 @@
+"""Runs the Django, Rails and Node wrappers of src/doc/examples, copied into the applications of tests/data/stacks.
+
+Each application inserts an order for a Stripe event, into a table without a unique key, and responds with 201.
+It appends each request's key to the file "keys". The file "mode" changes what the route does:
+
+    raise, rescued   raises after the insert; with "rescued", the framework's error handler responds with 200
+    404, 302, ...    responds with this status after the insert
+    swallow          catches the error of an insert that fails
+    duplicate        first catches a duplicate key
+    nested           first rolls back a transaction of its own
+    abandon          leaves the transaction unfit for a commit, and still reports success
+    reconnect        first loses its connection, and continues
+    stall            creates "stalled" after the insert, and waits until that file names the mode to continue in
+"""
+import os
+import pathlib
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+
+import guides
+import hook
+import npm
+
+EXAMPLES = guides.DIRECTORY / "examples"
+SOURCES = pathlib.Path(hook.TESTS, "data/stacks")
+NODE_PACKAGES = "express@5.3.0", "pg@8.16.3", "mysql2@3.27.0", "libsql@0.5.29"
+SERIAL = {"mysql": "SERIAL", "pgsql": "SERIAL", "sqlite": "INTEGER"}
+
+
+class Application:
+    variables = {}
+
+    def __init__(self, database):
+        self.database, self.port = database, hook.free_port()
+        self.url = "http://127.0.0.1:%d/stripe" % self.port
+        self.directory = pathlib.Path(tempfile.mkdtemp(prefix="stack", dir=os.environ.get("TEST_RUN_DIRECTORY")))
+        self.env = hook.environment(APP_DATABASE=database.url, PORT=str(self.port), **self.variables)
+        database.sql("CREATE TABLE orders (id %s PRIMARY KEY, session_id TEXT NOT NULL);"
+                     "CREATE TABLE customers (id INTEGER PRIMARY KEY); INSERT INTO customers VALUES (1)" % SERIAL[database.driver])
+        self.write("mode", "")
+        self.command = self.install()
+        self.start(MIGRATE="1")
+
+    def write(self, name, text):
+        (self.directory / "new").write_text(text)
+        (self.directory / "new").replace(self.directory / name)
+
+    def start(self, **variables):
+        hook.wait_for(lambda: hook.port_is_free(self.port), what="the application's port")
+        self.process = subprocess.Popen(self.command, cwd=self.directory, env={**self.env, **variables}, stdin=subprocess.DEVNULL, start_new_session=True)
+        hook.wait_for(self.listens, 60, "the application")
+
+    def listens(self):
+        assert self.process.poll() is None, "the application exited; make slow-deps installs its packages"
+        with socket.socket() as s:
+            return s.connect_ex(("127.0.0.1", self.port)) == 0
+
+    def kill(self):
+        if self.process.returncode is None:
+            os.killpg(self.process.pid, signal.SIGKILL)
+            self.process.wait()
+
+    def close(self):
+        self.kill()
+        shutil.rmtree(self.directory)
+
+
+class Django(Application):
+    def install(self):
+        shutil.copytree(EXAMPLES / "django/webhook_marks", self.directory / "webhook_marks")
+        return [sys.executable, shutil.copy(SOURCES / "django_app.py", self.directory)]
+
+
+class DjangoAtomicRequests(Django):
+    variables = {"ATOMIC_REQUESTS": "1"}
+
+
+class Rails(Application):
+    variables = {"RAILS_ENV": "production"}
+
+    def install(self):
+        for pattern, place in ("apply_once.rb", "app/controllers/concerns"), ("*_create_webhook_marks.rb", "db/migrate"):
+            (self.directory / place).mkdir(parents=True)
+            shutil.copy(*(EXAMPLES / "rails").glob(pattern), self.directory / place)
+        return ["puma", "--quiet", "--bind", "tcp://127.0.0.1:%d" % self.port, shutil.copy(SOURCES / "rails_app.ru", self.directory)]
+
+
+class NodeHttp(Application):
+    def install(self):
+        (self.directory / "node_modules").symlink_to(npm.install(*NODE_PACKAGES) + "/node_modules")
+        shutil.copy(EXAMPLES / "node/apply-once.mjs", self.directory)
+        self.database.sql((EXAMPLES / "node/webhook_marks.sql").read_text())
+        return ["node", shutil.copy(SOURCES / "node_app.mjs", self.directory)]
+
+
+class Express(NodeHttp):
+    variables = {"EXPRESS": "1"}
+
+
+ALL = Django, DjangoAtomicRequests, Rails, Express, NodeHttp
