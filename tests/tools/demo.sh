@@ -1,5 +1,5 @@
 #!/bin/sh
-# make run: a private PostgreSQL and lighttpd under var/demo, three deliveries, a forward,
+# make run: a private PostgreSQL and lighttpd under var/demo, three deliveries, a forward to demo_app.sh,
 # and their results. Runs until Ctrl-C, then stops and removes all of it.
 #   ONCE=1        exit after the deliveries
 #   DATABASE_URL  use this database, start no PostgreSQL
@@ -55,7 +55,7 @@ finish() {
         rmdir var 2>/dev/null
         ;;
     *)
-        rm -rf "$demo/pg/data" "$demo/pg/sock" "$demo/app/environment" "$conf"
+        rm -rf "$demo/pg/data" "$demo/pg/sock" "$conf"
         echo "make run: failed; the servers are stopped, their logs are in var/demo." >&2
         ;;
     esac
@@ -70,12 +70,43 @@ as_web() {
     fi
 }
 
+write_configuration() {
+    # A line of it is short: a connection string in words takes a line a word.
+    printf '%s\n' "$database" | sed 's/  */\n/g' | sed 's/^/database = /' >"$conf"
+    cat >>"$conf" <<CONF
+dashboard_operators = demo
+
+[endpoint billing]
+path = /webhooks/stripe
+provider = stripe
+secret = whsec_demo
+forward = app
+
+[sink app]
+type = http
+url = http://127.0.0.1:$port/orders
+event_type = checkout.session.completed
+timeout = 5m
+once = on
+CONF
+}
+
+# The application has a database of its own, which hookonce never opens.
+install_application() {
+    mkdir "$demo/app" "$demo/web/public"
+    install -m 644 tests/tools/demo_app.sh "$demo/web/public/orders"
+    sqlite3 -bail "$demo/app/shop.sqlite" '.read src/doc/examples/node/webhook_marks.sql' 'CREATE TABLE orders (session_id TEXT)'
+    : >"$demo/app/attempts"
+    [ "$(id -u)" != 0 ] || chown -R www-data "$demo/app"
+}
+
 start_lighttpd() {
+    write_configuration
     cat >"$demo/web/lighttpd.conf" <<CONF
-server.modules       = ( "mod_auth", "mod_authn_file", "mod_fastcgi" )
+server.modules       = ( "mod_auth", "mod_authn_file", "mod_cgi", "mod_fastcgi" )
 server.bind          = "127.0.0.1"
 server.port          = $port
-server.document-root = "$demo/web"
+server.document-root = "$demo/web/public"
 server.upload-dirs   = ( "$demo/web" )
 server.errorlog      = "$log"
 server.breakagelog   = "$log"
@@ -86,6 +117,7 @@ fastcgi.server = ( "/webhooks" => ((
     "min-procs"   => 2,
     "max-procs"   => 2
 )) )
+cgi.assign = ( "/orders" => "/bin/sh" )
 auth.backend = "plain"
 auth.backend.plain.userfile = "$demo/web/users"
 auth.require = ( "/hooks" => ( "method" => "basic", "realm" => "hookonce", "require" => "user=demo" ) )
@@ -153,14 +185,22 @@ query() {
     psql -X -q -At -v ON_ERROR_STOP=1 -d "$database" -c 'SET client_min_messages = error' -c "$1"
 }
 
-# Sends the forward to demo_app.sh, retrying until the dispatcher counts it as delivered.
+is_delivered() {
+    [ "$(query "SELECT count(*) FROM outbox WHERE sink = 'app' AND published_at IS NULL")" = 0 ]
+}
+
+# Sends the forward to demo_app.sh until the dispatcher counts it as delivered. "retry" skips the backoff.
 dispatch() {
     tries=0
-    while [ "$(query "SELECT count(*) FROM outbox WHERE sink = 'app' AND published_at IS NULL")" != 0 ]; do
+    while "$hookonce" dispatch --drain --config "$conf" 2>>"$demo/dispatch.log" || fail "the dispatcher failed."
+        ! is_delivered; do
         [ $((tries += 1)) -le 100 ] || fail "the forward was not applied."
-        "$hookonce" dispatch --drain --config "$conf" 2>>"$demo/app/dispatch.log"
-        sleep 0.2
+        "$hookonce" retry --yes --config "$conf" evt_1FxTstOrder >>"$demo/dispatch.log" 2>&1 || sleep 0.2
     done
+}
+
+count_in_application() { # TABLE
+    sqlite3 "$demo/app/shop.sqlite" "SELECT count(*) FROM $1"
 }
 
 show_forward() {
@@ -169,17 +209,23 @@ show_forward() {
         echo "The forward is not shown, because this database's outbox is in use."
         return
     fi
-    query 'CREATE TABLE IF NOT EXISTS hookonce_demo_orders (session_id text)'
-    mkdir -m 700 "$demo/app"
-    (export DATABASE_URL="$database" && export -p) | grep -E '^export (DATABASE_URL|PG[A-Z]*)=' >"$demo/app/environment"
-    : >"$demo/app/attempts"
     echo '{"id": "evt_1FxTstOrder", "type": "checkout.session.completed", "data": {"object": {"id": "cs_1"}}}' \
-        >"$demo/app/order.json"
-    deliver "4. An order, forwarded to an application that calls hookonce_once:" "$demo/app/order.json"
+        >"$demo/order.json"
+    deliver "4. An order, forwarded to an application that has its own SQLite database:" "$demo/order.json"
     expect 200:accepted ${DATABASE_URL:+200:duplicate}
+    if [ "$word" = duplicate ] && is_delivered; then
+        echo "    An earlier run has forwarded it. The application's database is new, so it is replayed."
+        "$hookonce" retry --processed --yes --config "$conf" evt_1FxTstOrder >>"$demo/dispatch.log" 2>&1 ||
+            fail "the order could not be replayed."
+    fi
+    cat <<TEXT
+    Every attempt carries the same Hookonce-Key. The application stores that key as a "mark",
+    in the transaction that inserts the order. hookonce retries until the key is confirmed.
+TEXT
     dispatch
     cat "$demo/app/attempts"
-    echo "    The forward is delivered, and applied $(query 'SELECT count(*) FROM hookonce_demo_orders') x."
+    echo "    The forward is delivered, and applied $(count_in_application orders) x." \
+        "Marks in SQLite: $(count_in_application webhook_marks)."
 }
 
 owner=$(cat "$demo/pid" 2>/dev/null || true)
@@ -210,11 +256,8 @@ else
     new=processed
 fi
 (umask 077 && : >"$conf")
-# A line of it is short: a connection string in words takes a line a word.
-printf '%s\n' "$database" | sed 's/  */\n/g' | sed 's/^/database = /' >"$conf"
-printf '%s\n' 'dashboard_operators = demo' '[endpoint billing]' 'path = /webhooks/stripe' 'provider = stripe' \
-    'secret = whsec_demo' 'forward = app' '[sink app]' 'type = exec' 'event_type = checkout.session.completed' \
-    'command = tests/tools/demo_app.sh var/demo/app' 'timeout = 5m' 'once = on' >>"$conf"
+port=8080
+write_configuration
 printf 'Tables: '
 "$hookonce" migrate --config "$conf" || fail "the tables could not be created."
 
@@ -226,7 +269,7 @@ if [ "$(id -u)" = 0 ]; then
     chown root:www-data "$conf"
     chmod 640 "$conf"
 fi
-port=8080
+install_application
 until start_lighttpd; do
     if [ $port = 8179 ] || ! grep -q 'Address already in use' "$demo/web/start.log"; then
         tail -n 5 "$demo/web/start.log" "$log" >&2 || true

@@ -1,26 +1,40 @@
 #!/bin/sh
-# The application of make run: records the forwarded event on stdin, and crashes in every attempt,
-# first before COMMIT and then after it.
-#   demo_app.sh DIRECTORY    has the connection settings in "environment"; logs to "attempts"
+# The application of make run: a CGI script that records each forwarded order in its own SQLite database.
+# It crashes twice on purpose, first before COMMIT and then after it, and describes each attempt in "attempts".
+# A real route would also verify the signature; src/doc/examples has wrappers for real frameworks.
 set -eu
-# shellcheck source=/dev/null
-. "$1/environment"
-if [ -s "$1/attempts" ]; then
-    commit=true story="retry: inserts the order, commits, and crashes before it can report success."
-else
-    commit=false story="first attempt: inserts the order, and crashes before COMMIT."
+cd ../../app
+key=${HTTP_HOOKONCE_KEY:-}
+if [ ${#key} != 64 ] || [ -n "$(printf %s "$key" | tr -d 0-9a-f)" ]; then
+    printf 'Status: 400\r\n\r\n'
+    exit
 fi
-event=$(cat)
-psql -X -q -v ON_ERROR_STOP=1 -d "$DATABASE_URL" \
-    -v id="$HOOKONCE_EVENT_ID" -v event="$event" -v commit=$commit <<'SQL'
-BEGIN;
-SELECT hookonce_once('app', :'id') AS first \gset
-\if :first
-    INSERT INTO hookonce_demo_orders VALUES (:'event'::jsonb #>> '{data,object,id}');
-\endif
-\if :commit
-    COMMIT;
-\endif
-SQL
-echo "    Application, $story" >>"$1/attempts"
-kill -KILL $$
+head -c "${CONTENT_LENGTH:-0}" >event.json
+attempt=$(($(grep -c Attempt attempts || true) + 1))
+
+report() {
+    echo "    Attempt $attempt: $1." >>attempts
+}
+
+# The mark and the order are one transaction. The order is inserted only if the mark was new.
+end=COMMIT
+[ $attempt != 1 ] || end=
+inserted=$(sqlite3 -bail shop.sqlite "BEGIN;
+    INSERT OR IGNORE INTO webhook_marks (id) VALUES ('$key');
+    INSERT INTO orders SELECT json_extract(CAST(readfile('event.json') AS TEXT), '$.data.object.id') WHERE changes() = 1;
+    SELECT changes();
+    $end")
+
+if [ $attempt = 1 ]; then
+    report "inserts the mark and the order, and crashes before COMMIT. Both are rolled back"
+    kill -KILL $$
+elif [ $attempt = 2 ]; then
+    report "inserts both again, commits, and crashes before it can respond"
+    kill -KILL $$
+elif [ "$inserted" = 0 ]; then
+    report "finds the mark, inserts nothing, and confirms the key in Hookonce-Applied"
+fi
+
+# Only a mark that can be read back is confirmed.
+[ "$(sqlite3 shop.sqlite "SELECT count(*) FROM webhook_marks WHERE id = '$key'")" = 1 ]
+printf 'Status: 200\r\nHookonce-Applied: %s\r\n\r\n' "$key"

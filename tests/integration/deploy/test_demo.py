@@ -89,7 +89,7 @@ class Demo(unittest.TestCase):
         self.assertEqual(len(re.findall(r"^ %s \| payment \| +2000 \| usd +\| %s$" % (INVOICE, EVENT), out, re.M)),
                          1, out)
         self.assertIn("its invoice booked 1 x.\nThe forged event: receipts 0.\n", out)
-        self.assertIn("The forward is delivered, and applied 1 x.", out)
+        self.assertIn("The forward is delivered, and applied 1 x. Marks in SQLite: 1.", out)
         self.assertTrue(all(len(line) <= 100 for line in out.splitlines() if "hookonce: ts=" not in line), out)
 
     FRESH = ("200 processed", "200 duplicate", "400 signature_mismatch", "200 accepted")
@@ -109,7 +109,7 @@ class Demo(unittest.TestCase):
         self.assertShown(out, *self.FRESH)
         self.assertNotIn(":8080/", out)
         self.assertEqual(out.count("hookonce: ts="), 4)
-        self.assertRegex(out, "first attempt: .* before COMMIT.\n.*retry: .*\n    The forward is delivered")
+        self.assertRegex(out, "Attempt 1: .* before COMMIT.*\n.*Attempt 2: .* commits, and crashes .*\n.*Attempt 3: finds the mark, .*\n    The forward is delivered")
         self.assertClean()
 
     @hook.slow
