@@ -1,4 +1,4 @@
--- The hookonce schema, version 26
+-- The hookonce schema, version 27
 --
 -- This file is for reading: it shows the result of all migrations. To install or upgrade, run hookonce migrate,
 -- which also revokes a host's default grants. Privileges are in roles.sql.
@@ -813,7 +813,7 @@ CREATE TABLE outbox (
     -- Each sink gets the messages of one aggregate in order.
     aggregate_id    text        NOT NULL,
     event_type      text        NOT NULL,
-    -- The message's body.
+    -- The message's body. In a forward, the event id, and the time of its last replay, which changes its Hookonce-Key.
     payload         jsonb       NOT NULL,
     created_at      timestamptz NOT NULL DEFAULT now(),
     -- When it was sent to all its sinks, or skipped. infinity: no sink takes it.
@@ -861,6 +861,8 @@ CREATE TABLE outbox (
     skipped_sinks   text[],
     -- True for a forward that shares its aggregate with others, because its sink has order or latest.
     ordered         boolean     NOT NULL DEFAULT false,
+    -- When a forward was delivered with its key echoed in Hookonce-Applied.
+    confirmed_at    timestamptz,
     PRIMARY KEY (id),
     UNIQUE (idempotency_key)
 );
@@ -974,6 +976,7 @@ CREATE TRIGGER hookonce_message_redacted BEFORE UPDATE OF payload, redacted ON o
     EXECUTE FUNCTION hookonce_message_redacted();
 
 -- Prepares a message for a replay: it is routed anew, to replay_sinks or to all sinks. A redacted one is left alone.
+-- A forward gets a new Hookonce-Key if its event is replayed.
 CREATE FUNCTION hookonce_message_replayed() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
     IF coalesce(NEW.redacted, NEW.payload = '{}' AND isfinite(OLD.published_at)) THEN
@@ -981,9 +984,15 @@ BEGIN
     END IF;
     NEW.skipped_at := NULL;
     NEW.routing := NULL;
+    NEW.confirmed_at := NULL;
     IF NEW.replay_sinks IS NOT DISTINCT FROM OLD.replay_sinks THEN
         NEW.replay_sinks := NULL;
         NEW.skipped_sinks := NULL;
+    END IF;
+    -- Every release sets this code when it replays an event, but not when it only resends a message. The value is a
+    -- time, because a counter would repeat after a restore.
+    IF OLD.sink = ANY (OLD.delivered_to) AND starts_with(current_setting('hookonce.action', true), 'given back by ') THEN
+        NEW.payload := NEW.payload || jsonb_build_object('replay', extract(epoch FROM clock_timestamp())::text);
     END IF;
     RETURN NEW;
 END $$;
@@ -992,6 +1001,18 @@ END $$;
 CREATE TRIGGER hookonce_message_replayed BEFORE UPDATE OF published_at ON outbox FOR EACH ROW
     WHEN (OLD.published_at IS NOT NULL AND NEW.published_at IS NULL)
     EXECUTE FUNCTION hookonce_message_replayed();
+
+-- Sets confirmed_at in the update that finishes a forward.
+CREATE FUNCTION hookonce_forward_confirmed() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    NEW.confirmed_at := NEW.published_at;
+    RETURN NEW;
+END $$;
+
+-- The dispatcher lists the confirmed forwards in hookonce.confirmed, as ",ID,ID,".
+CREATE TRIGGER hookonce_forward_confirmed BEFORE UPDATE OF delivered_to ON outbox FOR EACH ROW
+    WHEN (strpos(current_setting('hookonce.confirmed', true), ',' || NEW.id::text || ',') > 0)
+    EXECUTE FUNCTION hookonce_forward_confirmed();
 
 -- Applies a change of a routed message to its rows in hookonce_queue, and unblocks their successors.
 CREATE FUNCTION hookonce_message_changed() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER
@@ -1130,27 +1151,31 @@ CREATE TRIGGER hookonce_unmark_all AFTER TRUNCATE ON outbox EXECUTE FUNCTION hoo
 -- - To block a row, hold FOR SHARE on an earlier unblocked one, whose deleter then sees the blocked row.
 CREATE TABLE hookonce_queue (
     -- outbox.id
-    message_id    bigint      NOT NULL,
+    message_id     bigint        NOT NULL,
     -- A hash of sink and aggregate. Rows with equal keys are sent in order.
-    order_key     bigint      NOT NULL,
+    order_key      bigint        NOT NULL,
     -- The next attempt, or the end of the lease. infinity: dead-lettered.
-    available_at  timestamptz NOT NULL,
+    available_at   timestamptz   NOT NULL,
     -- As in outbox.
-    lease_token   bigint,
+    lease_token    bigint,
     -- Since when the sink may have the message.
-    first_sent_at timestamptz,
+    first_sent_at  timestamptz,
     -- Counted before sending.
-    attempts      integer     NOT NULL,
+    attempts       integer       NOT NULL,
     -- True while it waits for an earlier row with the same order_key.
-    blocked       boolean     NOT NULL DEFAULT false,
+    blocked        boolean       NOT NULL DEFAULT false,
     -- True if it was routed after such a row, but could not be blocked.
-    follows       boolean     NOT NULL DEFAULT false,
+    follows        boolean       NOT NULL DEFAULT false,
     -- As in [sink NAME].
-    sink          text        NOT NULL,
+    sink           text          NOT NULL,
     -- Why the last attempt failed.
-    last_error    text,
+    last_error     text,
     -- For an ordered forward, as in hookonce_arrivals. Such rows are sent in this order instead of by id.
-    arrived_at    timestamptz,
+    arrived_at     timestamptz,
+    -- The number of a forward's last attempt, if the application itself reported its failure.
+    failed_attempt integer,
+    -- When a forward's attempts succeeded without a confirmation. Times before first_sent_at do not count.
+    unconfirmed_at timestamptz[],
     PRIMARY KEY (message_id, sink)
 ) WITH (autovacuum_vacuum_scale_factor = 0.02, autovacuum_vacuum_threshold = 1000, vacuum_truncate = off);
 
@@ -1965,7 +1990,7 @@ SELECT id, source_provider AS provider, source_endpoint AS endpoint, source_even
             ELSE 'waiting' END AS state,
        CASE WHEN first_lease IS NULL THEN attempts ELSE 1 END AS attempts, last_error, created_at,
        CASE WHEN published_at IS NULL THEN coalesce(first_lease, available_at) END AS available_at,
-       published_at AS finished_at, (SELECT at FROM hookonce_applied WHERE message = id) AS applied_at,
+       published_at AS finished_at, coalesce((SELECT at FROM hookonce_applied WHERE message = id), confirmed_at) AS applied_at,
        published_at IS NULL
          AND coalesce(first_lease > now(), lease_token IS NOT NULL AND available_at > now() AND isfinite(available_at)) AS sending,
        redacted, test
@@ -2112,7 +2137,8 @@ INSERT INTO hookonce_versions (version, name) VALUES
     (1, 'inbox'), (2, 'billing'), (3, 'handlers'), (4, 'outbox'), (5, 'lean'), (6, 'backlog'), (7, 'bindings'),
     (8, 'waiting'), (9, 'names'), (10, 'answers'), (11, 'traces'), (12, 'views'), (13, 'variants'), (14, 'spool'),
     (15, 'signals'), (16, 'sinks'), (17, 'search'), (18, 'queues'), (19, 'forwards'), (20, 'signatures'),
-    (21, 'pauses'), (22, 'responses'), (23, 'storage'), (24, 'tenants'), (25, 'attempts'), (26, 'forward_queue');
+    (21, 'pauses'), (22, 'responses'), (23, 'storage'), (24, 'tenants'), (25, 'attempts'), (26, 'forward_queue'),
+    (27, 'confirmations');
 
 -- Only the owner may call these functions, and the roles that roles.sql names.
 REVOKE ALL ON FUNCTION hookonce_advance_sequences, hookonce_cascade_forwards, hookonce_claim_rejected,

@@ -78,7 +78,8 @@ struct events_change {
     int64_t receipts; /* selected events whose receipt changes, not only their forwards */
     struct {
         int64_t count;
-        int64_t replays; /* delivered forwards; a replay removes their hookonce_once mark */
+        int64_t replays; /* delivered forwards; a replay removes their mark and changes their key */
+        int64_t expired, same_key; /* as counted by forwards.h */
         /* Private. */
         const struct conf *conf;
         struct db_rows *rows, *filtered;
@@ -95,6 +96,9 @@ enum status events_apply(struct db *db, const struct events_change *change, stru
 /* The same in the caller's transaction, without an audit log entry. */
 enum status events_write(struct db *db, const struct events_change *change, const char *note,
                          int64_t *changed) MUST_CHECK;
+/* Replays delivered forwards alone, in the caller's transaction, which audit_begin has begun with
+ * CODE_REQUEUED. ids: an array of message ids. Adds the number of their events to *changed. */
+enum status events_replay_forwards(struct db *db, const char *ids, int64_t *changed) MUST_CHECK;
 void events_release(struct events_change *change);
 
 /* Return true if the heartbeats show that none is running. */

@@ -49,15 +49,6 @@ enum status messages_select(struct db *db, enum message_action action,
 enum status messages_count_redacted(struct db *db, const struct message_filter *filter,
                                     int64_t *count) MUST_CHECK;
 
-/* What a retry of messages does to the finished forwards among them. */
-struct forwards_resend {
-    int64_t marked;   /* marked as applied by hookonce_once, so not sent again */
-    int64_t unmarked; /* delivered without such a mark, so sent again */
-};
-/* keys: those of a selection of messages. */
-enum status forwards_count_resend(struct db *db, const char *keys,
-                                  struct forwards_resend *counts) MUST_CHECK;
-
 /* Changes the selected messages that still match the filter, resolves their reviews, and unblocks
  * their aggregates. Sinks that are gone or throttled are tried again; paused ones stay paused. */
 enum status messages_change(struct db *db, enum message_action action,

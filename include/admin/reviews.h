@@ -1,4 +1,4 @@
-/* reviews.h: lists and resolves the items that need manual review. */
+/* reviews.h: lists and resolves the items that need manual review, and replays contradictions. */
 #ifndef HOOKONCE_ADMIN_REVIEWS_H
 #define HOOKONCE_ADMIN_REVIEWS_H
 
@@ -11,6 +11,7 @@ struct review_filter {
     int limit, offset;
 };
 
+enum { REVIEW_ID, REVIEW_REASON }; /* the first columns of reviews_view */
 const struct view *reviews_view(bool resolved);
 /* The caller frees the rows. */
 enum status reviews_list(struct db *db, const struct review_filter *filter,
@@ -35,5 +36,11 @@ enum review_result {
 /* Resolves a review with the actor's note. */
 enum status reviews_resolve(struct db *db, int64_t id, struct actor *actor,
                             enum review_result *result) MUST_CHECK;
+
+/* Replays the forward that a review of REVIEW_CONTRADICTION is about, and resolves the review. The
+ * event's handler and its other forwards are left alone. *obstacle is NULL after a replay; else it
+ * says why nothing was changed, and completes "review 7". */
+enum status reviews_replay(struct db *db, int64_t id, struct actor *actor,
+                           const char **obstacle) MUST_CHECK;
 
 #endif

@@ -47,6 +47,7 @@ struct sink_message {
 struct sink_result {
     bool delivered;
     enum forward_echo echo;     /* of a forward's key */
+    bool failed_itself;         /* the receiver reported a failure, not a gateway or a timeout */
     bool seen;                  /* if not delivered: the sink may have the message all the same */
     int retry_after;            /* seconds that the receiver asks to wait, 0 when it names none */
     bool throttles;             /* the receiver asks for a pause: HTTP 429, or Retry-After */

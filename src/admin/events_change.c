@@ -3,6 +3,7 @@
  * because a forward failed. */
 #include "admin/backfill.h"
 #include "admin/events.h"
+#include "admin/forwards.h"
 #include "admin/messages.h"
 #include "inbox/event_filter.h"
 #include "inbox/receipt_codes.h"
@@ -190,6 +191,21 @@ static enum status select_events(struct db *db, struct events_change *change)
     return selection_load(db, keys_with_ids_sql, &params, change->filter.ids, &change->selection);
 }
 
+/* Counts the selected forwards that the user must be warned about. */
+static enum status count_risks(struct db *db, const struct conf *conf, struct events_change *change)
+{
+    const char *ids = db_value(change->forwards.rows, 0, FORWARD_IDS),
+               *replays = db_value(change->forwards.rows, 0, REPLAY_IDS);
+    enum status status = ST_OK;
+
+    change->forwards.expired = change->forwards.same_key = 0;
+    if (ids != NULL && change->action != EVENTS_SKIP)
+        status = forwards_count_expired(db, conf, ids, replays, &change->forwards.expired);
+    if (status == ST_OK && replays != NULL)
+        status = forwards_count_same_key(db, replays, &change->forwards.same_key);
+    return status;
+}
+
 enum status events_select(struct db *db, const struct conf *conf, struct events_change *change)
 {
     enum status status;
@@ -201,6 +217,8 @@ enum status events_select(struct db *db, const struct conf *conf, struct events_
     if (status != ST_OK || change->handler_only)
         return status;
     status = query_forwards(db, change);
+    if (status == ST_OK)
+        status = count_risks(db, conf, change);
     if (status == ST_OK && change->action == EVENTS_RETRY_IGNORED && conf != NULL)
         status = query_filtered(db, change);
     return status == ST_OK ? select_events(db, change) : status;
@@ -243,22 +261,23 @@ static enum status forward_filtered(struct db *db, const struct conf *conf,
     return status;
 }
 
-static enum status change_forwards(struct db *db, const struct events_change *change,
-                                   const char *receipts, int64_t *changed)
+static enum status change_forwards(struct db *db, enum events_action action, const char *ids,
+                                   const char *replays, const char *receipts, int64_t *changed)
 {
-    const char *ids = db_value(change->forwards.rows, 0, FORWARD_IDS);
-    bool skips = change->action == EVENTS_SKIP;
+    bool skips = action == EVENTS_SKIP;
     struct db_params params = {0};
     struct db_rows *rows = NULL;
     enum status status = messages_lock(db, ids);
 
     db_text(&params, ids);
-    db_text(&params, db_value(change->forwards.rows, 0, REPLAY_IDS));
+    db_text(&params, replays);
     db_bool(&params, skips);
-    db_bool(&params, change->action == EVENTS_RETRY_IGNORED);
+    db_bool(&params, action == EVENTS_RETRY_IGNORED);
     db_text(&params, receipts);
     if (status == ST_OK)
         status = db_query(db, events_prepare_forwards_sql, &params, &rows);
+    if (status == ST_OK && db_value(rows, 0, 2) != NULL)
+        status = forwards_rekey(db, db_value(rows, 0, 2));
     if (status == ST_OK && db_value(rows, 0, 0) != NULL) {
         *changed += db_number(rows, 0, 1);
         status =
@@ -268,15 +287,22 @@ static enum status change_forwards(struct db *db, const struct events_change *ch
     return status;
 }
 
+enum status events_replay_forwards(struct db *db, const char *ids, int64_t *changed)
+{
+    return change_forwards(db, EVENTS_REPLAY, ids, ids, NULL, changed);
+}
+
 /* Changes the selected forwards and creates the missing ones. receipts: the keys of the receipts
  * that were changed already. Adds the other changed events to *changed. */
 static enum status write_forwards(struct db *db, const struct events_change *change,
                                   const char *receipts, int64_t *changed)
 {
-    const struct db_rows *filtered = change->forwards.filtered;
-    enum status status =
-        change->forwards.count > 0 ? change_forwards(db, change, receipts, changed) : ST_OK;
+    const struct db_rows *rows = change->forwards.rows, *filtered = change->forwards.filtered;
+    enum status status = ST_OK;
 
+    if (change->forwards.count > 0)
+        status = change_forwards(db, change->action, db_value(rows, 0, FORWARD_IDS),
+                                 db_value(rows, 0, REPLAY_IDS), receipts, changed);
     if (status == ST_OK && filtered != NULL && db_rows_count(filtered) > 0)
         status = forward_filtered(db, change->forwards.conf, filtered);
     return status;

@@ -123,9 +123,10 @@ SELECT count(*) + $2 FROM resolved
 
 -- name: events_prepare_forwards
 -- Checks the locked forwards $1 again before messages_update changes them, and writes their events' history.
--- $2: the forwards that were confirmed as replays; only they lose their hookonce_once marks. $3: the action is a skip.
+-- $2: the forwards that were confirmed as replays; only they lose their hookonce_once marks, and have the reviews of
+-- their contradictions resolved. $3: the action is a skip.
 -- $4: it retries skipped forwards. $5: the keys of the changed receipts, which have their history entry already.
--- Returns the forwards that still qualify, and the number of events that are not in $5.
+-- Returns the forwards that still qualify, the number of events that are not in $5, and the replays that still qualify.
 WITH chosen AS (
   SELECT id, provider, endpoint, event_id, state FROM hookonce_forwards
    WHERE id = ANY ((SELECT $1::bigint[])::bigint[]) AND redacted IS NOT TRUE
@@ -134,10 +135,15 @@ WITH chosen AS (
                     ELSE $3 OR state IN ('failing', 'resting') AND NOT sending END
 ), unmarked AS (
   DELETE FROM hookonce_applied WHERE message = ANY (ARRAY(SELECT id FROM chosen WHERE state = 'processed'))
+), resolved AS (
+  UPDATE webhook_reviews SET resolved_at = now(), note = 'replayed'
+   WHERE provider = 'outbox' AND reason = 'applied_with_error' AND resolved_at IS NULL
+     AND (event_id IN (SELECT idempotency_key FROM outbox
+                        WHERE id = ANY (ARRAY(SELECT id FROM chosen WHERE state = 'processed')))) IS TRUE
 ), remembered AS (
   INSERT INTO hookonce_history (provider, endpoint, event_id, at, what)
   SELECT DISTINCT provider, endpoint, event_id, now(), current_setting('hookonce.action') FROM chosen
    WHERE concat_ws(' ', provider, endpoint, event_id) NOT IN (SELECT unnest((SELECT $5::text[])))
   RETURNING 1
 )
-SELECT array_agg(id), (SELECT count(*) FROM remembered) FROM chosen
+SELECT array_agg(id), (SELECT count(*) FROM remembered), array_agg(id) FILTER (WHERE state = 'processed') FROM chosen

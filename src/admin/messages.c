@@ -164,6 +164,7 @@ static const char sink_skip_sql[] =
 static const char sink_resolve_sql[] =
     "UPDATE webhook_reviews SET resolved_at = now(), note = $2\n"
     " WHERE provider = 'outbox' AND endpoint IN ($3, '') AND resolved_at IS NULL\n"
+    "   AND reason <> 'applied_with_error'\n"
     "   AND (event_id IN (SELECT :message_key FROM outbox\n"
     "                      WHERE id = ANY ((SELECT $1::bigint[])::bigint[]))) IS TRUE";
 
@@ -234,24 +235,6 @@ enum status messages_count_redacted(struct db *db, const struct message_filter *
 
     *count = redacted.count;
     selection_release(&redacted);
-    return status;
-}
-
-static const char resend_sql[] =
-    "SELECT count(applied_at), count(*) FILTER (WHERE applied_at IS NULL AND state = 'processed')\n"
-    "  FROM hookonce_forwards WHERE id = ANY ((SELECT $1::bigint[])::bigint[])";
-
-enum status forwards_count_resend(struct db *db, const char *keys, struct forwards_resend *counts)
-{
-    struct db_params params = {0};
-    struct db_rows *rows;
-    enum status status;
-
-    db_text(&params, keys);
-    status = db_query(db, resend_sql, &params, &rows);
-    if (status == ST_OK)
-        *counts = (struct forwards_resend){db_number(rows, 0, 0), db_number(rows, 0, 1)};
-    db_rows_free(rows);
     return status;
 }
 

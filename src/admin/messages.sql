@@ -96,6 +96,7 @@ WITH changed AS (
 ), resolved AS (
   UPDATE webhook_reviews SET resolved_at = now(), note = $2
    WHERE provider = 'outbox' AND resolved_at IS NULL AND (event_id IN (SELECT key FROM changed)) IS TRUE
+     AND reason <> 'applied_with_error' -- only a replay applies such a forward again
 )
 UPDATE outbox SET available_at = now() WHERE id = ANY (ARRAY(
   SELECT id FROM outbox WHERE id = ANY (ARRAY(

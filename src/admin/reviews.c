@@ -1,6 +1,11 @@
 #include "admin/reviews.h"
 
-extern const char reviews_resolve_sql[], reviews_source_sql[];
+#include "admin/events.h"
+#include "admin/forwards.h"
+#include "common/audience.h"
+#include "inbox/receipt_codes.h"
+
+extern const char reviews_resolve_sql[], reviews_contradiction_sql[], reviews_source_sql[];
 
 static const struct view_column columns[] = {
     {"id", "id", "id", VIEW_NUMBER},
@@ -130,6 +135,50 @@ enum status reviews_resolve(struct db *db, int64_t id, struct actor *actor,
                   : db_true(rows, 0, 1) ? REVIEW_IS_PAUSE
                                         : REVIEW_NOT_OPEN;
     }
+    db_rows_free(rows);
+    return audit_end(db, actor, status, &changed);
+}
+
+/* The columns of reviews_contradiction_sql. */
+enum { IS_CONTRADICTION, FORWARD_IDS, FORWARD_DELIVERED };
+
+static enum status find_obstacle(struct db *db, const struct db_rows *rows, const char **obstacle)
+{
+    int64_t same_key = 0;
+    enum status status = ST_OK;
+
+    if (db_rows_count(rows) == 0)
+        *obstacle = "is not open";
+    else if (!db_true(rows, 0, IS_CONTRADICTION))
+        *obstacle = "is not about a forward that was applied with an error, so it has no replay";
+    else if (db_value(rows, 0, FORWARD_IDS) == NULL)
+        *obstacle = "is about an event that was purged or erased, which cannot be replayed";
+    else if (!db_true(rows, 0, FORWARD_DELIVERED))
+        *obstacle = "is about a forward that was requeued: replay it once it is delivered";
+    else
+        status = forwards_count_same_key(db, db_value(rows, 0, FORWARD_IDS), &same_key);
+    if (same_key > 0)
+        *obstacle = ADVICE("needs a new Hookonce-Key for its replay: run hookonce migrate first",
+                           "needs a new Hookonce-Key for its replay: upgrade the database first");
+    return status;
+}
+
+enum status reviews_replay(struct db *db, int64_t id, struct actor *actor, const char **obstacle)
+{
+    struct db_params params = {0};
+    struct db_rows *rows;
+    int64_t changed = 0;
+    enum status status = audit_begin(db, actor, CODE_REQUEUED);
+
+    *obstacle = NULL;
+    if (status != ST_OK)
+        return status;
+    db_int(&params, id);
+    status = db_query(db, reviews_contradiction_sql, &params, &rows);
+    if (status == ST_OK)
+        status = find_obstacle(db, rows, obstacle);
+    if (status == ST_OK && *obstacle == NULL)
+        status = events_replay_forwards(db, db_value(rows, 0, FORWARD_IDS), &changed);
     db_rows_free(rows);
     return audit_end(db, actor, status, &changed);
 }

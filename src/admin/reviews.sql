@@ -14,6 +14,15 @@ SELECT count(*), EXISTS (SELECT FROM webhook_reviews
                           WHERE id = $1 AND resolved_at IS NULL AND provider = 'sink' AND reason = 'sink_paused')
   FROM resolved
 
+-- name: reviews_contradiction
+-- Locks the forward of the open review $1. Returns no row if there is no such review; else whether it is about a
+-- contradiction, the forward's id as an array unless it was purged or erased, and whether it is delivered.
+SELECT provider = 'outbox' AND reason = 'applied_with_error', ids, delivered
+  FROM webhook_reviews LEFT JOIN LATERAL (
+       SELECT ARRAY[id] AS ids, published_at IS NOT NULL AND sink = ANY (delivered_to) AS delivered FROM outbox
+        WHERE idempotency_key = event_id AND redacted IS NOT TRUE FOR UPDATE) AS forward ON true
+ WHERE id = $1 AND resolved_at IS NULL
+
 -- name: reviews_source
 -- A column: the event that a review is about, or null. The review of a message has the message's id as its event_id.
 CASE provider WHEN 'sink' THEN NULL

@@ -105,7 +105,17 @@ SELECT json_agg(CASE WHEN $8 THEN json_build_object('at', utc, 'what', concat(wh
         UNION ALL
         SELECT created_at, 4, NULL, format('forward to %s queued', sink) FROM forwards
         UNION ALL
-        SELECT applied_at, 5, 'applied', format('%s committed hookonce_once', sink) FROM forwards WHERE applied_at IS NOT NULL
+        SELECT applied_at, 4.9, 'applied',
+               sink || CASE WHEN EXISTS (SELECT FROM hookonce_applied WHERE message = id) THEN ' committed hookonce_once'
+                            ELSE ' confirmed the key in Hookonce-Applied' END
+          FROM forwards WHERE applied_at IS NOT NULL
+        UNION ALL
+        SELECT r.created_at, 5.1, 'contradiction',
+               format('%s marked the event as applied, but reported a failure: review %s is open', f.sink, r.id)
+          FROM forwards AS f JOIN messages AS m USING (id), LATERAL (
+               SELECT id, created_at FROM webhook_reviews
+                WHERE (provider, endpoint, event_id, reason) = ('outbox', f.sink, m.key, 'applied_with_error')
+                  AND coalesce(resolved_at, 'infinity') = 'infinity' OFFSET 0) AS r
         UNION ALL
         SELECT coalesce(nullif(finished_at, 'infinity'), failed_at, created_at),
                CASE WHEN isfinite(finished_at) OR state = 'resting' AND failed_at IS NOT NULL THEN 5 ELSE 7 END, state,

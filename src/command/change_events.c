@@ -1,5 +1,6 @@
 #include "change_events.h"
 
+#include "admin/forwards.h"
 #include "admin/pause.h"
 #include "cli/ids.h"
 #include "conf/tenant.h"
@@ -39,11 +40,20 @@ static void warn_forwards(const struct events_change *change)
     int64_t replays = change->forwards.replays, count = change->forwards.count;
 
     if (replays > 0)
+        (void)cmd_fail(
+            ST_OK,
+            "this resends %" PRId64
+            " delivered forward%s with a new Hookonce-Key and deletes any hookonce_once mark, "
+            "so the application repeats the effect; --handler-only avoids that",
+            replays, replays == 1 ? "" : "s");
+    if (change->forwards.same_key > 0)
         (void)cmd_fail(ST_OK,
-                       "this resends %" PRId64
-                       " delivered forward%s and deletes any hookonce_once mark, "
-                       "so the application repeats the effect; --handler-only avoids that",
-                       replays, replays == 1 ? "" : "s");
+                       "%" PRId64
+                       " cannot get a new Hookonce-Key, so an application that stores the key "
+                       "ignores the replay: run hookonce migrate, then replay",
+                       change->forwards.same_key);
+    if (change->forwards.expired > 0)
+        (void)cmd_fail(ST_OK, FORWARDS_EXPIRED_WARNING, change->forwards.expired);
     if (change->action == EVENTS_SKIP && count > 0)
         (void)cmd_fail(ST_OK, "this discards %" PRId64 " unsent forward%s", count,
                        count == 1 ? "" : "s");

@@ -3,6 +3,7 @@
 
 #include "admin/attempts.h"
 #include "admin/events.h"
+#include "admin/forwards.h"
 #include "admin/messages.h"
 #include "admin/sinks.h"
 #include "cli/ids.h"
@@ -108,16 +109,26 @@ static enum status warn_redacted(struct db *db, const struct message_filter *fil
     return status;
 }
 
-static enum status warn_forwards(struct db *db, const struct selection *selection)
+static enum status warn_forwards(const struct command *c, const struct selection *selection)
 {
     struct forwards_resend counts = {0};
-    enum status status = forwards_count_resend(db, selection->keys, &counts);
+    int64_t expired = 0;
+    enum status status = forwards_count_resend(c->db, selection->keys, &counts);
 
+    if (status == ST_OK)
+        status = forwards_count_expired(c->db, c->conf, selection->keys, NULL, &expired);
+    if (expired > 0)
+        (void)cmd_fail(ST_OK, FORWARDS_EXPIRED_WARNING, expired);
     if (counts.marked > 0)
         (void)cmd_fail(ST_OK,
                        "%" PRId64 " marked by hookonce_once will not be sent again: "
                        "to repeat an effect, use hookonce replay ID",
                        counts.marked);
+    if (counts.confirmed > 0)
+        (void)cmd_fail(ST_OK,
+                       "%" PRId64 " confirmed by the application will be sent with the same key: "
+                       "to repeat an effect, use hookonce replay ID",
+                       counts.confirmed);
     if (counts.unmarked > 0)
         (void)cmd_fail(ST_OK,
                        "%" PRId64 " already forwarded without hookonce_once: "
@@ -164,7 +175,7 @@ static enum status run_action(struct command *c, enum message_action action)
     if (status == ST_OK)
         status = messages_select(c->db, action, &filter, &selection);
     if (status == ST_OK && action == MESSAGES_RETRY)
-        status = warn_forwards(c->db, &selection);
+        status = warn_forwards(c, &selection);
     if (status == ST_OK)
         status = confirm_and_change(c, action, &filter, &selection);
     selection_release(&selection);

@@ -1,8 +1,11 @@
+#include "admin/events.h"
 #include "admin/reviews.h"
 #include "cli/print.h"
+#include "outbox/review_reasons.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { ENDPOINT, REASON, RESOLVED };
 static const struct cmd_option options[] = {
@@ -11,6 +14,20 @@ static const struct cmd_option options[] = {
     [RESOLVED] = {"resolved", NULL, "list resolved reviews, newest first"},
     {0},
 };
+
+/* The table may truncate a review's details, so these are explained below it. */
+static void explain_contradictions(const struct db_rows *rows)
+{
+    for (int row = 0; row < db_rows_count(rows); row++) {
+        if (strcmp(db_value(rows, row, REVIEW_REASON), REVIEW_CONTRADICTION) != 0)
+            continue;
+        puts("\n" REVIEW_CONTRADICTION
+             ": the application marked the event as applied, but reported a failure.\n"
+             "  If the effect is missing: hookonce review replay ID\n"
+             "  If it is there:           hookonce review resolve ID --note TEXT");
+        return;
+    }
+}
 
 static enum status list_run(struct command *c)
 {
@@ -21,6 +38,8 @@ static enum status list_run(struct command *c)
 
     if (status == ST_OK)
         view_print(c, reviews_view(filter.resolved), rows);
+    if (status == ST_OK && !c->json && !filter.resolved)
+        explain_contradictions(rows);
     db_rows_free(rows);
     return status;
 }
@@ -73,11 +92,52 @@ static const struct cmd review_resolve = {
     .run = resolve_run,
 };
 
+static const struct cmd_option replay_options[] = {
+    [NOTE] = {"note", "TEXT", "the reason, for the audit log"},
+    {0},
+};
+
+static enum status replay_check(struct command *c)
+{
+    long id;
+
+    if (c->count != 1)
+        return cmd_fail(ST_USAGE, "usage: hookonce review replay ID");
+    return cmd_number(c->args[0], "replay", 1, INT64_MAX, &id);
+}
+
+static enum status replay_run(struct command *c)
+{
+    const char *id = c->args[0], *obstacle;
+    enum status status =
+        reviews_replay(c->db, strtoll(id, NULL, 10), cmd_actor(c, c->value[NOTE]), &obstacle);
+
+    if (status != ST_OK)
+        return status;
+    if (obstacle != NULL)
+        return cmd_fail(ST_REFUSED, "review %s %s", id, obstacle);
+    printf("review %s is resolved, and its forward will be applied again\n", id);
+    if (events_lack_dispatcher(c->db))
+        (void)cmd_fail(ST_OK, "no dispatcher is running: to send it now, run hookonce dispatch --drain");
+    return ST_OK;
+}
+
+static const struct cmd review_replay = {
+    .name = "review replay",
+    .args = "ID",
+    .summary = "apply a forward again that was marked despite an error",
+    .options = replay_options,
+    .needs = CMD_URL | CMD_DB,
+    .seconds = 30,
+    .check = replay_check,
+    .run = replay_run,
+};
+
 const struct cmd cmd_review = {
     .name = "review",
     .summary = "list or resolve items that need manual review",
     .options = options,
-    .subcommands = (const struct cmd *const[]){&review_resolve, NULL},
+    .subcommands = (const struct cmd *const[]){&review_resolve, &review_replay, NULL},
     .needs = CMD_URL | CMD_DB | CMD_PAGES | CMD_JSON,
     .seconds = 30,
     .run = list_run,

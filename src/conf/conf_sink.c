@@ -479,6 +479,6 @@ const struct conf_key conf_forward_keys[] = {
     {CONF_SINK, "latest", CONF_SWITCH, IN_SINK(latest), "off", .of_forward = true,
      .wrong = "must be on or off", .help = "a newer event supersedes unsent forwards"},
     {CONF_SINK, "once", CONF_SWITCH, IN_SINK(once), "off", .of_forward = true,
-     .wrong = "must be on or off", .help = "only a committed hookonce_once counts as delivered"},
+     .wrong = "must be on or off", .help = "require Hookonce-Applied or hookonce_once"},
 };
 const size_t conf_forward_count = ARRAY_LEN(conf_forward_keys);

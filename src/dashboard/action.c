@@ -3,6 +3,7 @@
 #include "action.h"
 
 #include "admin/events.h"
+#include "admin/forwards.h"
 #include "admin/messages.h"
 #include "admin/pause.h"
 #include "admin/reviews.h"
@@ -200,6 +201,8 @@ static enum status select_and_apply(struct page *p, struct events_change *change
         status = change_receipts(p, change, actor);
     else if (status == ST_OK && change->selection.count == 0)
         action_report(p, true, "nothing to %s", events_wording(change->action)->verb);
+    if (change->forwards.expired > 0)
+        action_report(p, false, FORWARDS_EXPIRED_WARNING, change->forwards.expired);
     if (change->excluded > 0)
         action_report(p, false,
                       "%" PRId64 " excluded by the endpoint's livemode or account setting",
@@ -254,6 +257,25 @@ enum status action_review(struct page *p, const struct action *action, const cha
     return status;
 }
 
+enum status action_replay(struct page *p, const struct action *action, const char *id)
+{
+    const char *obstacle = "is not open";
+    struct actor actor;
+    enum status status = ST_OK;
+
+    action_actor(p, action, id, &actor);
+    if (id[strspn(id, "0123456789")] == '\0')
+        status = reviews_replay(p->db, strtoll(id, NULL, 10), &actor, &obstacle);
+    if (status == ST_OK)
+        action_report(p, obstacle == NULL, "review %s %s", id,
+                      obstacle != NULL ? obstacle
+                                       : "is resolved, and its forward will be applied again");
+    action_check_logged(p, &actor);
+    if (status == ST_OK && obstacle == NULL && events_lack_dispatcher(p->db))
+        action_report(p, false, "No dispatcher is running: forwards wait until one runs.");
+    return status;
+}
+
 static enum status change_messages(struct page *p, enum message_action what,
                                    const struct message_filter *filter,
                                    const struct selection *selection, struct actor *actor)
@@ -274,6 +296,7 @@ enum status action_messages(struct page *p, const struct action *action, const c
     struct message_filter filter = {.ids = ids};
     struct selection selection = {0};
     struct actor actor;
+    int64_t expired = 0;
     enum status status;
 
     action_actor(p, action, ids, &actor);
@@ -284,11 +307,15 @@ enum status action_messages(struct page *p, const struct action *action, const c
         filter.cause = action_option(p, "cause", "cause", &actor);
     }
     status = messages_select(p->db, what, &filter, &selection);
+    if (status == ST_OK && what == MESSAGES_RETRY)
+        status = forwards_count_expired(p->db, p->conf, selection.keys, NULL, &expired);
     if (status == ST_OK &&
         (ids != NULL || action_confirmed(p, &selection, "message", "be sent again")))
         status = change_messages(p, what, &filter, &selection, &actor);
     else if (status == ST_OK && selection.count == 0)
         action_report(p, true, "no matching messages");
+    if (expired > 0)
+        action_report(p, false, FORWARDS_EXPIRED_WARNING, expired);
     selection_release(&selection);
     return status;
 }

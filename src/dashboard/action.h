@@ -44,6 +44,7 @@ enum status action_messages(struct page *p, const struct action *action,
                             const char *ids) MUST_CHECK;
 enum status action_sink(struct page *p, const struct action *action, const char *name) MUST_CHECK;
 enum status action_review(struct page *p, const struct action *action, const char *id) MUST_CHECK;
+enum status action_replay(struct page *p, const struct action *action, const char *id) MUST_CHECK;
 enum status action_pause(struct page *p, const struct action *action,
                          const char *endpoint) MUST_CHECK;
 

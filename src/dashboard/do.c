@@ -27,6 +27,7 @@ static const struct action actions[] = {
     {"resume-endpoint", "resume", action_resume, .field = "endpoint"},
     {"preview", "preview", action_preview, .field = NULL},
     {"resolve", "review resolve", action_review, .field = "id", .needs_note = true},
+    {"replay", "review replay", action_replay, .field = "id"},
     {"ask", "reconcile", action_reconcile, .field = "id"},
     {"test", "selftest", action_selftest, .field = "address"},
     {"migrate", "migrate", action_migrate, .field = NULL},

@@ -28,6 +28,8 @@ static const struct kind {
     {"attempt", .badge = "Failed", .tone = TONE_BAD},
     {"booked", "Same transaction as the receipt", "Committed", .tone = TONE_GOOD},
     {"applied", "In the application's own transaction", "Applied once", TONE_GOOD, true},
+    {"contradiction", "Replay it or resolve its review on the Reviews page", "Needs review",
+     TONE_WARN, true},
     {"published", NULL, "Delivered", TONE_GOOD, true},
     {"duplicate", "Acknowledged, and not applied again", "Duplicate", .tone = TONE_PLAIN},
 };

@@ -3,6 +3,7 @@
 
 #include "admin/reviews.h"
 #include "html.h"
+#include "outbox/review_reasons.h"
 #include "table.h"
 #include "ui.h"
 
@@ -21,8 +22,16 @@ static const struct reason {
     {"parked", "Could not be applied",
      "Fix the handler, then retry or skip the events. That also resolves their reviews.",
      "events?state=resting&amp;endpoint"},
-    {"message_undelivered", "Message not delivered",
+    {REVIEW_UNDELIVERED, "Message not delivered",
      "Fix the receiver, then retry or skip the messages on the Outbox page.", NULL},
+    {REVIEW_MAY_BE_THERE, "May have had its effect",
+     "Check whether the receiver has applied each message. On the Outbox page, skip it if so, and "
+     "otherwise fix the receiver and retry it.",
+     NULL},
+    {REVIEW_CONTRADICTION, "Applied with an error",
+     "The application marked these events as applied, but reported a failure. Replay an event if "
+     "its effect is missing. Resolving accepts it as applied.",
+     NULL},
     {"payment_for_void_invoice", "Payment for a void invoice",
      "Check with the provider whether the payment needs a refund.", NULL},
     {"variant", "Different body under the same id",
@@ -63,7 +72,7 @@ static void add_summary(struct page *p, const struct review_filter *group, int64
     ui_row_end(&p->html);
 }
 
-static void add_rows(struct page *p, const struct db_rows *rows)
+static void add_rows(struct page *p, const char *reason, const struct db_rows *rows)
 {
     if (!p->changes) {
         table_list(p, "Open reviews", &reviews_brief_view, rows, NULL);
@@ -72,6 +81,8 @@ static void add_rows(struct page *p, const struct db_rows *rows)
     page_form(p, "all");
     table_list(p, "Open reviews", &reviews_brief_view, rows, "id");
     buf_text(&p->html, "<div class=\"bar\">");
+    if (strcmp(reason, REVIEW_CONTRADICTION) == 0)
+        page_button(p, "replay", "Replay selected", true);
     page_noted_button(p, "resolve", "Resolve",
                       "Closes the selected reviews. Their events stay as they are.",
                       "Resolve selected");
@@ -92,7 +103,7 @@ static enum status add_group(struct page *p, const struct db_rows *groups, int r
         return status;
     ui_card(&p->html, NULL);
     add_summary(p, &group, db_number(groups, row, REVIEW_GROUP_COUNT));
-    add_rows(p, rows);
+    add_rows(p, group.reason, rows);
     ui_card_end(&p->html);
     table_next(p, rows, TABLE_PAGE_ROWS);
     db_rows_free(rows);

@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/log.h"
+#include "outbox/review_reasons.h"
 #include "postgres/fault.h"
 
 #include <inttypes.h>
@@ -74,7 +75,7 @@ void attempt_start(struct attempt *a, struct sink_pool *pool)
     a->since = clock_ms();
     a->state = ATTEMPT_ENDED;
     if (a->sink->window > 0 && a->seen_seconds >= a->sink->window) {
-        a->result.dead_reason = "message_may_be_there";
+        a->result.dead_reason = REVIEW_MAY_BE_THERE;
         snprintf(a->result.error, sizeof(a->result.error),
                  "first sent %" PRId64 " h ago, outside idempotency_window: a retry could be "
                  "applied twice",
@@ -112,7 +113,12 @@ const char *attempt_dead_reason(const struct attempt *a, int max_attempts)
 {
     if (a->result.dead_reason != NULL)
         return a->result.dead_reason;
-    return a->number >= max_attempts ? "message_undelivered" : NULL;
+    return a->number >= max_attempts ? REVIEW_UNDELIVERED : NULL;
+}
+
+bool attempt_is_contradictory(const struct attempt *a)
+{
+    return a->result.delivered && a->result.failed_itself;
 }
 
 static int retry_after(const struct attempt *a)
@@ -183,6 +189,11 @@ void attempt_log(const struct attempt *a, int max_attempts)
         log_message(&line, "skipped", &a->message, a->number);
     } else if (a->result.delivered) {
         log_message(&line, recorded ? "delivered" : "unmarked", &a->message, a->number);
+        if (attempt_is_contradictory(a)) {
+            line.level = LOG_ERR;
+            log_add(&line, "review", "%s", REVIEW_CONTRADICTION);
+            log_text(&line, "error", a->result.error);
+        }
     } else {
         line.level = dead ? LOG_ERR : LOG_WARNING;
         log_message(&line, dead ? "rests" : "failed", &a->message, a->number);

@@ -47,6 +47,9 @@ struct attempt {
     struct sink_result result;
     bool renewing, renewed; /* its lease: in the next record, and at least once */
     bool hold_recorded;
+    bool marked_earlier; /* a forward that was not sent, because it had a hookonce_once mark */
+    bool unconfirmed;    /* once = on: a success without a mark or an echo; result is a failure */
+    bool remembered;     /* a failed forward whose queue can store more (schema version 27) */
     enum { RECORD_PENDING, RECORD_DONE, RECORD_LEASE_LOST } record; /* by sink_queue_record */
     struct signed_request request; /* of a forward; message points into this and event_id */
     char *event_id;
@@ -69,6 +72,9 @@ struct attempt *attempt_collect(struct sink_pool *pool, int timeout_ms);
 bool attempt_seen(const struct attempt *a);
 /* Returns the review's reason if a failed attempt dead-letters the delivery, else NULL. */
 const char *attempt_dead_reason(const struct attempt *a, int max_attempts);
+/* Returns whether the application both marked a forward as applied and reported a failure. The
+ * forward then counts as delivered, but keeps its error and gets a review. */
+bool attempt_is_contradictory(const struct attempt *a);
 /* Returns the seconds until a failed attempt is retried. */
 double attempt_backoff(const struct attempt *a);
 /* Returns the tenant if it has its own URL, and so is held separately from its sink; else NULL. */

@@ -3,6 +3,7 @@
 #include "common/text.h"
 #include "conf/tenant.h"
 #include "outbox/forward_request.h"
+#include "outbox/review_reasons.h"
 #include "sink_queue.h"
 
 #include <inttypes.h>
@@ -10,7 +11,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-extern const char forward_messages_sql[], forward_receipt_sql[];
+extern const char forward_messages_sql[], forward_receipt_sql[], forward_past_sql[];
+
+enum { UNCONFIRMED_MAX = 3 }; /* each unconfirmed success may have repeated the effect */
 
 /* The columns of forward_messages_sql. forward_receipt_sql has the first five. */
 enum { EVENT_ID, EVENT_TYPE, REQUEST, RAW_HEX, PAYLOAD, ENDPOINT, APPLIED, NEWER, KEY };
@@ -64,8 +67,11 @@ static bool needs_row(const struct attempt *a, enum attempt_state state)
 {
     if (!a->forward || a->state != state)
         return false;
-    return state == ATTEMPT_CLAIMED ||
-           (a->message.event_id != NULL && (a->sink->once || a->sink->latest));
+    if (state == ATTEMPT_CLAIMED)
+        return true;
+    if (a->message.event_id == NULL || a->result.echo == ECHO_KEY)
+        return false;
+    return a->sink->once || (!a->result.delivered && (a->sink->latest || a->result.failed_itself));
 }
 
 /* Reads a row for each attempt that needs one, in list order. *rows stays NULL if none does. */
@@ -108,12 +114,21 @@ static void fail(struct attempt *a, const char *what, const char *cause)
     a->state = ATTEMPT_ENDED;
 }
 
+/* Counts a confirmed forward as delivered. Of a failure, only the application's own is kept. */
+static void accept_confirmation(struct attempt *a)
+{
+    if (!a->result.failed_itself)
+        a->result = (struct sink_result){.echo = a->result.echo};
+    a->result.delivered = true;
+    a->state = ATTEMPT_ENDED;
+}
+
 /* Ends a forward that needs no further attempt. Returns false for any other. */
 static bool end_if_obsolete(struct attempt *a, const struct db_rows *rows, int row)
 {
     if (db_true(rows, row, APPLIED)) {
-        a->result = (struct sink_result){.delivered = true};
-        a->state = ATTEMPT_ENDED;
+        a->marked_earlier = a->state == ATTEMPT_CLAIMED;
+        accept_confirmation(a);
     } else if (!a->result.delivered && a->sink->latest && db_true(rows, row, NEWER)) {
         a->state = ATTEMPT_SKIPPED;
     }
@@ -127,7 +142,7 @@ static void build(struct attempt *a, const struct conf_endpoint *endpoint,
 
     if (status == ST_REFUSED) {
         fail(a, "the event cannot be forwarded", "it was purged or erased");
-        a->result.dead_reason = "message_undelivered";
+        a->result.dead_reason = REVIEW_UNDELIVERED;
         return;
     }
     if (status == ST_OK)
@@ -203,22 +218,101 @@ enum status forward_prepare(struct db *db, struct attempt *list)
     return ST_OK;
 }
 
-enum status forward_confirm(struct db *db, struct attempt *list)
+static void fail_unconfirmed(struct attempt *a)
+{
+    if (a->result.echo == ECHO_WRONG)
+        fail(a, "the application reported success, but Hookonce-Applied has the wrong key",
+             "the effect may have happened; it must echo this request's Hookonce-Key unchanged");
+    else
+        fail(a,
+             "the application reported success, but sent no Hookonce-Applied and committed no "
+             "hookonce_once",
+             "the effect may have happened; look for a rollback, or a route that stores no mark");
+    a->result.seen = true;
+    a->unconfirmed = true;
+}
+
+static enum status check_confirmations(struct db *db, struct attempt *list)
 {
     struct db_rows *rows = NULL;
     enum status status = read_forwards(db, list, ATTEMPT_ENDED, &rows);
     int row = 0;
 
     for (struct attempt *a = list; status == ST_OK && a != NULL; a = a->next) {
+        if (a->state == ATTEMPT_ENDED && a->result.echo == ECHO_KEY)
+            accept_confirmation(a);
         if (!needs_row(a, ATTEMPT_ENDED))
             continue;
-        if (a->sink->once && a->result.delivered && a->result.echo != ECHO_KEY) {
-            fail(a, "the application reported success but committed no hookonce_once",
-                 "look for a rollback, or an event type for which it is not called");
-            a->result.seen = true;
-        }
+        if (a->sink->once && a->result.delivered && !db_true(rows, row, APPLIED))
+            fail_unconfirmed(a);
         end_if_obsolete(a, rows, row++);
     }
     db_rows_free(rows);
     return status;
+}
+
+/* The columns of forward_past_sql. */
+enum { PAST_STORED, PAST_FAILED_ATTEMPT, PAST_ERROR, PAST_UNCONFIRMED };
+
+static bool needs_past(const struct attempt *a)
+{
+    return a->forward && a->state == ATTEMPT_ENDED && (!a->result.delivered || a->marked_earlier);
+}
+
+/* Returns whether the application itself failed the last attempt that it was sent. An attempt whose
+ * dispatcher died has left only a gap in the numbers. An operator's retry restarts them. */
+static bool failed_last_time(const struct attempt *a, const struct db_rows *rows, int row)
+{
+    return db_value(rows, row, PAST_FAILED_ATTEMPT) != NULL &&
+           (a->number == 1 || a->number == db_number(rows, row, PAST_FAILED_ATTEMPT) + 1);
+}
+
+static void apply_past(struct attempt *a, const struct db_rows *rows, int row)
+{
+    const char *error = db_value(rows, row, PAST_ERROR);
+    bool stored = db_true(rows, row, PAST_STORED);
+    /* Before schema version 27, every attempt counts as an unconfirmed success. */
+    int64_t unconfirmed = stored ? db_number(rows, row, PAST_UNCONFIRMED) + 1 : a->number;
+
+    a->remembered = stored && !a->result.delivered;
+    if (a->marked_earlier && failed_last_time(a, rows, row)) {
+        a->result.failed_itself = true;
+        snprintf(a->result.error, SINK_ERROR_MAX, "%s", error != NULL ? error : "failed");
+    } else if (!a->result.delivered && a->unconfirmed && unconfirmed >= UNCONFIRMED_MAX) {
+        a->result.dead_reason = REVIEW_MAY_BE_THERE;
+    }
+}
+
+/* Judges failed forwards, and those that were found marked, by their earlier attempts. */
+static enum status check_past(struct db *db, struct attempt *list)
+{
+    struct db_params params = {0};
+    struct db_rows *rows = NULL;
+    enum status status;
+    struct buf ids;
+    int row = 0;
+
+    buf_init(&ids, INT32_MAX);
+    for (const struct attempt *a = list; a != NULL; a = a->next) {
+        if (needs_past(a))
+            buf_format(&ids, "%s%" PRId64, ids.len == 0 ? "" : ",", a->row);
+    }
+    db_text(&params, ids.data);
+    status = buf_status(&ids, ST_INTERNAL);
+    if (status == ST_OK && ids.len > 0)
+        status = sink_queue_query(db, forward_past_sql, &params, &rows);
+    for (struct attempt *a = list; status == ST_OK && a != NULL; a = a->next) {
+        if (needs_past(a))
+            apply_past(a, rows, row++);
+    }
+    db_rows_free(rows);
+    buf_release(&ids);
+    return status;
+}
+
+enum status forward_confirm(struct db *db, struct attempt *list)
+{
+    enum status status = check_confirmations(db, list);
+
+    return status == ST_OK ? check_past(db, list) : status;
 }

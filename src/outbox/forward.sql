@@ -1,4 +1,4 @@
--- Both statements begin with the same five columns of a receipt, from which forward.c builds the request. The payload
+-- The first two statements begin with the same five columns of a receipt, from which forward.c builds the request. The payload
 -- is read only if the raw body is missing, or if it may hold a list of which the event is one element.
 
 -- name: forward_messages
@@ -32,3 +32,15 @@ SELECT event_id, event_type, request, encode(raw_body, 'hex'),
        CASE WHEN raw_body IS NULL THEN nullif(payload, '{}') ELSE payload END
   FROM webhook_inbox
  WHERE provider = $1 AND endpoint = $2 AND event_id = $3
+
+-- name: forward_past
+-- Returns a row for each forward in $1, in that order, with what its queue remembers: whether the schema has these
+-- columns (to_jsonb hides their absence before version 27), the last attempt that the application itself failed, the
+-- last error, and the number of unconfirmed successes. An operator's retry resets first_sent_at, and so that number.
+SELECT stored ? 'failed_attempt', stored ->> 'failed_attempt', last_error,
+       (SELECT count(*) FROM jsonb_array_elements_text(nullif(stored -> 'unconfirmed_at', 'null')) AS at
+         WHERE at::timestamptz >= first_sent_at)
+  FROM unnest(string_to_array($1, ',')::bigint[]) WITH ORDINALITY AS given (id, n)
+  LEFT JOIN LATERAL (SELECT to_jsonb(q) AS stored, last_error, first_sent_at
+                       FROM hookonce_queue AS q WHERE message_id = given.id LIMIT 1) AS queued ON true
+ ORDER BY n

@@ -502,6 +502,7 @@ static void report_failure(struct sink_attempt *a)
     a->result.unavailable = run->end == EXEC_TIMED_OUT;
     if (run->end == EXEC_EXITED && WIFEXITED(run->code))
         a->result.status = WEXITSTATUS(run->code);
+    a->result.failed_itself = a->result.status != 0;
     describe_end(run, a->sink->timeout_ms, a->result.error);
     append_last_line(a->result.error, ": ", &run->err);
     append_last_line(a->result.error, run->err.count > 0 ? "; stdout: " : ": ", &run->out);

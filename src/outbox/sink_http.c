@@ -2,6 +2,7 @@
 #include "common/jsontext.h"
 #include "conf/sink_advice.h"
 #include "conf/tenant.h"
+#include "outbox/review_reasons.h"
 #include "outbox/sink_request.h"
 #include "sink_driver.h"
 
@@ -292,12 +293,13 @@ static void read_failure(struct sink_attempt *a, struct web_response *response)
     result->retry_after = response->retry_after;
     result->unavailable =
         response->timed_out || (code == 0 && response->sent) || (code >= 502 && code <= 504);
+    result->failed_itself = code >= 400 && (code < 502 || code > 504 || result->echo == ECHO_KEY);
     result->gone = code == 410;
     result->throttles = code == 429 || response->retry_after > 0;
     /* Some receivers act and then redirect, so each retry could repeat the effect. Forwards are
      * retried all the same: their route was written for a provider, which would retry too. */
     if ((code == 302 || code == 303) && !http->forward)
-        result->dead_reason = "message_may_be_there";
+        result->dead_reason = REVIEW_MAY_BE_THERE;
     excerpt_of(a->sink, http->request.credentials.data, &response->body, excerpt, sizeof(excerpt));
     if (code == 0)
         snprintf(result->error, SINK_ERROR_MAX, "%s", response->error);

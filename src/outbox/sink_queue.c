@@ -4,36 +4,60 @@
 #include "common/jsonbuild.h"
 #include "common/jsontext.h"
 #include "common/log.h"
+#include "outbox/review_reasons.h"
 #include "outbox/sink_state.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 extern const char sink_queue_plan_sql[], sink_queue_privileges_sql[], sink_queue_claim_sql[],
     sink_queue_history_sql[], sink_queue_record_sql[], sink_queue_held_sql[],
-    sink_queue_sweep_sql[];
+    sink_queue_sweep_sql[], sink_queue_remember_sql[], sink_queue_keep_errors_sql[];
 
 /* A claim that has caught up starts this much before its cursor, because a delivery becomes visible
  * only some time after it is due: when its transaction commits. */
 #define OVERLAP_US 1000000
 
-enum status sink_queue_query_after(struct db *db, const struct db_statement *first, const char *sql,
-                                   const struct db_params *params, struct db_rows **rows)
+/* The statements of one transaction. */
+struct batch {
+    struct db_statement statements[5];
+    int count;
+};
+
+/* Returns the statement's index. */
+static int batch_add(struct batch *batch, const char *sql, const struct db_params *params)
+{
+    if (batch->count == 0)
+        batch->statements[batch->count++] = (struct db_statement){sink_queue_plan_sql, NULL};
+    batch->statements[batch->count] = (struct db_statement){sql, params};
+    return batch->count++;
+}
+
+/* *rows gets the result of the statement with the index wanted. */
+static enum status batch_run(struct db *db, const struct batch *batch, int wanted,
+                             struct db_rows **rows)
 {
     static const struct db_limits limits = {
         .statement_ms = 5000, .lock_ms = 2000, .by_index = true};
-    struct db_statement statements[3] = {{sink_queue_plan_sql, NULL}};
-    struct db_rows *results[3] = {NULL};
-    int count = 1;
-    enum status status;
+    struct db_rows *results[ARRAY_LEN(batch->statements)] = {NULL};
+    enum status status = db_batch(db, &limits, batch->statements, batch->count, results);
+
+    for (int i = 0; i < batch->count; i++) {
+        if (i != wanted)
+            db_rows_free(results[i]);
+    }
+    *rows = results[wanted];
+    return status;
+}
+
+enum status sink_queue_query_after(struct db *db, const struct db_statement *first, const char *sql,
+                                   const struct db_params *params, struct db_rows **rows)
+{
+    struct batch batch = {0};
 
     if (first != NULL)
-        statements[count++] = *first;
-    statements[count++] = (struct db_statement){sql, params};
-    status = db_batch(db, &limits, statements, count, results);
-    for (int i = 0; i < count - 1; i++)
-        db_rows_free(results[i]);
-    *rows = results[count - 1];
-    return status;
+        batch_add(&batch, first->sql, first->params);
+    return batch_run(db, &batch, batch_add(&batch, sql, params), rows);
 }
 
 enum status sink_queue_query(struct db *db, const char *sql, const struct db_params *params,
@@ -154,10 +178,15 @@ static bool is_to_record(const struct attempt *a)
     return a->state >= ATTEMPT_ENDED || a->renewing;
 }
 
-/* An attempt that a newer forward supersedes may have failed first. */
+/* An attempt may have failed although a newer forward supersedes it, or a mark confirms it. */
 static bool has_failed(const struct attempt *a)
 {
-    return a->state >= ATTEMPT_ENDED && !a->result.delivered && a->result.error[0] != '\0';
+    return a->state >= ATTEMPT_ENDED && a->result.error[0] != '\0' && !a->marked_earlier;
+}
+
+static bool is_to_remember(const struct attempt *a)
+{
+    return a->remembered && a->state == ATTEMPT_ENDED && !a->result.delivered;
 }
 
 static void add_failure(struct jsonbuild out, const struct attempt *a)
@@ -169,6 +198,13 @@ static void add_failure(struct jsonbuild out, const struct attempt *a)
     jsonbuild_text(out, "destination", a->result.destination);
 }
 
+static void add_contradiction(struct jsonbuild out, const struct attempt *a)
+{
+    jsonbuild_text(out, "error", a->result.error);
+    jsonbuild_text(out, "reason", REVIEW_CONTRADICTION);
+    jsonbuild_text(out, "advice", "also marked as applied; replay it if the effect is missing");
+}
+
 static void add_outcome(struct jsonbuild root, const struct attempt *a,
                         const struct outbox_policy *policy)
 {
@@ -178,6 +214,12 @@ static void add_outcome(struct jsonbuild root, const struct attempt *a,
     jsonbuild_number(out, "row", a->row);
     if (has_failed(a))
         add_failure(out, a);
+    if (attempt_is_contradictory(a))
+        add_contradiction(out, a);
+    if (is_to_remember(a)) {
+        jsonbuild_add(out, "failed_itself", json_object_new_boolean(a->result.failed_itself));
+        jsonbuild_add(out, "unconfirmed", json_object_new_boolean(a->unconfirmed));
+    }
     if (a->state == ATTEMPT_SKIPPED || a->result.delivered) {
         jsonbuild_text(out, "outcome", a->state == ATTEMPT_SKIPPED ? "skipped" : "delivered");
         return;
@@ -193,11 +235,47 @@ static void add_outcome(struct jsonbuild root, const struct attempt *a,
     jsonbuild_text(out, "reason", reason);
 }
 
+static bool any(const struct attempt *list, bool (*test)(const struct attempt *))
+{
+    while (list != NULL && !test(list))
+        list = list->next;
+    return list != NULL;
+}
+
+/* Runs sink_queue_record_sql, and around it the statements that only failures need. */
+static enum status run_record(struct db *db, const struct attempt *list, const struct buf *json,
+                              bool history, struct db_rows **rows)
+{
+    struct db_params results = {0}, params = {0};
+    struct batch batch = {0};
+    struct buf confirmed;
+    enum status status;
+    int record;
+
+    buf_init(&confirmed, INT32_MAX);
+    buf_text(&confirmed, ",");
+    for (const struct attempt *a = list; a != NULL; a = a->next) {
+        if (a->result.echo == ECHO_KEY)
+            buf_format(&confirmed, "%" PRId64 ",", a->row);
+    }
+    db_json(&results, json->data, json->len);
+    db_json(&params, json->data, json->len);
+    db_text(&params, confirmed.data);
+    if (history && any(list, has_failed))
+        batch_add(&batch, sink_queue_history_sql, &results);
+    record = batch_add(&batch, sink_queue_record_sql, &params);
+    if (any(list, is_to_remember))
+        batch_add(&batch, sink_queue_remember_sql, &results);
+    if (any(list, attempt_is_contradictory))
+        batch_add(&batch, sink_queue_keep_errors_sql, &results);
+    status = buf_failed(&confirmed) ? ST_NOMEM : batch_run(db, &batch, record, rows);
+    buf_release(&confirmed);
+    return status;
+}
+
 enum status sink_queue_record(struct db *db, const struct outbox_policy *policy,
                               struct attempt *list, bool history)
 {
-    struct db_params params = {0};
-    const struct db_statement add_history = {sink_queue_history_sql, &params}, *first = NULL;
     struct db_rows *rows = NULL;
     struct buf json;
     const struct jsonbuild root = {json_object_new_object(), &json};
@@ -207,14 +285,9 @@ enum status sink_queue_record(struct db *db, const struct outbox_policy *policy,
     for (const struct attempt *a = list; a != NULL; a = a->next) {
         if (is_to_record(a))
             add_outcome(root, a, policy);
-        if (history && has_failed(a))
-            first = &add_history;
     }
     jsonbuild_finish(root);
-    db_json(&params, json.data, json.len);
-    status = buf_failed(&json)
-                 ? ST_NOMEM
-                 : sink_queue_query_after(db, first, sink_queue_record_sql, &params, &rows);
+    status = buf_failed(&json) ? ST_NOMEM : run_record(db, list, &json, history, &rows);
     for (struct attempt *a = list; status == ST_OK && a != NULL; a = a->next) {
         const char *held =
             is_to_record(a) ? jsontext_member(db_value(rows, 0, 0), a->message.token) : NULL;

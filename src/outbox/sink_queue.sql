@@ -124,11 +124,12 @@ SELECT message_id, lease_token, now() - started_ms_ago * interval '1 millisecond
     ON CONFLICT DO NOTHING
 
 -- name: sink_queue_record
--- Records the results of attempts, and opens a review for each delivery that is dead-lettered.
---   $1 {lease token: {row, outcome, wait, seen, error, reason, and a failure's details for sink_queue_history}}
+-- Records the results of attempts, and opens a review for each that has a reason: a dead letter or a contradiction.
+--   $1 {lease token: {row, outcome, wait, seen, error, reason, advice, and members for the statements around this one}}
 --      outcome: delivered, failed, dead, skipped, returned (never started) or running (the lease is renewed)
 --      wait: the seconds until the delivery is due again
 --      seen: the sink may have the message
+--   $2 the forwards whose key was echoed, for the trigger hookonce_forward_confirmed
 -- Returns {token: whether the lease still held}. A token is missing if its message or delivery is locked: try again.
 WITH result AS MATERIALIZED (
   SELECT key AS token, (value ->> 'row')::bigint AS id, value ->> 'outcome' AS outcome FROM jsonb_each($1)
@@ -165,8 +166,10 @@ WITH result AS MATERIALIZED (
 ), reviewed AS (
   INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)
   SELECT 'outbox', sink, (SELECT coalesce(idempotency_key, 'outbox:' || id) FROM outbox WHERE id = message_id),
-         result ->> 'reason', jsonb_build_object('error', result -> 'error', 'attempts', attempts, 'message', message_id)
-    FROM ours WHERE result ->> 'outcome' = 'dead'
+         result ->> 'reason',
+         jsonb_strip_nulls(jsonb_build_object('error', result -> 'error', 'advice', result -> 'advice',
+                                              'attempts', attempts, 'message', message_id))
+    FROM ours WHERE result ->> 'reason' IS NOT NULL
   ON CONFLICT (provider, endpoint, event_id, reason)
     DO UPDATE SET detail = excluded.detail, created_at = now(), resolved_at = NULL, note = NULL
   RETURNING 1
@@ -180,6 +183,27 @@ SELECT (SELECT coalesce(json_object_agg(token, recorded), '{}')
          (SELECT jsonb_object_agg(message_id, sinks)
             FROM (SELECT message_id, array_agg(sink)::text AS sinks FROM delivered GROUP BY 1) AS by_message)),
        (SELECT hookonce_queue_advance(array_agg(order_key), array_agg(message_id)) FROM delivered HAVING count(*) > 0)
+  FROM set_config('hookonce.confirmed', $2, true)
+
+-- name: sink_queue_remember
+-- Follows sink_queue_record, with its $1, and stores how forwards have failed; forward_past reads that. Needs schema
+-- version 27. The condition on xmin selects the rows that were recorded, and so are locked by this transaction.
+UPDATE hookonce_queue
+   SET (failed_attempt, unconfirmed_at) = (
+       SELECT CASE WHEN failed_itself THEN attempts END,
+              ARRAY(SELECT at FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at
+                    UNION ALL SELECT now() WHERE unconfirmed)
+         FROM jsonb_each($1), jsonb_to_record(value) AS result ("row" bigint, failed_itself boolean, unconfirmed boolean)
+        WHERE "row" = message_id AND unconfirmed IS NOT NULL LIMIT 1)
+ WHERE message_id = ANY (ARRAY(SELECT (value ->> 'row')::bigint FROM jsonb_each($1) WHERE value ? 'unconfirmed'))
+   AND xmin = pg_current_xact_id()::xid
+
+-- name: sink_queue_keep_errors
+-- Follows sink_queue_record in the same way, and restores the errors of contradictory forwards, which it has finished.
+UPDATE outbox SET last_error = contradiction.error
+  FROM jsonb_each($1), jsonb_to_record(value) AS contradiction ("row" bigint, outcome text, error text)
+ WHERE outcome = 'delivered' AND error IS NOT NULL AND id = "row"
+   AND outbox.xmin = pg_current_xact_id()::xid AND published_at + interval '0' = now()
 
 -- name: sink_queue_held
 -- Writes the reason $2 into the due deliveries of the held destination $1, SINK or SINK/TENANT, so that an operator

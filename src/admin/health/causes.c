@@ -57,8 +57,9 @@ static const char *once_advice(const struct health *h)
             continue;
         if (!h->conf->sinks[i].once)
             return NULL;
-        advice = "fix the application, then retry; with once = on it must commit hookonce_once "
-                 "for every event before it responds";
+        advice = "fix the application, then retry; with once = on it must send Hookonce-Applied or "
+                 "commit hookonce_once for every event. Skip an unconfirmed event that it has "
+                 "already applied";
     }
     return advice;
 }

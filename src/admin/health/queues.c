@@ -2,6 +2,9 @@
  * for a sink, and reviews for an operator. */
 #include "rules.h"
 
+#include "common/audience.h"
+#include "outbox/review_reasons.h"
+
 #include <inttypes.h>
 #include <string.h>
 
@@ -115,10 +118,19 @@ static const struct {
     const char *reason; /* NULL: any other */
     enum finding_code code;
     const char *explanation;
+    const char *advice, *browser_advice; /* NULL: that of the code */
 } review_kinds[] = {
-    {"variant", FINDING_VARIANTS_PENDING, ": a different body arrived under an event's key"},
-    {"unidentified", FINDING_EVENTS_UNIDENTIFIED, ": events without a usable id or type"},
-    {NULL, FINDING_REVIEWS_OPEN, ""},
+    {"variant", FINDING_VARIANTS_PENDING,
+     .explanation = ": a different body arrived under an event's key"},
+    {"unidentified", FINDING_EVENTS_UNIDENTIFIED,
+     .explanation = ": events without a usable id or type"},
+    {REVIEW_CONTRADICTION, FINDING_REVIEWS_OPEN,
+     ": the application marked forwards as applied, but reported a failure",
+     "check each event in the application; if its effect is missing, run hookonce review replay "
+     "ID, otherwise resolve the review",
+     "check each event in the application; replay it if its effect is missing, otherwise resolve "
+     "the review"},
+    {NULL, FINDING_REVIEWS_OPEN, .explanation = ""},
 };
 
 static void classify_reviews(struct health *h, struct finding *f, const struct db_rows *rows,
@@ -130,6 +142,7 @@ static void classify_reviews(struct health *h, struct finding *f, const struct d
     while (review_kinds[i].reason != NULL && strcmp(review_kinds[i].reason, f->reason) != 0)
         i++;
     f->code = review_kinds[i].code;
+    f->advice = ADVICE(review_kinds[i].advice, review_kinds[i].browser_advice);
     f->severity = severity_of_reviews(h);
     findings_add(&h->findings, f, "%s%s", f->reason, review_kinds[i].explanation);
 }

@@ -45,7 +45,7 @@ class Once(Forward):
         self.again()
         self.app.answer = lambda request: self.once(session) and 500
         self.assertEqual(self.sent("--max-attempts", "1"), ["evt_1"])
-        self.assertEqual(self.forwards("delivered_to = '{app}'"), ["evt_1"])
+        self.assertEqual(self.forwards("delivered_to = '{app}' AND last_error = 'HTTP 500'"), ["evt_1"])
 
     @hook.slow
     def test_open_transaction(self):

@@ -1,0 +1,11 @@
+/* review_reasons.h: the reasons of the reviews that the dispatcher opens. They are stored, and also
+ * appear in SQL, so they never change. */
+#ifndef HOOKONCE_REVIEW_REASONS_H
+#define HOOKONCE_REVIEW_REASONS_H
+
+#define REVIEW_UNDELIVERED  "message_undelivered"
+#define REVIEW_MAY_BE_THERE "message_may_be_there" /* a retry could repeat the effect */
+/* The application marked a forward as applied, but also reported a failure. */
+#define REVIEW_CONTRADICTION "applied_with_error"
+
+#endif

@@ -1,0 +1,23 @@
+-- The statements of forwards.c. $1 is an array of message ids.
+
+-- name: forwards_resend
+-- The members of struct forwards_resend.
+SELECT count(mark), count(applied_at) - count(mark), count(*) FILTER (WHERE applied_at IS NULL AND state = 'processed')
+  FROM hookonce_forwards, LATERAL (SELECT (SELECT true FROM hookonce_applied WHERE message = id)) AS m (mark)
+ WHERE id = ANY ((SELECT $1::bigint[])::bigint[])
+
+-- name: forwards_expired
+-- Counts the unmarked forwards that were first sent longer ago than their sink's window, except the replays $3.
+--   $2 lines "SINK SECONDS"
+SELECT count(*)
+  FROM outbox JOIN (SELECT split_part(line, ' ', 1) AS sink, split_part(line, ' ', 2)::bigint AS seconds
+                      FROM unnest(string_to_array($2, E'\n')) AS line WHERE line <> '') AS windows USING (sink)
+ WHERE id = ANY ((SELECT $1::bigint[])::bigint[]) AND id NOT IN (SELECT unnest((SELECT $3::bigint[])))
+   AND first_sent_at <= now() - make_interval(secs => seconds)
+   AND (SELECT true FROM hookonce_applied WHERE message = id) IS NULL
+
+-- name: forwards_rekeying
+-- Returns whether the trigger hookonce_message_replayed gives a replay its new key, as it does from schema version
+-- 27, and whether this role could do so itself.
+SELECT EXISTS (SELECT FROM pg_attribute WHERE attrelid = 'outbox'::regclass AND attname = 'confirmed_at'),
+       has_column_privilege('outbox', 'payload', 'UPDATE')
