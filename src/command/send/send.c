@@ -14,6 +14,7 @@ struct stored_options {
     const char *url;      /* NULL: the sink's */
     const char *endpoint; /* NULL: the one that has the event */
     const char *sink;     /* whose signature and headers are added; may be NULL */
+    const char *key;      /* as in struct trial_key */
 };
 
 enum { DB_SECONDS = 30, TIMEOUT_MS = 300000 /* allows for a breakpoint */, RESPONSE_MAX = 65536 };
@@ -101,7 +102,7 @@ static enum status build_request(struct db *db, const struct conf_sink *target, 
 }
 
 static enum status call_target(const struct conf_sink *target, const struct web_call *call,
-                               const char *id)
+                               const struct trial_key *trial, const char *id)
 {
     struct web *web = web_new();
     struct web_response response = {0};
@@ -113,6 +114,7 @@ static enum status call_target(const struct conf_sink *target, const struct web_
     if (status == ST_OK) {
         printf("%d %s %s\n", response.code, signer_response_line(&response), id);
         status = conf_sink_succeeds(target, response.code) ? ST_OK : ST_REFUSED;
+        trial_key_report(trial, &response, status == ST_OK);
     } else {
         (void)cmd_fail(status, "could not send %s: %s", id, response.error);
     }
@@ -122,11 +124,12 @@ static enum status call_target(const struct conf_sink *target, const struct web_
 }
 
 static enum status post(const struct conf_sink *target, const struct signed_request *event,
-                        const char *id)
+                        const struct trial_key *trial, const char *id)
 {
     const struct conf_endpoint *e = target->forwarded;
     const struct sink_message message = {.id = id,
                                          .event_id = id,
+                                         .key = trial->key,
                                          .tenant = e != NULL ? tenant_of(e->name) : NULL,
                                          .token = "0",
                                          .body = event->body.len > 0 ? event->body.data : "",
@@ -143,7 +146,7 @@ static enum status post(const struct conf_sink *target, const struct signed_requ
                                   .response_max = RESPONSE_MAX};
 
     status = status == ST_OK
-                 ? call_target(target, &call, id)
+                 ? call_target(target, &call, trial, id)
                  : cmd_fail(status, "could not build the request: %s", status_text(status));
     sink_request_release(&request);
     return status;
@@ -155,6 +158,7 @@ static enum status post(const struct conf_sink *target, const struct signed_requ
 static enum status send_stored(struct command *c, const struct stored_options *options)
 {
     struct conf_sink target = {0};
+    struct trial_key trial = {.name = options->key};
     struct signed_request request = {0};
     enum status status = cmd_conf(c->config, CONF_ALL_SECRETS, &c->conf);
 
@@ -167,12 +171,14 @@ static enum status send_stored(struct command *c, const struct stored_options *o
     if (status == ST_OK)
         status = build_request(c->db, &target, options->event_id, &request);
     if (status == ST_OK)
-        status = post(&target, &request, options->event_id);
+        status = trial_key_make(&trial, options->event_id);
+    if (status == ST_OK)
+        status = post(&target, &request, &trial, options->event_id);
     signed_request_release(&request);
     return status;
 }
 
-enum { URL, SECRET, PROVIDER, ENDPOINT, ID, TYPE, FORM, FORGED, EVENT, SINK };
+enum { URL, SECRET, PROVIDER, ENDPOINT, ID, TYPE, FORM, FORGED, EVENT, SINK, KEY };
 static const struct cmd_option options[] = {
     [URL] = {"url", "URL", "target (default: the endpoint on http://127.0.0.1)"},
     [SECRET] = {"secret", "SECRET", "value, env:NAME or file:PATH (default: the endpoint's)"},
@@ -185,6 +191,7 @@ static const struct cmd_option options[] = {
     [EVENT] = {"event", "ID", "send this stored event instead of files", .exact = true},
     [SINK] = {"sink", "NAME", "with --event: use this sink's URL, secret and headers",
               .exact = true},
+    [KEY] = {"key", "NAME", "reuse a name to repeat Hookonce-Key (default: a new key)"},
     {0},
 };
 
@@ -192,6 +199,7 @@ struct sender {
     struct web *web;
     const char *url;
     struct scheme_signing signing; /* the same for all files */
+    struct trial_key *trial;       /* NULL: the target is the endpoint, which needs no key */
 };
 
 static enum status send_file(struct sender *s, const char *path)
@@ -203,7 +211,7 @@ static enum status send_file(struct sender *s, const char *path)
     s->signing.len = file.len;
     s->signing.time = clock_wall();
     if (status == ST_OK) {
-        status = signer_send(s->web, s->url, &s->signing, path);
+        status = signer_send(s->web, s->url, &s->signing, s->trial, path);
         if (status == ST_REFUSED)
             signer_warn_malformed(path, &file);
     }
@@ -250,6 +258,8 @@ static enum status send_check(struct command *c)
         return check_event(c);
     if (c->value[SINK] != NULL)
         return cmd_fail(ST_USAGE, "--sink needs --event ID");
+    if (c->value[KEY] != NULL && c->value[URL] == NULL)
+        return cmd_fail(ST_USAGE, "--key is for an application's route: use --url URL");
     return c->count > 0
                ? ST_OK
                : cmd_fail(ST_USAGE, "send needs a file or --event: see hookonce send --help");
@@ -258,7 +268,9 @@ static enum status send_check(struct command *c)
 static enum status run_files(const struct command *c)
 {
     struct signer signer = {.conf = NULL};
-    struct sender s = {.signing = {.policy = &signer.policy,
+    struct trial_key trial = {.name = c->value[KEY]};
+    struct sender s = {.trial = c->value[URL] != NULL ? &trial : NULL,
+                       .signing = {.policy = &signer.policy,
                                    .id = c->value[ID],
                                    .type = c->value[TYPE],
                                    .form = c->value[FORM] != NULL,
@@ -287,7 +299,8 @@ static enum status send_run(struct command *c)
     const struct stored_options stored = {.event_id = c->value[EVENT],
                                           .url = c->value[URL],
                                           .endpoint = c->value[ENDPOINT],
-                                          .sink = c->value[SINK]};
+                                          .sink = c->value[SINK],
+                                          .key = c->value[KEY]};
 
     return stored.event_id != NULL ? send_stored(c, &stored) : run_files(c);
 }

@@ -195,8 +195,8 @@ void signer_release(struct signer *signer)
     memset(signer, 0, sizeof(*signer));
 }
 
-enum status signer_post(struct web *web, const char *to, const struct scheme_signing *signing,
-                        struct web_response *response)
+static enum status post(struct web *web, const char *to, const struct scheme_signing *signing,
+                        struct trial_key *trial, struct web_response *response)
 {
     struct web_call call = {.body = signing->body,
                             .len = signing->len,
@@ -215,6 +215,8 @@ enum status signer_post(struct web *web, const char *to, const struct scheme_sig
     status = scheme_sign(signing, &url, &lines);
     if (status == ST_OK && signing->test)
         status = test_mark_write(signing->policy, signing->body, signing->len, &lines);
+    if (status == ST_OK && trial != NULL)
+        status = trial_key_add_headers(trial, signing, url.data, &lines);
     call.url = url.data;
     call.headers = lines.data;
     if (status == ST_OK)
@@ -224,6 +226,12 @@ enum status signer_post(struct web *web, const char *to, const struct scheme_sig
     buf_release(&lines);
     buf_release(&url);
     return status;
+}
+
+enum status signer_post(struct web *web, const char *url, const struct scheme_signing *signing,
+                        struct web_response *response)
+{
+    return post(web, url, signing, NULL, response);
 }
 
 enum status signer_target_url(struct signer *signer, const char *given, struct buf *url)
@@ -240,10 +248,10 @@ enum status signer_target_url(struct signer *signer, const char *given, struct b
 }
 
 enum status signer_send(struct web *web, const char *url, const struct scheme_signing *signing,
-                        const char *what)
+                        struct trial_key *trial, const char *what)
 {
     struct web_response response = {.code = 0};
-    enum status status = signer_post(web, url, signing, &response);
+    enum status status = post(web, url, signing, trial, &response);
 
     if (status != ST_OK) {
         (void)cmd_fail(status, "%s: %s", url, response.error);
@@ -255,6 +263,8 @@ enum status signer_send(struct web *web, const char *url, const struct scheme_si
     } else {
         printf("%d %s %s\n", response.code, signer_response_line(&response), what);
         status = response.code == 200 || response.code == 204 ? ST_OK : ST_REFUSED;
+        if (trial != NULL)
+            trial_key_report(trial, &response, response.code >= 200 && response.code < 300);
     }
     buf_release(&response.body);
     return status;

@@ -8,6 +8,7 @@
 #include "conf/conf.h"
 #include "http/web.h"
 #include "provider/scheme_sign.h"
+#include "trial_key.h"
 
 /* Signs for --provider with --secret, or for an endpoint of the configuration. */
 struct signer {
@@ -41,9 +42,9 @@ enum status signer_target_url(struct signer *signer, const char *given, struct b
 enum status signer_post(struct web *web, const char *url, const struct scheme_signing *signing,
                         struct web_response *response) MUST_CHECK;
 /* Like signer_post, but also prints the response, followed by what. ST_REFUSED: the status is
- * neither 200 nor 204. */
+ * neither 200 nor 204. trial: the key to send and report; NULL: none. */
 enum status signer_send(struct web *web, const char *url, const struct scheme_signing *signing,
-                        const char *what) MUST_CHECK;
+                        struct trial_key *trial, const char *what) MUST_CHECK;
 /* Returns the first line of the response's body, or the outcome if the provider requires another
  * body. Control characters are replaced. */
 const char *signer_response_line(struct web_response *response);

@@ -23,6 +23,7 @@ struct trigger {
     struct signer signer;
     const char *provider, *type;
     char id[96];
+    bool to_route; /* the target may be an application, which needs a key */
 };
 
 static void list_types(const char *provider)
@@ -64,12 +65,13 @@ static enum status send(const struct trigger *t, const struct buf *body, bool fo
                                            .type = t->type,
                                            .form = form,
                                            .test = true};
+    struct trial_key trial = {.name = "", .subject = t->id};
     struct web *web = web_new();
     enum status status;
 
     if (web == NULL)
         return cmd_fail(ST_NOMEM, "out of memory");
-    status = signer_send(web, url, &signing, t->type);
+    status = signer_send(web, url, &signing, t->to_route ? &trial : NULL, t->type);
     web_free(web);
     return status;
 }
@@ -100,7 +102,7 @@ static enum status trigger(const struct command *c, struct trigger *t)
 
 static enum status trigger_run(struct command *c)
 {
-    struct trigger t = {.provider = c->args[0]};
+    struct trigger t = {.provider = c->args[0], .to_route = c->value[URL] != NULL};
     enum status status;
 
     if (c->count == 1)

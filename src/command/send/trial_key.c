@@ -1,0 +1,154 @@
+#include "trial_key.h"
+
+#include "cli/cmd.h"
+#include "common/digest.h"
+#include "common/encode.h"
+#include "common/random.h"
+#include "provider/event_list.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+enum { TEXT_MAX = 65536 };
+
+static enum status hex_digest(const void *data, size_t len, char out[FORWARD_KEY_LEN + 1])
+{
+    unsigned char digest[DIGEST_MAX];
+    enum status status = digest_plain(DIGEST_SHA256, data, len, digest);
+
+    for (size_t i = 0; status == ST_OK && i < FORWARD_KEY_LEN / 2; i++)
+        snprintf(out + 2 * i, 3, "%02x", digest[i]);
+    return status;
+}
+
+enum status trial_key_make(struct trial_key *trial, const char *event_id)
+{
+    static uint64_t run;
+    enum status status;
+    struct buf text;
+
+    if (run == 0)
+        run = random_bits();
+    buf_init(&text, INT32_MAX);
+    if (trial->name != NULL)
+        buf_format(&text, "trial\n%s\n%s", trial->name, event_id);
+    else
+        buf_format(&text, "run\n%" PRIu64 "\n%s", run, event_id);
+    status = buf_failed(&text) ? ST_NOMEM : hex_digest(text.data, text.len, trial->key);
+    buf_release(&text);
+    return status;
+}
+
+/* Writes the CGI variables of a request: each name and each value is followed by a NUL. */
+static void write_variables(const char *url, const char *lines, struct buf *out)
+{
+    const char *query = strchr(url, '?');
+
+    buf_format(out, "QUERY_STRING%c%s%c", 0, query != NULL ? query + 1 : "", 0);
+    while (*lines != '\0') {
+        size_t len;
+
+        if (strncmp(lines, "Content-Type:", strlen("Content-Type:")) != 0)
+            buf_text(out, "HTTP_");
+        for (; *lines != ':' && *lines != '\0'; lines++)
+            buf_format(out, "%c", *lines == '-' ? '_' : toupper((unsigned char)*lines));
+        lines += strspn(lines, ": ");
+        len = strcspn(lines, "\n");
+        buf_format(out, "%c%.*s%c", 0, (int)len, lines, 0);
+        lines += len + (lines[len] != '\0');
+    }
+}
+
+static const char *find_variable(void *io, const char *name)
+{
+    const struct buf *variables = io;
+
+    for (const char *at = variables->data; at < variables->data + variables->len;) {
+        const char *value = at + strlen(at) + 1;
+
+        if (strcmp(at, name) == 0)
+            return value;
+        at = value + strlen(value) + 1;
+    }
+    return NULL;
+}
+
+/* Appends the id of the event, or of the first one in a list. */
+static void read_id(const struct verified *verified, struct buf *id)
+{
+    struct event whole, first = {0};
+    struct event_list list;
+    enum status status = event_parse(verified, &whole);
+
+    if (status == ST_OK && whole.id != NULL) {
+        buf_text(id, whole.id);
+    } else if (status == ST_OK) {
+        event_list_begin(verified, &whole, &list);
+        if (list.next != NULL && event_list_next(&list, &first) == ST_OK)
+            buf_text(id, first.id);
+    }
+    event_release(&first);
+    event_release(&whole);
+}
+
+/* Receives the request as an endpoint would. Appends nothing if an endpoint would reject it. */
+static void find_id(const struct scheme_signing *signing, const char *url, const char *lines,
+                    struct buf *id)
+{
+    struct buf variables, body;
+    const struct http_request request = {.io = &variables, .param = find_variable};
+    struct scheme_facts facts;
+    struct verified *verified;
+
+    buf_init(&variables, TEXT_MAX);
+    buf_init(&body, INT32_MAX);
+    write_variables(url, lines, &variables);
+    buf_add(&body, signing->body, signing->len);
+    if (!buf_failed(&variables) && !buf_failed(&body) && body.len > 0 &&
+        scheme_verify(signing->policy, &request, &body, signing->time, &facts, &verified) ==
+            ST_OK) {
+        read_id(verified, id);
+        verified_free(verified);
+    }
+    buf_release(&body);
+    buf_release(&variables);
+}
+
+enum status trial_key_add_headers(struct trial_key *trial, const struct scheme_signing *signing,
+                                  const char *url, struct buf *lines)
+{
+    char digest[FORWARD_KEY_LEN + 1];
+    enum status status = hex_digest(signing->body, signing->len, digest);
+    const char *event_id;
+    struct buf id;
+
+    if (status != ST_OK || buf_failed(lines))
+        return status != ST_OK ? status : ST_NOMEM;
+    buf_init(&id, TEXT_MAX);
+    find_id(signing, url, lines->data, &id);
+    event_id = id.len > 0 ? id.data : digest;
+    status = trial_key_make(trial, trial->subject != NULL ? trial->subject : event_id);
+    buf_format(lines, "Hookonce-Event-Id: %s\nHookonce-Key: %s\n", event_id, trial->key);
+    buf_release(&id);
+    return status == ST_OK ? buf_status(lines, ST_NOMEM) : status;
+}
+
+void trial_key_report(const struct trial_key *trial, const struct web_response *response,
+                      bool success)
+{
+    enum forward_echo echo = forward_key_echo(trial->key, response->applied);
+    const char *verdict = "confirmed: Hookonce-Applied has the key";
+
+    if (response->outcome[0] != '\0' || (echo == ECHO_NONE && !success))
+        return;
+    if (echo == ECHO_NONE)
+        verdict = "not confirmed: the response has no Hookonce-Applied header";
+    else if (echo == ECHO_WRONG)
+        verdict = "not confirmed: Hookonce-Applied has the wrong key";
+    else if (response->code >= 400)
+        verdict = "confirmed despite the error status: the route must roll back when it fails";
+    fflush(stdout);
+    (void)cmd_fail(ST_OK, "%s", verdict);
+}

@@ -1,0 +1,29 @@
+/* trial_key.h: the Hookonce-Key and Hookonce-Event-Id that send and trigger give an application's
+ * route. A trial key is made from a name and the event's id. It is never the key of a real forward,
+ * so a trial cannot make the application ignore one. */
+#ifndef HOOKONCE_TRIAL_KEY_H
+#define HOOKONCE_TRIAL_KEY_H
+
+#include "http/web.h"
+#include "outbox/forward_key.h"
+#include "provider/scheme_sign.h"
+
+struct trial_key {
+    const char *name;              /* chosen by the user; NULL: a new one in each run */
+    const char *subject;           /* stands for the event in the key; NULL: its id does */
+    char key[FORWARD_KEY_LEN + 1]; /* of the last request */
+};
+
+/* Sets trial->key. ST_INTERNAL, ST_NOMEM. */
+enum status trial_key_make(struct trial_key *trial, const char *event_id) MUST_CHECK;
+
+/* Sets trial->key, and appends both headers to the header lines of a request that is signed for
+ * url. The event id is the one under which an endpoint would store the event. */
+enum status trial_key_add_headers(struct trial_key *trial, const struct scheme_signing *signing,
+                                  const char *url, struct buf *lines) MUST_CHECK;
+
+/* Says on stderr whether the response confirms the key, unless it comes from hookonce itself. */
+void trial_key_report(const struct trial_key *trial, const struct web_response *response,
+                      bool success);
+
+#endif
