@@ -1,6 +1,7 @@
 #include "cli/migrate.h"
 
 #include "admin/audit.h"
+#include "admin/once_function.h"
 #include "admin/schema.h"
 #include "common/audience.h"
 #include "outbox/restore.h"
@@ -101,13 +102,28 @@ static void print_version(int applied)
     printf("\n");
 }
 
+/* Precedes the migrations, which may replace the function, and assume that it is hookonce's. */
+static enum status restore_once_function(struct command *c)
+{
+    enum once_state found;
+    enum status status = once_function_restore(c->db, &found);
+
+    if (status != ST_OK || (found != ONCE_REPLACED && found != ONCE_DROPPED))
+        return status;
+    puts("restored the function hookonce_once; if the application's role has lost its grant, run "
+         "psql -v app=ROLE -f db/roles.sql");
+    return audit_record(c->db, cmd_actor(c, "restored hookonce_once"), 1);
+}
+
 static enum status migrate(struct db *db, const struct cmd *cmd)
 {
     struct command c = {.cmd = cmd, .db = db}; /* for the audit log */
-    int applied;
+    int applied = 0;
     bool advanced = false;
-    enum status status = schema_migrate(db, &applied);
+    enum status status = restore_once_function(&c);
 
+    if (status == ST_OK)
+        status = schema_migrate(db, &applied);
     if (status != ST_OK)
         return explain_failure(db, status);
     print_version(applied);

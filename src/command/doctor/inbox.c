@@ -3,6 +3,7 @@
 
 #include "admin/bindings.h"
 #include "admin/diagnostics.h"
+#include "admin/once_function.h"
 #include "admin/schema.h"
 #include "common/audience.h"
 #include "reconcile/reconcile.h"
@@ -162,9 +163,50 @@ static void check_api_keys(struct doctor *d, const struct conf *conf)
     }
 }
 
+static void report_shadows(struct doctor *d, const struct db_rows *rows)
+{
+    for (int row = 0; row < db_rows_count(rows); row++) {
+        const char *signature = db_value(rows, row, SHADOW_SIGNATURE);
+
+        if (db_true(rows, row, SHADOW_DELEGATES))
+            doctor_report(
+                d, DOCTOR_NOTE, "hookonce_once",
+                "%s is not hookonce's function: make sure that it always calls the real one",
+                signature);
+        else
+            doctor_report(
+                d, DOCTOR_FAILED, "hookonce_once",
+                "a function of this name is not hookonce's, and an application that calls "
+                "it may apply events twice: remove it from the application's migrations, "
+                "and run DROP FUNCTION %s",
+                signature);
+    }
+}
+
+static void check_once_function(struct doctor *d, struct db *db)
+{
+    struct db_rows *shadows = NULL;
+    enum once_state state;
+
+    if (once_function_check(db, &state) != ST_OK || once_function_shadows(db, &shadows) != ST_OK) {
+        doctor_report(d, DOCTOR_NOTE, "hookonce_once", "cannot be checked: %s", db_error(db));
+        return;
+    }
+    if (state == ONCE_REPLACED || state == ONCE_DROPPED)
+        doctor_report(d, DOCTOR_FAILED, "hookonce_once",
+                      "the function was %s: remove it from the application's migrations, then %s",
+                      state == ONCE_DROPPED ? "dropped"
+                                            : "replaced, so events may be applied twice",
+                      ADVICE("run hookonce migrate as the tables' owner",
+                             "have the tables' owner restore it by migrating the database"));
+    report_shadows(d, shadows);
+    db_rows_free(shadows);
+}
+
 void doctor_inbox(struct doctor *d, struct db *db, const struct conf *conf)
 {
     check_handlers(d, db, conf);
+    check_once_function(d, db);
     report_figures(d, conf);
     check_livemodes(d, db, conf);
     check_api_keys(d, conf);
