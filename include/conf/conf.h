@@ -123,6 +123,9 @@ struct conf_conditions {
 
 enum conf_sink_type { SINK_UNSET, SINK_HTTP, SINK_EXEC, SINK_STDOUT };
 
+/* The key "sign_url": whose URL a forward's signature covers, if the provider signs one. */
+enum conf_sign_url { SIGN_URL_UNSET /* like ENDPOINT */, SIGN_URL_ENDPOINT, SIGN_URL_SINK };
+
 /* A custom request header of an HTTP sink. */
 struct conf_header {
     const char *name;
@@ -169,6 +172,7 @@ struct conf_sink {
     struct conf_conditions when;
     const char *order; /* a place, or CONF_ORDER_ALL; NULL: any order */
     bool latest, once;
+    enum conf_sign_url sign_url;
 };
 
 struct conf_spool {

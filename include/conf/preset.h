@@ -32,6 +32,9 @@ struct preset {
     const char *yours; /* the "yours = KEY = VALUE" lines, which the user completes; or NULL */
     /* How setup asks for a secret that is not a signing secret; may be NULL. */
     const char *prompt;
+    /* For forwards, as in struct scheme; "signature_list = on" sets the flag. */
+    const char *companions, *renew, *spellings;
+    bool signature_list;
     /* All other lines. A provider with a row in scheme_table.c has its signature and id there.
      *
      * State facts; mode, tolerance and the outage status are derived from them:

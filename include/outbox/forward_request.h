@@ -8,11 +8,11 @@
 #include "postgres/db.h"
 #include "provider/resign.h"
 
-/* Reads a receipt and builds its request. The endpoint need not forward. url: where the request
+/* Reads a receipt and builds its request. The endpoint need not forward. sink: where the request
  * goes, or NULL. ST_REFUSED: the receipt is missing, purged or erased. Otherwise fails like resign.
  */
 enum status forward_request(struct db *db, const struct conf_endpoint *endpoint,
-                            const char *event_id, const char *url,
+                            const char *event_id, const struct conf_sink *sink,
                             struct signed_request *out) MUST_CHECK;
 
 #endif

@@ -1,20 +1,36 @@
-/* original.h: records what resign.h needs to repeat a request, besides its body and context. The
- * record is the member "original" of the request context, and holds no secret:
- *   headers        Content-Type, User-Agent, signed headers, a signature that cannot be remade
- *   signed_in      the headers that held a signature
+/* original.h: records a request as it arrived, so that resign.h can repeat it. The record is the
+ * member "original" of the request context. It holds no secret, and any member may be absent:
+ *   names          the names of the headers to forward, in order; absent in release 1.0.0
+ *   headers        their values, unless the context has them or they are renewed
+ *   query          the query string as it was sent; partial_query if parameters were removed
+ *   withheld       {"header:NAME" or "query:NAME": the reason why it is not stored}
+ *   signed_in      {the name of a signature header: its layout (scheme_sign.h), or true}
  *   time           the signature's timestamp, as a sample of its format
  *   upper, spaced  the signature has capital hex digits, or a space after its separators
- *   query          the query string as it was sent, if the context has all of its parameters
+ *   secret_tag     tells the secret that verified the request from the endpoint's others
  *   before, after  the text around the elements of a list */
 #ifndef HOOKONCE_ORIGINAL_H
 #define HOOKONCE_ORIGINAL_H
 
 #include "provider/event.h"
 
-/* Appends the record as a JSON object. places: further places to keep if they are headers, NULL
- * after the last. context: from request_context, or NULL. whole: from event_parse. */
-void original_record(const struct scheme_policy *policy, const struct http_request *request,
-                     const char *context, const struct event *whole, const char *const *places,
-                     struct buf *out);
+struct original_source {
+    const struct scheme_policy *policy;
+    const struct http_request *request;
+    int secret;                /* as in struct scheme_facts */
+    const char *selection;     /* as for request_context */
+    const char *context;       /* from request_context, or NULL */
+    const char *const *places; /* further places to keep if they are headers; NULL after the last */
+    const struct event *whole; /* from event_parse */
+};
+
+/* Appends the record as a JSON object. */
+void original_record(const struct original_source *source, struct buf *out);
+
+/* Calls visit for each header and query parameter that a stored request context (may be NULL) names
+ * as withheld. advice says why, and which configuration key gets it to the application. */
+void original_each_withheld(const char *context,
+                            void (*visit)(void *to, const char *place, const char *advice),
+                            void *to);
 
 #endif

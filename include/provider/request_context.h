@@ -8,6 +8,16 @@
 /* Returns whether a text is a selection: "header:X-Tenant header:X-Acme-* query:key". These add to
  * the default, the provider's own headers and all query parameters; "off" removes the default. */
 bool request_context_valid(const char *selection) MUST_CHECK;
+/* Returns whether a selection, which may be NULL, keeps the default. */
+bool request_context_has_defaults(const char *selection) MUST_CHECK;
+/* Returns the next place that a selection (may be NULL) names exactly, but that is never stored;
+ * NULL after the last. Sets *len to its length, and moves *selection past it. */
+const char *request_context_refused(const struct scheme *scheme, const char **selection, int *len);
+
+/* Returns whether a folded name of the kind "header:" or "query:" holds a signature. Includes
+ * numbered ones, which providers send while secrets are rotated. */
+bool request_context_holds_signature(const struct scheme *scheme, const char *kind,
+                                     const char *folded) MUST_CHECK;
 
 /* Initializes out and writes {"headers":{...},"query":{...}}, valid as jsonb; nothing if both would
  * be empty. selection may be NULL. ST_NOMEM. The caller releases out in any case. */

@@ -1,5 +1,6 @@
-/* resign.h: rebuilds the request of a stored event and signs it afresh, as its provider would.
- * Works best with the record of original.h, and falls back on defaults without it. */
+/* resign.h: repeats the request of a stored event. What arrived (original.h) is kept, and only
+ * signatures and timestamps are renewed. Without that record, the request is what the provider
+ * usually sends. */
 #ifndef HOOKONCE_RESIGN_H
 #define HOOKONCE_RESIGN_H
 
@@ -14,24 +15,30 @@ struct stored_event {
     const char *request; /* NULL: none */
 };
 
+/* Where a request goes. */
+struct resign_target {
+    const char *url; /* NULL: unknown */
+    /* The URL to sign, as the route sees it; its query is ignored. NULL: the endpoint's. */
+    const char *signed_url;
+    const char *listed; /* the endpoint's key "context", which spells header names; may be NULL */
+    int attempt;        /* counted from 1; 0 is like 1 */
+};
+
 /* Any part may hold a secret. Releasing a zeroed struct is legal. */
 struct signed_request {
     struct buf body;
-    struct buf headers; /* "name: value" lines, each ended by a line feed */
+    struct buf headers; /* "Name: value" lines, each ended by a line feed */
     struct buf query;   /* URL-encoded and without "?", to be appended to the URL's own */
 };
 
-/* url: where the request goes, or NULL. signed_request_release must follow in any case. ST_NOMEM,
+/* signed_request_release must follow in any case. ST_NOMEM,
  * ST_INTERNAL; ST_JSON, ST_FORM and the like if the event does not fit the policy. */
 enum status resign(const struct scheme_policy *policy, const struct stored_event *event,
-                   const char *url, struct signed_request *out) MUST_CHECK;
+                   const struct resign_target *target, struct signed_request *out) MUST_CHECK;
 void signed_request_release(struct signed_request *request);
 
 /* Returns whether requests get a signature that is valid however late they are sent. Otherwise they
  * carry the original one. */
 bool resign_possible(const struct scheme_policy *policy) MUST_CHECK;
-/* Returns the provider's next signature variant, or NULL. Includes variants that the provider sends
- * but that hookonce does not accept itself. */
-const struct scheme *resign_next(const struct scheme *variant);
 
 #endif

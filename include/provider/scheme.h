@@ -157,6 +157,14 @@ struct scheme {
      * NULL. */
     const char *const *keys;
 
+    /* What only forwards need (resign.h). Lists are separated by spaces, and may be NULL. */
+    const char *companions;    /* the headers of further signatures, from the table in renewal.c */
+    const char *renew;         /* places of further timestamps whose age the SDK checks */
+    const char *other_headers; /* further headers that the SDK reads; they hold no secret */
+    const char *spellings;     /* further header names that are not simply capitalized */
+    bool signature_list;       /* the SDK accepts several signatures, as for Standard Webhooks */
+    bool unkeyed;              /* a companion that is a plain digest of a text with {secret} */
+
     enum scheme_protocol protocol;
     const struct scheme *next_variant; /* another way in which the provider signs */
 };

@@ -5,6 +5,18 @@
 
 #include "provider/scheme.h"
 
+/* The placeholders in the layout of a signature header, such as "{signature}, {time}". Each stands
+ * for a whole element, with its label. */
+#define LAYOUT_TIME      "{time}"
+#define LAYOUT_SIGNATURE "{signature}"
+
+/* Which headers with the event's id and type are written. */
+enum signing_places {
+    PLACES_ALL,   /* as for a new event */
+    PLACES_WHOLE, /* only a header that is the whole id or type, so that its value is true */
+    PLACES_NONE
+};
+
 struct scheme_signing {
     const struct scheme_policy *policy; /* signs with the first secret, or with all in order */
     /* Sign with every secret, for a scheme that allows several signatures. During a rotation, the
@@ -18,9 +30,12 @@ struct scheme_signing {
     bool form;        /* the body is a form */
     bool forged;      /* make a signature that does not match */
     bool test;        /* for the sender: add the header of test_mark.h */
+    const char *headers; /* for the sender: further header lines; may be NULL */
 
     const char *stamp;  /* the time as text, instead of time; may be NULL */
     bool upper, spaced; /* upper-case hex digits; a space after each separator */
+    const char *layout; /* NULL: the time, then the signatures */
+    enum signing_places writes;
     /* Where signed parts such as {header:X-Nonce} are read; may be NULL. */
     const struct http_request *request;
     const struct place_body *places;

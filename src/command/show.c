@@ -5,6 +5,7 @@
 #include "cli/cmd.h"
 #include "cli/print.h"
 #include "common/text.h"
+#include "provider/original.h"
 #include "stats/response_counts.h"
 
 #include <stdio.h>
@@ -85,6 +86,15 @@ static void print_variants(const char *json)
     buf_release(&text);
 }
 
+static void print_withheld(void *to UNUSED, const char *place, const char *advice)
+{
+    char line[1024];
+
+    snprintf(line, sizeof(line), "%-13s%s: %s", "withheld", place, advice);
+    line[strcspn(line, "\n")] = '\0';
+    print_clean(line);
+}
+
 static void print_receipt(const struct db_rows *rows, int row)
 {
     for (int i = 0; i < TIMELINE_VARIANTS; i++) {
@@ -103,6 +113,7 @@ static void print_receipt(const struct db_rows *rows, int row)
             puts("");
         print_clean(blank ? "redacted by purge or erase" : value);
     }
+    original_each_withheld(db_value(rows, row, TIMELINE_REQUEST), print_withheld, NULL);
     print_variants(db_value(rows, row, TIMELINE_VARIANTS));
 }
 

@@ -475,7 +475,7 @@ void conf_check(struct conf_reader *r)
     for (int i = 0; i < conf->count && r->status == ST_OK; i++) {
         r->target.endpoint = &conf->endpoints[i];
         check_endpoint(r, &conf->endpoints[i]);
-        conf_note_unsigned(r, &conf->endpoints[i]);
+        conf_note_requests(r, &conf->endpoints[i]);
     }
     r->target.endpoint = NULL;
     for (int i = 0; i < conf->sink_count && r->status == ST_OK; i++) {

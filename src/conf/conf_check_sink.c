@@ -1,6 +1,7 @@
 /* Validates the sinks, reads their secrets, and links each endpoint to the sinks that it forwards
  * to. */
 #include "conf_keys.h"
+#include "provider/request_context.h"
 #include "provider/resign.h"
 #include "provider/scheme_sign.h"
 
@@ -232,6 +233,9 @@ static void check_sink_keys(struct conf_reader *r, struct conf_sink *sink)
         conf_error(r, sink->line,
                    "sink \"%s\": forwarded events have no aggregate_type: use event_type or when",
                    sink->name);
+    if (sink->sign_url == SIGN_URL_SINK && (sink->type != SINK_HTTP || sink->command != NULL))
+        conf_error(r, sink->line, "sink \"%s\": sign_url = sink needs a sink of type http",
+                   sink->name);
     if (sink->latest && sink->order == NULL)
         sink->order = CONF_ORDER_ALL;
 }
@@ -252,17 +256,65 @@ void conf_link_forwards(struct conf_reader *r)
     r->target = (struct conf_target){.conf = conf};
 }
 
-void conf_note_unsigned(struct conf_reader *r, const struct conf_endpoint *e)
+static void note_unsigned(struct conf_reader *r, const struct conf_endpoint *e)
 {
     char note[CONF_ERROR_MAX];
 
-    if (e->forwards.count == 0 || e->wrong != NULL || resign_possible(&e->policy))
+    if (resign_possible(&e->policy))
         return;
     snprintf(note, sizeof(note),
              "events from %s cannot be re-signed: forwards carry the original signature, which %s. "
-             "Set secret in a [sink] section and verify its Standard Webhooks signature instead",
+             "Set secret in a [sink] section and verify its Standard Webhooks signature instead%s",
              e->policy.scheme->provider,
              e->policy.scheme->each != NULL ? "does not match one event of a list"
-                                            : "a route may reject as too old");
+                                            : "a route may reject as too old",
+             e->api_key != NULL ? ". Events that reconcile fetches have no signature at all" : "");
     conf_note(r, e->forwards.written[0].line, note);
+}
+
+/* Only the user knows which URL the route verifies, so either value of sign_url ends the note. */
+static void note_signed_url(struct conf_reader *r, const struct conf_endpoint *e)
+{
+    char note[CONF_ERROR_MAX];
+
+    if (!scheme_signs(e->policy.scheme, "{url}") || !resign_possible(&e->policy))
+        return;
+    for (int i = 0; i < e->forwards.count; i++) {
+        const struct conf_sink *sink = e->forwards.sinks[i];
+
+        if (sink->type != SINK_HTTP || sink->sign_url != SIGN_URL_UNSET)
+            continue;
+        snprintf(note, sizeof(note),
+                 "%s signs the URL, and forwards are signed for the endpoint's url. If the route "
+                 "verifies its own URL, set sign_url = sink in [sink %s]; otherwise "
+                 "sign_url = endpoint removes this note",
+                 e->policy.scheme->provider, sink->name);
+        conf_note(r, e->forwards.written[i].line, note);
+    }
+}
+
+static void note_refused_context(struct conf_reader *r, const struct conf_endpoint *e)
+{
+    const char *rest = e->context, *place;
+    char note[CONF_ERROR_MAX];
+    int len;
+
+    while ((place = request_context_refused(e->policy.scheme, &rest, &len)) != NULL) {
+        snprintf(note, sizeof(note),
+                 "context cannot keep %.*s: credentials, signatures and names over 72 bytes are "
+                 "never stored. A sink can send a fixed value, in its header or url",
+                 len, place);
+        conf_note(r, e->lines[conf_key_find(CONF_ENDPOINT, "context")], note);
+    }
+}
+
+void conf_note_requests(struct conf_reader *r, const struct conf_endpoint *e)
+{
+    if (e->wrong != NULL || r->status != ST_OK)
+        return;
+    note_refused_context(r, e);
+    if (e->forwards.count == 0)
+        return;
+    note_unsigned(r, e);
+    note_signed_url(r, e);
 }

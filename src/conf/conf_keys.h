@@ -103,8 +103,9 @@ void conf_read_lines(struct conf_reader *r, struct buf *text);
 bool conf_begin_sink(struct conf_reader *r, const char *name) MUST_CHECK;
 /* Links endpoints to the sinks that they forward to. Must precede conf_check. */
 void conf_link_forwards(struct conf_reader *r);
-/* Warns if a validated endpoint forwards events that cannot be re-signed. */
-void conf_note_unsigned(struct conf_reader *r, const struct conf_endpoint *e);
+/* Warns about what a validated endpoint cannot store, and about forwards that a route may reject.
+ */
+void conf_note_requests(struct conf_reader *r, const struct conf_endpoint *e);
 /* Resolves the connection string if it is written as env:NAME or file:PATH. */
 void conf_resolve_database(struct conf_reader *r);
 /* Completes and checks [alerts], also after an error elsewhere. */

@@ -419,6 +419,10 @@ static void apply_preset(struct conf_reader *r, const struct preset *preset)
     buf_text(&keys, preset->keys);
     if (e->policy.scheme == &e->own)
         apply_preset_key(r, "sender", preset->name, line);
+    r->target.endpoint->own.companions = preset->companions;
+    r->target.endpoint->own.renew = preset->renew;
+    r->target.endpoint->own.spellings = preset->spellings;
+    r->target.endpoint->own.signature_list = preset->signature_list;
     for (text = buf_failed(&keys) ? NULL : keys.data; text != NULL && *text != '\0'; text = next) {
         next = text + strcspn(text, "\n");
         if (*next != '\0')

@@ -467,6 +467,9 @@ static void show_order(const struct conf_target *t, struct buf *out)
     buf_text(out, t->sink->order == NULL ? "" : t->sink->order);
 }
 
+static const struct conf_word signed_urls[] = {
+    {"endpoint", SIGN_URL_ENDPOINT}, {"sink", SIGN_URL_SINK}, {NULL, 0}};
+
 const struct conf_key conf_forward_keys[] = {
     {CONF_ENDPOINT, "forward", .repeats = true, .set = set_forward, .show = show_forward,
      .help = "URL or sink that receives the endpoint's events"},
@@ -476,6 +479,10 @@ const struct conf_key conf_forward_keys[] = {
      .help = "forward only events with this value: body:PATH VALUE"},
     {CONF_SINK, "order", .of_forward = true, .set = set_order, .show = show_order,
      .help = "forward events that share this value one at a time"},
+    {CONF_SINK, "sign_url", CONF_WORD, IN_SINK(sign_url), .of_forward = true, .words = signed_urls,
+     .wrong =
+         "must be endpoint (the URL that the provider calls) or sink (the URL that the route sees)",
+     .help = "whose URL is signed, for providers that sign it: endpoint or sink"},
     {CONF_SINK, "latest", CONF_SWITCH, IN_SINK(latest), "off", .of_forward = true,
      .wrong = "must be on or off", .help = "a newer event supersedes unsent forwards"},
     {CONF_SINK, "once", CONF_SWITCH, IN_SINK(once), "off", .of_forward = true,

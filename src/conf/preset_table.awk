@@ -18,7 +18,7 @@ function end_line(    at, key, value) {
     at = index(line, " = ")
     key = substr(line, 1, at - 1)
     value = substr(line, at + 3)
-    if (key ~ /^(title|payments|evidence|setup|note|prompt)$/) {
+    if (key ~ /^(title|payments|evidence|setup|note|prompt|companions|renew|spellings|signature_list)$/) {
         if (key in row)
             fail(key " is given twice")
         row[key] = value
@@ -52,6 +52,9 @@ function end_file(    name) {
     print "     .sources = (const char *const[]){" row["source"] "NULL},"
     print "     .setup = " quoted(row["setup"]) ", .note = " quoted(row["note"]) ","
     print "     .prompt = " quoted(row["prompt"]) ","
+    print "     .companions = " quoted(row["companions"]) ", .renew = " quoted(row["renew"]) ","
+    print "     .spellings = " quoted(row["spellings"]) ","
+    print "     .signature_list = " (row["signature_list"] == "on") ","
     print "     .yours = " quoted(row["yours"]) ", .keys = " quoted(row["keys"]) "},"
     split("", row)
 }

@@ -6,9 +6,11 @@
 #include "admin/timeline.h"
 #include "admin/variants.h"
 #include "common/buf.h"
+#include "common/jsonbuild.h"
 #include "common/text.h"
 #include "failures.h"
 #include "html.h"
+#include "provider/original.h"
 #include "ui.h"
 
 #include <json-c/json_object.h>
@@ -192,6 +194,20 @@ static void add_block(struct page *p, const char *text)
     buf_text(&p->html, "</pre>\n");
 }
 
+static void collect_withheld(void *pairs, const char *place, const char *advice)
+{
+    jsonbuild_text(*(struct jsonbuild *)pairs, place, advice);
+}
+
+static void add_withheld(struct page *p, const char *request)
+{
+    struct jsonbuild pairs = {json_object_new_object(), &p->html};
+
+    original_each_withheld(request, collect_withheld, &pairs);
+    add_pairs(p, "Withheld from forwards", pairs.node);
+    json_object_put(pairs.node);
+}
+
 static void add_payload(struct page *p, const struct shown *e)
 {
     const char *stored = column(e, TIMELINE_REQUEST);
@@ -200,6 +216,7 @@ static void add_payload(struct page *p, const struct shown *e)
     add_pairs(p, "Headers (not signed)", json_object_object_get(request, "headers"));
     add_pairs(p, "Query (not signed)", json_object_object_get(request, "query"));
     json_object_put(request);
+    add_withheld(p, stored);
     add_block(p, column(e, TIMELINE_PAYLOAD));
 }
 

@@ -83,7 +83,14 @@ static void add_original(const struct delivery *d, struct buf *out)
             *next++ = sink->order;
     }
     buf_text(out, ",\"original\":");
-    original_record(&d->endpoint->policy, d->request, d->context.data, &d->event, places, out);
+    original_record(&(struct original_source){.policy = &d->endpoint->policy,
+                                              .request = d->request,
+                                              .secret = d->signature.secret,
+                                              .selection = d->endpoint->context,
+                                              .context = d->context.data,
+                                              .places = places,
+                                              .whole = &d->event},
+                    out);
 }
 
 enum status delivery_describe(const struct delivery *d,

@@ -1,6 +1,7 @@
 #include "forward.h"
 
 #include "common/text.h"
+#include "conf/route_url.h"
 #include "conf/tenant.h"
 #include "outbox/forward_request.h"
 #include "outbox/review_reasons.h"
@@ -18,9 +19,38 @@ enum { UNCONFIRMED_MAX = 3 }; /* each unconfirmed success may have repeated the 
 /* The columns of forward_messages_sql. forward_receipt_sql has the first five. */
 enum { EVENT_ID, EVENT_TYPE, REQUEST, RAW_HEX, PAYLOAD, ENDPOINT, APPLIED, NEWER, KEY };
 
+/* Repeats an event's request for a sink, which may be NULL. */
+static enum status repeat_for(const struct conf_endpoint *endpoint,
+                              const struct stored_event *event, const struct conf_sink *sink,
+                              int attempt, struct signed_request *out)
+{
+    struct resign_target target = {.listed = endpoint->context, .attempt = attempt};
+    const char *tenant = tenant_of(endpoint->name);
+    enum status status = ST_NOMEM;
+    struct buf url, route;
+
+    buf_init_secret(&url, INT32_MAX);
+    buf_init_secret(&route, INT32_MAX);
+    target.url = sink != NULL ? sink->policy.url : NULL;
+    if (target.url != NULL && tenant != NULL) {
+        tenant_expand(target.url, tenant, &url);
+        target.url = url.data;
+    }
+    if (target.url != NULL && sink->sign_url == SIGN_URL_SINK &&
+        scheme_signs(endpoint->policy.scheme, "{url}"))
+        route_url(sink, target.url, &route);
+    target.signed_url = route.data;
+    if (!buf_failed(&url) && !buf_failed(&route))
+        status = resign(&endpoint->policy, event, &target, out);
+    buf_wipe(&url);
+    buf_wipe(&route);
+    return status;
+}
+
 /* Builds the request from the receipt in a row. Errors as in forward_request. */
 static enum status request_from_row(const struct db_rows *rows, int row,
-                                    const struct conf_endpoint *endpoint, const char *url,
+                                    const struct conf_endpoint *endpoint,
+                                    const struct conf_sink *sink, int attempt,
                                     struct signed_request *out)
 {
     struct stored_event event = {.id = db_value(rows, row, EVENT_ID),
@@ -34,17 +64,19 @@ static enum status request_from_row(const struct db_rows *rows, int row,
 
     memset(out, 0, sizeof(*out));
     if (hex == NULL)
-        return event.payload == NULL ? ST_REFUSED : resign(&endpoint->policy, &event, url, out);
+        return event.payload == NULL ? ST_REFUSED
+                                     : repeat_for(endpoint, &event, sink, attempt, out);
     raw = calloc(len / 2 + 1, 1);
     event.raw = (const char *)raw;
     if (raw != NULL && (len == 0 || decode(ENCODE_HEX, hex, len, raw, len / 2, &event.raw_len)))
-        status = resign(&endpoint->policy, &event, url, out);
+        status = repeat_for(endpoint, &event, sink, attempt, out);
     free(raw);
     return status;
 }
 
 enum status forward_request(struct db *db, const struct conf_endpoint *endpoint,
-                            const char *event_id, const char *url, struct signed_request *out)
+                            const char *event_id, const struct conf_sink *sink,
+                            struct signed_request *out)
 {
     struct db_params params = {0};
     struct db_rows *rows = NULL;
@@ -56,8 +88,8 @@ enum status forward_request(struct db *db, const struct conf_endpoint *endpoint,
     db_text(&params, event_id);
     status = db_query(db, forward_receipt_sql, &params, &rows);
     if (status == ST_OK)
-        status =
-            db_rows_count(rows) == 0 ? ST_REFUSED : request_from_row(rows, 0, endpoint, url, out);
+        status = db_rows_count(rows) == 0 ? ST_REFUSED
+                                          : request_from_row(rows, 0, endpoint, sink, 1, out);
     db_rows_free(rows);
     return status;
 }
@@ -138,7 +170,7 @@ static bool end_if_obsolete(struct attempt *a, const struct db_rows *rows, int r
 static void build(struct attempt *a, const struct conf_endpoint *endpoint,
                   const struct db_rows *rows, int row)
 {
-    enum status status = request_from_row(rows, row, endpoint, a->sink->policy.url, &a->request);
+    enum status status = request_from_row(rows, row, endpoint, a->sink, a->number, &a->request);
 
     if (status == ST_REFUSED) {
         fail(a, "the event cannot be forwarded", "it was purged or erased");

@@ -1,132 +1,416 @@
 #include "provider/original.h"
 
-#include "common/jsonbuild.h"
+#include "common/jsonquote.h"
 #include "common/jsontext.h"
+#include "common/text.h"
+#include "header_name.h"
+#include "provider/payload.h"
+#include "provider/request_context.h"
 #include "provider/resign.h"
+#include "provider/scheme_sign.h"
+#include "renewal.h"
 #include "sensitive.h"
 #include "signature.h"
 
+#include <json-c/json_object_iterator.h>
+#include <json-c/json_tokener.h>
 #include <stdio.h>
 #include <string.h>
 
-enum { VALUE_MAX = 4096, WRAPPER_MAX = 4096, HEX_TAIL = 32 };
-
-struct recorder {
-    const struct scheme_policy *policy;
-    const struct http_request *request;
-    struct jsonbuild root, headers;
+enum {
+    NAME_MAX_BYTES = 72,
+    VALUE_MAX = 4096,
+    HEADERS_MAX = 100,
+    PART_MAX = 16384, /* bytes of the headers, and again of the query */
+    WITHHELD_MAX = 100,
+    WRAPPER_MAX = 4096,
+    HEX_TAIL = 32,
+    ELEMENT_MAX = 20, /* a longer unknown element of a signature header may be a signature */
+    TEXT_MAX = 1 << 20
 };
 
-/* Records a header, unless its name is more sensitive than allowed or its value contains a
- * secret. */
-static void keep_header(const struct recorder *r, const char *name, enum sensitivity allowed)
-{
-    char folded[SCHEME_PLACE_MAX] = "";
-    const char *value;
+#define HEADER "header:"
+#define QUERY  "query:"
 
-    for (size_t i = 0; name != NULL && name[i] != '\0' && i + 1 < sizeof(folded); i++)
-        folded[i] = sensitive_fold(name[i]);
-    if (folded[0] == '\0' || sensitive_name(folded) > allowed)
+/* What happens to a header or a query parameter. */
+enum verdict { KEEP, RENEW, OFF, SENSITIVE, PROXY, SECRET, LIMIT };
+
+static const struct {
+    const char *word; /* stored in "withheld" */
+    const char *why;
+    bool can_be_listed; /* naming it in the key "context" keeps it */
+} reasons[] = {
+    [OFF] = {"off", "context is off", true},
+    [SENSITIVE] = {"sensitive", "it may be a secret", true},
+    [PROXY] = {"proxy", "web servers and proxies set it", true},
+    [SECRET] = {"secret", "secrets and signatures are never stored", false},
+    [LIMIT] = {"limit", "it is not text, or exceeds the size limits", false},
+};
+
+struct recorder {
+    const struct original_source *source;
+    const struct scheme *signatures[RENEWAL_MAX + 1];
+    bool renews;            /* resign_possible */
+    bool defaults;          /* the selection has no "off" */
+    const char *in_context; /* the context's object of headers, or NULL */
+    size_t room;            /* bytes left for the headers */
+    int kept, withheld_count;
+    struct buf names, withheld; /* the contents of those members */
+    struct buf *out;
+};
+
+/* Appends a string member to an object that has been opened. */
+static void add_member(struct buf *out, const char *name, const char *text, size_t len)
+{
+    if (out->len > 0 && out->data[out->len - 1] != '{')
+        buf_text(out, ",");
+    jsonquote(name, strlen(name), out);
+    buf_text(out, ":");
+    jsonquote(text, len, out);
+}
+
+static bool has_secret(const struct recorder *r, const char *text, size_t len)
+{
+    return sensitive_text(r->source->policy, text, len);
+}
+
+static void withhold(struct recorder *r, const char *kind, const char *name, enum verdict why)
+{
+    char place[SCHEME_PLACE_MAX];
+
+    if (r->withheld_count++ >= WITHHELD_MAX)
         return;
-    value = strcmp(folded, "content-type") == 0 ? http_param(r->request, "CONTENT_TYPE")
-                                                : http_header(r->request, folded);
-    if (value != NULL && field_plain(value, strlen(value), VALUE_MAX) &&
-        !sensitive_text(r->policy, value, strlen(value)))
-        jsonbuild_text(r->headers, folded, value);
+    snprintf(place, sizeof(place), "%s%.*s", kind, NAME_MAX_BYTES,
+             has_secret(r, name, strlen(name)) ? MASK_TEXT : name);
+    add_member(&r->withheld, place, reasons[why].word, strlen(reasons[why].word));
 }
 
-static void keep_signed_headers(const struct recorder *r, const struct scheme *variant)
+/* Judges a name that holds one of the provider's signatures; returns false for any other name. A
+ * signature that only the provider can make is kept, because the route has nothing else. */
+static bool judge_signature(const struct recorder *r, const char *kind, const char *folded,
+                            enum verdict *verdict)
 {
-    char name[SCHEME_PLACE_MAX];
+    bool found = false;
 
-    keep_header(r, variant->id_header, SENSITIVE_YES);
-    for (const char *at = variant->signed_text; (at = strstr(at, "{header:")) != NULL;) {
-        at += strlen("{header:");
-        snprintf(name, sizeof(name), "%.*s", (int)strcspn(at, " }"), at);
-        keep_header(r, name, SENSITIVE_YES);
+    *verdict = r->renews ? SECRET : KEEP;
+    for (const struct scheme *const *s = r->signatures; *s != NULL && *verdict != RENEW; s++) {
+        if (header_name_find((*s)->signature, kind, folded) == NULL)
+            continue;
+        found = true;
+        if (r->renews &&
+            (s == r->signatures || renewal_policy(r->source->policy, *s).secrets.count > 0))
+            *verdict = RENEW;
     }
-    if (resign_possible(r->policy))
+    return found;
+}
+
+/* Judges a name by the rules that headers and parameters share. */
+static enum verdict judge_name(const struct recorder *r, const char *kind, const char *folded)
+{
+    enum sensitivity sensitivity = sensitive_name(folded);
+
+    if (sensitivity == SENSITIVE_YES ||
+        request_context_holds_signature(r->signatures[0], kind, folded))
+        return SECRET;
+    if (header_name_find(r->source->selection, kind, folded) != NULL)
+        return KEEP;
+    if (sensitivity == SENSITIVE_MAYBE && strstr(folded, "idempotency-key") == NULL)
+        return SENSITIVE;
+    return r->defaults ? KEEP : OFF;
+}
+
+/* Returns whether a header is kept although a rule has withheld it: the verifier reads it, or a
+ * sink filters or orders by it. */
+static bool is_needed(const struct recorder *r, const char *folded, enum verdict verdict)
+{
+    for (const struct scheme *const *s = r->signatures; *s != NULL; s++) {
+        if (header_name_in_scheme(*s, folded) != NULL)
+            return true;
+    }
+    for (const char *const *place = r->source->places; verdict != SECRET && *place != NULL;
+         place++) {
+        if (header_name_find(*place, HEADER, folded) != NULL)
+            return true;
+    }
+    return strcmp(folded, "content-type") == 0 || strcmp(folded, "user-agent") == 0;
+}
+
+static enum verdict judge_header(const struct recorder *r, const char *folded, const char *value)
+{
+    size_t len = strlen(value), name_len = strlen(folded);
+    enum verdict verdict;
+    bool essential = judge_signature(r, HEADER, folded, &verdict);
+
+    if (!essential) {
+        verdict = judge_name(r, HEADER, folded);
+        if (verdict == KEEP && header_name_is_proxy(folded))
+            verdict = PROXY;
+        if (verdict != KEEP && is_needed(r, folded, verdict))
+            verdict = KEEP;
+    }
+    if (verdict == RENEW || verdict == SECRET)
+        return verdict;
+    if (has_secret(r, value, len) || has_secret(r, folded, name_len))
+        return SECRET;
+    if (verdict == KEEP && (name_len > NAME_MAX_BYTES || !field_plain(value, len, VALUE_MAX) ||
+                            (!essential && (r->kept >= HEADERS_MAX || name_len + len > r->room) &&
+                             !is_needed(r, folded, KEEP))))
+        return LIMIT;
+    return verdict;
+}
+
+static void add_name(struct recorder *r, const char *folded)
+{
+    buf_text(&r->names, r->names.len > 0 ? " " : "");
+    buf_text(&r->names, folded);
+}
+
+static void record_header(struct recorder *r, const char *folded)
+{
+    const struct http_request *request = r->source->request;
+    bool is_type = strcmp(folded, "content-type") == 0;
+    const char *value =
+        is_type ? http_param(request, "CONTENT_TYPE") : http_header(request, folded);
+    enum verdict verdict;
+    size_t size;
+
+    if (value == NULL || (r->names.len > 0 && text_has_word(r->names.data, folded)))
         return;
-    keep_header(r, scheme_header(variant), SENSITIVE_YES);
-    keep_header(r, scheme_time_header(variant), SENSITIVE_YES);
-    if (variant->certificate != NULL) {
-        keep_header(r, variant->certificate->header, SENSITIVE_YES);
-        keep_header(r, "PayPal-Auth-Algo", SENSITIVE_YES);
+    /* The dispatcher of release 1.0.0 looks for Content-Type only in the record. */
+    if (!is_type && r->in_context != NULL && jsontext_member(r->in_context, folded) != NULL) {
+        add_name(r, folded);
+        return;
     }
+    verdict = judge_header(r, folded, value);
+    if (verdict == KEEP || verdict == RENEW)
+        add_name(r, folded);
+    else
+        withhold(r, HEADER, folded, verdict);
+    if (verdict != KEEP)
+        return;
+    add_member(r->out, folded, value, strlen(value));
+    size = strlen(folded) + strlen(value);
+    r->room -= size < r->room ? size : r->room;
+    r->kept++;
 }
 
-static void keep_text(const struct recorder *r, const char *name, const char *text, size_t len)
+static void record_headers(struct recorder *r)
 {
-    jsonbuild_add(r->root, name, json_object_new_string_len(text, (int)len));
+    const struct http_request *request = r->source->request;
+    char *const *variable = request->variables == NULL ? NULL : request->variables(request->io);
+    char folded[SCHEME_PLACE_MAX];
+
+    buf_text(r->out, "\"headers\":{");
+    for (; variable != NULL && *variable != NULL; variable++) {
+        /* CGI gives Content-Type no prefix. */
+        const char *name =
+            place_of(*variable, "CONTENT_TYPE=") != NULL ? *variable : place_of(*variable, "HTTP_");
+        size_t len = 0;
+
+        for (; name != NULL && name[len] != '=' && name[len] != '\0' && len + 1 < sizeof(folded);
+             len++)
+            folded[len] = sensitive_fold(name[len]);
+        folded[len] = '\0';
+        if (len > 0 && !header_name_is_local(folded))
+            record_header(r, folded);
+    }
+    buf_text(r->out, "}");
+    if (variable != NULL)
+        add_member(r->out, "names", r->names.len > 0 ? r->names.data : "", r->names.len);
 }
 
-/* Records the signature's format. hookonce accepts several formats, but the provider's SDK, which
- * verifies the forward, may accept only the original one. */
-static void keep_spelling(const struct recorder *r, const struct scheme *variant,
+/* Appends the layout of a signature header: its elements in order, with their spacing. The first
+ * signature and the time become placeholders, and further signatures are removed. */
+static void add_layout(const struct recorder *r, const struct scheme *variant, const char *header,
+                       struct buf *layout)
+{
+    const char separator[] = {variant->separator, '\0'}, *time = scheme_time_element(variant);
+    bool has_signature = false;
+
+    for (size_t len; *header != '\0'; header += len + (header[len] != '\0')) {
+        const char *text = header + (variant->separator == ' ' ? 0 : strspn(header, " "));
+        size_t blank = (size_t)(text - header), text_len = strcspn(text, separator);
+        bool is_time = time != NULL && place_of(text, time) != NULL;
+        bool is_signature = !is_time && place_of(text, variant->prefix) != NULL &&
+                            text_len >= strlen(variant->prefix) + ELEMENT_MAX;
+
+        len = blank + text_len;
+        if (is_signature
+                ? has_signature
+                : !is_time && (text_len > ELEMENT_MAX || memchr(text, '{', text_len) != NULL ||
+                               has_secret(r, text, text_len)))
+            continue;
+        buf_text(layout, layout->len > 0 ? separator : "");
+        buf_add(layout, header, layout->len > 0 ? blank : 0);
+        if (is_time || is_signature)
+            buf_text(layout, is_time ? LAYOUT_TIME : LAYOUT_SIGNATURE);
+        else
+            buf_add(layout, text, text_len);
+        has_signature |= is_signature;
+    }
+    if (!has_signature && !layout->starved)
+        buf_release(layout);
+}
+
+/* Records that a signature arrived, and the layout of its header if it has elements. */
+static void record_layout(struct recorder *r, const struct scheme *variant, const char *header)
+{
+    struct buf layout;
+
+    buf_init(&layout, VALUE_MAX);
+    if (r->renews && variant->separator != '\0' && !scheme_sends_secret(variant))
+        add_layout(r, variant, header, &layout);
+    if (layout.starved)
+        buf_starve(r->out);
+    if (layout.len > 0 && !buf_failed(&layout) && field_plain(layout.data, layout.len, VALUE_MAX))
+        add_member(r->out, scheme_header(variant), layout.data, layout.len);
+    else if (!buf_failed(r->out))
+        buf_format(r->out, "%s\"%s\":true", r->out->data[r->out->len - 1] == '{' ? "" : ",",
+                   scheme_header(variant));
+    buf_release(&layout);
+}
+
+/* Records the formats of the time and the digits. hookonce accepts several, but the provider's SDK,
+ * which verifies the forward, may accept only the original ones. Returns false if the header holds
+ * no signature of the variant. */
+static bool record_format(const struct recorder *r, const struct scheme *variant,
                           const char *header)
 {
     const char spaced[] = {variant->separator, ' ', '\0'};
-    struct signature signature = {.count = 0};
+    struct signature signature;
     size_t len = strlen(header);
 
+    signature.t = NULL;
+    signature.count = 0;
     if (scheme_sends_secret(variant) ||
-        signature_read(variant, r->request, NULL, header, &signature) != ST_OK)
-        return;
+        signature_read(variant, r->source->request, NULL, header, &signature) != ST_OK)
+        return false;
     if (signature.t != NULL && field_plain(signature.t, signature.t_len, VALUE_MAX))
-        keep_text(r, "time", signature.t, signature.t_len);
+        add_member(r->out, "time", signature.t, signature.t_len);
     if (variant->encoding == ENCODE_HEX_EITHER && len >= HEX_TAIL &&
         strpbrk(header + len - HEX_TAIL, "ABCDEF") != NULL &&
         strpbrk(header + len - HEX_TAIL, "abcdef") == NULL)
-        jsonbuild_add(r->root, "upper", json_object_new_boolean(true));
+        buf_text(r->out, ",\"upper\":true");
     if (variant->separator > ' ' && strstr(header, spaced) != NULL)
-        jsonbuild_add(r->root, "spaced", json_object_new_boolean(true));
+        buf_text(r->out, ",\"spaced\":true");
+    return true;
 }
 
-static void keep_signatures(const struct recorder *r)
+/* Returns the value of a variant's signature header, NULL if none arrived. */
+static const char *signature_of(const struct recorder *r, const struct scheme *variant)
 {
-    struct jsonbuild signed_in = jsonbuild_add(r->root, "signed_in", json_object_new_object());
+    const char *name = scheme_header(variant);
 
-    for (const struct scheme *s = r->policy->scheme; s != NULL; s = resign_next(s)) {
-        const char *name = scheme_header(s);
-        const char *header = name == NULL ? NULL : http_header(r->request, name);
-
-        keep_signed_headers(r, s);
-        if (header == NULL)
-            continue;
-        jsonbuild_add(signed_in, name, json_object_new_boolean(true));
-        keep_spelling(r, s, header);
-    }
+    return name == NULL ? NULL : http_header(r->source->request, name);
 }
 
-/* Records the query string verbatim, because the request context loses its order and encoding. This
- * is done only if the context has every parameter, so that none of them is sensitive. */
-static void keep_query(const struct recorder *r, const char *context)
+static void record_signatures(struct recorder *r)
 {
-    const char *query = http_param(r->request, "QUERY_STRING"),
-               *digest = r->policy->scheme->body_param;
-    const char *stored = context == NULL ? NULL : jsonpath_find(context, "query");
-    struct form form = {.store = NULL};
-    char name[SCHEME_PLACE_MAX];
-    bool complete;
+    const struct original_source *source = r->source;
+    const struct scheme *const *s;
+    const char *header;
 
-    if (query == NULL || stored == NULL || !field_plain(query, strlen(query), VALUE_MAX) ||
-        strpbrk(query, " #") != NULL || sensitive_text(r->policy, query, strlen(query)))
+    if (source->secret == 0) /* fetched from the provider's API, without a signature */
         return;
-    complete = form_parse(query, strlen(query), &form) == ST_OK &&
-               (digest == NULL || form_get(&form, digest) == NULL); /* re-signing adds the digest */
-    for (size_t i = 0; complete && i < form.count; i++) {
-        snprintf(name, sizeof(name), "%.*s", (int)form.fields[i].name.len, form.fields[i].name.at);
-        complete = jsontext_member(stored, name) != NULL;
+    buf_format(r->out, ",\"secret_tag\":%d,\"signed_in\":{",
+               renewal_secret_tag(source->policy->secrets.of[source->secret - 1].text));
+    for (s = r->signatures; *s != NULL; s++) {
+        bool repeated = s > r->signatures && strcmp((*s)->signature, s[-1]->signature) == 0;
+
+        if (!repeated && (header = signature_of(r, *s)) != NULL)
+            record_layout(r, *s, header);
     }
-    if (complete)
-        jsonbuild_text(r->root, "query", query);
-    form_release(&form);
+    buf_text(r->out, "}");
+    for (s = r->signatures; *s != NULL; s++) {
+        if ((header = signature_of(r, *s)) != NULL && record_format(r, *s, header))
+            break;
+    }
+}
+
+/* Decodes a part of a query string, cut to the size of out. Returns the length. */
+static size_t decode_part(const char *at, size_t len, char *out, size_t size)
+{
+    const char *end = at + len;
+    size_t n = 0;
+
+    while (at < end && n + 1 < size)
+        out[n++] = form_decode_byte(&at, end);
+    out[n] = '\0';
+    return n;
+}
+
+static enum verdict judge_parameter(const struct recorder *r, const char *name, const char *text,
+                                    size_t len)
+{
+    const struct scheme *scheme = r->signatures[0];
+    char folded[SCHEME_PLACE_MAX], decoded[VALUE_MAX + 1];
+    enum verdict verdict;
+
+    header_name_fold(name, folded);
+    if (scheme->body_param != NULL && strcmp(name, scheme->body_param) == 0)
+        return RENEW;
+    if (!judge_signature(r, QUERY, folded, &verdict))
+        verdict = header_name_find(scheme->signed_text, QUERY, folded) != NULL
+                      ? KEEP
+                      : judge_name(r, QUERY, folded);
+    if (verdict == RENEW || verdict == SECRET)
+        return verdict;
+    if (len > VALUE_MAX || strlen(name) > NAME_MAX_BYTES)
+        return LIMIT;
+    if (has_secret(r, text, len) ||
+        has_secret(r, decoded, decode_part(text, len, decoded, sizeof(decoded))))
+        return SECRET;
+    return verdict;
+}
+
+/* Appends a parameter as it was sent, except for bytes that a URL cannot contain. */
+static void add_parameter(const char *text, size_t len, struct buf *query)
+{
+    for (size_t i = 0; i < len; i++) {
+        unsigned char byte = (unsigned char)text[i];
+
+        if (byte <= ' ' || byte == '#' || byte > '~')
+            buf_format(query, "%%%02X", byte);
+        else
+            buf_add(query, &text[i], 1);
+    }
+}
+
+static void record_query(struct recorder *r)
+{
+    const char *at = http_param(r->source->request, "QUERY_STRING");
+    char name[SCHEME_PLACE_MAX];
+    bool complete = true;
+    struct buf query;
+
+    buf_init(&query, TEXT_MAX);
+    for (size_t len; at != NULL; at = at[len] == '\0' ? NULL : at + len + 1) {
+        enum verdict verdict;
+
+        len = strcspn(at, "&");
+        decode_part(at, strcspn(at, "=&"), name, sizeof(name));
+        verdict = len == 0 ? KEEP : judge_parameter(r, name, at, len);
+        if (verdict == KEEP && query.len + len >= PART_MAX)
+            verdict = LIMIT;
+        complete &= verdict == KEEP;
+        if (verdict == KEEP) {
+            buf_text(&query, "&");
+            add_parameter(at, len, &query);
+        } else if (verdict != RENEW) {
+            withhold(r, QUERY, name, verdict);
+        }
+    }
+    if (buf_failed(&query))
+        buf_starve(r->out);
+    else if (query.len > 1)
+        add_member(r->out, complete ? "query" : "partial_query", query.data + 1, query.len - 1);
+    buf_release(&query);
 }
 
 /* Records the text around a list. It is stored with every element, so a large one is left out. */
-static void keep_wrapper(const struct recorder *r, const char *text)
+static void record_wrapper(const struct recorder *r, const char *text)
 {
-    const char *list = jsonpath_find(text, place_of(r->policy->scheme->each, "body:"));
+    const char *list = jsonpath_find(text, place_of(r->signatures[0]->each, "body:"));
     const char *after = "";
     size_t before = 0;
 
@@ -136,25 +420,75 @@ static void keep_wrapper(const struct recorder *r, const char *text)
     }
     if (before + strlen(after) > WRAPPER_MAX)
         return;
-    keep_text(r, "before", text, before);
-    keep_text(r, "after", after, strlen(after));
+    add_member(r->out, "before", text, before);
+    add_member(r->out, "after", after, strlen(after));
 }
 
-void original_record(const struct scheme_policy *policy, const struct http_request *request,
-                     const char *context, const struct event *whole, const char *const *places,
-                     struct buf *out)
+void original_record(const struct original_source *source, struct buf *out)
 {
     struct recorder r = {
-        .policy = policy, .request = request, .root = {json_object_new_object(), out}};
+        .source = source,
+        .renews = resign_possible(source->policy),
+        .defaults = request_context_has_defaults(source->selection),
+        .in_context = source->context == NULL ? NULL : jsontext_member(source->context, "headers"),
+        .room = PART_MAX,
+        .out = out};
 
-    r.headers = jsonbuild_add(r.root, "headers", json_object_new_object());
-    keep_header(&r, "Content-Type", SENSITIVE_NO);
-    keep_header(&r, "User-Agent", SENSITIVE_NO);
-    for (; *places != NULL; places++)
-        keep_header(&r, place_of(*places, "header:"), SENSITIVE_MAYBE);
-    keep_signatures(&r);
-    keep_query(&r, context);
-    if (policy->scheme->each != NULL)
-        keep_wrapper(&r, whole->text);
-    jsonbuild_finish(r.root);
+    renewal_list(source->policy->scheme, source->request, r.signatures);
+    buf_init(&r.names, TEXT_MAX);
+    buf_init(&r.withheld, TEXT_MAX);
+    buf_text(out, "{");
+    record_headers(&r);
+    record_signatures(&r);
+    record_query(&r);
+    if (source->policy->scheme->each != NULL)
+        record_wrapper(&r, source->whole->text);
+    if (r.withheld.len > 0)
+        buf_format(out, ",\"withheld\":{%s}", r.withheld.data);
+    buf_text(out, "}");
+    if (buf_failed(&r.names) || buf_failed(&r.withheld))
+        buf_starve(out);
+    buf_release(&r.names);
+    buf_release(&r.withheld);
+}
+
+static void write_advice(const char *place, const char *word, char *advice, size_t size)
+{
+    const char *header = place_of(place, HEADER);
+    size_t n = OFF;
+
+    while (n < LIMIT && strcmp(reasons[n].word, word) != 0)
+        n++;
+    if (reasons[n].can_be_listed)
+        snprintf(advice, size, "%s; to keep it, set context = %s in the endpoint", reasons[n].why,
+                 place);
+    else if (header != NULL)
+        snprintf(advice, size, "%s; to send a fixed value, set header = %s: VALUE in the sink",
+                 reasons[n].why, header);
+    else
+        snprintf(advice, size, "%s; to send a fixed value, add it to the sink's url",
+                 reasons[n].why);
+}
+
+void original_each_withheld(const char *context,
+                            void (*visit)(void *to, const char *place, const char *advice),
+                            void *to)
+{
+    struct json_object *root = context == NULL ? NULL : json_tokener_parse(context);
+    struct json_object *withheld = field_walk(root, "original.withheld");
+    struct json_object_iterator at = json_object_iter_init_default(), end = at;
+    char advice[2 * SCHEME_PLACE_MAX];
+
+    if (json_object_is_type(withheld, json_type_object)) {
+        at = json_object_iter_begin(withheld);
+        end = json_object_iter_end(withheld);
+    }
+    for (; !json_object_iter_equal(&at, &end); json_object_iter_next(&at)) {
+        const char *word = json_object_get_string(json_object_iter_peek_value(&at));
+
+        write_advice(json_object_iter_peek_name(&at), word == NULL ? "" : word, advice,
+                     sizeof(advice));
+        visit(to, json_object_iter_peek_name(&at), advice);
+    }
+    json_object_put(root);
 }

@@ -54,9 +54,9 @@ bool request_context_valid(const char *selection)
     return true;
 }
 
-static bool has_defaults(const char *selection)
+bool request_context_has_defaults(const char *selection)
 {
-    for (size_t len; (len = next_word(&selection)) > 0; selection += len) {
+    for (size_t len; selection != NULL && (len = next_word(&selection)) > 0; selection += len) {
         if (is_off(selection, len))
             return false;
     }
@@ -141,9 +141,8 @@ static enum match own_header(const struct scheme *scheme, const char *folded)
     return vendor ? MATCH_PATTERN : MATCH_NONE;
 }
 
-/* Returns whether a header or parameter holds a signature. Includes numbered ones, which providers
- * send while secrets are rotated. */
-static bool holds_signature(const struct scheme *scheme, const char *kind, const char *folded)
+bool request_context_holds_signature(const struct scheme *scheme, const char *kind,
+                                     const char *folded)
 {
     for (; scheme != NULL; scheme = scheme->next_variant) {
         const char *name = place_of(scheme->signature, kind);
@@ -155,6 +154,24 @@ static bool holds_signature(const struct scheme *scheme, const char *kind, const
     return false;
 }
 
+const char *request_context_refused(const struct scheme *scheme, const char **selection, int *len)
+{
+    char folded[NAME_BYTES + 1];
+
+    while (*selection != NULL && (*len = (int)next_word(selection)) > 0) {
+        const char *place = *selection, *kind = place[0] == 'h' ? HEADER : QUERY;
+        const char *name = place_of(place, kind);
+
+        *selection += *len;
+        if (name != NULL && place[*len - 1] != '*' &&
+            (!fold_name(name, (size_t)(*selection - name), folded) ||
+             sensitive_name(folded) == SENSITIVE_YES ||
+             request_context_holds_signature(scheme, kind, folded)))
+            return place;
+    }
+    return NULL;
+}
+
 static bool wants_name(const struct collector *c, const char *kind, const char *folded,
                        enum match by_default)
 {
@@ -162,7 +179,8 @@ static bool wants_name(const struct collector *c, const char *kind, const char *
 
     if (c->defaults && by_default > match)
         match = by_default;
-    return match != MATCH_NONE && !holds_signature(c->policy->scheme, kind, folded) &&
+    return match != MATCH_NONE &&
+           !request_context_holds_signature(c->policy->scheme, kind, folded) &&
            sensitive_name(folded) <= (match == MATCH_NAME ? SENSITIVE_MAYBE : SENSITIVE_NO);
 }
 
@@ -272,7 +290,7 @@ enum status request_context(const struct scheme_policy *policy, const char *sele
 {
     struct collector c = {.policy = policy,
                           .selection = selection,
-                          .defaults = selection == NULL || has_defaults(selection)};
+                          .defaults = request_context_has_defaults(selection)};
 
     buf_init(out, JSON_BYTES);
     buf_text(out, "{\"headers\":{");

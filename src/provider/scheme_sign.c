@@ -5,6 +5,7 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 enum { ID_DIGITS = 32 };
@@ -58,6 +59,21 @@ enum status scheme_mac(const struct scheme_policy *policy, int n, const struct d
     return status;
 }
 
+/* Computes the plain digest of a text that contains the secret. */
+static enum status digest_parts(enum digest_hash hash, const struct digest_part *parts,
+                                size_t count, unsigned char digest[DIGEST_MAX])
+{
+    enum status status;
+    struct buf text;
+
+    buf_init_secret(&text, SIZE_MAX - 1);
+    for (size_t i = 0; i < count; i++)
+        buf_add(&text, parts[i].data, parts[i].len);
+    status = buf_failed(&text) ? ST_NOMEM : digest_plain(hash, text.data, text.len, digest);
+    buf_wipe(&text);
+    return status;
+}
+
 /* Appends the signature by the n-th secret, with the prefix. */
 static enum status sign_with(const struct scheme_signing *s, struct scheme_content *content, int n,
                              struct buf *lines)
@@ -66,10 +82,12 @@ static enum status sign_with(const struct scheme_signing *s, struct scheme_conte
     struct digest_part parts[CONTENT_PARTS];
     unsigned char mac[DIGEST_MAX];
     enum status status;
-    size_t at;
+    size_t at, count;
 
     content->secret = s->policy->secrets.of[n].text;
-    status = scheme_mac(s->policy, n, parts, content_parts(scheme, content, 0, parts), mac);
+    count = content_parts(scheme, content, 0, parts);
+    status = scheme->unkeyed ? digest_parts(scheme->hash, parts, count, mac)
+                             : scheme_mac(s->policy, n, parts, count, mac);
     if (status != ST_OK)
         return status;
     mac[0] ^= s->forged;
@@ -97,24 +115,44 @@ static enum status sign_with_decoded(const struct scheme_signing *s, struct sche
     return sign_with(&decoded, content, n, lines);
 }
 
-/* Appends the header's value: the time, where the scheme has the time in the header, and each
- * signature. */
-static enum status sign_content(const struct scheme_signing *s, struct scheme_content *content,
-                                struct buf *lines)
+static enum status add_signatures(const struct scheme_signing *s, struct scheme_content *content,
+                                  struct buf *lines)
 {
     const struct scheme *scheme = s->policy->scheme;
     int count = s->all ? s->policy->secrets.count : 1;
     enum status status = ST_OK;
 
-    if (scheme_time_element(scheme) != NULL)
-        buf_format(lines, "%s%.*s%c%s", scheme->timestamp, (int)content->time_len, content->time,
-                   scheme->separator, s->spaced ? " " : "");
     for (int n = 0; n < count && status == ST_OK; n++) {
         if (n > 0)
             buf_format(lines, "%c%s", scheme->separator, s->spaced ? " " : "");
         status = sign_with(s, content, n, lines);
         if (status == ST_OK && s->all && scheme->separator != '\0')
             status = sign_with_decoded(s, content, n, lines);
+    }
+    return status;
+}
+
+/* Appends the header's value, by filling in its layout. */
+static enum status sign_content(const struct scheme_signing *s, struct scheme_content *content,
+                                struct buf *lines)
+{
+    const char *label = scheme_time_element(s->policy->scheme), *at = s->layout, *next;
+    char usual[sizeof(LAYOUT_TIME ", " LAYOUT_SIGNATURE)] = LAYOUT_SIGNATURE;
+    enum status status = ST_OK;
+
+    if (at == NULL && label != NULL)
+        snprintf(usual, sizeof(usual), LAYOUT_TIME "%c%s" LAYOUT_SIGNATURE,
+                 s->policy->scheme->separator, s->spaced ? " " : "");
+    for (at = at == NULL ? usual : at; *at != '\0' && status == ST_OK; at = next) {
+        if ((next = place_of(at, LAYOUT_SIGNATURE)) != NULL) {
+            status = add_signatures(s, content, lines);
+        } else if (label != NULL && (next = place_of(at, LAYOUT_TIME)) != NULL) {
+            buf_text(lines, label);
+            buf_add(lines, content->time, content->time_len);
+        } else {
+            next = at + 1;
+            buf_add(lines, at, 1);
+        }
     }
     return status;
 }
@@ -157,12 +195,16 @@ static bool add_joined(const struct scheme *scheme, const struct scheme_place *p
 }
 
 /* Appends the headers of the first place that has any. */
-static void add_place(const struct scheme *scheme, const struct scheme_place *places,
+static void add_place(const struct scheme_signing *s, const struct scheme_place *places,
                       const char *value, struct buf *lines)
 {
-    bool done = value == NULL;
+    const struct scheme *scheme = s->policy->scheme;
+    bool done = value == NULL || s->writes == PLACES_NONE;
+    size_t len;
 
     for (size_t i = 0; i < SCHEME_PLACES && !done && places[i].where != NULL; i++) {
+        if (s->writes == PLACES_WHOLE && scheme_joined(places[i].where, &len) != NULL)
+            continue;
         if (places == scheme->id || places[i].types == NULL ||
             scheme_types_match(places[i].types, value))
             done = add_joined(scheme, places, places[i].where, value, lines);
@@ -235,8 +277,8 @@ static enum status add_headers(const struct scheme_signing *s, struct scheme_con
         buf_format(lines, "%s: %s\n", scheme->timestamp, content->time);
     if (scheme->id_header != NULL)
         buf_format(lines, "%s: %s\n", scheme->id_header, content->id);
-    add_place(scheme, scheme->id, content->id, lines);
-    add_place(scheme, scheme->type, s->type, lines);
+    add_place(s, scheme->id, content->id, lines);
+    add_place(s, scheme->type, s->type, lines);
     return status == ST_OK && buf_failed(lines) ? ST_NOMEM : status;
 }
 

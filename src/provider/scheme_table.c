@@ -141,6 +141,7 @@ static const struct scheme table[] = {
         .retry_changes = "pending_webhooks",
         .type = {{.where = "body:type"}},
         .has_stripe_fields = true,
+        .signature_list = true,
     },
     /* Standard Webhooks 1.0: the id is signed. */
     {
@@ -176,6 +177,10 @@ static const struct scheme table[] = {
         .unique_id = true,
         .type = {{.where = "header:X-GitHub-Event"}},
         .form = FORM_PAYLOAD,
+        .companions = "X-Hub-Signature",
+        .spellings = "X-GitHub-Hook-ID X-GitHub-Hook-Installation-Target-ID "
+                     "X-GitHub-Hook-Installation-Target-Type X-GitHub-Enterprise-Host "
+                     "X-GitHub-Enterprise-Version",
         .body_max = 25 << 20,
     },
     /* GitLab sends the secret itself, or signs with a signing token. Idempotency-Key (since 17.4)
@@ -201,6 +206,7 @@ static const struct scheme table[] = {
         .unique_id = true,
         .type = {{.where = "header:X-Gitlab-Event"}},
         .keys = type_key, /* all system hooks have one type */
+        .spellings = "X-Gitlab-Webhook-UUID",
         .next_variant = &gitlab_signed,
         .body_max = 25 << 20,
     },
@@ -225,6 +231,7 @@ static const struct scheme table[] = {
         .unique_id = true,
         .type = {{.where = "header:X-Shopify-Topic"}, {.where = "header:Shopify-Topic"}},
         .wants_401 = true,
+        .spellings = "X-Shopify-API-Version",
         .next_variant = &shopify_events,
     },
     /* Slack: events in JSON; commands (all fields) and interactions (the field payload) as
@@ -253,6 +260,7 @@ static const struct scheme table[] = {
         .prefix = "",
         .encoding = ENCODE_BASE64,
         .signed_text = "{url}{body}",
+        .companions = "x-square-signature",
         .key = KEY_TEXT,
         .id = {{.where = "body:event_id"}},
         .unique_id = true,
@@ -287,6 +295,7 @@ static const struct scheme table[] = {
         .unique_id = true,
         .type = {{.where = "body:event_type"}},
         .keys = certificate_key,
+        .other_headers = "PAYPAL-AUTH-ALGO PAYPAL-AUTH-VERSION",
     },
     /* Lemon Squeezy sends no id. The event's name in the body comes first, because unlike the
      * header it is signed. */
@@ -322,6 +331,7 @@ static const struct scheme table[] = {
         .id_and_body = true,
         .type = {{.where = "header:X-WC-Webhook-Topic"}},
         .ping = "webhook_id",
+        .spellings = "X-WC-Webhook-Source X-WC-Webhook-Resource X-WC-Webhook-Event X-WC-Webhook-ID",
     },
     /* Twilio: a form is signed field by field, a JSON body by a digest in the URL. */
     {
@@ -392,6 +402,8 @@ static const struct scheme table[] = {
                  {.where = "body:Type"}},
         .body_max = 2 << 20, /* 256 KiB, escaped */
         .keys = (const char *const[]){"certificate", "type", NULL},
+        .spellings = "x-amz-sns-message-type x-amz-sns-message-id x-amz-sns-topic-arn "
+                     "x-amz-sns-subscription-arn",
         .protocol = PROTOCOL_SNS,
     },
     /* The generic scheme, which the configuration completes. */

@@ -1,6 +1,7 @@
 /* hookonce send: signs and posts files or, with --event, a stored event. */
 #include "cli/cmd.h"
 #include "common/clock.h"
+#include "conf/route_url.h"
 #include "conf/tenant.h"
 #include "outbox/forward_request.h"
 #include "outbox/sink_request.h"
@@ -82,12 +83,25 @@ static enum status find_endpoint(const struct command *c, const char *id,
     return *found == NULL && section != NULL ? signer_check(section) : ST_OK;
 }
 
+/* Without --sink, a route still expects the URL that the endpoint's sink would sign. */
+static void adopt_signed_url(struct conf_sink *target)
+{
+    const struct conf_sink *sink = route_url_sink(target->forwarded, target->policy.url, true);
+
+    if (sink == NULL)
+        return;
+    target->sign_url = SIGN_URL_SINK;
+    for (int i = 0; i < sink->header_count; i++) {
+        if (route_url_uses(&sink->headers[i]))
+            target->headers[target->header_count++] = sink->headers[i];
+    }
+}
+
 static enum status build_request(struct db *db, const struct conf_sink *target, const char *id,
                                  struct signed_request *out)
 {
     const struct conf_endpoint *e = target->forwarded;
-    enum status status =
-        e == NULL ? ST_REFUSED : forward_request(db, e, id, target->policy.url, out);
+    enum status status = e == NULL ? ST_REFUSED : forward_request(db, e, id, target, out);
 
     if (status == ST_REFUSED)
         return cmd_fail(status,
@@ -168,6 +182,8 @@ static enum status send_stored(struct command *c, const struct stored_options *o
         status = cmd_db(c->conf, NULL, DB_SECONDS, &c->db);
     if (status == ST_OK && target.forwarded == NULL)
         status = find_endpoint(c, options->event_id, &target.forwarded);
+    if (status == ST_OK && options->sink == NULL && target.forwarded != NULL)
+        adopt_signed_url(&target);
     if (status == ST_OK)
         status = build_request(c->db, &target, options->event_id, &request);
     if (status == ST_OK)
@@ -285,6 +301,7 @@ static enum status run_files(const struct command *c)
     if (status == ST_OK)
         status = signer_target_url(&signer, c->value[URL], &url);
     s.url = url.data;
+    s.signing.headers = signer.route_headers.data;
     if (status == ST_OK) {
         signer_warn_unused(&signer, c);
         status = send_files(c, &s);

@@ -5,6 +5,7 @@
 #include "common/charset.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
+#include "conf/route_url.h"
 #include "conf/tenant.h"
 #include "provider/test_mark.h"
 #include "server_errors.h"
@@ -150,6 +151,7 @@ static enum status configured(struct signer *signer, const char *provider, const
     if (status != ST_OK)
         return status;
     signer->path = strcmp(e->path, "*") == 0 ? "/" : e->path;
+    signer->endpoint = e;
     signer->policy = e->policy;
     if (!scheme_can_sign(&e->policy))
         return cmd_fail(
@@ -191,6 +193,8 @@ void signer_warn_unused(const struct signer *signer, const struct command *c)
 
 void signer_release(struct signer *signer)
 {
+    buf_wipe(&signer->route_url);
+    buf_wipe(&signer->route_headers);
     conf_free(signer->conf);
     memset(signer, 0, sizeof(*signer));
 }
@@ -212,6 +216,8 @@ static enum status post(struct web *web, const char *to, const struct scheme_sig
     buf_format(&lines, "Content-Type: %s\n",
                signing->form ? "application/x-www-form-urlencoded"
                              : "application/json; charset=utf-8");
+    if (signing->headers != NULL)
+        buf_text(&lines, signing->headers);
     status = scheme_sign(signing, &url, &lines);
     if (status == ST_OK && signing->test)
         status = test_mark_write(signing->policy, signing->body, signing->len, &lines);
@@ -234,6 +240,24 @@ enum status signer_post(struct web *web, const char *url, const struct scheme_si
     return post(web, url, signing, NULL, response);
 }
 
+/* If a URL is the route of a sink with sign_url = sink, signs what that sink would. */
+static enum status adopt_signed_url(struct signer *signer, const char *url)
+{
+    const struct conf_sink *sink = route_url_sink(signer->endpoint, url, false);
+
+    if (sink == NULL)
+        return ST_OK;
+    buf_init_secret(&signer->route_url, 8192);
+    buf_init_secret(&signer->route_headers, 8192);
+    route_url(sink, url, &signer->route_url);
+    signer->policy.url = signer->route_url.data;
+    for (const struct conf_header *h = sink->headers; h < sink->headers + sink->header_count; h++) {
+        if (route_url_uses(h) && h->value != NULL)
+            buf_format(&signer->route_headers, "%s: %s\n", h->name, h->value);
+    }
+    return buf_failed(&signer->route_url) || buf_failed(&signer->route_headers) ? ST_NOMEM : ST_OK;
+}
+
 enum status signer_target_url(struct signer *signer, const char *given, struct buf *url)
 {
     if (given != NULL)
@@ -244,7 +268,9 @@ enum status signer_target_url(struct signer *signer, const char *given, struct b
         return cmd_fail(ST_USAGE, "no target URL: use --url URL");
     if (signer->policy.url == NULL)
         signer->policy.url = url->data; /* some providers sign the URL */
-    return buf_failed(url) ? ST_NOMEM : ST_OK;
+    if (buf_failed(url))
+        return ST_NOMEM;
+    return given != NULL && signer->endpoint != NULL ? adopt_signed_url(signer, given) : ST_OK;
 }
 
 enum status signer_send(struct web *web, const char *url, const struct scheme_signing *signing,

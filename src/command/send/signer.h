@@ -14,7 +14,11 @@
 struct signer {
     struct scheme_policy policy; /* points into conf */
     struct conf *conf;
-    const char *path; /* the endpoint's; NULL with --secret */
+    const char *path;                     /* the endpoint's; NULL with --secret */
+    const struct conf_endpoint *endpoint; /* NULL with --secret */
+    /* If the target is the route of a sink with sign_url = sink: the URL that the route sees, and
+     * the header lines that make it so. */
+    struct buf route_url, route_headers;
 };
 /* Reads the secret, or for NULL the configuration. Reports failures on stderr. The caller calls
  * signer_release in any case. */

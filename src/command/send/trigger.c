@@ -64,6 +64,7 @@ static enum status send(const struct trigger *t, const struct buf *body, bool fo
                                            .id = t->id,
                                            .type = t->type,
                                            .form = form,
+                                           .headers = t->signer.route_headers.data,
                                            .test = true};
     struct trial_key trial = {.name = "", .subject = t->id};
     struct web *web = web_new();

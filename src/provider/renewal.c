@@ -1,0 +1,193 @@
+#include "renewal.h"
+
+#include "common/text.h"
+#include "place.h"
+#include "provider/resign.h"
+
+#include <string.h>
+#include <strings.h>
+
+enum { TAGS = 251, ATTEMPTS_WITH_OWN_SECRET = 2 };
+
+#define HUBSPOT_VERSION "X-HubSpot-Signature-Version"
+#define STANDARD_SIGNED "{id}.{time}.{body}"
+
+/* Signatures that providers send beside the one that hookonce verifies. A scheme names its own by
+ * their headers. The first row that fits the request is used. */
+static const struct companion {
+    struct scheme scheme;
+    const char *version; /* the row fits only if its scheme's other_headers has this value */
+    bool usual;          /* every request of the providers that name it has it */
+} companions[] = {
+    {{.signature = "header:X-Hub-Signature",
+      .prefix = "sha1=",
+      .signed_text = "{body}",
+      .hash = DIGEST_SHA1,
+      .key = KEY_TEXT},
+     .usual = true},
+    {{.signature = "header:X-Hub-Signature-256",
+      .prefix = "sha256=",
+      .signed_text = "{body}",
+      .key = KEY_TEXT},
+     .usual = false},
+    {{.signature = "header:X-Gogs-Signature",
+      .prefix = "",
+      .signed_text = "{body}",
+      .key = KEY_TEXT},
+     .usual = false},
+    {{.signature = "header:X-Forgejo-Signature",
+      .prefix = "",
+      .signed_text = "{body}",
+      .key = KEY_TEXT},
+     .usual = false},
+    {{.signature = "header:X-HubSpot-Signature",
+      .prefix = "",
+      .signed_text = "{secret}POST{url}{body}",
+      .unkeyed = true,
+      .key = KEY_TEXT,
+      .other_headers = HUBSPOT_VERSION},
+     .version = "v2"},
+    {{.signature = "header:X-HubSpot-Signature",
+      .prefix = "",
+      .signed_text = "{secret}{body}",
+      .unkeyed = true,
+      .key = KEY_TEXT,
+      .other_headers = HUBSPOT_VERSION},
+     .usual = true},
+    {{.signature = "header:x-square-signature",
+      .prefix = "",
+      .encoding = ENCODE_BASE64,
+      .signed_text = "{url}{body}",
+      .hash = DIGEST_SHA1,
+      .key = KEY_TEXT},
+     .usual = false},
+    {{.signature = "header:svix-signature",
+      .separator = ' ',
+      .prefix = "v1,",
+      .encoding = ENCODE_BASE64,
+      .signed_text = STANDARD_SIGNED,
+      .key = KEY_BASE64,
+      .id_header = "svix-id",
+      .timestamp = "svix-timestamp"},
+     .usual = false},
+    {{.signature = "header:webhook-signature",
+      .separator = ' ',
+      .prefix = "v1,",
+      .encoding = ENCODE_BASE64,
+      .signed_text = STANDARD_SIGNED,
+      .key = KEY_BASE64,
+      .id_header = "webhook-id",
+      .timestamp = "webhook-timestamp"},
+     .usual = false},
+};
+
+static bool fits(const struct companion *c, const struct http_request *request)
+{
+    const char *version = c->version == NULL ? NULL : http_header(request, c->scheme.other_headers);
+
+    return c->version == NULL || (version != NULL && strcmp(version, c->version) == 0);
+}
+
+static bool is_listed(const struct scheme *const *list, int count, const char *signature)
+{
+    for (int i = 0; i < count; i++) {
+        if (strcasecmp(list[i]->signature, signature) == 0)
+            return true;
+    }
+    return false;
+}
+
+void renewal_list(const struct scheme *scheme, const struct http_request *request,
+                  const struct scheme *list[RENEWAL_MAX + 1])
+{
+    int count = 0;
+
+    for (const struct scheme *s = scheme; s != NULL && count < RENEWAL_MAX; s = s->next_variant)
+        list[count++] = s;
+    for (size_t i = 0; scheme->companions != NULL && i < ARRAY_LEN(companions); i++) {
+        const struct scheme *s = &companions[i].scheme;
+
+        if (count < RENEWAL_MAX && text_has_word(scheme->companions, scheme_header(s)) &&
+            fits(&companions[i], request) && !is_listed(list, count, s->signature))
+            list[count++] = s;
+    }
+    list[count] = NULL;
+}
+
+bool renewal_is_usual(const struct scheme *scheme, const struct scheme *variant)
+{
+    for (size_t i = 0; i < ARRAY_LEN(companions); i++) {
+        if (variant == &companions[i].scheme)
+            return companions[i].usual;
+    }
+    /* The headers of Standard Webhooks are harmless to an application that ignores them. */
+    return variant == scheme || variant->id_header != NULL;
+}
+
+/* GitLab's secrets are tokens, or signing keys if they begin with whsec_. */
+static bool secret_fits(const struct scheme_policy *policy, const struct scheme *variant, int n)
+{
+    enum scheme_key form = scheme_key_form(policy, variant);
+    const char *text = policy->secrets.of[n].text;
+
+    if (scheme_sends_secret(variant))
+        return variant->next_variant == NULL || place_of(text, "whsec_") == NULL;
+    return variant->algorithm == ALGORITHM_HMAC && scheme_is_hmac_key(form, text, strlen(text));
+}
+
+struct scheme_policy renewal_policy(const struct scheme_policy *policy,
+                                    const struct scheme *variant)
+{
+    struct scheme_policy own = *policy;
+
+    own.scheme = variant;
+    own.secrets.count = 0;
+    for (int n = 0; n < policy->secrets.count; n++) {
+        if (secret_fits(policy, variant, n))
+            own.secrets.of[own.secrets.count++] = policy->secrets.of[n];
+    }
+    if (own.secrets.count == 0 && scheme_sends_secret(variant))
+        own.secrets = policy->secrets;
+    return own;
+}
+
+bool resign_possible(const struct scheme_policy *policy)
+{
+    const struct scheme *scheme = policy->scheme;
+
+    if (scheme_sends_secret(scheme))
+        return true;
+    if (place_of(scheme->signature, "body:") != NULL)
+        return scheme->timestamp == NULL; /* the original never expires */
+    return scheme->algorithm == ALGORITHM_HMAC && place_of(scheme->timestamp, "body:") == NULL &&
+           (policy->secrets.count == 0 || renewal_policy(policy, scheme).secrets.count > 0);
+}
+
+bool renewal_allows_list(const struct scheme *variant)
+{
+    bool standard = variant->separator == ' ' && strcmp(variant->signed_text, STANDARD_SIGNED) == 0;
+
+    return standard || (variant->signature_list && variant->separator != '\0');
+}
+
+int renewal_secret_tag(const char *secret)
+{
+    return (int)(digest_quick(secret) % TAGS);
+}
+
+void renewal_choose_secret(struct scheme_policy *policy, int tag, int attempt)
+{
+    struct secrets *secrets = &policy->secrets;
+    int chosen = 0;
+
+    if (secrets->count < 2)
+        return;
+    for (int n = secrets->count - 1; n >= 0; n--) {
+        if (renewal_secret_tag(secrets->of[n].text) == tag)
+            chosen = n;
+    }
+    if (attempt > ATTEMPTS_WITH_OWN_SECRET)
+        chosen = (chosen + attempt - ATTEMPTS_WITH_OWN_SECRET) % secrets->count;
+    secrets->of[0] = secrets->of[chosen];
+    secrets->count = 1;
+}

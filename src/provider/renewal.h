@@ -1,0 +1,34 @@
+/* renewal.h: which of a request's signatures hookonce can make again, and with which secrets. Both
+ * the responder's record (original.c) and the dispatcher (resign.c) decide by it. Owns nothing. */
+#ifndef HOOKONCE_RENEWAL_H
+#define HOOKONCE_RENEWAL_H
+
+#include "provider/scheme.h"
+
+enum { RENEWAL_MAX = 8 };
+
+/* Lists the signatures that a provider may send, with NULL after the last: the variants of its
+ * scheme, then its companions. request selects among companions that share a header. */
+void renewal_list(const struct scheme *scheme, const struct http_request *request,
+                  const struct scheme *list[RENEWAL_MAX + 1]);
+
+/* Returns whether to sign with a variant or companion if it is unknown which ones arrived. */
+bool renewal_is_usual(const struct scheme *scheme, const struct scheme *variant) MUST_CHECK;
+
+/* Returns a policy that borrows the secrets with which a variant or companion can sign. */
+struct scheme_policy renewal_policy(const struct scheme_policy *policy,
+                                    const struct scheme *variant);
+
+/* Returns whether the provider's verifiers accept a header with several signatures. */
+bool renewal_allows_list(const struct scheme *variant) MUST_CHECK;
+
+/* Returns a number by which a receipt remembers its secret, wherever the configuration lists it
+ * later. It has less than 8 bits, so that it cannot confirm a guess of the secret. */
+int renewal_secret_tag(const char *secret) MUST_CHECK;
+
+/* Reduces a policy from renewal_policy to the secret for an attempt, counted from 1. That is the
+ * secret with the tag (-1: unknown), or else the first. The route may have changed to another one,
+ * so from the third attempt on the secrets take turns. */
+void renewal_choose_secret(struct scheme_policy *policy, int tag, int attempt);
+
+#endif

@@ -1,0 +1,28 @@
+/* resign_body.h: the body of a stored event, as its provider sent it. Only for resign.c. */
+#ifndef HOOKONCE_RESIGN_BODY_H
+#define HOOKONCE_RESIGN_BODY_H
+
+#include "provider/field.h"
+#include "provider/payload.h"
+#include "provider/resign.h"
+
+struct resign_body {
+    struct buf *bytes; /* the caller's, empty on entry */
+    enum payload_format format;
+    char content_type[512];
+};
+
+/* Wraps an element as a list of one, and restores the policy's first secret if the provider sends
+ * it in the body. type: the original Content-Type, or NULL. original: the record of original.h, or
+ * NULL. Errors as in resign. */
+enum status resign_body(const struct scheme_policy *policy, const struct stored_event *event,
+                        const char *type, struct json_object *original,
+                        struct resign_body *body) MUST_CHECK;
+
+/* Returns the Content-Type if the body is a form, else NULL. */
+const char *resign_form_type(const struct resign_body *body) MUST_CHECK;
+
+/* Replaces len bytes of the body, from at on. The buffer records a failure. */
+void resign_body_splice(struct resign_body *body, const char *at, size_t len, const char *text);
+
+#endif
