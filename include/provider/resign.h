@@ -4,7 +4,7 @@
 #ifndef HOOKONCE_RESIGN_H
 #define HOOKONCE_RESIGN_H
 
-#include "provider/scheme.h"
+#include "provider/scheme_sign.h"
 
 /* The columns of a receipt. */
 struct stored_event {
@@ -40,5 +40,10 @@ void signed_request_release(struct signed_request *request);
 /* Returns whether requests get a signature that is valid however late they are sent. Otherwise they
  * carry the original one. */
 bool resign_possible(const struct scheme_policy *policy) MUST_CHECK;
+
+/* After scheme_sign: appends the companion signatures that the provider always sends, such as
+ * GitHub's SHA-1. Parameters and errors as in scheme_sign. */
+enum status resign_usual_companions(const struct scheme_signing *signing, struct buf *url,
+                                    struct buf *lines) MUST_CHECK;
 
 #endif

@@ -163,6 +163,28 @@ bool resign_possible(const struct scheme_policy *policy)
            (policy->secrets.count == 0 || renewal_policy(policy, scheme).secrets.count > 0);
 }
 
+enum status resign_usual_companions(const struct scheme_signing *signing, struct buf *url,
+                                    struct buf *lines)
+{
+    const char *names = signing->policy->scheme->companions;
+    enum status status = ST_OK;
+
+    for (size_t i = 0; names != NULL && i < ARRAY_LEN(companions) && status == ST_OK; i++) {
+        const struct scheme *companion = &companions[i].scheme;
+        struct scheme_signing again = *signing;
+        struct scheme_policy policy;
+
+        if (!companions[i].usual || !text_has_word(names, scheme_header(companion)) ||
+            strcasecmp(companion->signature, signing->policy->scheme->signature) == 0)
+            continue;
+        policy = renewal_policy(signing->policy, companion);
+        again.policy = &policy;
+        if (policy.secrets.count > 0)
+            status = scheme_sign(&again, url, lines);
+    }
+    return status;
+}
+
 bool renewal_allows_list(const struct scheme *variant)
 {
     bool standard = variant->separator == ' ' && strcmp(variant->signed_text, STANDARD_SIGNED) == 0;

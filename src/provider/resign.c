@@ -376,6 +376,26 @@ static bool knows_headers(const struct job *job)
     return field_get(job->original, "names") != NULL;
 }
 
+/* Returns whether the headers with the event's id and type must be made from the receipt. They may
+ * have been withheld, because a short secret can occur in any text. */
+static bool lacks_places(const struct job *job)
+{
+    struct json_object *withheld = field_get(job->original, "withheld");
+    struct json_object_iterator at, end;
+
+    if (!knows_headers(job) || !json_object_is_type(withheld, json_type_object))
+        return !knows_headers(job);
+    end = json_object_iter_end(withheld);
+    for (at = json_object_iter_begin(withheld); !json_object_iter_equal(&at, &end);
+         json_object_iter_next(&at)) {
+        const char *name = place_of(json_object_iter_peek_name(&at), "header:");
+
+        if (name != NULL && header_name_in_scheme(job->policy->scheme, name) != NULL)
+            return true;
+    }
+    return false;
+}
+
 /* Returns the record's entry for a variant's header, NULL if it has none. */
 static struct json_object *arrival_of(const struct job *job, const struct scheme *variant)
 {
@@ -392,23 +412,23 @@ static enum status sign_variant(struct job *job, const struct scheme_policy *pol
     const struct http_request request = head_request(&job->head);
     struct json_object *layout = arrival_of(job, variant);
     char stamp[STAMP_MAX];
-    const struct scheme_signing signing = {
-        .policy = policy,
-        .all = renewal_allows_list(variant),
-        .body = job->body.bytes->data,
-        .len = job->body.bytes->len,
-        .id = id != NULL ? id : job->event->id,
-        .type = job->event->type,
-        .form = job->body.format == PAYLOAD_URLENCODED,
-        .stamp = stamp,
-        .upper =
-            variant->encoding == ENCODE_HEX_EITHER && field_get(job->original, "upper") != NULL,
-        .spaced = field_get(job->original, "spaced") != NULL,
-        .layout =
-            json_object_is_type(layout, json_type_string) ? json_object_get_string(layout) : NULL,
-        .writes = knows_headers(job) ? PLACES_NONE : PLACES_WHOLE,
-        .request = &request,
-        .places = &job->opened.body};
+    const struct scheme_signing signing = {.policy = policy,
+                                           .all = renewal_allows_list(variant),
+                                           .body = job->body.bytes->data,
+                                           .len = job->body.bytes->len,
+                                           .id = id != NULL ? id : job->event->id,
+                                           .type = job->event->type,
+                                           .form = job->body.format == PAYLOAD_URLENCODED,
+                                           .stamp = stamp,
+                                           .upper = variant->encoding == ENCODE_HEX_EITHER &&
+                                                    field_get(job->original, "upper") != NULL,
+                                           .spaced = field_get(job->original, "spaced") != NULL,
+                                           .layout = json_object_is_type(layout, json_type_string)
+                                                         ? json_object_get_string(layout)
+                                                         : NULL,
+                                           .writes = lacks_places(job) ? PLACES_WHOLE : PLACES_NONE,
+                                           .request = &request,
+                                           .places = &job->opened.body};
     struct buf lines;
     enum status status;
 

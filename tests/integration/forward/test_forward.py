@@ -20,7 +20,7 @@ class Paths(Forward, ListCase):
         body = event("evt_1", name="Zoë")
         self.deliver(body, QUERY_STRING="site=2&shop=a+b", headers={"User-Agent": "Stripe/1.0", "Cookie": "a=b"})
         request, = self.dispatch()
-        self.assertEqual((request.path, request.body), ("/stripe?site=1&shop=a%20b", body))
+        self.assertEqual((request.path, request.body), ("/stripe?site=1&shop=a+b", body))
         signature = request.headers["Stripe-Signature"]
         self.assertEqual(signature, hook.sign(body, t=signature[2:12]))
         self.assertEqual([request.headers.get_all(name) for name in ("User-Agent", "Content-Type", "Cookie")],

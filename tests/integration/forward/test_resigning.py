@@ -27,6 +27,8 @@ def variables_of(request):
 def preset_delivery(name, at):
     """The body and the variables that a preset's provider sends at a time."""
     sign, members = presets.ROWS[name][:2]
+    if name == "linear":
+        members = {**members, "webhookTimestamp": at * 1000}
     body = json.dumps(members or {"n": 1}).replace("{tag}", "one").encode()
     with mock.patch.object(presets, "time", mock.Mock(wraps=time, time=lambda: at, gmtime=lambda: time.gmtime(at))):
         parts = sign(presets.secret_of(name), name, body, "one")
@@ -66,7 +68,8 @@ class Resigning(Forward):
             requests, seconds = self.by_sink()
             for name in group:
                 request, (body, variables) = requests[name], original[name]
-                self.assertEqual(urllib.parse.unquote_plus(request.body.decode()), urllib.parse.unquote_plus(body.decode()))
+                bodies = [preset_delivery(name, at)[0] for at in seconds] if name == "linear" else [body]
+                self.assertIn(urllib.parse.unquote_plus(request.body.decode()), [urllib.parse.unquote_plus(b.decode()) for b in bodies])
                 expected = [variables] if name in unsigned else [preset_delivery(name, at)[1] for at in seconds]
                 for v in expected if name == "polar" else ():  # its routes read the secret as text or as base64
                     as_text = mac(presets.secret_of(name), "{HTTP_WEBHOOK_ID}.{HTTP_WEBHOOK_TIMESTAMP}.".format(**v).encode() + body)

@@ -1,0 +1,13 @@
+"""The event page names what a forward lacks."""
+import hook
+from action_case import ActionCase
+
+
+class Withheld(ActionCase):
+    @hook.slow
+    def test_event_page(self):
+        self.configure("forward = crm")
+        self.assertAnswer(self.cgi(hook.paid("evt_1"), QUERY_STRING="%3Cb%3E-key=private"), 200)
+        text = " ".join(self.do(deed="payload", id="evt_1").texts)
+        self.assertRegex(text, "(?s)Withheld from forwards.*query:<b>-key.*context = query:<b>-key")
+        self.assertNotIn("private", text)
