@@ -111,6 +111,8 @@ void health_init(struct health *health);
  * ST_DB_SCHEMA_OLD the schema versions are valid too. Leaves the schema gate on (db.h). conf may be
  * NULL; load it with CONF_NO_SECRETS, so that every caller gets the same verdict. */
 enum status health_load(struct health *health, struct db *db, const struct conf *conf);
+/* Adds a finding if the schema needs a repair. health_load does so only after a sign of damage. */
+void health_check_schema(struct health *h, struct db *db);
 /* In place of health_load: records why the configuration (ST_CONF) or the database is unusable,
  * with the findings that need no database. */
 void health_fail(struct health *health, const struct conf *conf, enum status failure,

@@ -3,6 +3,7 @@
 #ifndef HOOKONCE_ADMIN_SCHEMA_H
 #define HOOKONCE_ADMIN_SCHEMA_H
 
+#include "admin/repair.h"
 #include "common/compiler.h"
 #include "common/status.h"
 #include "conf/conf.h"
@@ -19,10 +20,14 @@ struct migration {
 extern const struct migration migrations[];
 extern const size_t migrations_count;
 
-/* Applies the missing migrations in one transaction, under an advisory lock, so that several hosts
- * may start at once. While a long reader such as a backup holds a table, retries until the deadline
- * without blocking deliveries. *applied counts the applied migrations. */
-enum status schema_migrate(struct db *db, int *applied) MUST_CHECK;
+/* Repairs the schema and applies the missing migrations in one transaction, under an advisory lock,
+ * so that several hosts may start at once. While a long reader such as a backup holds a table,
+ * retries until the deadline without blocking deliveries. *applied counts the applied migrations.
+ * ST_REFUSED: see repair->obstacle. */
+enum status schema_migrate(struct db *db, struct repair *repair, int *applied) MUST_CHECK;
+
+/* Finds what schema_migrate would repair, in a read-only way (repair_check). */
+enum status schema_check(struct db *db, struct repair *repair) MUST_CHECK;
 
 /* Finds the next step to an index that the migrations leave out for large tables. *rows has a
  * statement to run outside a transaction, or is NULL: nothing is left to do. */

@@ -5,8 +5,16 @@
 #include "cli/cmd.h"
 #include <stdbool.h>
 
-/* Applies the missing migrations and prints how many. Refuses where another schema has an inbox,
- * unless second is true. Reports failures. cmd is the command for the audit log. */
-enum status migrate_tables(struct db *db, const struct cmd *cmd, bool second) MUST_CHECK;
+#define MIGRATE_SECONDS 600
+
+struct migrate_options {
+    bool second;   /* create an inbox even if another schema has one */
+    bool recreate; /* create lost tables empty, even if other tables have data */
+};
+
+/* Repairs the schema, applies the missing migrations, and prints what it did. Reports failures. cmd
+ * is the command for the audit log. */
+enum status migrate_tables(struct db *db, const struct cmd *cmd,
+                           struct migrate_options options) MUST_CHECK;
 
 #endif

@@ -21,8 +21,9 @@ static const char new_schema_sql[] =
 static const char enter_schema_sql[] =
     "SELECT set_config('search_path', quote_ident(nspname), true)\n"
     "  FROM pg_namespace\n"
-    " WHERE nspname = coalesce($1, (SELECT relnamespace::regnamespace::name FROM pg_class\n"
-    "                                WHERE oid = to_regclass('webhook_inbox')), current_schema())";
+    " WHERE nspname = coalesce($1, (SELECT nspname FROM pg_class AS c, pg_namespace AS n\n"
+    "                                WHERE c.oid = to_regclass('webhook_inbox')\n"
+    "                                  AND n.oid = relnamespace), current_schema())";
 
 /* These find out whether a migration was applied. Before version 9, migrations were recorded in
  * schema_migrations, a name that other programs use too. */
@@ -103,8 +104,8 @@ int schema_version(struct db *db)
     return 0;
 }
 
-/* Creates the session's schema if missing, and sets the search_path to the schema of the tables. */
-static enum status enter_schema(struct db *db)
+/* Creates the session's schema if it is missing. */
+static enum status create_schema(struct db *db)
 {
     struct db_rows *rows = NULL;
     enum status status = db_schema(db) != NULL ? query_schema(db, new_schema_sql, &rows) : ST_OK;
@@ -112,11 +113,45 @@ static enum status enter_schema(struct db *db)
     if (rows != NULL)
         status = db_script(db, db_value(rows, 0, 0));
     db_rows_free(rows);
-    if (status != ST_OK)
-        return status;
-    status = query_schema(db, enter_schema_sql, &rows);
+    return status;
+}
+
+/* Sets the search_path to the schema of the tables. */
+static enum status enter_schema(struct db *db)
+{
+    struct db_rows *rows;
+    enum status status = query_schema(db, enter_schema_sql, &rows);
+
     if (status == ST_OK)
         db_rows_free(rows);
+    return status;
+}
+
+/* Enters the schema and runs repair_check or repair_run. An installation from before version 9 that
+ * still has its record is left to the migrations. */
+static enum status inspect(struct db *db, struct repair *repair,
+                           enum status (*step)(struct db *, struct repair *))
+{
+    bool has_table = false, is_old = false;
+    enum status status = enter_schema(db);
+
+    if (status == ST_OK)
+        status = query_bool(db, has_table_sql, NULL, &has_table);
+    if (status == ST_OK && !has_table)
+        status = is_applied(db, 1, &is_old);
+    return status == ST_OK && !is_old ? step(db, repair) : status;
+}
+
+enum status schema_check(struct db *db, struct repair *repair)
+{
+    static const struct db_limits limits = {0};
+    bool required = db_require_schema(db, false);
+    enum status status = db_begin(db, &limits);
+
+    if (status == ST_OK)
+        status = inspect(db, repair, repair_check);
+    db_roll_back(db);
+    db_require_schema(db, required);
     return status;
 }
 
@@ -127,7 +162,7 @@ static const char first_lock_sql[] =
     "  IF to_regclass('webhook_handlers') IS NOT NULL THEN LOCK webhook_handlers; END IF;\n"
     "END $$";
 
-static enum status migrate_all(struct db *db, int *count)
+static enum status migrate_all(struct db *db, struct repair *repair, int *count)
 {
     struct db_rows *rows;
     enum status status = db_query(db, lock_sql, NULL, &rows);
@@ -135,7 +170,9 @@ static enum status migrate_all(struct db *db, int *count)
     if (status != ST_OK)
         return status;
     db_rows_free(rows);
-    status = enter_schema(db);
+    status = create_schema(db);
+    if (status == ST_OK)
+        status = inspect(db, repair, repair_run);
     for (size_t i = 0; status == ST_OK && i < migrations_count; i++) {
         bool applied = false;
 
@@ -150,7 +187,7 @@ static enum status migrate_all(struct db *db, int *count)
     return status;
 }
 
-static enum status try_migrate(struct db *db, int *applied)
+static enum status try_migrate(struct db *db, struct repair *repair, int *applied)
 {
     /* While a migration waits for a lock, every delivery queues behind it. */
     static const struct db_limits limits = {.lock_ms = 500};
@@ -158,17 +195,17 @@ static enum status try_migrate(struct db *db, int *applied)
 
     *applied = 0;
     if (status == ST_OK)
-        status = migrate_all(db, applied);
+        status = migrate_all(db, repair, applied);
     return db_end(db, status);
 }
 
-enum status schema_migrate(struct db *db, int *applied)
+enum status schema_migrate(struct db *db, struct repair *repair, int *applied)
 {
-    enum status status = try_migrate(db, applied);
+    enum status status = try_migrate(db, repair, applied);
 
     while ((status == ST_DB_TIMEOUT || status == ST_DB_RETRY) && clock_left(db_deadline(db)) > 0) {
         clock_jitter(1000, 2000, db_deadline(db));
-        status = try_migrate(db, applied);
+        status = try_migrate(db, repair, applied);
     }
     return status;
 }

@@ -1,7 +1,6 @@
 #include "cli/migrate.h"
 
 #include "admin/audit.h"
-#include "admin/once_function.h"
 #include "admin/schema.h"
 #include "common/audience.h"
 #include "outbox/restore.h"
@@ -31,6 +30,48 @@ static enum status check_schema(struct db *db)
     return status;
 }
 
+static enum status report_taken(enum status status, const char *schema, const char *names)
+{
+    return cmd_fail(status,
+                    "the schema %s has conflicting tables of another application: %s. "
+                    "Nothing was changed. To use a separate schema, set " CMD_SCHEMA,
+                    schema, names, "hooks", "hooks");
+}
+
+#define OWN_REMAINS "the database has hookonce's own remains, not another application's tables, "
+#define RECREATE                                                                                   \
+    ADVICE("run: hookonce migrate --recreate",                                                     \
+           "see \"Repair a damaged schema\" in the database guide")
+
+/* Reports why a repair would be a guess, and how to go on. */
+static enum status report_obstacle(const struct repair *repair)
+{
+    switch (repair->obstacle) {
+    case REPAIR_NAME_TAKEN:
+        return report_taken(ST_DB_SQL, repair->schema, repair->objects);
+    case REPAIR_NEWER:
+        return cmd_fail(ST_REFUSED,
+                        OWN_REMAINS "but this release does not know these tables: %s. Nothing was "
+                                    "changed. Migrate with the release that created them, or "
+                                    "rename them if they are yours",
+                        repair->objects);
+    case REPAIR_TABLE_DAMAGED:
+        return cmd_fail(ST_REFUSED,
+                        OWN_REMAINS "but these lack a column or key, and are in use: %s. Nothing "
+                                    "was changed. Restore them from a backup. Or set their rows "
+                                    "aside with this SQL, which also drops dependent views:\n%s\n"
+                                    "Then, to continue with empty tables, %s",
+                        repair->objects, repair->remedy, RECREATE);
+    default:
+        return cmd_fail(ST_REFUSED,
+                        OWN_REMAINS "with data but without these tables: %s. Nothing was changed. "
+                                    "Restore them from a backup: without their rows, events may be "
+                                    "lost or applied again. To keep the other data and create them "
+                                    "empty, %s",
+                        repair->objects, RECREATE);
+    }
+}
+
 /* Reports another application's tables that have hookonce's names. */
 static enum status report_collisions(struct db *db, enum status status, const char *error)
 {
@@ -38,11 +79,7 @@ static enum status report_collisions(struct db *db, enum status status, const ch
 
     if (schema_name_collisions(db, &rows) != ST_OK || rows == NULL)
         return cmd_fail(status, "name conflict with another application in this schema: %s", error);
-    status =
-        cmd_fail(status,
-                 "the schema %s has conflicting tables of another application: %s. "
-                 "Nothing was changed. To use a separate schema, set " CMD_SCHEMA,
-                 db_value(rows, 0, TAKEN_SCHEMA), db_value(rows, 0, TAKEN_NAMES), "hooks", "hooks");
+    status = report_taken(status, db_value(rows, 0, TAKEN_SCHEMA), db_value(rows, 0, TAKEN_NAMES));
     db_rows_free(rows);
     return status;
 }
@@ -86,13 +123,19 @@ static enum status build_index(struct db *db)
     return status;
 }
 
-/* Prints the schema version, and after an upgrade the previous one. */
-static void print_version(int applied)
+/* Prints what was repaired, the schema version, and after an upgrade the previous one. */
+static void print_result(const struct repair *repair, int applied)
 {
     int newest = migrations[migrations_count - 1].version;
+    bool repaired = repair->objects[0] != '\0';
 
+    if (repaired)
+        printf("repaired %s\n", repair->objects);
+    if (repair->lost_grants)
+        puts("if other roles use hookonce's tables or functions, grant their privileges again with "
+             "db/roles.sql");
     if (applied == 0) {
-        printf("nothing to do: the schema is at version %d\n", newest);
+        printf("%sthe schema is at version %d\n", repaired ? "" : "nothing to do: ", newest);
         return;
     }
     printf("applied %d of %zu migrations: the schema is at version %d", applied, migrations_count,
@@ -102,32 +145,20 @@ static void print_version(int applied)
     printf("\n");
 }
 
-/* Precedes the migrations, which may replace the function, and assume that it is hookonce's. */
-static enum status restore_once_function(struct command *c)
-{
-    enum once_state found;
-    enum status status = once_function_restore(c->db, &found);
-
-    if (status != ST_OK || (found != ONCE_REPLACED && found != ONCE_DROPPED))
-        return status;
-    puts("restored the function hookonce_once; if the application's role has lost its grant, run "
-         "psql -v app=ROLE -f db/roles.sql");
-    return audit_record(c->db, cmd_actor(c, "restored hookonce_once"), 1);
-}
-
-static enum status migrate(struct db *db, const struct cmd *cmd)
+static enum status migrate(struct db *db, const struct cmd *cmd, bool recreate)
 {
     struct command c = {.cmd = cmd, .db = db}; /* for the audit log */
-    int applied = 0;
+    struct repair repair = {.recreate = recreate};
+    int applied;
     bool advanced = false;
-    enum status status = restore_once_function(&c);
+    enum status status = schema_migrate(db, &repair, &applied);
 
-    if (status == ST_OK)
-        status = schema_migrate(db, &applied);
+    if (status == ST_REFUSED)
+        return report_obstacle(&repair);
     if (status != ST_OK)
         return explain_failure(db, status);
-    print_version(applied);
-    if (applied > 0)
+    print_result(&repair, applied);
+    if (applied > 0 || repair.objects[0] != '\0')
         status = audit_record(db, cmd_actor(&c, NULL), applied);
     if (status == ST_OK)
         status = restore_detect(db, &advanced);
@@ -136,15 +167,15 @@ static enum status migrate(struct db *db, const struct cmd *cmd)
     return status == ST_OK ? build_index(db) : status;
 }
 
-enum status migrate_tables(struct db *db, const struct cmd *cmd, bool second)
+enum status migrate_tables(struct db *db, const struct cmd *cmd, struct migrate_options options)
 {
     enum status status = ST_OK;
 
     /* a search_path in the connection string chooses the place */
-    if (!second && (db_schema(db) != NULL || !db_names_path(db)))
+    if (!options.second && (db_schema(db) != NULL || !db_names_path(db)))
         status = cmd_elsewhere(db, ST_REFUSED,
                                ADVICE(". To create a second, empty inbox, use --second", ""));
     if (status == ST_OK)
         status = check_schema(db);
-    return status == ST_OK ? migrate(db, cmd) : status;
+    return status == ST_OK ? migrate(db, cmd, options.recreate) : status;
 }

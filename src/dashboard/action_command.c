@@ -84,7 +84,7 @@ enum status action_migrate(struct page *p, const struct action *action UNUSED,
                            const char *value UNUSED)
 {
     struct child child = {0};
-    enum status status = child_run(p, &cmd_migrate, &child);
+    enum status status = child_run(p, &cmd_setup_tables, &child);
 
     if (status != ST_OK)
         return status;

@@ -83,11 +83,15 @@ static void add_conf(struct page *p, const struct findings *list)
 
 static void add_tables(struct page *p, const struct health *health)
 {
-    bool whole = health->schema_version == health->schema_needed;
+    bool current = health->schema_version == health->schema_needed;
+    bool whole = current && health->failure != ST_DB_SCHEMA &&
+                 findings_find(&health->findings, FINDING_SCHEMA_OUTDATED, NULL) == NULL;
 
     begin_line(p, "tables", whole);
     if (whole)
         buf_text(&p->html, "up to date");
+    else if (current || (health->schema_version == 0 && health->failure == ST_OK))
+        buf_text(&p->html, "incomplete");
     else if (health->schema_version == 0)
         buf_text(&p->html, "not created yet");
     else

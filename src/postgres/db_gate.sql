@@ -28,7 +28,7 @@ SELECT concat(current_database(), ' ', (SELECT encode(timestamptz_send(min(appli
 SELECT current_database(),
        CASE WHEN EXISTS (SELECT FROM pg_class AS inbox JOIN pg_attribute ON attrelid = inbox.oid
                           WHERE inbox.oid = 'webhook_inbox'::regclass AND attname = 'padding'
-                            AND NOT EXISTS (SELECT FROM pg_proc
+                            AND EXISTS (SELECT FROM pg_proc
                                              WHERE proname = 'hookonce_hold' AND pronamespace = relnamespace
-                                               AND strpos(prosrc, 'INTO draining FROM hookonce_pauses WHERE endpoint = NEW.endpoint;') > 0))
+                                               AND strpos(prosrc, 'INTO draining FROM hookonce_pauses WHERE endpoint = NEW.endpoint;') = 0))
             THEN '0' ELSE 'the schema is too old: run hookonce migrate' END::integer

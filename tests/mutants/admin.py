@@ -2,6 +2,14 @@
 
 MUTANTS = {
     1: (
+        ("a repair drops a row that arrived meanwhile", [("src/admin/repair.sql", "IF EXISTS (TABLE %1$s) THEN", "IF false THEN")],
+         ["database/test_repair.py::Remains::test_a_row_arrives_before_the_drop"]),
+        ("a lost inbox is replaced by an empty one", [("src/admin/repair.sql", "AND NOT $4", "AND NOT $4 AND false")],
+         ["database/test_repair.py::Remains::test_lost_table_beside_data"]),
+        ("a repair drops the application's view", [("src/admin/repair.sql", "WHERE deptype <> 'i' AND", "WHERE false AND")],
+         ["database/test_repair.py::Remains::test_the_application_depends_on_a_table"]),
+        ("a replaced hookonce_once stays", [("src/admin/repair.sql", "prosrc = body AND prosecdef", "true OR prosecdef")],
+         ["database/test_repair.py::Functions::test_replaced"]),
         ("purge expires a message that waits for the dispatcher", [("src/admin/purge.sql", "NOT $6 OR", "true OR")],
          ["outbox/test_expiry.py::Messages::test_only_what_no_sink_waits_for"]),
         ("purge expires a message that a configured sink takes", [("src/admin/purge.c", "if (is_taken(conf, rows, row))", "if (is_taken(conf, rows, row) && row < 0)")],

@@ -2,7 +2,7 @@
 
 MUTANTS = {
     2: (
-        ("migrate makes a second inbox", [("src/cli/migrate.c", "if (!second && (", "if (false && (")],
+        ("migrate makes a second inbox", [("src/cli/migrate.c", "if (!options.second && (", "if (false && (")],
          ["database/test_connections.py::Migrate::test_no_second_inbox"]),
     ),
     7: (

@@ -2,6 +2,8 @@
 
 MUTANTS = {
     2: (
+        ("setup does not record the chosen schema", [("src/command/setup/files.c", "return s->dry ? ST_OK : add_global(s, \"schema\"", "return !s->dry ? ST_OK : add_global(s, \"schema\"")],
+         ["database/test_shared_database.py::Setup::test_existing_configuration_without_tables"]),
         ("a message in a dispatcher's hand is sent beside that", [("src/command/outbox.c", "names_state(c, \"sending\")", "false")],
          ["outbox/test_dispatch.py::Hands::test_in_hand"]),
     ),

@@ -47,7 +47,7 @@ static void create_template(struct db *server, const char *name)
     choose_database("unit_unfinished");
     db = open_session(conninfo);
     test_run(db, "CREATE SCHEMA unit");
-    cr_assert_eq(schema_migrate(db, &applied), ST_OK, "%s", db_error(db));
+    cr_assert_eq(schema_migrate(db, &(struct repair){0}, &applied), ST_OK, "%s", db_error(db));
     db_free(db);
     snprintf(sql, sizeof(sql), "ALTER DATABASE unit_unfinished RENAME TO %s", name);
     test_run(server, sql);

@@ -3,6 +3,7 @@
 
 #include "admin/schema.h"
 #include "admin/view.h"
+#include "common/audience.h"
 #include "common/clock.h"
 #include "stats/response_counts.h"
 
@@ -156,6 +157,27 @@ static void load_version(struct health *h, struct db *db)
     db_require_schema(db, true);
 }
 
+static bool has_critical(const struct findings *list)
+{
+    for (int i = 0; i < list->count; i++) {
+        if (list->of[i].severity == SEVERITY_CRITICAL)
+            return true;
+    }
+    return false;
+}
+
+void health_check_schema(struct health *h, struct db *db)
+{
+    const struct finding f = {
+        .code = FINDING_SCHEMA_OUTDATED, .severity = SEVERITY_WARNING, .subject = "database"};
+    struct repair repair = {0};
+
+    if (findings_find(&h->findings, f.code, NULL) == NULL && schema_check(db, &repair) == ST_OK &&
+        repair.objects[0] != '\0')
+        findings_add(&h->findings, &f, "missing or changed in hookonce's schema: %s%s",
+                     repair.objects, ADVICE(": run hookonce migrate", ""));
+}
+
 enum status health_load(struct health *health, struct db *db, const struct conf *conf)
 {
     enum status status;
@@ -171,6 +193,10 @@ enum status health_load(struct health *health, struct db *db, const struct conf 
         status = schema_unexpected_roles(db, &health->unexpected_roles);
     if (status != ST_OK)
         health_fail(health, conf, status, db_error(db));
+    /* The comparison costs more than all other rules, so it waits for a sign of damage. */
+    if (status == ST_DB_SQL ||
+        (status == ST_OK && (health->schema_version == 0 || has_critical(&health->findings))))
+        health_check_schema(health, db);
     return status;
 }
 

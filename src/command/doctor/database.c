@@ -130,6 +130,7 @@ static bool check_tables(struct doctor *d, struct db *db, const char *schema)
     }
     if (d->health.schema_version > 0)
         doctor_report(d, DOCTOR_OK, "tables", "schema version %" PRId64, d->health.schema_version);
+    health_check_schema(&d->health, db);
     db_require_schema(db, true);
     return check_privileges(d, db, schema);
 }

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -94,23 +95,29 @@ static const char database_sql[] =
 
 /* Creates or migrates the tables, and grants role its privileges unless it is NULL. The session's
  * role must be allowed to do both. */
-static enum status make_tables(const struct setup *s, struct db *db, const char *role)
+static enum status make_tables(const struct setup *s, struct db *db, const char *role,
+                               char chosen[SETUP_SCHEMA_MAX])
 {
-    int version = schema_version(db), newest = migrations[migrations_count - 1].version;
-    enum status status = ST_OK;
+    int newest = migrations[migrations_count - 1].version;
+    struct repair repair = {0};
+    enum status status = setup_choose_schema(db, chosen);
 
-    if (s->schema != NULL) /* the version may be that of an inbox later in the search_path */
+    if (chosen[0] != '\0')
+        db_set_schema(db, chosen);
+    if (status == ST_OK &&
+        s->schema != NULL) /* the version may be that of an inbox later in the search_path */
         status = cmd_elsewhere(db, ST_REFUSED,
                                ". To create a second, empty inbox, write its configuration and run "
                                "hookonce migrate --second");
     if (status != ST_OK)
         return status;
-    if (version == newest)
-        setup_kept(s, "the tables, at version %d", version);
+    if (schema_version(db) == newest && schema_check(db, &repair) == ST_OK &&
+        repair.objects[0] == '\0')
+        setup_kept(s, "the tables, at version %d", newest);
     else if (s->dry)
         setup_created(s, "the tables, at version %d", newest);
     else
-        status = migrate_tables(db, &cmd_migrate, false);
+        status = migrate_tables(db, &cmd_migrate, (struct migrate_options){0});
     if (role == NULL || s->dry || status != ST_OK)
         return status;
     status = privileges_grant(db, ROLE_OPERATOR | ROLE_PURGE, role);
@@ -122,7 +129,7 @@ static enum status make_tables(const struct setup *s, struct db *db, const char 
 
 /* Creates the role, the database and the tables, as the server's administrator. */
 static enum status make_all(const struct setup *s, const struct db_place *wanted,
-                            const char *schema)
+                            const char *schema, char chosen[SETUP_SCHEMA_MAX])
 {
     struct db_place place = *wanted;
     struct db *db;
@@ -146,7 +153,7 @@ static enum status make_all(const struct setup *s, const struct db_place *wanted
         return ST_OK;
     }
     if (status == ST_OK)
-        status = make_tables(s, db, wanted->user);
+        status = make_tables(s, db, wanted->user, chosen);
     db_free(db);
     return status;
 }
@@ -154,11 +161,16 @@ static enum status make_all(const struct setup *s, const struct db_place *wanted
 /* Runs make_all in a child process as the administrator's system user, because a local server uses
  * peer authentication. */
 static enum status make_as_admin(const struct setup *s, const struct db_place *place,
-                                 const char *schema)
+                                 const char *schema, char chosen[SETUP_SCHEMA_MAX])
 {
+    char *shared =
+        mmap(NULL, SETUP_SCHEMA_MAX, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    bool exited;
     pid_t pid;
     int code;
 
+    if (shared == MAP_FAILED)
+        return cmd_fail(ST_NOMEM, "out of memory");
     fflush(stdout);
     pid = fork();
     if (pid == 0) {
@@ -166,13 +178,14 @@ static enum status make_as_admin(const struct setup *s, const struct db_place *p
             _exit(ST_INTERNAL);
         if (chdir("/") != 0)
             _exit(ST_INTERNAL);
-        code = (int)make_all(s, place, schema);
+        code = (int)make_all(s, place, schema, shared);
         fflush(stdout);
         _exit(code);
     }
-    return pid > 0 && waitpid(pid, &code, 0) == pid && WIFEXITED(code)
-               ? (enum status)WEXITSTATUS(code)
-               : ST_INTERNAL;
+    exited = pid > 0 && waitpid(pid, &code, 0) == pid && WIFEXITED(code);
+    snprintf(chosen, SETUP_SCHEMA_MAX, "%.*s", SETUP_SCHEMA_MAX - 1, shared);
+    munmap(shared, SETUP_SCHEMA_MAX);
+    return exited ? (enum status)WEXITSTATUS(code) : ST_INTERNAL;
 }
 
 /* Parses a connection string, and fills in libpq's defaults for the user and the database. */
@@ -263,7 +276,8 @@ bool setup_has_dispatcher(const struct setup *s, const struct conf *conf)
     return count > 0;
 }
 
-enum status setup_database(const struct setup *s, const struct conf *conf)
+enum status setup_database(const struct setup *s, const struct conf *conf,
+                           char chosen[SETUP_SCHEMA_MAX])
 {
     const char *url = database_url(s, conf);
     const char *schema = conf != NULL ? conf->schema : s->schema;
@@ -280,11 +294,11 @@ enum status setup_database(const struct setup *s, const struct conf *conf)
                         "or specify a new file with --config",
                         s->conf);
     if (s->root && is_socket(&place))
-        return make_as_admin(s, &place, schema);
+        return make_as_admin(s, &place, schema, chosen);
     status = open_url(url, schema, &db, false);
     if (status != ST_OK)
         return status;
-    status = make_tables(s, db, NULL);
+    status = make_tables(s, db, NULL, chosen);
     db_free(db);
     return status;
 }

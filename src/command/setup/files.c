@@ -425,6 +425,11 @@ enum status setup_drain(const struct setup *s)
     return status;
 }
 
+enum status setup_add_schema(const struct setup *s, const char *schema)
+{
+    return s->dry ? ST_OK : add_global(s, "schema", schema);
+}
+
 enum status setup_operator(const struct setup *s)
 {
     struct conf *conf = NULL;

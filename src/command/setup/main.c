@@ -19,7 +19,7 @@ static const struct cmd_option options[] = {
     [SECRET] = {"secret", "SECRET", "signing secret: file:PATH or env:NAME (default: prompt)"},
     [SERVER] = {"server", "NAME", "lighttpd, apache, nginx or none (default: detected)"},
     [DATABASE] = {"database", "NAME", "database name or connection string (default: billing)"},
-    [SCHEMA] = {"schema", "NAME", "database schema for the tables"},
+    [SCHEMA] = {"schema", "NAME", "database schema (default: hooks, beside other tables)"},
     [ENDPOINT] = {"endpoint", "NAME", "endpoint name (default: the provider's name)"},
     [USER] = {"user", "NAME", "system user for the services (default: hookonce)"},
     [FORWARD] = {"forward", "URL", "forward events to this route of your application"},
@@ -34,6 +34,7 @@ enum { LOGIN_MAX = 64 };
 struct inputs {
     char provider[PROMPT_MAX], path[PROMPT_MAX], database[2 * PROMPT_MAX], server[PROMPT_MAX];
     char conf[CONF_PATH_MAX], user[USER_NAME_MAX], forward[PROMPT_MAX];
+    char schema[SETUP_SCHEMA_MAX]; /* chosen by setup; "": none */
 };
 
 /* Rejects input that could add lines to the configuration. */
@@ -411,14 +412,20 @@ static bool needs_drain(const struct setup *s, const struct conf *conf)
                             !conf_has_sink(conf, SINK_STDOUT) && !setup_has_dispatcher(s, conf));
 }
 
-static enum status make_all(const struct setup *s, const struct conf *conf)
+static enum status make_all(struct setup *s, struct inputs *in, const struct conf *conf)
 {
     enum status status = s->root ? setup_user(s) : ST_OK;
 
     if (status == ST_OK)
-        status = setup_database(s, conf);
+        status = setup_database(s, conf, in->schema);
+    if (in->schema[0] != '\0')
+        s->schema = in->schema;
     if (status == ST_OK && s->name != NULL)
         status = setup_files(s);
+    if (status == ST_OK && in->schema[0] != '\0' && conf != NULL)
+        status = setup_add_schema(s, in->schema);
+    if (status == ST_OK && in->schema[0] != '\0')
+        setup_print_schema(s, in->schema);
     if (status == ST_OK && s->drains)
         status = setup_drain(s);
     if (status == ST_OK)
@@ -465,7 +472,7 @@ static enum status setup_run(struct command *c)
         status = take_secret(c, &setup);
     setup.drains = status == ST_OK && needs_drain(&setup, conf);
     if (status == ST_OK)
-        status = make_all(&setup, conf);
+        status = make_all(&setup, &inputs, conf);
     conf_free(conf);
     buf_wipe(&setup.secret);
     explicit_bzero(&inputs, sizeof(inputs));

@@ -9,12 +9,14 @@
 #include "common/user.h"
 #include "conf/conf.h"
 #include "conf/preset.h"
+#include "postgres/db.h"
 #include "servers.h"
 #include <stdbool.h>
 #include <sys/types.h>
 
-#define SETUP_DRAIN "20s"                 /* the value of drain for a forward without a daemon */
-#define SETUP_USERS "/etc/hookonce.users" /* the dashboard's logins */
+#define SETUP_DRAIN      "20s" /* the value of drain for a forward without a daemon */
+#define SETUP_USERS      "/etc/hookonce.users" /* the dashboard's logins */
+#define SETUP_SCHEMA_MAX 64
 
 struct setup {
     bool dry;
@@ -58,10 +60,19 @@ enum status setup_files(const struct setup *s) MUST_CHECK;
 /* Adds the key drain to the configuration. */
 enum status setup_drain(const struct setup *s) MUST_CHECK;
 
+/* Chooses a separate schema for a new inbox if the database has other tables, and the session names
+ * no schema. chosen is "" otherwise, and after a warning that the role may not create one. */
+enum status setup_choose_schema(struct db *db, char chosen[SETUP_SCHEMA_MAX]) MUST_CHECK;
+/* Adds the key schema to the existing configuration. */
+enum status setup_add_schema(const struct setup *s, const char *schema) MUST_CHECK;
+/* Prints that the configuration has got the chosen schema, and why. */
+void setup_print_schema(const struct setup *s, const char *schema);
+
 /* Creates the tables and, for root on a local server, also the role, the database and the
  * privileges. Uses the database of conf, or of s if conf is NULL. Fails if the two name different
- * databases. */
-enum status setup_database(const struct setup *s, const struct conf *conf) MUST_CHECK;
+ * databases. chosen: from setup_choose_schema. */
+enum status setup_database(const struct setup *s, const struct conf *conf,
+                           char chosen[SETUP_SCHEMA_MAX]) MUST_CHECK;
 
 /* Returns whether the database is on libpq's default socket. */
 bool setup_database_is_local(const struct setup *s, const struct conf *conf) MUST_CHECK;

@@ -182,10 +182,8 @@ class Setup(hook.Case):
         self.addCleanup(self.db.close)
         self.name = self.db.name
         self.db.sql("CREATE TABLE invoices (id int); CREATE TABLE outbox (id int)")
-        run = subprocess.run(self.args("--yes", "--secret", "env:SECRET"), env=self.env, capture_output=True, text=True)
-        self.assertIn("tables of another application", run.stderr)
-        self.assertNotEqual(run.returncode, 0)
-        self.setup("--secret", "env:SECRET", "--schema", "hooks")
+        self.assertIn("tables of another application", self.setup("--secret", "env:SECRET", "--schema", "public", code=4))
+        self.assertIn("schema = hooks in %s: the database has other tables" % self.conf, self.setup("--secret", "env:SECRET"))
         self.assertAnswer(self.deliver(), 200, "processed")
         self.assertEqual(self.db.counts("public.invoices", "public.outbox", "hooks.invoices", "hooks.outbox"), [0, 0, 1, 1])
         self.db.sql(re.search(r"`(DROP SCHEMA hooks [^`]*)`", guides.read("database"))[1].replace("hookonce", '"www-data"'))

@@ -16,7 +16,7 @@ Test(schema, migrate_applies_once)
     struct db *db = test_session();
     int applied = -1;
 
-    cr_assert_eq(schema_migrate(db, &applied), ST_OK);
+    cr_assert_eq(schema_migrate(db, &(struct repair){0}, &applied), ST_OK);
     cr_expect_eq(applied, 0);
     cr_expect_eq(test_number(db, "SELECT count(*) FROM hookonce_versions"), (long)migrations_count);
     db_free(db);
@@ -40,7 +40,7 @@ Test(schema, migrate_from_several_hosts)
             int applied = 99;
 
             db_require_schema(own, false);
-            if (schema_migrate(own, &applied) != ST_OK)
+            if (schema_migrate(own, &(struct repair){0}, &applied) != ST_OK)
                 applied = 99;
             db_free(own);
             _exit(applied);
@@ -66,7 +66,7 @@ Test(schema, migrate_is_all_or_nothing)
     test_run(db, empty_sql);
     db_require_schema(db, false);
     test_run(db, "CREATE TABLE invoices (id text)"); /* 002 fails at it */
-    cr_expect_neq(schema_migrate(db, &applied), ST_OK);
+    cr_expect_neq(schema_migrate(db, &(struct repair){0}, &applied), ST_OK);
     db_free(db);
     again = test_session();
     db_require_schema(again, false);

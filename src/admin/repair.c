@@ -1,0 +1,175 @@
+/* Splits the migrations into statements, lets repair.sql plan with them, and runs the plan. */
+#include "admin/repair.h"
+
+#include "admin/schema.h"
+#include "common/buf.h"
+#include "common/jsonquote.h"
+
+#include <stdio.h>
+#include <string.h>
+
+extern const char repair_plan_sql[], repair_has_table_sql[], repair_prepare_sql[];
+
+/* The first round drops and records, the second creates, and the third finds nothing to do. */
+enum { ROUNDS = 3, JSON_MAX = 1 << 21 };
+
+/* Columns of repair_plan_sql, which returns one row. */
+enum { OBSTACLE, OBJECTS, SCRIPT, PROBE, CREATES, SCHEMA };
+
+static const char versions_sql[] =
+    "SELECT coalesce(array_agg(version), '{}') FROM hookonce_versions";
+static const char origins_sql[] = "SELECT count(*) FROM hookonce_origin";
+
+/* Returns the length of the comment, string or function body at sql; 1 for any other character. */
+static size_t token_length(const char *sql)
+{
+    const char *quote = strncmp(sql, "$$", 2) == 0 ? "$$" : sql[0] == '\'' ? "'" : NULL;
+    const char *end = quote != NULL ? strstr(sql + strlen(quote), quote) : NULL;
+
+    if (strncmp(sql, "--", 2) == 0)
+        return strcspn(sql, "\n");
+    return end != NULL ? (size_t)(end - sql) + strlen(quote) : 1;
+}
+
+/* Appends [version, statement] for each statement, without the comments outside function bodies. */
+static void add_statements(const struct migration *m, struct buf *json)
+{
+    struct buf text;
+    size_t len;
+
+    buf_init(&text, JSON_MAX);
+    for (const char *at = m->sql; *at != '\0'; at += len) {
+        len = token_length(at);
+        if (*at == ';') {
+            buf_format(json, "%s[%d,", json->len > 1 ? "," : "", m->version);
+            jsonquote(text.data, text.len, json);
+            buf_text(json, "]");
+            buf_release(&text);
+            buf_init(&text, JSON_MAX);
+        } else if (strncmp(at, "--", 2) != 0 && (text.len > 0 || strchr(" \n", *at) == NULL)) {
+            buf_add(&text, at, len);
+        }
+    }
+    if (buf_failed(&text))
+        buf_text(json, "?"); /* invalid JSON, so that no plan is made from a part */
+    buf_release(&text);
+}
+
+/* Runs a query on a table. Leaves *rows alone if the table is missing or, if it is optional, the
+ * role may not read it. */
+static enum status read_table(struct db *db, const char *table, bool optional, const char *sql,
+                              struct db_rows **rows)
+{
+    struct db_params params = {0};
+    int64_t exists = 0;
+    enum status status;
+
+    db_text(&params, table);
+    db_bool(&params, optional);
+    status = db_count(db, repair_has_table_sql, &params, &exists);
+    return status == ST_OK && exists > 0 ? db_query(db, sql, NULL, rows) : status;
+}
+
+/* Plans the next round. filled: the array of tables that have rows; NULL: not known yet. */
+static enum status query_plan(struct db *db, const struct repair *repair, const char *filled,
+                              struct db_rows **plan)
+{
+    struct db_params params = {0};
+    struct db_rows *versions = NULL, *origins = NULL;
+    struct buf json;
+    enum status status = read_table(db, "hookonce_versions", false, versions_sql, &versions);
+
+    *plan = NULL;
+    if (status == ST_OK)
+        status = read_table(db, "hookonce_origin", true, origins_sql, &origins);
+    buf_init(&json, JSON_MAX);
+    buf_text(&json, "[");
+    for (size_t i = 0; i < migrations_count; i++)
+        add_statements(&migrations[i], &json);
+    buf_text(&json, "]");
+    db_text(&params, json.data);
+    db_text(&params, versions != NULL ? db_value(versions, 0, 0) : "{}");
+    db_text(&params, filled);
+    db_bool(&params, repair->recreate);
+    db_text(&params, origins != NULL ? db_value(origins, 0, 0) : NULL);
+    if (status == ST_OK)
+        status = buf_failed(&json) ? ST_NOMEM : db_query(db, repair_plan_sql, &params, plan);
+    buf_release(&json);
+    db_rows_free(origins);
+    db_rows_free(versions);
+    return status;
+}
+
+/* Plans again, knowing which tables have rows. Replaces *plan, which may then be NULL. */
+static enum status plan_with_rows(struct db *db, const struct repair *repair, struct db_rows **plan)
+{
+    struct db_rows *filled = NULL;
+    enum status status = db_script(db, repair_prepare_sql);
+
+    if (status == ST_OK)
+        status = db_query(db, db_value(*plan, 0, PROBE), NULL, &filled);
+    if (status != ST_OK)
+        return status;
+    db_rows_free(*plan);
+    status = query_plan(db, repair, db_value(filled, 0, 0), plan);
+    db_rows_free(filled);
+    return status;
+}
+
+static void take_findings(struct repair *repair, const struct db_rows *plan)
+{
+    repair->obstacle = (enum repair_obstacle)db_number(plan, 0, OBSTACLE);
+    snprintf(repair->schema, sizeof(repair->schema), "%s", db_value(plan, 0, SCHEMA));
+    snprintf(repair->objects, sizeof(repair->objects), "%s", db_value(plan, 0, OBJECTS));
+    if (repair->obstacle != REPAIR_NO_OBSTACLE)
+        snprintf(repair->remedy, sizeof(repair->remedy), "%s", db_value(plan, 0, SCRIPT));
+}
+
+static bool is_empty(const struct db_rows *plan)
+{
+    return db_value(plan, 0, OBJECTS)[0] == '\0';
+}
+
+enum status repair_check(struct db *db, struct repair *repair)
+{
+    struct db_rows *plan;
+    enum status status = query_plan(db, repair, NULL, &plan);
+
+    if (status != ST_OK)
+        return status;
+    take_findings(repair, plan);
+    db_rows_free(plan);
+    return ST_OK;
+}
+
+static enum status run_plan(struct db *db, struct repair *repair, const struct db_rows *plan)
+{
+    bool refused = db_number(plan, 0, OBSTACLE) != REPAIR_NO_OBSTACLE;
+
+    if (refused || repair->objects[0] == '\0')
+        take_findings(repair, plan);
+    if (refused)
+        return ST_REFUSED;
+    repair->lost_grants |= db_true(plan, 0, CREATES);
+    return db_script(db, db_value(plan, 0, SCRIPT));
+}
+
+enum status repair_run(struct db *db, struct repair *repair)
+{
+    enum status status = ST_OK;
+    bool done = false;
+
+    *repair = (struct repair){.recreate = repair->recreate};
+    for (int round = 0; status == ST_OK && !done && round < ROUNDS; round++) {
+        struct db_rows *plan;
+
+        status = query_plan(db, repair, NULL, &plan);
+        done = status == ST_OK && is_empty(plan);
+        if (status == ST_OK && !done)
+            status = plan_with_rows(db, repair, &plan);
+        if (status == ST_OK && !done)
+            status = run_plan(db, repair, plan);
+        db_rows_free(plan);
+    }
+    return status;
+}

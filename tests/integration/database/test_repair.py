@@ -1,0 +1,223 @@
+"""migrate recovers from what an application's tools do to hookonce's objects, and never loses a row."""
+import difflib
+import gzip
+import os
+import re
+import subprocess
+
+import hook
+import postgres
+import releases
+
+STUB = "CREATE OR REPLACE FUNCTION hookonce_once(sink text, event_id text) RETURNS boolean LANGUAGE sql AS 'SELECT true'"
+NEWEST = max(int(name[:3]) for name in os.listdir(os.path.join(hook.ROOT, "db")) if name[0] == "0")
+
+
+def for_each(statement, query):
+    return "DO $$ DECLARE name text; BEGIN FOR name IN %s LOOP EXECUTE format('%s', name); END LOOP; END $$" % (query, statement)
+
+
+def relations(kind, where="true"):
+    return "SELECT oid::regclass::text FROM pg_class WHERE relnamespace = 'public'::regnamespace AND relkind = '%s' AND %s" % (kind, where)
+
+
+DROP_TABLES = for_each("DROP TABLE %s CASCADE", relations("r"))
+DROP_FUNCTIONS = for_each("DROP FUNCTION %s CASCADE", "SELECT oid::regprocedure::text FROM pg_proc WHERE pronamespace = 'public'::regnamespace")
+TRUNCATE = for_each("TRUNCATE %s", relations("r"))
+# Rails 6.1 writes neither identity columns, nor keys of several columns, nor sequences and views.
+SCHEMA_RB = ";".join([TRUNCATE, DROP_FUNCTIONS, for_each("DROP VIEW IF EXISTS %s CASCADE", relations("v")),
+                      "DROP SEQUENCE outbox_lease_tokens", "ALTER TABLE outbox ALTER id DROP IDENTITY, ALTER source_event_id DROP DEFAULT",
+                      "ALTER TABLE webhook_inbox DROP CONSTRAINT webhook_inbox_pkey", "ALTER TABLE invoices DROP CONSTRAINT invoices_status_check"])
+
+
+def dump(db, *options):
+    text = subprocess.run(["pg_dump", *options, "-d", db.url], check=True, capture_output=True, text=True).stdout
+    return re.sub(r"^\\(un)?restrict .*", "", text, flags=re.M)
+
+
+class Case(hook.Case):
+    def call(self, *args, code=0):
+        done = subprocess.run([hook.OPERATOR, *args], env=self.env, stdin=subprocess.DEVNULL, capture_output=True, text=True)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def new_database(self, migrate=True):
+        self.db = hook.Database(migrate=migrate)
+        self.addCleanup(self.db.close)
+        self.env = hook.environment(self.db)
+
+    def pay(self, name, word="processed"):
+        self.assertAnswer(self.cgi(hook.paid("evt_" + name, "in_" + name)), 200, word)
+
+    def assertStructure(self, expected):
+        """Loading a dump changes the parentheses in a view."""
+        texts = (re.sub("[()]", "", text).splitlines() for text in (expected, dump(self.db, "-s")))
+        difference = "\n".join(difflib.unified_diff(*texts, n=1))
+        self.assertFalse(difference, difference)
+
+    def assertRepairs(self, structure, *options):
+        """The result has the structure and the grants of a new installation, and its seeded rows."""
+        self.assertRegex(self.call("migrate", *options), "^repaired ")
+        self.assertStructure(structure)
+        self.assertEqual(self.db.counts("hookonce_versions", "hookonce_origin"), [NEWEST, 1])
+        self.assertRegex(self.call("migrate"), "^nothing to do")
+        self.pay("new")
+        self.pay("new", "duplicate")
+
+    def assertRefuses(self, code=1):
+        before = dump(self.db)
+        said = self.call("migrate", code=code)
+        self.assertEqual(dump(self.db), before)
+        return said
+
+
+class Functions(Case):
+    def test_replaced(self):
+        """The application's role keeps its grant."""
+        _, role = self.role()
+        self.db.sql("GRANT EXECUTE ON FUNCTION hookonce_once TO " + role)
+        state = "SELECT pg_get_functiondef(oid), proacl FROM pg_proc WHERE proname = 'hookonce_once'"
+        before = self.db.sql(state)
+        self.db.sql(STUB)
+        self.assertRegex(self.call("migrate"), "^repaired function hookonce_once\n")
+        self.assertEqual(self.db.sql(state), before)
+
+    @hook.slow
+    def test_stub_before_the_first_migration(self):
+        structure = dump(self.db, "-s")
+        self.new_database(migrate=False)
+        self.db.sql(STUB)
+        self.assertRepairs(structure)
+
+    @hook.slow
+    def test_a_later_release_is_left_alone(self):
+        self.db.sql(STUB + "; INSERT INTO hookonce_versions (version, name) VALUES (999, 'later')")
+        self.assertRegex(self.assertRefuses(code=0), "^nothing to do")
+        self.db.sql("TRUNCATE hookonce_versions; CREATE TABLE hookonce_later ()")
+        self.assertIn("does not know these tables: hookonce_later.", self.assertRefuses())
+
+
+@hook.slow
+class Remains(Case):
+    def test_without_data(self):
+        structure = dump(self.db, "-s")
+        for damage in (DROP_TABLES, TRUNCATE, SCHEMA_RB, "DROP TABLE webhook_inbox, hookonce_versions, hookonce_applied CASCADE"):
+            with self.subTest(damage[-90:]):
+                self.new_database()
+                self.db.sql(damage)
+                self.assertRepairs(structure)
+
+    def test_with_data(self):
+        structure = dump(self.db, "-s")
+        for damage in ("TRUNCATE hookonce_versions", "DROP TABLE hookonce_versions, hookonce_origin", DROP_FUNCTIONS,
+                       "DROP FUNCTION hookonce_once; " + STUB.replace("sink text, event_id text", "a text, b text")):
+            with self.subTest(damage[-90:]):
+                self.new_database()
+                self.pay("old")
+                self.db.sql(damage)
+                self.assertRepairs(structure)
+                self.pay("old", "duplicate")
+                self.assertEqual(self.db.count("ledger_entries"), 2)
+
+    def test_structure_dump(self):
+        structure = dump(self.db, "-s")
+        bare = dump(self.db, "-s", "--no-owner", "--no-acl")
+        self.new_database(migrate=False)
+        hook.psql(self.db.url, bare)
+        self.assertRepairs(structure)
+
+    def test_structure_dumps_of_releases(self):
+        """The result equals that of an ordinary upgrade, except for the old record of versions, whose name others use too."""
+        for release in ("v6", "v8", "v12", "v24"):
+            with self.subTest(release):
+                self.new_database(migrate=False)
+                if release == "v24":
+                    names = sorted(name for name in os.listdir(os.path.join(hook.ROOT, "db")) if "001" <= name < "025")
+                    self.db.sql("".join(open(os.path.join(hook.ROOT, "db", name)).read() for name in names))
+                else:
+                    with gzip.open(os.path.join(releases.HERE, release + ".sql.gz"), "rt") as f:
+                        hook.psql(self.db.url, re.sub(r"^\\(un)?restrict .*|^ALTER TABLE .* SET COMPRESSION lz4;$", "", f.read(), flags=re.M))
+                old = dump(self.db, "-s")
+                self.assertNotIn("repaired", self.call("migrate"))
+                upgraded = dump(self.db, "-s")
+                self.new_database(migrate=False)
+                hook.psql(self.db.url, old)
+                self.assertRegex(self.call("migrate"), "(?s)^repaired the record.*upgraded from version")
+                self.db.sql("DROP TABLE IF EXISTS schema_migrations")
+                self.assertStructure(upgraded)
+                self.assertRegex(self.call("migrate"), "^nothing to do")
+                self.pay("new")
+
+    def test_lost_table_beside_data(self):
+        structure = dump(self.db, "-s")
+        self.pay("old")
+        self.db.sql("DROP TABLE webhook_inbox CASCADE")
+        said = self.assertRefuses()
+        self.assertRegex(said, "hookonce's own remains.* without these tables: webhook_inbox. Nothing was changed")
+        self.assertRepairs(structure, re.search(r"run: hookonce migrate (\S+)", said)[1])
+        self.assertEqual(self.db.count("ledger_entries"), 2)
+
+    def test_damaged_table_with_rows(self):
+        self.pay("old")
+        self.db.sql("ALTER TABLE ledger_entries DROP currency")
+        hook.psql(self.db.url, re.search("^CREATE TABLE .*", self.assertRefuses(), re.M)[0])
+        self.call("migrate", "--recreate")
+        self.pay("new")
+        self.assertEqual(self.db.counts("saved_ledger_entries", "ledger_entries", "webhook_inbox"), [1, 1, 2])
+
+    def test_the_application_has_taken_a_name(self):
+        self.db.sql(DROP_TABLES + "; CREATE TABLE invoices (id text PRIMARY KEY, status text)")
+        self.assertIn("conflicting tables of another application: invoices.", self.assertRefuses(code=4))
+
+    def test_the_application_depends_on_a_table(self):
+        for theirs in ("CREATE VIEW mine AS SELECT id FROM outbox", "CREATE INDEX mine ON outbox (created_at)", "ALTER TABLE outbox ADD mine text"):
+            with self.subTest(theirs):
+                self.new_database()
+                self.db.sql(SCHEMA_RB + ";" + theirs)
+                self.assertIn("are in use: outbox.", self.assertRefuses())
+
+    def test_owner_and_default_grants(self):
+        """What a superuser restores belongs to the tables' owner, and a host's default grants do not open it."""
+        self.new_database(migrate=False)
+        (env, owner), (_, anonymous) = self.role(), self.role()
+        self.db.sql("GRANT CREATE ON SCHEMA public TO %s; ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO %s" % (owner, anonymous))
+        self.call("migrate", "--database", env["DATABASE_URL"])
+        structure = dump(self.db, "-s")
+        self.db.sql("DROP TABLE hookonce_versions, outbox CASCADE; DROP FUNCTION hookonce_once")
+        self.assertRepairs(structure)
+
+    def test_advice(self):
+        """status and doctor name migrate, and nothing is acknowledged without the tables' keys and triggers."""
+        for damage, stores in ((TRUNCATE, True), (DROP_TABLES, False), (SCHEMA_RB, False), ("DROP TABLE hookonce_versions", False)):
+            with self.subTest(damage[-90:]):
+                self.new_database()
+                self.db.sql(damage)
+                for command in ("status", "doctor"):
+                    done = subprocess.run([hook.OPERATOR, command], env=self.env, capture_output=True, text=True)
+                    self.assertIn("hookonce migrate", done.stdout + done.stderr, command)
+                answer = self.cgi(hook.paid("evt_1", "in_1"))
+                self.assertIn(answer.word, ["processed"] if stores else ["schema_missing", "schema_too_old"], answer)
+
+    def test_doctor_notices_a_dropped_trigger(self):
+        self.db.sql("DROP TRIGGER hookonce_hold ON webhook_inbox")
+        done = subprocess.run([hook.OPERATOR, "doctor"], env=self.env, capture_output=True, text=True)
+        self.assertIn("trigger hookonce_hold: run hookonce migrate", done.stdout)
+
+    def test_a_row_arrives_before_the_drop(self):
+        """A table that was empty when the repair was planned is kept if it has a row once it is locked."""
+        self.db.sql(SCHEMA_RB)
+        writer = postgres.Session(self.db.url)
+        self.addCleanup(writer.close)
+        writer.run("BEGIN; INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload) VALUES ('a', 'b', 'c', 'd', '{}')")
+        run = subprocess.Popen([hook.OPERATOR, "migrate"], env=self.env, stderr=subprocess.PIPE, text=True)
+        self.addCleanup(run.kill)
+        hook.wait_for(lambda: self.db.count("pg_locks", "relation = 'webhook_inbox'::regclass AND NOT granted"))
+        writer.run("COMMIT")
+        self.assertIn("are in use: webhook_inbox.", run.communicate()[1])
+        self.assertEqual(self.db.count("webhook_inbox"), 1)
+
+    def test_several_at_once(self):
+        self.db.sql(DROP_TABLES)
+        runs = [subprocess.Popen([hook.OPERATOR, "migrate"], env=self.env, stdout=subprocess.PIPE, text=True) for _ in range(3)]
+        self.assertEqual(sorted(run.communicate()[0].split()[0] for run in runs), ["nothing", "nothing", "repaired"])
+        self.assertEqual([run.returncode for run in runs], [0, 0, 0])
