@@ -1,5 +1,6 @@
-/* once_function.h: checks and restores the SQL function hookonce_once. An application that shares
+/* once_function.h: checks the SQL function hookonce_once. An application that shares
  * the database can overwrite it by accident, typically with a test stub in one of its migrations.
+ * migrate restores it (repair.h).
  */
 #ifndef HOOKONCE_ADMIN_ONCE_FUNCTION_H
 #define HOOKONCE_ADMIN_ONCE_FUNCTION_H
@@ -15,9 +16,6 @@ enum once_state {
 
 /* Compares the function with its definition in the schema's version. */
 enum status once_function_check(struct db *db, enum once_state *state) MUST_CHECK;
-/* The same, but also restores a replaced or dropped function, which needs the tables' owner.
- * Existing grants are kept, except to PUBLIC. *found is the earlier state. */
-enum status once_function_restore(struct db *db, enum once_state *found) MUST_CHECK;
 
 /* A row for each function of that name that belongs to no inbox, and that a call may reach
  * instead. SHADOW_DELEGATES: its body calls a hookonce_once. The caller frees the rows. */

@@ -8,7 +8,7 @@
 extern const char once_function_compare_sql[], once_function_shadows_sql[];
 
 /* The columns of once_function_compare_sql. */
-enum { EXISTS, INTACT, SCRIPT };
+enum { EXISTS, INTACT };
 
 /* Copies the function's last definition up to a schema version, without CREATE. The caller frees
  * it. Returns NULL without memory. */
@@ -64,21 +64,6 @@ enum status once_function_check(struct db *db, enum once_state *state)
     struct db_rows *rows = NULL;
     enum status status = compare(db, state, &rows);
 
-    db_rows_free(rows);
-    return status;
-}
-
-enum status once_function_restore(struct db *db, enum once_state *found)
-{
-    static const struct db_limits limits = {.lock_ms = 5000};
-    struct db_rows *rows = NULL;
-    enum status status = compare(db, found, &rows);
-
-    if (*found == ONCE_REPLACED || *found == ONCE_DROPPED) {
-        status = db_begin(db, &limits);
-        if (status == ST_OK)
-            status = db_end(db, db_script(db, db_value(rows, 0, SCRIPT)));
-    }
     db_rows_free(rows);
     return status;
 }

@@ -1,20 +1,10 @@
 -- name: once_function_compare
 -- Compares hookonce_once with the statement $1 that creates it. Returns no row without the tables; else whether the
--- function exists, whether it is intact, and a script that restores it. CREATE OR REPLACE cannot change the result or
--- the names of the arguments, so such a function is dropped first, and its grants are repeated.
+-- function exists, and whether it is intact.
 SELECT p.oid IS NOT NULL,
        replace(prosrc, E'\r', '') = split_part($1, '$$', 2) AND compatible AND prosecdef AND NOT proisstrict
-         AND provolatile = 'v' AND 'search_path=pg_catalog, pg_temp' = ANY (proconfig),
-       concat_ws('; ',
-         format('SET LOCAL search_path = %s', home),
-         CASE WHEN NOT compatible THEN 'DROP ROUTINE ' || signature END,
-         'CREATE OR REPLACE ' || $1,
-         format('ALTER FUNCTION %s OWNER TO %s', signature, owner),
-         format('REVOKE ALL ON FUNCTION %s FROM PUBLIC', signature),
-         (SELECT format('GRANT EXECUTE ON FUNCTION %s TO ', signature) || string_agg(grantee::regrole::text, ', ')
-            FROM aclexplode(proacl) WHERE grantee <> 0))
-  FROM (SELECT relnamespace::regnamespace AS home, relowner::regrole AS owner,
-               relnamespace::regnamespace || '.hookonce_once(text, text)' AS signature
+         AND provolatile = 'v' AND 'search_path=pg_catalog, pg_temp' = ANY (proconfig)
+  FROM (SELECT relnamespace::regnamespace AS home
           FROM pg_class WHERE oid = to_regclass('hookonce_applied')) AS inbox
        LEFT JOIN pg_proc AS p ON p.pronamespace = home AND proname = 'hookonce_once'
                              AND oidvectortypes(proargtypes) = 'text, text',

@@ -72,10 +72,12 @@ WITH here AS MATERIALIZED (
     FROM here, all_relations AS r, pg_class AS c
    WHERE relname = r.name::name AND relnamespace = schema
 ), found_functions AS MATERIALIZED (
-  SELECT f.n, f.version, f.name, f.types, p.oid, proowner, proacl, prosrc = body AS same_body,
-         prosrc = body AND prosecdef = (strpos(head, 'SECURITY DEFINER') > 0)
+  SELECT f.n, f.version, f.name, f.types, p.oid, proowner, proacl, same_body,
+         same_body AND prosecdef = (strpos(head, 'SECURITY DEFINER') > 0) AND proisstrict = (strpos(head, 'STRICT') > 0)
+           AND (provolatile = 'v') = (head !~ 'IMMUTABLE|STABLE')
+           AND (strpos(head, 'SET search_path') = 0 OR 'search_path=pg_catalog, pg_temp' = ANY (proconfig))
            AND coalesce(cardinality(proconfig), 0) >= cardinality(string_to_array(head, 'SET ')) - 1 AS same
-    FROM here, all_functions AS f, pg_proc AS p
+    FROM here, all_functions AS f, pg_proc AS p, LATERAL (SELECT replace(prosrc, E'\r', '') = body) AS compared (same_body)
    WHERE proname = f.name::name AND pronamespace = schema
      AND ARRAY(SELECT unnest(proargtypes)) = ARRAY(SELECT to_regtype(type)::oid FROM unnest(types) AS type)
 
@@ -206,10 +208,13 @@ WITH here AS MATERIALIZED (
   SELECT n, 'trigger ' || s.name, s.sql FROM statements AS s JOIN own_tables AS t ON t.name = on_table
    WHERE s.kind = 'trigger' AND s.version IN (TABLE applied) AND s.name <> ALL (triggers)
   UNION ALL
-  -- Replacing keeps the grants, but cannot change the result type or the names of parameters.
+  -- Replacing cannot change the result type or the names of parameters. After a DROP, the grants are repeated.
   SELECT n, 'function ' || name,
-         format('DO %L', format('BEGIN EXECUTE %1$L; EXCEPTION WHEN invalid_function_definition THEN DROP FUNCTION %2$s; EXECUTE %1$L; END',
-                                regexp_replace(sql, '^CREATE FUNCTION', 'CREATE OR REPLACE FUNCTION'), signature))
+         format('DO %L', format('BEGIN EXECUTE %1$L; EXCEPTION WHEN invalid_function_definition OR wrong_object_type'
+                                ' THEN DROP ROUTINE %2$s; EXECUTE %1$L; %3$s END',
+                                regexp_replace(sql, '^CREATE FUNCTION', 'CREATE OR REPLACE FUNCTION'), signature,
+                                (SELECT string_agg(format('GRANT EXECUTE ON FUNCTION %s TO %s;', signature, grantee::regrole), ' ')
+                                   FROM aclexplode(proacl) WHERE grantee <> 0)))
     FROM functions WHERE same IS NOT TRUE
   UNION ALL
   -- The row's unknown identity makes migrate advance the sequences, as after any restore.

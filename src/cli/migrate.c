@@ -159,7 +159,8 @@ static enum status migrate(struct db *db, const struct cmd *cmd, bool recreate)
         return explain_failure(db, status);
     print_result(&repair, applied);
     if (applied > 0 || repair.objects[0] != '\0')
-        status = audit_record(db, cmd_actor(&c, NULL), applied);
+        status = audit_record(
+            db, cmd_actor(&c, repair.objects[0] != '\0' ? "repaired the schema" : NULL), applied);
     if (status == ST_OK)
         status = restore_detect(db, &advanced);
     if (advanced)

@@ -8,7 +8,7 @@ MUTANTS = {
          ["database/test_repair.py::Remains::test_lost_table_beside_data"]),
         ("a repair drops the application's view", [("src/admin/repair.sql", "WHERE deptype <> 'i' AND", "WHERE false AND")],
          ["database/test_repair.py::Remains::test_the_application_depends_on_a_table"]),
-        ("a replaced hookonce_once stays", [("src/admin/repair.sql", "prosrc = body AND prosecdef", "true OR prosecdef")],
+        ("a replaced hookonce_once stays", [("src/admin/repair.sql", "same_body AND prosecdef", "true OR prosecdef")],
          ["database/test_repair.py::Functions::test_replaced"]),
         ("purge expires a message that waits for the dispatcher", [("src/admin/purge.sql", "NOT $6 OR", "true OR")],
          ["outbox/test_expiry.py::Messages::test_only_what_no_sink_waits_for"]),

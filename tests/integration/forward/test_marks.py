@@ -246,10 +246,10 @@ class Function(Marks):
             self.db.sql(damage)
             complaint, = self.complaints()
             self.assertIn("run hookonce migrate", complaint)
-            self.assertIn("restored the function hookonce_once", self.cli("migrate"))
+            self.assertIn("repaired function hookonce_once", self.cli("migrate"))
             self.assertEqual((self.complaints(), self.db.sql(definition)), ([], original))
             self.assertEqual(self.db.one("SELECT has_function_privilege('%s', 'hookonce_once'::regproc, 'EXECUTE')" % role), granted)
-        self.assertNotIn("restored", self.cli("migrate"))
+        self.assertNotIn("repaired", self.cli("migrate"))
 
     @hook.slow
     def test_shadow(self):
