@@ -253,7 +253,10 @@ static const char *hint(const struct conf_sink *sink, int code)
         return sink->implicit || sink->forwarded != NULL /* listing the code would lose events */
                    ? ": redirects are not followed; use the final URL"
                    : ": redirects are not followed; fix url, or list the code in success_codes";
-    return code < 300 ? ": not listed in success_codes" : "";
+    if (code < 300) /* a route may use such a code to say that it has not applied a forward */
+        return sink->forwarded != NULL ? ": the sink expects another status"
+                                       : ": not listed in success_codes";
+    return "";
 }
 
 /* Names the setting that helps, if there is one. */

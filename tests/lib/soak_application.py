@@ -32,7 +32,7 @@ def reset(request):
 
 class Application:
     def __init__(self, url, faults):
-        self.url, self.pool = url, queue.LifoQueue()
+        self.url, self.pool, self.rolled_back = url, queue.LifoQueue(), set()
         self.fates = [fault for fault, share in faults.items() for _ in range(share)]
         self.fates += ["200"] * (1000 - len(self.fates))
         for _ in range(CONNECTIONS):
@@ -55,6 +55,9 @@ class Application:
     def respond(self, request):
         request.server.requests.clear()
         fate = random.choice(self.fates)
+        if fate == "rollback":  # only once for each forward: the third would dead-letter it
+            fate = "200" if request.headers["Idempotency-Key"] in self.rolled_back else fate
+            self.rolled_back.add(request.headers["Idempotency-Key"])
         if fate == "stall before transaction":
             time.sleep(SINK_TIMEOUT + 0.5)
         if fate not in ("500", "502", "reset") and not self.apply(request.path[1:], json.loads(request.body), fate):
