@@ -315,7 +315,7 @@ static void apply_past(struct attempt *a, const struct db_rows *rows, int row)
     }
 }
 
-/* Judges failed forwards, and those that were found marked, by their earlier attempts. */
+/* Evaluates failed forwards, and those that were found marked, by their earlier attempts. */
 static enum status check_past(struct db *db, struct attempt *list)
 {
     struct db_params params = {0};

@@ -7,7 +7,6 @@
 #include "outbox/review_reasons.h"
 #include "outbox/sink_state.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 
 extern const char sink_queue_plan_sql[], sink_queue_privileges_sql[], sink_queue_claim_sql[],
@@ -214,6 +213,8 @@ static void add_outcome(struct jsonbuild root, const struct attempt *a,
     jsonbuild_number(out, "row", a->row);
     if (has_failed(a))
         add_failure(out, a);
+    if (a->result.echo == ECHO_KEY)
+        jsonbuild_add(out, "echoed", json_object_new_boolean(true));
     if (attempt_is_contradictory(a))
         add_contradiction(out, a);
     if (is_to_remember(a)) {
@@ -246,31 +247,19 @@ static bool any(const struct attempt *list, bool (*test)(const struct attempt *)
 static enum status run_record(struct db *db, const struct attempt *list, const struct buf *json,
                               bool history, struct db_rows **rows)
 {
-    struct db_params results = {0}, params = {0};
+    struct db_params params = {0};
     struct batch batch = {0};
-    struct buf confirmed;
-    enum status status;
     int record;
 
-    buf_init(&confirmed, INT32_MAX);
-    buf_text(&confirmed, ",");
-    for (const struct attempt *a = list; a != NULL; a = a->next) {
-        if (a->result.echo == ECHO_KEY)
-            buf_format(&confirmed, "%" PRId64 ",", a->row);
-    }
-    db_json(&results, json->data, json->len);
     db_json(&params, json->data, json->len);
-    db_text(&params, confirmed.data);
     if (history && any(list, has_failed))
-        batch_add(&batch, sink_queue_history_sql, &results);
+        batch_add(&batch, sink_queue_history_sql, &params);
     record = batch_add(&batch, sink_queue_record_sql, &params);
     if (any(list, is_to_remember))
-        batch_add(&batch, sink_queue_remember_sql, &results);
+        batch_add(&batch, sink_queue_remember_sql, &params);
     if (any(list, attempt_is_contradictory))
-        batch_add(&batch, sink_queue_keep_errors_sql, &results);
-    status = buf_failed(&confirmed) ? ST_NOMEM : batch_run(db, &batch, record, rows);
-    buf_release(&confirmed);
-    return status;
+        batch_add(&batch, sink_queue_keep_errors_sql, &params);
+    return batch_run(db, &batch, record, rows);
 }
 
 enum status sink_queue_record(struct db *db, const struct outbox_policy *policy,

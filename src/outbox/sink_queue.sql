@@ -125,14 +125,15 @@ SELECT message_id, lease_token, now() - started_ms_ago * interval '1 millisecond
 
 -- name: sink_queue_record
 -- Records the results of attempts, and opens a review for each that has a reason: a dead letter or a contradiction.
---   $1 {lease token: {row, outcome, wait, seen, error, reason, advice, and members for the statements around this one}}
+--   $1 {lease token: {row, outcome, wait, seen, echoed, error, reason, advice, and members for the adjacent statements}}
 --      outcome: delivered, failed, dead, skipped, returned (never started) or running (the lease is renewed)
 --      wait: the seconds until the delivery is due again
 --      seen: the sink may have the message
---   $2 the forwards whose key was echoed, for the trigger hookonce_forward_confirmed
+--      echoed: present if the forward's key was echoed; the trigger hookonce_forward_confirmed gets a list of these
 -- Returns {token: whether the lease still held}. A token is missing if its message or delivery is locked: try again.
 WITH result AS MATERIALIZED (
-  SELECT key AS token, (value ->> 'row')::bigint AS id, value ->> 'outcome' AS outcome FROM jsonb_each($1)
+  SELECT key AS token, (value ->> 'row')::bigint AS id, value ->> 'outcome' AS outcome, value ? 'echoed' AS echoed
+    FROM jsonb_each($1)
 ), locked AS MATERIALIZED (
   -- A forward is not superseded while an application's transaction that called hookonce_once is open.
   SELECT id FROM outbox
@@ -183,10 +184,10 @@ SELECT (SELECT coalesce(json_object_agg(token, recorded), '{}')
          (SELECT jsonb_object_agg(message_id, sinks)
             FROM (SELECT message_id, array_agg(sink)::text AS sinks FROM delivered GROUP BY 1) AS by_message)),
        (SELECT hookonce_queue_advance(array_agg(order_key), array_agg(message_id)) FROM delivered HAVING count(*) > 0)
-  FROM set_config('hookonce.confirmed', $2, true)
+  FROM set_config('hookonce.confirmed', concat(',', (SELECT string_agg(id || ',', '') FROM result WHERE echoed)), true)
 
 -- name: sink_queue_remember
--- Follows sink_queue_record, with its $1, and stores how forwards have failed; forward_past reads that. Needs schema
+-- Follows sink_queue_record, with the same parameter, and stores how forwards have failed; forward_past reads that. Needs schema
 -- version 27. The condition on xmin selects the rows that were recorded, and so are locked by this transaction.
 UPDATE hookonce_queue
    SET (failed_attempt, unconfirmed_at) = (

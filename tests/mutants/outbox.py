@@ -2,6 +2,16 @@
 
 MUTANTS = {
     1: (
+        ('a wrong echo confirms a forward', [('src/outbox/forward_key.c', 'strncasecmp(applied, key, FORWARD_KEY_LEN) != 0', 'false')],
+         ['forward/test_marks.py::Keys::test_wrong_echoes']),
+        ('a replay keeps its key', [('db/027_confirmations.sql', "'given back by '", "'never '")],
+         ['forward/test_marks.py::Keys::test_only_a_replay_changes_the_key']),
+        ("a mark hides the route's failure", [('src/outbox/forward.c', 'if (!a->result.failed_itself)\n', 'if (true)\n')],
+         ['forward/test_marks.py::Contradictions::test_mark_beside_a_failure']),
+        ("a late mark hides the route's failure", [('src/outbox/forward.c', 'a->marked_earlier && failed_last_time', 'false && failed_last_time')],
+         ['forward/test_marks.py::Contradictions::test_mark_found_before_the_next_attempt']),
+        ('a resend resolves a contradiction', [('src/admin/messages.sql', "AND reason <> 'applied_with_error'", '')],
+         ['forward/test_marks.py::Contradictions::test_only_a_replay_or_a_decision_resolves_it']),
         ("once = on trusts the response", [("src/outbox/forward.c", "a->sink->once && a->result.delivered", "false")],
          ["forward/test_once.py::Once::test_the_mark_decides"]),
         ("a swallowed error loses an example's order", [("src/outbox/forward.c", "a->sink->once && a->result.delivered", "false")],
@@ -13,6 +23,12 @@ MUTANTS = {
         ("a receiver's 410 stops one message alone", [("src/outbox/sink_http.c", "result->gone = code == 410;", "")], ["outbox/test_dispatch.py::Failures::test_receiver_wants_no_more"]),
     ),
     2: (
+        ('a resend changes the key', [('db/027_confirmations.sql', "'given back by '", "''")],
+         ['forward/test_marks.py::Keys::test_only_a_replay_changes_the_key']),
+        ('unconfirmed successes are not counted', [('src/outbox/sink_queue.sql', 'now() WHERE unconfirmed', 'now() WHERE false')],
+         ['forward/test_marks.py::Unconfirmed::test_third_success_is_dead_lettered']),
+        ('doctor accepts a changed hookonce_once', [('src/admin/once_function.sql', 'AND prosecdef', '')],
+         ['forward/test_marks.py::Function::test_migrate_restores_it']),
         ("who may have a message is not kept for each sink", [("src/outbox/sink_queue.sql", "CASE WHEN seen THEN first_sent_at END", "first_sent_at")],
          ["outbox/test_dispatch.py::Failures::test_who_may_have_it"]),
         ("outbox: a lease is not renewed", [("src/outbox/active_attempts.c", "a->renewing = any &&", "a->renewing = false &&")],

@@ -1,9 +1,11 @@
 """Hookonce-Key and Hookonce-Applied, contradictions, and unconfirmed successes."""
 import json
 import os
+import subprocess
 
 import hook
 import postgres
+import releases
 from dashboard_case import Program
 from forward_case import STRIPE, Forward, event
 
@@ -207,6 +209,58 @@ class Unconfirmed(Marks):
             self.assertIn("the effect may have happened", self.db.one("SELECT detail FROM webhook_reviews"))
             self.cli("retry", "--yes")
         self.assertEqual(len({request.headers["Hookonce-Key"] for request in self.app.requests}), 1)
+
+
+@hook.slow
+class Release24(Marks):
+    """With the schema, the roles and the programs of release 1.0.0."""
+
+    def setUp(self):
+        super().setUp()
+        programs = releases.released("v24")
+        if isinstance(programs, str):
+            self.skipTest(programs)
+        self.program, self.owner = programs.operator, self.db.url
+        self.db.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public; GRANT USAGE ON SCHEMA public TO PUBLIC")
+        self.old("migrate")
+        env, role = self.role()
+        subprocess.run(["psql", "-qX", "-vON_ERROR_STOP=1", "-vrole=" + role, "-d", self.owner, "-f",
+                        os.path.join(os.path.dirname(self.program), "../db/roles.sql")], check=True)
+        self.limited = self.db.url = env["DATABASE_URL"]
+        self.forward("once = on")
+        self.db.url = self.owner
+        self.deliver(event("evt_1"))
+        self.hold_retries()
+
+    def old(self, *args):
+        subprocess.run([self.program, *args, "--database", self.owner], env=hook.environment(), check=True, capture_output=True)
+
+    def test_keys(self):
+        self.attempt(echo(500))
+        self.assertIn("hookonce migrate", self.says("review", "replay", self.review(), code=1))
+        self.assertIn("hookonce migrate", self.says("retry", "--processed", "evt_1", "--dry-run"))
+        self.cli("review", "replay", self.review(), "--database", self.owner)
+        self.attempt(lambda request: 500)
+        self.cli("migrate", "--database", self.owner)
+        self.attempt(echo())
+        self.assertEqual(self.db.count("hookonce_forwards", "applied_at IS NOT NULL"), 1)
+        self.old("outbox", "replay", self.db.one("SELECT idempotency_key FROM outbox WHERE sink = 'app'"), "--yes")
+        self.attempt(echo())
+        self.old("retry", "--processed", "evt_1", "--yes")
+        self.attempt(echo(500))
+        self.cli("review", "replay", self.review())
+        self.attempt(echo())
+        keys = [request.headers["Hookonce-Key"] for request in self.app.requests]
+        self.assertEqual([keys.index(key) for key in keys], [0, 1, 1, 1, 4, 5])
+
+    def test_unconfirmed_successes_are_bounded(self):
+        self.assertEqual([self.attempt(lambda request: 200) for _ in range(4)], [1, 1, 1, 0])
+        self.assertEqual(self.reviews(), ["message_may_be_there"])
+
+    def test_migrate_past_a_stub(self):
+        self.db.sql(Function.DROP + Function.STUB % "hookonce_once(a text, b text)")
+        self.assertIn("restored", self.cli("migrate", "--database", self.owner))
+        self.assertEqual(self.db.one("SELECT has_function_privilege('public', 'hookonce_once'::regproc, 'EXECUTE')"), "f")
 
 
 class Dashboard(Program):
