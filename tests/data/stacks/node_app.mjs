@@ -61,8 +61,23 @@ async function work(body) {
   return Number(mode) || 201;
 }
 
+/** Work that the route does not await. It fails in its last statement, or outlasts the transaction. */
+async function detached(mode) {
+  for (let i = 0; i < 20; i++) {
+    await query(insert("cs"));
+    if (mode === "detached slow") await sleep(1);
+  }
+  if (mode === "detached failing") await query(insert(null));
+}
+
 async function expressRoute(request, response, next) {
-  if (readFileSync("mode", "utf8").startsWith("early")) {
+  const mode = readFileSync("mode", "utf8");
+  if (mode.startsWith("detached")) {
+    response.status(201).end();
+    detached(mode).catch(console.error);
+    return;
+  }
+  if (mode.startsWith("early")) {
     response.status(201).send("from the route");
     return work(request.body);
   }

@@ -36,6 +36,7 @@ class WebhooksController < ActionController::Base
   include ApplyOnce
   skip_forgery_protection
   before_action :wait_without_the_global_lock, if: -> { ENV['DATABASE_URL'].start_with?('sqlite') }
+  around_action(if: -> { File.read('mode') == 'outer' }) { |_, action| Order.transaction(&action) }
   around_action :apply_once
   rescue_from(KeyError) { head :ok }
 

@@ -9,6 +9,7 @@
 // The route keeps using your pool. The adapters at the end of this file change the pool so that the queries of a
 // wrapped route go to its transaction. You can delete the adapters that you do not use.
 import { AsyncLocalStorage } from "node:async_hooks";
+import { setImmediate } from "node:timers/promises";
 
 /** A route that has not finished by then is rolled back, so that it cannot hold its locks forever. */
 const TIME_LIMIT_MS = 120_000;
@@ -27,22 +28,23 @@ const context = new AsyncLocalStorage();
 
 /** @param {() => Promise<Session>} begin The result of postgres(), mysql() or sqlite(). */
 export function applyOnce(begin) {
-  return (route) => async (request, response, ...rest) => {
+  return (route) => (request, response, ...rest) => {
     const key = request.headers["hookonce-key"];
     if (key === undefined) return route(request, response, ...rest);
     if (!/^[0-9a-f]{64}$/.test(key)) return response.writeHead(400).end("Hookonce-Key must be 64 lowercase hex digits");
 
     const held = holdBack(response);
-    try {
-      const applied = await withMark(begin, key, (transaction) => runRoute(transaction, held, route, request, response, ...rest));
-      if (applied) response.setHeader("Hookonce-Applied", key);
-      held.send();
-    } catch (error) {
-      held.discard();
-      if (typeof rest[0] === "function") return rest[0](error); // Express's next
-      console.error(error);
-      response.writeHead(500).end();
-    }
+    return withMark(begin, key, (transaction) => runRoute(transaction, held, route, request, response, ...rest))
+      .then((applied) => {
+        if (applied) response.setHeader("Hookonce-Applied", key);
+        held.send();
+      })
+      .catch((error) => {
+        held.discard();
+        if (typeof rest[0] === "function") return rest[0](error); // Express's next
+        console.error(error);
+        response.writeHead(500).end();
+      });
   };
 }
 
@@ -51,9 +53,11 @@ async function withMark(begin, key, run) {
   const session = await begin();
   const transaction = new Transaction(begin, session.connection);
   let broken = false;
+  let ended;
   try {
     const succeeded = !(await session.insertMark(key)) || (await run(transaction));
     await transaction.close(succeeded);
+    transaction.ending = new Promise((resolve) => (ended = resolve));
     await session.end(succeeded);
     // PostgreSQL turns the COMMIT of a failed transaction into a rollback, so read the mark back.
     if (succeeded && !(await session.hasMark(key))) throw new Error("the mark was not committed");
@@ -64,6 +68,8 @@ async function withMark(begin, key, run) {
     throw error;
   } finally {
     session.release(broken);
+    transaction.ending = undefined;
+    ended?.();
   }
 }
 
@@ -118,6 +124,7 @@ function holdBack(response) {
 /** The rules for the statements of one wrapped route. */
 class Transaction {
   committed = false;
+  ending; // a promise, while the commit is under way
   #error; // once it is set, the route can run no further statement
   #nested = false;
   #queue = Promise.resolve();
@@ -173,7 +180,10 @@ class Transaction {
 
   /** Refuses further statements. Before a commit, waits for those that were not awaited, and throws if any failed. */
   async close(commit) {
-    for (let last; commit && last !== this.#queue; ) await (last = this.#queue);
+    for (let last; commit && last !== this.#queue; ) {
+      await (last = this.#queue);
+      await setImmediate(); // the route may send its next statement now
+    }
     const error = this.#error ?? (this.#nested && new Error("the route has left its transaction open"));
     this.#error ??= new Error("the webhook's transaction has ended");
     if (commit && error) throw error;
@@ -186,6 +196,7 @@ function redirect(pool, database, replacements) {
     const original = pool[name].bind(pool);
     pool[name] = (...args) => {
       const transaction = Transaction.current(database);
+      if (transaction?.ending) return transaction.ending.then(() => pool[name](...args));
       return transaction ? replacement(transaction, ...args) : original(...args);
     };
   }

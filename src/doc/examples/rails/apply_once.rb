@@ -81,26 +81,26 @@ module ApplyOnce
 
   private
 
-  def apply_once(&)
+  def apply_once(&action)
     key = request.headers['Hookonce-Key']
     return yield if key.nil?
     return render(plain: 'Hookonce-Key must be 64 lowercase hex digits', status: 400) unless key.match?(/\A[0-9a-f]{64}\z/)
 
-    Mark.connection_pool.with_connection { |connection| commit_with_mark(connection, Mark.new(id: key), &) }
+    Mark.connection_pool.with_connection { |connection| commit_with_mark(connection, Mark.new(id: key), &action) }
     return unless response.successful?
     raise NotApplied, 'the mark was not committed' unless Mark.committed?(key)
 
     response.headers['Hookonce-Applied'] = key
   end
 
-  def commit_with_mark(connection, mark, &)
+  def commit_with_mark(connection, mark, &action)
     # Rails' transactional tests are the one place where an outer transaction is harmless.
     raise NotApplied, 'apply_once must run outside any transaction' if connection.transaction_open? && !Rails.env.test?
 
     require_safe_mysql(connection) if connection.adapter_name.match?(/mysql|trilogy/i)
     connection.transaction(requires_new: true) do
       guard = Guard.new(connection)
-      mark.insert_if_new ? guard.watch(&) : head(:ok)
+      mark.insert_if_new ? guard.watch(&action) : head(:ok)
       guard.check if (succeeded = response.successful?)
     ensure
       # Rails rolls back by itself only after an exception, not after an error status or a throw.
@@ -110,7 +110,7 @@ module ApplyOnce
 
   # MyISAM ignores a rollback, and the driver's own reconnection continues in autocommit.
   def require_safe_mysql(connection)
-    raise NotApplied, 'remove "reconnect: true" from database.yml' if Mark.connection_db_config.configuration_hash[:reconnect]
+    raise NotApplied, 'remove the database setting "reconnect"' if Mark.connection_db_config.configuration_hash[:reconnect]
 
     engine = connection.select_value(<<~SQL)
       SELECT engine FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = 'webhook_marks'
