@@ -207,6 +207,17 @@ class InDjango:
 
 
 class InRails:
+    def test_an_outer_transaction_is_refused(self):
+        self.assertRolledBack("outer", 500)
+
+    def test_the_drivers_reconnection_is_refused(self):
+        if self.kind is not MariaDB:
+            self.skipTest("only MySQL's driver reconnects")
+        self.shop.kill()
+        self.shop.start(APP_DATABASE=self.store.url + "?reconnect=true")
+        self.addCleanup(lambda: self.shop.kill() or self.shop.start())
+        self.assertRolledBack("", 500)
+
     def test_a_throw_rolls_back(self):
         self.assertRolledBack("throw", 500)
 
@@ -217,6 +228,12 @@ class InExpress:
         self.shop.write("mode", "early")
         self.assertEqual(self.post(), (201, KEY))
         self.assertStored(1, 1)
+
+    def test_a_route_that_does_not_await_its_work(self):
+        self.assertRolledBack("detached failing", 500)
+        self.shop.write("mode", "detached slow")
+        self.assertEqual(self.post(), (201, KEY))
+        hook.wait_for(lambda: self.store.sql("SELECT count(*) FROM orders") == [("20",)], what="the work after the commit")
 
     def test_other_requests_stay_outside_the_transaction(self):
         self.shop.write("mode", "stall")
