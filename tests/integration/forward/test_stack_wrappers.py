@@ -200,6 +200,7 @@ class OnSQLite:
 class InDjango:
     def test_local_development(self):
         commands = guides.blocks("forwarding", "Develop locally")[0].replace(GUIDE_URL, self.shop.url).replace("evt_1", "evt_cs")
+        self.shop.write("mode", "200")
         self.deliver(checkout("cs"))
         env = {**self.env, "PATH": hook.BUILD + ":" + os.environ["PATH"], "STRIPE_WEBHOOK_SECRET": hook.SECRET}
         subprocess.run(["sh", "-ec", commands * 2], env=env, check=True, timeout=hook.PATIENCE)
