@@ -23,5 +23,7 @@ bool request_context_holds_signature(const struct scheme *scheme, const char *ki
  * be empty. selection may be NULL. ST_NOMEM. The caller releases out in any case. */
 enum status request_context(const struct scheme_policy *policy, const char *selection,
                             const struct http_request *request, struct buf *out) MUST_CHECK;
+/* Returns whether a text from request_context, or NULL, has a header with a folded name. */
+bool request_context_has_header(const char *context, const char *folded) MUST_CHECK;
 
 #endif

@@ -16,6 +16,7 @@
 #include <json-c/json_tokener.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 enum {
     NAME_MAX_BYTES = 72,
@@ -50,10 +51,10 @@ static const struct {
 struct recorder {
     const struct original_source *source;
     const struct scheme *signatures[RENEWAL_MAX + 1];
-    bool renews;            /* resign_possible */
-    bool defaults;          /* the selection has no "off" */
-    const char *in_context; /* the context's object of headers, or NULL */
-    size_t room;            /* bytes left for the headers */
+    const char *signature; /* the value of the scheme's own signature header, or NULL */
+    bool renews;           /* resign_possible */
+    bool defaults;         /* the selection has no "off" */
+    size_t room;           /* bytes left for the headers */
     int kept, withheld_count;
     struct buf names, withheld; /* the contents of those members */
     struct buf *out;
@@ -132,25 +133,38 @@ static bool is_needed(const struct recorder *r, const char *folded, enum verdict
         if (header_name_find(*place, HEADER, folded) != NULL)
             return true;
     }
-    return strcmp(folded, "content-type") == 0 || strcmp(folded, "user-agent") == 0;
+    return false;
+}
+
+/* Returns whether a value is an HTTP credential, a JWT or a copy of the signature, whatever the
+ * name of its header says. */
+static bool looks_secret(const struct recorder *r, const char *value, size_t len)
+{
+    return strncasecmp(value, "Bearer ", strlen("Bearer ")) == 0 ||
+           strncasecmp(value, "Basic ", strlen("Basic ")) == 0 || place_of(value, "eyJ") != NULL ||
+           (len >= ELEMENT_MAX && r->signature != NULL &&
+            (strstr(r->signature, value) != NULL || strstr(value, r->signature) != NULL));
 }
 
 static enum verdict judge_header(const struct recorder *r, const char *folded, const char *value)
 {
     size_t len = strlen(value), name_len = strlen(folded);
-    enum verdict verdict;
-    bool essential = judge_signature(r, HEADER, folded, &verdict);
+    enum verdict verdict = KEEP;
+    bool basic = strcmp(folded, "content-type") == 0 || strcmp(folded, "user-agent") == 0;
+    bool essential = basic || judge_signature(r, HEADER, folded, &verdict);
 
     if (!essential) {
         verdict = judge_name(r, HEADER, folded);
         if (verdict == KEEP && header_name_is_proxy(folded))
             verdict = PROXY;
+        if (verdict == KEEP && looks_secret(r, value, len))
+            verdict = SENSITIVE;
         if (verdict != KEEP && is_needed(r, folded, verdict))
             verdict = KEEP;
     }
     if (verdict == RENEW || verdict == SECRET)
         return verdict;
-    if (has_secret(r, value, len) || has_secret(r, folded, name_len))
+    if (has_secret(r, value, len) || (!essential && has_secret(r, folded, name_len)))
         return SECRET;
     if (verdict == KEEP && (name_len > NAME_MAX_BYTES || !field_plain(value, len, VALUE_MAX) ||
                             (!essential && (r->kept >= HEADERS_MAX || name_len + len > r->room) &&
@@ -177,7 +191,7 @@ static void record_header(struct recorder *r, const char *folded)
     if (value == NULL || (r->names.len > 0 && text_has_word(r->names.data, folded)))
         return;
     /* The dispatcher of release 1.0.0 looks for Content-Type only in the record. */
-    if (!is_type && r->in_context != NULL && jsontext_member(r->in_context, folded) != NULL) {
+    if (!is_type && request_context_has_header(r->source->context, folded)) {
         add_name(r, folded);
         return;
     }
@@ -426,15 +440,14 @@ static void record_wrapper(const struct recorder *r, const char *text)
 
 void original_record(const struct original_source *source, struct buf *out)
 {
-    struct recorder r = {
-        .source = source,
-        .renews = resign_possible(source->policy),
-        .defaults = request_context_has_defaults(source->selection),
-        .in_context = source->context == NULL ? NULL : jsontext_member(source->context, "headers"),
-        .room = PART_MAX,
-        .out = out};
+    struct recorder r = {.source = source,
+                         .renews = resign_possible(source->policy),
+                         .defaults = request_context_has_defaults(source->selection),
+                         .room = PART_MAX,
+                         .out = out};
 
     renewal_list(source->policy->scheme, source->request, r.signatures);
+    r.signature = signature_of(&r, source->policy->scheme);
     buf_init(&r.names, TEXT_MAX);
     buf_init(&r.withheld, TEXT_MAX);
     buf_text(out, "{");

@@ -304,3 +304,20 @@ enum status request_context(const struct scheme_policy *policy, const char *sele
         buf_release(out);
     return ST_OK;
 }
+
+/* A quote inside a string is escaped, so a name between quotes and before a colon is a member's.
+ * Searching for that is several times faster than parsing. */
+bool request_context_has_header(const char *context, const char *folded)
+{
+    const char *end = context == NULL ? NULL : strstr(context, "},\"query\":{");
+    size_t len = strlen(folded);
+
+    if (end == NULL)
+        return false;
+    context += strlen("{\"headers\":");
+    for (const char *at = context; (at = strstr(at + 1, folded)) != NULL && at < end;) {
+        if (at[-1] == '"' && at[-2] != '\\' && at[len] == '"' && at[len + 1] == ':')
+            return true;
+    }
+    return false;
+}

@@ -14,12 +14,15 @@ enum { ID_DIGITS = 32 };
 static enum status make_id(const struct scheme_signing *s, struct buf *id)
 {
     unsigned char digest[DIGEST_MAX];
-    enum status status = digest_plain(DIGEST_SHA256, s->body, s->len, digest);
+    enum status status;
 
-    if (status != ST_OK || s->id != NULL) {
-        buf_text(id, s->id == NULL ? "" : s->id);
-        return status;
+    if (s->id != NULL) {
+        buf_text(id, s->id);
+        return ST_OK;
     }
+    status = digest_plain(DIGEST_SHA256, s->body, s->len, digest);
+    if (status != ST_OK)
+        return status;
     buf_text(id, "try_");
     encode(ENCODE_HEX, digest, ID_DIGITS / 2, id);
     return buf_failed(id) ? ST_NOMEM : ST_OK;

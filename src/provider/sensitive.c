@@ -1,6 +1,7 @@
 #include "sensitive.h"
 
 #include <ctype.h>
+#include <limits.h>
 #include <string.h>
 
 enum { PART_MIN = 8 }; /* shortest part of a secret that counts as a secret by itself */
@@ -64,8 +65,13 @@ static bool has_marker(const char *name, const struct marker *m)
 
 enum sensitivity sensitive_name(const char *folded)
 {
+    bool present[UCHAR_MAX + 1] = {false}; /* rules out most markers without a search */
+
+    for (const char *at = folded; *at != '\0'; at++)
+        present[(unsigned char)*at] = true;
     for (size_t i = 0; i < ARRAY_LEN(markers); i++) { /* SENSITIVE_YES comes first */
-        if (has_marker(folded, &markers[i]))
+        if (present[(unsigned char)markers[i].text[0]] &&
+            present[(unsigned char)markers[i].text[1]] && has_marker(folded, &markers[i]))
             return markers[i].sensitivity;
     }
     return SENSITIVE_NO;
@@ -96,7 +102,8 @@ static bool contains(const char *text, size_t len, const char *secret)
     if (label_end != NULL && strlen(label_end + 1) >= PART_MIN)
         secret = label_end + 1;
     for (size_t i = 0; i < len; i++) {
-        if (begins_with(text + i, text + len, secret))
+        if ((text[i] == *secret || text[i] == '%' || text[i] == ' ') &&
+            begins_with(text + i, text + len, secret))
             return true;
     }
     return false;

@@ -37,7 +37,7 @@ class Original(Forward):
         body = b'{"ref": "main"}'
         sent = {"X-Zebra": "z", "X-GitHub-Event": "push", "X-Hub-Signature-256": "sha256=" + hex_mac(OLD, body), "X-Gitea-Event": "push",
                 "X-Gogs-Signature": hex_mac(OLD, body), "X-Gitea-Signature": hex_mac(OLD, body), "Traceparent": "00-1", "X-Gitea-Delivery": "d1"}
-        self.post(body, {**sent, "X-Forwarded-For": "192.0.2.1", "Connection": "close", "Hookonce-Tenant": "other"})
+        self.post(body, {**sent, "X-Checksum": hex_mac(OLD, body), "X-Forwarded-For": "192.0.2.1", "Connection": "close", "Hookonce-Tenant": "other"})
         request, = self.dispatch()
         self.assertEqual(self.headers(request), [("Content-Type", "application/json"), *sent.items()])
         self.assertNotIn("Hookonce-Tenant", request.headers)
@@ -47,7 +47,7 @@ class Original(Forward):
     def test_withheld_values(self):
         self.forward(endpoint="context = query:pass query:token header:X-Real-IP")
         private = {"Authorization": "Bearer private1", "Cookie": "a=private2", "X-Shop-Key": "private3", "X-Echo": hook.SECRET,
-                   "X-Long": "private4" * 600, "Via": "private5"}
+                   "X-Long": "private4" * 600, "Via": "private5", "X-Caller": "bearer private8", "X-User": "eyJprivate9.e30.c2ln"}
         self.deliver(event("evt_1"), headers={**private, "X-Real-IP": "192.0.2.1"},
                      QUERY_STRING="z=%7e+1&key=private6&pass=2&token=private7&flag&z=2&" + hook.SECRET)
         request, = self.dispatch()
