@@ -86,10 +86,10 @@ static void withhold(struct recorder *r, const char *kind, const char *name, enu
     add_member(&r->withheld, place, reasons[why].word, strlen(reasons[why].word));
 }
 
-/* Judges a name that holds one of the provider's signatures; returns false for any other name. A
- * signature that only the provider can make is kept, because the route has nothing else. */
-static bool judge_signature(const struct recorder *r, const char *kind, const char *folded,
-                            enum verdict *verdict)
+/* Classifies a name that holds one of the provider's signatures; returns false for any other name.
+ * A signature that only the provider can make is kept, because the route has nothing else. */
+static bool classify_signature(const struct recorder *r, const char *kind, const char *folded,
+                               enum verdict *verdict)
 {
     bool found = false;
 
@@ -105,8 +105,8 @@ static bool judge_signature(const struct recorder *r, const char *kind, const ch
     return found;
 }
 
-/* Judges a name by the rules that headers and parameters share. */
-static enum verdict judge_name(const struct recorder *r, const char *kind, const char *folded)
+/* Classifies a name by the rules that headers and parameters share. */
+static enum verdict classify_name(const struct recorder *r, const char *kind, const char *folded)
 {
     enum sensitivity sensitivity = sensitive_name(folded);
 
@@ -146,15 +146,15 @@ static bool looks_secret(const struct recorder *r, const char *value, size_t len
             (strstr(r->signature, value) != NULL || strstr(value, r->signature) != NULL));
 }
 
-static enum verdict judge_header(const struct recorder *r, const char *folded, const char *value)
+static enum verdict classify_header(const struct recorder *r, const char *folded, const char *value)
 {
     size_t len = strlen(value), name_len = strlen(folded);
     enum verdict verdict = KEEP;
     bool basic = strcmp(folded, "content-type") == 0 || strcmp(folded, "user-agent") == 0;
-    bool essential = basic || judge_signature(r, HEADER, folded, &verdict);
+    bool essential = basic || classify_signature(r, HEADER, folded, &verdict);
 
     if (!essential) {
-        verdict = judge_name(r, HEADER, folded);
+        verdict = classify_name(r, HEADER, folded);
         if (verdict == KEEP && header_name_is_proxy(folded))
             verdict = PROXY;
         if (verdict == KEEP && looks_secret(r, value, len))
@@ -195,7 +195,7 @@ static void record_header(struct recorder *r, const char *folded)
         add_name(r, folded);
         return;
     }
-    verdict = judge_header(r, folded, value);
+    verdict = classify_header(r, folded, value);
     if (verdict == KEEP || verdict == RENEW)
         add_name(r, folded);
     else
@@ -353,8 +353,8 @@ static size_t decode_part(const char *at, size_t len, char *out, size_t size)
     return n;
 }
 
-static enum verdict judge_parameter(const struct recorder *r, const char *name, const char *text,
-                                    size_t len)
+static enum verdict classify_parameter(const struct recorder *r, const char *name, const char *text,
+                                       size_t len)
 {
     const struct scheme *scheme = r->signatures[0];
     char folded[SCHEME_PLACE_MAX], decoded[VALUE_MAX + 1];
@@ -363,10 +363,10 @@ static enum verdict judge_parameter(const struct recorder *r, const char *name, 
     header_name_fold(name, folded);
     if (scheme->body_param != NULL && strcmp(name, scheme->body_param) == 0)
         return RENEW;
-    if (!judge_signature(r, QUERY, folded, &verdict))
+    if (!classify_signature(r, QUERY, folded, &verdict))
         verdict = header_name_find(scheme->signed_text, QUERY, folded) != NULL
                       ? KEEP
-                      : judge_name(r, QUERY, folded);
+                      : classify_name(r, QUERY, folded);
     if (verdict == RENEW || verdict == SECRET)
         return verdict;
     if (len > VALUE_MAX || strlen(name) > NAME_MAX_BYTES)
@@ -403,7 +403,7 @@ static void record_query(struct recorder *r)
 
         len = strcspn(at, "&");
         decode_part(at, strcspn(at, "=&"), name, sizeof(name));
-        verdict = len == 0 ? KEEP : judge_parameter(r, name, at, len);
+        verdict = len == 0 ? KEEP : classify_parameter(r, name, at, len);
         if (verdict == KEEP && query.len + len >= PART_MAX)
             verdict = LIMIT;
         complete &= verdict == KEEP;
