@@ -348,8 +348,8 @@ check-types: lint-deps
 
 # A one-file example both declares and runs code.
 check-php: lint-deps
-	for f in src/doc/examples/*.php httpd-conf/*.php; do php -l $$f || exit 1; done
-	phpcs --standard=PSR12 --exclude=PSR1.Files.SideEffects src/doc/examples/*.php
+	for f in $(filter %.php,$(EXAMPLES)) httpd-conf/*.php tests/data/stacks/*.php; do php -l $$f || exit 1; done
+	phpcs --standard=PSR12 --exclude=PSR1.Files.SideEffects $(filter %.php,$(EXAMPLES))
 
 check-ruby: lint-deps
 	rubocop --cache false --config tests/tools/rubocop.yml src/doc/examples/rails tests/data/stacks/*.ru

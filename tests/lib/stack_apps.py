@@ -1,4 +1,5 @@
 """Runs the Django, Rails and Node wrappers of src/doc/examples, copied into the applications of tests/data/stacks.
+php_apps.py adds the PHP stacks.
 
 Each application inserts an order for a Stripe event, into a table without a unique key, and responds with 201.
 It appends each request's key to the file "keys". The file "mode" changes what the route does:

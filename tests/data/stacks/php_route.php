@@ -1,0 +1,80 @@
+<?php
+
+// The route that the PHP applications share. tests/lib/stack_apps.py and php_apps.py describe its modes.
+
+function app_file(string $name): string
+{
+    return getenv('APP_DIRECTORY') . "/$name";
+}
+
+function record_key(): void
+{
+    file_put_contents(app_file('keys'), ($_SERVER['HTTP_HOOKONCE_KEY'] ?? 'None') . "\n", FILE_APPEND);
+}
+
+function order(string $id): string
+{
+    return "INSERT INTO orders (session_id) VALUES ('$id')";
+}
+
+function ignoring_errors(callable $call): void
+{
+    try {
+        $call();
+    } catch (Exception) {
+    }
+}
+
+/** $db has the stack's own way to run(), begin(), commit(), rollBack() and reconnect(). Returns the status. */
+function work(object $db): int
+{
+    $mode = file_get_contents(app_file('mode'));
+    $id = json_decode(file_get_contents('php://input'))->data->object->id;
+    if (str_starts_with($mode, 'sql ')) {
+        foreach (explode('; ', substr($mode, 4)) as $sql) {
+            ignoring_errors(fn () => $db->run($sql));
+        }
+    }
+    if (in_array($mode, ['duplicate', 'nested', 'swallow nested'])) {
+        $db->begin();
+        $sql = ['duplicate' => 'INSERT INTO customers VALUES (1)', 'nested' => order('undone')][$mode] ?? 'SELECT no';
+        ignoring_errors(fn () => $db->run($sql));
+        $db->rollBack();
+    }
+    if ($mode === 'reconnect') {
+        ignoring_errors($db->reconnect(...));
+    }
+    if (str_starts_with($mode, 'swallow')) {
+        $mode === 'swallow' && ignoring_errors(fn () => $db->run('INSERT INTO orders (session_id) VALUES (NULL)'));
+        return 201;
+    }
+    $db->begin();
+    $db->run(order($id));
+    $mode === 'abandon' || $db->commit();
+    if ($mode === 'stall') {
+        touch(app_file('stalled'));
+        while (($mode = file_get_contents(app_file('stalled'))) === '') {
+            usleep(10000);
+        }
+    }
+    if (str_starts_with($mode, 'then ')) {
+        ignoring_errors(fn () => $db->run(substr($mode, 5)));
+    }
+    return end_in($mode);
+}
+
+function end_in(string $mode): int
+{
+    if (preg_match('/^(exit|fatal) (\d+)$/', $mode, $words)) {
+        http_response_code((int) $words[2]);
+        $mode = $words[1];
+    }
+    return match ($mode) {
+        'raise' => throw new RuntimeException($mode),
+        'rescued' => throw new DomainException($mode),
+        'die', 'exit' => exit(str_repeat('from the route', 1000)),
+        'fatal' => strlen(str_repeat('x', 1 << 30)),
+        'echo' => printf('%100000s', 'x') ? 201 : 0,
+        default => (int) $mode ?: 201,
+    };
+}

@@ -1,0 +1,160 @@
+"""Guarantees 1 and 2 for the PDO, Laravel and WordPress wrappers, each in its framework behind the responder and the dispatcher.
+
+Every wrapper runs on MariaDB, and PDO and Laravel on one other database. STACKS=all runs every combination.
+"""
+import os
+from concurrent.futures import ThreadPoolExecutor
+
+import hook
+from app_databases import MariaDB, PostgreSQL, SQLite
+from example_apps import checkout
+from forward_case import Forward
+from php_apps import Laravel, Pdo, SilentPdo, WordPress
+from stack_case import KEY, AnyStack, OnMariaDB, OnPostgreSQL, OnSQLite, tearDownModule  # noqa: F401
+
+SHORT = [(SilentPdo, MariaDB), (Pdo, PostgreSQL), (Laravel, MariaDB), (Laravel, SQLite), (WordPress, MariaDB)]
+OTHERS = [(Pdo, MariaDB), (Pdo, SQLite), (SilentPdo, SQLite), (SilentPdo, PostgreSQL), (Laravel, PostgreSQL)]
+
+
+class AnyPhp(AnyStack):
+    def assertConfirmed(self, mode, status=201):
+        self.shop.write("mode", mode)
+        self.assertEqual(self.post(), (status, KEY), mode)
+        self.assertStored(1, 1)
+        self.store.sql("DELETE FROM orders; DELETE FROM webhook_marks")
+
+    def test_failures_are_not_confirmed(self):
+        rescued = 200 if issubclass(self.stack, Pdo) else 500
+        for mode, status in ("302", 302), ("409", 409), ("abandon", 500), ("rescued", rescued), ("swallow nested", 500), ("then SELECT no", 500):
+            self.assertRolledBack(mode, status)
+
+    def test_die_is_retried(self):
+        self.deliver(checkout("cs"))
+        for mode, status in ("die", 500), ("exit 404", 404), ("fatal 200", 500):
+            self.shop.write("mode", mode)
+            self.dispatch()
+            self.assertEqual(self.forwards("published_at IS NULL AND last_error LIKE 'HTTP %d%%'" % status), ["evt_cs"], mode)
+            self.assertStored(0, 0)
+            self.again()
+        self.shop.write("mode", "exit 200")
+        self.dispatch()
+        self.assertApplied()
+
+    def test_output_does_not_overtake_the_confirmation(self):
+        self.assertConfirmed("echo")
+
+    def test_sql_cannot_commit_early(self):
+        """Laravel refuses these statements; the others turn them into savepoints."""
+        self.shop.write("mode", "sql BEGIN; INSERT INTO orders (session_id) VALUES ('early'); /* done */ commit; COMMIT; SELECT no")
+        self.assertEqual(self.post(), (500, None))
+        self.assertStored(0, 0)
+
+
+class PhpOnMariaDB(OnMariaDB):
+    def test_myisam_is_refused(self):
+        for table in self.shop.marks, "orders":
+            self.store.sql("ALTER TABLE %s ENGINE = MyISAM" % table)
+            try:
+                self.assertRolledBack("", 500)
+                self.assertIn("the table %s cannot roll back" % table, self.shop.errors())
+            finally:
+                self.store.sql("ALTER TABLE %s ENGINE = InnoDB" % table)
+
+    def test_myisam_may_be_read(self):
+        self.store.sql("CREATE TABLE prices ENGINE = MyISAM SELECT 1 AS amount")
+        self.addCleanup(self.store.sql, "DROP TABLE prices")
+        self.assertConfirmed("then UPDATE customers SET id = (SELECT amount FROM prices)")
+
+    def test_implicit_commits_are_refused(self):
+        for sql in "CREATE TABLE t (x INT)", "/* why */ truncate customers", "LOCK TABLES orders WRITE", "SET autocommit = 1":
+            self.assertRolledBack("then " + sql, 500)
+        self.assertConfirmed("then CREATE  TEMPORARY TABLE t (x INT)")
+
+    def test_a_hidden_commit_is_reported(self):
+        """An error with a confirmation is the contradiction that opens a review."""
+        self.store.sql("CREATE PROCEDURE commits() COMMIT")
+        self.addCleanup(self.store.sql, "DROP PROCEDURE commits")
+        self.shop.write("mode", "then CALL commits()")
+        self.assertEqual(self.post(), (500, KEY))
+        self.assertStored(1, 1)
+
+    def test_nothing_runs_after_the_server_has_rolled_back(self):
+        """As after a deadlock, the next statement would run in autocommit."""
+        self.store.sql("CREATE PROCEDURE fails() BEGIN ROLLBACK; SIGNAL SQLSTATE '40001'; END")
+        self.addCleanup(self.store.sql, "DROP PROCEDURE fails")
+        self.assertRolledBack("sql CALL fails(); INSERT INTO orders (session_id) VALUES ('late')", 500)
+
+    def test_no_silent_reconnection(self):
+        """mysqli reports "gone away", on which $wpdb reconnects, only if the connection is lost between two statements."""
+        self.shop.write("mode", "stall")
+        with ThreadPoolExecutor() as threads:
+            response = threads.submit(self.post)
+            try:
+                hook.wait_for((self.shop.directory / "stalled").exists, what="the request")
+                self.store.kill()
+                try:
+                    self.assertEqual(self.post(KEY[::-1]), (500, None))  # an outage is no unconfirmed success
+                finally:
+                    self.store.start()
+            finally:
+                self.shop.write("stalled", "then INSERT INTO orders (session_id) VALUES ('late')")
+            self.assertEqual(response.result(), (500, None))
+        self.assertStored(0, 0)
+
+
+class PhpOnPostgreSQL(OnPostgreSQL):
+    def test_an_aborted_transaction_is_not_confirmed(self):
+        self.assertRolledBack("then INSERT INTO customers VALUES (1)", 500)
+
+
+class InPdo:
+    def test_a_route_without_a_status(self):
+        self.assertConfirmed("200", 200)
+
+    def test_exit_is_success(self):
+        self.shop.write("exit is success", "")
+        self.addCleanup((self.shop.directory / "exit is success").unlink)
+        self.assertRolledBack("fatal 200", 500)
+        self.assertRolledBack("raise", 500)
+        self.assertConfirmed("die", 200)
+
+
+class InLaravel:
+    def test_unbalanced_transactions(self):
+        for call in "commit()", "rollBack()":
+            self.assertRolledBack("then " + call, 500)
+
+    def test_commit_callbacks_run(self):
+        self.assertConfirmed("")
+        self.assertTrue((self.shop.directory / "committed").exists())
+
+    def test_a_purged_connection_is_not_replaced(self):
+        self.assertRolledBack("sql purge()", 500)
+
+
+class InWordPress:
+    def request(self, query):
+        response = hook.http(self.shop.port, checkout("cs"), path="/stripe?" + query, headers={"Hookonce-Key": KEY})
+        return response.status, response.headers.get("hookonce-applied")
+
+    def test_handlers_that_end_with_exit(self):
+        for style in "admin-post", "admin-ajax", "wc-api":
+            with self.subTest(style):
+                self.store.sql("DELETE FROM orders; DELETE FROM webhook_marks")
+                for mode, status in ("404", 404), ("raise", 500), ("swallow", 500):
+                    self.shop.write("mode", mode)
+                    self.assertEqual(self.request("style=" + style), (status, None))
+                    self.assertStored(0, 0)
+                self.shop.write("mode", "die")
+                self.assertEqual([self.request("style=" + style) for _ in range(2)], [(200, KEY)] * 2)
+                self.assertStored(1, 1)
+
+    def test_a_request_without_a_handler_is_not_confirmed(self):
+        self.assertIsNone(self.request("style=admin-post&action=unknown")[1])
+        self.assertStored(0, 0)
+
+
+EXTRA = {MariaDB: PhpOnMariaDB, PostgreSQL: PhpOnPostgreSQL, SQLite: OnSQLite, Pdo: InPdo, SilentPdo: InPdo, Laravel: InLaravel, WordPress: InWordPress}
+for stack, kind in SHORT + OTHERS * (os.environ.get("STACKS") == "all"):
+    name = stack.__name__ + kind.__name__
+    globals()[name] = hook.slow(type(name, (EXTRA[stack], EXTRA[kind], AnyPhp, Forward), {"stack": stack, "kind": kind}))

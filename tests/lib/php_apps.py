@@ -1,0 +1,111 @@
+"""Runs the PDO, Laravel and WordPress wrappers of src/doc/examples under PHP's built-in server.
+
+The applications behave as stack_apps.py describes. Their route, tests/data/stacks/php_route.php, has these further modes:
+
+    die, exit 200    ends the script after the insert, without a status or with this one
+    fatal 200        sets the status, and runs out of memory
+    echo             prints more than PHP buffers
+    swallow nested   rolls back a transaction of its own after an error, and still reports success
+    sql A; B         first runs these statements, and ignores their errors
+    then A           does the same after the insert
+"""
+import json
+import os
+import shutil
+import subprocess
+
+import hook
+from example_apps import checkout
+from stack_apps import EXAMPLES, SOURCES, Application
+
+SHARE = os.environ.get("PHP_SHARE", "/usr/share")  # another directory may hold the packages of another Debian release
+PHP = ["php", "-d", "memory_limit=128M", "-d", "display_errors=1", "-d", "log_errors=1", "-d", "error_log=errors",
+       "-d", "error_reporting=E_ALL&~E_DEPRECATED", "-d", "include_path=.:%s/php" % SHARE]
+
+
+class Php(Application):
+    marks = "webhook_marks"
+
+    def install(self):
+        self.env.update(APP_DIRECTORY=str(self.directory), PHP_CLI_SERVER_WORKERS="4")
+        shutil.copy(SOURCES / "php_route.php", self.directory)
+        shutil.copy(SOURCES / self.source, self.directory / "index.php")
+        self.set_up()
+        return [*PHP, "-q", "-S", "127.0.0.1:%d" % self.port, "index.php"]
+
+    def copy(self, pattern, place):
+        (self.directory / place).mkdir(parents=True, exist_ok=True)
+        shutil.copy(*EXAMPLES.glob(pattern), self.directory / place)
+
+    def run(self, *args):
+        run = subprocess.run([*PHP, "index.php", *args], cwd=self.directory, env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
+        assert run.returncode == 0, run
+
+    def errors(self):
+        return (self.directory / "errors").read_text()
+
+
+class Pdo(Php):
+    source = "pdo_app.php"
+
+    def set_up(self):
+        db = self.database
+        self.copy("php/OncePDO.php", ".")
+        db.sql((EXAMPLES / "php/webhook_marks.sql").read_text())
+        place = "host=%s;port=%d;dbname=%s" % (db.host, db.port, db.name) if db.host else db.name
+        self.env.update(APP_DSN="%s:%s" % (db.driver, place), APP_USER=db.user or "")
+
+
+class SilentPdo(Pdo):
+    """Errors are return values, as they were by default before PHP 8."""
+    variables = {"SILENT": "1"}
+
+
+class Laravel(Php):
+    source = "laravel_app.php"
+    PROVIDERS = ("Cache\\Cache", "Database\\Database", "Database\\Migration", "Filesystem\\Filesystem", "Foundation\\Providers\\Composer", "View\\View")
+
+    def set_up(self):
+        db = self.database
+        self.copy("laravel/ApplyOnce.php", "app/Http/Middleware")
+        self.copy("laravel/*_create_webhook_marks_table.php", "database/migrations")
+        for name in "config", "bootstrap/cache":
+            (self.directory / name).mkdir(parents=True)
+        connection = {"driver": db.driver, "database": db.name, "prefix": ""}
+        if db.host:
+            connection.update(host=db.host, port=db.port, username=db.user, password="")
+        self.configure("database", default="shop", migrations="migrations", connections={"shop": connection})
+        self.configure("app", env="production", providers=["Illuminate\\%sServiceProvider" % name for name in self.PROVIDERS] + ["Routes"])
+        self.configure("logging", default="errors", channels={"errors": {"driver": "errorlog"}})
+        self.configure("cache", default="array", stores={"array": {"driver": "array"}})
+        self.configure("view", paths=[], compiled=str(self.directory))
+        self.run("migrate", "--force")
+        # Reads go to a replica that does not exist, so the mark can only be read back from the primary.
+        connection.update(read={"database": "missing"}, write={"database": db.name})
+        self.configure("database", default="shop", connections={"shop": connection})
+
+    def configure(self, name, **values):
+        self.write("config/%s.php" % name, "<?php return json_decode(<<<'JSON'\n%s\nJSON, true);" % json.dumps(values))
+
+
+class WordPress(Php):
+    source, marks = "wordpress_app.php", "wp_webhook_marks"
+
+    def __init__(self, database):
+        """The first forward creates the table. A view gives it the name that it has in the other stacks."""
+        super().__init__(database)
+        self.write("mode", "404")
+        assert hook.http(self.port, checkout("first"), path="/stripe", headers={"Hookonce-Key": "0" * 64}).status == 404, self.errors()
+        self.write("mode", "")
+        database.sql("CREATE VIEW webhook_marks AS SELECT * FROM wp_webhook_marks")
+
+    def set_up(self):
+        db = self.database
+        self.copy("wordpress/apply-once.php", "wp-content/mu-plugins")
+        for name in "wp-admin", "wp-includes", "wp-settings.php", "wp-load.php", "wp-blog-header.php":
+            (self.directory / name).symlink_to(os.path.join(SHARE, "wordpress", name))
+        constants = {"DB_HOST": "%s:%d" % (db.host, db.port), "DB_NAME": db.name, "DB_USER": db.user, "DB_PASSWORD": "", "DB_CHARSET": "utf8mb4",
+                     "WP_SITEURL": "http://127.0.0.1:%d" % self.port, "DISABLE_WP_CRON": True}
+        self.write("wp-config.php", "<?php %s $table_prefix = 'wp_'; require ABSPATH . 'wp-settings.php';"
+                   % "".join("define('%s', %s);" % (name, json.dumps(value)) for name, value in constants.items()))
+        self.run()
