@@ -216,6 +216,17 @@ class Remains(Case):
         self.assertIn("are in use: webhook_inbox.", run.communicate()[1])
         self.assertEqual(self.db.count("webhook_inbox"), 1)
 
+    def test_during_deliveries(self):
+        self.db.sql(STUB + "; TRUNCATE hookonce_versions; DROP TRIGGER hookonce_pad ON webhook_inbox; DROP TABLE hookonce_rates")
+        run = subprocess.Popen([hook.OPERATOR, "migrate"], env=self.env, stdout=subprocess.PIPE, text=True)
+        self.addCleanup(run.kill)
+        sent = 0
+        while sent < 2 or run.poll() is None:
+            self.pay(str(sent))
+            sent += 1
+        self.assertRegex(run.communicate()[0], "^repaired ")
+        self.assertEqual((run.returncode, self.db.count("ledger_entries")), (0, sent))
+
     def test_several_at_once(self):
         self.db.sql(DROP_TABLES)
         runs = [subprocess.Popen([hook.OPERATOR, "migrate"], env=self.env, stdout=subprocess.PIPE, text=True) for _ in range(3)]
