@@ -100,9 +100,11 @@ static bool is_listed(const struct scheme *const *list, int count, const char *s
 void renewal_list(const struct scheme *scheme, const struct http_request *request,
                   const struct scheme *list[RENEWAL_MAX + 1])
 {
-    int count = 0;
+    int count = 1;
 
-    for (const struct scheme *s = scheme; s != NULL && count < RENEWAL_MAX; s = s->next_variant)
+    list[0] = scheme;
+    for (const struct scheme *s = scheme->next_variant; s != NULL && count < RENEWAL_MAX;
+         s = s->next_variant)
         list[count++] = s;
     for (size_t i = 0; scheme->companions != NULL && i < ARRAY_LEN(companions); i++) {
         const struct scheme *s = &companions[i].scheme;
