@@ -1574,7 +1574,7 @@ BEGIN
            FROM (SELECT * FROM forwards WHERE ordered ORDER BY id) AS in_order;
     END IF;
     INSERT INTO hookonce_queue (message_id, sink, order_key, available_at, attempts)
-    SELECT id, sink, hookonce_order_key(sink, aggregate_id), now(), 0 FROM forwards WHERE NOT ordered;
+    SELECT id, sink, hookonce_order_key(sink, aggregate_id), now(), 0 FROM forwards WHERE routing = 1 AND NOT ordered;
     RETURN NULL;
 END $$;
 

@@ -128,8 +128,8 @@ const struct cmd cmd_purge = {
     .name = "purge",
     .summary = "redact or delete data past its retention period",
     .text = "Payloads are redacted first. Receipts are kept longer, so that late redeliveries\n"
-            "are still recognized as duplicates. Messages that no sink takes are deleted after\n"
-            "--keys. Safe under live traffic and to interrupt.",
+            "are still recognized as duplicates. Messages that no sink takes are deleted\n"
+            "after --keys. Safe under live traffic and to interrupt.",
     .options = options,
     .needs = CMD_URL | CMD_DB | CMD_DRY,
     .seconds = PURGE_STEP_MS / 1000,

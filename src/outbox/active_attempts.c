@@ -212,9 +212,11 @@ static enum status apply_rates(struct active_attempts *active, struct attempt *l
 {
     enum status status = ST_OK;
 
-    for (int i = 0; status == ST_OK && active->has_rates && i < active->conf->sink_count; i++) {
-        if (active->conf->sinks[i].rate.count > 0)
+    for (int i = 0; status == ST_OK && i < active->conf->sink_count; i++) {
+        if (active->has_rates && active->conf->sinks[i].rate.count > 0)
             status = take_permits(active, &active->schedulers[i], list);
+        else
+            active->schedulers[i].rate_backlog = false;
     }
     return status;
 }

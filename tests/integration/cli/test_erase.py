@@ -23,6 +23,7 @@ EXEMPT = {
     "hookonce_origin": "known_as",
     "hookonce_pauses": "endpoint",
     "hookonce_signatures": "digest events",
+    "hookonce_rates": "sink",
     "hookonce_sinks": "name",
     "hookonce_versions": "name",
     "invoices": "status currency",

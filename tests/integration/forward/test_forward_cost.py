@@ -24,6 +24,14 @@ class ForwardCost(Forward):
         self.assertEqual(self.db.sql("TABLE updates"), [("t",)])
         self.assertEqual(self.db.sql("SELECT attempts, delivered_to, first_sent_at IS NOT NULL FROM outbox"), [("1", "{app}", "t")])
 
+    def test_message_from_a_trigger_is_routed_as_usual(self):
+        self.db.sql("CREATE FUNCTION announce() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO outbox"
+                    " (aggregate_type, aggregate_id, event_type, payload) VALUES ('a', 'b', 'c', '{}'); RETURN NULL; END $$;"
+                    "CREATE TRIGGER announce AFTER INSERT ON outbox FOR EACH ROW WHEN (NEW.sink IS NOT NULL) EXECUTE FUNCTION announce()")
+        self.forward()
+        self.deliver(event("evt_1"))
+        self.assertEqual(self.db.counts("outbox", "hookonce_queue"), [2, 1])
+
     @hook.slow
     def test_long_attempt_shows_in_outbox(self):
         gate = threading.Event()

@@ -154,7 +154,7 @@ class Files(Tenants):
         self.assertIn("its path belongs to endpoint own", self.fails(0, "config"))
 
     def test_an_older_schema_takes_no_tenant(self):
-        self.db.sql("DELETE FROM hookonce_versions WHERE name = 'tenants'")
+        self.db.sql("DELETE FROM hookonce_versions WHERE version >= 24")
         r = self.responder()
         for answer in r.answers([request(tenant, event("evt_" + tenant)) for tenant in "ab"]):
             self.assertGreaterEqual(answer.status, 500)
