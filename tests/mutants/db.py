@@ -6,7 +6,7 @@ MUTANTS = {
          ["database/test_restored_ids.py::Restored::test_physical_copy"]),
         ("a restore repeats message ids", [("db/025_attempts.sql", "PERFORM setval(ids, clock) WHERE", "PERFORM WHERE")],
          ["database/test_restored_ids.py::Restored::test_dump"]),
-        ("hookonce_once allows autocommit", [("db/019_forwards.sql", "IF NEW.at = statement_timestamp()", "IF false")],
+        ("hookonce_once allows autocommit", [("db/026_forward_queue.sql", "IF NEW.at OPERATOR(pg_catalog.=) pg_catalog.statement_timestamp()", "IF false")],
          ["forward/test_once.py::Once::test_contract"]),
         ("what no sink takes is thrown away", [("db/026_forward_queue.sql", "ELSE 'infinity' END,", "ELSE now() END,")], ["outbox/test_dispatch.py::Sinks::test_nobody_takes_it"]),
         ("outbox: a source outlives its statement", [("db/016_sinks.sql", "encode(timestamptz_send(statement_timestamp()), 'hex')",
@@ -21,7 +21,7 @@ MUTANTS = {
     2: (
         ("hookonce_once is always true", [("db/026_forward_queue.sql", "RETURN FOUND;", "RETURN true;")],
          ["forward/test_once.py::Once::test_contract"]),
-        ("a forward is resent during its transaction", [("db/026_forward_queue.sql", "'/') = 0 FOR KEY SHARE", "'/') = 0")],
+        ("a forward is resent during its transaction", [("db/026_forward_queue.sql", "isfinite(available_at) FOR KEY SHARE", "isfinite(available_at)")],
          ["forward/test_once.py::Once::test_open_transaction"]),
         ("outbox: an earlier release takes a forward", [("db/018_queues.sql", "num_nonnulls(OLD.sink, ", "num_nonnulls(")],
          ["outbox/test_sink_queues.py::EarlierRelease::test_leaves_forwards_alone"]),
@@ -58,9 +58,9 @@ MUTANTS = {
          ["worker/test_example_handlers.py::Shop::test_newest_state_and_one_message"]),
     ),
     5: (
-        ("a tenant supersedes another's forward", [("db/026_forward_queue.sql", "subject := tenant || CASE", "subject := CASE")],
+        ("a tenant supersedes another's forward", [("db/026_forward_queue.sql", "array_agg(tenant || CASE", "array_agg(CASE")],
          ["sites/test_tenants.py::Forwards::test_latest_supersedes_only_within_a_tenant"]),
-        ("a tenant takes another's mark", [("db/026_forward_queue.sql", "split_part(o.source_endpoint, '/', 2) = nullif(split_part($2, '/', 1), '')", "true")],
+        ("a tenant takes another's mark", [("db/026_forward_queue.sql", " AND source_endpoint NOT LIKE '%/%'", "")],
          ["sites/test_tenants.py::Forwards::test_hookonce_once_needs_the_tenant"]),
     ),
     7: (
