@@ -1,6 +1,10 @@
 -- 025: the history of failed attempts to deliver a message, ids that survive a restore, and replica identities.
 -- By hand: psql -1 -v ON_ERROR_STOP=1 -f 025_attempts.sql
 
+-- Takes the strongest lock on outbox first, because raising it later would deadlock with a running dispatcher.
+LOCK webhook_inbox IN SHARE MODE;
+LOCK outbox, hookonce_queue;
+
 CREATE TABLE hookonce_attempts (
     message_id  bigint      NOT NULL,
     lease_token bigint      NOT NULL,

@@ -3,6 +3,7 @@ import os
 import subprocess
 
 import hook
+import postgres
 import releases
 import senders
 from releases import NEW
@@ -37,6 +38,16 @@ class Release(releases.SideBySide):
             self.assertEqual(self.db.count("webhook_inbox", "event_id = 'gh-%s' AND processed_at IS NOT NULL" % name), 1)
             self.assertEqual(self.db.count("members", "id = '%s'" % name), 1)
             self.assertAnswer(hook.cgi(self.env, *request, program=reader.responder), 200, "duplicate")
+
+    def test_migration_waits_for_a_claim(self):
+        """A claim locks rows of outbox before it updates them. A migration that starts in between does not deadlock."""
+        claim = postgres.Connection(self.db.url)
+        claim.run("BEGIN; SELECT FROM outbox FOR UPDATE")
+        files = [word for name in ("025_attempts", "026_forward_queue") for word in ("-f", "%s/db/%s.sql" % (hook.ROOT, name))]
+        migration = subprocess.Popen(["psql", "-qX1", "-v", "ON_ERROR_STOP=1", "-d", self.db.url, *files], stdout=subprocess.DEVNULL)
+        hook.wait_for(lambda: self.db.count("pg_locks", "relation = 'outbox'::regclass AND NOT granted"), 60)
+        claim.run("UPDATE outbox SET last_error = NULL WHERE false; COMMIT")
+        self.assertEqual(migration.wait(), 0)
 
     def test_payment_stays_a_duplicate(self):
         """What 1.0.0 booked is booked once, also when it returns under another event id."""
