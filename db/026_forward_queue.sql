@@ -3,6 +3,7 @@
 
 -- Waits for the deliveries that are running the previous hookonce_forward, and keeps out new ones.
 LOCK webhook_inbox IN SHARE MODE;
+LOCK outbox, hookonce_queue;
 
 ALTER TABLE outbox ADD ordered boolean NOT NULL DEFAULT false;
 ALTER TABLE hookonce_queue ADD arrived_at timestamptz;
@@ -487,6 +488,7 @@ BEGIN
     FOR given IN SELECT grantee::regrole AS role FROM pg_class AS c, aclexplode(c.relacl)
                   WHERE c.oid = 'hookonce_queue'::regclass AND grantee NOT IN (0, c.relowner) AND privilege_type = 'DELETE' LOOP
         EXECUTE format('GRANT SELECT, INSERT, UPDATE ON hookonce_rates TO %s', given.role);
+        EXECUTE format('GRANT SELECT ON hookonce_arrivals TO %s', given.role);
     END LOOP;
 END $$;
 

@@ -63,6 +63,7 @@ GRANT EXECUTE ON FUNCTION hookonce_queue_advance(bigint[], bigint[]) TO :"role";
 GRANT SELECT, INSERT, DELETE ON TABLE hookonce_attempts TO :"role";
 GRANT SELECT, UPDATE ON TABLE hookonce_origin TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_identity(regclass) TO :"role";
+GRANT SELECT ON TABLE hookonce_arrivals TO :"role";
 GRANT SELECT, INSERT, UPDATE ON TABLE hookonce_rates TO :"role";
 GRANT SELECT, INSERT, UPDATE ON TABLE hookonce_sinks TO :"role";
 GRANT SELECT, INSERT, UPDATE, DELETE ON TABLE hookonce_pauses TO :"role";

@@ -60,6 +60,7 @@ const struct privilege privileges[] = {
     {"TABLE", "hookonce_origin", "UPDATE", ROLE_OPERATOR, NULL},
     {"FUNCTION", "hookonce_identity(regclass)", "EXECUTE", ROLE_OPERATOR, NULL},
 
+    {"TABLE", "hookonce_arrivals", "SELECT", ROLE_OPERATOR, NULL},
     {"TABLE", "hookonce_rates", "SELECT", ROLE_OPERATOR, NULL},
     {"TABLE", "hookonce_rates", "INSERT", ROLE_OPERATOR, NULL},
     {"TABLE", "hookonce_rates", "UPDATE", ROLE_OPERATOR, NULL},

@@ -10,7 +10,8 @@ WITH marked AS (
 ), receipt AS (
   INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, raw_body, request, account, livemode)
   SELECT provider, endpoint, $2, event_type, payload, raw_body,
-         jsonb_build_object('arrived_us', (extract(epoch FROM received_at) * 1000000)::bigint) || request, $3, $4
+         jsonb_build_object('arrived_us', (extract(epoch FROM received_at) * 1000000)::bigint)
+           || coalesce(request, '{}'), $3, $4
     FROM marked WHERE id = $1
   ON CONFLICT DO NOTHING RETURNING 1
 )

@@ -234,7 +234,7 @@ enum status active_attempts_claim(struct active_attempts *active, int batch, boo
     status = claim_demands(active, &claimed, starved, again);
     active_attempts_refill(active);
     if (status == ST_OK)
-        status = forward_prepare(active->db, claimed);
+        status = forward_prepare(active->db, claimed, active->has_arrivals);
     if (status == ST_OK)
         status = apply_rates(active, claimed);
     admit(active, claimed, status != ST_OK);
@@ -378,7 +378,7 @@ enum status active_attempts_record(struct active_attempts *active)
         return status;
     status = hold_destinations(active);
     if (status == ST_OK)
-        status = forward_confirm(active->db, active->list);
+        status = forward_confirm(active->db, active->list, active->has_arrivals);
     if (status == ST_OK)
         status = sink_queue_record(active->db, active->policy, active->list, active->has_history);
     note_renewals(active, began);

@@ -18,8 +18,9 @@ struct active_attempts {
     struct attempt *list; /* oldest first */
     bool unrecorded;      /* the last active_attempts_record left some results unrecorded */
     int64_t close_at;     /* clock_ms from which claimed attempts are returned instead of started */
-    /* Whether the role can use hookonce_attempts and hookonce_rates, which schema 24 lacks. */
-    bool has_history, has_rates;
+    /* Whether the role can use hookonce_attempts, hookonce_arrivals and hookonce_rates, which
+     * schema 24 lacks. */
+    bool has_history, has_arrivals, has_rates;
 };
 
 /* Claims up to batch messages for each sink that has room, and starts them. *starved is set if a

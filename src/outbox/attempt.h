@@ -38,6 +38,8 @@ struct attempt {
     int64_t row;  /* outbox.id */
     int number;   /* from 1 */
     bool forward; /* outbox.sink is set */
+    /* Its sink has latest = on, and a forward that arrived later is unsent. */
+    bool has_newer;
     /* Seconds since an earlier attempt may have reached the sink; -1: none did. */
     int64_t seen_seconds;
     enum attempt_state state;

@@ -59,6 +59,8 @@ static enum status find_tables(struct dispatcher *d)
     enum status status =
         db_can_use(active->db, "hookonce_attempts", "SELECT, INSERT, DELETE", &active->has_history);
 
+    if (status == ST_OK)
+        status = db_can_use(active->db, "hookonce_arrivals", "SELECT", &active->has_arrivals);
     if (status == ST_OK && limited != NULL)
         status =
             db_can_use(active->db, "hookonce_rates", "SELECT, INSERT, UPDATE", &active->has_rates);

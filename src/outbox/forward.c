@@ -12,12 +12,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-extern const char forward_messages_sql[], forward_receipt_sql[], forward_past_sql[];
+extern const char forward_messages_sql[], forward_receipt_sql[], forward_newer_sql[],
+    forward_newer_by_id_sql[], forward_past_sql[];
 
 enum { UNCONFIRMED_MAX = 3 }; /* each unconfirmed success may have repeated the effect */
 
 /* The columns of forward_messages_sql. forward_receipt_sql has the first five. */
-enum { EVENT_ID, EVENT_TYPE, REQUEST, RAW_HEX, PAYLOAD, ENDPOINT, APPLIED, NEWER, KEY };
+enum { EVENT_ID, EVENT_TYPE, REQUEST, RAW_HEX, PAYLOAD, ENDPOINT, APPLIED, KEY };
 
 /* Repeats an event's request for a sink, which may be NULL. */
 static enum status repeat_for(const struct conf_endpoint *endpoint,
@@ -110,7 +111,7 @@ static bool needs_row(const struct attempt *a, enum attempt_state state)
 static enum status read_forwards(struct db *db, const struct attempt *list,
                                  enum attempt_state state, struct db_rows **rows)
 {
-    bool lists = false, latest = false;
+    bool lists = false;
     struct db_params params = {0};
     enum status status;
     struct buf ids;
@@ -123,15 +124,42 @@ static enum status read_forwards(struct db *db, const struct attempt *list,
             continue;
         buf_format(&ids, "%s%" PRId64, ids.len == 0 ? "" : ",", a->row);
         lists |= e != NULL && e->wrong == NULL && e->policy.scheme->each != NULL;
-        latest |= a->sink->latest;
     }
     db_text(&params, ids.data);
     db_bool(&params, state == ATTEMPT_CLAIMED);
     db_bool(&params, lists);
-    db_bool(&params, latest);
     status = buf_status(&ids, ST_INTERNAL);
     if (status == ST_OK && ids.len > 0)
         status = sink_queue_query(db, forward_messages_sql, &params, rows);
+    buf_release(&ids);
+    return status;
+}
+
+/* Sets has_newer in the attempts that need a row and whose sink wants only the latest event. */
+static enum status find_newer(struct db *db, struct attempt *list, enum attempt_state state,
+                              bool has_arrivals)
+{
+    struct db_params params = {0};
+    struct db_rows *rows = NULL;
+    enum status status;
+    struct buf ids;
+    int row = 0;
+
+    buf_init(&ids, INT32_MAX);
+    for (const struct attempt *a = list; a != NULL; a = a->next) {
+        if (needs_row(a, state) && a->sink->latest)
+            buf_format(&ids, "%s%" PRId64, ids.len == 0 ? "" : ",", a->row);
+    }
+    db_text(&params, ids.data);
+    status = buf_status(&ids, ST_INTERNAL);
+    if (status == ST_OK && ids.len > 0)
+        status = sink_queue_query(db, has_arrivals ? forward_newer_sql : forward_newer_by_id_sql,
+                                  &params, &rows);
+    for (struct attempt *a = list; status == ST_OK && a != NULL; a = a->next) {
+        if (needs_row(a, state) && a->sink->latest)
+            a->has_newer = db_true(rows, row++, 0);
+    }
+    db_rows_free(rows);
     buf_release(&ids);
     return status;
 }
@@ -161,7 +189,7 @@ static bool end_if_obsolete(struct attempt *a, const struct db_rows *rows, int r
     if (db_true(rows, row, APPLIED)) {
         a->marked_earlier = a->state == ATTEMPT_CLAIMED;
         accept_confirmation(a);
-    } else if (!a->result.delivered && a->sink->latest && db_true(rows, row, NEWER)) {
+    } else if (!a->result.delivered && a->has_newer) {
         a->state = ATTEMPT_SKIPPED;
     }
     return a->result.delivered || a->state == ATTEMPT_SKIPPED;
@@ -230,12 +258,14 @@ static void prepare(struct attempt *a, const struct db_rows *rows, int row)
         build(a, endpoint, rows, row);
 }
 
-enum status forward_prepare(struct db *db, struct attempt *list)
+enum status forward_prepare(struct db *db, struct attempt *list, bool has_arrivals)
 {
     struct db_rows *rows = NULL;
-    enum status status = read_forwards(db, list, ATTEMPT_CLAIMED, &rows);
+    enum status status = find_newer(db, list, ATTEMPT_CLAIMED, has_arrivals);
     int row = 0;
 
+    if (status == ST_OK)
+        status = read_forwards(db, list, ATTEMPT_CLAIMED, &rows);
     if (status != ST_OK && status != ST_DB_SCHEMA && status != ST_DB_SQL)
         return status;
     for (struct attempt *a = list; a != NULL; a = a->next) {
@@ -264,12 +294,14 @@ static void fail_unconfirmed(struct attempt *a)
     a->unconfirmed = true;
 }
 
-static enum status check_confirmations(struct db *db, struct attempt *list)
+static enum status check_confirmations(struct db *db, struct attempt *list, bool has_arrivals)
 {
     struct db_rows *rows = NULL;
-    enum status status = read_forwards(db, list, ATTEMPT_ENDED, &rows);
+    enum status status = find_newer(db, list, ATTEMPT_ENDED, has_arrivals);
     int row = 0;
 
+    if (status == ST_OK)
+        status = read_forwards(db, list, ATTEMPT_ENDED, &rows);
     for (struct attempt *a = list; status == ST_OK && a != NULL; a = a->next) {
         if (a->state == ATTEMPT_ENDED && a->result.echo == ECHO_KEY)
             accept_confirmation(a);
@@ -342,9 +374,9 @@ static enum status check_past(struct db *db, struct attempt *list)
     return status;
 }
 
-enum status forward_confirm(struct db *db, struct attempt *list)
+enum status forward_confirm(struct db *db, struct attempt *list, bool has_arrivals)
 {
-    enum status status = check_confirmations(db, list);
+    enum status status = check_confirmations(db, list, has_arrivals);
 
     return status == ST_OK ? check_past(db, list) : status;
 }

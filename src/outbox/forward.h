@@ -7,13 +7,14 @@
 #include "attempt.h"
 
 /* Builds the signed request of each claimed forward. A forward that was applied, is superseded or
- * cannot be built is ended instead. If this fails, the caller must not start any of them. */
-enum status forward_prepare(struct db *db, struct attempt *list) MUST_CHECK;
+ * cannot be built is ended instead. If this fails, the caller must not start any of them.
+ * has_arrivals: the role can read hookonce_arrivals. */
+enum status forward_prepare(struct db *db, struct attempt *list, bool has_arrivals) MUST_CHECK;
 
 /* Corrects the results of ended forwards. One that the application has confirmed, by an echo of its
  * key or a hookonce_once mark, is delivered, though perhaps contradictory (attempt.h). With
  * once = on, any other has failed. With latest = on, a failed forward is skipped if a newer one
  * waits. May be repeated. If this fails, the caller must not record any result. */
-enum status forward_confirm(struct db *db, struct attempt *list) MUST_CHECK;
+enum status forward_confirm(struct db *db, struct attempt *list, bool has_arrivals) MUST_CHECK;
 
 #endif

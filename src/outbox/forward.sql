@@ -1,21 +1,16 @@
--- The first two statements begin with the same five columns of a receipt, from which forward.c builds the request. The payload
--- is read only if the raw body is missing, or if it may hold a list of which the event is one element.
+-- forward_messages and forward_receipt begin with the same five columns of a receipt, from which forward.c builds the
+-- request. The payload is read only if the raw body is missing, or if it may hold a list of which the event is one element.
 
 -- name: forward_messages
 -- Returns a row for each forward in $1, a comma-separated list of message ids, in that order: the receipt, its
--- endpoint, whether the application has called hookonce_once, whether the aggregate has a newer unsent forward, and
--- the forward's Hookonce-Key.
+-- endpoint, whether the application has called hookonce_once, and the forward's Hookonce-Key.
 --   $2 read the receipts
 --   $3 some of the endpoints split lists
---   $4 look for newer forwards
 SELECT w.event_id, w.event_type, w.request, encode(w.raw_body, 'hex'),
        CASE WHEN w.raw_body IS NULL THEN nullif(w.payload, '{}')
             WHEN $3 THEN w.payload END,
        o.source_endpoint,
        (SELECT true FROM hookonce_applied WHERE message = o.id),
-       (SELECT true FROM outbox
-         WHERE $4 AND published_at IS NULL AND aggregate_type = o.aggregate_type
-           AND aggregate_id = o.aggregate_id AND id + 0 > o.id LIMIT 1),
        -- Applications store the key, so this expression must never change. It does not depend on the row's id or age,
        -- which differ if the event is received again after a restore.
        CASE WHEN $2 THEN encode(sha256(convert_to(concat_ws(' ', o.idempotency_key, o.payload ->> 'replay'), 'UTF8')), 'hex') END
@@ -24,6 +19,28 @@ SELECT w.event_id, w.event_type, w.request, encode(w.raw_body, 'hex'),
   LEFT JOIN LATERAL (SELECT * FROM webhook_inbox
                       WHERE $2 AND provider = source_provider AND endpoint = source_endpoint
                         AND event_id = source_event_id OFFSET 0) AS w ON true
+ ORDER BY n
+
+-- name: forward_newer
+-- Returns a row for each forward in $1, in that order: whether its aggregate has an unsent forward that arrived later.
+SELECT (SELECT true FROM outbox AS other
+         WHERE published_at IS NULL AND aggregate_type = o.aggregate_type AND aggregate_id = o.aggregate_id
+           AND (coalesce((SELECT arrived_at FROM hookonce_arrivals WHERE message_id = other.id), created_at), id + 0)
+             > (o.arrived_at, o.id) LIMIT 1)
+  FROM unnest(string_to_array($1, ',')::bigint[]) WITH ORDINALITY AS given (id, n)
+  LEFT JOIN LATERAL (SELECT id, aggregate_type, aggregate_id,
+                            coalesce((SELECT arrived_at FROM hookonce_arrivals WHERE message_id = id), created_at) AS arrived_at
+                       FROM outbox WHERE id = given.id OFFSET 0) AS o ON true
+ ORDER BY n
+
+-- name: forward_newer_by_id
+-- The same before schema version 26, whose forwards are in the order of their ids. On a later schema it finds none: a
+-- dispatcher that has not noticed the migration yet must not discard the newest event.
+SELECT (SELECT true FROM outbox
+         WHERE published_at IS NULL AND aggregate_type = o.aggregate_type AND aggregate_id = o.aggregate_id
+           AND id + 0 > o.id AND to_regclass('hookonce_arrivals') IS NULL LIMIT 1)
+  FROM unnest(string_to_array($1, ',')::bigint[]) WITH ORDINALITY AS given (id, n)
+  LEFT JOIN LATERAL (SELECT id, aggregate_type, aggregate_id FROM outbox WHERE id = given.id OFFSET 0) AS o ON true
  ORDER BY n
 
 -- name: forward_receipt

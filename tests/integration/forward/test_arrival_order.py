@@ -88,6 +88,32 @@ class Latest(Case):
         self.cli("reconcile", "billing", "--since", "1d", "--type", "order.paid")
         self.assertEqual((self.sent(), self.forwards("skipped_at IS NOT NULL")), (["live"], ["missed"]))
 
+    def test_replayed_older_event_does_not_supersede(self):
+        self.forward("latest = on")
+        self.store(2, 1)
+        self.db.sql("SELECT hookonce_supersede(NULL, 'app', aggregate_id) FROM outbox LIMIT 1")
+        self.cli("outbox", "replay", "--state", "skipped", "--sink", "app", "--since", "1d", "--yes")
+        self.assertEqual(self.sent()[0], "2")
+        self.assertEqual(self.forwards("skipped_at IS NOT NULL"), [])
+
+    @hook.slow
+    def test_turned_on_with_a_backlog(self):
+        self.store(2, 1)
+        self.forward("latest = on")
+        self.assertEqual((self.sent(), self.forwards("skipped_at IS NOT NULL")), (["2"], ["1"]))
+
+    @hook.slow
+    def test_variant_from_before_the_sink(self):
+        """Without a sink, the variant's request was not stored."""
+        self.configure(STRIPE)
+        self.deliver(event("a"), "ignored")
+        self.deliver(event("a", "order.refunded"), "duplicate")
+        self.deliver(event("b"), "ignored")
+        self.cli("variants", "apply", "1", "--yes")
+        self.forward("latest = on")
+        self.cli("forward", "app", "--since", "1h", "--yes")
+        self.assertEqual(self.sent(), ["b"])
+
     def test_stale_request_is_not_applied(self):
         self.forward("latest = on")
         for name in "12":
