@@ -294,8 +294,7 @@ static void read_failure(struct sink_attempt *a, struct web_response *response)
 
     result->seen = may_have_acted(response);
     result->retry_after = response->retry_after;
-    result->unavailable =
-        response->timed_out || (code == 0 && response->sent) || (code >= 502 && code <= 504);
+    result->unavailable = response->timed_out || code == 0 || (code >= 502 && code <= 504);
     result->failed_itself = code >= 400 && (code < 502 || code > 504 || result->echo == ECHO_KEY);
     result->gone = code == 410;
     result->throttles = code == 429 || response->retry_after > 0;

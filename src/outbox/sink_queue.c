@@ -137,7 +137,7 @@ static void add_claim(struct jsonbuild root, const char *sink, const struct sink
         enum tier tier = demand->order[i];
         const struct jsonbuild tier_options = add_tier(tiers, tier, demand->of_tier[tier]);
 
-        if (!demand->newest && claim->cursors[tier].partial)
+        if (claim->cursors[tier].partial)
             add_cursor(tier_options, &claim->cursors[tier]);
     }
 }

@@ -45,7 +45,7 @@ enum status sink_queue_check_privileges(struct db *db) MUST_CHECK;
 /* One sink's part of a claim. */
 struct sink_claim {
     struct sink_demand demand;
-    struct sink_cursor cursors[TIERS]; /* not used if demand.newest is set */
+    struct sink_cursor cursors[TIERS]; /* not moved if demand.newest is set */
 };
 
 /* Claims what claims[i] asks for, for each sink of conf that is not held. A row whose CLAIM_ROW is

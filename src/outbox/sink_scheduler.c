@@ -26,6 +26,10 @@ enum {
     GAP_STEP_MS = 3,
     GAP_DRAIN_MS = 250,
     GAP_MAX_MS = 1000,
+    /* If each tenant has its own URL, the gap stops growing at GAP_TENANT_MS. Each further failure
+     * throttles its tenant instead, so that claims reach the messages of the others. */
+    GAP_TENANT_MS = 100,
+    TENANT_HOLD_SECONDS = 2,
 
     /* While untried messages wait, failing retries get a fifth of a slot's time. */
     RETRY_PAUSE_FACTOR = 4,
@@ -190,7 +194,7 @@ struct sink_demand sink_scheduler_wants(struct sink_scheduler *scheduler, int li
                                               (int)lesser(most, room_for_retries(scheduler)), now);
     demand.newest = demand.of_tier[TIER_UNTRIED] > 0 &&
                     (is_saturated(scheduler, now) ||
-                     (gap_ms(&scheduler->tiers[TIER_UNTRIED]) > 0 && scheduler->started % 2 == 0));
+                     (gap_ms(&scheduler->tiers[TIER_UNTRIED]) > 0 && scheduler->newest_next));
     if (scheduler->retries == 0 && now >= scheduler->retries_turn) {
         demand.order[0] = TIER_RETRIES;
         demand.order[1] = TIER_UNTRIED;
@@ -203,6 +207,8 @@ struct sink_demand sink_scheduler_wants(struct sink_scheduler *scheduler, int li
 void sink_scheduler_claimed(struct sink_scheduler *scheduler, const struct sink_demand *demand,
                             bool exhausted)
 {
+    if (demand->of_tier[TIER_UNTRIED] > 0)
+        scheduler->newest_next = !demand->newest;
     if (demand->order[0] == TIER_RETRIES && demand->of_tier[TIER_RETRIES] > 0)
         scheduler->retries_turn = clock_ms() + QUEUE_POLL_MS;
     if (exhausted) {
@@ -279,21 +285,26 @@ static void note_success(struct sink_scheduler *scheduler, const struct attempt 
 
 /* An error from the application itself also proves that the receiver is available. A failure says
  * nothing about the receiver if a later attempt has had a better result already. */
-static void note_availability(struct sink_scheduler *scheduler, const struct attempt *a)
+static void note_availability(struct sink_scheduler *scheduler, struct attempt *a)
 {
     struct tier_state *tier = &scheduler->tiers[attempt_tier(a)];
 
     if (!a->result.unavailable) {
         scheduler->last_sign = greater(scheduler->last_sign, a->position);
         memset(scheduler->tiers, 0, sizeof(scheduler->tiers));
-    } else if (a->position > scheduler->last_sign && gap_ms(tier) < GAP_MAX_MS) {
+    } else if (a->position <= scheduler->last_sign) {
+        return;
+    } else if (attempt_tenant_destination(a) != NULL && gap_ms(tier) >= GAP_TENANT_MS) {
+        a->result.throttles = true;
+        a->result.retry_after = (int)greater(a->result.retry_after, TENANT_HOLD_SECONDS);
+    } else if (gap_ms(tier) < GAP_MAX_MS) {
         tier->unavailable++;
     }
 }
 
 /* An exec sink never counts as fast. Few commands are idempotent, so each result is recorded before
  * the next command starts. */
-void sink_scheduler_ended(struct sink_scheduler *scheduler, const struct attempt *a)
+void sink_scheduler_ended(struct sink_scheduler *scheduler, struct attempt *a)
 {
     bool overtaken = a->position < scheduler->last_success;
 

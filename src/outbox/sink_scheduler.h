@@ -4,8 +4,8 @@
  * Failing messages must not delay healthy ones, and a receiver that is down must not be flooded:
  * - Messages that have not been tried yet go before retries, which never get every slot.
  * - A request that hangs while later ones succeed gives up its slot.
- * - After a run of failures that suggest an outage, attempts are spaced out, and every second one
- *   takes the newest message, in case the run was one of bad messages. Any success ends that. */
+ * - After a run of failures that suggest an outage, attempts are spaced out, and alternate ones
+ *   take the newest message, in case the run was one of bad messages. Any success ends that. */
 #ifndef HOOKONCE_OUTBOX_SINK_SCHEDULER_H
 #define HOOKONCE_OUTBOX_SINK_SCHEDULER_H
 
@@ -52,6 +52,7 @@ struct sink_scheduler {
     int64_t busy_since;              /* since when a slot is in use */
 
     struct tier_state tiers[TIERS];
+    bool newest_next;     /* during an outage, the next claim takes the newest message */
     int64_t retries_turn; /* from then on, one claim takes retries first */
     int64_t next_poll;    /* set after a claim that got less than it wanted */
     int64_t rate_until;   /* until then the sink's rate allows no attempt */
@@ -76,8 +77,8 @@ void sink_scheduler_admit(struct sink_scheduler *scheduler, struct attempt *a);
  * too long, or if closing is set. */
 void sink_scheduler_offer(struct sink_scheduler *scheduler, struct attempt *a,
                           struct sink_pool *pool, bool closing);
-/* Counts a running attempt as ended. */
-void sink_scheduler_ended(struct sink_scheduler *scheduler, const struct attempt *a);
+/* Counts a running attempt as ended. Makes its result throttle its tenant if that seems down. */
+void sink_scheduler_ended(struct sink_scheduler *scheduler, struct attempt *a);
 
 /* Returns how many milliseconds a result may wait for others, to be recorded with them. */
 int sink_scheduler_linger_ms(const struct sink_scheduler *scheduler);

@@ -101,6 +101,15 @@ class Isolation(Case):
         self.wait_until_published(1)
         self.assertLess(len(r.requests), 300)
 
+    @hook.slow
+    def test_receiver_that_refuses_connections(self):
+        r = self.receiver()
+        self.configure(crm=self.http(r))
+        r.close()
+        self.fill("n::text", 1000)
+        self.drain("--max-time", "2s")
+        self.assertIn(self.db.count("outbox", "attempts > 0"), range(1, 80))
+
 
 class History(Case):
     def test_first_and_latest_nine(self):
@@ -180,6 +189,19 @@ class Tenants(Forward):
         self.assertEqual([(f["subject"], f["count"]) for f in findings if f["code"] == "sink_gone"], [("shops/a", 2)])
         self.cli("outbox", "resume", "shops/a")
         self.assertEqual(sorted(self.sent()), ["1", "2"])
+
+    @hook.slow
+    def test_tenant_that_is_down(self):
+        """One drain reaches another tenant's event, although long runs of failing ones surround it."""
+        self.app.answer = lambda request: 502 if request.path == "/a" else 200
+        for prefix, tenant, count in ("early", "a", 200), ("good", "b", 1), ("late", "a", 200):
+            self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, processed_at)"
+                        " SELECT 'stripe', 'shops/%s', '%s' || n, 't', '{\"id\": 1}', now() FROM generate_series(1, %d) AS n;"
+                        "SELECT hookonce_forward('stripe', 'shops/%s', array_agg(event_id), '[{\"sink\": \"shops\"}]')"
+                        " FROM webhook_inbox WHERE event_id LIKE '%s%%'" % (tenant, prefix, count, tenant, prefix))
+        sent = self.sent()
+        self.assertIn("good1", sent)
+        self.assertLess(len(sent), 100)
 
     @hook.slow
     def test_throttled(self):
