@@ -58,6 +58,7 @@ C_STRING = sed 's/[\\"?]/\\&/g; s/^/     "/; s/$$/\\n"/'
 MAN = src/man/hookonce.1 src/man/hookonce.conf.5 src/man/hookonce.fcgi.8 src/man/hookonce-page.cgi.8 \
 	src/man/hookonce-cluster.8
 PRESETS = $(addsuffix .conf,$(sort $(basename $(wildcard src/conf/presets/*.conf))))
+SAMPLES = $(sort $(wildcard src/command/send/samples/*.txt))
 MIGRATIONS = $(sort $(wildcard db/0*.sql))
 
 # Debian's packages, by what uses them. git and libinih-dev build earlier releases for the upgrade tests.
@@ -100,7 +101,7 @@ $(B)/hookonce-page.cgi: $(B)/main/dashboard.o $(B)/hookonce.a
 $(B)/tests: $(TEST_OBJ) $(B)/hookonce.a
 	$(CC) $(ALL_LDFLAGS) -o $@ $^ $(LIBS) $(CRITERION_LIBS)
 
-$(B)/hookonce.a: $(call OBJ,$(MODULES) $(EMBEDDED) migrations presets)
+$(B)/hookonce.a: $(call OBJ,$(MODULES) $(EMBEDDED) migrations presets samples)
 	rm -f $@
 	ar rcsT $@ $^
 
@@ -123,8 +124,11 @@ $(B)/unit/%.o: tests/unit/%.c Makefile
 $(B)/presets.c: src/conf/preset_table.awk src/conf/presets $(PRESETS) include/conf/preset.h | $(B)
 	@awk -f $< $(PRESETS) > $@
 
-$(B)/migrations.o $(B)/presets.o: %.o: %.c
-	$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(ALL_CFLAGS) -c -o $@ $<
+$(B)/samples.c: src/command/send/sample_table.awk src/command/send/samples $(SAMPLES) src/command/send/sample.h | $(B)
+	@awk -f $< $(SAMPLES) > $@
+
+$(B)/migrations.o $(B)/presets.o $(B)/samples.o: %.o: %.c
+	$(CC) $(ALL_CPPFLAGS) -iquote src $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) -c -o $@ $<
 
 # The numbered files of db/ as C strings.
 $(B)/migrations.c: $(MIGRATIONS) Makefile | $(B)

@@ -8,6 +8,10 @@ MUTANTS = {
          ["outbox/test_dispatch.py::Hands::test_in_hand"]),
     ),
     9: (
+        ("trigger omits the headers that Shopify's SDK requires", [("src/command/send/sample.c", "if (!has_header(lines->data, line))", "if (has_header(lines->data, line))")],
+         ["providers/test_trigger_requests.py::Requests::test_further_headers"]),
+        ("trigger signs seconds where the provider signs milliseconds", [("src/command/send/signer.c", "own.stamp = stamp.data;", "")],
+         ["providers/test_trigger_requests.py::Requests::test_list_with_milliseconds_and_both_signatures"]),
         ("setup replaces a working secret with an invalid one", [("src/command/setup/files.c", "return wrong == NULL ?", "return true ?")],
          ["deploy/test_setup.py::Setup::test_working_secret_survives"]),
         ("a handler that is gone is in the list like others", [("src/command/handlers.c", "if (what != NULL)", "if (false)")], ["worker/test_sql_handlers.py::Command::test_list"]),

@@ -8,9 +8,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <time.h>
 
-enum { BODY_MAX = 16384 };
+enum { BODY_MAX = 16384, HEADER_MAX = 256 };
 
 /* Returns the first place that applies to every type. */
 static const char *first_place(const struct scheme_place *places)
@@ -67,8 +68,7 @@ void sample_fill(struct json_object *event, const struct scheme_place *places, c
     }
 }
 
-/* Nests an event at a path such as data.events. No array is needed: event_list.h reads a single
- * event as a list of one. */
+/* Nests a value at a path such as data.events. */
 static struct json_object *nest(const char *path, struct json_object *event)
 {
     struct json_object *whole = json_object_new_object();
@@ -82,17 +82,49 @@ static struct json_object *nest(const char *path, struct json_object *event)
 
 struct json_object *sample_wrap(const struct scheme *scheme, struct json_object *event)
 {
-    return scheme->each == NULL || strncmp(scheme->each, "body:", 5) != 0
-               ? event
-               : nest(scheme->each + 5, event);
+    struct json_object *list;
+
+    if (scheme->each == NULL || strncmp(scheme->each, "body", 4) != 0)
+        return event;
+    list = json_object_new_array();
+    if (list == NULL || json_object_array_add(list, event) != 0) {
+        json_object_put(list);
+        return event; /* hookonce itself reads a single event as a list of one */
+    }
+    return scheme->each[4] == ':' ? nest(scheme->each + 5, list) : list;
 }
 
-/* Returns whether a type is among types, separated by "|". */
+static const struct sample_file *find_file(const char *provider)
+{
+    static const struct sample none = {NULL, NULL};
+    static const struct sample_file unknown = {
+        .timestamp = "{time}", .headers = "", .samples = &none};
+    const struct sample_file *file;
+
+    for (size_t n = 0; (file = sample_file_at(n)) != NULL; n++) {
+        if (preset_same(file->provider, provider))
+            return file;
+    }
+    return &unknown;
+}
+
+const struct sample *sample_at(const char *provider, size_t n)
+{
+    for (const struct sample *s = find_file(provider)->samples; s->types != NULL; s++) {
+        if (n-- == 0)
+            return s;
+    }
+    return NULL;
+}
+
+/* Returns whether a type matches one of types, separated by "|". */
 static bool is_among(const char *type, const char *types)
 {
     for (size_t len; *types != '\0'; types += len + (types[len] != '\0')) {
         len = strcspn(types, "|");
-        if (strlen(type) == len && strncmp(type, types, len) == 0)
+        if (len > 0 && types[len - 1] == '*'
+                ? strncmp(type, types, len - 1) == 0
+                : strlen(type) == len && strncmp(type, types, len) == 0)
             return true;
     }
     return false;
@@ -101,11 +133,9 @@ static bool is_among(const char *type, const char *types)
 /* Returns the template for the type's body; an event without members for an unknown type. */
 static const char *find_body(const char *provider, const char *type)
 {
-    const struct sample *sample;
-
-    for (size_t n = 0; (sample = sample_at(provider, n)) != NULL; n++) {
-        if (sample->body != NULL && is_among(type, sample->types))
-            return sample->body;
+    for (const struct sample *s = find_file(provider)->samples; s->types != NULL; s++) {
+        if (is_among(type, s->types))
+            return s->body;
     }
     return "{}";
 }
@@ -113,17 +143,18 @@ static const char *find_body(const char *provider, const char *type)
 /* Appends a template, with its placeholders filled in. */
 static void fill_in(const char *body, const char *id, int64_t time, struct buf *out)
 {
-    char now[32] = "", seconds[32];
+    char now[40], zoneless[32] = "", seconds[32];
     const struct {
         const char *part, *value;
-    } parts[] = {{"{id}", id}, {"{time}", seconds}, {"{now}", now}, {"'", "\""}};
+    } parts[] = {{"{id}", id}, {"{time}", seconds}, {"{now}", now}, {"{utc}", zoneless}};
     const time_t at = (time_t)time;
     struct tm utc;
     size_t i;
 
     snprintf(seconds, sizeof(seconds), "%" PRId64, time);
     if (gmtime_r(&at, &utc) != NULL)
-        strftime(now, sizeof(now), "%Y-%m-%dT%H:%M:%SZ", &utc);
+        strftime(zoneless, sizeof(zoneless), "%Y-%m-%dT%H:%M:%S", &utc);
+    snprintf(now, sizeof(now), "%sZ", zoneless);
     while (*body != '\0') {
         for (i = 0; i < ARRAY_LEN(parts); i++) {
             if (strncmp(body, parts[i].part, strlen(parts[i].part)) == 0)
@@ -137,10 +168,37 @@ static void fill_in(const char *body, const char *id, int64_t time, struct buf *
     }
 }
 
+void sample_timestamp(const char *provider, int64_t time, struct buf *out)
+{
+    fill_in(find_file(provider)->timestamp, "", time, out);
+}
+
+/* Returns whether lines has a header with the same name as line. */
+static bool has_header(const char *lines, const char *line)
+{
+    while (lines != NULL && strncasecmp(lines, line, strcspn(line, ":") + 1) != 0) {
+        lines = strchr(lines, '\n');
+        lines = lines == NULL ? NULL : lines + 1;
+    }
+    return lines != NULL;
+}
+
+void sample_headers(const char *provider, int64_t time, struct buf *lines)
+{
+    char line[HEADER_MAX];
+
+    for (const char *h = find_file(provider)->headers; *h != '\0'; h += strcspn(h, "\n") + 1) {
+        snprintf(line, sizeof(line), "%.*s\n", (int)strcspn(h, "\n"), h);
+        if (!has_header(lines->data, line))
+            fill_in(line, "", time, lines);
+    }
+}
+
 /* Adds the id and the type to the JSON, if the provider sends them in the body. */
 static enum status complete_event(const struct scheme *scheme, const char *type, const char *id,
-                                  struct buf *body)
+                                  bool indented, struct buf *body)
 {
+    int layout = indented ? JSON_C_TO_STRING_PRETTY : JSON_C_TO_STRING_PLAIN;
     struct json_object *event = buf_failed(body) ? NULL : json_tokener_parse(body->data);
 
     buf_release(body);
@@ -155,20 +213,19 @@ static enum status complete_event(const struct scheme *scheme, const char *type,
                                    json_object_new_string(id)); /* makes each body unique */
         event = sample_wrap(scheme, event);
     }
-    buf_text(body, json_object_to_json_string_ext(event, JSON_C_TO_STRING_PRETTY |
-                                                             JSON_C_TO_STRING_NOSLASHESCAPE));
-    buf_text(body, "\n");
+    buf_text(body, json_object_to_json_string_ext(event, layout | JSON_C_TO_STRING_NOSLASHESCAPE));
+    buf_text(body, indented ? "\n" : "");
     json_object_put(event);
     return buf_status(body, ST_NOMEM);
 }
 
 enum status sample_write(const char *provider, const struct scheme *scheme, const char *type,
-                         const char *id, int64_t time, struct buf *out, bool *form)
+                         const char *id, int64_t time, bool indented, struct buf *out, bool *form)
 {
     const char *body = find_body(provider, type);
 
     buf_init(out, BODY_MAX);
     fill_in(body, id, time, out);
     *form = strchr("{[", body[0]) == NULL;
-    return *form ? buf_status(out, ST_NOMEM) : complete_event(scheme, type, id, out);
+    return *form ? buf_status(out, ST_NOMEM) : complete_event(scheme, type, id, indented, out);
 }

@@ -1,4 +1,12 @@
-/* sample.h: sample events for testing, in each provider's format as far as it is known. */
+/* sample.h: sample events for testing, in each provider's format as far as it is known.
+ *
+ * The build compiles them from samples/PROVIDER.txt, which has these lines:
+ *   timestamp = TEMPLATE   the format of the signed time, if that is not {time}
+ *   header = NAME: VALUE   a header that the provider's SDK expects beside the signature
+ *   types = A|B|C.*        begins a sample, whose body is JSON or a form on the following lines
+ * A type uses the first sample that matches it; a final * matches any rest. The event's id and type
+ * are added where the provider has them. Templates, values and bodies may contain {id} (bodies
+ * only), {time} (seconds), {now} (RFC 3339) and {utc} (the same without a zone). */
 #ifndef HOOKONCE_SAMPLE_H
 #define HOOKONCE_SAMPLE_H
 
@@ -9,26 +17,41 @@
 #include <stdint.h>
 
 struct sample {
-    const char *provider;
     const char *types; /* types with the same body, separated by "|" */
-    const char *body;  /* A template: JSON with ' for ", or a form. {id}, {time} (seconds) and {now}
-                          (ISO 8601) are filled in, and the id and type are added where the provider
-                          has them. NULL: only the types are known. */
+    const char *body;  /* a template */
 };
+
+struct sample_file {
+    const char *provider, *timestamp;
+    const char *headers;          /* lines, each ended by a line feed */
+    const struct sample *samples; /* ends with types == NULL */
+};
+
+/* Returns the file number n; NULL after the last. */
+const struct sample_file *sample_file_at(size_t n);
 
 /* Returns the provider's sample number n; NULL after the last. */
 const struct sample *sample_at(const char *provider, size_t n);
+
+/* Appends a time, given in seconds, in the format in which the provider signs it. */
+void sample_timestamp(const char *provider, int64_t time, struct buf *out);
+
+/* Appends the lines of the provider's further headers, except those that lines already has. */
+void sample_headers(const char *provider, int64_t time, struct buf *lines);
 
 /* Sets the value at the first of the places, if that is in the body. If the place joins several
  * fields, the value "a:b" is split among them; without a colon, each gets all of it. */
 void sample_fill(struct json_object *event, const struct scheme_place *places, const char *value);
 
-/* Returns the body in which the provider sends an event: the event itself, or an object around it.
+/* Returns the body in which the provider sends an event: the event itself, or a list of one.
  * Takes ownership of the event. */
 struct json_object *sample_wrap(const struct scheme *scheme, struct json_object *event) MUST_CHECK;
 
-/* Writes an event of the type to out, which the caller releases. *form: out is a form. ST_NOMEM. */
+/* Writes an event of the type to out, which the caller releases. An event to send must not be
+ * indented, because some SDKs serialize the JSON again before they verify it. *form: out is a form.
+ * ST_NOMEM. */
 enum status sample_write(const char *provider, const struct scheme *scheme, const char *type,
-                         const char *id, int64_t time, struct buf *out, bool *form) MUST_CHECK;
+                         const char *id, int64_t time, bool indented, struct buf *out,
+                         bool *form) MUST_CHECK;
 
 #endif

@@ -45,7 +45,7 @@ static enum status print_headers(const struct command *c, struct signer *signer,
     if (c->value[URL] != NULL)
         signer->policy.url = c->value[URL];
     buf_text(&url, signer->policy.url == NULL ? "" : signer->policy.url);
-    status = scheme_sign(&signing, &url, &headers);
+    status = signer_sign(&signing, &url, &headers);
     if (status == ST_OK) {
         if (headers.data != NULL)
             fputs(headers.data, stdout);

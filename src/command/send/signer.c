@@ -7,14 +7,16 @@
 #include "common/jsontext.h"
 #include "conf/route_url.h"
 #include "conf/tenant.h"
+#include "provider/resign.h"
 #include "provider/test_mark.h"
+#include "sample.h"
 #include "server_errors.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { POST_SECONDS = 30, RESPONSE_MAX = 65536 };
+enum { POST_SECONDS = 30, RESPONSE_MAX = 65536, STAMP_MAX = 64 };
 
 static enum status read_secret(const char *path, struct buf *text)
 {
@@ -199,6 +201,20 @@ void signer_release(struct signer *signer)
     memset(signer, 0, sizeof(*signer));
 }
 
+enum status signer_sign(const struct scheme_signing *signing, struct buf *url, struct buf *lines)
+{
+    struct scheme_signing own = *signing;
+    struct buf stamp;
+    enum status status;
+
+    buf_init(&stamp, STAMP_MAX);
+    sample_timestamp(signing->policy->scheme->provider, signing->time, &stamp);
+    own.stamp = stamp.data;
+    status = buf_failed(&stamp) ? ST_NOMEM : scheme_sign(&own, url, lines);
+    buf_release(&stamp);
+    return status;
+}
+
 static enum status post(struct web *web, const char *to, const struct scheme_signing *signing,
                         struct trial_key *trial, struct web_response *response)
 {
@@ -218,7 +234,12 @@ static enum status post(struct web *web, const char *to, const struct scheme_sig
                              : "application/json; charset=utf-8");
     if (signing->headers != NULL)
         buf_text(&lines, signing->headers);
-    status = scheme_sign(signing, &url, &lines);
+    status = signer_sign(signing, &url, &lines);
+    if (status == ST_OK)
+        status = resign_usual_companions(signing, &url, &lines);
+    sample_headers(signing->policy->scheme->provider, signing->time, &lines);
+    if (status == ST_OK)
+        status = buf_status(&lines, ST_NOMEM);
     if (status == ST_OK && signing->test)
         status = test_mark_write(signing->policy, signing->body, signing->len, &lines);
     if (status == ST_OK && trial != NULL)

@@ -41,6 +41,9 @@ void signer_release(struct signer *signer);
  * as the signer, because some providers sign the URL. Reports on stderr if there is neither. */
 enum status signer_target_url(struct signer *signer, const char *given, struct buf *url) MUST_CHECK;
 
+/* Like scheme_sign, but writes the time in the provider's format. */
+enum status signer_sign(const struct scheme_signing *signing, struct buf *url,
+                        struct buf *lines) MUST_CHECK;
 /* Signs a body and posts it. Returns ST_OK for any response; otherwise response->error has the
  * reason. The caller releases response->body. */
 enum status signer_post(struct web *web, const char *url, const struct scheme_signing *signing,

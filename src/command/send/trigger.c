@@ -34,7 +34,8 @@ static void list_types(const char *provider)
         for (const char *type = sample->types; *type != '\0';) {
             size_t len = strcspn(type, "|");
 
-            printf("%.*s\n", (int)len, type);
+            if (memchr(type, '*', len) == NULL)
+                printf("%.*s\n", (int)len, type);
             type += len + (type[len] != '\0');
         }
     }
@@ -88,7 +89,7 @@ static enum status trigger(const struct command *c, struct trigger *t)
 
     if (print)
         scheme.each = NULL; /* handlers get no list around the event */
-    status = sample_write(t->provider, &scheme, t->type, t->id, clock_wall(), &body, &form);
+    status = sample_write(t->provider, &scheme, t->type, t->id, clock_wall(), print, &body, &form);
     buf_init(&url, 4096);
     if (status == ST_OK && print)
         fwrite(body.data, 1, body.len, stdout);

@@ -1,0 +1,44 @@
+# Compiles samples/*.txt into the table that sample_file_at reads. sample.h describes the format.
+
+function fail(why) {
+    print FILENAME ":" FNR ": " why | "cat >&2"
+    failed = 1
+}
+
+function escaped(text) {
+    gsub(/[\\"?]/, "\\\\&", text)
+    return text
+}
+
+function end_sample() {
+    if (types != "" && body == "")
+        fail("the sample for " types " has no body")
+    if (types != "")
+        samples = samples "      {\"" escaped(types) "\",\n" body "},\n"
+    types = body = ""
+}
+
+function end_file() {
+    end_sample()
+    print "    {.provider = \"" provider "\", .headers = \"" headers "\","
+    print "     .timestamp = \"" (timestamp == "" ? "{time}" : timestamp) "\","
+    print "     .samples = (const struct sample[]){\n" samples "      {NULL, NULL}}},"
+    headers = timestamp = samples = ""
+}
+
+BEGIN { print "#include \"command/send/sample.h\"\nstatic const struct sample_file table[] = {" }
+FNR == 1 && NR > 1 { end_file() }
+FNR == 1 { provider = FILENAME; gsub(/^.*\/|\.txt$/, "", provider) }
+/^(#|$)/ { next }
+sub(/^types = /, "") { end_sample(); types = $0; next }
+types != "" { body = body "       \"" escaped($0) "\"\n"; next }
+sub(/^header = /, "") { headers = headers escaped($0) "\\n"; next }
+sub(/^timestamp = /, "") { timestamp = escaped($0); next }
+{ fail("expected types, header or timestamp") }
+
+END {
+    end_file()
+    print "};\nconst struct sample_file *sample_file_at(size_t n)"
+    print "{\n    return n < ARRAY_LEN(table) ? &table[n] : NULL;\n}"
+    exit failed
+}

@@ -1,0 +1,45 @@
+"""hookonce trigger sends what the provider would. test_sdk_oracles.py lets the SDKs judge every sample."""
+import hashlib
+import json
+import pathlib
+import time
+import unittest
+
+import guides
+import hook
+import presets
+from receiver import Receiver
+from scheme_case import b64, mac
+
+
+class Requests(unittest.TestCase):
+    def trigger(self, provider, kind):
+        self.app = Receiver()
+        self.addCleanup(self.app.close)
+        code, _, err = presets.run("trigger", provider, kind, "--secret", "k", "--url", self.app.url + "/route")
+        self.assertEqual((code, err), (0, ""))
+        return self.app.requests[0]
+
+    def test_further_headers(self):
+        headers = self.trigger("shopify", "orders/paid").headers
+        for name in "Hmac-Sha256", "Topic", "Webhook-Id", "Shop-Domain", "API-Version":
+            self.assertEqual(len(headers.get_all("X-Shopify-" + name, [])), 1, name)
+
+    def test_list_with_milliseconds_and_both_signatures(self):
+        began = int(time.time())
+        request = self.trigger("hubspot", "deal.creation")
+        stamp = request.headers["X-HubSpot-Request-Timestamp"]
+        self.assertTrue(began - 1 <= int(stamp) / 1000 <= time.time(), stamp)
+        self.assertEqual(request.headers["X-HubSpot-Signature-v3"], b64(mac("k", b"POST%s/route%s%s" % (self.app.url.encode(), request.body, stamp.encode()))))
+        self.assertEqual(request.headers["X-HubSpot-Signature"], hashlib.sha256(b"k" + request.body).hexdigest())
+        self.assertEqual([event["subscriptionType"] for event in json.loads(request.body)], ["deal.creation"])
+
+    def test_patterns_match_but_are_not_listed(self):
+        self.assertNotIn("*", presets.run("trigger", "paddle")[1])
+        body = self.trigger("paddle", "subscription.paused").body
+        self.assertEqual(json.loads(body)["data"]["id"], "sub_sample")
+        self.assertEqual(body.decode(), json.dumps(json.loads(body), separators=(",", ":")))
+
+    def test_every_file_of_samples_belongs_to_a_preset(self):
+        files = {path.stem for path in pathlib.Path(hook.ROOT, "src/command/send/samples").iterdir()}
+        self.assertEqual(files - {row["provider"] for row in guides.providers()}, set())
