@@ -32,9 +32,9 @@ struct preset {
     const char *yours; /* the "yours = KEY = VALUE" lines, which the user completes; or NULL */
     /* How setup asks for a secret that is not a signing secret; may be NULL. */
     const char *prompt;
-    /* For forwards, as in struct scheme; "signature_list = on" sets the flag. */
+    /* For forwards, as in struct scheme; the value "on" sets a flag. */
     const char *companions, *renew, *spellings;
-    bool signature_list;
+    bool signature_list, ignores_age;
     /* All other lines. A provider with a row in scheme_table.c has its signature and id there.
      *
      * State facts; mode, tolerance and the outage status are derived from them:

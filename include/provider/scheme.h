@@ -163,6 +163,7 @@ struct scheme {
     const char *other_headers; /* further headers that the SDK reads; they hold no secret */
     const char *spellings;     /* further header names that are not simply capitalized */
     bool signature_list;       /* the SDK accepts several signatures, as for Standard Webhooks */
+    bool ignores_age;          /* the SDK accepts the original signature at any time */
     bool unkeyed;              /* a companion that is a plain digest of a text with {secret} */
 
     enum scheme_protocol protocol;

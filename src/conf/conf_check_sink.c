@@ -260,7 +260,7 @@ static void note_unsigned(struct conf_reader *r, const struct conf_endpoint *e)
 {
     char note[CONF_ERROR_MAX];
 
-    if (resign_possible(&e->policy))
+    if (resign_is_accepted(&e->policy))
         return;
     snprintf(note, sizeof(note),
              "events from %s cannot be re-signed: forwards carry the original signature, which %s. "

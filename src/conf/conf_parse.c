@@ -423,6 +423,7 @@ static void apply_preset(struct conf_reader *r, const struct preset *preset)
     r->target.endpoint->own.renew = preset->renew;
     r->target.endpoint->own.spellings = preset->spellings;
     r->target.endpoint->own.signature_list = preset->signature_list;
+    r->target.endpoint->own.ignores_age = preset->ignores_age;
     for (text = buf_failed(&keys) ? NULL : keys.data; text != NULL && *text != '\0'; text = next) {
         next = text + strcspn(text, "\n");
         if (*next != '\0')

@@ -18,7 +18,7 @@ function end_line(    at, key, value) {
     at = index(line, " = ")
     key = substr(line, 1, at - 1)
     value = substr(line, at + 3)
-    if (key ~ /^(title|payments|evidence|setup|note|prompt|companions|renew|spellings|signature_list)$/) {
+    if (key ~ /^(title|payments|evidence|setup|note|prompt|companions|renew|spellings|signature_list|ignores_age)$/) {
         if (key in row)
             fail(key " is given twice")
         row[key] = value
@@ -55,6 +55,7 @@ function end_file(    name) {
     print "     .companions = " quoted(row["companions"]) ", .renew = " quoted(row["renew"]) ","
     print "     .spellings = " quoted(row["spellings"]) ","
     print "     .signature_list = " (row["signature_list"] == "on") ","
+    print "     .ignores_age = " (row["ignores_age"] == "on") ","
     print "     .yours = " quoted(row["yours"]) ", .keys = " quoted(row["keys"]) "},"
     split("", row)
 }

@@ -165,6 +165,11 @@ bool resign_possible(const struct scheme_policy *policy)
            (policy->secrets.count == 0 || renewal_policy(policy, scheme).secrets.count > 0);
 }
 
+bool resign_is_accepted(const struct scheme_policy *policy)
+{
+    return resign_possible(policy) || policy->scheme->ignores_age;
+}
+
 enum status resign_usual_companions(const struct scheme_signing *signing, struct buf *url,
                                     struct buf *lines)
 {

@@ -108,7 +108,7 @@ static enum status build_request(struct db *db, const struct conf_sink *target, 
                         "event %s was not found, or was purged or erased: see hookonce list", id);
     if (status != ST_OK)
         return cmd_db_fail(db, status);
-    if (!resign_possible(&e->policy) && target->policy.secrets.count == 0)
+    if (!resign_is_accepted(&e->policy) && target->policy.secrets.count == 0)
         (void)cmd_fail(ST_OK,
                        "events from %s cannot be re-signed, so the route may reject this one",
                        e->policy.scheme->provider);
