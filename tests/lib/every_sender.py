@@ -51,8 +51,8 @@ class Case(scheme_case.Shape):
                     "HTTP_PAYPAL_CERT_URL": api + scheme_case.PAYPAL_CERT_PATH}
         return builtin_sender("paypal", "paypal", signs, "HOOK", "certificate = file:%s\napi = %s\n" % (pem, api))
 
-    def sns(self):
-        aws = receiver.Receiver(lambda call: (200, {}, sns.certificate()))
+    def sns(self, tls=None):
+        self.aws = aws = receiver.Receiver(lambda call: (200, {}, sns.certificate()), tls)
         self.addCleanup(aws.close)
         return Sender("sns", "sns", sns.section(aws.url), {"eventType": "Bounce"},
                       lambda body, tag: sns.request(sns.message(aws.url, MessageId=tag, Message=body.decode())))

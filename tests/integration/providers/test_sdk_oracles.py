@@ -1,97 +1,245 @@
-"""Checks presets against the providers' own npm packages.
+"""The providers' own npm packages judge the presets, the forwards and the events of hookonce trigger.
 
-sdk/NAME.js, or sdk/NAME.VARIANT.js, belongs to the sender NAME of every_sender.py. It pins its packages in a line
-"// npm: PACKAGE@VERSION ..." and exports one or both of these functions, which may be asynchronous:
+sdk/NAME.js, or sdk/NAME.VARIANT.js, belongs to the sender NAME of every_sender.py, and sdks.py pins its packages. It exports:
 
-    exports.verify = (request) => a true value if the SDK accepts the request; otherwise a false one, or it throws
-    exports.sign = (request) => the members of the request that the SDK's signature changes; headers are merged
+    verify(request)  a true value if the SDK accepts the request; otherwise a false one, or it throws
+    sign(request)    optional: the members of the request that the SDK's signature changes; headers are merged
+    lists            optional: true if the SDK accepts a header with several signatures
+    types            optional: real event types to trigger, if the SDK's parser depends on the type
 
-A request is {secret, url, query, headers, body}, signed by the test's sender. Header names are in lower case."""
+A request is {secret, url, query, headers, body, began, server}. Header names are in lower case, as in Node."""
+import copy
+import hashlib
 import json
 import pathlib
 import re
-import subprocess
+import time
+import unittest
+import urllib.parse
+from unittest import mock
 
 import every_sender
+import guides
 import hook
-import npm
+import presets
+import sdks
+import sns
+from forward_case import Forward
+from scheme_case import FORM, b64, mac
 
 HERE = pathlib.Path(__file__).parent
+SCRIPTS = sorted(HERE.glob("sdk/*.js"))
+SINKS_MAX = 16
+HOUR = 3600
+BODY_NOT_SIGNED = {"chargebee", "mercadopago"}
+TRIGGER_CANNOT_SIGN = {"adyen", "discord", "mercadopago", "sendgrid", "sns", "telnyx"}
 
-
-def packages_of(script):
-    return re.search(r"^// npm: (.+)", script.read_text(), re.M)[1].split()
-
-
-def oracle(script, operation, argument):
-    node, copy = npm.command(str(script), *packages_of(script))
-    run = subprocess.run([node, HERE / "oracle.js", copy, operation], input=json.dumps(argument), capture_output=True, text=True,
-                         timeout=hook.PATIENCE)
-    assert run.returncode == 0, run.stderr
-    return json.loads(run.stdout)
+# What providers send beside the headers of their senders.
+MORE_HEADERS = {
+    "github": lambda secret, body: {"x-hub-signature": "sha1=" + mac(secret, body, "sha1").hex()},
+    "hubspot": lambda secret, body: {"x-hubspot-signature": hashlib.sha256(secret.encode() + body).hexdigest(),
+                                     "x-hubspot-signature-version": "v1"},
+    "linear": lambda secret, body: {"linear-timestamp": str(json.loads(body)["webhookTimestamp"])},
+    "shopify": lambda secret, body: {"x-shopify-api-version": "2025-07", "x-shopify-shop-domain": "books.myshopify.com"},
+}
 
 
 def setting(sender, key):
     return "".join(re.findall(r"^%s = (.*)" % key, sender.section, re.M)[:1])
 
 
-def request_of(sender, tag):
-    """The body is compact, because some SDKs serialize it again."""
-    sample = {**sender.sample, "text": "Zoë {tag}"} if isinstance(sender.sample, dict) else sender.sample
-    variables, body = sender.sign(json.dumps(sample, separators=(",", ":"), ensure_ascii=False).replace("{tag}", tag).encode(), tag)
-    headers = {k[5:].lower().replace("_", "-"): v for k, v in variables.items() if k.startswith("HTTP_")}
-    return {"secret": setting(sender, "secret"), "url": setting(sender, "url"), "query": variables.get("QUERY_STRING", ""),
-            "headers": {"content-type": variables.get("CONTENT_TYPE", "application/json"), **headers}, "body": body.decode()}
+def other_secret(sender):
+    """A different secret in the same format."""
+    if sender.name in presets.PUBLIC:
+        return presets.pair(presets.PUBLIC[sender.name], "another")[1]
+    secret = setting(sender, "secret")
+    at = len(secret) * 3 // 4
+    return secret[:at] + "01"[secret[at] == "0"] + secret[at + 1:]
 
 
-def with_wrong_secret(request):
-    """Changes one character, so that the secret keeps its format."""
-    secret, at = request["secret"], len(request["secret"]) * 3 // 4
-    return {**request, "secret": secret[:at] + "01"[secret[at] == "0"] + secret[at + 1:]}
+def sample_types(provider):
+    return presets.run("trigger", provider)[1].splitlines()
+
+
+def event_of(sender):
+    """A typical body, with {tag} for its id, and {seconds} or {date} for each time. A list has two events."""
+    if sender.name in ("gocardless", "hubspot", "line", "sendgrid", "twilio-events"):
+        body = copy.deepcopy(sender.sample)
+        events = body if isinstance(body, list) else body["events"]
+        events[0].update({"objectId": "{tag}"} if sender.name == "hubspot" else {})
+        events.append(json.loads(json.dumps(events[0]).replace("{tag}", "{tag}-2")))
+    elif sender.name in ("adyen", "discord", "sns"):
+        body = {**sender.sample, "text": "Zoë {tag}"}
+    else:
+        text = presets.run("trigger", "--print", "--id", "{tag}", sender.provider, sample_types(sender.provider)[0])[1]
+        body = {**json.loads(text), "text": "Zoë {tag}"} if text[0] == "{" else text
+    text = body if isinstance(body, str) else json.dumps(body, separators=(",", ":"), ensure_ascii=False)  # some SDKs serialize it again
+    return re.sub(r"\d{4}-\d\d-\d\dT[\d:]{8}", "{date}", re.sub(r"(?<=:)\d{10}(?=(000)?[,}])", "{seconds}", text))
+
+
+def twilio_form(sender, body):
+    text = setting(sender, "url") + "".join(name + value for name, value in sorted(urllib.parse.parse_qsl(body.decode())))
+    return {"HTTP_X_TWILIO_SIGNATURE": b64(mac(setting(sender, "secret"), text.encode(), "sha1")), "CONTENT_TYPE": FORM}, body
+
+
+class Classification(unittest.TestCase):
+    def test_every_preset_has_a_verifier_or_a_reason(self):
+        rows = {row["provider"]: row for row in guides.providers()}
+        self.assertEqual(sorted([*sdks.PACKAGES, *" ".join(sdks.UNVERIFIED.values()).split()]), sorted(rows))
+        self.assertEqual({name for name in sdks.PACKAGES if rows[name]["evidence"] != "sdk"}, set())
 
 
 @hook.slow
-class SdkOracles(every_sender.Case):
+class SdkOracles(every_sender.Case, Forward):
     HANDLER = "CREATE FUNCTION effect(event jsonb, receipt jsonb) RETURNS void LANGUAGE sql AS ''"
+    maxDiff = None
+    events = {}
 
-    def deliver(self, sender, request):
-        self.configure(sender.section)
-        body, headers = request["body"].encode(), request["headers"]
-        return hook.cgi(self.env, hook.variables(body, path="/webhooks/" + sender.name, headers=headers, QUERY_STRING=request["query"],
-                                                 CONTENT_TYPE=headers["content-type"]), body)
+    @classmethod
+    def setUpClass(cls):
+        cls.oracle = sdks.Oracle(HERE / "oracle.js")
+        cls.addClassCleanup(cls.oracle.close)
+        cls.exports = {script: cls.oracle.call(script, "load") for script in SCRIPTS}
 
-    def assertAccepted(self, answer):
-        self.assertIn(answer.status, (200, 202, 204), answer)
-        self.assertGreater(self.db.count("webhook_inbox"), 0)
+    def sns(self):
+        """AWS's validator fetches certificates only by HTTPS."""
+        context, pem = sns.tls(self.dir)
+        sender = super().sns(context)
+        self.env["SSL_CERT_FILE"] = self.dir + "/tls.pem"
+        self.server = {"port": self.aws.server_port, "certificate": pem.decode()}
+        return sender
 
-    def check_verify(self, script, sender):
-        """The SDK and hookonce accept the same delivery."""
-        request = request_of(sender, "verified")
-        right, wrong = oracle(script, "verify", [request, with_wrong_secret(request)])
-        self.assertIs(right, True)
-        self.assertIsNot(wrong, True)
-        self.assertAccepted(self.deliver(sender, request))
+    def setUp(self):
+        super().setUp()
+        self.scripts = {}
+        for script in SCRIPTS:
+            self.scripts.setdefault(script.name.split(".")[0], []).append(script)
+        self.senders = [sender for sender in self.senders if sender.name in self.scripts]
+        self.assertEqual(len(self.senders), len(self.scripts))
+        self.assertEqual({sender.provider for sender in self.senders}, set(sdks.PACKAGES))
 
-    def check_sign(self, script, sender):
-        """hookonce accepts what the SDK signs with the endpoint's secret, and with no other."""
-        def signed(request):
-            changes = oracle(script, "sign", request)
-            return {**request, **changes, "headers": {**request["headers"], **changes.get("headers", {})}}
-        self.assertEqual(self.deliver(sender, signed(with_wrong_secret(request_of(sender, "signed")))).word, "signature_mismatch")
-        self.assertAccepted(self.deliver(sender, signed(request_of(sender, "signed"))))
+    def request(self, sender, began, query, headers, body):
+        return {"secret": setting(sender, "secret"), "url": setting(sender, "url"), "query": query, "headers": headers,
+                "body": body.decode(), "began": began, "server": self.server}
 
+    def original(self, sender, tag, age=0):
+        """What the provider sent age seconds ago."""
+        began = int(time.time())
+        at = began - age
+        if sender.name not in self.events:
+            self.events[sender.name] = event_of(sender)
+        body = self.events[sender.name].replace("{tag}", tag).replace("{seconds}", str(at)).replace(
+            "{date}", time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(at))).encode()
+        clock = mock.Mock(wraps=time, time=lambda: at, gmtime=lambda: time.gmtime(at))
+        with mock.patch.object(presets, "time", clock), mock.patch.object(every_sender, "time", clock):
+            variables, body = twilio_form(sender, body) if sender.name == "twilio" else sender.sign(body, tag)
+        headers = {k[5:].lower().replace("_", "-"): v for k, v in variables.items() if k.startswith("HTTP_")}
+        headers["content-type"] = variables.get("CONTENT_TYPE", "application/json")
+        if sender.name in MORE_HEADERS:
+            headers.update(MORE_HEADERS[sender.name](setting(sender, "secret"), body))
+        return self.request(sender, began, variables.get("QUERY_STRING", ""), headers, body)
 
-def add_test(script):
-    def test(self):
-        sender, = (s for s in self.senders if s.name == script.name.split(".")[0])
-        text = script.read_text()
-        checks = [check for name, check in (("exports.verify", self.check_verify), ("exports.sign", self.check_sign)) if name in text]
-        self.assertTrue(checks)
-        npm.install(*packages_of(script))  # before anything is signed with the current time
-        for check in checks:
-            check(script, sender)
-    setattr(SdkOracles, "test_" + re.sub(r"\W", "_", script.stem), test)
+    def arrived(self, sender, began, call):
+        """What self.app received. Repeated headers are joined, as Node does."""
+        headers = {name.lower(): ", ".join(call.headers.get_all(name)) for name in call.headers}
+        return self.request(sender, began, call.path.partition("?")[2], headers, call.body)
 
+    def rejections(self, sender, request):
+        """The SDK's objections, by script."""
+        verdicts = {script.stem: self.oracle.call(script, "verify", request) for script in self.scripts[sender.name]}
+        return {name: verdict for name, verdict in verdicts.items() if verdict is not True}
 
-for path in sorted(HERE.glob("sdk/*.js")):
-    add_test(path)
+    def assertTamperingIsRejected(self, sender, request, tag):
+        changes = [] if sender.name == "sns" else [{"secret": other_secret(sender)}]  # its validator takes no secret
+        if sender.name not in BODY_NOT_SIGNED:
+            changes.append({"body": request["body"].replace(tag, tag.upper())})
+        for change in changes:
+            self.assertEqual(len(self.rejections(sender, {**request, **change})), len(self.scripts[sender.name]), (sender.name, change))
+
+    def post(self, responder, sender, request):
+        body, headers = request["body"].encode(), dict(request["headers"])
+        return responder.request(hook.variables(body, path="/webhooks/" + sender.name, CONTENT_TYPE=headers.pop("content-type"),
+                                                headers=headers, QUERY_STRING=request["query"]), body)
+
+    def assertAccepted(self, answer, sender):
+        self.assertIn(answer.status, (200, 202, 204), (sender.name, answer))
+
+    def test_sdks_accept_the_senders_deliveries(self):
+        for sender in self.senders:
+            request = self.original(sender, "verified")
+            self.assertEqual(self.rejections(sender, request), {})
+            self.assertTamperingIsRejected(sender, request, "verified")
+
+    def test_hookonce_accepts_what_sdks_sign_with_its_secret_only(self):
+        signers = [(sender, script) for sender in self.senders for script in self.scripts[sender.name] if self.exports[script]["sign"]]
+        responder = self.start("".join(sender.section for sender, _ in signers))
+        for sender, script in signers:
+            def signed(request):
+                changes = self.oracle.call(script, "sign", request)
+                return {**request, **changes, "headers": {**request["headers"], **changes.get("headers", {})}}
+            request = self.original(sender, "signed")
+            self.assertEqual(self.post(responder, sender, signed({**request, "secret": other_secret(sender)})).word, "signature_mismatch")
+            self.assertAccepted(self.post(responder, sender, signed(request)), sender)
+        self.assertEqual(self.db.count("webhook_inbox"), len(signers))
+
+    def forwarding_section(self, sender):
+        """Where the provider signs a time, the tolerance admits a delivery that is an hour old."""
+        section = re.sub(r"^tolerance = .*\n", "", sender.section, flags=re.M) + "forward = %s/%s\n" % (self.app.url, sender.name)
+        self.configure(section + "tolerance = 2h\n")
+        return section + "tolerance = 2h\n" * ("does not sign a timestamp" not in self.operator("config").stderr)
+
+    def forward_all(self, sections, tag, age=0):
+        """Delivers an event to each endpoint. Yields each sender with each of its forwards."""
+        for at in range(0, len(self.senders), SINKS_MAX):
+            group = {sender.name: sender for sender in self.senders[at:at + SINKS_MAX]}
+            responder = self.start("".join(sections[name] for name in group))
+            for sender in group.values():
+                self.assertAccepted(self.post(responder, sender, self.original(sender, tag, age)), sender)
+            responder.stop()
+            self.db.sql("UPDATE webhook_inbox SET received_at = now() - interval '{0} s';"
+                        "UPDATE outbox SET created_at = now() - interval '{0} s'".format(age))
+            self.named.update(re.findall(r"events from (\S+) cannot be re-signed", self.cli("config")))
+            began = int(time.time())
+            calls = [(call.path[1:].partition("?")[0], call) for call in self.dispatch()]
+            self.assertEqual({name for name, _ in calls}, set(group))
+            for name, call in calls:
+                yield group[name], self.arrived(group[name], began, call)
+
+    def test_sdks_accept_forwards_unless_config_names_the_endpoint(self):
+        self.named, rejected = set(), {}
+        plain = {sender.name: self.forwarding_section(sender) for sender in self.senders}
+
+        def rotated(order):
+            return {sender.name: re.sub(r"^secret = .*\n", lambda old: order.format(old=old[0], new="secret = %s\n" % other_secret(sender)),
+                                        plain[sender.name], flags=re.M) for sender in self.senders}
+
+        for tag, sections, age in (("fresh", plain, 0), ("late", plain, HOUR),
+                                   ("oldfirst", rotated("{old}{new}"), 0), ("newfirst", rotated("{new}{old}"), 0)):
+            for sender, request in self.forward_all(sections, tag, age):
+                objections = self.rejections(sender, request)
+                if sections is plain and not objections:
+                    self.assertTamperingIsRejected(sender, request, tag)
+                if sections is not plain and self.exports[self.scripts[sender.name][0]].get("lists"):
+                    objections.update({name + " with the new secret": why for name, why in
+                                       self.rejections(sender, {**request, "secret": other_secret(sender)}).items()})
+                if objections:
+                    rejected.setdefault(sender.provider, {})[tag] = objections
+        self.assertEqual({provider: why for provider, why in rejected.items() if provider not in self.named}, {})
+        self.assertEqual(set(rejected), self.named)
+
+    def test_sdks_accept_every_sample_of_trigger(self):
+        rejected, unsigned = {}, set()
+        for sender in self.senders:
+            url = "%s/%s" % (self.app.url, sender.name)
+            others = self.exports[self.scripts[sender.name][0]].get("types", ["without.sample"])
+            for kind in dict.fromkeys(sample_types(sender.provider) + others):
+                began = int(time.time())
+                code, _, err = presets.run("trigger", sender.provider, kind, "--secret", setting(sender, "secret"), "--url", url)
+                if "only the provider can sign" in err:
+                    unsigned.add(sender.provider)
+                    break
+                self.assertEqual((code, err), (0, ""), (sender.name, kind))
+                request = {**self.arrived(sender, began, self.app.requests.pop()), "url": url}
+                rejected.update({(name, kind): why for name, why in self.rejections(sender, request).items()})
+        self.assertEqual(rejected, {})
+        self.assertEqual(unsigned, TRIGGER_CANNOT_SIGN)

@@ -1,4 +1,3 @@
-// npm: cashfree-pg@5.0.8
 const { Cashfree } = require("cashfree-pg");
 
 // Without an instance, because the constructor starts error reporting.

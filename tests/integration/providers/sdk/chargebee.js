@@ -1,4 +1,3 @@
-// npm: chargebee@3.33.0
 const { basicAuthValidator } = require("chargebee");
 
 exports.verify = ({ secret, headers }) => basicAuthValidator((user, password) => `${user}:${password}` === secret)(headers).then(() => true);

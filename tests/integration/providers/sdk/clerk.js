@@ -1,5 +1,5 @@
-// npm: @clerk/backend@2.4.0
 const { verifyWebhook } = require("@clerk/backend/webhooks");
 
+exports.lists = true;
 exports.verify = ({ secret, body, headers }) =>
   verifyWebhook(new Request("http://localhost/", { method: "POST", headers, body }), { signingSecret: secret });

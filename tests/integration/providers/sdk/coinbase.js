@@ -1,4 +1,3 @@
-// npm: coinbase-commerce-node@1.0.4
 const { Webhook } = require("coinbase-commerce-node");
 
 exports.verify = ({ secret, body, headers }) => Webhook.verifyEventBody(body, headers["x-cc-webhook-signature"], secret).id;

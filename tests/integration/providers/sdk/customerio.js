@@ -1,4 +1,3 @@
-// npm: customerio-node@5.2.0
 const { verifyRequestSignature } = require("customerio-node");
 
 exports.verify = ({ secret, body, headers }) =>

@@ -1,4 +1,3 @@
-// npm: discord-interactions@4.4.0
 const { verifyKey } = require("discord-interactions");
 
 const rawKey = (der) => Buffer.from(der, "base64").subarray(-32).toString("hex");

@@ -1,4 +1,3 @@
-// npm: @elevenlabs/elevenlabs-js@2.1.0
 const { ElevenLabsClient } = require("@elevenlabs/elevenlabs-js");
 
 exports.verify = ({ body, headers, secret }) =>

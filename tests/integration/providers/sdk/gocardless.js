@@ -1,4 +1,3 @@
-// npm: gocardless-nodejs@4.3.0
 const webhooks = require("gocardless-nodejs/webhooks");
 
 exports.verify = ({ secret, body, headers }) => webhooks.parse(body, secret, headers["webhook-signature"])[0].id;

@@ -1,4 +1,6 @@
-// npm: @line/bot-sdk@11.3.0
-const { validateSignature } = require("@line/bot-sdk");
+const { middleware } = require("@line/bot-sdk");
 
-exports.verify = ({ secret, headers, body }) => validateSignature(body, secret, headers["x-line-signature"]);
+exports.verify = ({ secret, headers, body }) => new Promise((resolve, reject) => {
+  const request = { headers, body };
+  middleware({ channelSecret: secret })(request, {}, (error) => error ? reject(error) : resolve(request.body.events[0]));
+});

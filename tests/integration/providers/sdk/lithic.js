@@ -1,4 +1,4 @@
-// npm: lithic@0.145.0
 const { Lithic } = require("lithic");
 
+exports.lists = true;
 exports.verify = ({ secret, body, headers }) => new Lithic({ apiKey: "unused" }).webhooks.unwrap(body, headers, secret);

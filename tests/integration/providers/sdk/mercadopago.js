@@ -1,4 +1,3 @@
-// npm: mercadopago@3.6.1
 const { WebhookSignatureValidator } = require("mercadopago");
 
 exports.verify = ({ secret, query, headers }) => {

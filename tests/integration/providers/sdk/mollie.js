@@ -1,4 +1,3 @@
-// npm: mollie-api-typescript@1.12.28
 const { SignatureValidator } = require("mollie-api-typescript");
 
 exports.verify = ({ secret, body, headers }) =>

@@ -1,4 +1,3 @@
-// npm: @mux/mux-node@15.3.0
 const { Mux } = require("@mux/mux-node");
 
 exports.verify = ({ secret, body, headers }) => new Mux({ tokenId: "unused", tokenSecret: "unused" }).webhooks.unwrap(body, headers, secret);

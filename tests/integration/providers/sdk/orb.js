@@ -1,4 +1,4 @@
-// npm: orb-billing@6.11.0
 const { Orb } = require("orb-billing");
 
+exports.lists = true;
 exports.verify = ({ secret, body, headers }) => new Orb({ apiKey: "unused" }).webhooks.unwrap(body, headers, secret);

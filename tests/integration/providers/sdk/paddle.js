@@ -1,7 +1,17 @@
-// npm: @paddle/paddle-node-sdk@3.10.0
-const { Paddle } = require("@paddle/paddle-node-sdk");
+const { EventName, Paddle } = require("@paddle/paddle-node-sdk");
 
-// The SDK's tolerance of 5 seconds would make the test depend on the machine's speed.
-Date.prototype.getTime = () => 0;
+exports.types = Object.values(EventName);
 
-exports.verify = ({ secret, body, headers }) => new Paddle("unused").webhooks.isSignatureValid(body, secret, headers["paddle-signature"]);
+// The SDK's tolerance of 5 seconds would make the test depend on the machine's speed, so its clock
+// stands still at the time when the sending began.
+exports.verify = async ({ secret, body, headers, began }) => {
+  const Real = Date;
+  globalThis.Date = class extends Real {
+    constructor(time = began * 1000) { super(time); }
+  };
+  try {
+    return await new Paddle("unused").webhooks.unmarshal(body, secret, headers["paddle-signature"]);
+  } finally {
+    globalThis.Date = Real;
+  }
+};

@@ -1,4 +1,3 @@
-// npm: razorpay@2.9.8
 const Razorpay = require("razorpay");
 
 exports.verify = ({ secret, body, headers }) => Razorpay.validateWebhookSignature(body, headers["x-razorpay-signature"], secret);

@@ -1,4 +1,4 @@
-// npm: replicate@1.4.0
 const { validateWebhook } = require("replicate");
 
+exports.lists = true;
 exports.verify = ({ secret, body, headers }) => validateWebhook({ headers, body }, secret);

@@ -1,6 +1,6 @@
-// npm: resend@6.45.0
 const { Resend } = require("resend");
 
+exports.lists = true;
 exports.verify = ({ secret, body, headers }) => new Resend("unused").webhooks.verify({
   payload: body,
   headers: { id: headers["svix-id"], timestamp: headers["svix-timestamp"], signature: headers["svix-signature"] },

@@ -1,4 +1,3 @@
-// npm: retell-sdk@5.66.1
 const { sign, verify } = require("retell-sdk/lib/webhook_auth");
 
 exports.verify = ({ secret, body, headers }) => verify(body, secret, headers["x-retell-signature"]);

@@ -1,4 +1,3 @@
-// npm: @sendgrid/eventwebhook@8.0.0
 const { EventWebhook, EventWebhookHeader } = require("@sendgrid/eventwebhook");
 const sdk = new EventWebhook();
 

@@ -1,4 +1,10 @@
-// npm: @slack/bolt@4.4.0
-const { isValidSlackRequest } = require("@slack/bolt");
+const { App, AwsLambdaReceiver, LogLevel } = require("@slack/bolt");
 
-exports.verify = ({ body, headers, secret }) => isValidSlackRequest({ signingSecret: secret, body, headers });
+// With authorize, the app does not ask Slack's API about its token.
+exports.verify = async ({ body, headers, secret }) => {
+  const receiver = new AwsLambdaReceiver({ signingSecret: secret, logLevel: LogLevel.ERROR });
+  const authorize = async () => ({ botToken: "unused", botId: "B0", botUserId: "U0" });
+  let type;
+  new App({ receiver, authorize, logLevel: LogLevel.ERROR }).event(/./, async ({ event }) => { type = event.type; });
+  return (await receiver.toHandler()({ body, headers })).statusCode === 200 && type;
+};

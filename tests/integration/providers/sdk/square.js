@@ -1,4 +1,3 @@
-// npm: square@46.0.0
 const { WebhooksHelper } = require("square");
 
 exports.verify = ({ body, headers, secret, url }) => WebhooksHelper.verifySignature({

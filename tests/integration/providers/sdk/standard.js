@@ -1,6 +1,6 @@
-// npm: standardwebhooks@1.0.0
 const { Webhook } = require("standardwebhooks");
 
+exports.lists = true;
 exports.verify = ({ body, headers, secret }) => new Webhook(secret).verify(body, headers);
 exports.sign = ({ body, headers, secret }) => {
   const time = new Date(headers["webhook-timestamp"] * 1000);

@@ -1,4 +1,3 @@
-// npm: telnyx@7.24.0
 const { TelnyxWebhook } = require("telnyx/lib/webhooks");
 
 exports.verify = async ({ body, headers, secret }) => {

@@ -1,5 +1,4 @@
-// npm: twilio@5.10.0
 const twilio = require("twilio");
 
-exports.verify = ({ body, headers, query, secret, url }) =>
+exports.verify = ({ body, headers, query, secret, url }) => JSON.parse(body)[0] &&
   twilio.validateRequestWithBody(secret, headers["x-twilio-signature"], `${url}?${query}`, body);

@@ -1,5 +1,8 @@
-// npm: twilio@5.10.0
 const twilio = require("twilio");
+
+exports.verify = ({ body, headers, query, secret, url }) => query
+  ? twilio.validateRequestWithBody(secret, headers["x-twilio-signature"], `${url}?${query}`, body)
+  : twilio.validateRequest(secret, headers["x-twilio-signature"], url, Object.fromEntries(new URLSearchParams(body)));
 
 exports.sign = ({ secret, url }) => {
   const fields = new URLSearchParams("To=%2B15550100&Body=Zo%C3%AB+%26+co&SmsStatus=received&FromCity=");

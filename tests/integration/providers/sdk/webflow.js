@@ -1,4 +1,3 @@
-// npm: webflow-api@3.3.4
 const { WebflowClient } = require("webflow-api");
 
 exports.verify = (request) => new WebflowClient({ accessToken: "unused" }).webhooks.verifySignature(request);

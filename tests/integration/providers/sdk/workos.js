@@ -1,5 +1,5 @@
-// npm: @workos-inc/node@7.82.0
 const { WorkOS } = require("@workos-inc/node");
 
+exports.types = ["user.updated"];
 exports.verify = ({ body, headers, secret }) =>
-  new WorkOS("unused").webhooks.verifyHeader({ payload: JSON.parse(body), sigHeader: headers["workos-signature"], secret });
+  new WorkOS("unused").webhooks.constructEvent({ payload: JSON.parse(body), sigHeader: headers["workos-signature"], secret });

@@ -1,0 +1,4 @@
+const WebhookNotification = require("nylas/lib/models/webhook-notification").default;
+
+exports.verify = ({ secret, body, headers }) =>
+  WebhookNotification.verifyWebhookSignature(headers["x-nylas-signature"], Buffer.from(body), secret);

@@ -1,0 +1,80 @@
+"""Which presets have a verifier in the provider's own npm packages, and a Node process that runs them."""
+import json
+import subprocess
+
+import npm
+
+# Every preset is in exactly one of PACKAGES and UNVERIFIED.
+PACKAGES = {
+    "adyen": "@adyen/api-library@32.3.0",
+    "cashfree": "cashfree-pg@5.0.8",
+    "chargebee": "chargebee@3.33.0",
+    "clerk": "@clerk/backend@2.4.0",
+    "coinbase": "coinbase-commerce-node@1.0.4",
+    "customerio": "customerio-node@5.2.0",
+    "discord": "discord-interactions@4.4.0",
+    "elevenlabs": "@elevenlabs/elevenlabs-js@2.1.0",
+    "github": "@octokit/webhooks@14.4.0",
+    "gocardless": "gocardless-nodejs@4.3.0",
+    "hubspot": "@hubspot/api-client@9.1.1",
+    "line": "@line/bot-sdk@11.3.0",
+    "linear": "@linear/sdk@104.2.0",
+    "lithic": "lithic@0.145.0",
+    "mercadopago": "mercadopago@3.6.1",
+    "mollie": "mollie-api-typescript@1.12.28",
+    "mux": "@mux/mux-node@15.3.0",
+    "nylas": "nylas@6.11.1",
+    "openai": "openai@6.49.0",
+    "orb": "orb-billing@6.11.0",
+    "paddle": "@paddle/paddle-node-sdk@3.10.0",
+    "polar": "@polar-sh/sdk@1.0.1",
+    "razorpay": "razorpay@2.9.8",
+    "replicate": "replicate@1.4.0",
+    "resend": "resend@6.45.0",
+    "retell": "retell-sdk@5.66.1",
+    "sendgrid": "@sendgrid/eventwebhook@8.0.0",
+    "shopify": "@shopify/shopify-api@11.14.1",
+    "slack": "@slack/bolt@4.4.0",
+    "sns": "sns-validator@0.3.5",
+    "square": "square@46.0.0",
+    "standard-webhooks": "standardwebhooks@1.4.2 svix@1.99.1",
+    "stripe": "stripe@23.4.0",
+    "telnyx": "telnyx@7.24.0",
+    "twilio": "twilio@5.10.0",
+    "twilio-events": "twilio@5.10.0",
+    "webflow": "webflow-api@3.3.4",
+    "workos": "@workos-inc/node@7.82.0",
+    "zoom": "@zoom/rivet@0.4.0",
+}
+UNVERIFIED = {
+    "paypal-rest-sdk 1.8.1 asks PayPal's API for the verdict": "paypal",
+    "the route verifies by fetching the payment from Mollie's API": "mollie-classic",
+    "the receiver of whatsapp 0.0.5-Alpha passes a string to Buffer.concat, which throws for any body": "whatsapp",
+    "no verifier is known in the provider's npm packages": """
+        airtable airwallex alchemy ashby authorizenet bigcommerce bitbucket brevo calcom calendly checkoutcom commercelayer courier
+        docusign fastspring fireflies front gitea gitlab huggingface intercom jira klarna knock kofi komoju lemonsqueezy mailchimp
+        mailgun meraki meta okta pagerduty patreon payjp paystack postmark quickbooks revenuecat revolut sentry shipbob shiphero
+        shopline supabase tally telegram tiktok trello twitch typeform ubereats vercel wise woocommerce xero zendesk""",
+}
+PINNED = sorted({package for packages in PACKAGES.values() for package in packages.split()})
+
+
+class Oracle:
+    """Runs a program such as oracle.js, which loads scripts beside the packages on demand."""
+
+    def __init__(self, program):
+        npm.install(*PINNED)
+        self.copies = {}
+        self.process = subprocess.Popen(["node", program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+
+    def call(self, script, operation, request=None):
+        if script not in self.copies:
+            self.copies[script] = npm.command(str(script), *PINNED)[1]
+        print(json.dumps({"script": self.copies[script], "operation": operation, "request": request}), file=self.process.stdin, flush=True)
+        line = self.process.stdout.readline()
+        assert line, "%s ended the Node process: see its standard error" % script.name
+        return json.loads(line)
+
+    def close(self):
+        self.process.kill()
+        self.process.communicate()
