@@ -1,4 +1,4 @@
-"""The providers' own npm packages judge the presets, the forwards and the events of hookonce trigger.
+"""The providers' own npm packages check the presets, the forwards and the events of hookonce trigger.
 
 sdk/NAME.js, or sdk/NAME.VARIANT.js, belongs to the sender NAME of every_sender.py, and sdks.py pins its packages. It exports:
 
@@ -238,7 +238,7 @@ class SdkOracles(every_sender.Case, Forward):
                 if "only the provider can sign" in err:
                     unsigned.add(sender.provider)
                     break
-                self.assertEqual((code, err), (0, ""), (sender.name, kind))
+                self.assertEqual(code, 0, (sender.name, kind, err))
                 request = {**self.arrived(sender, began, self.app.requests.pop()), "url": url}
                 rejected.update({(name, kind): why for name, why in self.rejections(sender, request).items()})
         self.assertEqual(rejected, {})

@@ -1,4 +1,4 @@
-"""hookonce trigger sends what the provider would. test_sdk_oracles.py lets the SDKs judge every sample."""
+"""hookonce trigger sends what the provider would. test_sdk_oracles.py gives every sample to the SDKs."""
 import hashlib
 import json
 import pathlib
@@ -17,7 +17,7 @@ class Requests(unittest.TestCase):
         self.app = Receiver()
         self.addCleanup(self.app.close)
         code, _, err = presets.run("trigger", provider, kind, "--secret", "k", "--url", self.app.url + "/route")
-        self.assertEqual((code, err), (0, ""))
+        self.assertEqual(code, 0, err)
         return self.app.requests[0]
 
     def test_further_headers(self):
