@@ -44,6 +44,6 @@ MUTANTS = {
         ("Rails continues after a reconnection", [(RAILS, "unless connection.transaction_manager.equal?(@transactions)", "unless connection")],
          [TESTS + "RailsMariaDB::test_failures_are_retried"]),
         ("Node runs the request's listeners outside the transaction", [(NODE, "context.run(transaction, emit, ...args)", "emit(...args)")],
-         [TESTS + "NodeHttpPostgreSQL::test_failures_are_retried"]),
+         [TESTS + "NodeHttpPostgreSQL::test_a_body_that_arrives_late"]),
     ),
 }

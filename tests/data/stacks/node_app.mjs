@@ -86,6 +86,7 @@ async function expressRoute(request, response, next) {
 
 function plainRoute(request, response) {
   const chunks = [];
+  writeFileSync("reading", "");
   request.on("data", (chunk) => chunks.push(chunk));
   request.on("end", async () => response.writeHead(await work(Buffer.concat(chunks)).catch(() => 500)).end("from the route"));
 }

@@ -2,6 +2,8 @@
 
 Every wrapper runs on MariaDB and one other database. STACKS=all runs every combination.
 """
+import contextlib
+import http.client
 import os
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -48,6 +50,18 @@ class InRails:
 
 class InNodeHttp:
     rescued = 500  # there is no error handler
+
+    def test_a_body_that_arrives_late(self):
+        """The route's listeners are then called from the socket's context."""
+        self.shop.write("mode", "404")
+        reading, body = self.shop.directory / "reading", checkout("cs")
+        reading.unlink(missing_ok=True)
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.shop.port, timeout=hook.PATIENCE)) as client:
+            client.request("POST", "/stripe", headers={"Hookonce-Key": KEY, "Content-Length": len(body)})
+            hook.wait_for(reading.exists, what="the route")
+            client.send(body)
+            self.assertEqual(client.getresponse().status, 404)
+        self.assertStored(0, 0)
 
 
 class InExpress:
