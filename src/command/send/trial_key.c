@@ -135,13 +135,22 @@ enum status trial_key_add_headers(struct trial_key *trial, const struct scheme_s
     return status == ST_OK ? buf_status(lines, ST_NOMEM) : status;
 }
 
+/* A proxy may have removed Hookonce-Outcome, so the body counts too. */
+static bool is_from_endpoint(const struct web_response *response)
+{
+    static const char body[] = "{\"outcome\":\"";
+
+    return response->outcome[0] != '\0' ||
+           (response->body.len > 0 && strncmp(response->body.data, body, strlen(body)) == 0);
+}
+
 void trial_key_report(const struct trial_key *trial, const struct web_response *response,
                       bool success)
 {
     enum forward_echo echo = forward_key_echo(trial->key, response->applied);
     const char *verdict = "confirmed: Hookonce-Applied has the key";
 
-    if (response->outcome[0] != '\0' || (echo == ECHO_NONE && !success))
+    if (echo == ECHO_NONE && (!success || is_from_endpoint(response)))
         return;
     if (echo == ECHO_NONE)
         verdict = "not confirmed: the response has no Hookonce-Applied header";
