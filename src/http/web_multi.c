@@ -104,7 +104,12 @@ static int watch_socket(CURL *curl UNUSED, curl_socket_t fd, int what, void *sel
     return 0;
 }
 
-/* Returns NULL without memory. */
+/* Returns NULL without memory. GCC's analyzer loses track of a pointer that is stored at a variable
+ * index. */
+#pragma GCC diagnostic push
+#if __GNUC__ >= 10
+#pragma GCC diagnostic ignored "-Wanalyzer-malloc-leak"
+#endif
 static struct group *add_group(struct web_multi *multi)
 {
     struct group **groups =
@@ -129,6 +134,7 @@ static struct group *add_group(struct web_multi *multi)
     groups[multi->group_count++] = group;
     return group;
 }
+#pragma GCC diagnostic pop
 
 /* Returns the first group with room, so that requests keep finding the same idle connections; NULL
  * without memory. */
