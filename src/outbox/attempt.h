@@ -46,6 +46,7 @@ struct attempt {
     int64_t since;    /* clock_ms of the claim, then of the start */
     int ms;           /* how long it ran */
     int64_t position; /* among the attempts that its sink's scheduler has started */
+    bool connects;    /* it found no idle connection, by the scheduler's count */
     struct sink_result result;
     bool renewing, renewed; /* its lease: in the next record, and at least once */
     bool hold_recorded;

@@ -75,17 +75,30 @@ static void free_slot(struct sink_scheduler *scheduler, int i)
             (size_t)(scheduler->slots_used - i) * sizeof(struct attempt *));
 }
 
-/* Returns when the oldest attempt gives up its slot: a later one has succeeded, which shows that
- * the receiver has capacity, and it has taken half as long again as is typical. Or INT64_MAX. */
+/* Returns the oldest slot whose attempt a later success has overtaken, which shows that the
+ * receiver has capacity; or -1. A new connection may be waiting for the receiver to accept it, so
+ * only a success on another new connection overtakes it. */
+static int overtaken_slot(const struct sink_scheduler *scheduler)
+{
+    for (int i = 0; i < scheduler->slots_used; i++) {
+        const struct attempt *a = scheduler->slots[i];
+
+        if (a->position < (a->connects ? scheduler->last_accepted : scheduler->last_success))
+            return i;
+    }
+    return -1;
+}
+
+/* Returns when that attempt gives up its slot: once it has taken half as long again as is typical.
+ * Or INT64_MAX. */
 static int64_t overtaken_at(const struct sink_scheduler *scheduler)
 {
-    const struct attempt *oldest = scheduler->slots[0];
+    int i = overtaken_slot(scheduler);
 
-    if (scheduler->slots_used == 0 || oldest->position > scheduler->last_success ||
-        scheduler->overtaken >= scheduler->overtaken_max ||
-        scheduler->overtaken_bytes + oldest->message.len > OVERTAKEN_BYTES_MAX)
+    if (i < 0 || scheduler->overtaken >= scheduler->overtaken_max ||
+        scheduler->overtaken_bytes + scheduler->slots[i]->message.len > OVERTAKEN_BYTES_MAX)
         return INT64_MAX;
-    return oldest->since + scheduler->typical_us * 3 / 2000 + 1;
+    return scheduler->slots[i]->since + scheduler->typical_us * 3 / 2000 + 1;
 }
 
 /* If every slot has hung, nothing can overtake. Returns when a receiver that is usually much faster
@@ -103,9 +116,11 @@ static int64_t extra_slot_at(const struct sink_scheduler *scheduler)
 static void release_overtaken(struct sink_scheduler *scheduler, int64_t now)
 {
     while (now >= overtaken_at(scheduler)) {
+        int i = overtaken_slot(scheduler);
+
         scheduler->overtaken++;
-        scheduler->overtaken_bytes += scheduler->slots[0]->message.len;
-        free_slot(scheduler, 0);
+        scheduler->overtaken_bytes += scheduler->slots[i]->message.len;
+        free_slot(scheduler, i);
     }
 }
 
@@ -240,6 +255,8 @@ static void note_start(struct sink_scheduler *scheduler, struct attempt *a)
         scheduler->busy_since = a->since;
     scheduler->slots[scheduler->slots_used++] = a;
     a->position = ++scheduler->started;
+    a->connects = scheduler->idle_connections == 0;
+    scheduler->idle_connections -= !a->connects;
     tier->paused_until = a->since + gap_ms(tier);
 }
 
@@ -263,6 +280,7 @@ void sink_scheduler_offer(struct sink_scheduler *scheduler, struct attempt *a,
 
 static void note_end(struct sink_scheduler *scheduler, const struct attempt *a)
 {
+    scheduler->idle_connections += a->result.status != 0;
     scheduler->retries -= attempt_tier(a) == TIER_RETRIES;
     for (int i = 0; i < scheduler->slots_used; i++) {
         if (scheduler->slots[i] == a) {
@@ -280,6 +298,8 @@ static void note_success(struct sink_scheduler *scheduler, const struct attempt 
 
     scheduler->typical_us = scheduler->typical_us == 0 ? us : (scheduler->typical_us * 7 + us) / 8;
     scheduler->last_success = greater(scheduler->last_success, a->position);
+    if (a->connects)
+        scheduler->last_accepted = greater(scheduler->last_accepted, a->position);
     scheduler->failures = 0;
 }
 

@@ -45,6 +45,8 @@ struct sink_scheduler {
 
     int64_t started;                 /* counts attempts, to tell which of two started later */
     int64_t last_success, last_sign; /* the latest attempt that succeeded, or got any response */
+    int64_t last_accepted;           /* the latest one that succeeded on a new connection */
+    int idle_connections;            /* if the receiver keeps each one open after its response */
     int64_t typical_us;              /* a moving average of the successes' durations; 0: unknown */
     int failures;                    /* consecutive failed attempts */
     bool fast;                       /* the last attempt ended quickly */

@@ -896,9 +896,13 @@ class Crashes(Dispatch):
             body = json.loads(request.body)
             if rng.random() < 0.03:
                 return 500
-            taken[body["aggregate_id"]].append(int(body["type"]))
+            # A killed dispatcher's request can wait in the listen queue for longer than its lease.
+            aggregate, token = body["aggregate_id"], int(request.headers["Fencing-Token"])
+            if token > tokens[aggregate]:
+                tokens[aggregate] = token
+                taken[aggregate].append(int(body["type"]))
             return 200
-        taken = defaultdict(list)
+        taken, tokens = defaultdict(list), defaultdict(int)
         self.configure(crm=self.http(self.receiver(answer), "timeout = 60s"))
         self.db.sql("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload) SELECT 'Order', n %% %d, n / %d, '{}'"
                     " FROM generate_series(0, %d) AS n" % (aggregates, aggregates, aggregates * each - 1))

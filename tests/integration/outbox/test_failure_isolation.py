@@ -65,6 +65,20 @@ class Isolation(Case):
         self.wait_until_published(240)
 
     @hook.slow
+    def test_receiver_that_serves_one_connection(self):
+        """The connections that wait for it keep their slots, or most of the backlog would end up waiting too."""
+        def answer(request):
+            if request.client_address != r.requests[0].client_address:
+                self.gate.wait(hook.PATIENCE)
+                return 503
+            return 200
+        r = self.receiver(answer)
+        self.configure(crm=self.http(r, "timeout = 5m"))
+        self.fill("'good'", 300)
+        self.daemon()
+        hook.wait_for(lambda: self.published() >= 270, 30, "the messages that need no new connection")
+
+    @hook.slow
     def test_newest_message_gets_past_a_full_window(self):
         r = self.hangs_on_bad()
         self.configure(crm=self.http(r, "timeout = 5m"))
