@@ -34,7 +34,7 @@ enum {
 #define QUERY  "query:"
 
 /* What happens to a header or a query parameter. */
-enum verdict { KEEP, RENEW, OFF, SENSITIVE, PROXY, SECRET, LIMIT };
+enum verdict { KEEP, RENEW, OFF, SENSITIVE, PROXY, REPLACED, SECRET, LIMIT };
 
 static const struct {
     const char *word; /* stored in "withheld" */
@@ -44,6 +44,7 @@ static const struct {
     [OFF] = {"off", "context is off", true},
     [SENSITIVE] = {"sensitive", "it may be a secret", true},
     [PROXY] = {"proxy", "web servers and proxies set it", true},
+    [REPLACED] = {"replaced", "hookonce sends its own, which differs for every event", true},
     [SECRET] = {"secret", "secrets and signatures are never stored", false},
     [LIMIT] = {"limit", "it is not text, or exceeds the size limits", false},
 };
@@ -157,6 +158,9 @@ static enum verdict classify_header(const struct recorder *r, const char *folded
         verdict = classify_name(r, HEADER, folded);
         if (verdict == KEEP && header_name_is_proxy(folded))
             verdict = PROXY;
+        if (verdict == KEEP && strcmp(folded, "idempotency-key") == 0 &&
+            header_name_find(r->source->selection, HEADER, folded) == NULL)
+            verdict = REPLACED;
         if (verdict == KEEP && looks_secret(r, value, len))
             verdict = SENSITIVE;
         if (verdict != KEEP && is_needed(r, folded, verdict))

@@ -33,6 +33,10 @@ static const struct marker {
     {"pw", WORD, SENSITIVE_YES},
     {"key", WORD_END, SENSITIVE_MAYBE},
     {"pass", WORD, SENSITIVE_MAYBE},
+    {"passcode", ANYWHERE, SENSITIVE_MAYBE},
+    {"psk", WORD, SENSITIVE_MAYBE},
+    {"referer", WHOLE, SENSITIVE_MAYBE}, /* these two hold a URL, with its query */
+    {"request-uri", ANYWHERE, SENSITIVE_MAYBE},
     {"sign", WORD, SENSITIVE_MAYBE},
     {"mac", WORD, SENSITIVE_MAYBE},
     {"hash", WORD, SENSITIVE_MAYBE},
