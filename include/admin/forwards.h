@@ -9,10 +9,10 @@
 
 #include <inttypes.h>
 
-/* A format for the result of forwards_count_expired. */
-#define FORWARDS_EXPIRED_WARNING                                                                   \
-    "%" PRId64 " first sent outside idempotency_window: the application may have deleted the "     \
-    "mark, and would then repeat the effect"
+/* A format for the result of forwards_count_doubtful. */
+#define FORWARDS_DOUBTFUL_WARNING                                                                  \
+    "%" PRId64 " unconfirmed, or first sent outside idempotency_window: the application may "      \
+    "have the effect without its mark, and would then repeat it"
 
 /* What a resend does to finished forwards. */
 struct forwards_resend {
@@ -23,10 +23,11 @@ struct forwards_resend {
 enum status forwards_count_resend(struct db *db, const char *ids,
                                   struct forwards_resend *counts) MUST_CHECK;
 
-/* Counts the forwards that a retry would send outside their sink's idempotency_window. replays are
- * left out, and may be NULL. Without conf, the windows are unknown and the count is 0. */
-enum status forwards_count_expired(struct db *db, const struct conf *conf, const char *ids,
-                                   const char *replays, int64_t *count) MUST_CHECK;
+/* Counts the forwards whose effect a retry may repeat: those outside their sink's
+ * idempotency_window, which is unknown without conf, and unconfirmed dead letters. replays are left
+ * out, and may be NULL. */
+enum status forwards_count_doubtful(struct db *db, const struct conf *conf, const char *ids,
+                                    const char *replays, int64_t *count) MUST_CHECK;
 
 /* Counts the forwards without a hookonce_once mark whose key a replay cannot change. That happens
  * only before schema version 27, to a role with limited privileges. */

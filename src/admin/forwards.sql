@@ -6,14 +6,19 @@ SELECT count(mark), count(applied_at) - count(mark), count(*) FILTER (WHERE appl
   FROM hookonce_forwards, LATERAL (SELECT (SELECT true FROM hookonce_applied WHERE message = id)) AS m (mark)
  WHERE id = ANY ((SELECT $1::bigint[])::bigint[])
 
--- name: forwards_expired
--- Counts the unmarked forwards that were first sent longer ago than their sink's window, except the replays $3.
+-- name: forwards_doubtful
+-- Counts the unmarked forwards that were first sent longer ago than their sink's window, or were dead-lettered as
+-- unconfirmed, except the replays $3.
 --   $2 lines "SINK SECONDS"
 SELECT count(*)
-  FROM outbox JOIN (SELECT split_part(line, ' ', 1) AS sink, split_part(line, ' ', 2)::bigint AS seconds
-                      FROM unnest(string_to_array($2, E'\n')) AS line WHERE line <> '') AS windows USING (sink)
+  FROM outbox
+  LEFT JOIN (SELECT split_part(line, ' ', 1) AS sink, split_part(line, ' ', 2)::bigint AS seconds
+               FROM unnest(string_to_array($2, E'\n')) AS line WHERE line <> '') AS windows USING (sink)
  WHERE id = ANY ((SELECT $1::bigint[])::bigint[]) AND id NOT IN (SELECT unnest((SELECT $3::bigint[])))
-   AND first_sent_at <= now() - make_interval(secs => seconds)
+   AND (first_sent_at <= now() - make_interval(secs => seconds)
+        OR (SELECT true FROM webhook_reviews
+             WHERE (provider, endpoint, event_id, reason) = ('outbox', sink, idempotency_key, 'message_may_be_there')
+               AND resolved_at IS NULL))
    AND (SELECT true FROM hookonce_applied WHERE message = id) IS NULL
 
 -- name: forwards_rekeying

@@ -113,7 +113,7 @@ class Keys(Marks):
         self.db.sql("UPDATE hookonce_queue SET first_sent_at = now() - interval '31 days'")
         self.assertEqual((self.attempt(echo()), self.reviews()), (0, ["message_may_be_there"]))
         for command in ("retry", "--dry-run"), ("outbox", "retry", "--dry-run"), ("retry", "--yes"):
-            self.assertIn("1 first sent outside idempotency_window", self.says(*command))
+            self.assertIn("1 unconfirmed, or first sent outside idempotency_window", self.says(*command))
         self.assertEqual((self.attempt(echo()), self.state()), (1, "processed"))
 
 
@@ -207,7 +207,7 @@ class Unconfirmed(Marks):
                 self.assertEqual((self.reviews(), self.attempt(lambda request: code)), ([], 1))
             self.assertEqual((self.state(), self.reviews(), self.attempt(echo())), ("resting", ["message_may_be_there"], 0))
             self.assertIn("the effect may have happened", self.db.one("SELECT detail FROM webhook_reviews"))
-            self.cli("retry", "--yes")
+            self.assertIn("1 unconfirmed", self.says("retry", "--yes"))
         self.assertEqual(len({request.headers["Hookonce-Key"] for request in self.app.requests}), 1)
 
 
