@@ -4,6 +4,7 @@ The applications behave as stack_apps.py describes. Their route, tests/data/stac
 
     die, exit 200    ends the script after the insert, without a status or with this one
     fatal 200        sets the status, and runs out of memory
+    M, Status: 404   sets this header, and ends in mode M
     echo             prints more than PHP buffers
     swallow nested   rolls back a transaction of its own after an error, and still reports success
     sql A; B         first runs these statements, and ignores their errors

@@ -65,6 +65,10 @@ function work(object $db): int
 
 function end_in(string $mode): int
 {
+    if (preg_match('/^(.*), (Status: .*)$/', $mode, $words)) {
+        header($words[2]);
+        $mode = $words[1];
+    }
     if (preg_match('/^(exit|fatal) (\d+)$/', $mode, $words)) {
         http_response_code((int) $words[2]);
         $mode = $words[1];

@@ -40,6 +40,10 @@ class AnyPhp(AnyStack):
         self.dispatch()
         self.assertApplied()
 
+    def test_an_error_in_a_status_header_rolls_back(self):
+        self.assertRolledBack("exit 200, Status: 404 Not Found", 404)
+        self.assertRolledBack("exit 404, Status: 200 OK", 404)
+
     def test_output_does_not_overtake_the_confirmation(self):
         self.assertConfirmed("echo")
 
@@ -110,6 +114,11 @@ class PhpOnPostgreSQL(OnPostgreSQL):
 class InPdo:
     def test_a_route_without_a_status(self):
         self.assertConfirmed("200", 200)
+
+    def test_a_status_header_alone(self):
+        self.assertRolledBack("200, Status: 404 Not Found", 404)
+        self.assertRolledBack("raise, Status: 200 OK", 500)
+        self.assertConfirmed("die, Status: 202 Accepted", 202)
 
     def test_exit_is_success(self):
         self.shop.write("exit is success", "")

@@ -85,6 +85,7 @@ class OncePDO extends PDO
         ob_start(); // Output would send the headers before the commit.
         register_shutdown_function(function () use ($exitIsSuccess): void {
             $fatal = (error_get_last()['type'] ?? 0) & (E_ERROR | E_PARSE | E_COMPILE_ERROR | E_USER_ERROR);
+            self::adoptStatusHeader();
             $this->finish(!$fatal && ($exitIsSuccess || http_response_code() !== self::NO_STATUS));
         });
         try {
@@ -121,6 +122,7 @@ class OncePDO extends PDO
             return;
         }
         self::$open = null;
+        self::adoptStatusHeader();
         $status = http_response_code() === self::NO_STATUS ? 200 : http_response_code();
         $isSuccess = $status >= 200 && $status < 300;
         $commit = $completed && $isSuccess && !$this->failed && !$this->routeInTransaction;
@@ -146,6 +148,20 @@ class OncePDO extends PDO
             header('HTTP/1.1 500 Internal Server Error');
         } elseif (http_response_code() === self::NO_STATUS) {
             http_response_code(200);
+        }
+    }
+
+    /** CGI and php-fpm take the status from a Status header, which http_response_code() does not report. */
+    private static function adoptStatusHeader(): void
+    {
+        $header = current(preg_grep('/^Status:\s*\d{3}\b/i', headers_list()));
+        if ($header === false || headers_sent()) {
+            return;
+        }
+        header_remove('Status');
+        $status = trim(substr($header, strlen('Status:')));
+        if ($status[0] !== '2' || http_response_code() === self::NO_STATUS) { // A success never replaces an error.
+            header("HTTP/1.1 $status");
         }
     }
 
