@@ -182,6 +182,10 @@ class OnPostgreSQL:
 
 
 class OnSQLite:
+    def test_a_duplicate_key_that_ends_the_transaction(self):
+        """The route catches the error of an INSERT OR ROLLBACK. Its next write would run in autocommit."""
+        self.assertRolledBack("or rollback", 500)
+
     def test_the_mark_is_read_back(self):
         self.store.sql("CREATE TRIGGER lose AFTER INSERT ON orders BEGIN DELETE FROM webhook_marks; END")
         self.addCleanup(self.store.sql, "DROP TRIGGER lose")

@@ -70,6 +70,9 @@ def prepare(mode):
     elif mode == "duplicate":
         with contextlib.suppress(IntegrityError), transaction.atomic():
             execute("INSERT INTO customers VALUES (1)")
+    elif mode == "or rollback":
+        with contextlib.suppress(IntegrityError):
+            execute("INSERT OR ROLLBACK INTO customers VALUES (1)")
     elif mode == "nested":
         with contextlib.suppress(ValueError), transaction.atomic():
             Order.objects.create(session_id="undone")

@@ -45,7 +45,7 @@ async function work(body) {
   let mode = readFileSync("mode", "utf8");
   const { id } = JSON.parse(body).data.object;
   if (mode === "duplicate") await transaction("INSERT INTO customers VALUES (1)", "rollback");
-  if (mode === "reconnect") await query(kill).catch(ignore);
+  if (mode === "reconnect" || mode === "or rollback") await query(kill).catch(ignore);
   if (mode.startsWith("early")) await sleep(20);
   if (mode === "nested") {
     await transaction(insert("undone"), "rollback");

@@ -41,6 +41,10 @@ function work(object $db): int
         ignoring_errors(fn () => $db->run($sql));
         $db->rollBack();
     }
+    if ($mode === 'or rollback') {
+        ignoring_errors(fn () => $db->run('INSERT OR ROLLBACK INTO customers VALUES (1)'));
+        $db->run(order($id));
+    }
     if ($mode === 'reconnect') {
         ignoring_errors($db->reconnect(...));
     }

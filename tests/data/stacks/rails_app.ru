@@ -63,6 +63,7 @@ class WebhooksController < ActionController::Base
     case mode
     when 'swallow' then Order.create!(session_id: nil)
     when 'duplicate' then Customer.create!(id: 1)
+    when 'or rollback' then Order.connection.execute('INSERT OR ROLLBACK INTO customers VALUES (1)')
     when 'nested' then Order.transaction { Order.create!(session_id: 'undone') && raise(ActiveRecord::Rollback) }
     when 'reconnect' then Order.connection.reconnect!
     end

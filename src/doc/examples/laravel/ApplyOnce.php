@@ -47,6 +47,8 @@ class ApplyOnce
     private static ?WeakMap $watched = null;
     /** True from the start of a statement until it succeeds. */
     public bool $failed;
+    /** True from a duplicate key until the next statement. */
+    public bool $sawDuplicate = false;
     private Connection $db;
     private string $key;
     private int $outerLevel;
@@ -167,6 +169,10 @@ class ApplyOnce
         if ($this->failed || $this->db->transactionLevel() < $this->outerLevel + 2) {
             $this->refuse('an earlier statement has failed, or the transaction has ended');
         }
+        if ($this->sawDuplicate && $this->sqliteHasRolledBack()) {
+            $this->refuse('SQLite has rolled the transaction back');
+        }
+        $this->sawDuplicate = false;
         $this->failed = true;
         $sql = preg_replace('~^(?:\s+|/\*.*?\*/|--[^\n]*)+~s', '', $sql);
         $isMysql = $this->db instanceof MySqlConnection;
@@ -178,6 +184,16 @@ class ApplyOnce
             foreach (array_intersect($names, $this->unsafeTables) as $name) {
                 $this->refuse("the table $name cannot roll back; convert it to InnoDB");
             }
+        }
+    }
+
+    /** INSERT OR ROLLBACK ends SQLite's transaction, unnoticed by PDO. BEGIN succeeds only in that case. */
+    private function sqliteHasRolledBack(): bool
+    {
+        try {
+            return $this->db->getDriverName() === 'sqlite' && $this->db->getPdo()->exec('BEGIN') !== false;
+        } catch (Throwable) {
+            return false;
         }
     }
 
@@ -226,6 +242,7 @@ class ApplyOnceStatement extends PDOStatement // phpcs:ignore PSR1.Classes.Class
             $isDuplicate = $state === '23505' || $code === 1062 || str_starts_with($text ?? '', 'UNIQUE constraint');
             if ($isDuplicate && ApplyOnce::$open !== null) {
                 ApplyOnce::$open->failed = false;
+                ApplyOnce::$open->sawDuplicate = true;
             }
             throw $error;
         }

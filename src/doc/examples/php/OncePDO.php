@@ -41,6 +41,8 @@ class OncePDO extends PDO
     private ?string $key;
     private bool $isMysql;
     private bool $failed = false;
+    /** Checked before the next statement, because the route may first read errorInfo(). */
+    private bool $sawDuplicate = false;
     private bool $routeInTransaction = false;
     /** @var string[] the tables that cannot roll back */
     private array $unsafeTables = [];
@@ -182,6 +184,7 @@ class OncePDO extends PDO
             [$state, $code, $text] = $caller->errorInfo() + [null, null, null];
             $isDuplicate = $state === '23505' || $code === 1062 || str_starts_with($text ?? '', 'UNIQUE constraint');
             $this->failed = $this->failed || ($result === false && !$isDuplicate);
+            $this->sawDuplicate = $isDuplicate;
         }
     }
 
@@ -190,6 +193,10 @@ class OncePDO extends PDO
         if ($this->failed) {
             $this->refuse('an earlier statement has failed');
         }
+        if ($this->sawDuplicate && $this->sqliteHasRolledBack()) {
+            $this->refuse('SQLite has rolled the transaction back');
+        }
+        $this->sawDuplicate = false;
         if ($this->isMysql && preg_match(self::COMMITS, $sql, $words)) {
             $this->refuse(trim($words[0]) . ' would commit the transaction');
         }
@@ -198,6 +205,16 @@ class OncePDO extends PDO
             foreach (array_intersect($names, $this->unsafeTables) as $name) {
                 $this->refuse("the table $name cannot roll back; convert it to InnoDB");
             }
+        }
+    }
+
+    /** INSERT OR ROLLBACK ends SQLite's transaction, unnoticed by PDO. BEGIN succeeds only in that case. */
+    private function sqliteHasRolledBack(): bool
+    {
+        try {
+            return $this->getAttribute(PDO::ATTR_DRIVER_NAME) === 'sqlite' && @parent::exec('BEGIN') !== false;
+        } catch (Throwable) {
+            return false;
         }
     }
 

@@ -69,10 +69,17 @@ module ApplyOnce
 
     def finish(_name, _id, statement)
       error = statement[:exception_object]
-      @error ||= error if ours?(statement) && !error.is_a?(ActiveRecord::RecordNotUnique)
+      @error ||= error if ours?(statement) && !harmless?(error)
     end
 
     private
+
+    # In SQLite, the duplicate key of an INSERT OR ROLLBACK also ends the transaction.
+    def harmless?(error)
+      return false unless error.is_a?(ActiveRecord::RecordNotUnique)
+
+      @connection.adapter_name != 'SQLite' || @connection.raw_connection.transaction_active?
+    end
 
     def ours?(statement)
       Fiber.current.equal?(@fiber) && statement[:connection]&.pool.equal?(@connection.pool)

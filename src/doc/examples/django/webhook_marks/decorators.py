@@ -106,6 +106,8 @@ class Guard:
             raise NotApplied("a statement of the view has failed") from self.error
         if self.database.connection is not self.session:
             raise NotApplied("the view has reconnected to the database")
+        if self.database.vendor == "sqlite" and not self.session.in_transaction:  # as after INSERT OR ROLLBACK
+            raise NotApplied("SQLite has rolled the transaction back")
 
     def __call__(self, execute: Callable[..., Any], sql: Any, *args: Any) -> Any:
         if not str(sql).startswith(("ROLLBACK", "RELEASE")):  # the view's atomic blocks must be able to end
