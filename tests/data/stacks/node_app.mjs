@@ -1,6 +1,8 @@
 // An Express or node:http application with apply-once.mjs beside it. tests/lib/stack_apps.py describes the modes of its route.
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
+import { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { applyOnce, mysql, postgres, sqlite } from "./apply-once.mjs";
 
@@ -50,6 +52,15 @@ async function work(body) {
   if (mode === "nested") {
     await transaction(insert("undone"), "rollback");
     await transaction(insert(id), "commit");
+  } else if (mode.startsWith("pool, then ")) {
+    const client = await connect();
+    await client.query("BEGIN");
+    await query(insert(id));
+    await client.query(mode.split(" ").at(-1)).catch(ignore);
+  } else if (mode === "savepoint") {
+    const client = await connect();
+    const rollback = `ROLLBACK ${url.protocol === "mysql:" ? "WORK" : "TRANSACTION"} TO a`;
+    for (const sql of ["BEGIN", "SAVEPOINT a", insert("undone"), rollback, insert(id), "COMMIT"]) await client.query(sql);
   } else if (mode === "swallow") await query(insert(null)).catch(ignore);
   else await query(insert(id));
   if (mode === "stall") {
@@ -75,6 +86,13 @@ async function expressRoute(request, response, next) {
   if (mode.startsWith("detached")) {
     response.status(201).end();
     detached(mode).catch(console.error);
+    return;
+  }
+  if (mode.startsWith("pipeline")) {
+    response.status(201);
+    await pipeline(mode === "pipeline stream" ? Readable.from(["from the route"]) : ["from the route"], response);
+    await work(request.body);
+    if (mode === "pipeline raise") throw new Error(mode);
     return;
   }
   if (mode.startsWith("early")) {

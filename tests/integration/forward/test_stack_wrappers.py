@@ -48,7 +48,22 @@ class InRails:
         self.assertRolledBack("throw", 500)
 
 
-class InNodeHttp:
+class InNode:
+    def test_a_rollback_cannot_undo_a_query_of_the_pool(self):
+        if self.kind is SQLite:
+            self.skipTest("SQLite has no pool")
+        self.assertRolledBack("pool, then ROLLBACK", 500)
+        self.shop.write("mode", "pool, then COMMIT")
+        self.assertEqual(self.post(), (201, KEY))
+        self.assertStored(1, 1)
+
+    def test_a_rollback_to_a_savepoint(self):
+        self.shop.write("mode", "savepoint")
+        self.assertEqual(self.post(), (201, KEY))
+        self.assertStored(1, 1)
+
+
+class InNodeHttp(InNode):
     rescued = 500  # there is no error handler
 
     def test_a_body_that_arrives_late(self):
@@ -64,7 +79,15 @@ class InNodeHttp:
         self.assertStored(0, 0)
 
 
-class InExpress:
+class InExpress(InNode):
+    def test_a_route_that_awaits_a_pipeline(self):
+        self.assertRolledBack("pipeline raise", 500)
+        for mode in "pipeline stream", "pipeline iterable":
+            self.store.sql("DELETE FROM orders; DELETE FROM webhook_marks")
+            self.shop.write("mode", mode)
+            self.assertEqual((*self.post(), self.response.body.count(b"from the route")), (201, KEY, 1))
+            self.assertStored(1, 1)
+
     def test_a_route_that_responds_before_it_works(self):
         self.assertRolledBack("early raise", 500)
         self.shop.write("mode", "early")

@@ -96,17 +96,32 @@ function holdBack(response) {
   const calls = [];
   let code, ended;
   const status = new Promise((resolve) => (ended = resolve));
+  // A route may wait for these events, as pipeline() does, so its listeners cannot wait for the commit.
+  const earlier = { finish: response.rawListeners("finish"), close: response.rawListeners("close") };
+  function notifyRoute() {
+    for (const [event, others] of Object.entries(earlier)) {
+      for (const listener of response.rawListeners(event).filter((listener) => !others.includes(listener))) {
+        response.off(event, listener);
+        listener.call(response);
+      }
+    }
+  }
   for (const name of Object.keys(originals)) {
     response[name] = (...args) => {
       code ??= name === "writeHead" ? args[0] : response.statusCode;
       if (typeof args.at(-1) === "function") process.nextTick(args.pop());
       if (calls.at(-1)?.name !== "end") calls.push({ name, args });
-      if (name === "end") ended(code);
+      if (name === "end") (ended(code), process.nextTick(notifyRoute));
       return name === "write" || response;
     };
   }
   Object.defineProperty(response, "headersSent", { get: () => calls.length > 0, configurable: true });
-  const restore = (statusCode) => delete Object.assign(response, originals, { statusCode }).headersSent;
+  Object.defineProperty(response, "writableEnded", { get: () => calls.at(-1)?.name === "end", configurable: true });
+  function restore(statusCode) {
+    Object.assign(response, originals, { statusCode });
+    delete response.headersSent;
+    delete response.writableEnded;
+  }
   return {
     status,
     send() {
@@ -126,7 +141,7 @@ class Transaction {
   committed = false;
   ending; // a promise, while the commit is under way
   #error; // once it is set, the route can run no further statement
-  #nested = false;
+  #nested; // the route's own transaction: the client that began it, and whether another has run a statement since
   #queue = Promise.resolve();
 
   constructor(database, connection) {
@@ -140,19 +155,30 @@ class Transaction {
   }
 
   /** Returns the statement to run. A transaction of the route's own becomes a savepoint in ours. */
-  translate(sql) {
+  translate(sql, client) {
     if (this.#error) throw this.#error;
     const [, verb, options] = /^\s*(BEGIN|START TRANSACTION|COMMIT|END|ROLLBACK)\b(.*)/is.exec(sql) ?? [];
-    if (!verb || /^\s+TO\b/i.test(options)) return sql;
+    if (this.#nested) this.#checkSharing(verb, client);
+    if (!verb || /^\s+((WORK|TRANSACTION)\s+)?TO\b/i.test(options)) return sql;
     const begins = /^(BEGIN|START)/i.test(verb);
     const wasNested = this.#nested;
-    this.#nested = begins;
+    this.#nested = begins ? { client, shared: false } : undefined;
     if ((begins && wasNested) || !/^(\s|;|WORK|TRANSACTION|DEFERRED|IMMEDIATE|EXCLUSIVE)*$/i.test(options)) {
       throw new Error(`a wrapped route cannot run this statement here: ${sql}`);
     }
     if (begins) return "SAVEPOINT route";
     if (!wasNested) return "SELECT 1";
     return /^ROLLBACK/i.test(verb) ? "ROLLBACK TO SAVEPOINT route" : "RELEASE SAVEPOINT route";
+  }
+
+  /** The pool and its borrowed clients share one connection, so one client's rollback would undo the others' work. */
+  #checkSharing(verb, client) {
+    if (client !== this.#nested.client) {
+      if (verb) throw new Error("a wrapped route cannot run two transactions at once");
+      this.#nested.shared = true;
+    } else if (this.#nested.shared && /^ROLLBACK/i.test(verb ?? "")) {
+      throw new Error("this ROLLBACK would also undo a query that the route sent through the pool or another client");
+    }
   }
 
   /**
@@ -166,11 +192,11 @@ class Transaction {
   }
 
   /** Sends one statement at a time, because MySQL would run those behind a deadlock in autocommit. */
-  query(method, statement, ...args) {
+  query(client, method, statement, ...args) {
     const sql = statement.text ?? statement.sql ?? statement;
     const result = this.#queue
       .then(() => {
-        const translated = this.translate(sql);
+        const translated = this.translate(sql, client);
         return translated === sql ? this.connection[method](statement, ...args) : this.connection.query(translated);
       })
       .catch((error) => this.fail(error));
@@ -224,16 +250,16 @@ export function postgres(pool) {
       release,
     };
   }
-  function query(transaction, ...args) {
+  function query(transaction, client, ...args) {
     const callback = typeof args.at(-1) === "function" && args.pop();
-    const result = transaction.query("query", ...args);
+    const result = transaction.query(client, "query", ...args);
     return callback ? void result.then((value) => callback(null, value), callback) : result;
   }
   function connect(transaction, callback) {
-    const client = borrowed(transaction, { query: (...args) => query(transaction, ...args) });
+    const client = borrowed(transaction, { query: (...args) => query(transaction, client, ...args) });
     return callback ? process.nextTick(callback, null, client, client.release) : Promise.resolve(client);
   }
-  redirect(pool, begin, { query, connect });
+  redirect(pool, begin, { query: (transaction, ...args) => query(transaction, pool, ...args), connect });
   return begin;
 }
 
@@ -258,16 +284,18 @@ export function mysql(pool) {
       release,
     };
   }
-  const query = (transaction, ...args) => transaction.query("query", ...args);
-  const execute = (transaction, ...args) => transaction.query("execute", ...args);
-  const getConnection = async (transaction) =>
-    borrowed(transaction, {
-      query: (...args) => query(transaction, ...args),
-      execute: (...args) => execute(transaction, ...args),
-      beginTransaction: () => query(transaction, "BEGIN"),
-      commit: () => query(transaction, "COMMIT"),
-      rollback: () => query(transaction, "ROLLBACK"),
+  const query = (transaction, ...args) => transaction.query(pool, "query", ...args);
+  const execute = (transaction, ...args) => transaction.query(pool, "execute", ...args);
+  async function getConnection(transaction) {
+    const client = borrowed(transaction, {
+      query: (...args) => transaction.query(client, "query", ...args),
+      execute: (...args) => transaction.query(client, "execute", ...args),
+      beginTransaction: () => client.query("BEGIN"),
+      commit: () => client.query("COMMIT"),
+      rollback: () => client.query("ROLLBACK"),
     });
+    return client;
+  }
   redirect(pool, begin, { query, execute, getConnection, releaseConnection() {} });
   return begin;
 }
