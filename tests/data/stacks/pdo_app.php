@@ -35,6 +35,9 @@ class Database
 
 record_key();
 $db = connect();
+if (file_get_contents(app_file('mode')) === 'early output') {
+    printf('%100000s', 'x');
+}
 try {
     $db->applyOnce(function () use ($db): void {
         $status = work(new Database($db));

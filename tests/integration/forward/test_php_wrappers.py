@@ -120,6 +120,11 @@ class InPdo:
         self.assertRolledBack("raise, Status: 200 OK", 500)
         self.assertConfirmed("die, Status: 202 Accepted", 202)
 
+    def test_early_output_is_logged(self):
+        self.shop.write("mode", "early output")
+        self.assertEqual(self.post(), (200, None))
+        self.assertRegex(self.shop.errors(), r"cannot send Hookonce-Applied, because output started at .*index\.php:\d+")
+
     def test_exit_is_success(self):
         self.shop.write("exit is success", "")
         self.addCleanup((self.shop.directory / "exit is success").unlink)

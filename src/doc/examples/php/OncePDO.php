@@ -138,7 +138,8 @@ class OncePDO extends PDO
             $marked = $mark && $mark->fetchAll();
         }
         $this->setAttribute(PDO::ATTR_ERRMODE, $errorMode);
-        if (headers_sent()) {
+        if (headers_sent($file, $line)) {
+            error_log("hookonce: cannot send Hookonce-Applied, because output started at $file:$line");
             return; // The retry will find the mark, if there is one.
         }
         if ($marked) {
