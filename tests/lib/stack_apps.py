@@ -8,6 +8,7 @@ It appends each request's key to the file "keys". The file "mode" changes what t
     404, 302, ...    responds with this status after the insert
     swallow          catches the error of an insert that fails
     duplicate        first catches a duplicate key
+    or rollback      first catches the duplicate key of an INSERT OR ROLLBACK, which ends the transaction in SQLite
     nested           first rolls back a transaction of its own
     abandon          leaves the transaction unfit for a commit, and still reports success
     reconnect        first loses its connection, and continues
