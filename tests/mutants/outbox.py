@@ -2,7 +2,7 @@
 
 MUTANTS = {
     1: (
-        ('a wrong echo confirms a forward', [('src/outbox/forward_key.c', 'strncasecmp(applied, key, FORWARD_KEY_LEN) != 0', 'false')],
+        ('a wrong echo confirms a forward', [('src/outbox/forward_key.c', 'strncasecmp(applied, key, FORWARD_KEY_LEN) != 0', '0')],
          ['forward/test_marks.py::Keys::test_wrong_echoes']),
         ('a replay keeps its key', [('db/027_confirmations.sql', "'given back by '", "'never '")],
          ['forward/test_marks.py::Keys::test_only_a_replay_changes_the_key']),
