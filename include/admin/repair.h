@@ -12,7 +12,8 @@
 #include "postgres/db.h"
 #include <stdbool.h>
 
-#define REPAIR_TEXT_MAX 1024
+#define REPAIR_TEXT_MAX   1024
+#define REPAIR_REPORT_MAX 65536
 
 /* Why nothing may be changed. repair.sql uses these numbers. */
 enum repair_obstacle {
@@ -26,10 +27,11 @@ enum repair_obstacle {
 struct repair {
     bool recreate; /* input: the operator accepts that lost tables are created empty */
     enum repair_obstacle obstacle;
-    char schema[REPAIR_TEXT_MAX];  /* quoted */
-    char objects[REPAIR_TEXT_MAX]; /* those of the obstacle, else those to repair; "": none */
-    char remedy[REPAIR_TEXT_MAX];  /* SQL that removes the obstacle; may be "" */
-    bool lost_grants;              /* an object was created anew, without its earlier grants */
+    char schema[REPAIR_TEXT_MAX];   /* quoted */
+    char objects[REPAIR_TEXT_MAX];  /* those of the obstacle, else the first to repair; "": none */
+    char remedy[REPAIR_TEXT_MAX];   /* SQL that removes the obstacle; may be "" */
+    char report[REPAIR_REPORT_MAX]; /* lines: every repaired object, every replaced definition */
+    bool lost_grants;               /* an object was created anew, without its earlier grants */
 };
 
 /* Fills in *repair and changes nothing. Reads only the catalogue and the version. Does not find the

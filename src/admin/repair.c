@@ -14,7 +14,7 @@ extern const char repair_plan_sql[], repair_has_table_sql[], repair_prepare_sql[
 enum { ROUNDS = 3, JSON_MAX = 1 << 21 };
 
 /* Columns of repair_plan_sql, which returns one row. */
-enum { OBSTACLE, OBJECTS, SCRIPT, PROBE, CREATES, SCHEMA };
+enum { OBSTACLE, OBJECTS, SCRIPT, PROBE, CREATES, SCHEMA, REPORT };
 
 static const char versions_sql[] =
     "SELECT coalesce(array_agg(version), '{}') FROM hookonce_versions";
@@ -123,6 +123,8 @@ static void take_findings(struct repair *repair, const struct db_rows *plan)
     snprintf(repair->objects, sizeof(repair->objects), "%s", db_value(plan, 0, OBJECTS));
     if (repair->obstacle != REPAIR_NO_OBSTACLE)
         snprintf(repair->remedy, sizeof(repair->remedy), "%s", db_value(plan, 0, SCRIPT));
+    else if (repair->objects[0] != '\0')
+        snprintf(repair->report, sizeof(repair->report), "%s", db_value(plan, 0, REPORT));
 }
 
 static bool is_empty(const struct db_rows *plan)

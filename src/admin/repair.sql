@@ -19,7 +19,8 @@ SET LOCAL check_function_bodies = off
 -- $3: the tables that have rows; null if not known yet. $4: lost tables may be created empty.
 -- $5: the number of rows in hookonce_origin; null if the role may not read it.
 -- Returns the obstacle (repair.h), the objects concerned, the script that repairs them or removes the
--- obstacle, the query that yields $3, whether the script creates an object that needs grants, and the schema.
+-- obstacle, the query that yields $3, whether the script creates an object that needs grants, the schema,
+-- and the lines that report the repair.
 WITH here AS MATERIALIZED (
   SELECT to_regnamespace(quote_ident(current_schema()))::oid AS schema, $2::integer[] AS recorded,
          coalesce($3::text[], '{}') AS filled,
@@ -61,10 +62,21 @@ WITH here AS MATERIALIZED (
 ), all_relations AS MATERIALIZED (
   SELECT kind, name, min(version) AS version, min(sql) FILTER (WHERE kind = 'table') AS sql
     FROM statements WHERE kind IN ('table', 'view', 'sequence') GROUP BY kind, name
+-- The names that PostgreSQL gives to the constraints, and to the sequence of a serial column.
+), generated_names (on_table, name) AS MATERIALIZED (
+  SELECT name, name || '_pkey' FROM all_relations WHERE strpos(sql, 'PRIMARY KEY') > 0
+  UNION ALL
+  SELECT name, concat_ws('_', name, replace(parts[1], ', ', '_'), suffix)
+    FROM all_relations,
+         (VALUES ('key', 'UNIQUE \(([^)]+)\)'), ('key', '\n    ([a-z_0-9]+) [^\n]* UNIQUE'),
+                 ('check', 'CHECK \(([a-z_0-9]+)')) AS patterns (suffix, pattern),
+         regexp_matches(sql, pattern, 'g') AS m (parts)
+  UNION ALL
+  SELECT on_table, concat_ws('_', on_table, name, 'seq') FROM all_columns
 
 -- What the schema has under those names.
 ), found_relations AS MATERIALIZED (
-  SELECT r.*, c.oid, c.reltype, c.relowner,
+  SELECT r.*, c.oid, c.reltype, c.relowner, c.relrowsecurity,
          relkind = ANY (CASE kind WHEN 'table' THEN '{r,p}' WHEN 'view' THEN '{v}' ELSE '{S}' END::"char"[]) AS same_kind,
          ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped) AS columns,
          ARRAY(SELECT tgname::text FROM pg_trigger WHERE tgrelid = c.oid AND NOT tgisinternal) AS triggers,
@@ -83,18 +95,23 @@ WITH here AS MATERIALIZED (
 
 -- A name such as outbox or invoices proves nothing: the table is hookonce's only if its columns or triggers are.
 ), own_tables AS MATERIALIZED (
-  SELECT * FROM found_relations AS r
+  SELECT r.*, certain
+    FROM here, found_relations AS r,
+         LATERAL (SELECT count(*) FILTER (WHERE name <> ALL (columns)), count(*)
+                    FROM all_columns WHERE on_table = r.name AND original) AS originals (lost, total),
+         LATERAL (SELECT starts_with(name, 'hookonce_')
+                         OR triggers && ARRAY(SELECT name FROM statements WHERE kind = 'trigger')
+                         -- Beside hookonce's other tables, it may also have lost one column, or gained some.
+                         OR lost + (NOT columns <@ known_columns)::integer
+                            <= (EXISTS (SELECT FROM found_relations WHERE kind = 'table' AND starts_with(name, 'hookonce_')))::integer
+                 ) AS compared (certain)
    WHERE kind = 'table' AND same_kind
-     AND (starts_with(name, 'hookonce_')
-          OR triggers && ARRAY(SELECT name FROM statements WHERE kind = 'trigger')
-          -- Beside hookonce's other tables, it may also have lost one column, or gained some.
-          OR (SELECT count(*) FROM all_columns WHERE on_table = r.name AND original AND name <> ALL (columns))
-             + (NOT columns <@ known_columns)::integer
-             <= (EXISTS (SELECT FROM found_relations WHERE kind = 'table' AND starts_with(name, 'hookonce_')))::integer)
+     -- If its migration is recorded, most of the columns suffice to report it as damaged, but not to drop it.
+     AND (certain OR version = ANY (recorded) AND lost * 2 < total)
 ), own AS MATERIALIZED (
   SELECT * FROM own_tables
   UNION ALL
-  SELECT * FROM found_relations AS r
+  SELECT *, true FROM found_relations AS r
    WHERE kind <> 'table' AND same_kind
      AND (kind = 'sequence' OR starts_with(name, 'hookonce_')
           OR EXISTS (SELECT FROM pg_rewrite AS w JOIN pg_depend ON classid = 'pg_rewrite'::regclass AND objid = w.oid
@@ -111,6 +128,11 @@ WITH here AS MATERIALIZED (
   SELECT unnest(recorded) AS version FROM here
   UNION ALL
   SELECT generate_series(1, (SELECT max(version) FROM traces)) FROM here WHERE recorded = '{}'
+  UNION
+  -- A trigger proves that its migration has run, and with it those since the previous recorded one.
+  SELECT generate_series((SELECT max(v) + 1 FROM unnest(recorded) AS v WHERE v < s.version), s.version)
+    FROM here, statements AS s JOIN own_tables AS t ON t.name = on_table
+   WHERE s.kind = 'trigger' AND s.name = ANY (triggers) AND s.version <> ALL (recorded)
 ), state AS MATERIALIZED (
   SELECT here.*, recorded = '{}' AND EXISTS (SELECT FROM applied) AS unrecorded,
          NOT filled <@ bookkeeping AS has_data,
@@ -129,21 +151,27 @@ WITH here AS MATERIALIZED (
          LEFT JOIN found_functions AS found ON found.n = f.last
 ), missing AS MATERIALIZED (
   SELECT * FROM all_relations WHERE version IN (TABLE applied) AND name NOT IN (SELECT name FROM own)
+), defects (name, defect) AS (
+  SELECT t.name, 'column ' || c.name FROM own_tables AS t JOIN all_columns AS c ON on_table = t.name
+   WHERE c.version IN (TABLE applied) AND c.name <> ALL (columns)
+  UNION
+  SELECT name, 'primary key' FROM own_tables AS t
+   WHERE strpos(sql, 'PRIMARY KEY') > 0 AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = t.oid AND indisprimary)
+  UNION
+  SELECT name, 'identity on column id' FROM own_tables AS t
+   WHERE strpos(sql, 'AS IDENTITY') > 0 AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = t.oid AND attidentity <> '')
 ), incomplete AS MATERIALIZED (
-  SELECT name FROM own_tables AS t
-   WHERE NOT columns @> ARRAY(SELECT name FROM all_columns WHERE on_table = t.name AND version IN (TABLE applied))
-      OR strpos(sql, 'PRIMARY KEY') > 0 AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = t.oid AND indisprimary)
-      OR strpos(sql, 'AS IDENTITY') > 0 AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = t.oid AND attidentity <> '')
+  SELECT name, string_agg('no ' || defect, ', ' ORDER BY defect) AS defects FROM defects GROUP BY name
 
 -- A tool that copied the tables without any function, such as Rails' schema.rb, has also lost defaults and
 -- indexes. Those tables are suspect, and like incomplete ones are created anew if nothing is lost by that.
 ), suspect AS MATERIALIZED (
   SELECT t.* FROM own_tables AS t, state
-   WHERE name IN (TABLE incomplete)
+   WHERE name IN (SELECT name FROM incomplete)
       OR unrecorded AND NOT has_data AND NOT EXISTS (SELECT FROM own_tables WHERE triggers <> '{}')
 ), droppable AS MATERIALIZED (
   SELECT name FROM suspect AS t, state
-   WHERE name <> ALL (filled) AND columns <@ known_columns
+   WHERE name <> ALL (filled) AND certain AND columns <@ known_columns AND NOT relrowsecurity
      AND NOT EXISTS (
        SELECT FROM (SELECT t.oid, t.reltype UNION ALL SELECT oid, reltype FROM own WHERE kind = 'view') AS lost (oid, type)
               JOIN pg_depend ON refclassid = 'pg_class'::regclass AND refobjid = lost.oid
@@ -151,12 +179,16 @@ WITH here AS MATERIALIZED (
         WHERE deptype <> 'i' AND CASE classid::regclass::text
                 WHEN 'pg_attrdef' THEN false
                 WHEN 'pg_rewrite' THEN objid NOT IN (SELECT w.oid FROM pg_rewrite AS w JOIN own ON own.oid = ev_class AND kind = 'view')
-                WHEN 'pg_constraint' THEN NOT EXISTS (SELECT FROM pg_constraint AS c
-                                                       WHERE c.oid = objid AND conrelid = t.oid AND contype <> 'f')
+                WHEN 'pg_constraint' THEN NOT EXISTS (
+                  SELECT FROM pg_constraint AS c
+                   WHERE c.oid = objid AND conrelid = t.oid
+                     -- NOT NULL has a row here since PostgreSQL 18. Constraint triggers are checked below.
+                     AND (contype IN ('n', 't') OR conname::text IN (SELECT name FROM generated_names WHERE on_table = t.name)))
                 WHEN 'pg_proc' THEN objid NOT IN (SELECT oid FROM found_functions)
                 WHEN 'pg_trigger' THEN (SELECT tgname::text FROM pg_trigger WHERE oid = objid)
                                        NOT IN (SELECT name FROM statements WHERE kind = 'trigger')
-                WHEN 'pg_class' THEN (SELECT relname !~ '_(p?key|seq)$' AND strpos($1::text, ' ' || relname || ' ON ') = 0
+                WHEN 'pg_class' THEN (SELECT relname::text NOT IN (SELECT name FROM generated_names WHERE on_table = t.name)
+                                             AND strpos($1::text, ' ' || relname || ' ON ') = 0
                                              AND relname::text NOT IN (SELECT name FROM statements WHERE kind = 'index')
                                         FROM pg_class WHERE oid = objid)
                 ELSE true END)
@@ -169,11 +201,17 @@ WITH here AS MATERIALIZED (
      AND relname::text NOT IN (SELECT name FROM all_relations)
      AND (SELECT max(version) FROM applied) = (SELECT max(version) FROM statements)
   UNION ALL
-  SELECT 3, name, format('CREATE TABLE %1$s.saved_%2$s AS TABLE %1$s.%2$s; DROP TABLE %1$s.%2$s CASCADE;', schema::regnamespace, name)
+  SELECT 3, format('%s (%s)', name, defects),
+         format('CREATE TABLE %1$s.saved_%2$s AS TABLE %1$s.%2$s; DROP TABLE %1$s.%2$s CASCADE;', schema::regnamespace, name)
     FROM incomplete, state WHERE name NOT IN (TABLE droppable)
   UNION ALL
   SELECT 4, name, NULL FROM state, (SELECT name FROM missing WHERE kind = 'table' UNION ALL TABLE droppable) AS lost
    WHERE has_data AND name <> ALL (bookkeeping) AND NOT $4
+
+-- Stubs under the names of functions that a pending migration creates.
+), stubs AS MATERIALIZED (
+  SELECT DISTINCT oid, name FROM found_functions
+   WHERE starts_with(name, 'hookonce_') AND (name, types) NOT IN (SELECT name, types FROM functions)
 
 -- The first round: drop, and record the version, so that the next round does not depend on traces.
 ), first_round (n, label, script) AS (
@@ -182,16 +220,15 @@ WITH here AS MATERIALIZED (
                 ' DROP TABLE %1$s CASCADE', name)
     FROM droppable
   UNION ALL
-  -- A stub under the name of a function that a pending migration creates.
-  SELECT DISTINCT 2, 'function ' || name, 'DROP FUNCTION ' || oid::regprocedure FROM found_functions
-   WHERE starts_with(name, 'hookonce_') AND (name, types) NOT IN (SELECT name, types FROM functions)
+  SELECT 2, 'function ' || name, 'DROP FUNCTION ' || oid::regprocedure FROM stubs
   UNION ALL
   SELECT 3, 'the record of applied migrations',
          concat_ws('; ', (SELECT replace(sql, 'CREATE TABLE', 'CREATE TABLE IF NOT EXISTS') FROM all_relations WHERE name = 'hookonce_versions'),
                    (SELECT string_agg(CASE WHEN verb = 'DO' THEN sql ELSE sql || ' ON CONFLICT DO NOTHING' END, '; ' ORDER BY n)
                       FROM statements
-                     WHERE verb IN ('INSERT', 'DO') AND strpos(sql, ' (version, name) VALUES ') > 0 AND version IN (TABLE applied)))
-    FROM state WHERE unrecorded
+                     WHERE verb IN ('INSERT', 'DO') AND strpos(sql, ' (version, name) VALUES ') > 0
+                       AND version IN (TABLE applied) AND version <> ALL (recorded)))
+    FROM state WHERE NOT recorded @> ARRAY(TABLE applied)
   UNION ALL
   -- A dump without grants lets everyone run every function.
   SELECT 4, NULL, format('REVOKE ALL ON FUNCTION %s FROM PUBLIC', signature) FROM state, functions
@@ -207,6 +244,10 @@ WITH here AS MATERIALIZED (
   UNION ALL
   SELECT n, 'trigger ' || s.name, s.sql FROM statements AS s JOIN own_tables AS t ON t.name = on_table
    WHERE s.kind = 'trigger' AND s.version IN (TABLE applied) AND s.name <> ALL (triggers)
+  UNION ALL
+  SELECT n, 'disabled trigger ' || s.name, format('ALTER TABLE %s ENABLE TRIGGER %s', t.name, s.name)
+    FROM statements AS s JOIN own_tables AS t ON t.name = on_table JOIN pg_trigger ON tgrelid = t.oid AND tgname = s.name::name
+   WHERE s.kind = 'trigger' AND s.version IN (TABLE applied) AND tgenabled = 'D'
   UNION ALL
   -- Replacing cannot change the result type or the names of parameters. After a DROP, the grants are repeated.
   SELECT n, 'function ' || name,
@@ -260,6 +301,18 @@ WITH here AS MATERIALIZED (
 ), labels AS (
   SELECT label, row_number() OVER (ORDER BY starts_with(label, 'the record') DESC, min(n), label) AS place
     FROM steps WHERE label IS NOT NULL GROUP BY label
+-- The report shows what a changed function was, so that its author can recover the change.
+), replaced AS (
+  SELECT 'function ' || name AS label, definition, sum(octet_length(definition)) OVER (ORDER BY name, oid) AS bytes
+    FROM (SELECT oid, name FROM functions WHERE NOT same UNION TABLE stubs) AS changed JOIN pg_proc USING (oid),
+         rtrim(CASE WHEN prokind <> 'a' THEN pg_get_functiondef(oid) END, E'\n') AS definition
+), report (place, line) AS (
+  SELECT place, 'repaired ' || label FROM labels
+  UNION ALL
+  -- The limit leaves room in REPAIR_REPORT_MAX for a line about every object.
+  SELECT 1000000, 'replaced the changed ' || label
+                  || CASE WHEN bytes <= 48000 THEN E'. Its definition was:\n' || definition || ';' ELSE '' END
+    FROM replaced
 ), obstacle AS (
   SELECT obstacle, string_agg(name, ', ' ORDER BY name) AS names, string_agg(script, ' ' ORDER BY name) AS remedy
     FROM obstacles GROUP BY obstacle ORDER BY obstacle LIMIT 1
@@ -272,5 +325,6 @@ SELECT CASE WHEN is_newer IS NOT TRUE THEN obstacle END,
        (SELECT format('SELECT array_remove(ARRAY[%s]::text[], NULL)',
                       string_agg(format('(SELECT %L FROM %s LIMIT 1)', name, oid::regclass), ', ')) FROM own_tables),
        EXISTS (TABLE missing) OR EXISTS (SELECT FROM functions WHERE same IS NOT TRUE AND private),
-       coalesce(quote_ident(current_schema()), '')
+       coalesce(quote_ident(current_schema()), ''),
+       (SELECT coalesce(string_agg(line || E'\n', '' ORDER BY place, line), '') FROM report)
   FROM state LEFT JOIN obstacle ON true

@@ -38,7 +38,6 @@ static enum status report_taken(enum status status, const char *schema, const ch
                     schema, names, "hooks", "hooks");
 }
 
-#define OWN_REMAINS "the database has hookonce's own remains, not another application's tables, "
 #define RECREATE                                                                                   \
     ADVICE("run: hookonce migrate --recreate",                                                     \
            "see \"Repair a damaged schema\" in the database guide")
@@ -51,23 +50,24 @@ static enum status report_obstacle(const struct repair *repair)
         return report_taken(ST_DB_SQL, repair->schema, repair->objects);
     case REPAIR_NEWER:
         return cmd_fail(ST_REFUSED,
-                        OWN_REMAINS "but this release does not know these tables: %s. Nothing was "
-                                    "changed. Migrate with the release that created them, or "
-                                    "rename them if they are yours",
+                        "the schema version is not recorded, and this release does not know these "
+                        "tables: %s. Nothing was changed. Migrate with the release that created "
+                        "them, or rename them if they are yours",
                         repair->objects);
     case REPAIR_TABLE_DAMAGED:
         return cmd_fail(ST_REFUSED,
-                        OWN_REMAINS "but these lack a column or key, and are in use: %s. Nothing "
-                                    "was changed. Restore them from a backup. Or set their rows "
-                                    "aside with this SQL, which also drops dependent views:\n%s\n"
-                                    "Then, to continue with empty tables, %s",
+                        "these tables of hookonce are damaged, and may hold your data or changes: "
+                        "%s. Nothing was changed. Undo the change, or restore the tables from a "
+                        "backup. Or set their rows aside with this SQL, which also drops their "
+                        "indexes, constraints and dependent views:\n%s\n"
+                        "Then, to continue with empty tables, %s",
                         repair->objects, repair->remedy, RECREATE);
     default:
         return cmd_fail(ST_REFUSED,
-                        OWN_REMAINS "with data but without these tables: %s. Nothing was changed. "
-                                    "Restore them from a backup: without their rows, events may be "
-                                    "lost or applied again. To keep the other data and create them "
-                                    "empty, %s",
+                        "some of hookonce's tables have data, but these are missing: %s. Nothing "
+                        "was changed. Restore them from a backup: without their rows, events may "
+                        "be lost or applied again. To keep the other data and create them empty, "
+                        "%s",
                         repair->objects, RECREATE);
     }
 }
@@ -129,8 +129,7 @@ static void print_result(const struct repair *repair, int applied)
     int newest = migrations[migrations_count - 1].version;
     bool repaired = repair->objects[0] != '\0';
 
-    if (repaired)
-        printf("repaired %s\n", repair->objects);
+    fputs(repair->report, stdout);
     if (repair->lost_grants)
         puts("if other roles use hookonce's tables or functions, grant their privileges again with "
              "db/roles.sql");

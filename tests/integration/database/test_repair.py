@@ -79,8 +79,16 @@ class Functions(Case):
         state = "SELECT pg_get_functiondef(oid), proacl FROM pg_proc WHERE proname = 'hookonce_once'"
         before = self.db.sql(state)
         self.db.sql(STUB)
-        self.assertRegex(self.call("migrate"), "^repaired function hookonce_once\n")
+        self.assertRegex(self.call("migrate"), "(?s)^repaired function hookonce_once\nreplaced the changed function hookonce_once.*SELECT true")
         self.assertEqual(self.db.sql(state), before)
+
+    def test_every_object_is_listed(self):
+        names = [name for name, in self.db.sql("SELECT proname FROM pg_proc WHERE proname LIKE 'hookonce%' AND prorettype = 'trigger'::regtype")]
+        self.db.sql("".join("CREATE OR REPLACE FUNCTION %s() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN END';" % name for name in names))
+        said = self.call("migrate")
+        self.assertGreater(len(names), 5)
+        self.assertCountEqual(re.findall(r"^repaired function (\w+)$", said, re.M), names)
+        self.assertCountEqual(re.findall(r"^replaced the changed function (\w+)", said, re.M), names)
 
     @hook.slow
     def test_stub_before_the_first_migration(self):
@@ -153,7 +161,7 @@ class Remains(Case):
         self.pay("old")
         self.db.sql("DROP TABLE webhook_inbox CASCADE")
         said = self.assertRefuses()
-        self.assertRegex(said, "hookonce's own remains.* without these tables: webhook_inbox. Nothing was changed")
+        self.assertRegex(said, "have data, but these are missing: webhook_inbox. Nothing was changed")
         self.assertRepairs(structure, re.search(r"run: hookonce migrate (\S+)", said)[1])
         self.assertEqual(self.db.count("ledger_entries"), 2)
 
@@ -174,7 +182,43 @@ class Remains(Case):
             with self.subTest(theirs):
                 self.new_database()
                 self.db.sql(SCHEMA_RB + ";" + theirs)
-                self.assertIn("are in use: outbox.", self.assertRefuses())
+                self.assertIn("changes: outbox (no identity on column id).", self.assertRefuses())
+
+    def test_the_application_has_changed_an_empty_table(self):
+        self.db.sql("ALTER TABLE ledger_entries DROP CONSTRAINT ledger_entries_pkey")
+        for theirs, undo in (("CREATE UNIQUE INDEX my_key ON ledger_entries (id)", "DROP INDEX my_key"),
+                             ("ALTER TABLE ledger_entries ADD CHECK (amount > 0)", "ALTER TABLE ledger_entries DROP CONSTRAINT ledger_entries_amount_check"),
+                             ("ALTER TABLE ledger_entries ENABLE ROW LEVEL SECURITY", "ALTER TABLE ledger_entries DISABLE ROW LEVEL SECURITY")):
+            self.db.sql(theirs)
+            self.assertIn("ledger_entries (no primary key).", self.assertRefuses(), theirs)
+            self.db.sql(undo)
+        self.assertIn("repaired table ledger_entries", self.call("migrate"))
+
+    def test_hookonces_own_constraints_are_recognized(self):
+        """Without functions and versions, every empty table is created anew, unless it seems to have a constraint of the application."""
+        tables = [name for name, in self.db.sql(relations("r"))]
+        self.db.sql(SCHEMA_RB.replace("DROP CONSTRAINT invoices_status_check", "ALTER status DROP DEFAULT"))
+        self.assertCountEqual(re.findall(r"^repaired table (\w+)$", self.call("migrate"), re.M), tables)
+
+    def test_renamed_column(self):
+        self.db.sql("ALTER TABLE invoices RENAME account TO acct")
+        self.assertRegex(self.assertRefuses(), r"tables of hookonce are damaged.*: invoices \(no column account\)")
+        self.db.sql("DROP TABLE invoices CASCADE; CREATE TABLE invoices (id text PRIMARY KEY, status text)")
+        self.assertIn("conflicting tables of another application: invoices.", self.assertRefuses(code=4))
+
+    def test_disabled_trigger(self):
+        structure = dump(self.db, "-s")
+        self.db.sql("ALTER TABLE outbox DISABLE TRIGGER hookonce_enqueue")
+        done = subprocess.run([hook.OPERATOR, "doctor"], env=self.env, capture_output=True, text=True)
+        self.assertIn("disabled trigger hookonce_enqueue: run hookonce migrate", done.stdout)
+        self.assertRepairs(structure)
+
+    def test_the_newest_versions_are_not_recorded(self):
+        structure = dump(self.db, "-s")
+        for first in (27, 24):
+            self.db.sql("DELETE FROM hookonce_versions WHERE version BETWEEN %d AND 27" % first)
+            self.assertRegex(self.call("migrate"), "^repaired the record of applied migrations\nthe schema is at")
+            self.assertStructure(structure)
 
     def test_owner_and_default_grants(self):
         """What a superuser restores belongs to the tables' owner, and a host's default grants do not open it."""
@@ -213,7 +257,7 @@ class Remains(Case):
         self.addCleanup(run.kill)
         hook.wait_for(lambda: self.db.count("pg_locks", "relation = 'webhook_inbox'::regclass AND NOT granted"))
         writer.run("COMMIT")
-        self.assertIn("are in use: webhook_inbox.", run.communicate()[1])
+        self.assertIn("changes: webhook_inbox (no primary key).", run.communicate()[1])
         self.assertEqual(self.db.count("webhook_inbox"), 1)
 
     def test_during_deliveries(self):

@@ -112,7 +112,7 @@ class Dashboard(Shop, dashboard_case.Program):
         self.db.sql("DROP TABLE hooks.hookonce_queue CASCADE")
         self.assertIn("incomplete", self.page("setup").texts)
         text = " ".join(self.do(deed="migrate").texts)
-        self.assertIn("hookonce's own remains", text)
+        self.assertIn("these are missing: hookonce_queue.", text)
         self.assertNotRegex(text, dashboard_case.COMMAND_LINE)
 
     def test_read_only_configuration(self):
