@@ -79,7 +79,7 @@ struct events_change {
     struct {
         int64_t count;
         int64_t replays; /* delivered forwards; a replay removes their mark and changes their key */
-        int64_t doubtful, same_key; /* as counted by forwards.h */
+        int64_t risky, same_key; /* as counted by forwards.h */
         /* Private. */
         const struct conf *conf;
         struct db_rows *rows, *filtered;

@@ -9,8 +9,8 @@
 
 #include <inttypes.h>
 
-/* A format for the result of forwards_count_doubtful. */
-#define FORWARDS_DOUBTFUL_WARNING                                                                  \
+/* A format for the result of forwards_count_risky. */
+#define FORWARDS_RISKY_WARNING                                                                     \
     "%" PRId64 " unconfirmed, or first sent outside idempotency_window: the application may "      \
     "have the effect without its mark, and would then repeat it"
 
@@ -26,8 +26,8 @@ enum status forwards_count_resend(struct db *db, const char *ids,
 /* Counts the forwards whose effect a retry may repeat: those outside their sink's
  * idempotency_window, which is unknown without conf, and unconfirmed dead letters. replays are left
  * out, and may be NULL. */
-enum status forwards_count_doubtful(struct db *db, const struct conf *conf, const char *ids,
-                                    const char *replays, int64_t *count) MUST_CHECK;
+enum status forwards_count_risky(struct db *db, const struct conf *conf, const char *ids,
+                                 const char *replays, int64_t *count) MUST_CHECK;
 
 /* Counts the forwards without a hookonce_once mark whose key a replay cannot change. That happens
  * only before schema version 27, to a role with limited privileges. */

@@ -1,6 +1,6 @@
 /* sink_request.h: builds the URL and headers of a request to an HTTP sink. Each header name is sent
- * once. In order of precedence: hookonce's signature, key and event id, the sink's custom headers, a
- * forward's headers, the defaults. */
+ * once. In order of precedence: hookonce's signature, key and event id, the sink's custom headers,
+ * a forward's headers, the defaults. */
 #ifndef HOOKONCE_SINK_REQUEST_H
 #define HOOKONCE_SINK_REQUEST_H
 

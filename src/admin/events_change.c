@@ -198,9 +198,9 @@ static enum status count_risks(struct db *db, const struct conf *conf, struct ev
                *replays = db_value(change->forwards.rows, 0, REPLAY_IDS);
     enum status status = ST_OK;
 
-    change->forwards.doubtful = change->forwards.same_key = 0;
+    change->forwards.risky = change->forwards.same_key = 0;
     if (ids != NULL && change->action != EVENTS_SKIP)
-        status = forwards_count_doubtful(db, conf, ids, replays, &change->forwards.doubtful);
+        status = forwards_count_risky(db, conf, ids, replays, &change->forwards.risky);
     if (status == ST_OK && replays != NULL)
         status = forwards_count_same_key(db, replays, &change->forwards.same_key);
     return status;

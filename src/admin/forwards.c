@@ -2,7 +2,7 @@
 
 #include "admin/sql.h"
 
-extern const char forwards_resend_sql[], forwards_doubtful_sql[], forwards_rekeying_sql[];
+extern const char forwards_resend_sql[], forwards_risky_sql[], forwards_rekeying_sql[];
 
 enum status forwards_count_resend(struct db *db, const char *ids, struct forwards_resend *counts)
 {
@@ -19,8 +19,8 @@ enum status forwards_count_resend(struct db *db, const char *ids, struct forward
     return status;
 }
 
-enum status forwards_count_doubtful(struct db *db, const struct conf *conf, const char *ids,
-                                    const char *replays, int64_t *count)
+enum status forwards_count_risky(struct db *db, const struct conf *conf, const char *ids,
+                                 const char *replays, int64_t *count)
 {
     struct db_params params = {0};
     struct buf windows;
@@ -37,7 +37,7 @@ enum status forwards_count_doubtful(struct db *db, const struct conf *conf, cons
     db_text(&params, replays);
     status = buf_status(&windows, ST_NOMEM);
     if (status == ST_OK)
-        status = db_count(db, forwards_doubtful_sql, &params, count);
+        status = db_count(db, forwards_risky_sql, &params, count);
     buf_release(&windows);
     return status;
 }

@@ -6,7 +6,7 @@ SELECT count(mark), count(applied_at) - count(mark), count(*) FILTER (WHERE appl
   FROM hookonce_forwards, LATERAL (SELECT (SELECT true FROM hookonce_applied WHERE message = id)) AS m (mark)
  WHERE id = ANY ((SELECT $1::bigint[])::bigint[])
 
--- name: forwards_doubtful
+-- name: forwards_risky
 -- Counts the unmarked forwards that were first sent longer ago than their sink's window, or were dead-lettered as
 -- unconfirmed, except the replays $3.
 --   $2 lines "SINK SECONDS"

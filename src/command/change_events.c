@@ -52,8 +52,8 @@ static void warn_forwards(const struct events_change *change)
                        " cannot get a new Hookonce-Key, so an application that stores the key "
                        "ignores the replay: run hookonce migrate, then replay",
                        change->forwards.same_key);
-    if (change->forwards.doubtful > 0)
-        (void)cmd_fail(ST_OK, FORWARDS_DOUBTFUL_WARNING, change->forwards.doubtful);
+    if (change->forwards.risky > 0)
+        (void)cmd_fail(ST_OK, FORWARDS_RISKY_WARNING, change->forwards.risky);
     if (change->action == EVENTS_SKIP && count > 0)
         (void)cmd_fail(ST_OK, "this discards %" PRId64 " unsent forward%s", count,
                        count == 1 ? "" : "s");

@@ -112,13 +112,13 @@ static enum status warn_redacted(struct db *db, const struct message_filter *fil
 static enum status warn_forwards(const struct command *c, const struct selection *selection)
 {
     struct forwards_resend counts = {0};
-    int64_t doubtful = 0;
+    int64_t risky = 0;
     enum status status = forwards_count_resend(c->db, selection->keys, &counts);
 
     if (status == ST_OK)
-        status = forwards_count_doubtful(c->db, c->conf, selection->keys, NULL, &doubtful);
-    if (doubtful > 0)
-        (void)cmd_fail(ST_OK, FORWARDS_DOUBTFUL_WARNING, doubtful);
+        status = forwards_count_risky(c->db, c->conf, selection->keys, NULL, &risky);
+    if (risky > 0)
+        (void)cmd_fail(ST_OK, FORWARDS_RISKY_WARNING, risky);
     if (counts.marked > 0)
         (void)cmd_fail(ST_OK,
                        "%" PRId64 " marked by hookonce_once will not be sent again: "

@@ -118,7 +118,8 @@ static enum status replay_run(struct command *c)
         return cmd_fail(ST_REFUSED, "review %s %s", id, obstacle);
     printf("review %s is resolved, and its forward will be applied again\n", id);
     if (events_lack_dispatcher(c->db))
-        (void)cmd_fail(ST_OK, "no dispatcher is running: to send it now, run hookonce dispatch --drain");
+        (void)cmd_fail(ST_OK,
+                       "no dispatcher is running: to send it now, run hookonce dispatch --drain");
     return ST_OK;
 }
 

@@ -201,8 +201,8 @@ static enum status select_and_apply(struct page *p, struct events_change *change
         status = change_receipts(p, change, actor);
     else if (status == ST_OK && change->selection.count == 0)
         action_report(p, true, "nothing to %s", events_wording(change->action)->verb);
-    if (change->forwards.doubtful > 0)
-        action_report(p, false, FORWARDS_DOUBTFUL_WARNING, change->forwards.doubtful);
+    if (change->forwards.risky > 0)
+        action_report(p, false, FORWARDS_RISKY_WARNING, change->forwards.risky);
     if (change->excluded > 0)
         action_report(p, false,
                       "%" PRId64 " excluded by the endpoint's livemode or account setting",
@@ -296,7 +296,7 @@ enum status action_messages(struct page *p, const struct action *action, const c
     struct message_filter filter = {.ids = ids};
     struct selection selection = {0};
     struct actor actor;
-    int64_t doubtful = 0;
+    int64_t risky = 0;
     enum status status;
 
     action_actor(p, action, ids, &actor);
@@ -308,14 +308,14 @@ enum status action_messages(struct page *p, const struct action *action, const c
     }
     status = messages_select(p->db, what, &filter, &selection);
     if (status == ST_OK && what == MESSAGES_RETRY)
-        status = forwards_count_doubtful(p->db, p->conf, selection.keys, NULL, &doubtful);
+        status = forwards_count_risky(p->db, p->conf, selection.keys, NULL, &risky);
     if (status == ST_OK &&
         (ids != NULL || action_confirmed(p, &selection, "message", "be sent again")))
         status = change_messages(p, what, &filter, &selection, &actor);
     else if (status == ST_OK && selection.count == 0)
         action_report(p, true, "no matching messages");
-    if (doubtful > 0)
-        action_report(p, false, FORWARDS_DOUBTFUL_WARNING, doubtful);
+    if (risky > 0)
+        action_report(p, false, FORWARDS_RISKY_WARNING, risky);
     selection_release(&selection);
     return status;
 }
