@@ -60,7 +60,6 @@ struct conf_key {
     bool repeats;              /* may be given more than once */
     bool of_spool;             /* applies only if there is a spool */
     bool of_forward;           /* only for a sink that an endpoint forwards to */
-    bool soft_default;         /* writing the default changes its meaning: printed as a comment */
     bool raw;                  /* quotes around the value are part of it */
     bool hashes;               /* " #" is part of the value and does not start a comment */
     enum conf_scope of;        /* for a key of an endpoint */

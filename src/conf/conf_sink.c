@@ -336,7 +336,7 @@ const struct conf_key conf_sink_keys[] = {
     {CONF_SINK, "timeout", CONF_TIME, IN_SINK(timeout_ms), "15s", 100, 3600000,
      .wrong = "must be a duration from 100ms to 1h", .help = "time limit for one attempt"},
     {CONF_SINK, "concurrency", .set = set_concurrency, .show = show_concurrency,
-     .soft_default = true, .help = "attempts in flight per process (16; exec: 1)"},
+     .help = "attempts in flight per process (16; exec: 1)"},
     {CONF_SINK, "rate", .set = set_rate, .show = show_rate,
      .help = "limit on attempts across all dispatchers, such as 10/s or 600/min"},
     {CONF_SINK, "idempotency_window", .set = set_window, .show = show_window,

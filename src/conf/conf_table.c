@@ -112,8 +112,7 @@ static void print_keys(const struct conf_target *target, enum conf_section secti
         buf_init(&value, out->cap);
         conf_show(key, target, &value);
         if (!buf_failed(&value) && value.len > 0) {
-            buf_format(out, "%s%s%s = %s\n", any ? "" : title,
-                       key->soft_default && !given ? "# " : "", key->name, value.data);
+            buf_format(out, "%s%s = %s\n", any ? "" : title, key->name, value.data);
             any = true;
         }
         out->failed = out->failed || value.failed;

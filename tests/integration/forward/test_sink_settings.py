@@ -56,7 +56,7 @@ class UrlSection(Settings):
                 printed = self.cli("config")
                 self.configure(printed[printed.index("[endpoint"):])
                 self.assertEqual(self.settings(self.cli("config")), self.settings(printed))
-                self.assertLessEqual({"type = http", "rate = 600/min", "# concurrency = 16"}, self.settings(printed))
+                self.assertLessEqual({"type = http", "rate = 600/min", "concurrency = 16"}, self.settings(printed))
 
     @staticmethod
     def settings(printed):

@@ -837,7 +837,7 @@ Test(conf, rate)
         buf_init(&out, 1 << 16);
         conf_print(conf, &out);
         cr_expect_not_null(strstr(out.data, rates[i].printed), "%s", out.data);
-        cr_expect_not_null(strstr(out.data, "\n# concurrency = 16\n"), "%s", out.data);
+        cr_expect_not_null(strstr(out.data, "\nconcurrency = 16\n"), "%s", out.data);
         buf_release(&out);
         conf_free(conf);
     }
