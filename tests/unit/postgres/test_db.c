@@ -379,8 +379,10 @@ Test(db, a_question_has_its_own_settings)
     struct db *db = test_session();
 
     test_run(db, "SET jit = on");
-    test_run(db, "CREATE TABLE here (a int); SET search_path = pg_temp; SET statement_timeout = 1");
-    cr_expect_str_eq(test_text(db, "SELECT count(*)::text || pg_sleep(0.05) FROM here"), "0");
+    test_run(db, "CREATE TABLE here (a int); SET search_path = pg_temp");
+    /* Long enough for the statement that lifts this limit, even on a busy machine. */
+    test_run(db, "SET statement_timeout = 900");
+    cr_expect_str_eq(test_text(db, "SELECT count(*)::text || pg_sleep(1) FROM here"), "0");
     cr_expect_str_eq(test_text(db, "SHOW jit"), "off");
     db_free(db);
 }
