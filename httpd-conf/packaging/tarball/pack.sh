@@ -18,7 +18,7 @@ pack() { # NAME [TAR OPTION...]
     name=$1 archive=$1-$version-linux-x86_64.tar.gz
     shift
     (cd "$home" && find public_html/cgi-bin -type d && find . -type f -printf '%P\n' | sort) |
-        tar -C "$home" --no-recursion --owner=0 --group=0 --numeric-owner "$@" -T - -czf "$dir/$archive"
+        tar -C "$home" --no-recursion --owner=0 --group=0 --numeric-owner "$@" -T - -I "gzip -9" -cf "$dir/$archive"
     ln -f "$dir/$archive" "$dir/$name-linux-x86_64.tar.gz"
     echo "$dir/$archive"
 }
