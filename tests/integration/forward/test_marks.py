@@ -259,7 +259,7 @@ class Release24(Marks):
 
     def test_migrate_past_a_stub(self):
         self.db.sql(Function.DROP + Function.STUB % "hookonce_once(a text, b text)")
-        self.assertIn("restored", self.cli("migrate", "--database", self.owner))
+        self.assertIn("repaired function hookonce_once\n", self.cli("migrate", "--database", self.owner))
         self.assertEqual(self.db.one("SELECT has_function_privilege('public', 'hookonce_once'::regproc, 'EXECUTE')"), "f")
 
 
