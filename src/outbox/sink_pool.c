@@ -141,6 +141,11 @@ static void advance_all(struct sink_pool *pool, int timeout_ms)
         e->ended = e->driver->advance(&e->attempt);
 }
 
+static bool is_ready(struct pollfd watched)
+{
+    return watched.fd >= 0 && poll(&watched, 1, 0) > 0;
+}
+
 void *sink_pool_wait(struct sink_pool *pool, int timeout_ms, struct sink_result *result)
 {
     int64_t until = clock_ms() + timeout_ms;
@@ -149,8 +154,7 @@ void *sink_pool_wait(struct sink_pool *pool, int timeout_ms, struct sink_result 
     while (tag == NULL && pool->entries != NULL) {
         advance_all(pool, clock_left(until));
         tag = collect(pool, result);
-        if (clock_left(until) == 0 ||
-            (tag == NULL && pool->watched.fd >= 0 && poll(&pool->watched, 1, 0) > 0))
+        if (clock_left(until) == 0 || (tag == NULL && is_ready(pool->watched)))
             break;
     }
     return tag;

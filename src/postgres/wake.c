@@ -110,6 +110,11 @@ static void bind_free_slot(int fd, const struct db *db, const char *queue)
     }
 }
 
+/* GCC's analyzer takes a new socket for unchecked, even after the check. */
+#pragma GCC diagnostic push
+#if __GNUC__ >= 13
+#pragma GCC diagnostic ignored "-Wanalyzer-fd-use-without-check"
+#endif
 static bool replace_socket(int fd)
 {
     int fresh = wake_open();
@@ -121,6 +126,7 @@ static bool replace_socket(int fd)
     close(fresh);
     return replaced;
 }
+#pragma GCC diagnostic pop
 
 bool wake_listen(int fd, const struct db *db, const char *queue)
 {
