@@ -208,6 +208,7 @@ static enum status transact_once(struct db *db, struct batch *b)
     }
     if (status == ST_OK)
         status = db_pipeline(db, t.steps + sent, t.count - sent, &commits);
+    discard_rows(&t.gate_rows); /* left over if the round trip failed before the version check */
     for (; commits > 0; commits--)
         b->committed = b->committed < b->shared ? b->shared : b->committed + 1;
     if (status == ST_OK)
