@@ -280,6 +280,7 @@ class Forwards(Tenants):
 
         def once(key):
             return hook.psql(self.db.url, "BEGIN; SELECT hookonce_once('app', '%s'); COMMIT;" % key)[0][0]
+        self.assertRaisesRegex(AssertionError, "TENANT/ID", once, "evt_1")  # while no forward is marked
         self.assertEqual([once(key) for key in ("b/a/evt_1", "b/evt_1", "b/evt_1", "a/evt_1")], ["t", "t", "f", "t"])
         self.assertRaisesRegex(AssertionError, "TENANT/ID", once, "evt_1")
 
