@@ -4,6 +4,7 @@
 PREFIX ?= /usr/local
 DESTDIR ?=
 FCGIDIR ?= $(PREFIX)/lib/hookonce
+SDKDIR ?= $(PREFIX)/share/hookonce/sdk
 DOCDIR ?= $(PREFIX)/share/doc/hookonce
 MANDIR ?= $(PREFIX)/share/man
 UNITDIR ?= $(PREFIX)/lib/systemd/system
@@ -48,7 +49,7 @@ PARTS = common postgres http provider conf inbox worker spool stats sites respon
 
 # All but the three mains go into one archive, from which each program takes what it uses. Objects mirror src/.
 MAINS = main/fcgi main/cli main/dashboard
-in_src = $(filter-out src/doc/%,$(sort $(wildcard src/*/*.$(1) src/*/*/*.$(1))))
+in_src = $(filter-out src/doc/% src/sdk/%,$(sort $(wildcard src/*/*.$(1) src/*/*/*.$(1))))
 SOURCES = $(call in_src,c)
 HEADERS = $(wildcard include/*/*.h) $(call in_src,h)
 MODULES = $(filter-out $(MAINS) postgres/fault,$(SOURCES:src/%.c=%))
@@ -62,7 +63,7 @@ SAMPLES = $(sort $(wildcard src/command/send/samples/*.txt))
 MIGRATIONS = $(sort $(wildcard db/0*.sql))
 
 # Debian's packages, by what uses them. git and libinih-dev build earlier releases for the upgrade tests.
-BUILD_PACKAGES = gcc libc6-dev pkg-config libfcgi-dev libpq-dev libssl-dev libjson-c-dev libcurl4-openssl-dev
+BUILD_PACKAGES = gcc libc6-dev pkg-config libfcgi-dev libpq-dev libssl-dev libjson-c-dev libcurl4-openssl-dev zip
 PACKAGES = $(BUILD_PACKAGES) postgresql lighttpd sqlite3
 # What the suites of make debian need; the other quick tests add TEST_PACKAGES.
 CORE_TEST_PACKAGES = libcriterion-dev python3 python3-pytest python3-pytest-xdist curl faketime strace procps openssl php-cli
@@ -148,6 +149,15 @@ roles: $(B)/roles.sql ## regenerate db/roles.sql from src/admin/privilege_table.
 check-roles: $(B)/roles.sql
 	diff -u db/roles.sql $<
 
+SDK_SOURCES := $(shell find src/sdk ! -name '*.pyc' ! -name __pycache__)
+
+.PHONY: sdk
+sdk: $(B)/sdk/complete ## build the applications' packages, in build/sdk
+
+$(B)/sdk/complete: $(SDK_SOURCES) LICENSE
+	@src/sdk/pack.sh $(@D)
+	@touch $@
+
 .PHONY: schema
 schema: all ## regenerate db/schema.sql from a migrated database
 	@B=$(B) python3 tests/tools/schema_sql.py
@@ -207,7 +217,7 @@ slow-deps:
 	@python3 tests/lib/conda.py
 
 test-programs: test-deps
-	@+$(SUBMAKE) all faults $(B)/tests $(B)/nomem
+	@+$(SUBMAKE) all faults sdk $(B)/tests $(B)/nomem
 
 # Links libfcgi and json-c statically, because shared hosts often lack them.
 hosting: all ## build for a host that has libcrypto and libpq, in build/hosting
@@ -230,6 +240,7 @@ dist: ## build a self-contained archive for any x86-64 Linux since 2018
 	@+$(SUBMAKE) B=$(DIST) CC="$(DIST_CC)" PQ_CFLAGS="-I$(DIST)/inside/root/usr/include/postgresql" \
 		JSON_CFLAGS= CPPFLAGS="-include $(DIST)/inside/bundled.h" LDFLAGS="-s -Wl,--no-eh-frame-hdr $(LOADED)" \
 		LIBS="-ljson-c -lcurl -lpq -lpgcommon -lpgport -lpqmore -lssl -lcrypto -ldl -lpthread" all
+	@src/sdk/pack.sh $(DIST)/sdk
 	@httpd-conf/packaging/tarball/pack.sh $(DIST)
 
 faults: $(B)-faults/hookonce.fcgi $(B)-faults/hookonce ## build with fault injection points, in build-faults
@@ -255,7 +266,7 @@ unit: $(B)/tests ## run the unit tests (database tests need DATABASE_URL)
 asan-programs: test-deps
 	@+$(SUBMAKE) B=build-asan OPT='-O1 -g' HARDEN='-fPIE' \
 		SAN='-fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer' \
-		all faults replays build-asan/tests
+		all faults replays sdk build-asan/tests
 
 asan: asan-programs $(if $(filter quick,$(TESTS)),,slow-deps) ## run all tests, or SUITES=tests/unit, under AddressSanitizer and UBSan
 	@B=build-asan $(PYTEST) $(SELECT_$(TESTS)) $(SUITES)
@@ -398,6 +409,7 @@ check-paths:
 UNITS = $(wildcard $(addprefix httpd-conf/systemd/*.,service socket timer))
 CONF_FILES = $(wildcard httpd-conf/*.* httpd-conf/systemd/* httpd-conf/monitoring/*)
 EXAMPLES = $(sort $(shell find src/doc/examples -type f ! -name '*.pyc'))
+sdk_files = $(sort $(shell find $(B)/sdk/$(1) -type f 2>/dev/null))
 CLUSTER_CODE = $(wildcard httpd-conf/cluster/*.py httpd-conf/cluster/*.sql)
 PLACES = 755:$(B)/hookonce:$(PREFIX)/bin/hookonce 755:$(B)/hookonce.fcgi:$(FCGIDIR)/hookonce.fcgi \
 	755:$(B)/hookonce-page.cgi:$(FCGIDIR)/hookonce-page.cgi \
@@ -407,6 +419,8 @@ PLACES = 755:$(B)/hookonce:$(PREFIX)/bin/hookonce 755:$(B)/hookonce.fcgi:$(FCGID
 	$(foreach f,$(filter-out $(CLUSTER_CODE) %/hookonce-cluster.sh,$(wildcard httpd-conf/cluster/*.*)),644:$(f):$(DOCDIR)/$(f)) \
 	644:README.md:$(DOCDIR)/README.md \
 	$(foreach f,$(wildcard src/doc/*.md src/doc/*.png) $(EXAMPLES),644:$(f):$(f:src/doc/%=$(DOCDIR)/guides/%)) \
+	$(foreach f,$(call sdk_files,examples),644:$(f):$(f:$(B)/sdk/%=$(DOCDIR)/guides/%)) \
+	$(foreach f,$(call sdk_files,packages),644:$(f):$(SDKDIR)/$(notdir $(f))) \
 	$(foreach f,$(MAN),644:$(f):$(MANDIR)/man$(subst .,,$(suffix $(f)))/$(notdir $(f))) \
 	$(foreach f,$(wildcard db/*.sql db/examples/*.sql) db/README.md,644:$(f):$(DOCDIR)/$(f)) \
 	755:db/examples/mail.py:$(DOCDIR)/db/examples/mail.py \
@@ -415,8 +429,8 @@ PLACES = 755:$(B)/hookonce:$(PREFIX)/bin/hookonce 755:$(B)/hookonce.fcgi:$(FCGID
 	$(foreach f,$(UNITS),644:$(f):$(UNITDIR)/$(notdir $(f))) \
 	644:httpd-conf/systemd/hookonce.sysusers:$(SYSUSERSDIR)/hookonce.conf
 REAL_NAMES = sed -f httpd-conf/packaging/guide-links.sed \
-	-e 's|/usr/local/lib/hookonce|@F@|g; s|/usr/local/share/doc/hookonce|@D@|g; s|/usr/local|$(PREFIX)|g; \
-	s|@F@|$(FCGIDIR)|g; s|@D@|$(DOCDIR)|g; s|=/usr/bin:/usr/bin:|=/usr/bin:|; \
+	-e 's|/usr/local/lib/hookonce|@F@|g; s|/usr/local/share/doc/hookonce|@D@|g; s|/usr/local/share/hookonce/sdk|@S@|g; s|/usr/local|$(PREFIX)|g; \
+	s|@F@|$(FCGIDIR)|g; s|@D@|$(DOCDIR)|g; s|@S@|$(SDKDIR)|g; s|=/usr/bin:/usr/bin:|=/usr/bin:|; \
 	s|httpd-conf/systemd/|httpd-conf/|g; s|httpd-conf/monitoring/|httpd-conf/|g; s|src/doc/|guides/|g'
 
 # Bash completion, generated from the command table.
@@ -424,7 +438,7 @@ $(B)/hookonce.bash: $(B)/hookonce
 	$< completion >$@
 
 # Each file is replaced in one step: web servers start the programs meanwhile.
-install: all $(B)/hookonce.bash ## install under $(DESTDIR)$(PREFIX)
+install: all sdk $(B)/hookonce.bash ## install under $(DESTDIR)$(PREFIX)
 	@set -e; for place in $(PLACES); do \
 		mode=$${place%%:*}; to=$(DESTDIR)$${place##*:}; from=$${place#*:}; from=$${from%:*}; \
 		case $$from in $(B)/*) install -D -m $$mode $$from $$to.new ;; \
@@ -432,10 +446,11 @@ install: all $(B)/hookonce.bash ## install under $(DESTDIR)$(PREFIX)
 		mv -f $$to.new $$to; done
 	@echo "installed below $(DESTDIR)$(PREFIX); next: sudo hookonce setup"
 
-uninstall: ## remove the installed files (use the same PREFIX)
+uninstall: sdk ## remove the installed files (use the same PREFIX)
 	@for place in $(PLACES); do rm -f $(DESTDIR)$${place##*:}; done
 	@find $(DESTDIR)$(DOCDIR)/guides/examples -type d -empty -delete 2>/dev/null || true
-	@for folder in $(DOCDIR)/db/examples $(DOCDIR)/db $(FCGIDIR)/cluster $(DOCDIR)/httpd-conf/cluster $(DOCDIR)/httpd-conf $(DOCDIR)/guides $(DOCDIR) $(FCGIDIR); do \
+	@for folder in $(DOCDIR)/db/examples $(DOCDIR)/db $(FCGIDIR)/cluster $(DOCDIR)/httpd-conf/cluster $(DOCDIR)/httpd-conf $(DOCDIR)/guides $(DOCDIR) $(FCGIDIR) \
+		$(SDKDIR) $(PREFIX)/share/hookonce; do \
 		rmdir $(DESTDIR)$$folder 2>/dev/null || true; done
 
 deb: ## build a Debian package, in build/deb

@@ -23,11 +23,10 @@ import subprocess
 import sys
 import tempfile
 
-import guides
 import hook
 import npm
 
-EXAMPLES = guides.DIRECTORY / "examples"
+EXAMPLES = pathlib.Path(hook.BUILD, "sdk/examples")
 SOURCES = pathlib.Path(hook.TESTS, "data/stacks")
 NODE_PACKAGES = "express@5.3.0", "pg@8.16.3", "mysql2@3.27.0", "libsql@0.5.29"
 SERIAL = {"mysql": "SERIAL", "pgsql": "SERIAL", "sqlite": "INTEGER"}

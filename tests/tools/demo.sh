@@ -96,7 +96,7 @@ CONF
 install_application() {
     mkdir "$demo/app" "$demo/web/public"
     install -m 644 tests/tools/demo_app.sh "$demo/web/public/orders"
-    sqlite3 -bail "$demo/app/shop.sqlite" '.read src/doc/examples/node/webhook_marks.sql' 'CREATE TABLE orders (session_id TEXT)'
+    sqlite3 -bail "$demo/app/shop.sqlite" '.read src/sdk/node/webhook_marks.sql' 'CREATE TABLE orders (session_id TEXT)'
     : >"$demo/app/attempts"
     [ "$(id -u)" != 0 ] || chown -R www-data "$demo/app"
 }

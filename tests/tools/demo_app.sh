@@ -1,7 +1,7 @@
 #!/bin/sh
 # The application of make run: a CGI script that records each forwarded order in its own SQLite database.
 # It crashes twice on purpose, first before COMMIT and then after it, and describes each attempt in "attempts".
-# A real route would also verify the signature; src/doc/examples has wrappers for real frameworks.
+# A real route would also verify the signature; src/sdk has libraries for real frameworks.
 set -eu
 cd ../../app
 key=${HTTP_HOOKONCE_KEY:-}

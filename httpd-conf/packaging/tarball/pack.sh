@@ -49,6 +49,12 @@ done
 for file in src/doc/*.md $(find src/doc/examples -type f ! -name '*.pyc'); do
     sed -f httpd-conf/packaging/guide-links.sed "$file" | put 644 /dev/stdin "hookonce/guides/${file#src/doc/}"
 done
+for file in $(cd "$dir/sdk" && find examples -type f); do
+    put 644 "$dir/sdk/$file" "hookonce/guides/$file"
+done
+for file in "$dir"/sdk/packages/*; do
+    put 644 "$file" "hookonce/sdk/${file##*/}"
+done
 put 644 src/doc/dashboard.png hookonce/guides/dashboard.png
 for file in src/man/*; do # as HTML: shared hosts often have no shell
     mandoc -T html "$file" >"$dir/man.html"

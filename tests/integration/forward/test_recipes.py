@@ -69,7 +69,7 @@ class Recipes(Forward):
         port = hook.free_port()
         server = guides.blocks("forwarding", "Node")[1].replace("better-sqlite3", "libsql").replace("3000", str(port))
         pathlib.Path(self.dir, "server.mjs").write_text(server)
-        examples = guides.DIRECTORY / "examples/node"
+        examples = pathlib.Path(hook.BUILD, "sdk/examples/node")
         shutil.copy(examples / "apply-once.mjs", self.dir)
         os.symlink(npm.install("libsql@0.5.29", "stripe@23.4.0") + "/node_modules", self.dir + "/node_modules")
         shop = self.enterContext(contextlib.closing(sqlite3.connect(self.dir + "/shop.sqlite")))
