@@ -12,6 +12,15 @@ function record_key(): void
     file_put_contents(app_file('keys'), ($_SERVER['HTTP_HOOKONCE_KEY'] ?? 'None') . "\n", FILE_APPEND);
 }
 
+/** True also without STRIPE_WEBHOOK_SECRET. */
+function has_valid_signature(): bool
+{
+    $secret = getenv('STRIPE_WEBHOOK_SECRET');
+    $elements = explode(',', $_SERVER['HTTP_STRIPE_SIGNATURE'] ?? '');
+    $signed = substr($elements[0], strlen('t=')) . '.' . file_get_contents('php://input');
+    return !$secret || in_array('v1=' . hash_hmac('sha256', $signed, $secret), $elements, true);
+}
+
 function order(string $id): string
 {
     return "INSERT INTO orders (session_id) VALUES ('$id')";
@@ -28,6 +37,9 @@ function ignoring_errors(callable $call): void
 /** $db has the stack's own way to run(), begin(), commit(), rollBack() and reconnect(). Returns the status. */
 function work(object $db): int
 {
+    if (!has_valid_signature()) {
+        return 400;
+    }
     $mode = file_get_contents(app_file('mode'));
     $id = json_decode(file_get_contents('php://input'))->data->object->id;
     if (str_starts_with($mode, 'sql ')) {
@@ -60,6 +72,10 @@ function work(object $db): int
         while (($mode = file_get_contents(app_file('stalled'))) === '') {
             usleep(10000);
         }
+    }
+    if ($mode === 'truncate') {
+        $db->run('TRUNCATE TABLE scratch');
+        $mode = 'raise';
     }
     if (str_starts_with($mode, 'then ')) {
         ignoring_errors(fn () => $db->run(substr($mode, 5)));
