@@ -34,6 +34,10 @@ SERIAL = {"mysql": "SERIAL", "pgsql": "SERIAL", "sqlite": "INTEGER"}
 
 class Application:
     variables = {}
+    marks = "webhook_marks"
+    errors_unseen = ()
+    sees_body = True
+    exempt = {}
 
     def __init__(self, database):
         self.database, self.port = database, hook.free_port()
@@ -41,7 +45,8 @@ class Application:
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="stack", dir=os.environ.get("TEST_RUN_DIRECTORY")))
         self.env = hook.environment(APP_DATABASE=database.url, PORT=str(self.port), **self.variables)
         database.sql("CREATE TABLE orders (id %s PRIMARY KEY, session_id TEXT NOT NULL);"
-                     "CREATE TABLE customers (id INTEGER PRIMARY KEY); INSERT INTO customers VALUES (1)" % SERIAL[database.driver])
+                     "CREATE TABLE customers (id INTEGER PRIMARY KEY); INSERT INTO customers VALUES (1);"
+                     "CREATE TABLE scratch (id INTEGER)" % SERIAL[database.driver])
         self.write("mode", "")
         self.command = self.install()
         self.start(MIGRATE="1")
@@ -51,8 +56,10 @@ class Application:
         (self.directory / "new").replace(self.directory / name)
 
     def start(self, **variables):
+        """A variable that is None is unset."""
         hook.wait_for(lambda: hook.port_is_free(self.port), what="the application's port")
-        self.process = subprocess.Popen(self.command, cwd=self.directory, env={**self.env, **variables}, stdin=subprocess.DEVNULL, start_new_session=True)
+        env = {name: value for name, value in {**self.env, **variables}.items() if value is not None}
+        self.process = subprocess.Popen(self.command, cwd=self.directory, env=env, stdin=subprocess.DEVNULL, start_new_session=True)
         hook.wait_for(self.listens, 60, "the application")
 
     def listens(self):

@@ -1,0 +1,411 @@
+"""Guarantees 1 and 2 for every library: each adapter follows src/doc/protocol.md, in an application on a real database.
+
+Each tests/lib/sdk_LANGUAGE.py lists its ADAPTERS, and each gets a class LANGUAGE_Adapter_Database here. After make sdk:
+
+    SDK=node pytest-3 tests/integration/sdk/test_conformance.py               one language; the others are not imported
+    SDK=node pytest-3 tests/integration/sdk/test_conformance.py -k _Knex_     one adapter
+    STACKS=all pytest-3 tests/integration/sdk/test_conformance.py             every database, and every kind of crash
+
+An adapter is a subclass of stack_apps.Application. Its install() creates webhook_marks and returns the command. It has:
+
+    method          "function" or "middleware"
+    library         the name in Hookonce-Library
+    databases       classes of app_databases; without STACKS=all, only the first is used
+    errors_unseen   the database.driver names for which the library reports that flag
+    sees_body       False for a middleware that cannot get the raw body, and so does not compare its digest
+    marks           the table of marks, if webhook_marks is only a view of it
+    exempt          {name of a test: the reason why it cannot apply}
+
+The application gets APP_DATABASE, PORT, STRIPE_WEBHOOK_SECRET and HOOKONCE_SECRET, which has white space around it.
+The first start also gets MIGRATE. A request during the set-up needs stack_signer.headers(). The application must outlive
+the loss of its database connections, and serve at least four requests at once. For POST /stripe, it
+
+    1. appends the key as a line to the file "keys", before it calls the library, and so also for a duplicate
+    2. responds with 400 if Stripe-Signature is bad; behind a middleware, the route does that
+    3. does the work: reads the file "mode", and inserts a row into orders with session_id = data.object.id
+    4. responds with 2xx and the library's headers, with the status of a rejected key, or with 5xx after any other error
+
+The mode changes the work:
+
+    raise              raises after the insert
+    swallow            inserts a NULL session_id instead, catches the error, and reports success
+    duplicate          first catches the duplicate key of INSERT INTO customers VALUES (1), within a savepoint on PostgreSQL
+    stall              creates the empty file "stalled" after the insert, and waits until that holds "raise" or "201" (success)
+    truncate           on MySQL, runs TRUNCATE TABLE scratch after the insert, which commits, and then raises
+    truncate quietly   does the same, but reports success
+"""
+import contextlib
+import functools
+import importlib
+import os
+import pathlib
+from concurrent.futures import ThreadPoolExecutor
+
+import hook
+import stack_signer
+from example_apps import checkout, orders
+from forward_case import STRIPE, Forward
+from stack_case import server, tearDownModule  # noqa: F401
+from stack_crashes import Crashes
+from stack_signer import KEY, SECRET
+
+EVERYTHING = os.environ.get("STACKS") == "all"
+VERSION = pathlib.Path(hook.ROOT, "src/sdk/VERSION").read_text().strip()
+BODY = checkout("cs")
+OTHER_KEY = KEY[::-1]
+signature = functools.partial(stack_signer.signature, BODY)
+WAITING = {"mysql": "SELECT 1 FROM information_schema.processlist WHERE info LIKE '%INSERT%webhook_marks%' AND id <> connection_id()",
+           "pgsql": "SELECT 1 FROM pg_stat_activity WHERE wait_event_type = 'Lock'",
+           "sqlite": "SELECT 1"}  # SQLite does not show who waits
+LOSE_MARKS = {"mysql": "CREATE TRIGGER lose AFTER INSERT ON orders FOR EACH ROW DELETE FROM webhook_marks",
+              "pgsql": "CREATE FUNCTION lose() RETURNS trigger SECURITY DEFINER LANGUAGE plpgsql AS 'BEGIN DELETE FROM public.webhook_marks; RETURN NULL; END';"
+                       "CREATE TRIGGER lose AFTER INSERT ON orders EXECUTE FUNCTION lose()",
+              "sqlite": "CREATE TRIGGER lose AFTER INSERT ON orders BEGIN DELETE FROM webhook_marks; END"}
+
+
+class Adapter:
+    """A mixin for Forward. The tests of a class share self.shop, the application, and self.store, its database."""
+    thorough = EVERYTHING  # also runs what takes many restarts
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.store = server(cls.kind)
+        cls.store.reset()
+        variables = {**cls.stack.variables, "STRIPE_WEBHOOK_SECRET": hook.SECRET, "HOOKONCE_SECRET": " %s\n" % SECRET}
+        cls.shop = type(cls.stack.__name__, (cls.stack,), {"variables": variables})(cls.store)
+        cls.addClassCleanup(cls.shop.close)
+        cls.signed = True
+
+    def setUp(self):
+        if self._testMethodName in self.stack.exempt:
+            self.skipTest(self.stack.exempt[self._testMethodName])
+        if not self.signed or self.shop.process.poll() is not None:
+            self.restart()
+        self.clear()
+
+    def set_up_hookonce(self):
+        """Most tests need no inbox, which would take longer to create than they do."""
+        super().setUp()
+
+    def restart(self, **variables):
+        self.shop.kill()
+        self.shop.start(**variables)
+        type(self).signed = not variables
+
+    def clear(self):
+        self.store.sql("DELETE FROM orders; DELETE FROM webhook_marks")
+        for name in "stalled", "keys":
+            (self.shop.directory / name).unlink(missing_ok=True)
+        self.shop.write("mode", "")
+
+    def alter(self, change, undo):
+        self.store.sql(change)
+        self.addCleanup(self.store.sql, undo)
+
+    def post(self, mode=None, key=KEY, trial="", body=BODY, **changes):
+        """Sends a forward. The changes replace headers, with _ for -, and None removes one."""
+        if mode is not None:
+            self.shop.write("mode", mode)
+        headers = {**stack_signer.headers(body, key, trial), **{name.replace("_", "-"): value for name, value in changes.items()}}
+        return hook.http(self.shop.port, body, path="/stripe", headers={name: value for name, value in headers.items() if value is not None})
+
+    def keys(self):
+        return (self.shop.directory / "keys").read_text().split()
+
+    @contextlib.contextmanager
+    def stalled(self, ending):
+        """Yields the future response to a forward whose work has inserted its order. Afterwards, the work continues in this mode."""
+        with ThreadPoolExecutor() as self.threads:
+            response = self.threads.submit(self.post, "stall")
+            try:
+                hook.wait_for(lambda: (self.shop.directory / "stalled").exists() or response.done(), what="the work")
+                self.assertFalse(response.done() and response.result())
+                self.shop.write("mode", "")
+                yield response
+            finally:
+                self.shop.write("stalled", ending)
+
+    def assertStored(self, orders, marks):
+        self.assertEqual(self.store.sql("SELECT session_id FROM orders"), [("cs",)] * orders, "orders")
+        self.assertEqual(len(self.store.sql("SELECT id FROM webhook_marks WHERE created_at IS NOT NULL")), marks, "marks")
+
+    def assertOutcome(self, response, status, applied=None, trial=None):
+        """The status is exact, or a class such as 2."""
+        seen = response.status // 100 if status < 10 and response.status else response.status
+        self.assertEqual((seen, response.headers.get("hookonce-applied"), response.headers.get("hookonce-trial")), (status, applied, trial), response.raw[:2000])
+
+    def assertLibrary(self, response, *more, duplicate=False):
+        """A duplicate runs no work, so it need not say what the library would notice."""
+        name, *flags = response.headers.get("hookonce-library", "").split("; ")
+        self.assertRegex(name, r"^[a-z0-9-]+/")
+        self.assertEqual(name, "%s/%s" % (self.stack.library, VERSION))
+        unseen = self.store.driver in self.stack.errors_unseen and (not duplicate or "errors-unseen" in flags)
+        self.assertCountEqual(flags, [self.stack.method, *more] + ["signed"] * self.signed + ["errors-unseen"] * unseen)
+
+    def assertNotCached(self, response):
+        if self.stack.method == "middleware":
+            self.assertIn("no-store", response.headers.get("cache-control", ""), response.raw[:2000])
+
+    def assertConfirmed(self, response, *flags):
+        self.assertOutcome(response, 2, KEY)
+        self.assertLibrary(response, *flags)
+        self.assertStored(1, 1)
+
+    def assertDuplicate(self, response):
+        self.assertOutcome(response, 2, KEY)
+        self.assertLibrary(response, duplicate=True)
+        self.assertNotCached(response)
+        self.assertStored(1, 1)
+
+    def assertRolledBack(self, response):
+        self.assertOutcome(response, 5)
+        self.assertStored(0, 0)
+
+    def assertRejected(self, response, status):
+        self.assertOutcome(response, status)
+        self.assertNotCached(response)
+        if self.stack.method == "middleware":  # hookonce shows the body to the operator
+            self.assertRegex(response.headers.get("content-type", ""), "^text/plain")
+            body = response.body.split(b"\r\n")[1] if response.headers.get("transfer-encoding") == "chunked" else response.body
+            self.assertRegex(body, rb"(?i)\A[^\n]*(key|signature|secret)[^\n]*\n?\Z")
+
+
+class AcceptTheKey(Adapter):
+    def test_a_request_without_a_key(self):
+        for _ in range(2):
+            response = self.post(key=None)
+            self.assertOutcome(response, 2)
+            self.assertNotIn("hookonce-library", response.headers)
+        self.assertStored(2, 0)
+
+    def test_malformed_keys(self):
+        for key in "", KEY[1:], KEY + "0", KEY.upper(), "g" + KEY[1:], "'" + KEY[1:], "\xe9" + KEY[1:]:
+            with self.subTest(key):
+                self.assertRejected(self.post(key=key), 400)
+        self.assertRejected(self.post(key=KEY[1:], Hookonce_Signature=None), 400)
+        self.assertStored(0, 0)
+
+    def test_bad_signatures(self):
+        time, digest, mac = signature().split(",")
+        other_digest = stack_signer.signature(b"other").split(",")[1]
+        cases = {"missing": None, "empty": "", "no elements": "nonsense", "forged": signature(secrets=["whsec_other", "whsec_third"]),
+                 "an empty secret": signature(secrets=[""]), "no prefix": signature(secrets=[SECRET.removeprefix("whsec_")]),
+                 "stale": signature(age=310), "future": signature(age=-900), "another key": signature(OTHER_KEY), "a trial's": signature(trial="rollback"),
+                 "no MAC": [time, digest], "an empty MAC": [time, digest, "v1="], "a short MAC": [time, digest, mac[:-2]],
+                 "a long MAC": [time, digest, mac + "00"], "not hex": [time, digest, "v1=" + "\xe9" * 64], "another version": [time, digest, "v0" + mac[2:]],
+                 "no time": [digest, mac], "no number": ["t=now", digest, mac], "another time": ["t=%d" % (int(time[2:]) - 1), digest, mac],
+                 "no digest": [time, mac], "another digest": [time, other_digest, mac]}
+        for name, value in cases.items():
+            with self.subTest(name):
+                self.assertRejected(self.post(Hookonce_Signature=",".join(value) if isinstance(value, list) else value), 403)
+        self.assertRejected(self.post(trial="rollback", Hookonce_Signature=signature()), 403)
+        self.assertStored(0, 0)
+
+    def test_a_forged_duplicate_is_not_confirmed(self):
+        self.assertConfirmed(self.post())
+        self.assertRejected(self.post(Hookonce_Signature=signature(secrets=["whsec_other"])), 403)
+
+    def test_good_signatures(self):
+        cases = {"the first of two secrets": lambda: signature(secrets=[SECRET, "whsec_next"]),
+                 "the last of three": lambda: signature(secrets=["whsec_old", "whsec_other", SECRET]),
+                 "unknown elements": lambda: "v0=00,%s,v2=a=b,flag" % signature(),
+                 "a slow clock": lambda: signature(age=120), "a fast clock": lambda: signature(age=-290)}
+        for name, sign in cases.items():
+            with self.subTest(name):
+                self.clear()
+                self.assertConfirmed(self.post(Hookonce_Signature=sign()))
+
+    def test_the_routes_own_rejection_stores_no_mark(self):
+        self.assertOutcome(self.post(Stripe_Signature=hook.sign(BODY, "whsec_other")), 400)
+        self.assertStored(0, 0)
+
+    def test_without_a_secret(self):
+        """Tests run in alphabetical order, so the application need not be restarted again after this one."""
+        for secret in [None] + [" \n"] * self.thorough:
+            self.restart(HOOKONCE_SECRET=secret)
+            self.clear()
+            self.assertRejected(self.post(key=KEY[1:]), 400)
+            self.assertConfirmed(self.post(Hookonce_Signature=None))
+            self.assertDuplicate(self.post(Hookonce_Signature=signature(secrets=["whsec_other"])))
+
+
+class ApplyTheEvent(Adapter):
+    def test_a_duplicate_runs_no_work(self):
+        self.assertConfirmed(self.post())
+        self.assertEqual(self.store.sql("SELECT id FROM webhook_marks"), [(KEY,)])
+        self.assertDuplicate(self.post())
+        self.assertDuplicate(self.post("raise"))
+        self.assertOutcome(self.post("", OTHER_KEY), 2, OTHER_KEY)
+        self.assertStored(2, 2)
+
+    def overlap(self, ending):
+        """Returns the responses to a forward that ends in this mode, and to a duplicate that has arrived meanwhile."""
+        with self.stalled(ending) as first:
+            second = self.threads.submit(self.post)
+            hook.wait_for(lambda: second.done() or len(self.keys()) == 2 and self.store.sql(WAITING[self.store.driver]), what="the duplicate")
+            self.assertFalse(second.done() and second.result())
+        return first.result(), second.result()
+
+    def test_a_duplicate_waits_for_a_commit(self):
+        first, second = self.overlap("201")
+        self.assertConfirmed(first)
+        self.assertDuplicate(second)
+
+    def test_a_duplicate_takes_over_after_a_rollback(self):
+        """The failed attempt may find the duplicate's mark, but must neither delete it nor succeed."""
+        first, second = self.overlap("raise")
+        self.assertGreaterEqual(first.status, 500)
+        self.assertConfirmed(second)
+
+    def test_failed_work_is_rolled_back(self):
+        self.assertRolledBack(self.post("raise"))
+        self.assertConfirmed(self.post(""))
+
+    def test_a_caught_error_is_not_confirmed_silently(self):
+        response = self.post("swallow")
+        if self.store.driver in self.stack.errors_unseen and response.status < 300:
+            self.assertLibrary(response)
+        else:
+            self.assertRolledBack(response)
+            self.assertConfirmed(self.post(""))
+
+    def test_the_work_may_catch_a_duplicate_key(self):
+        self.assertConfirmed(self.post("duplicate"))
+
+    def test_a_trial_is_rolled_back(self):
+        response = self.post(trial="rollback")
+        self.assertOutcome(response, 2, trial="rolled-back")
+        self.assertLibrary(response)
+        self.assertStored(0, 0)
+        self.assertConfirmed(self.post())
+
+    def test_a_trial_reports_failed_work(self):
+        for mode in ["raise"] + ["swallow"] * (self.store.driver not in self.stack.errors_unseen):
+            self.assertRolledBack(self.post(mode, trial="rollback"))
+
+    def test_a_trial_keeps_an_earlier_mark(self):
+        self.assertConfirmed(self.post())
+        self.assertLess(self.post(trial="rollback").status, 300)
+        self.assertStored(1, 1)
+
+    def test_the_mark_is_read_back(self):
+        self.alter(LOSE_MARKS[self.store.driver], "DROP FUNCTION lose CASCADE" if self.store.driver == "pgsql" else "DROP TRIGGER lose")
+        self.assertOutcome(self.post(), 5)
+
+    def test_a_mark_that_cannot_be_stored(self):
+        """Only a duplicate key means that the event has been applied."""
+        self.alter("ALTER TABLE %s RENAME COLUMN id TO other" % self.stack.marks, "ALTER TABLE %s RENAME COLUMN other TO id" % self.stack.marks)
+        self.assertOutcome(self.post(), 5)
+        self.assertEqual(orders(self.store), [])
+
+
+class BehindHookonce(Crashes, Adapter):
+    def test_crashes(self):
+        self.set_up_hookonce()
+        self.launch()
+        self.assertSurvives(self.every_fault() if self.thorough else [(self.before_commit, self.kill_application), (self.after_commit, self.kill_nothing)])
+
+
+class Middleware(Adapter):
+    def test_an_altered_body(self):
+        if not self.stack.sees_body:
+            self.skipTest("the middleware cannot get the raw body")
+        self.assertRejected(self.post(body=checkout("other"), Hookonce_Signature=signature()), 403)
+        self.assertStored(0, 0)
+
+
+class OnMariaDB(Adapter):
+    def transaction(self, column):
+        """A column of the stalled transaction. The table is a cache, which is refreshed only after 0.1 s without a reader."""
+        (value,), = self.store.sql("DO sleep(0.11); SELECT %s FROM information_schema.innodb_trx WHERE trx_rows_modified > 0" % column)
+        return value
+
+    def use_myisam(self, table):
+        self.alter("ALTER TABLE %s ENGINE = MyISAM" % table, "ALTER TABLE %s ENGINE = InnoDB" % table)
+
+    def test_a_killed_connection(self):
+        with self.stalled("201") as response:
+            self.store.sql("KILL " + self.transaction("trx_mysql_thread_id"))
+        self.assertRolledBack(response.result())
+        hook.wait_for(lambda: self.post().status < 300, what="a new connection")
+        self.assertStored(1, 1)
+
+    def test_myisam_marks_are_refused(self):
+        self.use_myisam(self.stack.marks)
+        self.assertRolledBack(self.post())
+
+    def test_myisam_effects_are_committed_and_reported(self):
+        self.use_myisam("orders")
+        self.assertConfirmed(self.post(), "no-rollback")
+        self.assertDuplicate(self.post())
+
+    def test_failed_work_that_has_committed_leaves_no_mark(self):
+        self.assertOutcome(self.post("truncate"), 5)
+        self.assertEqual(self.store.sql("SELECT id FROM webhook_marks"), [])
+        self.store.sql("DELETE FROM orders")
+        self.assertConfirmed(self.post(""))
+
+    def test_an_implicit_commit_fails_the_request(self):
+        response = self.post("truncate quietly")
+        self.assertGreaterEqual(response.status, 500, response.raw[:2000])
+
+
+class MiddlewareOnMariaDB(OnMariaDB):
+    def test_read_committed(self):
+        with self.stalled("201") as response:
+            self.assertEqual(self.transaction("trx_isolation_level"), "READ COMMITTED")
+        self.assertConfirmed(response.result())
+
+
+class OnPostgreSQL(Adapter):
+    def test_a_killed_connection(self):
+        with self.stalled("201") as response:
+            self.assertEqual(self.store.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_xid IS NOT NULL"
+                                            " AND backend_type = 'client backend'"), [("t",)])
+        self.assertRolledBack(response.result())
+        hook.wait_for(lambda: self.post().status < 300, what="a new connection")
+        self.assertStored(1, 1)
+
+    def test_a_commit_that_fails(self):
+        self.alter("ALTER TABLE orders ADD CONSTRAINT late UNIQUE (session_id) INITIALLY DEFERRED; INSERT INTO orders (session_id) VALUES ('cs')",
+                   "ALTER TABLE orders DROP CONSTRAINT late")
+        self.assertOutcome(self.post(), 5)
+        self.assertStored(1, 0)
+
+
+class OncePerLanguage(Crashes, Adapter):
+    def test_a_replay_is_applied_again(self):
+        self.set_up_hookonce()
+        self.configure("%sforward = %s\n[sink billing]\nonce = on\ntimeout = 5m\n" % (STRIPE, self.shop.url))
+        self.deliver(BODY)
+        self.dispatch()
+        self.assertStored(1, 1)
+        self.cli("retry", "--processed", "evt_cs", "--yes")
+        self.dispatch()
+        self.assertStored(2, 2)
+        self.assertEqual(self.forwards("published_at IS NOT NULL"), ["evt_cs"])
+
+    def test_control_without_a_key_an_order_is_doubled(self):
+        """Shows that the faults are harmful: here the route gets no key, and the proxy confirms."""
+        def relay(request):
+            return self.post(key=None, body=request.body).status, {"hookonce-applied": request.headers["Hookonce-Key"]}, b""
+        self.set_up_hookonce()
+        self.relay = relay
+        self.launch()
+        struck = self.burst(self.after_commit, self.kill_dispatcher)
+        self.assertGreater(orders(self.store).count(struck), 1)
+
+
+def define(language, stack, kind, first):
+    middleware = stack.method == "middleware"
+    database = {"mysql": [MiddlewareOnMariaDB if middleware else OnMariaDB], "pgsql": [OnPostgreSQL], "sqlite": []}[kind.driver]
+    bases = *database, *[Middleware] * middleware, *[OncePerLanguage] * first, BehindHookonce, AcceptTheKey, ApplyTheEvent, Forward
+    name = "_".join((language, stack.__name__, kind.__name__))
+    globals()[name] = hook.slow(type(name, bases, {"stack": stack, "kind": kind, "thorough": EVERYTHING or first}))
+
+
+for path in sorted(pathlib.Path(hook.TESTS, "lib").glob("sdk_%s.py" % os.environ.get("SDK", "*"))):
+    adapters = importlib.import_module(path.stem).ADAPTERS
+    for i, pair in enumerate((stack, kind) for stack in adapters for kind in stack.databases[:None if EVERYTHING else 1]):
+        define(path.stem.removeprefix("sdk_"), *pair, first=i == 0)
