@@ -76,7 +76,7 @@ class SQLite(Database):
 class MariaDB(Database):
     driver, host, user, name = "mysql", "127.0.0.1", "root", "app"
     OPTIONS = ("--innodb-log-file-size=8M", "--innodb-buffer-pool-size=16M", "--innodb-flush-log-at-trx-commit=2",
-               "--innodb-flush-method=fsync", "--skip-name-resolve")
+               "--innodb-flush-method=fsync", "--skip-name-resolve", "--lock-wait-timeout=%d" % hook.PATIENCE)
 
     def __init__(self):
         super().__init__()

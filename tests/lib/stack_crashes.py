@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 import hook
 from example_apps import checkout, orders
 from forward_case import STRIPE
+from stack_case import ONCE
 
 ROUNDS = int(os.environ.get("FORWARD_ROUNDS", 1))
 SEED = os.environ.get("FORWARD_SEED", "0")
@@ -26,7 +27,7 @@ class Crashes:
     """A mixin for Forward. self.app is the proxy, self.shop the application, and self.store its database."""
 
     def launch(self):
-        self.configure("%sforward = %s\n[sink billing]\nonce = on\ntimeout = 5m\n" % (STRIPE, self.app.url))
+        self.configure("%sforward = %s\n%s" % (STRIPE, self.app.url, ONCE))
         self.inbox = self.responder()
         self.start_dispatcher()
         self.addCleanup(lambda: (self.dispatcher.kill(), self.dispatcher.wait()))

@@ -45,7 +45,7 @@ import hook
 import stack_signer
 from example_apps import checkout, orders
 from forward_case import STRIPE, Forward
-from stack_case import server, tearDownModule  # noqa: F401
+from stack_case import ONCE, server, tearDownModule  # noqa: F401
 from stack_crashes import Crashes
 from stack_signer import KEY, SECRET
 
@@ -377,7 +377,7 @@ class OnPostgreSQL(Adapter):
 class OncePerLanguage(Crashes, Adapter):
     def test_a_replay_is_applied_again(self):
         self.set_up_hookonce()
-        self.configure("%sforward = %s\n[sink billing]\nonce = on\ntimeout = 5m\n" % (STRIPE, self.shop.url))
+        self.configure("%sforward = %s\n%s" % (STRIPE, self.shop.url, ONCE))
         self.deliver(BODY)
         self.dispatch()
         self.assertStored(1, 1)

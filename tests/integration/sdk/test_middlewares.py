@@ -1,12 +1,18 @@
-"""Guarantees 1 and 2 for the Django, Rails and Node wrappers, each in its framework behind the responder and the dispatcher.
+"""Guarantees 1 and 2 for the Django, Rails and Node middlewares, around routes that use each framework in their own ways.
 
-Every wrapper runs on MariaDB and one other database. STACKS=all runs every combination.
+test_conformance.py tests the protocol. Here each middleware runs on MariaDB and one other database. STACKS=all runs every combination.
 """
 import contextlib
 import http.client
 import os
+import pathlib
+import runpy
 import subprocess
+import sys
+import tempfile
+import types
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import app_databases
 import guides
@@ -14,9 +20,9 @@ import hook
 import stack_apps
 from app_databases import MariaDB, PostgreSQL, SQLite
 from example_apps import GUIDE_URL, checkout
-from forward_case import Forward
+from forward_case import STRIPE, Forward
 from stack_apps import Django, DjangoAtomicRequests, Express, NodeHttp, Rails
-from stack_case import KEY, AnyStack, OnMariaDB, OnPostgreSQL, OnSQLite, tearDownModule  # noqa: F401
+from stack_case import KEY, ONCE, AnyStack, OnSQLite, server, tearDownModule  # noqa: F401
 
 SHORT = {(DjangoAtomicRequests, MariaDB), (Django, SQLite), (Rails, MariaDB), (Rails, PostgreSQL),
          (Express, MariaDB), (Express, SQLite), (NodeHttp, PostgreSQL)}
@@ -113,7 +119,41 @@ class InExpress(InNode):
         self.assertEqual((other, self.store.sql("SELECT session_id FROM orders")), (503, []) if self.kind is SQLite else (200, [("other",)]))
 
 
-EXTRA = {MariaDB: OnMariaDB, PostgreSQL: OnPostgreSQL, SQLite: OnSQLite, Django: InDjango, Rails: InRails, Express: InExpress, NodeHttp: InNodeHttp}
+@hook.slow
+class CopiedFromRelease(Forward):
+    """The wrappers of 1.1.0 know no signature and name no library. They run in that release's test applications."""
+    COMMIT = "082c3a3920349a8d0d179b25bc7e9dcbd5ee1943"
+
+    def released_stacks(self):
+        # make mutants runs the tests in a copy below the checkout
+        up = subprocess.run(["git", "rev-parse", "--show-cdup"], cwd=hook.ROOT, capture_output=True, text=True).stdout.strip()
+        git = subprocess.run(["git", "archive", self.COMMIT, "src/doc/examples", "tests/data/stacks", "tests/lib"], cwd=os.path.join(hook.ROOT, up), capture_output=True)
+        if git.returncode != 0:
+            self.skipTest("this checkout lacks the release's commit")
+        tree = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        subprocess.run(["tar", "-x", "-C", tree], input=git.stdout, check=True)
+        apps = types.ModuleType("stack_apps")
+        exec((tree / "tests/lib/stack_apps.py").read_text(), vars(apps))
+        apps.EXAMPLES, apps.SOURCES = tree / "src/doc/examples", tree / "tests/data/stacks"
+        with mock.patch.dict(sys.modules, stack_apps=apps):
+            php = runpy.run_path(str(tree / "tests/lib/php_apps.py"))
+        return apps.Django, apps.Rails, apps.Express, php["Pdo"], php["Laravel"], php["WordPress"]
+
+    def test_their_confirmations_are_accepted(self):
+        store = server(MariaDB)
+        for stack in self.released_stacks():
+            store.reset()
+            with self.subTest(stack.__name__), contextlib.closing(stack(store)) as shop:
+                self.configure("%sforward = %s\n%s" % (STRIPE, shop.url, ONCE))
+                self.deliver(checkout(stack.__name__))
+                self.dispatch()
+                self.assertEqual(self.forwards("published_at IS NOT NULL")[-1:], ["evt_" + stack.__name__])
+                key = (shop.directory / "keys").read_text().split()[-1]
+                self.assertEqual(store.sql("SELECT session_id, webhook_marks.id FROM orders, webhook_marks"), [(stack.__name__, key)])
+        self.assertEqual(self.db.count("webhook_reviews"), 0)
+
+
+EXTRA = {SQLite: OnSQLite, Django: InDjango, Rails: InRails, Express: InExpress, NodeHttp: InNodeHttp}
 for stack in stack_apps.ALL:
     for kind in app_databases.ALL:
         if (stack, kind) in SHORT or os.environ.get("STACKS") == "all":
