@@ -1,11 +1,16 @@
 # frozen_string_literal: true
 
-# A Rails application with ApplyOnce in app/controllers/concerns. tests/lib/stack_apps.py describes the modes of its route.
+# A Rails application with the gem, or with a copy of ApplyOnce in app/controllers/concerns. With FUNCTION it calls
+# Hookonce.once, and otherwise it uses the concern. tests/lib/stack_apps.py describes the modes of its route.
+# With JOBS it has Active Job, and the file "queue" makes the work enqueue a job.
 require 'logger'
 require 'fileutils'
+require 'openssl'
 require 'rails'
 require 'active_record/railtie'
 require 'action_controller/railtie'
+%w[active_job/railtie delayed_job_active_record].each { |name| require name } if ENV['JOBS']
+require 'hookonce' if ENV['GEM_HOME']
 
 ENV['DATABASE_URL'] = ENV.fetch('APP_DATABASE').sub('mysql:', 'mysql2:').sub(%r{sqlite://(.*)}, 'sqlite3:\1?timeout=300000')
 
@@ -15,72 +20,160 @@ class Shop < Rails::Application
   config.eager_load = false
   config.cache_classes = true
   config.secret_key_base = 'test'
-  config.logger = Logger.new($stderr)
-  config.log_level = :error
+  config.logger = Logger.new('log')
+  config.log_level = :warn
+  config.i18n.available_locales = %i[en de]
   config.active_record.dump_schema_after_migration = false
 end
 Shop.initialize!
-Shop.routes.draw { post 'stripe', to: 'webhooks#create' }
+Shop.routes.draw { post 'stripe', to: ENV['FUNCTION'] ? 'function#create' : 'concern#create' }
 
 class ApplicationRecord < ActiveRecord::Base
   self.abstract_class = true
 end
 
 class Order < ApplicationRecord
-  after_commit { FileUtils.touch('committed') }
+  after_commit { File.read('mode') == 'late' ? raise('after_commit fails') : FileUtils.touch('committed') }
 end
 
 class Customer < ApplicationRecord; end
 
-class WebhooksController < ActionController::Base
-  include ApplyOnce
+if ENV['JOBS']
+  # A queue with a prompt worker: appends to the file "jobs" whether another connection sees the job's order.
+  class Recorder
+    def enqueue(job)
+      raise IOError, 'the queue is down' if File.read('queue') == 'down'
+
+      seen = Thread.new { Order.connection_pool.with_connection { Order.exists?(job.arguments.first) } }.value
+      File.write('jobs', "#{seen ? 'seen' : 'unseen'} #{job.serialize['locale']}#{' later' if job.scheduled_at}\n", mode: 'a')
+    end
+
+    def enqueue_at(job, _time) = enqueue(job)
+
+    def enqueue_after_transaction_commit? = false
+  end
+
+  class Fulfil < ActiveJob::Base
+    self.queue_adapter = Recorder.new
+
+    def perform(id) = Customer.create!(id: id + 1)
+  end
+
+  class InlineFulfil < Fulfil
+    self.queue_adapter = :inline
+  end
+
+  class DelayedFulfil < Fulfil
+    self.queue_adapter = :delayed_job
+  end
+end
+
+module Work
+  class << self
+    def authentic?(env, body)
+      secret = ENV.fetch('STRIPE_WEBHOOK_SECRET') { return true }
+      header = env['HTTP_STRIPE_SIGNATURE'].to_s
+      header.split(',').include?("v1=#{OpenSSL::HMAC.hexdigest('SHA256', secret, "#{header[/t=(\d+)/, 1]}.#{body}")}")
+    end
+
+    # What Rails 8 does by itself. Otherwise a request that waits for SQLite stops the one that it waits for.
+    def wait_without_the_global_lock
+      Order.connection.raw_connection.busy_handler { sleep(0.01) } if ENV.fetch('APP_DATABASE').start_with?('sqlite')
+    end
+
+    # Returns the mode in which the work has ended.
+    def call(body)
+      mode = File.read('mode')
+      prepare(mode)
+      order = Order.create!(session_id: JSON.parse(body).dig('data', 'object', 'id')) unless mode == 'swallow'
+      enqueue(order, File.read('queue')) if File.exist?('queue')
+      finish(mode == 'stall' ? stall : mode)
+    end
+
+    private
+
+    def prepare(mode)
+      case mode
+      when 'swallow' then Order.create!(session_id: nil)
+      when 'duplicate' then savepoint { Customer.create!(id: 1) }
+      when 'or rollback' then Order.connection.execute('INSERT OR ROLLBACK INTO customers VALUES (1)')
+      when 'nested' then savepoint { Order.create!(session_id: 'undone') && raise(ActiveRecord::Rollback) }
+      when 'reconnect' then Order.connection.reconnect!
+      end
+    rescue ActiveRecord::StatementInvalid
+      nil
+    end
+
+    # The concern turns every transaction into a savepoint.
+    def savepoint(&block) = Order.transaction(requires_new: ENV.key?('FUNCTION'), &block)
+
+    def enqueue(order, way)
+      case way
+      when 'rolled back' then savepoint { Fulfil.perform_later(order.id) && raise(ActiveRecord::Rollback) }
+      when 'in German' then I18n.with_locale(:de) { Fulfil.set(wait: 60).perform_later(order.id) }
+      when 'in bulk' then ActiveJob.perform_all_later(Fulfil.new(order.id))
+      when 'unserializable' then Fulfil.perform_later(Object.new)
+      else { 'inline' => InlineFulfil, 'in the database' => DelayedFulfil }.fetch(way, Fulfil).perform_later(order.id)
+      end
+    end
+
+    def finish(mode)
+      truncate(mode) if mode.include?('truncate')
+      raise(mode == 'rescued' ? KeyError : RuntimeError) if %w[raise rescued truncate].include?(mode)
+      raise ActiveRecord::Rollback if mode == 'abandon'
+
+      throw :halt if mode == 'throw'
+      mode
+    end
+
+    def truncate(mode)
+      statement = proc { Order.connection.execute('TRUNCATE TABLE scratch') }
+      mode == 'nested truncate' ? savepoint(&statement) : statement.call
+    end
+
+    def stall
+      FileUtils.touch('stalled')
+      sleep 0.01 while File.empty?('stalled')
+      File.read('stalled')
+    end
+  end
+end
+
+class BaseController < ActionController::Base
   skip_forgery_protection
-  before_action :wait_without_the_global_lock, if: -> { ENV['DATABASE_URL'].start_with?('sqlite') }
+  before_action { Work.wait_without_the_global_lock }
   around_action(if: -> { File.read('mode') == 'outer' }) { |_, action| Order.transaction(&action) }
-  around_action :apply_once
   rescue_from(KeyError) { head :ok }
+end
+
+class ConcernController < BaseController
+  include ApplyOnce
+  around_action :apply_once
 
   def create
-    mode = File.read('mode')
-    prepare(mode)
-    Order.create!(session_id: JSON.parse(request.raw_post).dig('data', 'object', 'id')) unless mode == 'swallow'
-    mode = stall if mode == 'stall'
-    raise(mode == 'rescued' ? KeyError : RuntimeError) if %w[raise rescued].include?(mode)
-    raise ActiveRecord::Rollback if mode == 'abandon'
+    return head :bad_request unless Work.authentic?(request.env, body = request.body.read)
 
-    throw :halt if mode == 'throw'
-    render plain: 'from the route', status: Integer(mode, exception: false) || 201
+    render plain: 'from the route', status: Integer(Work.call(body), exception: false) || 201
   end
+end
 
-  private
+class FunctionController < BaseController
+  def create
+    return head :bad_request unless Work.authentic?(request.env, body = request.body.read)
 
-  # What Rails 8 does by itself. Otherwise a request that waits for SQLite stops the one that it waits for.
-  def wait_without_the_global_lock
-    ApplicationRecord.connection.raw_connection.busy_handler { sleep(0.01) }
-  end
-
-  def prepare(mode)
-    case mode
-    when 'swallow' then Order.create!(session_id: nil)
-    when 'duplicate' then Customer.create!(id: 1)
-    when 'or rollback' then Order.connection.execute('INSERT OR ROLLBACK INTO customers VALUES (1)')
-    when 'nested' then Order.transaction { Order.create!(session_id: 'undone') && raise(ActiveRecord::Rollback) }
-    when 'reconnect' then Order.connection.reconnect!
+    headers = Hookonce.once(request) do
+      mode = Work.call(body)
+      head :not_found if mode == 'respond'
+      return head :ok if mode == 'return'
     end
-  rescue ActiveRecord::StatementInvalid
-    nil
-  end
-
-  def stall
-    FileUtils.touch('stalled')
-    sleep 0.01 while File.empty?('stalled')
-    File.read('stalled')
+    head :created, headers
   end
 end
 
 if ENV['MIGRATE']
   require 'rake'
   Shop.load_tasks
+  Rake::Task['hookonce:install:migrations'].invoke if ENV['GEM_HOME']
   Rake::Task['db:migrate'].invoke
 end
 

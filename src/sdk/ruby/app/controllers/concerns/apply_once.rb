@@ -1,0 +1,83 @@
+# frozen_string_literal: true
+
+# Applies each webhook that hookonce forwards exactly once. Run the migration, and add to your controller:
+#
+#   include ApplyOnce
+#   skip_forgery_protection
+#   around_action :apply_once    # above the controller's other callbacks
+#
+# The request's Hookonce-Key is inserted as a "mark" in the same transaction as the action's changes. A retry finds
+# the mark and skips the action. The Hookonce-Applied response header tells hookonce that the mark is committed.
+# An exception rolls back before rescue_from sees it, so a handler's response is never confirmed.
+module ApplyOnce
+  extend ActiveSupport::Concern
+
+  # The action's changes cannot be committed. Rails responds with 500, and hookonce retries.
+  NotApplied = Hookonce::NotApplied
+  Guard = Hookonce::Guard
+
+  # Records that the webhook with this key has been applied. It must be in the database that the action writes to.
+  class Mark < defined?(ApplicationRecord) ? ApplicationRecord : ActiveRecord::Base
+    self.table_name = 'webhook_marks'
+
+    # Returns whether the key is new. If another request has just inserted it, waits for that transaction.
+    def insert_if_new = self.class.with_marks { |marks| marks.insert(id) }
+
+    def self.committed?(key) = with_marks { |marks| marks.committed?(key) }
+
+    def self.with_marks
+      connection_pool.with_connection { |connection| yield Hookonce::Marks.new(connection, table_name) }
+    end
+  end
+
+  # Adds the callback to controllers that you do not own, such as an engine's. Call it in config.to_prepare.
+  def self.wrap(*controllers)
+    controllers.each { |controller| controller.include(self).prepend_around_action(:apply_once) }
+  end
+
+  private
+
+  # Override it to name a model of another database.
+  def apply_once_db = Mark
+
+  # Override it to take the secret from somewhere other than HOOKONCE_SECRET.
+  def apply_once_secret = nil
+
+  def apply_once(&action)
+    return yield if request.headers['Hookonce-Key'].nil?
+
+    forward = Hookonce::Forward.accept(request.env, 'rails', 'middleware', apply_once_secret)
+    apply_once_headers(apply_once_db.connection_pool.with_connection { |db| commit_with_mark(db, forward, &action) })
+  rescue Hookonce::Rejected, Hookonce::Unfinished => e
+    logger&.error("hookonce: #{e.message}")
+    self.status, headers, self.response_body = e.response
+    apply_once_headers(headers)
+  end
+
+  # Returns the protocol's headers, or nil after an error status.
+  def commit_with_mark(connection, forward, &action)
+    duplicate = true
+    headers = Hookonce::Transaction.new(connection, forward, table: Mark.table_name).run(read_committed: true) do
+      duplicate = false
+      apply_once_with_savepoints(connection, &action)
+      response.successful?
+    end
+    head(:ok, cache_control: 'no-store') if duplicate
+    headers
+  end
+
+  # Makes savepoints of the action's own transactions. Rails would merge them into ours, and ignore a rollback.
+  def apply_once_with_savepoints(connection)
+    connection.define_singleton_method(:transaction) do |**options, &block|
+      super(**options.merge(requires_new: true), &block)
+    end
+    yield
+  ensure
+    connection.singleton_class.remove_method(:transaction)
+  end
+
+  # Before Rails 7.1, the names of response headers are case-sensitive.
+  def apply_once_headers(headers)
+    headers&.each { |name, value| response.headers[name.split('-').map(&:capitalize).join('-')] = value }
+  end
+end

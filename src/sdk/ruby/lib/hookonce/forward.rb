@@ -1,0 +1,76 @@
+# frozen_string_literal: true
+
+require 'openssl'
+
+module Hookonce
+  # A request with an accepted Hookonce-Key, and the headers of its response.
+  class Forward
+    TOLERANCE_SECONDS = 300
+
+    attr_reader :key
+
+    # Returns nil if the request is not a forward, and raises Rejected if its key is not acceptable.
+    # The style is "function" or "middleware".
+    def self.accept(env, library, style, secret)
+      new(env, ["#{library}/#{VERSION}", style], secret) if env['HTTP_HOOKONCE_KEY']
+    end
+
+    def initialize(env, library, secret)
+      @library = library
+      @key = String.new(env['HTTP_HOOKONCE_KEY'], encoding: Encoding::UTF_8)
+      @trial = env['HTTP_HOOKONCE_TRIAL'].to_s.b
+      raise InvalidKey, 'Hookonce-Key must be 64 lowercase hex digits' unless key.b.match?(/\A[0-9a-f]{64}\z/)
+
+      secret = [secret, ENV.fetch('HOOKONCE_SECRET', nil)].map { |text| text.to_s.b.strip }.find { |text| !text.empty? }
+      verify(env, secret) if secret
+    end
+
+    def trial? = @trial == 'rollback'
+
+    # Adds a flag to Hookonce-Library.
+    def report(flag)
+      @library |= [flag]
+    end
+
+    # The names are in lower case, as Rack 3 requires.
+    def confirmation = { 'hookonce-applied' => key, 'hookonce-library' => @library.join('; ') }
+
+    def trial_result = { 'hookonce-trial' => 'rolled-back', 'hookonce-library' => @library.join('; ') }
+
+    private
+
+    def verify(env, secret)
+      time, digest, macs = parse(env['HTTP_HOOKONCE_SIGNATURE'].to_s.b)
+      expected = OpenSSL::HMAC.hexdigest('SHA256', secret, "hookonce:#{key}:#{time}:#{digest}:#{@trial}")
+      reject('does not match HOOKONCE_SECRET') unless macs.any? { |mac| OpenSSL.secure_compare(mac, expected) }
+      reject("is more than 5 minutes from the application's clock") unless recent?(time.to_i)
+      body = raw_body(env)
+      reject('is for another body') if body && OpenSSL::Digest.hexdigest('SHA256', body) != digest
+      report('signed')
+    end
+
+    def parse(header)
+      elements = header.split(',').map(&:strip)
+      times, digests, macs = [/\At=(\d+)\z/, /\Asha256=(\h{64})\z/, /\Av1=(\h+)\z/].map do |pattern|
+        elements.filter_map { |element| element[pattern, 1] }
+      end
+      reject('is missing or malformed') if [times, digests, macs].any?(&:empty?)
+      [times.first, digests.first, macs]
+    end
+
+    def recent?(time) = (Time.now.to_i - time).abs <= TOLERANCE_SECONDS
+
+    # Leaves the input at its position. In Rack 3 it may not be rewindable; then only Rails may have a copy.
+    def raw_body(env)
+      input = env['rack.input']
+      return env['RAW_POST_DATA'] unless input.respond_to?(:rewind)
+
+      position = input.respond_to?(:seek) ? input.pos : 0
+      return env['RAW_POST_DATA'] if input.rewind == false
+
+      input.read.tap { position.zero? ? input.rewind : input.seek(position) }
+    end
+
+    def reject(reason) = raise(InvalidSignature, "Hookonce-Signature #{reason}")
+  end
+end

@@ -1,0 +1,5 @@
+# frozen_string_literal: true
+
+module Hookonce
+  VERSION = '1.2.0'
+end

@@ -1,0 +1,33 @@
+"""The adapters of src/sdk/ruby, for the conformance suite: the gem's function, and the concern as a copied file."""
+import pathlib
+import shutil
+import subprocess
+
+import hook
+import stack_apps
+from app_databases import MariaDB, PostgreSQL, SQLite
+
+VERSION = pathlib.Path(hook.ROOT, "src/sdk/VERSION").read_text().strip()
+GEM = pathlib.Path(hook.BUILD, "sdk/packages/hookonce-%s.gem" % VERSION)
+
+
+class WithGem(stack_apps.Application):
+    """Has the built gem, and takes the migration from it."""
+    variables = {"RAILS_ENV": "production"}
+
+    def install(self):
+        self.env["GEM_HOME"] = str(self.directory / "gems")
+        subprocess.run(["gem", "install", "--local", "--no-document", "--quiet", GEM], env=self.env, check=True, timeout=hook.PATIENCE)
+        return ["puma", "--quiet", "--bind", "tcp://127.0.0.1:%d" % self.port, shutil.copy(stack_apps.SOURCES / "rails_app.ru", self.directory)]
+
+
+class Function(WithGem):
+    method, library, databases = "function", "active-record", (PostgreSQL, MariaDB, SQLite)
+    variables = {**WithGem.variables, "FUNCTION": "1"}
+
+
+class Concern(stack_apps.Rails):
+    method, library, databases = "middleware", "rails", (MariaDB, PostgreSQL, SQLite)
+
+
+ADAPTERS = [Function, Concern]
