@@ -41,6 +41,8 @@ struct web_response {
     char applied[256];         /* the Hookonce-Applied header; "" if absent or longer */
     char cache_control[128];   /* the Cache-Control header; "" if absent or longer */
     char event_id[512];        /* likewise Hookonce-Event-Id */
+    char library[256];         /* likewise Hookonce-Library */
+    char trial[32];            /* likewise Hookonce-Trial */
     char cause[512];           /* likewise Hookonce-Error */
     struct buf body;           /* the caller releases it */
     char error[WEB_ERROR_MAX]; /* why the call failed */

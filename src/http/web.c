@@ -78,6 +78,27 @@ static int64_t read_http_date(const char *text)
     return clock_read(rfc3339, strlen(rfc3339), &seconds) ? seconds : 0;
 }
 
+static void keep_header(struct web_response *r, const char *line, size_t len)
+{
+    const struct {
+        const char *name;
+        char *value;
+        size_t room;
+    } kept[] = {
+        {"link", r->link, sizeof(r->link)},
+        {"cache-control", r->cache_control, sizeof(r->cache_control)},
+        {"hookonce-applied", r->applied, sizeof(r->applied)},
+        {"hookonce-error", r->cause, sizeof(r->cause)},
+        {"hookonce-event-id", r->event_id, sizeof(r->event_id)},
+        {"hookonce-library", r->library, sizeof(r->library)},
+        {"hookonce-outcome", r->outcome, sizeof(r->outcome)},
+        {"hookonce-trial", r->trial, sizeof(r->trial)},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(kept); i++)
+        (void)copy_value(line, len, kept[i].name, kept[i].value, kept[i].room);
+}
+
 /* Reads a header line. An interim response (100) has headers of its own. */
 static size_t take_header(char *line, size_t size, size_t count, void *self)
 {
@@ -100,17 +121,8 @@ static size_t take_header(char *line, size_t size, size_t count, void *self)
     else if (copy_value(line, len, "retry-after", number, sizeof(number)))
         state->retry_after =
             strspn(number, " \t0123456789\r\n") == strlen(number) ? strtoll(number, NULL, 10) : 0;
-    else if (!copy_value(line, len, "link", state->response->link, WEB_LINK_MAX) &&
-             !copy_value(line, len, "cache-control", state->response->cache_control,
-                         sizeof(state->response->cache_control)) &&
-             !copy_value(line, len, "hookonce-event-id", state->response->event_id,
-                         sizeof(state->response->event_id)) &&
-             !copy_value(line, len, "hookonce-error", state->response->cause,
-                         sizeof(state->response->cause)) &&
-             !copy_value(line, len, "hookonce-applied", state->response->applied,
-                         sizeof(state->response->applied)))
-        (void)copy_value(line, len, "hookonce-outcome", state->response->outcome,
-                         sizeof(state->response->outcome));
+    else
+        keep_header(state->response, line, len);
     return len;
 }
 
