@@ -18,4 +18,9 @@ void route_url(const struct conf_sink *sink, const char *url, struct buf *out);
 const struct conf_sink *route_url_sink(const struct conf_endpoint *endpoint, const char *url,
                                        bool any) MUST_CHECK;
 
+/* Returns the endpoint's HTTP sink for which a route's URL stands: the one with that URL, or else
+ * the first with its path, or else the first. NULL: the endpoint has no HTTP sink. */
+const struct conf_sink *route_url_nearest_sink(const struct conf_endpoint *endpoint,
+                                               const char *url) MUST_CHECK;
+
 #endif

@@ -1,11 +1,23 @@
-/* forward_key.h: the key of a forward, and its confirmation. hookonce sends the key in
- * Hookonce-Key. The application stores it in the transaction of the effect, and confirms the commit
- * by echoing it in Hookonce-Applied. A command prints that header as a line of its standard output.
- */
+/* forward_key.h: the key of a forward, its signature and its confirmation (src/doc/protocol.md).
+ * hookonce sends the key in Hookonce-Key. The application stores it in the transaction of the
+ * effect, and confirms the commit by echoing it in Hookonce-Applied. A command prints that header
+ * as a line of its standard output. */
 #ifndef HOOKONCE_FORWARD_KEY_H
 #define HOOKONCE_FORWARD_KEY_H
 
+#include "conf/conf.h"
+
 #define FORWARD_KEY_LEN 64 /* lowercase hex digits */
+
+/* Returns the secrets that sign keys: the sink's or else the endpoint's, without public keys and
+ * identifiers. sink may be NULL. The result borrows its texts, and must not be released. */
+struct secrets forward_key_secrets(const struct conf_sink *sink,
+                                   const struct scheme_policy *endpoint) MUST_CHECK;
+
+/* Appends the line of Hookonce-Signature, unless there is no secret. rollback: also appends the
+ * Hookonce-Trial that makes the application roll back. ST_NOMEM, ST_INTERNAL. */
+enum status forward_key_sign(const char *key, const struct secrets *secrets, bool rollback,
+                             struct digest_part body, struct buf *lines) MUST_CHECK;
 
 enum forward_echo {
     ECHO_NONE,

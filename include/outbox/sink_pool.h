@@ -33,9 +33,10 @@ struct sink_message {
     int64_t lease_until;
 
     /* Forwards only, else NULL. */
-    const char *event_id; /* not NULL marks a forward */
-    const char *key;      /* Hookonce-Key */
-    const char *tenant;   /* NULL unless the endpoint has tenants */
+    const char *event_id;  /* not NULL marks a forward */
+    const char *key;       /* Hookonce-Key */
+    const char *key_lines; /* from forward_key_sign; may be NULL */
+    const char *tenant;    /* NULL unless the endpoint has tenants */
     /* "Name: value" lines, each ended by a line feed: Content-Type, User-Agent, Host, the
      * provider's headers and signature. The pool adds the Hookonce-* headers, the
      * sink's custom headers and, if the sink has a secret, a Standard Webhooks signature. */

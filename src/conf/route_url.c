@@ -100,3 +100,23 @@ const struct conf_sink *route_url_sink(const struct conf_endpoint *endpoint, con
     }
     return found;
 }
+
+const struct conf_sink *route_url_nearest_sink(const struct conf_endpoint *endpoint,
+                                               const char *url)
+{
+    const struct conf_sink *first = NULL, *by_path = NULL;
+
+    for (int i = 0; i < endpoint->forwards.count; i++) {
+        const struct conf_sink *sink = endpoint->forwards.sinks[i];
+
+        if (sink->policy.url == NULL)
+            continue;
+        if (same_target(url, sink->policy.url))
+            return sink;
+        if (by_path == NULL && same_target(path_of(url), path_of(sink->policy.url)))
+            by_path = sink;
+        if (first == NULL)
+            first = sink;
+    }
+    return by_path != NULL ? by_path : first;
+}

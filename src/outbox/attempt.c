@@ -63,6 +63,7 @@ void attempt_free(struct attempt *a)
 {
     if (a != NULL) {
         signed_request_release(&a->request);
+        buf_release(&a->key_lines);
         free(a->event_id);
     }
     free(a);

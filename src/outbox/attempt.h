@@ -57,6 +57,7 @@ struct attempt {
     struct signed_request request; /* of a forward; message points into this and event_id */
     char *event_id;
     char key[FORWARD_KEY_LEN + 1];
+    struct buf key_lines;
     char tenant[CONF_TENANT_MAX + 1];
     char texts[];
 };

@@ -195,6 +195,15 @@ static bool end_if_obsolete(struct attempt *a, const struct db_rows *rows, int r
     return a->result.delivered || a->state == ATTEMPT_SKIPPED;
 }
 
+static enum status sign_key(struct attempt *a, const struct conf_endpoint *endpoint)
+{
+    const struct secrets secrets = forward_key_secrets(a->sink, &endpoint->policy);
+    const struct digest_part body = {a->request.body.data, a->request.body.len};
+
+    buf_init(&a->key_lines, INT32_MAX);
+    return forward_key_sign(a->key, &secrets, false, body, &a->key_lines);
+}
+
 static void build(struct attempt *a, const struct conf_endpoint *endpoint,
                   const struct db_rows *rows, int row)
 {
@@ -205,14 +214,17 @@ static void build(struct attempt *a, const struct conf_endpoint *endpoint,
         a->result.dead_reason = REVIEW_UNDELIVERED;
         return;
     }
+    snprintf(a->key, sizeof(a->key), "%s", db_value(rows, row, KEY));
+    if (status == ST_OK)
+        status = sign_key(a, endpoint);
     if (status == ST_OK)
         a->event_id = strdup(db_value(rows, row, EVENT_ID));
     if (a->event_id == NULL) {
         fail(a, "cannot build the request", status_text(status == ST_OK ? ST_NOMEM : status));
         return;
     }
-    snprintf(a->key, sizeof(a->key), "%s", db_value(rows, row, KEY));
     a->message.key = a->key;
+    a->message.key_lines = a->key_lines.data;
     a->message.event_id = a->event_id;
     a->message.body = a->request.body.data;
     a->message.len = a->request.body.len;

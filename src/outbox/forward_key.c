@@ -1,7 +1,68 @@
 #include "outbox/forward_key.h"
 
+#include "common/clock.h"
+
+#include <inttypes.h>
 #include <string.h>
 #include <strings.h>
+
+enum { SIGNED_MAX = 256 };
+
+struct secrets forward_key_secrets(const struct conf_sink *sink,
+                                   const struct scheme_policy *endpoint)
+{
+    const struct scheme_policy *policy =
+        sink != NULL && sink->policy.secrets.count > 0 ? &sink->policy : endpoint;
+    const struct secrets *all = &policy->secrets;
+    struct secrets shared = {.count = 0};
+
+    for (int i = 0; i < all->count && policy->scheme->algorithm == ALGORITHM_HMAC; i++) {
+        if (scheme_is_hmac_key(KEY_TEXT, all->of[i].text, all->of[i].len))
+            shared.of[shared.count++] = all->of[i];
+    }
+    return shared;
+}
+
+static enum status add_macs(const struct secrets *secrets, const struct buf *text, struct buf *out)
+{
+    const struct digest_part part = {text->data, text->len};
+    enum status status = buf_status(text, ST_INTERNAL);
+    unsigned char mac[DIGEST_MAX] = {0};
+
+    for (int i = 0; i < secrets->count && status == ST_OK; i++) {
+        status = digest_hmac(DIGEST_SHA256, secrets->of[i].text, secrets->of[i].len, &part, 1, mac);
+        buf_text(out, ",v1=");
+        encode(ENCODE_HEX, mac, digest_len(DIGEST_SHA256), out);
+    }
+    return status;
+}
+
+enum status forward_key_sign(const char *key, const struct secrets *secrets, bool rollback,
+                             struct digest_part body, struct buf *lines)
+{
+    unsigned char digest[DIGEST_MAX];
+    int64_t now = clock_wall();
+    enum status status;
+    struct buf text;
+
+    if (rollback)
+        buf_text(lines, "Hookonce-Trial: rollback\n");
+    if (secrets->count == 0)
+        return buf_status(lines, ST_INTERNAL);
+    status = digest_plain(DIGEST_SHA256, body.data, body.len, digest);
+    if (status != ST_OK)
+        return status;
+    buf_init(&text, SIGNED_MAX);
+    buf_format(&text, "hookonce:%s:%" PRId64 ":", key, now);
+    encode(ENCODE_HEX, digest, digest_len(DIGEST_SHA256), &text);
+    buf_text(&text, rollback ? ":rollback" : ":");
+    buf_format(lines, "Hookonce-Signature: t=%" PRId64 ",sha256=", now);
+    encode(ENCODE_HEX, digest, digest_len(DIGEST_SHA256), lines);
+    status = add_macs(secrets, &text, lines);
+    buf_text(lines, "\n");
+    buf_release(&text);
+    return status == ST_OK ? buf_status(lines, ST_INTERNAL) : status;
+}
 
 enum forward_echo forward_key_echo(const char *key, const char *applied)
 {

@@ -125,6 +125,12 @@ static void add_header(struct sink_request *r, const struct sink_header *h)
         buf_format(&r->credentials, " %.*s", h->value_len, h->value);
 }
 
+/* CGI does not tell an underscore from a hyphen, so these names would replace hookonce's own. */
+static bool shadows_key(const char *name)
+{
+    return strcasecmp(name, "Hookonce_Key") == 0 || strcasecmp(name, "Hookonce_Signature") == 0;
+}
+
 static void add_headers(struct sink_request *r, const struct conf_sink *sink,
                         const struct sink_message *m)
 {
@@ -134,6 +140,8 @@ static void add_headers(struct sink_request *r, const struct conf_sink *sink,
         add_if_absent(&r->headers, "Hookonce-Event-Id", m->event_id);
     if (m->key != NULL)
         add_if_absent(&r->headers, "Hookonce-Key", m->key);
+    if (m->key_lines != NULL)
+        buf_text(&r->headers, m->key_lines);
     if (m->tenant != NULL)
         add_if_absent(&r->headers, "Hookonce-Tenant", m->tenant);
     for (int i = 0; i < sink->header_count; i++) {
@@ -141,7 +149,7 @@ static void add_headers(struct sink_request *r, const struct conf_sink *sink,
 
         h = (struct sink_header){custom->name, custom->value, (int)strlen(custom->name),
                                  (int)strlen(custom->value)};
-        if (m->key == NULL || strcasecmp(custom->name, "Hookonce_Key") != 0) /* the same in CGI */
+        if (m->key == NULL || !shadows_key(custom->name))
             add_header(r, &h);
     }
     for (const char *lines = m->headers; sink_headers_next(&lines, &h);) {

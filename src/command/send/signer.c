@@ -19,7 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { POST_SECONDS = 30, RESPONSE_MAX = 65536, STAMP_MAX = 64 };
+enum { POST_SECONDS = 30, STAMP_MAX = 64 };
 
 static enum status read_secret(const char *path, struct buf *text)
 {
@@ -240,66 +240,61 @@ static const char *content_type(const struct scheme_signing *signing)
                : "application/json; charset=utf-8";
 }
 
-static enum status post_signed(struct web *web, const char *to,
-                               const struct scheme_signing *signing, struct trial_key *trial,
-                               struct web_response *response)
+static enum status add_headers(const struct scheme_signing *signing, struct trial_key *trial,
+                               struct buf *url, struct buf *lines)
 {
-    struct web_call call = {.body = signing->body,
-                            .len = signing->len,
-                            .timeout_ms = POST_SECONDS * 1000,
-                            .response_max = RESPONSE_MAX};
-    struct buf url, lines;
     enum status status;
 
-    memset(response, 0, sizeof(*response));
-    buf_init(&lines, 16384);
-    buf_init(&url, 8192);
-    buf_text(&url, to);
-    buf_format(&lines, "Content-Type: %s\n", content_type(signing));
+    buf_format(lines, "Content-Type: %s\n", content_type(signing));
     if (signing->headers != NULL)
-        buf_text(&lines, signing->headers);
-    status = signer_sign(signing, &url, &lines);
+        buf_text(lines, signing->headers);
+    status = signer_sign(signing, url, lines);
     if (status == ST_OK)
-        status = resign_usual_companions(signing, &url, &lines);
-    sample_headers(signing->policy->scheme->provider, signing->time, &lines);
+        status = resign_usual_companions(signing, url, lines);
+    sample_headers(signing->policy->scheme->provider, signing->time, lines);
     if (status == ST_OK)
-        status = buf_status(&lines, ST_NOMEM);
+        status = buf_status(lines, ST_NOMEM);
     if (status == ST_OK && signing->test)
-        status = test_mark_write(signing->policy, signing->body, signing->len, &lines);
+        status = test_mark_write(signing->policy, signing->body, signing->len, lines);
     if (status == ST_OK && trial != NULL)
-        status = trial_key_add_headers(trial, signing, url.data, &lines);
-    call.url = url.data;
-    call.headers = lines.data;
-    if (status == ST_OK)
-        status = web_call(web, &call, response);
-    else
-        snprintf(response->error, sizeof(response->error), "%s", status_text(status));
-    buf_release(&lines);
-    buf_release(&url);
+        status = trial_key_add_headers(trial, signing, url->data, lines);
     return status;
 }
 
-/* Posts a body, after adding the secret to it if the provider sends it there. */
-static enum status post(struct web *web, const char *to, const struct scheme_signing *signing,
-                        struct trial_key *trial, struct web_response *response)
+enum status signer_request(const char *url, const struct scheme_signing *signing,
+                           struct trial_key *trial, struct signed_call *out)
 {
     struct scheme_signing completed = *signing;
-    struct buf body;
-    enum status status;
+    enum status status = ST_OK;
 
-    if (!scheme_reads_body(signing->policy->scheme))
-        return post_signed(web, to, signing, trial, response);
-    memset(response, 0, sizeof(*response));
-    buf_init_secret(&body, SIZE_MAX - 1);
-    status = sample_add_secret(signing, &body);
-    completed.body = body.data;
-    completed.len = body.len;
-    if (status == ST_OK)
-        status = post_signed(web, to, &completed, trial, response);
+    signed_call_init(out);
+    buf_text(&out->url, url);
+    if (scheme_reads_body(signing->policy->scheme))
+        status = sample_add_secret(signing, &out->body);
     else
-        snprintf(response->error, sizeof(response->error), "cannot add the secret to the body: %s",
+        buf_add(&out->body, signing->body, signing->len);
+    completed.body = out->body.len > 0 ? out->body.data : "";
+    completed.len = out->body.len;
+    if (status == ST_OK)
+        status = add_headers(&completed, trial, &out->url, &out->headers);
+    return status == ST_OK ? signed_call_status(out) : status;
+}
+
+static enum status post(struct web *web, const char *url, const struct scheme_signing *signing,
+                        struct trial_key *trial, struct web_response *response)
+{
+    struct signed_call request;
+    enum status status = signer_request(url, signing, trial, &request);
+    const struct web_call call = signed_call_web(&request, POST_SECONDS * 1000);
+
+    memset(response, 0, sizeof(*response));
+    if (status == ST_OK)
+        status = web_call(web, &call, response);
+    else
+        snprintf(response->error, sizeof(response->error), "%s%s",
+                 status == ST_JSON ? "cannot add the secret to the body: " : "",
                  status_text(status));
-    buf_wipe(&body);
+    signed_call_release(&request);
     return status;
 }
 
@@ -340,6 +335,22 @@ enum status signer_target_url(struct signer *signer, const char *given, struct b
     if (buf_failed(url))
         return ST_NOMEM;
     return given != NULL && signer->endpoint != NULL ? adopt_signed_url(signer, given) : ST_OK;
+}
+
+struct secrets signer_key_secrets(const struct signer *signer, const char *url)
+{
+    struct secrets secrets = forward_key_secrets(
+        signer->endpoint != NULL ? route_url_nearest_sink(signer->endpoint, url) : NULL,
+        &signer->policy);
+    char *own = signer->endpoint == NULL ? getenv("HOOKONCE_SECRET") : NULL;
+
+    if (own != NULL) {
+        own += strspn(own, " \t\r\n");
+        secrets.of[secrets.count].text = own;
+        secrets.of[secrets.count].len = strcspn(own, "\r\n");
+        secrets.count += *own != '\0';
+    }
+    return secrets;
 }
 
 /* Keeps only the first line, and replaces control and non-ASCII characters with ?. */

@@ -1,4 +1,4 @@
-/* signer.h: signs and posts events for the commands sign, send, trigger and selftest. */
+/* signer.h: signs and posts events for the testing commands, such as send and trigger. */
 #ifndef HOOKONCE_SIGNER_H
 #define HOOKONCE_SIGNER_H
 
@@ -8,6 +8,7 @@
 #include "conf/conf.h"
 #include "http/web.h"
 #include "provider/scheme_sign.h"
+#include "signed_call.h"
 #include "trial_key.h"
 
 /* Signs for --provider with --secret, or for an endpoint of the configuration. */
@@ -41,9 +42,17 @@ void signer_release(struct signer *signer);
  * as the signer, because some providers sign the URL. Reports on stderr if there is neither. */
 enum status signer_target_url(struct signer *signer, const char *given, struct buf *url) MUST_CHECK;
 
+/* Returns the secrets that sign the key for a route, as they would in a forward. With --secret
+ * there is no sink, so HOOKONCE_SECRET stands for its secret. The result borrows its texts. */
+struct secrets signer_key_secrets(const struct signer *signer, const char *url) MUST_CHECK;
+
 /* Like scheme_sign, but writes the time in the provider's format. */
 enum status signer_sign(const struct scheme_signing *signing, struct buf *url,
                         struct buf *lines) MUST_CHECK;
+/* Signs a body, after adding the secret to it if the provider sends it there. trial: the key to
+ * add; NULL: none. The caller releases out in any case. */
+enum status signer_request(const char *url, const struct scheme_signing *signing,
+                           struct trial_key *trial, struct signed_call *out) MUST_CHECK;
 /* Signs a body and posts it. Returns ST_OK for any response; otherwise response->error has the
  * reason. The caller releases response->body. */
 enum status signer_post(struct web *web, const char *url, const struct scheme_signing *signing,

@@ -132,11 +132,14 @@ enum status trial_key_add_headers(struct trial_key *trial, const struct scheme_s
     status = trial_key_make(trial, trial->subject != NULL ? trial->subject : event_id);
     buf_format(lines, "Hookonce-Event-Id: %s\nHookonce-Key: %s\n", event_id, trial->key);
     buf_release(&id);
-    return status == ST_OK ? buf_status(lines, ST_NOMEM) : status;
+    if (status != ST_OK)
+        return status;
+    return forward_key_sign(trial->key, &trial->secrets, trial->rollback,
+                            (struct digest_part){signing->body, signing->len}, lines);
 }
 
 /* A proxy may have removed Hookonce-Outcome, so the body counts too. */
-static bool is_from_endpoint(const struct web_response *response)
+bool trial_key_met_endpoint(const struct web_response *response)
 {
     static const char body[] = "{\"outcome\":\"";
 
@@ -150,7 +153,7 @@ void trial_key_report(const struct trial_key *trial, const struct web_response *
     enum forward_echo echo = forward_key_echo(trial->key, response->applied);
     const char *verdict = "confirmed: Hookonce-Applied has the key";
 
-    if (echo == ECHO_NONE && (!success || is_from_endpoint(response)))
+    if (echo == ECHO_NONE && (!success || trial_key_met_endpoint(response)))
         return;
     if (echo == ECHO_NONE)
         verdict = "not confirmed: the response has no Hookonce-Applied header";

@@ -1,4 +1,4 @@
-/* trial_key.h: the Hookonce-Key and Hookonce-Event-Id that send and trigger give an application's
+/* trial_key.h: the Hookonce-Key and Hookonce-Event-Id that send, trigger and check-route give a
  * route. A trial key is made from a name and the event's id. It is never the key of a real forward,
  * so a trial cannot make the application ignore one. */
 #ifndef HOOKONCE_TRIAL_KEY_H
@@ -11,16 +11,21 @@
 struct trial_key {
     const char *name;              /* chosen by the user; NULL: a new one in each run */
     const char *subject;           /* stands for the event in the key; NULL: its id does */
+    struct secrets secrets;        /* sign the key; borrowed */
+    bool rollback;                 /* the application must roll back */
     char key[FORWARD_KEY_LEN + 1]; /* of the last request */
 };
 
 /* Sets trial->key. ST_INTERNAL, ST_NOMEM. */
 enum status trial_key_make(struct trial_key *trial, const char *event_id) MUST_CHECK;
 
-/* Sets trial->key, and appends both headers to the header lines of a request that is signed for
+/* Sets trial->key, and appends its headers to the header lines of a request that is signed for
  * url. The event id is the one under which an endpoint would store the event. */
 enum status trial_key_add_headers(struct trial_key *trial, const struct scheme_signing *signing,
                                   const char *url, struct buf *lines) MUST_CHECK;
+
+/* Returns whether a response comes from hookonce itself, and so not from a route. */
+bool trial_key_met_endpoint(const struct web_response *response) MUST_CHECK;
 
 /* Says on stderr whether the response confirms the key, unless it comes from hookonce itself. */
 void trial_key_report(const struct trial_key *trial, const struct web_response *response,

@@ -67,7 +67,8 @@ static enum status send(const struct trigger *t, const struct buf *body, bool fo
                                            .form = form,
                                            .headers = t->signer.route_headers.data,
                                            .test = true};
-    struct trial_key trial = {.name = "", .subject = t->id};
+    struct trial_key trial = {
+        .name = "", .subject = t->id, .secrets = signer_key_secrets(&t->signer, url)};
     struct web *web = web_new();
     enum status status;
 

@@ -1,0 +1,218 @@
+#include "stored.h"
+
+#include "common/clock.h"
+#include "conf/route_url.h"
+#include "conf/tenant.h"
+#include "forgery.h"
+#include "outbox/forward_request.h"
+#include "outbox/sink_request.h"
+#include "signer.h"
+
+#include <string.h>
+
+enum { DB_SECONDS = 30, DB_MS = DB_SECONDS * 1000 };
+
+static enum status copy_sink(const struct conf *conf, const char *name, struct conf_sink *out)
+{
+    for (const struct conf_sink *s = conf->sinks; s < conf->sinks + conf->sink_count; s++) {
+        if (strcmp(s->name, name) != 0)
+            continue;
+        if (s->wrong != NULL)
+            return cmd_fail(ST_CONF, "sink %s is misconfigured: see hookonce config", name);
+        *out = *s;
+    }
+    if (out->forwarded == NULL || out->type != SINK_HTTP)
+        return cmd_fail(ST_USAGE, "no endpoint forwards to an http sink %s: see hookonce config",
+                        name);
+    return ST_OK;
+}
+
+/* Describes the target as a sink. Its endpoint stays NULL unless an option selects one. */
+static enum status choose_target(struct conf *conf, const struct stored_options *o,
+                                 struct conf_sink *target)
+{
+    enum status status = o->sink != NULL ? copy_sink(conf, o->sink, target) : ST_OK;
+
+    if (status != ST_OK)
+        return status;
+    if (o->url != NULL)
+        target->policy.url = o->url;
+    if (o->endpoint != NULL &&
+        (target->forwarded == NULL || tenant_same_section(o->endpoint, target->forwarded->name))) {
+        target->forwarded = tenant_endpoint(conf, o->endpoint);
+        if (target->forwarded == NULL)
+            return cmd_fail(ST_USAGE, "the configuration has no endpoint %s", o->endpoint);
+    }
+    return target->forwarded != NULL ? signer_check(target->forwarded) : ST_OK;
+}
+
+/* Finds the only endpoint that has the event; *found stays NULL if none has. A tenant must be
+ * named, because any tenant can send any id. */
+static enum status find_endpoint(const struct command *c, const char *id,
+                                 const struct conf_endpoint **found)
+{
+    const struct conf_endpoint *section = NULL;
+
+    for (int i = 0; i < c->conf->count; i++) {
+        const struct conf_endpoint *e = &c->conf->endpoints[i];
+        struct signed_request request = {0};
+        enum status status = e->wrong != NULL || e->has_tenants
+                                 ? ST_REFUSED
+                                 : forward_request(c->db, e, id, NULL, &request);
+
+        signed_request_release(&request);
+        if (e->wrong == NULL && e->has_tenants)
+            section = e;
+        if (status == ST_REFUSED)
+            continue;
+        if (status != ST_OK)
+            return cmd_db_fail(c->db, status);
+        if (*found != NULL)
+            return cmd_fail(ST_USAGE, "endpoints %s and %s both have an event %s: use --endpoint",
+                            (*found)->name, e->name, id);
+        *found = e;
+    }
+    return *found == NULL && section != NULL ? signer_check(section) : ST_OK;
+}
+
+/* Without --sink, a route still expects the URL that the endpoint's sink would sign. */
+static void adopt_signed_url(struct conf_sink *target)
+{
+    const struct conf_sink *sink = route_url_sink(target->forwarded, target->policy.url, true);
+
+    if (sink == NULL)
+        return;
+    target->sign_url = SIGN_URL_SINK;
+    for (int i = 0; i < sink->header_count; i++) {
+        if (route_url_uses(&sink->headers[i]))
+            target->headers[target->header_count++] = sink->headers[i];
+    }
+}
+
+static enum status read_event(const struct stored *stored, const struct conf_sink *target,
+                              struct signed_request *out)
+{
+    enum status status = ST_REFUSED;
+
+    db_until(stored->db, clock_ms() + DB_MS);
+    if (target->forwarded != NULL)
+        status = forward_request(stored->db, target->forwarded, stored->id, target, out);
+    if (status == ST_REFUSED)
+        return cmd_fail(status,
+                        "event %s was not found, or was purged or erased: see hookonce list",
+                        stored->id);
+    return status == ST_OK ? ST_OK : cmd_db_fail(stored->db, status);
+}
+
+/* Fails if the event is missing, and warns if a route may reject it. */
+static enum status check_event(const struct stored *stored)
+{
+    const struct conf_endpoint *e = stored->target.forwarded;
+    struct signed_request event = {0};
+    enum status status = read_event(stored, &stored->target, &event);
+
+    signed_request_release(&event);
+    if (status == ST_OK && !resign_is_accepted(&e->policy) &&
+        stored->target.policy.secrets.count == 0)
+        (void)cmd_fail(ST_OK,
+                       "events from %s cannot be re-signed, so the route may reject this one",
+                       e->policy.scheme->provider);
+    return status;
+}
+
+enum status stored_open(struct command *c, const struct stored_options *options, struct stored *out)
+{
+    struct conf_sink *target = &out->target;
+    enum status status = cmd_conf(c->config, CONF_ALL_SECRETS, &c->conf);
+
+    *out = (struct stored){.id = options->event_id};
+    if (status == ST_OK)
+        status = choose_target(c->conf, options, target);
+    if (status == ST_OK)
+        status = cmd_db(c->conf, NULL, DB_SECONDS, &c->db);
+    out->db = c->db;
+    if (status == ST_OK && target->forwarded == NULL)
+        status = find_endpoint(c, out->id, &target->forwarded);
+    if (status == ST_OK && options->sink == NULL && target->forwarded != NULL)
+        adopt_signed_url(target);
+    if (status == ST_OK)
+        status = check_event(out);
+    if (status == ST_OK)
+        out->key_secrets = forward_key_secrets(
+            options->sink != NULL ? target
+                                  : route_url_nearest_sink(target->forwarded, options->url),
+            &target->forwarded->policy);
+    return status;
+}
+
+/* Adds the key, and whatever else the sink adds to a forward. */
+static enum status complete(const struct conf_sink *target, const char *id,
+                            const struct signed_request *event, struct trial_key *trial,
+                            struct signed_call *out)
+{
+    struct sink_message message = {.id = id,
+                                   .event_id = id,
+                                   .key = trial->key,
+                                   .tenant = tenant_of(target->forwarded->name),
+                                   .token = "0",
+                                   .body = event->body.len > 0 ? event->body.data : "",
+                                   .len = event->body.len,
+                                   .headers = event->headers.data,
+                                   .query = event->query.data};
+    struct sink_request request = {0};
+    enum status status = trial_key_make(trial, id);
+    struct buf key_lines;
+
+    buf_init(&key_lines, INT32_MAX);
+    if (status == ST_OK)
+        status = forward_key_sign(trial->key, &trial->secrets, trial->rollback,
+                                  (struct digest_part){message.body, message.len}, &key_lines);
+    message.key_lines = key_lines.data;
+    if (status == ST_OK)
+        status = sink_request_init(&request, target, &message);
+    buf_add(&out->url, request.url.data, request.url.len);
+    buf_add(&out->headers, request.headers.data, request.headers.len);
+    buf_add(&out->body, message.body, message.len);
+    out->ca_file = target->ca_file;
+    sink_request_release(&request);
+    buf_release(&key_lines);
+    if (status == ST_OK)
+        status = signed_call_status(out);
+    return status == ST_OK
+               ? ST_OK
+               : cmd_fail(status, "could not build the request: %s", status_text(status));
+}
+
+static enum status build(const struct stored *stored, const struct conf_sink *target,
+                         struct trial_key *trial, bool forged, struct signed_call *out)
+{
+    struct signed_request event = {0};
+    enum status status = read_event(stored, target, &event);
+
+    if (status == ST_OK && forged)
+        forgery_spoil(target->forwarded->policy.scheme, &event);
+    if (status == ST_OK)
+        status = complete(target, stored->id, &event, trial, out);
+    signed_request_release(&event);
+    return status;
+}
+
+enum status stored_request(const struct stored *stored, struct trial_key *trial, bool forged,
+                           struct signed_call *out)
+{
+    struct conf_sink target = stored->target;
+    struct conf_endpoint endpoint = *target.forwarded;
+    enum status status, of_sink;
+
+    signed_call_init(out);
+    if (!forged)
+        return build(stored, &target, trial, false, out);
+    target.forwarded = &endpoint;
+    status = forgery_secrets(&stored->target.forwarded->policy.secrets, &endpoint.policy.secrets);
+    of_sink = forgery_secrets(&stored->target.policy.secrets, &target.policy.secrets);
+    status = status == ST_OK && of_sink == ST_OK ? build(stored, &target, trial, true, out)
+                                                 : cmd_fail(ST_NOMEM, "out of memory");
+    secrets_release(&endpoint.policy.secrets);
+    secrets_release(&target.policy.secrets);
+    return status;
+}

@@ -1,0 +1,34 @@
+/* stored.h: repeats a stored event as a dispatcher would forward it, for the commands send and
+ * check-route. Only reads from the database, and reports failures on stderr. */
+#ifndef HOOKONCE_SEND_STORED_H
+#define HOOKONCE_SEND_STORED_H
+
+#include "cli/cmd.h"
+#include "signed_call.h"
+#include "trial_key.h"
+
+struct stored_options {
+    const char *event_id;
+    const char *url;      /* NULL: the sink's */
+    const char *endpoint; /* NULL: the one that has the event */
+    const char *sink;     /* whose signature and headers are added; may be NULL */
+};
+
+/* Points into the command's configuration. */
+struct stored {
+    struct db *db;
+    const char *id;
+    struct conf_sink target;
+    struct secrets key_secrets; /* as from forward_key_secrets */
+};
+
+/* Opens c->conf and c->db, and finds the event's endpoint. ST_REFUSED: there is no such event. */
+enum status stored_open(struct command *c, const struct stored_options *options,
+                        struct stored *out) MUST_CHECK;
+
+/* Builds the request, and sets trial->key. forged: its signatures are invalid, except the key's.
+ * The caller releases out in any case. */
+enum status stored_request(const struct stored *stored, struct trial_key *trial, bool forged,
+                           struct signed_call *out) MUST_CHECK;
+
+#endif
