@@ -192,6 +192,6 @@ extern const struct cmd cmd_page, cmd_causes, cmd_config, cmd_dispatch, cmd_doct
     cmd_find, cmd_forward, cmd_handlers, cmd_list, cmd_log, cmd_migrate, cmd_outbox, cmd_providers,
     cmd_pause, cmd_preview, cmd_purge, cmd_resume, cmd_reconcile, cmd_rejected, cmd_retry,
     cmd_review, cmd_selftest, cmd_send, cmd_setup, cmd_setup_tables, cmd_show, cmd_sign, cmd_skip,
-    cmd_status, cmd_trigger, cmd_variants, cmd_worker, cmd_export, cmd_tail;
+    cmd_status, cmd_trigger, cmd_variants, cmd_worker, cmd_export, cmd_tail, cmd_check_route;
 
 #endif

@@ -20,7 +20,8 @@ static const struct combination {
     const char *with, *without; /* an option that is given, and one that is not; may be NULL */
 } combinations[] = {
     {"sign send selftest", "provider", .without = "secret"},
-    {"sign send selftest trigger", "endpoint config", .with = "secret", .without = "print"},
+    {"sign send selftest trigger check-route", "endpoint config", .with = "secret",
+     .without = "print"},
     {"send", "endpoint", .with = "sink"},
     {"trigger", "url secret endpoint config", .with = "print"},
     {"retry", "ignored", .with = "processed"},

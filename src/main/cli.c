@@ -20,13 +20,16 @@ static const struct cmd cmd_help_row, cmd_completion_row;
 
 /* In the order of the help and of the manual. */
 static const struct cmd *const commands[] = {
-    &cmd_setup,    &cmd_migrate, &cmd_providers, &cmd_config,   &cmd_doctor,    &cmd_worker,
-    &cmd_dispatch, &cmd_status,  &cmd_causes,    &cmd_alerts,   &cmd_rejected,  &cmd_page,
-    &cmd_list,     &cmd_find,    &cmd_tail,      &cmd_export,   &cmd_show,      &cmd_preview,
-    &cmd_retry,    &cmd_skip,    &cmd_pause,     &cmd_resume,   &cmd_forward,   &cmd_review,
-    &cmd_variants, &cmd_outbox,  &cmd_log,       &cmd_handlers, &cmd_reconcile, &cmd_purge,
-    &cmd_erase,    &cmd_sign,    &cmd_send,      &cmd_trigger,  &cmd_selftest,  &cmd_completion_row,
-    &cmd_help_row,
+    &cmd_setup,          &cmd_migrate,  &cmd_providers,   &cmd_config,
+    &cmd_doctor,         &cmd_worker,   &cmd_dispatch,    &cmd_status,
+    &cmd_causes,         &cmd_alerts,   &cmd_rejected,    &cmd_page,
+    &cmd_list,           &cmd_find,     &cmd_tail,        &cmd_export,
+    &cmd_show,           &cmd_preview,  &cmd_retry,       &cmd_skip,
+    &cmd_pause,          &cmd_resume,   &cmd_forward,     &cmd_review,
+    &cmd_variants,       &cmd_outbox,   &cmd_log,         &cmd_handlers,
+    &cmd_reconcile,      &cmd_purge,    &cmd_erase,       &cmd_sign,
+    &cmd_send,           &cmd_trigger,  &cmd_check_route, &cmd_selftest,
+    &cmd_completion_row, &cmd_help_row,
 };
 
 /* Each heading of the help, and the first command under it. */
@@ -67,8 +70,9 @@ static void usage(FILE *to)
           "Exit codes: 0 success, 1 failure, 2 usage, 3 configuration, 4 database.\n\n"
           "Guides, in share/doc/hookonce/guides under /usr or your installation prefix:\n"
           "    tutorial, production, concepts, install, container, shared-hosting, providers,\n"
-          "    forwarding, handlers, outbox, operations, dashboard, monitoring, database,\n"
-          "    troubleshooting, sites, responder-pool, tenants, scaling, security, upgrading\n",
+          "    forwarding, exactly-once, handlers, outbox, operations, dashboard, monitoring,\n"
+          "    database, troubleshooting, sites, responder-pool, tenants, scaling, security,\n"
+          "    upgrading\n",
           to);
 }
 

@@ -160,7 +160,7 @@ static enum status complete(const struct conf_sink *target, const char *id,
                                    .headers = event->headers.data,
                                    .query = event->query.data};
     struct sink_request request = {0};
-    enum status status = trial_key_make(trial, id);
+    enum status status = trial_key_make(trial, trial->subject != NULL ? trial->subject : id);
     struct buf key_lines;
 
     buf_init(&key_lines, INT32_MAX);

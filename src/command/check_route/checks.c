@@ -1,0 +1,339 @@
+#include "checks.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+enum verdict { HOLDS, WARNS, FAILS, UNTRIED };
+
+struct run {
+    struct route *route;
+    struct counter *counter;
+    struct sdk_report sdk; /* the library, with the flags of all its responses */
+    bool event_applied;
+    int failures;
+
+    /* Of the current check. */
+    const char *name;
+    struct reply replies[ROUTE_AT_ONCE_MAX];
+    int64_t added; /* effects; 0 if they are not counted */
+    enum verdict verdict;
+};
+
+static const char no_library[] =
+    "call once() in the route or add the middleware, return its headers, and let proxies pass "
+    "Hookonce-* headers";
+
+PRINTF_LIKE(3, 4) static void say(struct run *run, enum verdict verdict, const char *format, ...)
+{
+    static const char *const words[] = {"ok", "warning", "FAILED", "skipped"};
+    va_list args;
+
+    printf("%-8s %-16s ", words[verdict], run->name);
+    va_start(args, format);
+    vprintf(format, args);
+    va_end(args);
+    putchar('\n');
+    fflush(stdout);
+    run->verdict = verdict;
+    run->failures += verdict == FAILS;
+}
+
+/* Appends what was counted to the text of a check that holds. */
+static const char *counted(const struct run *run)
+{
+    if (run->counter == NULL)
+        return "";
+    return run->added == 0 ? ", no effect" : ", 1 effect";
+}
+
+static bool is_confirmed(const struct reply *reply)
+{
+    return reply->success && reply->echo == ECHO_KEY;
+}
+
+/* Sends the requests, and counts their effects. due: a confirmation promises an effect. */
+static enum status send(struct run *run, enum route_request kind, int copies, bool due)
+{
+    enum status status = route_send(run->route, kind, copies, run->replies);
+    bool confirmed = false;
+
+    for (int i = 0; i < copies && status == ST_OK; i++) {
+        const struct sdk_report *sdk = &run->replies[i].sdk;
+        unsigned flags = run->sdk.flags | sdk->flags;
+
+        if (sdk->library[0] != '\0')
+            run->sdk = *sdk;
+        run->sdk.flags = flags;
+        confirmed |= is_confirmed(&run->replies[i]);
+    }
+    if (status != ST_OK || run->counter == NULL)
+        return status;
+    if (kind != REQUEST_ORDINARY && kind != REQUEST_ROLLBACK)
+        return counter_read(run->counter, &run->added);
+    if (due && confirmed)
+        status = counter_await(run->counter, &run->added);
+    return status == ST_OK ? counter_settle(run->counter, &run->added) : status;
+}
+
+static enum status check_bad_signature(struct run *run)
+{
+    const struct reply *reply = run->replies;
+    enum status status = send(run, REQUEST_BAD_SIGNATURE, 1, false);
+
+    if (status != ST_OK)
+        return status;
+    if (reply->success || run->added != 0)
+        say(run, FAILS, "%s (%s): verify the signature first, and respond with 400 if it is bad",
+            run->added != 0 ? "had an effect" : "accepted", reply->text);
+    else if (reply->echo == ECHO_KEY)
+        say(run, FAILS, "confirmed despite HTTP %d: roll the mark back when the route fails",
+            reply->code);
+    else
+        say(run, HOLDS, "rejected with HTTP %d%s", reply->code, counted(run));
+    return ST_OK;
+}
+
+static bool accepted_key(const struct run *run)
+{
+    const struct reply *reply = run->replies;
+
+    return reply->success || reply->echo == ECHO_KEY || reply->rolled_back || run->added != 0;
+}
+
+static enum status check_forged_key(struct run *run)
+{
+    const struct reply *reply = run->replies;
+    enum status status = send(run, REQUEST_FORGED_KEY, 1, false);
+
+    if (status == ST_OK && !accepted_key(run))
+        status = send(run, REQUEST_UNSIGNED_KEY, 1, false);
+    if (status != ST_OK)
+        return status;
+    if (!accepted_key(run))
+        say(run, HOLDS, "rejected with HTTP %d%s", reply->code, counted(run));
+    else if (reply->rolled_back && run->added == 0 &&
+             (reply->sdk.flags & (SDK_FUNCTION | SDK_SIGNED)) == SDK_FUNCTION)
+        say(run, WARNS,
+            "only the provider's signature protects the key: set HOOKONCE_SECRET in the "
+            "application");
+    else if (reply->sdk.library[0] != '\0')
+        say(run, FAILS, "accepted: set HOOKONCE_SECRET in the application, and restart it");
+    else if (reply->echo == ECHO_KEY)
+        say(run, FAILS, "accepted: upgrade the library to %s, and set HOOKONCE_SECRET",
+            SDK_VERSION);
+    else
+        say(run, FAILS, "accepted (%s): %s", reply->text, no_library);
+    return ST_OK;
+}
+
+/* Reports a request that is valid, but was refused or has failed. */
+static void say_failed(struct run *run, const struct reply *reply)
+{
+    const char *remedy = "see the application's log";
+
+    if (reply->echo == ECHO_KEY)
+        remedy = "the key was confirmed nevertheless; roll the mark back when the route fails";
+    else if (reply->code == 400 || reply->code == 401 || reply->code == 403)
+        remedy = "check the route's signing secret, HOOKONCE_SECRET and the CSRF exemption";
+    else if (reply->code < 500)
+        remedy = "check the URL and the CSRF exemption";
+    else if (run->route->options.stored.event_id == NULL)
+        remedy = "see the application's log; if the route needs a real event, use --event";
+    say(run, FAILS, "the route failed (%s): %s", reply->text, remedy);
+}
+
+static enum status check_rollback(struct run *run)
+{
+    const struct reply *reply = run->replies;
+    enum status status = send(run, REQUEST_ROLLBACK, 1, false);
+
+    if (status != ST_OK)
+        return status;
+    if (reply->echo == ECHO_KEY && run->added == 0 && reply->sdk.library[0] != '\0')
+        say(run, FAILS,
+            "confirmed instead: a rejected request has stored the mark, or the library ignores "
+            "Hookonce-Trial; store marks only for valid requests");
+    else if (reply->echo == ECHO_KEY)
+        say(run, FAILS, "confirmed instead: upgrade the library to %s", SDK_VERSION);
+    else if (!reply->rolled_back && !reply->success)
+        say_failed(run, reply);
+    else if (!reply->rolled_back)
+        say(run, FAILS, "not rolled back: %s", no_library);
+    else if (reply->sdk.flags & SDK_NO_ROLLBACK)
+        say(run, FAILS, "the route writes to a table that cannot roll back: convert it to InnoDB");
+    else if (run->added != 0)
+        say(run, FAILS,
+            "the count changed by %+" PRId64 ", so a retry would repeat the effect: write through "
+            "the library's transaction, not through another connection or pool",
+            run->added);
+    else
+        say(run, HOLDS, "rolled back%s", counted(run));
+    return ST_OK;
+}
+
+static void say_unconfirmed(struct run *run, const struct reply *reply)
+{
+    if (!reply->success)
+        say_failed(run, reply);
+    else if (reply->echo == ECHO_WRONG)
+        say(run, FAILS, "Hookonce-Applied has the wrong key: echo Hookonce-Key unchanged");
+    else
+        say(run, FAILS, "not confirmed (%s): %s", reply->text, no_library);
+}
+
+static enum status check_event(struct run *run)
+{
+    enum status status = send(run, REQUEST_ORDINARY, 1, true);
+
+    if (status != ST_OK)
+        return status;
+    if (!is_confirmed(run->replies))
+        say_unconfirmed(run, run->replies);
+    else if (run->counter != NULL && run->added == 0)
+        say(run, FAILS,
+            "confirmed without an effect: check that --count counts this event and that it is new "
+            "to the application; then remove duplicate checks outside the database, and let "
+            "errors fail the route");
+    else if (run->counter != NULL && run->added != 1)
+        say(run, FAILS,
+            "the count changed by %+" PRId64 ": --count must count one effect for each event, and "
+            "nothing else may change it meanwhile",
+            run->added);
+    else
+        say(run, HOLDS, "confirmed%s", counted(run));
+    run->event_applied = run->verdict == HOLDS;
+    return ST_OK;
+}
+
+static enum status check_duplicate(struct run *run)
+{
+    enum status status = send(run, REQUEST_ORDINARY, 1, false);
+
+    if (status != ST_OK)
+        return status;
+    if (run->added != 0)
+        say(run, FAILS,
+            "the count changed by %+" PRId64 ": do all of the work inside the library's "
+            "transaction, which a duplicate skips",
+            run->added);
+    else if (!is_confirmed(run->replies))
+        say(run, FAILS, "not confirmed (%s): respond to a known key with 2xx and Hookonce-Applied",
+            run->replies->text);
+    else
+        say(run, HOLDS, "confirmed%s", counted(run));
+    return ST_OK;
+}
+
+/* A pair without an effect was lost, unless the route recognizes the event's object, which a stored
+ * event and some samples repeat. The same event, alone and with another key, tells which. */
+static enum status explain_no_effect(struct run *run)
+{
+    enum status status;
+
+    run->route->key++;
+    status = send(run, REQUEST_ORDINARY, 1, false);
+    if (status == ST_OK && run->added == 0 && is_confirmed(run->replies))
+        say(run, HOLDS, "confirmed, no effect: the route recognizes the event's object by itself");
+    else if (status == ST_OK)
+        say(run, FAILS,
+            "confirmed without an effect: confirm only after the commit, and only a mark that "
+            "the database has");
+    return status;
+}
+
+/* One request of the pair may fail, as after a lock timeout: hookonce would retry it. */
+static enum status check_pair(struct run *run)
+{
+    const struct reply *a = &run->replies[0], *b = &run->replies[1];
+    enum status status;
+
+    run->route->event++;
+    status = send(run, REQUEST_ORDINARY, 2, true);
+    if (status != ST_OK)
+        return status;
+    if (run->added != 0 && run->added != 1)
+        say(run, FAILS,
+            "the count changed by %+" PRId64 ": insert the mark before the work, without looking "
+            "for it first, and make its id the primary key",
+            run->added);
+    else if (!is_confirmed(a) && (a->success || !is_confirmed(b)))
+        say_unconfirmed(run, a);
+    else if (!is_confirmed(b) && b->success)
+        say_unconfirmed(run, b);
+    else if (run->counter != NULL && run->added == 0)
+        return explain_no_effect(run);
+    else
+        say(run, HOLDS, "confirmed%s", counted(run));
+    return ST_OK;
+}
+
+static const struct {
+    const char *name;
+    enum status (*run)(struct run *run);
+    bool needs_event; /* means nothing unless the event was applied */
+} checks[CHECKS_COUNT] = {
+    {"bad signature", check_bad_signature, false}, {"forged key", check_forged_key, false},
+    {"forced rollback", check_rollback, false},    {"the event", check_event, false},
+    {"its duplicate", check_duplicate, true},      {"concurrent pair", check_pair, true},
+};
+
+static bool has_jobs(const struct run *run)
+{
+    return (run->sdk.flags & SDK_DEFERRED_JOBS) || (run->counter != NULL && run->counter->late);
+}
+
+static void warn(struct run *run)
+{
+    run->name = "deferred jobs";
+    if (has_jobs(run))
+        say(run, WARNS,
+            "%s, which the mark does not cover: a crash after the commit loses it; use a queue in "
+            "the same database, or a plain forward",
+            run->sdk.flags & SDK_DEFERRED_JOBS ? "the route queues a job"
+                                               : "the effect came later, as from a job");
+    run->name = "caught errors";
+    if (run->sdk.flags & SDK_ERRORS_UNSEEN)
+        say(run, WARNS,
+            "this driver hides them from the library: never catch a database error inside the "
+            "transaction");
+}
+
+static void conclude(const struct run *run)
+{
+    printf("\nAll checks hold%s%s. ", run->sdk.library[0] != '\0' ? " with " : "",
+           run->sdk.library);
+    if (run->counter == NULL)
+        puts("Effects were not counted, so the route is not proven: add --count COMMAND.");
+    else if (has_jobs(run))
+        puts("The route's transaction is protected, but its jobs are not.");
+    else
+        puts("The counted effect is applied exactly once.");
+}
+
+enum status checks_run(struct route *route, struct counter *counter)
+{
+    struct run run = {.route = route, .counter = counter};
+    enum status status = ST_OK;
+
+    for (size_t i = 0; i < ARRAY_LEN(checks) && status == ST_OK; i++) {
+        run.name = checks[i].name;
+        run.added = 0;
+        if (run.verdict == FAILS)
+            route->event++;
+        if (checks[i].needs_event && !run.event_applied)
+            say(&run, UNTRIED, "the event must be applied first");
+        else
+            status = checks[i].run(&run);
+    }
+    if (status != ST_OK)
+        return status;
+    warn(&run);
+    if (run.failures > 0)
+        return cmd_fail(ST_REFUSED,
+                        "%d of %zu checks failed: fix the route, or forward to it "
+                        "without the library and with once = off",
+                        run.failures, ARRAY_LEN(checks));
+    conclude(&run);
+    return ST_OK;
+}

@@ -1,0 +1,75 @@
+#include "counter.h"
+
+#include "cli/cmd.h"
+#include "common/clock.h"
+#include "common/text.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { OUTPUT_MAX = 256, SHOWN_COLUMNS = 60, POLL_MS = 250, AWAIT_MS = 5000, SETTLE_MS = 500 };
+
+static bool read_number(const char *text, int64_t *number)
+{
+    static const char space[] = " \t\r\n";
+    char *end;
+
+    text += strspn(text, space);
+    if (!isdigit((unsigned char)*text))
+        return false;
+    errno = 0;
+    *number = strtoll(text, &end, 10);
+    return errno == 0 && *number <= INT64_MAX / 4 && end[strspn(end, space)] == '\0';
+}
+
+enum status counter_read(struct counter *counter, int64_t *added)
+{
+    char output[OUTPUT_MAX] = "", shown[OUTPUT_MAX];
+    int64_t total;
+    FILE *pipe;
+    size_t len;
+    int ended;
+
+    fflush(stdout);
+    pipe = popen(counter->command, "r"); /* NOLINT(cert-env33-c): running it is the purpose */
+    if (pipe == NULL)
+        return cmd_fail(ST_IO, "cannot start the command of --count: %s", strerror(errno));
+    len = fread(output, 1, sizeof(output) - 1, pipe);
+    ended = pclose(pipe);
+    if (ended != 0 && len < sizeof(output) - 1)
+        return cmd_fail(ST_REFUSED, "the command of --count failed: try it by itself");
+    if (ended != 0 || !read_number(output, &total)) {
+        text_clean(shown, sizeof(shown), output, SHOWN_COLUMNS, 0);
+        return cmd_fail(ST_REFUSED,
+                        "the command of --count printed \"%s\": it must print only a number, as "
+                        "psql -At and mysql -N do",
+                        shown);
+    }
+    *added += total - counter->total;
+    counter->total = total;
+    return ST_OK;
+}
+
+enum status counter_await(struct counter *counter, int64_t *added)
+{
+    int64_t deadline = clock_ms() + AWAIT_MS;
+    enum status status = counter_read(counter, added);
+
+    while (status == ST_OK && *added == 0 && clock_left(deadline) > 0) {
+        clock_jitter(POLL_MS, POLL_MS, deadline);
+        status = counter_read(counter, added);
+        counter->late |= *added != 0;
+    }
+    return status;
+}
+
+enum status counter_settle(struct counter *counter, int64_t *added)
+{
+    int64_t deadline = clock_ms() + (counter->late ? AWAIT_MS : SETTLE_MS);
+
+    clock_jitter(AWAIT_MS, AWAIT_MS, deadline);
+    return counter_read(counter, added);
+}

@@ -1,0 +1,73 @@
+/* hookonce check-route: tests whether an application's route applies a forward exactly once. */
+#include "checks.h"
+
+enum { URL, COUNT, SECRET, ENDPOINT, ID, EVENT, SINK };
+static const struct cmd_option options[] = {
+    [URL] = {"url", "URL", "the route, on a development or staging server"},
+    [COUNT] = {"count", "COMMAND", "shell command that prints the number of effects"},
+    [SECRET] = {"secret", "SECRET", "value, env:NAME or file:PATH (default: the endpoint's)"},
+    [ENDPOINT] = {"endpoint", "NAME", "endpoint to sign for (default: the provider's first)"},
+    [ID] = {"id", "ID", "id of the first sample event (default: new)"},
+    [EVENT] = {"event", "ID", "send this stored event instead of samples"},
+    [SINK] = {"sink", "NAME", "with --event: use this sink's URL, secret and headers"},
+    {0},
+};
+
+static enum status check_route_check(struct command *c)
+{
+    if (c->value[EVENT] == NULL && c->count != 2)
+        return cmd_fail(ST_USAGE, "check-route needs a provider and an event type, or --event: see "
+                                  "hookonce check-route --help");
+    if (c->value[EVENT] != NULL && c->count > 0)
+        return cmd_fail(ST_USAGE, "check-route takes either a provider and a type, or --event");
+    if (c->value[EVENT] != NULL && (c->value[SECRET] != NULL || c->value[ID] != NULL))
+        return cmd_fail(ST_USAGE,
+                        "--secret and --id apply only to samples: omit them with --event");
+    if (c->value[EVENT] == NULL && c->value[SINK] != NULL)
+        return cmd_fail(ST_USAGE, "--sink needs --event ID");
+    if (c->value[URL] == NULL && c->value[SINK] == NULL)
+        return cmd_fail(ST_USAGE, "check-route needs the route: use --url URL");
+    return ST_OK;
+}
+
+static enum status check_route_run(struct command *c)
+{
+    const struct route_options given = {.stored = {.event_id = c->value[EVENT],
+                                                   .url = c->value[URL],
+                                                   .endpoint = c->value[ENDPOINT],
+                                                   .sink = c->value[SINK]},
+                                        .provider = c->count > 0 ? c->args[0] : NULL,
+                                        .type = c->count > 1 ? c->args[1] : NULL,
+                                        .secret = c->value[SECRET],
+                                        .id = c->value[ID]};
+    struct counter counter = {.command = c->value[COUNT]};
+    struct route route;
+    int64_t before = 0;
+    enum status status = route_open(c, &given, &route);
+
+    if (status == ST_OK &&
+        cmd_confirmed(c, CHECKS_COUNT, "check",
+                      "call the route and change its data, so it must not be in production",
+                      &status)) {
+        if (counter.command != NULL)
+            status = counter_read(&counter, &before);
+        if (status == ST_OK)
+            status = checks_run(&route, counter.command != NULL ? &counter : NULL);
+    }
+    route_release(&route);
+    return status;
+}
+
+const struct cmd cmd_check_route = {
+    .name = "check-route",
+    .args = "[PROVIDER TYPE]",
+    .summary = "test how an application's route handles keys and retries",
+    .text =
+        "Tries a bad signature, a forged key, a forced rollback, the event, its duplicate and a\n"
+        "concurrent pair. The route really runs, so use a development or staging server.\n"
+        "Only --count shows whether the effect is protected. Exits with 0 if all checks hold.",
+    .options = options,
+    .needs = CMD_CONFIG | CMD_YES,
+    .check = check_route_check,
+    .run = check_route_run,
+};

@@ -1,0 +1,58 @@
+/* route.h: the route that check-route tests, and the requests that it can be sent. The event is a
+ * provider's sample or a stored one. Failures are reported on stderr. */
+#ifndef HOOKONCE_CHECK_ROUTE_ROUTE_H
+#define HOOKONCE_CHECK_ROUTE_ROUTE_H
+
+#include "command/send/signer.h"
+#include "command/send/stored.h"
+#include "http/web_multi.h"
+#include "outbox/sdk_report.h"
+
+#define ROUTE_AT_ONCE_MAX 2
+
+struct route_options {
+    struct stored_options stored; /* without event_id, only its url and endpoint apply */
+    const char *provider, *type, *secret;
+    const char *id; /* of the first sample; NULL: a new one */
+};
+
+/* Releasing a zeroed struct is legal. */
+struct route {
+    struct route_options options;
+    struct stored stored;
+    struct signer signer;
+    struct buf url;
+    struct secrets key_secrets; /* borrowed */
+    struct web_multi *web;
+    int64_t started; /* the samples' time */
+    int event, key;  /* the numbers of the current ones; a stored event is always the same */
+};
+
+enum route_request {
+    REQUEST_ORDINARY,
+    REQUEST_ROLLBACK,
+    REQUEST_BAD_SIGNATURE, /* the provider's; the key's is valid */
+    /* These two ask for a rollback, so that a library that accepts them leaves nothing behind. */
+    REQUEST_FORGED_KEY,
+    REQUEST_UNSIGNED_KEY,
+};
+
+struct reply {
+    int code;
+    bool success;
+    enum forward_echo echo;
+    bool rolled_back; /* the library says that it has rolled a trial back */
+    struct sdk_report sdk;
+    char text[200]; /* the status and the first line of the body, safe to print */
+};
+
+enum status route_open(struct command *c, const struct route_options *options,
+                       struct route *route) MUST_CHECK;
+void route_release(struct route *route);
+
+/* Sends count copies of the current event at once, with the current key. ST_REFUSED: one got no
+ * response, or hookonce itself responded. */
+enum status route_send(struct route *route, enum route_request kind, int count,
+                       struct reply *replies) MUST_CHECK;
+
+#endif

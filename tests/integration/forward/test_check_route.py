@@ -1,0 +1,254 @@
+"""hookonce check-route: a correct route passes, and each check has routes that fail it.
+tests/integration/sdk runs the command against the real libraries."""
+import json
+import os
+import re
+import threading
+
+import hook
+from forward_case import Forward, event
+from marking_route import Route
+from receiver import KEY
+
+CHECKS = ["bad signature", "forged key", "forced rollback", "the event", "its duplicate", "concurrent pair"]
+SAMPLE = "stripe", "checkout.session.completed"
+
+
+class CheckRoute(Forward):
+    def setUp(self):
+        super().setUp()
+        self.forward()
+        self.effects = os.path.join(hook._scratch, self.db.name + ".effects")
+
+    def command(self, *args):
+        return self.operator("check-route", *args, env=hook.environment(), timeout=hook.PATIENCE)
+
+    def check(self, route, *what, count=True):
+        """Returns the lines that are not ok, as {check: line}."""
+        self.route = self.app.answer = route(self.effects)
+        run = self.command(*(what or SAMPLE), "--url", self.app.url, "--yes", *(("--count", "wc -l <" + self.effects) if count else ()))
+        lines = {name.strip(): word + " " + text for word, name, text in re.findall(r"^(ok|warning|FAILED|skipped) +(.{16}) (.*)", run.stdout, re.M)}
+        self.assertEqual(list(lines)[:6], CHECKS, run)
+        self.assertEqual(run.returncode, int("FAILED" in run.stdout), run)
+        self.proven = "exactly once" in run.stdout + run.stderr
+        self.assertFalse(self.proven and (run.returncode != 0 or not count), run)
+        return {name: line for name, line in lines.items() if not line.startswith("ok")}
+
+    def assertFailsOnly(self, route, check, remedy, *what):
+        problems = {name: line for name, line in self.check(route, *what).items() if not line.startswith("skipped")}
+        self.assertEqual(list(problems), [check], problems)
+        self.assertRegex(problems[check], "^FAILED .*" + remedy)
+
+
+class Basics(CheckRoute):
+    def test_a_correct_route(self):
+        self.assertEqual((self.check(Route), self.proven), ({}, True))
+        self.assertEqual(len(set(self.route.effects.read_text().split())), 2)
+
+    def test_without_a_count_nothing_is_proven(self):
+        self.assertEqual((self.check(Route, count=False), self.proven), ({}, False))
+
+    def test_it_asks_first(self):
+        run = self.command(*SAMPLE, "--url", self.app.url, "--count", "touch %s; echo 0" % self.effects)
+        self.assertEqual((run.returncode, self.app.requests, os.path.exists(self.effects)), (1, [], False))
+        self.assertIn("--yes", run.stderr)
+
+    def test_a_broken_count_sends_nothing(self):
+        for command, message in (("exit 3", "failed"), ("true", "only a number"), ("echo count; echo 1", "only a number"), ("echo 1 2", "only a number"),
+                                 ("printf '\\033[2J'", r'printed "\?\[2J"'), ("yes", "only a number"), ("echo " + "9" * 30, "only a number")):
+            run = self.command(*SAMPLE, "--url", self.app.url, "--yes", "--count", command)
+            self.assertEqual((run.returncode, self.app.requests), (1, []), command)
+            self.assertRegex(run.stderr, message)
+
+    def test_usage(self):
+        url = "--url", self.app.url
+        for args in (SAMPLE, ("stripe", *url), (*SAMPLE, "--event", "e", *url), ("--event", "e"), ("--event", "e", "--secret", "s", *url),
+                     (*SAMPLE, "--sink", "app"), ("strpe", "a", "--secret", "s", *url)):
+            self.assertEqual(self.command(*args, "--yes").returncode, 2, args)
+
+    def test_other_targets(self):
+        self.app.answer = lambda request: (400, {"Hookonce-Outcome": "rejected"}, b"")
+        for url, what, message in ((self.app.url, SAMPLE, "hookonce itself"), ("http://127.0.0.1:%d/" % hook.free_port(), SAMPLE, "did not respond"),
+                                   (self.app.url, ("--event", "evt_none"), "not found")):
+            run = self.command(*what, "--url", url, "--yes")
+            self.assertEqual((run.returncode, run.stdout), (1, ""))
+            self.assertIn(message, run.stderr)
+
+
+@hook.slow
+class Failures(CheckRoute):
+    def test_a_bad_signature_is_accepted(self):
+        class Unverified(Route):
+            provider_signed = staticmethod(lambda request: True)
+
+        class NoContent(Route):
+            def reject(self, request):
+                return 204
+        self.assertFailsOnly(Unverified, "bad signature", "had an effect.*verify the signature")
+        self.assertFailsOnly(NoContent, "bad signature", "accepted.*204")
+
+    def test_a_rejected_request_stores_the_mark(self):
+        class Commits(Route):
+            def reject(self, request):
+                self.marks.add(request.headers["Hookonce-Key"])
+                return 400
+        self.assertFailsOnly(Commits, "forced rollback", "a rejected request has stored the mark")
+
+    def test_a_forged_key_is_accepted(self):
+        class NoSecret(Route):
+            secret, library = None, "test/1.2.0; middleware"
+
+        class OnlyIfPresent(Route):
+            def accepts_key(self, request):
+                return "Hookonce-Signature" not in request.headers or super().accepts_key(request)
+
+        class AnySignature(Route):
+            def accepts_key(self, request):
+                return "Hookonce-Signature" in request.headers
+        for route in NoSecret, OnlyIfPresent, AnySignature:
+            self.assertFailsOnly(route, "forged key", "HOOKONCE_SECRET")
+
+    def test_an_effect_survives_the_rollback(self):
+        class OtherConnection(Route):
+            def trial(self, request, key):
+                self.work(request)
+                return super().trial(request, key)
+
+        class MyIsam(Route):
+            library = Route.library + "; no-rollback"
+        self.assertFailsOnly(OtherConnection, "forced rollback", r"\+1.*another connection")
+        self.assertFailsOnly(MyIsam, "forced rollback", "InnoDB")
+
+    def test_the_event_is_lost_or_doubled(self):
+        class RemembersInMemory(Route):
+            seen = set()
+
+            def trial(self, request, key):
+                self.seen.add(request.body)
+                return super().trial(request, key)
+
+            def work(self, request):
+                if request.body not in self.seen:
+                    super().work(request)
+
+        class Twice(Route):
+            def work(self, request):
+                super().work(request)
+                super().work(request)
+
+        class Unconfirmed(Route):
+            def confirm(self, key):
+                return 200
+        self.assertFailsOnly(RemembersInMemory, "the event", "without an effect.*outside the database")
+        self.assertFailsOnly(Twice, "the event", r"\+2")
+        self.assertFailsOnly(Unconfirmed, "the event", "not confirmed")
+
+    def test_a_duplicate_is_applied_or_refused(self):
+        class Again(Route):
+            def duplicate(self, request, key):
+                self.work(request)
+                return self.confirm(key)
+
+        class Conflict(Route):
+            def duplicate(self, request, key):
+                return 409
+        self.assertRegex(self.check(Again)["its duplicate"], r"^FAILED .*\+1")
+        self.assertFailsOnly(Conflict, "its duplicate", "409")
+
+    def test_a_concurrent_pair_is_doubled_or_lost(self):
+        class LooksFirst(Route):
+            """The second event's requests both look for the mark before either stores it."""
+            both = threading.Barrier(2, timeout=hook.PATIENCE)
+            alone = False
+
+            def __call__(self, request):
+                key = request.headers["Hookonce-Key"]
+                if self.alone or not self.marks or key in self.marks:
+                    return super().__call__(request)
+                self.both.wait()
+                self.alone = True
+                self.overlap(request)
+                return self.confirm(key)
+
+            def overlap(self, request):
+                self.work(request)
+
+        class BothYield(LooksFirst):
+            def overlap(self, request):
+                pass
+        self.assertFailsOnly(LooksFirst, "concurrent pair", r"\+2.*primary key")
+        self.assertFailsOnly(BothYield, "concurrent pair", "without an effect")
+
+    def test_routes_without_a_current_library(self):
+        class Plain(Route):
+            secret = None
+
+            def transaction(self, request, key):
+                self.work(request)
+                return 200
+
+        class Released(Route):
+            secret = None
+
+            def trial(self, request, key):
+                self.marks.add(key)
+                self.work(request)
+                return self.confirm(key)
+
+            def confirm(self, key):
+                return 200, {"Hookonce-Applied": key}, b""
+        for route, remedy, failing in (Plain, "call once", CHECKS[1:4]), (Released, "upgrade", CHECKS[1:3]):
+            problems = self.check(route)
+            self.assertEqual([name for name, line in problems.items() if line.startswith("FAILED") and remedy in line], failing)
+
+    def test_the_routes_text_stays_text(self):
+        class Broken(Route):
+            def transaction(self, request, key):
+                return 500, {}, b"no such table \x1b[2J%s\nok       the event"
+        self.assertRegex(self.check(Broken)["the event"], r"^FAILED .*500: no such table \?\[2J%s\).*--event")
+
+
+@hook.slow
+class Warnings(CheckRoute):
+    def test_what_a_library_reports(self):
+        class Reports(Route):
+            secret, library = None, "test/1.2.0; function; deferred-jobs; errors-unseen"
+        problems = self.check(Reports)
+        self.assertEqual({name: line.split()[0] for name, line in problems.items()}, dict.fromkeys(("forged key", "deferred jobs", "caught errors"), "warning"))
+        self.assertFalse(self.proven)
+
+    def test_an_effect_after_the_response(self):
+        """The count command stands in for the worker: each run takes the jobs that the run before it has seen."""
+        self.app.answer = Route(self.effects)
+        count = "touch {0}.done; wc -l <{0}.done; cp {0} {0}.done".format(self.effects)
+        run = self.command(*SAMPLE, "--url", self.app.url, "--yes", "--count", count)
+        self.assertEqual(run.returncode, 0, run)
+        self.assertRegex(run.stdout, "warning +deferred jobs +the effect came later")
+        self.assertNotIn("exactly once", run.stdout)
+
+
+@hook.slow
+class StoredEvents(CheckRoute):
+    def test_a_route_with_a_business_key(self):
+        class Idempotent(Route):
+            def work(self, request):
+                if json.loads(request.body)["id"] not in self.effects.read_text():
+                    super().work(request)
+
+        class Unverified(Route):
+            provider_signed = staticmethod(lambda request: True)
+        self.forward(endpoint="secret = whsec_next")
+        self.deliver(event("evt_1"))
+        for route in Route, Idempotent:
+            self.assertEqual((self.check(route, "--event", "evt_1"), self.proven), ({}, True))
+        self.assertFailsOnly(Unverified, "bad signature", "verify", "--event", "evt_1")
+        real, = self.dispatch()
+        self.assertNotIn(real.headers["Hookonce-Key"], [request.headers["Hookonce-Key"] for request in self.app.requests[:-1]])
+
+    def test_a_route_that_verifies_the_sinks_signature(self):
+        class StandardWebhooks(Route):
+            secret = "whsec_" + KEY
+            provider_signed = staticmethod(lambda request: request.signed_well())
+        self.forward("secret = whsec_" + KEY)
+        self.deliver(event("evt_1"))
+        self.assertEqual(self.check(StandardWebhooks, "--event", "evt_1", "--sink", "app"), {})
