@@ -7,6 +7,7 @@ Every class has the same interface:
     name                the database's name, or the path of SQLite's file
     url                 all of these as one URL
     sql(text)           runs statements and returns their rows, each a tuple of texts; NULL is ''
+    command(text)       a shell command that prints the single value of a query
     reset()             leaves the database empty, so that several tests can share a server
     kill(), start()     kill -9 and the restart with crash recovery; SQLite has no server, so they do nothing
     close()             ends the server and deletes its files
@@ -16,9 +17,11 @@ The servers write each commit to the operating system but do not sync it: tests 
 import atexit
 import contextlib
 import os
+import shlex
 import shutil
 import sqlite3
 import subprocess
+import sys
 import tempfile
 
 import hook
@@ -72,6 +75,10 @@ class SQLite(Database):
                     statement = ""
         return as_text(rows)
 
+    def command(self, text):
+        script = "import sqlite3, sys; print(*sqlite3.connect(sys.argv[1], %d).execute(sys.argv[2]).fetchone())" % hook.PATIENCE
+        return shlex.join([sys.executable, "-ISc", script, self.name, text])
+
 
 class MariaDB(Database):
     driver, host, user, name = "mysql", "127.0.0.1", "root", "app"
@@ -119,6 +126,9 @@ class MariaDB(Database):
                 rows += cursor.fetchall()
         return as_text(rows)
 
+    def command(self, text):
+        return shlex.join(["mariadb", "--no-defaults", "--socket=%s/data/mysql.sock" % self.directory, "--user=root", "-Nse", text, "app"])
+
     def reset(self):
         self.sql("DROP DATABASE IF EXISTS app; CREATE DATABASE app", None)
 
@@ -146,6 +156,9 @@ class PostgreSQL(Database):
 
     def sql(self, text, database="app"):
         return postgres.Connection("host=127.0.0.1 port=%d user=postgres dbname=%s" % (self.port, database)).run(text)
+
+    def command(self, text):
+        return shlex.join(["psql", "-XAtc", text, self.url])
 
     def reset(self):
         self.sql("DROP DATABASE IF EXISTS app WITH (FORCE)", "postgres")

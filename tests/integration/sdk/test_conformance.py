@@ -39,6 +39,7 @@ import functools
 import importlib
 import os
 import pathlib
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import hook
@@ -305,6 +306,14 @@ class BehindHookonce(Crashes, Adapter):
         self.set_up_hookonce()
         self.launch()
         self.assertSurvives(self.every_fault() if self.thorough else [(self.before_commit, self.kill_application), (self.after_commit, self.kill_nothing)])
+
+    def test_check_route(self):
+        run = subprocess.run([hook.OPERATOR, "check-route", "stripe", "checkout.session.completed", "--url", self.shop.url, "--secret", "env:STRIPE_WEBHOOK_SECRET",
+                              "--count", self.store.command("SELECT count(*) FROM orders"), "--yes"],
+                             env=hook.environment(STRIPE_WEBHOOK_SECRET=hook.SECRET), capture_output=True, text=True, timeout=hook.PATIENCE)
+        self.assertEqual(run.returncode, 0, run.stdout + run.stderr)
+        self.assertIn("All checks hold with %s/%s. The counted effect is applied exactly once." % (self.stack.library, VERSION), run.stdout)
+        self.assertEqual(run.stdout.count("\nwarning "), self.store.driver in self.stack.errors_unseen, run.stdout)
 
 
 class Middleware(Adapter):
