@@ -1,6 +1,7 @@
 """Installs pinned programs from conda-forge, outside the source tree. Safe for parallel test processes.
 Run as a script, it installs all of them. Without micromamba it installs none, and their tests are skipped, except in CI."""
 import fcntl
+import hashlib
 import os
 import pathlib
 import shutil
@@ -8,12 +9,19 @@ import subprocess
 import unittest
 
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "hookonce", "conda")
-PROGRAMS = {"gitea": "gitea=1.25.5", "minio": "minio-server=2025.01.20.14.49.07", "docker-compose": "docker-compose=5.5.1"}
+PROGRAMS = {"gitea": "gitea=1.25.5", "minio": "minio-server=2025.01.20.14.49.07", "docker-compose": "docker-compose=5.5.1",
+            "python": "python=3.13.16"}
+# Debian 12 has no SQLAlchemy 2, and its mypy is too old for these packages' types.
+LIBRARIES = {"python": ("sqlalchemy=2.1.4", "greenlet=3.5.5", "psycopg=3.2.3", "psycopg2=2.9.9", "asyncpg=0.31.0", "aiosqlite=0.22.1",
+                        "pymysql=1.2.0", "django=6.0.3", "flask=3.1.3", "flask-sqlalchemy=3.1.1", "fastapi-core=0.136.3", "starlette=1.6.0",
+                        "uvicorn=0.54.0", "stripe=14.4.1", "setuptools=84.0.0", "mypy=1.20.0", "types-psycopg2=2.9.21.20250121")}
 
 
 def program(name: str) -> pathlib.Path:
     """Returns the path of a program, after installing it if necessary."""
-    prefix = CACHE / PROGRAMS[name].replace("=", "-")
+    libraries = LIBRARIES.get(name, ())
+    suffix = "-" + hashlib.sha256(" ".join(libraries).encode()).hexdigest()[:8] if libraries else ""
+    prefix = CACHE / (PROGRAMS[name].replace("=", "-") + suffix)
     CACHE.mkdir(parents=True, exist_ok=True)
     with open("%s.lock" % prefix, "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -23,7 +31,7 @@ def program(name: str) -> pathlib.Path:
                 raise RuntimeError(reason) if os.environ.get("CI") else unittest.SkipTest(reason)
             shutil.rmtree(prefix, ignore_errors=True)
             subprocess.run(["micromamba", "create", "-q", "-y", "-p", str(prefix), "--override-channels", "-c", "conda-forge",
-                            PROGRAMS[name]], check=True)
+                            PROGRAMS[name], *libraries], check=True)
             (prefix / "complete").touch()
     return prefix / "bin" / name
 

@@ -1,5 +1,9 @@
-"""A Django project with the app webhook_marks beside it. tests/lib/stack_apps.py describes the modes of its route."""
+"""A Django project with the app webhook_marks beside it. tests/lib/stack_apps.py describes the modes of its route.
+
+METHOD chooses "function" or "middleware" in place of the decorator.
+"""
 import contextlib
+import hmac
 import json
 import os
 import pathlib
@@ -15,17 +19,21 @@ from django.urls import path
 from django.utils.deprecation import MiddlewareMixin
 from django.views.decorators.csrf import csrf_exempt
 
+METHOD = os.environ.get("METHOD", "decorator")
+# MySQL's level is not Django's default, so that the decorator has to change it.
+OPTIONS = {"sqlite": {"timeout": 300}, "mysql": {"isolation_level": "repeatable read"}, "postgresql": {}}
 url = urlsplit(os.environ["APP_DATABASE"])
 settings.configure(
     ALLOWED_HOSTS=["127.0.0.1", "localhost"],
     DATABASES={"default": {"ENGINE": "django.db.backends." + url.scheme.replace("sqlite", "sqlite3"), "HOST": url.hostname, "PORT": url.port,
                            "USER": url.username, "NAME": url.path[1:] if url.hostname else url.path, "ATOMIC_REQUESTS": "ATOMIC_REQUESTS" in os.environ,
-                           "OPTIONS": {} if url.hostname else {"timeout": 300}},
+                           "OPTIONS": OPTIONS[url.scheme]},
                "replica": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}},
     DATABASE_ROUTERS=["__main__.EmptyReplica"],
     INSTALLED_APPS=["webhook_marks"],
     LOGGING_CONFIG=None,
-    MIDDLEWARE=["django.middleware.csrf.CsrfViewMiddleware", "__main__.Middleware"],
+    MIDDLEWARE=["django.middleware.csrf.CsrfViewMiddleware", "__main__.Middleware"]
+    + ["webhook_marks.middleware.ApplyOnceMiddleware"] * (METHOD == "middleware"),
     ROOT_URLCONF="__main__",
     SECRET_KEY="test",
     USE_TZ=True,
@@ -82,27 +90,48 @@ def prepare(mode):
         connection.connect()
 
 
-@csrf_exempt
-@apply_once
-def webhook(request):
+def is_signed(request):
+    secret = os.environ.get("STRIPE_WEBHOOK_SECRET")
+    parts = dict(part.partition("=")[::2] for part in request.headers.get("Stripe-Signature", "").split(","))
+    return not secret or parts.get("v1") == hmac.new(secret.encode(), parts.get("t", "").encode() + b"." + request.body, "sha256").hexdigest()
+
+
+def work(request):
+    """Returns the mode in which it has ended."""
     mode = pathlib.Path("mode").read_text()
     prepare(mode)
     if mode != "swallow":
         with transaction.atomic():
             Order.objects.create(session_id=json.loads(request.body)["data"]["object"]["id"])
-            transaction.on_commit(pathlib.Path("committed").touch)
+    if mode not in ("", "duplicate", "stall"):  # a callback adds the flag deferred-jobs
+        transaction.on_commit(pathlib.Path("committed").touch)
+    if mode.startswith("truncate"):
+        execute("TRUNCATE TABLE scratch")
     if mode == "stall":
         pathlib.Path("stalled").touch()
         while (mode := pathlib.Path("stalled").read_text()) == "":
             time.sleep(0.01)
-    if mode in ("raise", "rescued"):
+    if mode in ("raise", "rescued", "truncate"):
         raise KeyError(mode) if mode == "rescued" else RuntimeError(mode)
     if mode == "abandon":
         transaction.set_rollback(True)
+    return mode
+
+
+def webhook(request):
+    if not is_signed(request):
+        return HttpResponse(status=400)
+    if METHOD == "function":
+        from webhook_marks import once
+
+        def call():
+            work(request)
+        return HttpResponse(status=201, headers=once(request, call))
+    mode = work(request)
     return HttpResponse("from the route", status=int(mode) if mode.isdigit() else 201)
 
 
-urlpatterns = [path("stripe", webhook)]
+urlpatterns = [path("stripe", csrf_exempt(apply_once(webhook) if METHOD == "decorator" else webhook))]
 if "MIGRATE" in os.environ:
     call_command("makemigrations", "webhook_marks", check=True, dry_run=True, verbosity=0)
     call_command("migrate", verbosity=0)

@@ -1,33 +1,27 @@
-"""Applies each webhook that hookonce forwards exactly once.
-
-Add "webhook_marks" to INSTALLED_APPS, run "manage.py migrate", and decorate your view:
+"""Applies a whole view once:
 
     @csrf_exempt
     @apply_once
     def stripe_webhook(request): ...
-
-The request's Hookonce-Key is inserted as a "mark" in the same transaction as the view's changes. A retry finds
-the mark and skips the view. The Hookonce-Applied response header tells hookonce that the mark is committed.
 """
+from __future__ import annotations
+
+import contextlib
 import inspect
-import re
 from functools import wraps
-from typing import Any, Callable, Optional
+from typing import Any, Callable
 
-from django.core.exceptions import ImproperlyConfigured
-from django.db import Error, IntegrityError, connections, router, transaction
-from django.http import HttpRequest, HttpResponse, HttpResponseBadRequest
+from django.db import Error, transaction
+from django.http import HttpRequest, HttpResponse
 
-from .models import WebhookMark
+from hookonce.forward import Forward, Rejected
+from hookonce.transaction import NotApplied, complete, log
+
+from .atomic import Atomic, configured_secret, open_forward
+
+__all__ = ["NotApplied", "apply_once"]
 
 View = Callable[..., HttpResponse]
-
-# PostgreSQL's SQLSTATE, MySQL's error number, and SQLite's codes for a primary and a unique key.
-DUPLICATE_KEY = ("23505", 1062, 1555, 2067)
-
-
-class NotApplied(Exception):
-    """The view's changes cannot be committed. Django responds with 500, and hookonce retries."""
 
 
 def apply_once(view: View) -> View:
@@ -36,87 +30,63 @@ def apply_once(view: View) -> View:
 
     @wraps(view)
     def wrapper(request: HttpRequest, *args: Any, **kwargs: Any) -> HttpResponse:
-        key = request.headers.get("Hookonce-Key")
-        if key is None:
+        # Inside the middleware, the mark is this request's own, and must not be taken for a duplicate.
+        if "HTTP_HOOKONCE_KEY" not in request.META or open_forward():
             return view(request, *args, **kwargs)
-        if not re.fullmatch("[0-9a-f]{64}", key):
-            return HttpResponseBadRequest("Hookonce-Key must be 64 lowercase hex digits")
-
-        database = router.db_for_write(WebhookMark)  # never a read replica
-        require_innodb(database)
-        with transaction.atomic(database):
-            guard = Guard(database)
-            with connections[database].execute_wrapper(guard):
-                response = view(request, *args, **kwargs) if insert_mark(database, key) else HttpResponse()
-            if not 200 <= response.status_code < 300:
-                transaction.set_rollback(True, database)
-                return response
-            guard.check()
-            if transaction.get_rollback(database):
-                raise NotApplied("the view reported success, but its transaction must be rolled back")
-            # With ATOMIC_REQUESTS this block is only a savepoint, and the commit follows later.
-            transaction.on_commit(lambda: confirm(database, key, response), database)
-        return response
+        try:
+            forward = Forward(request, "django", "middleware", configured_secret())
+        except Rejected as error:
+            return _own_response(error.status, error.reason + "\n")
+        return _ViewTransaction(forward, lambda: view(request, *args, **kwargs)).respond()
 
     return wrapper
 
 
-def insert_mark(database: str, key: str) -> bool:
-    """Returns whether the key is new. If another request has just inserted it, waits for that transaction."""
-    try:
-        with transaction.atomic(database):
-            WebhookMark.objects.using(database).create(id=key)
-    except IntegrityError:
-        return False
-    return True
+def _own_response(status: int, text: str = "") -> HttpResponse:
+    response = HttpResponse(text, status=status, content_type="text/plain; charset=utf-8")
+    response["Cache-Control"] = "no-store"
+    return response
 
 
-def confirm(database: str, key: str, response: HttpResponse) -> None:
-    """Reads the mark back, because PostgreSQL turns the COMMIT of a failed transaction into a rollback."""
-    if not WebhookMark.objects.using(database).filter(id=key).exists():
-        raise NotApplied("the mark was not committed")
-    response["Hookonce-Applied"] = key
+class _ErrorStatus(Exception):
+    """Rolls back a view that has responded with a status other than 2xx."""
 
 
-def require_innodb(database: str) -> None:
-    """MyISAM ignores a rollback, so the mark of a failed view would remain."""
-    if connections[database].vendor != "mysql":
-        return
-    with connections[database].cursor() as cursor:
-        cursor.execute("SELECT engine FROM information_schema.tables"
-                       " WHERE table_schema = DATABASE() AND table_name = 'webhook_marks' AND engine <> 'InnoDB'")
-        if cursor.fetchone():
-            raise ImproperlyConfigured("webhook_marks and the tables that the view writes must use InnoDB")
+class _ViewTransaction(Atomic):
+    def __init__(self, forward: Forward, view: Callable[[], HttpResponse]) -> None:
+        super().__init__(forward, self._call_view)
+        self.view = view
+        self.response = _own_response(200)  # for a duplicate
 
-
-class Guard:
-    """Stops a view that has caught a database error or reconnected.
-
-    MySQL and SQLite continue after a failed statement, so the mark would be committed without the effect. On a new
-    connection, the effect would be committed without the mark. A view may catch a duplicate key: that row exists.
-    """
-
-    def __init__(self, database: str) -> None:
-        self.database = connections[database]
-        self.session = self.database.connection
-        self.error: Optional[Exception] = None
-
-    def check(self) -> None:
-        if self.error:
-            raise NotApplied("a statement of the view has failed") from self.error
-        if self.database.connection is not self.session:
-            raise NotApplied("the view has reconnected to the database")
-        if self.database.vendor == "sqlite" and not self.session.in_transaction:  # as after INSERT OR ROLLBACK
-            raise NotApplied("SQLite has rolled the transaction back")
-
-    def __call__(self, execute: Callable[..., Any], sql: Any, *args: Any) -> Any:
-        if not str(sql).startswith(("ROLLBACK", "RELEASE")):  # the view's atomic blocks must be able to end
-            self.check()
+    def respond(self) -> HttpResponse:
+        self._use_read_committed()
         try:
-            return execute(sql, *args)
-        except Error as error:
-            cause = error.__cause__  # the driver's exception
-            codes = [getattr(cause, name, None) for name in ("sqlstate", "pgcode", "sqlite_errorcode")]
-            if not any(code in DUPLICATE_KEY for code in (*codes, *error.args)):
-                self.error = self.error or error
-            raise
+            complete(self.run())
+        except _ErrorStatus:
+            return self.response
+        except Exception as error:
+            if not self.committed or isinstance(error, NotApplied):
+                raise
+            # A retry would skip the view and hide the lost job. A confirmation with an error status opens a review.
+            log.exception("hookonce: the event is committed, but an on_commit callback has failed")
+            self.response = _own_response(500, "The event is committed, but an on_commit callback has failed\n")
+        if self.is_nested and not self.was_trial:
+            transaction.on_commit(self._add_headers, self.alias)  # with ATOMIC_REQUESTS, the commit follows later
+        else:
+            self._add_headers()
+        return self.response
+
+    def _use_read_committed(self) -> None:
+        """Django's default on MySQL, unless the settings choose another level. A running transaction cannot change it."""
+        if self.is_mysql and self.database.isolation_level != "read committed":
+            with contextlib.suppress(Error), self.database.cursor() as cursor:
+                cursor.execute("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
+
+    def _call_view(self) -> None:
+        self.response = self.view()
+        if not 200 <= self.response.status_code < 300:
+            raise _ErrorStatus
+
+    def _add_headers(self) -> None:
+        for name, value in complete(self.confirm()).items():
+            self.response[name] = value

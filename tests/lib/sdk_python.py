@@ -1,0 +1,60 @@
+"""The Python adapters of the conformance suite. The copied Django app runs on Debian's Django, and the wheel on conda-forge's packages."""
+import pathlib
+import shutil
+import zipfile
+
+import conda
+import hook
+import stack_apps
+from app_databases import MariaDB, PostgreSQL, SQLite
+
+VERSION = pathlib.Path(hook.ROOT, "src/sdk/VERSION").read_text().strip()
+WHEEL = pathlib.Path(hook.BUILD, "sdk/packages/hookonce-%s-py3-none-any.whl" % VERSION)
+MARKS = "CREATE TABLE webhook_marks (id CHAR(64) NOT NULL PRIMARY KEY, created_at TIMESTAMP NOT NULL DEFAULT CURRENT_TIMESTAMP)"
+
+
+class FromWheel(stack_apps.Application):
+    method, source = "function", "python_app.py"
+
+    def install(self):
+        with zipfile.ZipFile(WHEEL) as wheel:
+            wheel.extractall(self.directory)
+        if self.library != "django":  # which has a migration
+            self.database.sql(MARKS)
+        return [conda.program("python"), shutil.copy(stack_apps.SOURCES / self.source, self.directory)]
+
+
+class FlaskSQLAlchemy(FromWheel):
+    library, databases, variables = "sqlalchemy", (MariaDB, PostgreSQL, SQLite), {"ADAPTER": "sqlalchemy"}
+
+
+class AsyncSQLAlchemy(FromWheel):
+    library, databases, variables = "sqlalchemy", (PostgreSQL, SQLite), {"ADAPTER": "async sqlalchemy"}
+
+
+class Psycopg(FromWheel):
+    library, databases, variables = "psycopg", (PostgreSQL,), {"ADAPTER": "psycopg"}
+
+
+class AsyncPsycopg(FromWheel):
+    library, databases, variables = "psycopg", (PostgreSQL,), {"ADAPTER": "async psycopg"}
+
+
+class Psycopg2(FromWheel):
+    library, databases, variables = "psycopg2", (PostgreSQL,), {"ADAPTER": "psycopg2"}
+
+
+class DjangoFunction(FromWheel):
+    library, databases, variables = "django", (SQLite, PostgreSQL), {"METHOD": "function"}
+    source = "django_app.py"
+
+
+class DjangoMiddleware(DjangoFunction):
+    method, databases, variables = "middleware", (PostgreSQL, SQLite), {"METHOD": "middleware", "ATOMIC_REQUESTS": "1"}
+
+
+class DjangoDecorator(stack_apps.Django):
+    method, library, databases = "middleware", "django", (MariaDB, SQLite, PostgreSQL)
+
+
+ADAPTERS = [Psycopg, AsyncPsycopg, Psycopg2, FlaskSQLAlchemy, AsyncSQLAlchemy, DjangoFunction, DjangoMiddleware, DjangoDecorator]
