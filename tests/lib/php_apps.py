@@ -1,4 +1,4 @@
-"""Runs the PDO, Laravel and WordPress wrappers of src/doc/examples under PHP's built-in server.
+"""Runs the files that make sdk builds for PDO and Laravel under PHP's built-in server.
 
 The applications behave as stack_apps.py describes. Their route, tests/data/stacks/php_route.php, has these further modes:
 
@@ -16,7 +16,6 @@ import shutil
 import subprocess
 
 import hook
-from example_apps import checkout
 from stack_apps import EXAMPLES, SOURCES, Application
 
 SHARE = os.environ.get("PHP_SHARE", "/usr/share")  # another directory may hold the packages of another Debian release
@@ -25,8 +24,6 @@ PHP = ["php", "-d", "memory_limit=128M", "-d", "display_errors=1", "-d", "log_er
 
 
 class Php(Application):
-    marks = "webhook_marks"
-
     def install(self):
         self.env.update(APP_DIRECTORY=str(self.directory), PHP_CLI_SERVER_WORKERS="4")
         shutil.copy(SOURCES / "php_route.php", self.directory)
@@ -41,17 +38,18 @@ class Php(Application):
     def run(self, *args):
         run = subprocess.run([*PHP, "index.php", *args], cwd=self.directory, env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
         assert run.returncode == 0, run
+        return run.stdout
 
     def errors(self):
         return (self.directory / "errors").read_text()
 
 
 class Pdo(Php):
-    source = "pdo_app.php"
+    source, file = "pdo_app.php", "php/OncePDO.php"
 
     def set_up(self):
         db = self.database
-        self.copy("php/OncePDO.php", ".")
+        self.copy(self.file, ".")
         db.sql((EXAMPLES / "php/webhook_marks.sql").read_text())
         place = "host=%s;port=%d;dbname=%s" % (db.host, db.port, db.name) if db.host else db.name
         self.env.update(APP_DSN="%s:%s" % (db.driver, place), APP_USER=db.user or "")
@@ -64,7 +62,8 @@ class SilentPdo(Pdo):
 
 class Laravel(Php):
     source = "laravel_app.php"
-    PROVIDERS = ("Cache\\Cache", "Database\\Database", "Database\\Migration", "Filesystem\\Filesystem", "Foundation\\Providers\\Composer", "View\\View")
+    PROVIDERS = ("Bus\\Bus", "Cache\\Cache", "Database\\Database", "Database\\Migration", "Filesystem\\Filesystem",
+                 "Foundation\\Providers\\Composer", "Queue\\Queue", "View\\View")
 
     def set_up(self):
         db = self.database
@@ -87,26 +86,3 @@ class Laravel(Php):
 
     def configure(self, name, **values):
         self.write("config/%s.php" % name, "<?php return json_decode(<<<'JSON'\n%s\nJSON, true);" % json.dumps(values))
-
-
-class WordPress(Php):
-    source, marks = "wordpress_app.php", "wp_webhook_marks"
-
-    def __init__(self, database):
-        """The first forward creates the table. A view gives it the name that it has in the other stacks."""
-        super().__init__(database)
-        self.write("mode", "404")
-        assert hook.http(self.port, checkout("first"), path="/stripe", headers={"Hookonce-Key": "0" * 64}).status == 404, self.errors()
-        self.write("mode", "")
-        database.sql("CREATE VIEW webhook_marks AS SELECT * FROM wp_webhook_marks")
-
-    def set_up(self):
-        db = self.database
-        self.copy("wordpress/apply-once.php", "wp-content/mu-plugins")
-        for name in "wp-admin", "wp-includes", "wp-settings.php", "wp-load.php", "wp-blog-header.php":
-            (self.directory / name).symlink_to(os.path.join(SHARE, "wordpress", name))
-        constants = {"DB_HOST": "%s:%d" % (db.host, db.port), "DB_NAME": db.name, "DB_USER": db.user, "DB_PASSWORD": "", "DB_CHARSET": "utf8mb4",
-                     "WP_SITEURL": "http://127.0.0.1:%d" % self.port, "DISABLE_WP_CRON": True}
-        self.write("wp-config.php", "<?php %s $table_prefix = 'wp_'; require ABSPATH . 'wp-settings.php';"
-                   % "".join("define('%s', %s);" % (name, json.dumps(value)) for name, value in constants.items()))
-        self.run()

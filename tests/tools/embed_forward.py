@@ -7,20 +7,23 @@ A file marks the place with these two lines, and chooses a NAME that no other co
 
     // BEGIN NAME, a generated copy of hookonce's Forward.php
     // END NAME
+
+Guard.php and Statement.php are copied in the same way. Their NAMEs must be one prefix and the class's own name.
 """
 import argparse
 import pathlib
 import re
 import sys
 
-SOURCE = pathlib.Path(__file__).resolve().parents[2] / "src/sdk/php/src/Forward.php"
-COPY = re.compile(r"^(// BEGIN (\w+), a generated copy of hookonce's Forward\.php\n).*?^(// END \2\n)", re.M | re.S)
+SOURCES = pathlib.Path(__file__).resolve().parents[2] / "src/sdk/php/src"
+COPY = re.compile(r"^(// BEGIN (\w+), a generated copy of hookonce's (\w+)\.php\n).*?^(// END \2\n)", re.M | re.S)
 
 
-def class_named(name: str) -> str:
-    code = SOURCE.read_text().partition("namespace Hookonce;\n\n")[2]
-    declaration = f"final class {name} // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasses\n"
-    return code.replace("final class Forward\n", declaration)
+def copy_of(original: str, name: str) -> str:
+    code = (SOURCES / f"{original}.php").read_text().partition("namespace Hookonce;\n\n")[2]
+    code = code.replace("private Guard $", f"private {name.removesuffix(original)}Guard $")
+    comment = "// phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasses"
+    return re.sub(rf"(?m)^final class {original}\b(.*)", rf"final class {name}\1 {comment}", code)
 
 
 def main() -> int:
@@ -31,9 +34,9 @@ def main() -> int:
     status = 0
     for path in options.files:
         old = path.read_text()
-        new, copies = COPY.subn(lambda found: found[1] + class_named(found[2]) + found[3], old)
-        if copies != 1:
-            print(f"{path}: expected one pair of BEGIN and END lines, found {copies}", file=sys.stderr)
+        new, copies = COPY.subn(lambda found: found[1] + copy_of(found[3], found[2]) + found[4], old)
+        if copies == 0:
+            print(f"{path}: it has no pair of BEGIN and END lines", file=sys.stderr)
             status = 1
         elif new != old and options.check:
             print(f"{path}: the copy is out of date; run python3 tests/tools/embed_forward.py {path}", file=sys.stderr)

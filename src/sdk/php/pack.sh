@@ -1,6 +1,27 @@
 # shellcheck shell=sh disable=SC2154
 # Sourced by ../pack.sh.
-build examples/php/OncePDO.php cat src/OncePDO.php
+
+# bundle PREFIX FILE CLASS...: writes src/FILE.php, followed by the classes that it needs. The shared
+# classes get the prefix, so that an application can load both bundles and the Composer package.
+bundle() {
+    prefix=$1 main=$2
+    shift 2
+    {
+        cat "src/$main.php"
+        for class in "$@"; do
+            sed '1,/^namespace Hookonce;$/d' "src/$class.php"
+        done
+    } | sed -E "s/\\b(Forward|Guard|Statement)\\b/$prefix\\1/g"
+}
+
+build examples/php/once.php bundle Copied once Call Transaction RejectedKey Forward Guard Statement
+build examples/php/OncePDO.php bundle Once OncePDO Forward Guard Statement
 build examples/php/webhook_marks.sql cat webhook_marks.sql
 build examples/laravel/ApplyOnce.php cat src/Laravel/ApplyOnce.php
 build examples/laravel/2026_01_01_000000_create_webhook_marks_table.php cat migrations/*.php
+
+stage hookonce README.md composer.json webhook_marks.sql migrations/*.php src/*.php src/Laravel/*.php
+install -m 644 "$licence" "$work/hookonce/LICENSE"
+sed -i "s/@VERSION@/$version/" "$work/hookonce/composer.json"
+sed -i 's/^namespace App\\Http\\Middleware;$/namespace Hookonce\\Laravel;/' "$work/hookonce/src/Laravel/ApplyOnce.php"
+build "packages/hookonce-composer-$version.zip" zip_of hookonce

@@ -1,4 +1,4 @@
--- The marks of OncePDO.php. This statement works in MySQL, MariaDB, SQLite and PostgreSQL;
+-- The marks of once() and OncePDO. This statement works in MySQL, MariaDB, SQLite and PostgreSQL;
 -- only MySQL and MariaDB read the comment at its end.
 CREATE TABLE webhook_marks (
     id CHAR(64) NOT NULL PRIMARY KEY,

@@ -1,6 +1,6 @@
 <?php
 
-// A Laravel application with ApplyOnce in app/Http/Middleware; on the command line, its artisan.
+// A Laravel application with ApplyOnce in app/Http/Middleware; on the command line, its artisan, or it runs a script.
 // Debian packages only the framework, so this file replaces the skeleton.
 
 use App\Http\Middleware\ApplyOnce;
@@ -18,7 +18,17 @@ class Routes extends Illuminate\Support\ServiceProvider
     public function boot(): void
     {
         $this->app->make(Contracts\Debug\ExceptionHandler::class)->renderable(fn (DomainException $e) => response(''));
-        Route::post('/stripe', fn () => response('from the route', work(new Database())))->middleware(ApplyOnce::class);
+        if (getenv('EXPLICIT')) {
+            Route::post('/stripe', $this->callOnce(...));
+        } else {
+            Route::post('/stripe', fn () => response('from the route', work(new Database())))->middleware(ApplyOnce::class);
+        }
+    }
+
+    private function callOnce(Illuminate\Http\Request $request): Illuminate\Http\Response
+    {
+        abort_unless(has_valid_signature(), 400);
+        return response()->noContent(headers: ApplyOnce::once($request, DB::connection(), fn () => work(new Database())));
     }
 }
 
@@ -48,6 +58,9 @@ class Database
 
 $app = new Foundation\Application(__DIR__);
 $app->singleton(Contracts\Debug\ExceptionHandler::class, Foundation\Exceptions\Handler::class);
+if (PHP_SAPI === 'cli' && str_ends_with($argv[1], '.php')) {
+    return require $argv[1];
+}
 if (PHP_SAPI === 'cli') {
     $kernel = $app->make(Foundation\Console\Kernel::class);
     $app->instance(Contracts\Console\Kernel::class, $kernel);

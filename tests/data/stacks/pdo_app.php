@@ -1,14 +1,15 @@
 <?php
 
-// A script with OncePDO.php and php_route.php beside it.
+// A script with php_route.php beside it, and OncePDO.php or, for the explicit function, once.php.
 
-require 'OncePDO.php';
+require file_exists('once.php') ? 'once.php' : 'OncePDO.php';
 require 'php_route.php';
 
-function connect(): Hookonce\OncePDO
+function connect(): PDO
 {
     $errorMode = getenv('SILENT') ? PDO::ERRMODE_SILENT : PDO::ERRMODE_EXCEPTION;
-    return new Hookonce\OncePDO(getenv('APP_DSN'), getenv('APP_USER'), options: [PDO::ATTR_ERRMODE => $errorMode]);
+    $class = function_exists('Hookonce\once') ? PDO::class : Hookonce\OncePDO::class;
+    return new $class(getenv('APP_DSN'), getenv('APP_USER'), options: [PDO::ATTR_ERRMODE => $errorMode]);
 }
 
 class Database
@@ -33,8 +34,23 @@ class Database
     }
 }
 
+function call_once(PDO $db): void
+{
+    if (!has_valid_signature()) {
+        http_response_code(400);
+        return;
+    }
+    $headers = Hookonce\once($_SERVER, $db, fn (PDO $tx) => work(new Database($tx)));
+    foreach ($headers as $name => $value) {
+        header("$name: $value");
+    }
+}
+
 record_key();
 $db = connect();
+if (function_exists('Hookonce\once')) {
+    return call_once($db);
+}
 if (file_get_contents(app_file('mode')) === 'early output') {
     printf('%100000s', 'x');
 }

@@ -73,9 +73,9 @@ function work(object $db): int
             usleep(10000);
         }
     }
-    if ($mode === 'truncate') {
+    if (str_starts_with($mode, 'truncate')) {
         $db->run('TRUNCATE TABLE scratch');
-        $mode = 'raise';
+        $mode = $mode === 'truncate' ? 'raise' : '';
     }
     if (str_starts_with($mode, 'then ')) {
         ignoring_errors(fn () => $db->run(substr($mode, 5)));

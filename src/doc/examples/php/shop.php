@@ -1,11 +1,11 @@
 <?php
 
 // The tutorial's application: records each Stripe checkout in shop.sqlite, exactly once.
-// Set STRIPE_WEBHOOK_SECRET, then: php -S 127.0.0.1:3000 shop.php
+// Set STRIPE_WEBHOOK_SECRET and HOOKONCE_SECRET, then: php -S 127.0.0.1:3000 shop.php
 
 declare(strict_types=1);
 
-require __DIR__ . '/OncePDO.php';
+require __DIR__ . '/once.php';
 
 // Check Stripe's signature, as any webhook route must. A real application uses Stripe's SDK.
 $secret = getenv('STRIPE_WEBHOOK_SECRET');
@@ -19,16 +19,18 @@ if (!$secret || abs(time() - $time) > 300 || !array_filter($signatures, $matches
 }
 
 $event = json_decode($body);
-$db = new Hookonce\OncePDO('sqlite:shop.sqlite');
+$db = new PDO('sqlite:shop.sqlite');
 try {
-    $db->applyOnce(function () use ($db, $event): void {
+    $headers = Hookonce\once($_SERVER, $db, function (PDO $tx) use ($event): void {
         if ($event->type === 'checkout.session.completed') {
             $session = $event->data->object;
-            $db->prepare('INSERT INTO orders (session_id, amount) VALUES (?, ?)')
+            $tx->prepare('INSERT INTO orders (session_id, amount) VALUES (?, ?)')
                 ->execute([$session->id, $session->amount_total]);
         }
     });
-} catch (PDOException $error) {
-    http_response_code(500);
-    echo $error->getMessage(); // hookonce shows the start of the response as the cause.
+} catch (Exception $error) { // once() has rolled back, and set an error status.
+    exit($error->getMessage()); // hookonce shows the start of the response as the cause.
+}
+foreach ($headers as $name => $value) {
+    header("$name: $value"); // These confirm the commit to hookonce.
 }

@@ -1,6 +1,6 @@
 <?php
 
-// The marks of the middleware ApplyOnce. Copy this file to database/migrations.
+// The marks of ApplyOnce. Copy this file to database/migrations.
 
 use Illuminate\Database\Migrations\Migration;
 use Illuminate\Database\Schema\Blueprint;

@@ -21,7 +21,7 @@ declare(strict_types=1);
 
 namespace Hookonce;
 
-/** @internal One request that has a Hookonce-Key. */
+/** @internal One request, and its mark. */
 final class Forward
 {
     public const VERSION = '1.2.0';
@@ -33,11 +33,11 @@ final class Forward
     private $query;
     private bool $isMysql;
     private string $table;
-    /** True once this request has inserted the mark and set the savepoint. */
-    private bool $ownsMark = false;
+    /** True once the work may start: the mark is new, and the savepoint is set. */
+    private bool $hasSavepoint = false;
 
     /** @param list<string> $library the elements of Hookonce-Library */
-    private function __construct(private string $key, private bool $isTrial, private array $library)
+    private function __construct(private ?string $key, private bool $isTrial, private array $library)
     {
     }
 
@@ -75,6 +75,12 @@ final class Forward
             $library[] = 'signed';
         }
         return new self($key, $header('Hookonce-Trial') === 'rollback', $library);
+    }
+
+    /** For a request that is not a forward: the same transaction, but no mark and no headers. */
+    public static function withoutKey(): self
+    {
+        return new self(null, false, []);
     }
 
     /** Returns the argument, the constant or the variable HOOKONCE_SECRET: the first that is not empty. */
@@ -154,6 +160,10 @@ final class Forward
     /** Returns whether the key is new. A concurrent duplicate waits here for the first transaction. */
     public function insertMark(): bool
     {
+        if ($this->key === null) {
+            ($this->query)('SAVEPOINT webhook');
+            return $this->hasSavepoint = true;
+        }
         $inserted = ($this->query)($this->isMysql // accept() has checked that the key is only hex digits.
             ? "INSERT IGNORE INTO $this->table (id) VALUES ('$this->key')"
             : "INSERT INTO $this->table (id) VALUES ('$this->key') ON CONFLICT (id) DO NOTHING");
@@ -165,7 +175,7 @@ final class Forward
             throw new \RuntimeException("hookonce: the table $this->table cannot roll back; convert it to InnoDB");
         }
         ($this->query)('SAVEPOINT webhook');
-        return $this->ownsMark = true;
+        return $this->hasSavepoint = true;
     }
 
     /**
@@ -176,12 +186,12 @@ final class Forward
      */
     public function finish(callable $commit, callable $rollBack): array
     {
-        if ($this->isTrial && $this->ownsMark) {
+        if ($this->isTrial && $this->hasSavepoint) {
             $this->release(fn () => $this->rollBack($rollBack));
             $rollBack();
             return ['Hookonce-Trial' => 'rolled-back', 'Hookonce-Library' => implode('; ', $this->library)];
         }
-        if ($this->ownsMark) {
+        if ($this->hasSavepoint) {
             $this->release($rollBack);
         }
         try {
@@ -189,6 +199,9 @@ final class Forward
         } catch (\Throwable $error) {
             self::attempt($rollBack);
             throw $error;
+        }
+        if ($this->key === null) {
+            return [];
         }
         if (!$this->isMarked()) {
             throw new \RuntimeException('hookonce: the mark is missing after the commit');
@@ -212,9 +225,9 @@ final class Forward
     /** Ends the transaction of failed work, so that the retry runs the work again. It never throws. */
     public function rollBack(callable $rollBack): void
     {
-        $this->ownsMark && self::attempt(fn () => $this->reportPermanentWrites());
-        $hasEnded = $this->ownsMark && !self::attempt(fn () => ($this->query)('ROLLBACK TO SAVEPOINT webhook'));
-        $this->ownsMark = false;
+        $this->hasSavepoint && self::attempt(fn () => $this->reportPermanentWrites());
+        $hasEnded = $this->hasSavepoint && !self::attempt(fn () => ($this->query)('ROLLBACK TO SAVEPOINT webhook'));
+        $this->hasSavepoint = false;
         self::attempt($rollBack);
         $hasEnded && self::attempt(function (): void {
             if ($this->isMarked()) { // The work has committed it, as TRUNCATE does in MySQL.
@@ -226,7 +239,7 @@ final class Forward
 
     public function isMarked(): bool
     {
-        return ($this->query)("SELECT 1 FROM $this->table WHERE id = '$this->key'") !== [];
+        return $this->key !== null && ($this->query)("SELECT 1 FROM $this->table WHERE id = '$this->key'") !== [];
     }
 
     /**
@@ -237,6 +250,20 @@ final class Forward
     public function confirmation(): array
     {
         return ['Hookonce-Applied' => $this->key, 'Hookonce-Library' => implode('; ', $this->library)];
+    }
+
+    /**
+     * After finish() has thrown: the confirmation if the mark is committed all the same, and otherwise nothing.
+     *
+     * @return array<string, string>
+     */
+    public function confirmationIfMarked(): array
+    {
+        try {
+            return $this->isMarked() ? $this->confirmation() : [];
+        } catch (\Throwable) {
+            return [];
+        }
     }
 
     /** Adds a flag to Hookonce-Library. */

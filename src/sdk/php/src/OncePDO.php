@@ -1,11 +1,12 @@
 <?php
 
 /**
- * Applies each webhook that hookonce forwards exactly once. For PHP 8 with PDO, on MySQL,
- * MariaDB, SQLite or PostgreSQL.
+ * A middleware that applies each webhook that hookonce forwards exactly once. For PHP 8 with
+ * PDO, on MySQL, MariaDB, SQLite or PostgreSQL. Prefer once.php for code that you can change.
  *
- * To install it, run webhook_marks.sql, connect with this class in place of PDO, and wrap
- * the route. The route must write through that connection.
+ * To install it, run webhook_marks.sql, set the variable or the constant HOOKONCE_SECRET,
+ * connect with this class in place of PDO, and wrap the route. The route must write through
+ * that connection. Then test it with hookonce check-route.
  *
  *     require 'OncePDO.php';
  *     $db = new Hookonce\OncePDO($dsn, $user, $password);
@@ -20,32 +21,17 @@ declare(strict_types=1);
 
 namespace Hookonce;
 
-use PDO;
-use PDOException;
-use PDOStatement;
-use RuntimeException;
-use Throwable;
-
-class OncePDO extends PDO
+class OncePDO extends \PDO
 {
     /** The response's status until the route sets one. */
     private const NO_STATUS = 599;
-    /** MySQL commits before these statements. */
-    private const COMMITS = '/^(?:(?:ALTER|CREATE|DROP)\s++(?!TEMPORARY)|SET\s[^=]*autocommit'
-        . '|(?:ANALYZE|FLUSH|GRANT|LOCK|OPTIMIZE|RENAME|REPAIR|REVOKE|TRUNCATE)\b)/i';
-    /** The part of a write that names its tables. */
-    private const WRITES = '/^(?:INSERT|REPLACE|UPDATE|DELETE)\b.*?(?:\(|\b(?:SET|VALUES?|SELECT|WHERE)\b|$)/is';
 
-    /** The connection whose forward has an open transaction. */
+    /** The connection whose route is running in a transaction. */
     private static ?self $open = null;
-    private ?string $key;
-    private bool $isMysql;
-    private bool $failed = false;
-    /** Checked before the next statement, because the route may first read errorInfo(). */
-    private bool $sawDuplicate = false;
+    private Guard $guard;
+    /** Null except between the start and the end of the transaction. */
+    private ?Forward $forward = null;
     private bool $routeInTransaction = false;
-    /** @var string[] the tables that cannot roll back */
-    private array $unsafeTables = [];
 
     public function __construct(
         private string $dsn,
@@ -54,16 +40,15 @@ class OncePDO extends PDO
         ?array $options = null,
     ) {
         if (self::$open?->dsn === $dsn) {
-            self::$open->refuse('the route opened a second connection, which is outside the transaction');
+            self::$open->guard->refuse('the route opened a second connection, which is outside the transaction');
         }
-        $this->key = $_SERVER['HTTP_HOOKONCE_KEY'] ?? null;
-        if ($this->key !== null) {
+        if (isset($_SERVER['HTTP_HOOKONCE_KEY'])) {
             ini_set('display_errors', '0'); // Otherwise PHP responds to a fatal error with 200.
-            $options[PDO::ATTR_PERSISTENT] = false;
-            $options[PDO::ATTR_STATEMENT_CLASS] = [OnceStatement::class, [$this]];
+            $this->guard = new Guard($this);
+            $options[\PDO::ATTR_PERSISTENT] = false;
+            $options[\PDO::ATTR_STATEMENT_CLASS] = [Statement::class, [$this->guard]];
         }
         parent::__construct($dsn, $username, $password, $options);
-        $this->isMysql = $this->getAttribute(PDO::ATTR_DRIVER_NAME) === 'mysql';
     }
 
     /**
@@ -72,83 +57,122 @@ class OncePDO extends PDO
      * An exit or die() counts as a failure unless the route has set a 2xx status, because
      * die('error') responds with 200. If your route sets an error status for every failure,
      * and ends with a plain exit otherwise, pass exitIsSuccess: true.
+     *
+     * @param ?string $secret overrides the constant and the variable HOOKONCE_SECRET
      */
-    public function applyOnce(callable $route, bool $exitIsSuccess = false): void
-    {
-        if ($this->key === null) {
+    public function applyOnce(
+        callable $route,
+        bool $exitIsSuccess = false,
+        #[\SensitiveParameter] ?string $secret = null,
+    ): void {
+        if (!isset($this->guard)) {
             $route();
             return;
         }
-        if (!preg_match('/^[0-9a-f]{64}$/D', $this->key)) {
-            header('HTTP/1.1 400 Invalid Hookonce-Key');
+        $forward = self::accept($secret);
+        if ($forward === null) {
             return;
         }
-        http_response_code(self::NO_STATUS);
-        ob_start(); // Output would send the headers before the commit.
+        $this->begin($forward);
         register_shutdown_function(function () use ($exitIsSuccess): void {
             $fatal = (error_get_last()['type'] ?? 0) & (E_ERROR | E_PARSE | E_COMPILE_ERROR | E_USER_ERROR);
             self::adoptStatusHeader();
             $this->finish(!$fatal && ($exitIsSuccess || http_response_code() !== self::NO_STATUS));
         });
         try {
-            if ($this->insertMark()) {
+            if ($forward->insertMark()) {
+                [self::$open, $this->guard->isActive] = [$this, true];
                 $route();
+            } elseif (!headers_sent()) {
+                header('Cache-Control: no-store');
             }
-        } catch (Throwable $error) {
+        } catch (\Throwable $error) {
             $this->finish(false);
             throw $error;
         }
         $this->finish(true);
     }
 
-    /** Returns whether the key is new. A concurrent duplicate waits here for the first transaction. */
-    private function insertMark(): bool
+    /** @internal Whether applyOnce() has a transaction open. */
+    public function isApplying(): bool
     {
-        parent::beginTransaction() || throw new RuntimeException('hookonce: cannot begin a transaction');
-        self::$open = $this;
-        if ($this->isMysql) {
-            $this->unsafeTables = $this->query("SELECT LOWER(table_name) FROM information_schema.tables
-                WHERE table_schema = DATABASE() AND engine <> 'InnoDB'")->fetchAll(PDO::FETCH_COLUMN);
-        }
-        $inserted = $this->exec($this->isMysql // applyOnce() has checked that the key is only hex digits.
-            ? "INSERT IGNORE INTO webhook_marks (id) VALUES ('$this->key')"
-            : "INSERT INTO webhook_marks (id) VALUES ('$this->key') ON CONFLICT (id) DO NOTHING");
-        $this->exec('SAVEPOINT webhook');
-        return $inserted === 1;
+        return $this->forward !== null;
     }
 
-    /** Commits or rolls back, and confirms the mark if the database then has it. */
+    /** Responds, and returns null, if the key is rejected. */
+    private static function accept(#[\SensitiveParameter] ?string $secret): ?Forward
+    {
+        $header = static function (string $name): ?string {
+            $variable = strtoupper(strtr($name, '-', '_'));
+            return $_SERVER[$name === 'Content-Type' ? $variable : "HTTP_$variable"] ?? null;
+        };
+        $body = static fn (): ?string => PHP_SAPI === 'cli' ? null : file_get_contents('php://input');
+        try {
+            return Forward::accept('pdo', 'middleware', $header, $body, $secret);
+        } catch (\UnexpectedValueException $error) {
+            header('Content-Type: text/plain', true, $error->getCode());
+            header('Cache-Control: no-store');
+            echo $error->getMessage(), "\n";
+            return null;
+        }
+    }
+
+    private function begin(Forward $forward): void
+    {
+        if (parent::inTransaction()) {
+            throw new \PDOException('hookonce: applyOnce() needs its own transaction, but one is already open');
+        }
+        $forward->connect($this->guard, $this->guard->driver());
+        $forward->useReadCommitted();
+        $this->guard->begin();
+        $this->forward = $forward;
+        http_response_code(self::NO_STATUS);
+        ob_start(); // Output would send the headers before the commit.
+    }
+
+    /** Commits or rolls back, and sets the response's status and headers accordingly. */
     private function finish(bool $completed): void
     {
-        if (self::$open !== $this) {
+        if ($this->forward === null) {
             return;
         }
-        self::$open = null;
+        [$forward, $this->forward, self::$open, $this->guard->isActive] = [$this->forward, null, null, false];
         self::adoptStatusHeader();
-        $status = http_response_code() === self::NO_STATUS ? 200 : http_response_code();
-        $isSuccess = $status >= 200 && $status < 300;
-        $commit = $completed && $isSuccess && !$this->failed && !$this->routeInTransaction;
-        $marked = false;
-        $errorMode = $this->getAttribute(PDO::ATTR_ERRMODE);
-        $this->setAttribute(PDO::ATTR_ERRMODE, PDO::ERRMODE_SILENT);
-        // The savepoint cannot be released if the transaction has ended or is aborted.
-        $commit = $commit && parent::exec('RELEASE SAVEPOINT webhook') !== false && parent::commit();
-        if (!parent::inTransaction() || parent::rollBack()) {
-            $mark = parent::query("SELECT 1 FROM webhook_marks WHERE id = '$this->key'");
-            $marked = $mark && $mark->fetchAll();
+        $isSuccess = http_response_code() === self::NO_STATUS || intdiv((int) http_response_code(), 100) === 2;
+        $failure = match (true) {
+            !$completed || !$isSuccess => 'the route failed or called exit without setting a status',
+            $this->guard->hasFailed || $this->routeInTransaction => 'a statement failed or a transaction was left open',
+            default => null,
+        };
+        if ($failure !== null) {
+            $forward->rollBack([$this->guard, 'rollBack']);
+            self::respond([], $isSuccess ? "hookonce: rolled back, because $failure" : null);
+            return;
         }
-        $this->setAttribute(PDO::ATTR_ERRMODE, $errorMode);
+        try {
+            self::respond($forward->finish([$this->guard, 'commit'], [$this->guard, 'rollBack']), null);
+        } catch (\Throwable $error) {
+            self::respond($forward->confirmationIfMarked(), $error->getMessage());
+        }
+    }
+
+    /**
+     * @param array<string, string> $headers
+     * @param ?string $error turns the route's success into 500
+     */
+    private static function respond(array $headers, ?string $error): void
+    {
+        $error === null || error_log($error);
         if (headers_sent($file, $line)) {
             error_log("hookonce: cannot send Hookonce-Applied, because output started at $file:$line");
             return; // The retry will find the mark, if there is one.
         }
-        if ($marked) {
-            header("Hookonce-Applied: $this->key"); // Beside an error status, this opens a review.
+        foreach ($headers as $name => $value) {
+            header("$name: $value");
         }
-        if ($isSuccess && !($commit && $marked)) {
-            error_log($completed ? 'hookonce: rolled back, because a statement failed or a transaction was left open'
-                : 'hookonce: rolled back, because the route failed or called exit without setting a status');
+        if ($error !== null) {
             header('HTTP/1.1 500 Internal Server Error');
+            header('Cache-Control: no-store');
         } elseif (http_response_code() === self::NO_STATUS) {
             http_response_code(200);
         }
@@ -168,73 +192,17 @@ class OncePDO extends PDO
         }
     }
 
-    /**
-     * Runs one call to the database. After a failure, the transaction may be gone, so nothing
-     * more is run. A duplicate key is no failure: routes catch it to skip existing rows.
-     */
-    public function guard(string $sql, PDO|PDOStatement $caller, callable $call): mixed
+    private function run(callable $call): mixed
     {
-        if (self::$open !== $this) {
-            return $call();
-        }
-        $this->check(self::withoutLeadingComments($sql));
-        $result = false;
-        try {
-            return $result = $call();
-        } finally {
-            [$state, $code, $text] = $caller->errorInfo() + [null, null, null];
-            $isDuplicate = $state === '23505' || $code === 1062 || str_starts_with($text ?? '', 'UNIQUE constraint');
-            $this->failed = $this->failed || ($result === false && !$isDuplicate);
-            $this->sawDuplicate = $isDuplicate;
-        }
-    }
-
-    private function check(string $sql): void
-    {
-        if ($this->failed) {
-            $this->refuse('an earlier statement has failed');
-        }
-        if ($this->sawDuplicate && $this->sqliteHasRolledBack()) {
-            $this->refuse('SQLite has rolled the transaction back');
-        }
-        $this->sawDuplicate = false;
-        if ($this->isMysql && preg_match(self::COMMITS, $sql, $words)) {
-            $this->refuse(trim($words[0]) . ' would commit the transaction');
-        }
-        if (preg_match(self::WRITES, $sql, $target)) {
-            $names = preg_split('/[\s`",.(]+/', strtolower($target[0]));
-            foreach (array_intersect($names, $this->unsafeTables) as $name) {
-                $this->refuse("the table $name cannot roll back; convert it to InnoDB");
-            }
-        }
-    }
-
-    /** INSERT OR ROLLBACK ends SQLite's transaction, unnoticed by PDO. BEGIN succeeds only in that case. */
-    private function sqliteHasRolledBack(): bool
-    {
-        try {
-            return $this->getAttribute(PDO::ATTR_DRIVER_NAME) === 'sqlite' && @parent::exec('BEGIN') !== false;
-        } catch (Throwable) {
-            return false;
-        }
-    }
-
-    private function refuse(string $reason): void
-    {
-        $this->failed = true;
-        throw new PDOException("hookonce: $reason");
-    }
-
-    private static function withoutLeadingComments(string $sql): string
-    {
-        return preg_replace('~^(?:\s+|/\*.*?\*/|--[^\n]*)+~s', '', $sql);
+        return self::$open === $this ? $this->guard->run($this, $call) : $call();
     }
 
     /** Turns the route's own transaction into a savepoint. */
     private function nested(string $sql): string
     {
         $control = '/^(BEGIN|START\s+TRANSACTION|COMMIT|END|ROLLBACK)\b(?!.*\bTO\b)[\w\s,]*;?\s*$/is';
-        if (self::$open !== $this || !preg_match($control, self::withoutLeadingComments($sql), $words)) {
+        $isRoute = self::$open === $this && $this->guard->isActive;
+        if (!$isRoute || !preg_match($control, preg_replace('~^(?:\s+|/\*.*?\*/|--[^\n]*)+~s', '', $sql), $words)) {
             return $sql;
         }
         $word = strtoupper($words[1]);
@@ -249,18 +217,18 @@ class OncePDO extends PDO
     public function exec(string $statement): int|false
     {
         $sql = $this->nested($statement);
-        return $this->guard($sql, $this, fn () => parent::exec($sql));
+        return $this->run(fn () => parent::exec($sql));
     }
 
-    public function query(string $query, ?int $fetchMode = null, mixed ...$fetchModeArgs): PDOStatement|false
+    public function query(string $query, ?int $fetchMode = null, mixed ...$fetchModeArgs): \PDOStatement|false
     {
         $sql = $this->nested($query);
-        return $this->guard($sql, $this, fn () => parent::query($sql, $fetchMode, ...$fetchModeArgs));
+        return $this->run(fn () => parent::query($sql, $fetchMode, ...$fetchModeArgs));
     }
 
-    public function prepare(string $query, array $options = []): PDOStatement|false
+    public function prepare(string $query, array $options = []): \PDOStatement|false
     {
-        return $this->guard('', $this, fn () => parent::prepare($this->nested($query), $options));
+        return $this->run(fn () => parent::prepare($this->nested($query), $options));
     }
 
     public function beginTransaction(): bool
@@ -275,25 +243,15 @@ class OncePDO extends PDO
 
     public function rollBack(): bool
     {
+        if (self::$open !== $this) {
+            return parent::rollBack();
+        }
         // After a failure, finish() rolls back everything.
-        return self::$open === $this ? $this->failed || $this->exec('ROLLBACK') !== false : parent::rollBack();
+        return $this->guard->hasFailed || $this->exec('ROLLBACK') !== false;
     }
 
     public function inTransaction(): bool
     {
         return self::$open === $this ? $this->routeInTransaction : parent::inTransaction();
-    }
-}
-
-// phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasses
-class OnceStatement extends PDOStatement
-{
-    private function __construct(private OncePDO $db)
-    {
-    }
-
-    public function execute(?array $params = null): bool
-    {
-        return $this->db->guard($this->queryString, $this, fn () => parent::execute($params));
     }
 }

@@ -1,6 +1,6 @@
-"""Guarantees 1 and 2 for the PDO, Laravel and WordPress wrappers, each in its framework behind the responder and the dispatcher.
+"""Guarantees 1 and 2 for what the PDO and Laravel middlewares add to the conformance suite: an unchanged route's exits, statuses and SQL.
 
-Every wrapper runs on MariaDB, and PDO and Laravel on one other database. STACKS=all runs every combination.
+Each runs on MariaDB and on one other database. STACKS=all runs every combination.
 """
 import os
 from concurrent.futures import ThreadPoolExecutor
@@ -9,10 +9,11 @@ import hook
 from app_databases import MariaDB, PostgreSQL, SQLite
 from example_apps import checkout
 from forward_case import Forward
-from php_apps import Laravel, Pdo, SilentPdo, WordPress
-from stack_case import KEY, AnyStack, OnMariaDB, OnPostgreSQL, OnSQLite, tearDownModule  # noqa: F401
+from php_apps import Laravel, Pdo, SilentPdo
+from stack_case import AnyStack, OnSQLite, tearDownModule  # noqa: F401
+from stack_signer import KEY
 
-SHORT = [(SilentPdo, MariaDB), (Pdo, PostgreSQL), (Laravel, MariaDB), (Laravel, SQLite), (WordPress, MariaDB)]
+SHORT = [(SilentPdo, MariaDB), (Pdo, PostgreSQL), (Laravel, MariaDB), (Laravel, SQLite)]
 OTHERS = [(Pdo, MariaDB), (Pdo, SQLite), (SilentPdo, SQLite), (SilentPdo, PostgreSQL), (Laravel, PostgreSQL)]
 
 
@@ -48,31 +49,26 @@ class AnyPhp(AnyStack):
         self.assertConfirmed("echo")
 
     def test_sql_cannot_commit_early(self):
-        """Laravel refuses these statements; the others turn them into savepoints."""
+        """Laravel refuses these statements; OncePDO turns them into savepoints."""
         self.shop.write("mode", "sql BEGIN; INSERT INTO orders (session_id) VALUES ('early'); /* done */ commit; COMMIT; SELECT no")
         self.assertEqual(self.post(), (500, None))
         self.assertStored(0, 0)
 
 
-class PhpOnMariaDB(OnMariaDB):
-    def test_myisam_is_refused(self):
-        for table in self.shop.marks, "orders":
-            self.store.sql("ALTER TABLE %s ENGINE = MyISAM" % table)
-            try:
-                self.assertRolledBack("", 500)
-                self.assertIn("the table %s cannot roll back" % table, self.shop.errors())
-            finally:
-                self.store.sql("ALTER TABLE %s ENGINE = InnoDB" % table)
+class OnMariaDB:
+    def test_myisam_is_logged(self):
+        self.store.sql("ALTER TABLE orders ENGINE = MyISAM")
+        self.addCleanup(self.store.sql, "ALTER TABLE orders ENGINE = InnoDB")
+        self.assertConfirmed("")
+        self.assertIn("hookonce: no-rollback", self.shop.errors())
 
     def test_myisam_may_be_read(self):
         self.store.sql("CREATE TABLE prices ENGINE = MyISAM SELECT 1 AS amount")
         self.addCleanup(self.store.sql, "DROP TABLE prices")
         self.assertConfirmed("then UPDATE customers SET id = (SELECT amount FROM prices)")
 
-    def test_implicit_commits_are_refused(self):
-        for sql in "CREATE TABLE t (x INT)", "/* why */ truncate customers", "LOCK TABLES orders WRITE", "SET autocommit = 1":
-            self.assertRolledBack("then " + sql, 500)
-        self.assertConfirmed("then CREATE  TEMPORARY TABLE t (x INT)")
+    def test_a_temporary_table_does_not_commit(self):
+        self.assertConfirmed("then CREATE TEMPORARY TABLE t (x INT)")
 
     def test_a_hidden_commit_is_reported(self):
         """An error with a confirmation is the contradiction that opens a review."""
@@ -89,7 +85,6 @@ class PhpOnMariaDB(OnMariaDB):
         self.assertRolledBack("sql CALL fails(); INSERT INTO orders (session_id) VALUES ('late')", 500)
 
     def test_no_silent_reconnection(self):
-        """mysqli reports "gone away", on which $wpdb reconnects, only if the connection is lost between two statements."""
         self.shop.write("mode", "stall")
         with ThreadPoolExecutor() as threads:
             response = threads.submit(self.post)
@@ -106,7 +101,7 @@ class PhpOnMariaDB(OnMariaDB):
         self.assertStored(0, 0)
 
 
-class PhpOnPostgreSQL(OnPostgreSQL):
+class OnPostgreSQL:
     def test_an_aborted_transaction_is_not_confirmed(self):
         self.assertRolledBack("then INSERT INTO customers VALUES (1)", 500)
 
@@ -146,29 +141,7 @@ class InLaravel:
         self.assertRolledBack("sql purge()", 500)
 
 
-class InWordPress:
-    def request(self, query):
-        response = hook.http(self.shop.port, checkout("cs"), path="/stripe?" + query, headers={"Hookonce-Key": KEY})
-        return response.status, response.headers.get("hookonce-applied")
-
-    def test_handlers_that_end_with_exit(self):
-        for style in "admin-post", "admin-ajax", "wc-api":
-            with self.subTest(style):
-                self.store.sql("DELETE FROM orders; DELETE FROM webhook_marks")
-                for mode, status in ("404", 404), ("raise", 500), ("swallow", 500):
-                    self.shop.write("mode", mode)
-                    self.assertEqual(self.request("style=" + style), (status, None))
-                    self.assertStored(0, 0)
-                self.shop.write("mode", "die")
-                self.assertEqual([self.request("style=" + style) for _ in range(2)], [(200, KEY)] * 2)
-                self.assertStored(1, 1)
-
-    def test_a_request_without_a_handler_is_not_confirmed(self):
-        self.assertIsNone(self.request("style=admin-post&action=unknown")[1])
-        self.assertStored(0, 0)
-
-
-EXTRA = {MariaDB: PhpOnMariaDB, PostgreSQL: PhpOnPostgreSQL, SQLite: OnSQLite, Pdo: InPdo, SilentPdo: InPdo, Laravel: InLaravel, WordPress: InWordPress}
+EXTRA = {MariaDB: OnMariaDB, PostgreSQL: OnPostgreSQL, SQLite: OnSQLite, Pdo: InPdo, SilentPdo: InPdo, Laravel: InLaravel}
 for stack, kind in SHORT + OTHERS * (os.environ.get("STACKS") == "all"):
     name = stack.__name__ + kind.__name__
     globals()[name] = hook.slow(type(name, (EXTRA[stack], EXTRA[kind], AnyPhp, Forward), {"stack": stack, "kind": kind}))

@@ -1,0 +1,138 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Hookonce;
+
+/** @internal One call of once(). */
+final class Call
+{
+    /** @var ?array<int, self> the calls whose work is running */
+    private static ?array $running = null;
+    private Guard $guard;
+
+    public function __construct(private Forward $forward, private \PDO $db)
+    {
+        $this->guard = new Guard($db);
+        $forward->connect($this->guard, $this->guard->driver());
+    }
+
+    /** @param array<string, mixed>|object $request */
+    public static function accept(array|object $request, #[\SensitiveParameter] ?string $secret): Forward
+    {
+        [$header, $body] = self::readers($request);
+        try {
+            return Forward::accept('pdo', 'function', $header, $body, $secret) ?? Forward::withoutKey();
+        } catch (\UnexpectedValueException $error) {
+            throw new RejectedKey($error->getMessage(), $error->getCode());
+        }
+    }
+
+    /**
+     * @param array<string, mixed>|object $request
+     * @return array{callable(string): ?string, callable(): ?string} the readers of a header and of the body
+     */
+    private static function readers(array|object $request): array
+    {
+        if ($request instanceof \Psr\Http\Message\RequestInterface) {
+            return [
+                fn (string $name): ?string => $request->hasHeader($name) ? $request->getHeaderLine($name) : null,
+                fn (): ?string => $request->getBody()->isSeekable() ? self::peek($request->getBody()) : null,
+            ];
+        }
+        if ($request instanceof \Symfony\Component\HttpFoundation\Request) {
+            return [fn (string $name): ?string => $request->headers->get($name), fn () => $request->getContent()];
+        }
+        if (!is_array($request) || !isset($request['REQUEST_METHOD'])) { // Another array would never have a key.
+            throw new \TypeError('hookonce: the request must be $_SERVER, a PSR-7 request or a Symfony request');
+        }
+        $header = function (string $name) use ($request): ?string {
+            $variable = strtoupper(strtr($name, '-', '_'));
+            return $request[$name === 'Content-Type' ? $variable : "HTTP_$variable"] ?? null;
+        };
+        return [$header, fn (): ?string => PHP_SAPI === 'cli' ? null : file_get_contents('php://input')];
+    }
+
+    /** Reads the whole body, and leaves its position for the work as it was. */
+    private static function peek(\Psr\Http\Message\StreamInterface $body): string
+    {
+        $position = $body->tell();
+        $text = (string) $body;
+        $body->seek($position);
+        return $text;
+    }
+
+    /** @return array<string, string> */
+    public function run(callable $work): array
+    {
+        if ($this->db instanceof Transaction || $this->db->inTransaction() || $this->isWrapped()) {
+            throw new \LogicException('hookonce: once() needs its own transaction, but one is already open');
+        }
+        $this->guard->begin();
+        try {
+            $this->forward->insertMark() && $this->perform($work);
+        } catch (\Throwable $error) {
+            $this->forward->rollBack([$this->guard, 'rollBack']);
+            throw $error;
+        }
+        return $this->forward->finish([$this->guard, 'commit'], [$this->guard, 'rollBack']);
+    }
+
+    /** OncePDO hides the transaction of applyOnce() from inTransaction(). */
+    private function isWrapped(): bool
+    {
+        return $this->db instanceof OncePDO && method_exists($this->db, 'isApplying') && $this->db->isApplying();
+    }
+
+    private function perform(callable $work): void
+    {
+        $transaction = new Transaction($this->db, $this->guard);
+        $status = http_response_code();
+        $this->watchForExit();
+        $this->guard->isActive = true;
+        ob_start();
+        try {
+            $result = $work($transaction);
+        } finally {
+            $output = (string) ob_get_clean();
+            $this->guard->isActive = false;
+            unset(self::$running[spl_object_id($this)]);
+        }
+        $isResponse = $result instanceof \Psr\Http\Message\ResponseInterface
+            || $result instanceof \Symfony\Component\HttpFoundation\Response;
+        if ($isResponse || $output !== '' || (http_response_code() !== $status && http_response_code() >= 300)) {
+            $printed = $output === '' ? '' : '; it printed ' . json_encode(substr($output, 0, 200));
+            throw new \LogicException("hookonce: the work must not respond; throw to roll back$printed");
+        }
+        if ($result instanceof \Generator) {
+            throw new \LogicException('hookonce: the work must not be a generator, because nothing would run it');
+        }
+        if ($this->guard->hasFailed || $transaction->inTransaction()) {
+            throw new \RuntimeException('hookonce: the work has caught a database error, or left a transaction open');
+        }
+    }
+
+    /** PHP would otherwise respond to an exit in the work with 200. */
+    private function watchForExit(): void
+    {
+        if (self::$running === null) {
+            self::$running = [];
+            register_shutdown_function(static function (): void {
+                foreach (self::$running as $call) {
+                    $call->afterExit();
+                }
+            });
+        }
+        self::$running[spl_object_id($this)] = $this;
+    }
+
+    private function afterExit(): void
+    {
+        $this->guard->isActive = false;
+        $this->forward->rollBack([$this->guard, 'rollBack']);
+        error_log('hookonce: rolled back, because the script ended inside the work');
+        if (!headers_sent() && http_response_code() < 300) {
+            header('HTTP/1.1 500 Internal Server Error');
+        }
+    }
+}

@@ -1,0 +1,20 @@
+<?php
+
+// The Laravel library carries a copy of this class, which tests/tools/embed_forward.py writes.
+
+declare(strict_types=1);
+
+namespace Hookonce;
+
+/** @internal A prepared statement whose failure is noticed even if the work catches it. */
+final class Statement extends \PDOStatement
+{
+    private function __construct(private Guard $guard)
+    {
+    }
+
+    public function execute(?array $params = null): bool
+    {
+        return $this->guard->run($this, fn () => parent::execute($params));
+    }
+}
