@@ -3,65 +3,240 @@
 /**
  * Plugin Name: Apply webhooks once
  * Description: Applies each webhook that hookonce forwards exactly once.
+ * Version: 1.2.0
  * Requires at least: 6.1
  * Requires PHP: 8.0
+ * Update URI: false
  *
- * To install it, copy this file to wp-content/mu-plugins. It needs MySQL or MariaDB, and
- * creates the table wp_webhook_marks when the first forward arrives.
+ * Install it as an ordinary plugin, or copy this file alone to wp-content/mu-plugins. Then define
+ * HOOKONCE_SECRET in wp-config.php. It needs MySQL or MariaDB, and creates the table
+ * wp_webhook_marks when the first forward arrives.
  *
- * It wraps REST routes, and the handlers of admin-post.php, admin-ajax.php and WooCommerce's
- * wc-api, whenever a request has a Hookonce-Key header. They must write through $wpdb.
- *
- * Keep the marks forever, or for twice the sink's idempotency_window if you set one.
+ * A forward runs in one transaction on $wpdb's connection, from plugins_loaded to the end of shutdown.
+ * Requests without a Hookonce-Key header are not affected.
  */
 
 declare(strict_types=1);
 
-namespace Hookonce;
+namespace Hookonce\WordPress;
 
 use mysqli;
-use WP_Error;
+use RuntimeException;
+use Throwable;
+use UnexpectedValueException;
 use WP_REST_Request;
-use WP_REST_Response;
 
+// A site may have two copies of this file. PHP declares top-level classes before it runs
+// any statement, so only a block around them can keep the second copy from declaring them again.
+// phpcs:disable Generic.WhiteSpace.ScopeIndent, PSR1.Classes.ClassDeclaration.MultipleClasses
+if (defined('ABSPATH') && !class_exists(ApplyOnce::class, false)) :
+/** Leads one forward from its key to its confirmation. */
 final class ApplyOnce
 {
-    /** MySQL commits before these statements. */
-    private const COMMITS = '/^(?:(?:ALTER|CREATE|DROP)\s++(?!TEMPORARY)|SET\s[^=]*autocommit'
-        . '|(?:ANALYZE|FLUSH|GRANT|LOCK|OPTIMIZE|RENAME|REPAIR|REVOKE|TRUNCATE)\b)/i';
-    /** The part of a write that names its tables. */
-    private const WRITES = '/^(?:INSERT|REPLACE|UPDATE|DELETE)\b.*?(?:\(|\b(?:SET|VALUES?|SELECT|WHERE)\b|$)/is';
+    /** Null once the transaction has ended. */
+    private ?Transaction $transaction = null;
+    private Forward $forward;
+    private Response $response;
+    private ?CacheJournal $cache = null;
+    private bool $hasCrashed = false;
+    /** @var list<array{string, array<string, mixed>}> the URL and the arguments of each deferred request */
+    private array $deferred = [];
 
-    private bool $started = false;
-    private ?WP_REST_Request $request = null;
-    /** The connection, while the transaction is open. */
-    private ?mysqli $connection = null;
-    private string $table;
-    private int $reconnectRetries;
-    private int $earlierErrors;
-    private int $writes = 0;
-    private bool $routeInTransaction = false;
-    /** @var string[] the tables that cannot roll back */
-    private array $unsafeTables;
-
-    public function __construct(private string $key)
+    private function __construct(private bool $isSigned)
     {
-        add_filter('rest_dispatch_request', [$this, 'beforeRestRoute'], PHP_INT_MIN, 2);
-        add_filter('rest_request_after_callbacks', [$this, 'afterRestRoute'], PHP_INT_MAX, 3);
-        add_action('all', [$this, 'beforeAnyHook']);
-        add_action('shutdown', [$this, 'afterExit'], PHP_INT_MIN);
-        add_filter('query', [$this, 'beforeQuery'], PHP_INT_MAX);
     }
 
-    /** Runs after the route's permission_callback. A result other than null replaces the route. */
-    public function beforeRestRoute(mixed $result, WP_REST_Request $request): mixed
+    public static function load(): void
     {
-        if ($this->started || $request->get_header('Hookonce-Key') === null) {
-            return $result; // An internal request.
+        if (class_exists('Hookonce\ApplyOnce', false)) { // Two transactions would end each other.
+            self::notify('Delete the file apply-once.php of version 1.1.0. It keeps the current version from running.');
+            return;
         }
-        $this->request = $request;
-        http_response_code(500); // The status after die(), unless the route sets one.
-        return $this->insertMark() ? $result : new WP_REST_Response('Already applied');
+        $isSigned = Forward::secret() !== null;
+        if (!$isSigned) {
+            self::notify('Add define(\'HOOKONCE_SECRET\', \'...\'); to wp-config.php, with the signing secret of the'
+                . ' hookonce endpoint, or of its sink if that has one. Until then, anybody can mark an event as'
+                . ' applied, and only some kinds of webhook route are protected.');
+        }
+        if (self::header('Hookonce-Key') !== null) {
+            $isSigned ? (new self(true))->wrapRequest() : new UnsignedRoutes(new self(false));
+        }
+    }
+
+    private static function notify(string $text): void
+    {
+        add_action('all_admin_notices', static function () use ($text): void {
+            if (current_user_can(is_multisite() ? 'manage_network_options' : 'manage_options')) {
+                printf('<div class="notice notice-warning"><p>Apply webhooks once: %s</p></div>', esc_html($text));
+            }
+        });
+    }
+
+    private static function header(string $name): ?string
+    {
+        $variable = strtoupper(strtr($name, '-', '_'));
+        return $_SERVER[$name === 'Content-Type' ? $variable : "HTTP_$variable"] ?? null;
+    }
+
+    private function wrapRequest(): void
+    {
+        $this->begin();
+        $this->cache = CacheJournal::start(self::header('Hookonce-Key'));
+        // Starting cron writes a row of wp_options, for which every visitor would wait until the commit.
+        remove_action('init', 'wp_cron');
+        add_filter('pre_http_request', [$this, 'deferRequest'], PHP_INT_MAX, 3);
+        add_action('shutdown', [$this, 'noteCrash'], PHP_INT_MIN);
+        // Registered during the shutdown, finish() also follows the shutdown functions of other plugins.
+        register_shutdown_function(fn () => register_shutdown_function([$this, 'finish']));
+    }
+
+    /** Ends the request unless the key is accepted and new. */
+    public function begin(): void
+    {
+        $this->response = new Response();
+        try {
+            $this->forward = $this->accept();
+            $this->transaction = new Transaction($this->forward, fn (string $reason) => $this->abort($reason));
+            if ($this->transaction->begin(self::header('Hookonce-Key'))) {
+                return;
+            }
+            $this->finish(200) && $this->response->replace(200, 'Already applied');
+        } catch (UnexpectedValueException $rejection) {
+            $this->response->replace($rejection->getCode(), $rejection->getMessage());
+        } catch (Throwable $error) {
+            $this->fail($error->getMessage());
+        }
+        $this->isSigned && remove_all_actions('shutdown'); // They are part of the work.
+        exit;
+    }
+
+    private function accept(): Forward
+    {
+        $header = static fn (string $name): ?string => self::header($name);
+        $body = static fn (): string => (string) file_get_contents('php://input');
+        $forward = Forward::accept('wordpress', 'middleware', $header, $body);
+        if (!$this->isSigned && $header('Hookonce-Trial') !== null) {
+            // Any visitor could use a public route, and have its records of that rolled back.
+            throw new UnexpectedValueException('Hookonce-Trial needs HOOKONCE_SECRET in wp-config.php', 403);
+        }
+        return $forward;
+    }
+
+    /** Plugins start background jobs with a non-blocking request. Before the commit, a job would read old rows. */
+    public function deferRequest(mixed $result, array $arguments, mixed $url): mixed
+    {
+        if (!$this->transaction || $result !== false || ($arguments['blocking'] ?? true)) {
+            return $result;
+        }
+        $this->deferred[] = [$url, $arguments];
+        $this->forward->flag('deferred-jobs');
+        return ['headers' => [], 'body' => '', 'response' => ['code' => false, 'message' => false], 'cookies' => []];
+    }
+
+    /** PHP remembers only the last error, so a warning in a shutdown hook would hide a fatal one. */
+    public function noteCrash(): void
+    {
+        $fatal = E_ERROR | E_PARSE | E_COMPILE_ERROR | E_USER_ERROR | E_RECOVERABLE_ERROR;
+        $this->hasCrashed = $this->hasCrashed || ((error_get_last()['type'] ?? 0) & $fatal);
+    }
+
+    /** After exit in a shutdown hook, PHP skips the other shutdown functions, but still runs destructors. */
+    public function __destruct()
+    {
+        $this->finish();
+    }
+
+    /** Commits if the status is 2xx and nothing has failed. Returns false if it has turned a success into an error. */
+    public function finish(?int $status = null): bool
+    {
+        if (!$this->transaction) {
+            return true;
+        }
+        $this->noteCrash();
+        $status ??= $this->response->status();
+        try {
+            if (intdiv($status, 100) !== 2) {
+                $this->end();
+                $this->response->release($status, []);
+            } elseif ($this->hasCrashed) {
+                throw new RuntimeException('rolled back after a fatal error');
+            } else {
+                $headers = $this->transaction->commit();
+                $this->end();
+                $this->response->release($status, $headers);
+            }
+            return true;
+        } catch (Throwable $error) {
+            $this->fail($error->getMessage());
+            return false;
+        }
+    }
+
+    /** Rolls back unless the work is committed, and lets the object cache, the locks and the jobs follow. */
+    private function end(): void
+    {
+        [$transaction, $this->transaction] = [$this->transaction, null];
+        if (!$transaction) {
+            return;
+        }
+        $transaction->rollBack();
+        if ($this->cache) {
+            $this->cache->invalidate($transaction->isCommitted);
+        } elseif (!$transaction->isCommitted && $transaction->hasWritten) {
+            wp_cache_flush();
+        }
+        // After a rollback of the whole request, what destructors still write must be discarded too.
+        $transaction->close(autocommit: $transaction->isCommitted || !$this->isSigned);
+        foreach ($transaction->isCommitted ? $this->deferred : [] as [$url, $arguments]) {
+            wp_remote_request($url, $arguments);
+        }
+    }
+
+    private function fail(string $reason): void
+    {
+        $this->end();
+        error_log(str_starts_with($reason, 'hookonce: ') ? $reason : "hookonce: $reason");
+        $this->response->replace(500, 'Not confirmed; the error log of PHP has the reason');
+    }
+
+    /** Ends the request, because code that uses $wpdb does not expect exceptions. */
+    private function abort(string $reason): void
+    {
+        $this->fail($reason);
+        if ($this->isSigned) { // On a new connection, their writes would be committed.
+            remove_all_actions('shutdown');
+            add_filter('query', static fn () => exit, PHP_INT_MAX);
+        }
+        exit;
+    }
+}
+
+/**
+ * Serves only sites that were set up for version 1.1.0, and have no secret. There anybody can send a key,
+ * so the transaction must not grow beyond the routes of that version. Around a whole request, it would let
+ * a visitor store marks from any page, and roll back what the site records about a failed login.
+ */
+final class UnsignedRoutes
+{
+    private bool $hasBegun = false;
+    private ?WP_REST_Request $request = null;
+
+    public function __construct(private ApplyOnce $once)
+    {
+        add_action('all', [$this, 'beforeHook'], 10, 3);
+        add_filter('rest_request_after_callbacks', [$this, 'afterRestRoute'], PHP_INT_MAX, 3);
+        add_action('shutdown', static fn () => $once->finish(), PHP_INT_MIN);
+    }
+
+    public function beforeHook(string $hook, mixed $result = null, mixed $request = null): void
+    {
+        $isRest = $hook === 'rest_dispatch_request' && Response::isExternal($request);
+        $isAction = preg_match('/^(?:admin_post|wp_ajax)_nopriv/', $hook)
+            || (preg_match('/^woocommerce_api_(?!request$)/', $hook) && did_action('woocommerce_api_request'));
+        if (!$this->hasBegun && ($isRest || ($isAction && has_action($hook)))) {
+            [$this->hasBegun, $this->request] = [true, $isRest ? $request : null];
+            $this->once->begin();
+        }
     }
 
     public function afterRestRoute(mixed $response, array $handler, WP_REST_Request $request): mixed
@@ -69,154 +244,181 @@ final class ApplyOnce
         if ($request !== $this->request) {
             return $response;
         }
-        $isSuccess = !is_wp_error($response) && intdiv((int) rest_ensure_response($response)->get_status(), 100) === 2;
-        if ($this->finish($isSuccess) || !$isSuccess) {
-            return $response;
+        $status = is_wp_error($response) ? 500 : (int) rest_ensure_response($response)->get_status();
+        return $this->once->finish($status) ? $response : exit;
+    }
+}
+
+/** The transaction on $wpdb's connection. It watches the work's statements through the filter "query". */
+final class Transaction
+{
+    private const CONTROL = '/^(BEGIN|START\s+TRANSACTION|COMMIT|ROLLBACK)\b(?!.*\bTO\b)[\w\s,]*;?\s*$/is';
+    private const UNLOCK = '/^(?:SELECT|DO)\s+RELEASE_LOCK\s*\(\s*([\'"])[^\'"]*\1\s*\)(\s+AS\s+\w+)?[\s;]*$/i';
+
+    public bool $isCommitted = false;
+    public bool $hasWritten = false;
+    private bool $isOpen = false;
+    private \wpdb $wpdb;
+    private mysqli $connection;
+    private string $table;
+    private string $key;
+    /** The id that the mark has while the work runs; null for a duplicate. */
+    private ?string $placeholder = null;
+    private int $reconnectRetries;
+    private int $earlierErrors;
+    private bool $routeInTransaction = false;
+    /** @var list<string> the statements that release the work's named locks */
+    private array $unlocks = [];
+
+    /** @param \Closure(string): void $abort ends the request */
+    public function __construct(private Forward $forward, private \Closure $abort)
+    {
+        $this->wpdb = $GLOBALS['wpdb'];
+        if (!$this->wpdb->dbh instanceof mysqli) {
+            throw new RuntimeException('this plugin needs MySQL or MariaDB');
         }
-        return new WP_Error('hookonce_rolled_back', 'Rolled back', ['status' => 500]);
+        $this->table = $this->wpdb->prefix . 'webhook_marks';
+        $this->createTable();
+        $this->connection = $this->wpdb->dbh;
+        $this->earlierErrors = count($GLOBALS['EZSQL_ERROR'] ?? []);
+        // On a new connection, the rest of the work would be committed without the mark.
+        [$this->reconnectRetries, $this->wpdb->reconnect_retries] = [$this->wpdb->reconnect_retries, 0];
+        $forward->connect(fn (string $sql) => $this->run($sql), 'mysql', $this->table);
     }
 
-    /** The other kinds of handler normally end with exit, so afterExit() goes by their status. */
-    public function beforeAnyHook(string $hook): void
+    private function createTable(): void
     {
-        $isHandler = preg_match('/^(?:admin_post|wp_ajax)_nopriv/', $hook)
-            || (preg_match('/^woocommerce_api_(?!request$)/', $hook) && did_action('woocommerce_api_request'));
-        if ($isHandler && !$this->started && has_action($hook) && !$this->insertMark()) {
-            exit('Already applied');
-        }
-    }
-
-    public function afterExit(): void
-    {
-        $fatal = (error_get_last()['type'] ?? 0) & (E_ERROR | E_PARSE | E_COMPILE_ERROR | E_USER_ERROR);
-        $this->connection && self::adoptStatusHeader();
-        $isSuccess = intdiv((int) http_response_code(), 100) === 2;
-        if ($this->connection && !$this->finish($isSuccess && !$fatal) && $isSuccess) {
-            status_header(500);
-        }
-    }
-
-    /** CGI and php-fpm take the status from a Status header, which http_response_code() does not report. */
-    private static function adoptStatusHeader(): void
-    {
-        $header = current(preg_grep('/^Status:\s*\d{3}\b/i', headers_list()));
-        if ($header === false || headers_sent()) {
-            return;
-        }
-        header_remove('Status');
-        $status = trim(substr($header, strlen('Status:')));
-        if ($status[0] !== '2') { // A success never replaces an error.
-            header("HTTP/1.1 $status");
-        }
-    }
-
-    /** Returns whether the key is new. A concurrent duplicate waits here for the first transaction. */
-    private function insertMark(): bool
-    {
-        global $wpdb, $EZSQL_ERROR;
-        $this->started = true;
-        if (!preg_match('/^[0-9a-f]{64}$/D', $this->key)) {
-            $this->refuse('invalid Hookonce-Key', 400);
-        }
-        if (!$wpdb->dbh instanceof mysqli) {
-            $this->refuse('this plugin needs MySQL or MariaDB');
-        }
-        ob_start(); // Output would send the headers before the commit.
-        ini_set('display_errors', '0'); // A fatal error's message can bypass that buffer.
-        $this->table = $wpdb->prefix . 'webhook_marks';
-        $this->migrate();
-        $this->unsafeTables = $wpdb->get_col("SELECT LOWER(table_name) FROM information_schema.tables
-            WHERE table_schema = DATABASE() AND engine <> 'InnoDB'");
-        if ($wpdb->last_error || $wpdb->query('START TRANSACTION') === false) {
-            $this->refuse('cannot begin a transaction');
-        }
-        $this->connection = $wpdb->dbh;
-        $this->earlierErrors = count($EZSQL_ERROR ?? []);
-        // On a new connection, the rest of the route would be committed without the mark.
-        [$this->reconnectRetries, $wpdb->reconnect_retries] = [$wpdb->reconnect_retries, 0];
-        $isNew = $wpdb->query($wpdb->prepare("INSERT IGNORE INTO $this->table (id) VALUES (%s)", $this->key)) === 1;
-        $wpdb->query('SAVEPOINT webhook');
-        $this->writes = 0;
-        return $isNew;
-    }
-
-    private function migrate(): void
-    {
-        global $wpdb;
-        if (!$wpdb->get_var($wpdb->prepare('SHOW TABLES LIKE %s', $wpdb->esc_like($this->table)))) {
-            require_once ABSPATH . 'wp-admin/includes/upgrade.php';
-            dbDelta("CREATE TABLE $this->table (
-                id char(64) NOT NULL,
-                created_at timestamp NOT NULL DEFAULT CURRENT_TIMESTAMP,
-                PRIMARY KEY  (id)
-            ) ENGINE=InnoDB");
+        $wpdb = $this->wpdb;
+        $exists = $wpdb->get_var($wpdb->prepare('SHOW TABLES LIKE %s', $wpdb->esc_like($this->table)));
+        $exists || $wpdb->query("CREATE TABLE IF NOT EXISTS $this->table (
+            id CHAR(64) NOT NULL PRIMARY KEY,
+            created_at TIMESTAMP NOT NULL DEFAULT CURRENT_TIMESTAMP
+        ) ENGINE = InnoDB");
+        if ($wpdb->last_error) {
+            throw new RuntimeException("cannot create the table $this->table: $wpdb->last_error");
         }
     }
 
-    /** Commits if that is wanted and safe, and rolls back otherwise. Returns whether the forward is applied. */
-    private function finish(bool $commit): bool
+    /** Bypasses $wpdb, which could send the statement over another connection. */
+    private function run(string $sql): array|int
     {
-        global $wpdb;
-        if ($commit && ($this->hasFailed() || $this->routeInTransaction)) {
-            error_log('hookonce: rolled back, because a statement failed or a transaction was left open');
-            $commit = false;
+        $result = $this->connection->query($sql);
+        if ($result === false) {
+            throw new RuntimeException($this->connection->error);
         }
-        // These statements bypass $wpdb, which could send them over another connection.
-        [$db, $this->connection] = [$this->connection, null];
-        $wpdb->reconnect_retries = $this->reconnectRetries;
-        try {
-            // The savepoint cannot be released if the transaction has ended.
-            $commit = $commit && $db->query('RELEASE SAVEPOINT webhook') && $db->query('COMMIT');
-            $ended = $commit || $db->query('ROLLBACK');
-            $marked = $ended && ($db->query("SELECT 1 FROM $this->table WHERE id = '$this->key'")->num_rows ?? 0) > 0;
-        } catch (\Throwable) { // The connection is closed.
-            $commit = $marked = false;
+        if ($result === true) {
+            return $this->connection->affected_rows;
         }
-        if (!$commit && $this->writes > 0) {
-            wp_cache_flush(); // A persistent object cache would show the retry what has been rolled back.
-        }
-        if ($marked && !headers_sent()) {
-            header("Hookonce-Applied: $this->key"); // Beside an error status, this opens a review.
-        }
-        return $commit && $marked;
+        return array_map('array_values', iterator_to_array($result)); // fetch_all() needs mysqlnd in PHP 8.0.
     }
 
-    /** A duplicate key is no failure: routes use it to skip existing rows. */
-    private function hasFailed(): bool
+    /**
+     * Returns whether the key is new.
+     *
+     * Any plugin may commit implicitly before the route has run, for example with CREATE TABLE IF NOT EXISTS
+     * on init. That must not commit the mark, so its row has another id until the work is done. The key stays
+     * locked meanwhile. With autocommit off, the rest of the work is then in a transaction again.
+     */
+    public function begin(string $key): bool
     {
-        global $wpdb, $EZSQL_ERROR;
-        if ($wpdb->dbh !== $this->connection) {
-            return true;
-        }
-        if ($this->connection->errno === 1062 && $wpdb->last_error === $this->connection->error) {
-            $this->earlierErrors = count($EZSQL_ERROR ?? []);
+        $this->key = $key;
+        $this->forward->useReadCommitted();
+        $this->run('START TRANSACTION');
+        $this->run('SET autocommit = 0');
+        if (!$this->forward->insertMark()) {
             return false;
         }
-        return $wpdb->last_error !== '' || count($EZSQL_ERROR ?? []) > $this->earlierErrors;
+        $this->placeholder = 'unfinished-' . bin2hex(random_bytes(16));
+        $this->run("UPDATE $this->table SET id = '$this->placeholder' WHERE id = '$key'");
+        add_filter('query', [$this, 'beforeQuery'], PHP_INT_MAX);
+        return $this->isOpen = true;
     }
 
-    /** After a failure, the transaction may be gone, so nothing more is run. */
+    /**
+     * Returns the response's headers. A trial is rolled back.
+     *
+     * @return array<string, string>
+     */
+    public function commit(): array
+    {
+        $fault = $this->routeInTransaction ? 'the work has left a transaction open' : $this->fault();
+        if ($fault !== null) {
+            throw new RuntimeException("rolled back, because $fault");
+        }
+        $restore = "UPDATE $this->table SET id = '$this->key' WHERE id = '$this->placeholder'";
+        if ($this->placeholder && !$this->run($restore)) {
+            throw new RuntimeException('the work has rolled the transaction back, or deleted the mark');
+        }
+        $commit = function (): void {
+            $this->isOpen = false;
+            $this->run('COMMIT');
+            $this->isCommitted = true;
+        };
+        // After an implicit commit, finish() fails. A retry would repeat what is committed, so the rest follows it.
+        $isTrial = ($_SERVER['HTTP_HOOKONCE_TRIAL'] ?? null) === 'rollback';
+        return $this->forward->finish($commit, fn () => $this->isOpen && !$isTrial ? $commit() : $this->rollBack());
+    }
+
+    /** Does nothing after a commit. */
+    public function rollBack(): void
+    {
+        $this->isOpen = false;
+        if ($this->isCommitted) {
+            return;
+        }
+        $this->attempt('ROLLBACK');
+        if ($this->placeholder) {
+            $this->attempt("DELETE FROM $this->table WHERE id = '$this->placeholder'", 'COMMIT');
+        }
+    }
+
+    public function close(bool $autocommit): void
+    {
+        $this->attempt(...$this->unlocks);
+        if ($autocommit) {
+            $this->attempt('SET autocommit = 1');
+            $this->wpdb->reconnect_retries = $this->reconnectRetries;
+        }
+    }
+
+    private function attempt(string ...$statements): void
+    {
+        try {
+            array_map(fn (string $sql) => $this->run($sql), $statements);
+        } catch (Throwable) { // The server has lost the connection, and so has rolled back and released the locks.
+        }
+    }
+
+    /** Returns why the work must not continue. A duplicate key is no reason: routes use it to skip existing rows. */
+    private function fault(): ?string
+    {
+        $errors = $GLOBALS['EZSQL_ERROR'] ?? [];
+        if ($this->wpdb->dbh !== $this->connection) {
+            return 'the connection has changed';
+        }
+        if ($this->connection->errno === 1062 && $this->wpdb->last_error === $this->connection->error) {
+            $this->earlierErrors = count($errors);
+            return null;
+        }
+        $error = $errors[$this->earlierErrors]['error_str'] ?? $this->wpdb->last_error;
+        return $error === '' && count($errors) <= $this->earlierErrors ? null : "a statement has failed: $error";
+    }
+
     public function beforeQuery(?string $query): ?string
     {
-        if (!$this->connection || !$query) {
+        if (!$this->isOpen || !$query) {
             return $query;
         }
-        if ($this->hasFailed()) {
-            $this->refuse('an earlier statement has failed, or the connection has changed');
+        $fault = $this->fault();
+        $fault === null || ($this->abort)("rolled back, because $fault");
+        $sql = preg_replace('~^(?:\s+|/\*.*?\*/|--[^\n]*)+~s', '', $query) ?? $query;
+        $this->hasWritten = $this->hasWritten || preg_match('/^(?:INSERT|REPLACE|UPDATE|DELETE)\b/i', $sql);
+        // Whoever gets a lock next expects to see what was written under it, so it is held until the commit.
+        if (preg_match(self::UNLOCK, $sql, $parts)) {
+            $this->unlocks[] = $sql;
+            return 'SELECT 1' . ($parts[2] ?? '');
         }
-        $sql = preg_replace('~^(?:\s+|/\*.*?\*/|--[^\n]*)+~s', '', $query);
-        if (preg_match(self::COMMITS, $sql, $words)) {
-            $this->refuse(trim($words[0]) . ' would commit the transaction');
-        }
-        if (preg_match(self::WRITES, $sql, $target)) {
-            $names = preg_split('/[\s`",.(]+/', strtolower($target[0]));
-            foreach (array_intersect($names, $this->unsafeTables) as $name) {
-                $this->refuse("the table $name cannot roll back; convert it to InnoDB");
-            }
-            $this->writes++;
-        }
-        $control = '/^(BEGIN|START\s+TRANSACTION|COMMIT|ROLLBACK)\b(?!.*\bTO\b)[\w\s,]*;?\s*$/is';
-        return preg_match($control, $sql, $words) ? $this->nested(strtoupper($words[1])) : $query;
+        return preg_match(self::CONTROL, $sql, $words) ? $this->nested(strtoupper($words[1])) : $query;
     }
 
     /** Turns the route's own transaction into a savepoint. */
@@ -224,22 +426,479 @@ final class ApplyOnce
     {
         $wasInTransaction = $this->routeInTransaction;
         $this->routeInTransaction = $word !== 'COMMIT' && $word !== 'ROLLBACK';
-        if ($this->routeInTransaction || !$wasInTransaction) {
-            return 'SAVEPOINT route';
-        }
-        return $word === 'ROLLBACK' ? 'ROLLBACK TO SAVEPOINT route' : 'RELEASE SAVEPOINT route';
+        return $word === 'ROLLBACK' && $wasInTransaction ? 'ROLLBACK TO SAVEPOINT route' : 'SAVEPOINT route';
     }
+}
 
-    /** Ends the request, because code that uses $wpdb does not expect exceptions. */
-    private function refuse(string $reason, int $status = 500): void
+/** Holds the response back until the transaction has ended. */
+final class Response
+{
+    private bool $isHeld = true;
+    private string $body = '';
+    /** The nesting level of the output buffer; null once it has been ended. */
+    private ?int $level = null;
+    /** The work's status, if the headers have left before the commit. */
+    private ?int $earlyStatus = null;
+
+    public function __construct()
     {
-        $this->connection && $this->finish(false);
-        error_log("hookonce: $reason");
-        status_header($status);
-        exit($status === 400 ? $reason : 'Rolled back; see the error log');
+        $this->startBuffer();
+        ini_set('display_errors', '0'); // A fatal error's message can bypass the buffer.
+        ignore_user_abort(true); // PHP would otherwise end the work halfway, with the status 200.
+        header_register_callback(fn () => $this->beforeHeaders());
+        add_filter('status_header', [$this, 'noteStatus'], PHP_INT_MAX, 2);
+        add_filter('rest_dispatch_request', [$this, 'beforeRestRoute'], PHP_INT_MIN, 2);
+        add_action('shutdown', [$this, 'startBuffer'], 2); // WordPress flushes all buffers at priority 1.
+    }
+
+    public function startBuffer(): void
+    {
+        if ($this->level === null) {
+            ob_start(fn (string $output, int $phase): string => $this->hold($output, $phase));
+            $this->level = ob_get_level();
+        }
+    }
+
+    /** Flushing this buffer passes nothing on, because the first byte would send the headers. */
+    private function hold(string $output, int $phase): string
+    {
+        $this->level = $phase & PHP_OUTPUT_HANDLER_FINAL ? null : $this->level;
+        $body = $this->body . ($phase & PHP_OUTPUT_HANDLER_CLEAN ? '' : $output);
+        $this->body = $this->isHeld ? $body : '';
+        return $this->isHeld ? '' : $body;
+    }
+
+    /** Plugins also make REST requests within the process. Those do not have the forward's headers. */
+    public static function isExternal(mixed $request): bool
+    {
+        return $request instanceof WP_REST_Request && $request->get_header('Hookonce-Key') !== null;
+    }
+
+    /** A REST route normally returns, so die() is a failure there unless the route has set a status. */
+    public function beforeRestRoute(mixed $result, mixed $request): mixed
+    {
+        $this->isHeld && self::isExternal($request) && http_response_code(500);
+        return $result;
+    }
+
+    /**
+     * The work may respond early, as with fastcgi_finish_request(), and can still fail afterwards.
+     * An error makes hookonce retry. The retry waits for this transaction, and confirms if it has committed.
+     */
+    private function beforeHeaders(): void
+    {
+        if ($this->isHeld) {
+            $this->earlyStatus = $this->status();
+            self::setStatus(intdiv($this->earlyStatus, 100) === 2 ? 500 : $this->earlyStatus);
+            header('Cache-Control: no-store');
+            error_log('hookonce: the response has started before the commit, so only the retry can be confirmed');
+        }
+    }
+
+    public function noteStatus(mixed $line, mixed $status): mixed
+    {
+        $this->earlyStatus = $this->earlyStatus === null ? null : (int) $status;
+        return $line;
+    }
+
+    /** CGI and php-fpm take the status from a Status header, which http_response_code() does not report. */
+    public function status(): int
+    {
+        $header = current(preg_grep('/^Status:\s*[13-5]\d\d\b/i', headers_list())); // A success never hides an error.
+        return $this->earlyStatus ?? (int) ($header ? trim(substr($header, strlen('Status:'))) : http_response_code());
+    }
+
+    /** Unlike http_response_code(), this also replaces an earlier status line. */
+    private static function setStatus(int $status): void
+    {
+        header_remove('Status');
+        header("HTTP/1.1 $status " . (get_status_header_desc($status) ?: 'Unknown'), true, $status);
+    }
+
+    /** @param array<string, string> $headers */
+    public function release(int $status, array $headers): void
+    {
+        $this->isHeld = false;
+        $this->startBuffer(); // It passes the body on.
+        if (!headers_sent()) {
+            self::setStatus($status);
+            foreach ($headers as $name => $value) {
+                header("$name: $value");
+            }
+        }
+    }
+
+    /** Discards the work's output, and responds with one line. */
+    public function replace(int $status, string $line): void
+    {
+        $this->release($status, ['Content-Type' => 'text/plain; charset=utf-8', 'Cache-Control' => 'no-store']);
+        headers_sent() || header_remove('Content-Length');
+        while ($this->level !== null && ob_end_clean()) {
+            continue;
+        }
+        echo "$line\n";
     }
 }
 
-if (isset($_SERVER['HTTP_HOOKONCE_KEY'])) {
-    new ApplyOnce($_SERVER['HTTP_HOOKONCE_KEY']);
+/**
+ * Stands in for a persistent object cache, such as Redis, and notes the keys that the work changes.
+ * That cache does not roll back, and until the commit, visitors refill deleted keys from the old rows.
+ */
+final class CacheJournal
+{
+    /** The position of the group among each method's arguments. */
+    private const GROUP = [
+        'add' => 2, 'set' => 2, 'replace' => 2, 'incr' => 2, 'decr' => 2, 'increment' => 2, 'decrement' => 2,
+        'delete' => 1, 'add_multiple' => 1, 'set_multiple' => 1, 'delete_multiple' => 1,
+    ];
+
+    /** @var array<string, array<string, bool>> by group and key, whether to delete it after a commit too */
+    private array $changes = [];
+    /** @var list<string> */
+    private array $flushedGroups = [];
+
+    private function __construct(private object $original)
+    {
+    }
+
+    /** Returns null if there is no such cache, or if its functions do not use the global object. */
+    public static function start(string $key): ?self
+    {
+        if (!wp_using_ext_object_cache() || !is_object($GLOBALS['wp_object_cache'] ?? null)) {
+            return null;
+        }
+        if (wp_cache_get($key, 'hookonce')) { // An earlier attempt was killed, and its journal is lost.
+            wp_cache_flush();
+        }
+        $journal = $GLOBALS['wp_object_cache'] = new self($GLOBALS['wp_object_cache']);
+        wp_cache_set($key, 1, 'hookonce', WEEK_IN_SECONDS);
+        if (!$journal->changes) {
+            $GLOBALS['wp_object_cache'] = $journal->original;
+        }
+        return $journal->changes ? $journal : null;
+    }
+
+    public function invalidate(bool $isCommitted): void
+    {
+        $GLOBALS['wp_object_cache'] = $this->original;
+        // In reverse, so that the sign of an unfinished attempt is deleted last.
+        foreach (array_reverse($this->changes, true) as $group => $keys) {
+            foreach (array_keys($isCommitted ? array_filter($keys) : $keys) as $key) {
+                wp_cache_delete($key, (string) $group);
+            }
+        }
+        array_map('wp_cache_flush_group', array_unique($this->flushedGroups));
+    }
+
+    public function __call(string $method, array $arguments): mixed
+    {
+        // Unlike a direct call from this file, it converts the arguments' types as the drop-in expects.
+        $result = call_user_func_array([$this->original, $method], $arguments);
+        if ($method === 'flush_group') {
+            $this->flushedGroups[] = $arguments[0];
+        } elseif (isset(self::GROUP[$method]) && ($method !== 'add' || $result)) {
+            $this->note($method, $arguments[0], (string) ($arguments[self::GROUP[$method]] ?? ''));
+        }
+        return $result;
+    }
+
+    private function note(string $method, mixed $keys, string $group): void
+    {
+        $isDeletion = str_starts_with($method, 'delete');
+        foreach (is_array($keys) && !$isDeletion ? array_keys($keys) : (array) $keys as $key) {
+            $this->changes[$group][$key] = match (true) {
+                $isDeletion => true,
+                str_ends_with($group, 'transient') => false, // It is stored nowhere else.
+                str_starts_with($method, 'add') => $this->changes[$group][$key] ?? false,
+                default => true, // It may be a version, such as last_changed, under which visitors cache old rows.
+            };
+        }
+    }
+
+    /** __call() cannot pass a reference. */
+    public function get(mixed $key, mixed $group = '', mixed $force = false, mixed &$found = null): mixed
+    {
+        $arguments = array_slice([$key, $group, $force, &$found], 0, func_num_args());
+        return call_user_func_array([$this->original, 'get'], $arguments + func_get_args());
+    }
+
+    public function __get(string $name): mixed
+    {
+        return $this->original->$name;
+    }
+
+    public function __set(string $name, mixed $value): void
+    {
+        $this->original->$name = $value;
+    }
+
+    public function __isset(string $name): bool
+    {
+        return isset($this->original->$name);
+    }
 }
+
+// BEGIN Forward, a generated copy of hookonce's Forward.php
+/** @internal One request that has a Hookonce-Key. */
+final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasses
+{
+    public const VERSION = '1.2.0';
+    private const TOLERANCE_SECONDS = 300;
+    /** MySQL's warning that a rollback has left some changes in place. */
+    private const INCOMPLETE_ROLLBACK = 1196;
+
+    /** @var callable(string): (list<list<mixed>>|int) */
+    private $query;
+    private bool $isMysql;
+    private string $table;
+    /** True once this request has inserted the mark and set the savepoint. */
+    private bool $ownsMark = false;
+
+    /** @param list<string> $library the elements of Hookonce-Library */
+    private function __construct(private string $key, private bool $isTrial, private array $library)
+    {
+    }
+
+    /**
+     * Returns null if the request is not a forward.
+     *
+     * @param string $method "function" or "middleware"
+     * @param callable(string): ?string $header returns a header of the request, or null
+     * @param callable(): ?string $body returns the raw body, or null if it is unavailable
+     * @param ?string $secret overrides the constant and the variable HOOKONCE_SECRET
+     * @throws \UnexpectedValueException if the key is rejected. Its code is 400 or 403, and its message one line.
+     */
+    public static function accept(
+        string $name,
+        string $method,
+        callable $header,
+        callable $body,
+        #[\SensitiveParameter]
+        ?string $secret = null,
+    ): ?self {
+        $key = $header('Hookonce-Key');
+        if ($key === null) {
+            return null;
+        }
+        if (!preg_match('/^[0-9a-f]{64}$/D', $key)) {
+            throw new \UnexpectedValueException('Invalid Hookonce-Key: it must be 64 lowercase hex digits', 400);
+        }
+        $library = [$name . '/' . self::VERSION, $method];
+        $secret = self::secret($secret);
+        if ($secret !== null) {
+            $fault = self::signatureFault($key, $header, $body, $secret);
+            if ($fault !== null) {
+                throw new \UnexpectedValueException("Invalid Hookonce-Signature: $fault", 403);
+            }
+            $library[] = 'signed';
+        }
+        return new self($key, $header('Hookonce-Trial') === 'rollback', $library);
+    }
+
+    /** Returns the argument, the constant or the variable HOOKONCE_SECRET: the first that is not empty. */
+    public static function secret(#[\SensitiveParameter] ?string $given = null): ?string
+    {
+        $name = 'HOOKONCE_SECRET';
+        $constant = defined($name) ? constant($name) : null;
+        foreach ([$given, $constant, $_ENV[$name] ?? null, $_SERVER[$name] ?? null, getenv($name)] as $value) {
+            if (is_string($value) && trim($value) !== '') {
+                return trim($value);
+            }
+        }
+        return null;
+    }
+
+    /** Returns why the signature is invalid, or null if it is valid. */
+    private static function signatureFault(
+        string $key,
+        callable $header,
+        callable $body,
+        #[\SensitiveParameter]
+        string $secret,
+    ): ?string {
+        $values = [];
+        foreach (explode(',', $header('Hookonce-Signature') ?? '') as $element) {
+            [$name, $value] = explode('=', trim($element), 2) + ['', ''];
+            $values[$name][] = $value;
+        }
+        [$time, $digest] = [$values['t'][0] ?? '', $values['sha256'][0] ?? ''];
+        if (!preg_match('/^[0-9]{1,18}$/D', $time) || $digest === '' || !isset($values['v1'])) {
+            return 'it is missing or malformed';
+        }
+        $mac = hash_hmac('sha256', "hookonce:$key:$time:$digest:" . $header('Hookonce-Trial'), $secret);
+        if (!array_filter($values['v1'], static fn (string $given): bool => hash_equals($mac, $given))) {
+            return 'it does not match HOOKONCE_SECRET';
+        }
+        if (abs(time() - (int) $time) > self::TOLERANCE_SECONDS) {
+            return 'its time differs from the clock of the application by more than 5 minutes';
+        }
+        $raw = $body();
+        // PHP consumes the body of a multipart form.
+        $isConsumed = $raw === '' && stripos($header('Content-Type') ?? '', 'multipart/form-data') === 0;
+        if ($raw !== null && !$isConsumed && !hash_equals(hash('sha256', $raw), $digest)) {
+            return 'it is for another body';
+        }
+        return null;
+    }
+
+    /**
+     * @param callable(string): (list<list<mixed>>|int) $query runs a statement on the transaction's connection,
+     *     unprepared and without reconnecting. It returns the rows of SELECT and SHOW, and otherwise
+     *     the number of changed rows. It throws on failure.
+     * @param string $driver as PDO names it
+     * @param string $table as SQL, with any prefix and quotes
+     */
+    public function connect(callable $query, string $driver, string $table = 'webhook_marks'): void
+    {
+        [$this->query, $this->isMysql, $this->table] = [$query, $driver === 'mysql', $table];
+    }
+
+    /**
+     * Lets the next transaction see current rows, as code that was written for autocommit expects.
+     * With a binary log of statements, MySQL would refuse every write at that level, so it stays as it is.
+     */
+    public function useReadCommitted(): void
+    {
+        if (!$this->isMysql) {
+            return;
+        }
+        $rows = ($this->query)("SHOW VARIABLES WHERE Variable_name IN ('log_bin', 'sql_log_bin', 'binlog_format')");
+        $settings = array_column($rows, 1, 0);
+        if (($settings['binlog_format'] ?? '') !== 'STATEMENT' || in_array('OFF', $settings, true)) {
+            ($this->query)('SET TRANSACTION ISOLATION LEVEL READ COMMITTED');
+        }
+    }
+
+    /** Returns whether the key is new. A concurrent duplicate waits here for the first transaction. */
+    public function insertMark(): bool
+    {
+        $inserted = ($this->query)($this->isMysql // accept() has checked that the key is only hex digits.
+            ? "INSERT IGNORE INTO $this->table (id) VALUES ('$this->key')"
+            : "INSERT INTO $this->table (id) VALUES ('$this->key') ON CONFLICT (id) DO NOTHING");
+        if ($inserted !== 1) {
+            return false;
+        }
+        if ($this->hasPermanentWrites()) {
+            $this->deleteMark();
+            throw new \RuntimeException("hookonce: the table $this->table cannot roll back; convert it to InnoDB");
+        }
+        ($this->query)('SAVEPOINT webhook');
+        return $this->ownsMark = true;
+    }
+
+    /**
+     * Ends the transaction of successful work or of a duplicate, and returns the response's headers.
+     * If it throws, it has ended the transaction too, and isMarked() tells whether that was committed.
+     *
+     * @return array<string, string>
+     */
+    public function finish(callable $commit, callable $rollBack): array
+    {
+        if ($this->isTrial && $this->ownsMark) {
+            $this->release(fn () => $this->rollBack($rollBack));
+            $rollBack();
+            return ['Hookonce-Trial' => 'rolled-back', 'Hookonce-Library' => implode('; ', $this->library)];
+        }
+        if ($this->ownsMark) {
+            $this->release($rollBack);
+        }
+        try {
+            $commit();
+        } catch (\Throwable $error) {
+            self::attempt($rollBack);
+            throw $error;
+        }
+        if (!$this->isMarked()) {
+            throw new \RuntimeException('hookonce: the mark is missing after the commit');
+        }
+        return $this->confirmation();
+    }
+
+    /** The savepoint is usable only if the transaction has neither ended nor been aborted. */
+    private function release(callable $onFailure): void
+    {
+        try {
+            $this->reportPermanentWrites();
+            ($this->query)('RELEASE SAVEPOINT webhook');
+        } catch (\Throwable $error) {
+            self::attempt($onFailure);
+            $reason = 'the transaction has ended early, or the work has caught a database error';
+            throw new \RuntimeException("hookonce: $reason", 0, $error);
+        }
+    }
+
+    /** Ends the transaction of failed work, so that the retry runs the work again. It never throws. */
+    public function rollBack(callable $rollBack): void
+    {
+        $this->ownsMark && self::attempt(fn () => $this->reportPermanentWrites());
+        $hasEnded = $this->ownsMark && !self::attempt(fn () => ($this->query)('ROLLBACK TO SAVEPOINT webhook'));
+        $this->ownsMark = false;
+        self::attempt($rollBack);
+        $hasEnded && self::attempt(function (): void {
+            if ($this->isMarked()) { // The work has committed it, as TRUNCATE does in MySQL.
+                $this->deleteMark();
+                $this->isMysql && ($this->query)('COMMIT'); // The connection's autocommit may be off.
+            }
+        });
+    }
+
+    public function isMarked(): bool
+    {
+        return ($this->query)("SELECT 1 FROM $this->table WHERE id = '$this->key'") !== [];
+    }
+
+    /**
+     * Only for a mark that isMarked() has found. Beside an error status, these headers open a review.
+     *
+     * @return array<string, string>
+     */
+    public function confirmation(): array
+    {
+        return ['Hookonce-Applied' => $this->key, 'Hookonce-Library' => implode('; ', $this->library)];
+    }
+
+    /** Adds a flag to Hookonce-Library. */
+    public function flag(string $flag): void
+    {
+        $this->library = array_values(array_unique([...$this->library, $flag]));
+    }
+
+    private function deleteMark(): void
+    {
+        ($this->query)("DELETE FROM $this->table WHERE id = '$this->key'");
+    }
+
+    private function reportPermanentWrites(): void
+    {
+        if (!in_array('no-rollback', $this->library, true) && $this->hasPermanentWrites()) {
+            $this->flag('no-rollback');
+            error_log('hookonce: no-rollback: the work wrote to a table that cannot roll back; convert it to InnoDB');
+        }
+    }
+
+    /** Whether the transaction has written to a table that cannot roll back, such as a MyISAM table. */
+    private function hasPermanentWrites(): bool
+    {
+        if (!$this->isMysql) {
+            return false;
+        }
+        ($this->query)('SAVEPOINT webhook_probe');
+        ($this->query)('ROLLBACK TO SAVEPOINT webhook_probe');
+        return in_array(self::INCOMPLETE_ROLLBACK, array_column(($this->query)('SHOW WARNINGS'), 1));
+    }
+
+    /** Returns whether the step succeeded. It is for steps that follow a failure, whose error matters more. */
+    private static function attempt(callable $step): bool
+    {
+        try {
+            $step();
+            return true;
+        } catch (\Throwable) {
+            return false;
+        }
+    }
+}
+// END Forward
+
+add_action('plugins_loaded', [ApplyOnce::class, 'load'], PHP_INT_MIN);
+endif;

@@ -1,7 +1,7 @@
 <?php
 
-// The router of a WordPress site with apply-once.php in mu-plugins; on the command line, its installer.
-// The query parameter "style" says what kind of handler /stripe leads to.
+// The router of a WordPress site with the plugin. tests/lib/sdk_wordpress.py describes its parameters and files.
+// On the command line, it installs WordPress, or runs the PHP code in its argument.
 
 define('ABSPATH', __DIR__ . '/');
 require 'php_route.php';
@@ -25,6 +25,20 @@ class Database
     }
 }
 
+function insert(string $id): void
+{
+    $GLOBALS['wpdb']->query(order($id));
+}
+
+/** Creates the file NAME, and waits until it has content. */
+function pause(string $name): void
+{
+    touch(app_file($name));
+    while (file_get_contents(app_file($name)) === '') {
+        usleep(10000);
+    }
+}
+
 function handler(): void
 {
     status_header(work(new Database()));
@@ -38,32 +52,44 @@ function rest_route(): WP_REST_Response|WP_Error
     return $status === 409 ? new WP_Error('no', 'No', ['status' => 409]) : new WP_REST_Response('from the route', $status);
 }
 
-add_filter('pre_http_request', fn () => new WP_Error('offline', 'This site makes no requests.'));
 add_filter('pre_wp_mail', fn () => true);
-add_action('admin_post_nopriv_stripe', 'handler');
-add_action('wp_ajax_nopriv_stripe', 'handler');
-add_action('woocommerce_api_stripe', 'handler');
+add_action('requests-requests.before_request', function (string $url): void {
+    $orders = (new wpdb(DB_USER, DB_PASSWORD, DB_NAME, DB_HOST))->get_var('SELECT COUNT(*) FROM orders');
+    file_put_contents(app_file('requests'), "$url after $orders orders\n", FILE_APPEND);
+    $class = class_exists('WpOrg\Requests\Exception') ? 'WpOrg\Requests\Exception' : 'Requests_Exception';
+    throw new $class('This site makes no requests.', 'offline');
+});
 add_action('rest_api_init', fn () => register_rest_route('shop', '/stripe', [
-    'methods' => 'POST', 'callback' => 'rest_route', 'permission_callback' => '__return_true',
+    'methods' => 'POST', 'callback' => 'rest_route', 'permission_callback' => fn () => !isset($_GET['forbidden']),
 ]));
 
 if (PHP_SAPI === 'cli') {
-    define('WP_INSTALLING', true);
+    isset($argv[1]) || define('WP_INSTALLING', true);
     require ABSPATH . 'wp-load.php';
     require ABSPATH . 'wp-admin/includes/upgrade.php';
-    wp_install('Shop', 'admin', 'admin@shop.example', false);
+    isset($argv[1]) ? eval($argv[1]) : wp_install('Shop', 'admin', 'admin@shop.example', false);
     exit;
 }
 record_key();
+if (file_exists(app_file('site.php'))) {
+    require app_file('site.php');
+}
 $style = $_GET['style'] ?? 'rest';
 if ($style === 'rest') {
-    $_GET['rest_route'] = '/shop/stripe';
+    $_GET['rest_route'] ??= '/shop/stripe';
     require ABSPATH . 'wp-blog-header.php';
 } elseif ($style === 'wc-api') { // Debian has no WooCommerce, so this fires its two actions.
+    add_action('woocommerce_api_stripe', 'handler');
     require ABSPATH . 'wp-load.php';
     do_action('woocommerce_api_request', 'stripe');
     do_action('woocommerce_api_stripe');
-} else {
+} elseif (str_starts_with($style, 'admin-')) {
+    add_action('admin_post_nopriv_stripe', 'handler');
+    add_action('wp_ajax_nopriv_stripe', 'handler');
     $_REQUEST['action'] = $_GET['action'] ??= 'stripe';
     require ABSPATH . "wp-admin/$style.php";
+} else {
+    define('WP_USE_THEMES', true);
+    add_action($style, 'handler');
+    require ABSPATH . 'wp-blog-header.php';
 }
