@@ -301,7 +301,7 @@ static void fail_unconfirmed(struct attempt *a)
         fail(a,
              "the application reported success, but sent no Hookonce-Applied and committed no "
              "hookonce_once",
-             "the effect may have happened; look for a rollback, or a route without the wrapper");
+             "the effect may have happened; look for a rollback, or a route without the library");
     a->result.seen = true;
     a->unconfirmed = true;
 }

@@ -5,6 +5,7 @@ import os
 import re
 import threading
 
+import every_sender
 import hook
 from forward_case import Forward, event
 from marking_route import Route
@@ -252,3 +253,34 @@ class StoredEvents(CheckRoute):
         self.forward("secret = whsec_" + KEY)
         self.deliver(event("evt_1"))
         self.assertEqual(self.check(StandardWebhooks, "--event", "evt_1", "--sink", "app"), {})
+
+
+@hook.slow
+class EveryProvider(every_sender.Case, Forward):
+    """The responder judges the signatures of check-route's requests, as the provider's SDK would in a route."""
+    HANDLER = "CREATE FUNCTION effect(jsonb, jsonb) RETURNS void LANGUAGE sql AS ''"
+
+    def post(self, responder, sender, request):
+        headers = {name.lower(): value for name, value in request.headers.items() if name.lower() not in ("host", "content-length")}
+        return responder.request(hook.variables(request.body, path="/webhooks/" + sender.name, CONTENT_TYPE=headers.pop("content-type"),
+                                                headers=headers, QUERY_STRING=request.path.partition("?")[2]), request.body)
+
+    def test_bad_signatures_are_bad_and_public_keys_sign_no_key(self):
+        self.app.answer = lambda request: 500
+        accepted, unsigned = [], []
+        for at in range(0, len(self.senders), 16):
+            senders = self.senders[at:at + 16]
+            responder = self.start("".join("%s\nforward = %s/%s\n" % (sender.section, self.app.url, sender.name) for sender in senders))
+            for sender in senders:
+                variables, body = sender.sign(json.dumps(sender.sample).replace("{tag}", "one").encode(), "one")
+                self.assertLess(self.send(responder, "/webhooks/" + sender.name, body, variables).status, 300, sender.name)
+                event_id = self.db.one("SELECT min(event_id) FROM webhook_inbox WHERE endpoint = '%s'" % sender.name)
+                self.app.requests.clear()
+                self.operator("check-route", "--event", event_id, "--sink", sender.name, "--yes", env=hook.environment(), timeout=hook.PATIENCE)
+                bad, good = self.app.requests[0], self.app.requests[-1]
+                if self.post(responder, sender, bad).status < 300:
+                    accepted.append(sender.name)
+                if "Hookonce-Signature" not in good.headers:
+                    unsigned.append(sender.name)
+        self.assertEqual(accepted, [])
+        self.assertEqual(sorted(unsigned), "apple discord google-play google-pubsub paypal plaid sendgrid sns telnyx wise wix".split())
