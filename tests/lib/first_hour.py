@@ -96,7 +96,7 @@ class Reader:
 
     def forwarding(self):
         """Afterwards, an event goes through everything that the three guides have configured."""
-        for step in walkthrough.steps("forwarding"):
+        for step in walkthrough.steps("forwarding") + walkthrough.steps("exactly-once"):
             if step.heading != SHARED_DATABASE:
                 self.follow(step)
         send = "sudo hookonce trigger --url https://example.org/webhooks/stripe --id evt_4 stripe checkout.session.completed\n"

@@ -196,9 +196,9 @@ static void print_once_step(const struct setup *s, int number)
             return;
     }
     printf("%d. A forward that is retried can reach your route twice. To apply each event once,\n"
-           "   wrap the route, and then set once = on under [sink %s] in %s.\n"
-           "   The wrappers are in %s\n",
-           number, s->name, s->conf, installed_guide("forwarding.md", path));
+           "   add the library to the route, and then set once = on under [sink %s] in %s.\n"
+           "   The steps are in %s\n",
+           number, s->name, s->conf, installed_guide("exactly-once.md", path));
 }
 
 void setup_print_next_steps(const struct setup *s, const struct conf *conf)

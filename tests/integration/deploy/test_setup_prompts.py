@@ -45,7 +45,7 @@ class Prompts(hook.Case):
 
     def test_no(self):
         seen = self.converse(("Provider", ""), (FORWARD, "no"), ("Web server", "none"))
-        self.assertNotIn("forwarding.md", seen)
+        self.assertNotIn("exactly-once.md", seen)
         self.assertIn("https://YOUR.SITE/webhooks/stripe", seen)
 
     def test_unclear_reply(self):
