@@ -1,6 +1,8 @@
 # frozen_string_literal: true
 
 require 'active_record'
+require 'active_support/core_ext/object'
+require 'active_support/core_ext/string/inflections'
 require_relative 'hookonce/version'
 require_relative 'hookonce/errors'
 require_relative 'hookonce/forward'

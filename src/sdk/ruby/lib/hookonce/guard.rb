@@ -56,10 +56,7 @@ module Hookonce
     def reconnected?(connection) = !connection.transaction_manager.equal?(@transactions)
 
     # Whether a transaction block of the work has missed its own savepoint. Rails then discards the connection.
-    def savepoint_lost?
-      error = @error&.cause
-      %i[error_number error_code].any? { |code| error.respond_to?(code) && error.public_send(code) == NO_SUCH_SAVEPOINT }
-    end
+    def savepoint_lost? = Marks.mysql_code(@error) == NO_SUCH_SAVEPOINT
 
     # In SQLite, even the duplicate key of an INSERT OR ROLLBACK ends the transaction.
     def ends_transaction?(error)

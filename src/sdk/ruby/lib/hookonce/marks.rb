@@ -4,6 +4,10 @@ module Hookonce
   # The statements of the protocol, on one connection.
   class Marks
     INCOMPLETE_ROLLBACK = 1196 # MySQL's warning that a rollback has left changes in place
+    NO_SAVEPOINTS = 1178 # MariaDB's error for a savepoint in a transaction that has used an Aria table
+
+    # The number of a MySQL error or warning: mysql2, Trilogy and Rails' SQLWarning each have their own name for it.
+    def self.mysql_code(error) = (error&.cause.try(:error_number) || error&.cause.try(:error_code) || error.try(:code)).to_i
 
     def initialize(connection, table)
       @connection = connection
@@ -38,7 +42,7 @@ module Hookonce
       rows('SHOW WARNINGS').any? { |_level, code| code.to_i == INCOMPLETE_ROLLBACK }
     rescue ActiveRecord::ActiveRecordError => e
       # With db_warnings_action = :raise, Rails raises the warning.
-      (e.respond_to?(:code) && e.code.to_i == INCOMPLETE_ROLLBACK) || raise
+      [INCOMPLETE_ROLLBACK, NO_SAVEPOINTS].include?(Marks.mysql_code(e)) || raise
     end
 
     # A duplicate writes nothing, so irreversible? cannot tell it that the mark may be that of a failed attempt.
