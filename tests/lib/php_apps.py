@@ -15,12 +15,18 @@ import os
 import shutil
 import subprocess
 
+import guides
 import hook
 from stack_apps import EXAMPLES, SOURCES, Application
 
 SHARE = os.environ.get("PHP_SHARE", "/usr/share")  # another directory may hold the packages of another Debian release
 PHP = ["php", "-d", "memory_limit=128M", "-d", "display_errors=1", "-d", "log_errors=1", "-d", "error_log=errors",
        "-d", "error_reporting=E_ALL&~E_DEPRECATED", "-d", "include_path=.:%s/php" % SHARE]
+
+
+def guide(page, heading):
+    """The first example below a heading."""
+    return guides.blocks(page, heading)[0]
 
 
 class Php(Application):
@@ -66,9 +72,12 @@ class Laravel(Php):
                  "Foundation\\Providers\\Composer", "Queue\\Queue", "View\\View")
 
     def set_up(self):
-        db = self.database
         self.copy("laravel/ApplyOnce.php", "app/Http/Middleware")
         self.copy("laravel/*_create_webhook_marks_table.php", "database/migrations")
+        self.set_up_framework()
+
+    def set_up_framework(self):
+        db = self.database
         for name in "config", "bootstrap/cache":
             (self.directory / name).mkdir(parents=True)
         connection = {"driver": db.driver, "database": db.name, "prefix": ""}

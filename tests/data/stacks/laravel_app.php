@@ -11,14 +11,16 @@ use Illuminate\Support\Facades\Route;
 
 require 'Illuminate/autoload.php';
 require 'php_route.php';
-require 'app/Http/Middleware/ApplyOnce.php';
+require file_exists('vendor') ? 'vendor/autoload.php' : 'app/Http/Middleware/ApplyOnce.php';
 
 class Routes extends Illuminate\Support\ServiceProvider
 {
     public function boot(): void
     {
         $this->app->make(Contracts\Debug\ExceptionHandler::class)->renderable(fn (DomainException $e) => response(''));
-        if (getenv('EXPLICIT')) {
+        if (file_exists('routes.php')) {
+            require 'routes.php';
+        } elseif (getenv('EXPLICIT')) {
             Route::post('/stripe', $this->callOnce(...));
         } else {
             Route::post('/stripe', fn () => response('from the route', work(new Database())))->middleware(ApplyOnce::class);

@@ -1,0 +1,195 @@
+"""The PHP library as a user meets it: the Composer package, the guides' examples as printed, and the misuse of once()."""
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+import hook
+import php_apps
+import stack_signer
+from app_databases import SQLite
+from example_apps import GUIDE_URL, checkout, orders
+from forward_case import STRIPE, Forward
+from php_apps import guide
+from stack_apps import EXAMPLES
+from stack_case import ONCE
+from stack_signer import KEY, SECRET
+
+SDK = pathlib.Path(hook.ROOT, "src/sdk")
+VERSION = (SDK / "VERSION").read_text().strip()
+
+
+class Sources(unittest.TestCase):
+    def test_the_version(self):
+        self.assertIn("const VERSION = '%s';" % VERSION, (SDK / "php/src/Forward.php").read_text())
+
+    def test_the_generated_copies_are_current(self):
+        files = SDK / "php/src/Laravel/ApplyOnce.php", SDK / "wordpress/apply-once.php"
+        subprocess.run([sys.executable, os.path.join(hook.TESTS, "tools/embed_forward.py"), "--check", *files], check=True)
+
+
+class Installed:
+    """A mixin for an application that runs a guide's commands. Its Composer has no registry and no network."""
+    variables = {"HOOKONCE_SECRET": SECRET, "STRIPE_WEBHOOK_SECRET": SECRET, "COMPOSER_DISABLE_NETWORK": "1", "COMPOSER_ALLOW_SUPERUSER": "1"}
+
+    def shell(self, commands):
+        commands = commands.replace("/usr/local/share/hookonce/sdk", hook.BUILD + "/sdk/packages").replace(GUIDE_URL, self.url)
+        env = {**self.env, "COMPOSER_HOME": str(self.directory / "composer"), "PATH": hook.BUILD + ":" + self.env["PATH"]}
+        run = subprocess.run(["sh", "-ec", commands], cwd=self.directory, env=env, capture_output=True, text=True, timeout=4 * hook.PATIENCE)
+        assert run.returncode == 0, run
+
+    def install_package(self, commands):
+        self.write("composer.json", json.dumps({"repositories": {"packagist.org": False}}))
+        self.shell(commands)
+
+
+class PdoGuide(Installed, php_apps.Pdo):
+    page = "php"
+
+    def set_up(self):
+        self.install_package(guide("php", "Install"))
+        self.database.sql((self.directory / "vendor/hookonce/hookonce/webhook_marks.sql").read_text())
+        (self.directory / "shop.sqlite").symlink_to(self.database.name)
+        self.write("index.php", guide("php", "Call once()"))
+
+
+class LaravelGuide(Installed, php_apps.Laravel):
+    page = "laravel"
+
+    def set_up(self):
+        (self.directory / "database/migrations").mkdir(parents=True)
+        (self.directory / "database/database.sqlite").symlink_to(self.database.name)
+        self.install_package(guide("laravel", "Install").replace("php artisan migrate", ""))
+        self.set_up_framework()
+        self.configure("services", stripe={"webhook_secret": SECRET})
+        self.write("routes.php", "<?php " + guide("laravel", "Call once()"))
+
+
+@hook.slow
+class Guides(Forward):
+    def follow(self, stack):
+        store = SQLite()
+        self.addCleanup(store.close)
+        shop = stack(store)
+        self.addCleanup(shop.close)
+        self.configure("%sforward = %s\n%s" % (STRIPE, shop.url, ONCE))
+        self.deliver(checkout("cs"))
+        self.dispatch()
+        self.assertEqual((self.forwards("published_at IS NOT NULL"), orders(store)), (["evt_cs"], ["cs"]))
+        shop.shell(guide(stack.page, "Check the route"))
+        return shop
+
+    def test_pdo(self):
+        shop = self.follow(PdoGuide)
+        package = shop.directory / "vendor/hookonce/hookonce"
+        self.assertEqual(json.loads((package / "composer.json").read_text())["version"], VERSION)
+        self.assertTrue((package / "LICENSE").exists())
+        copies = EXAMPLES / "php/OncePDO.php", EXAMPLES / "laravel/ApplyOnce.php"
+        shop.write("index.php", "<?php require 'Illuminate/autoload.php'; require 'vendor/autoload.php'; require $argv[1]; require $argv[2];"
+                                "Hookonce\\once(['REQUEST_METHOD' => 'POST'], new PDO('sqlite::memory:'), fn () => 0); new Hookonce\\Laravel\\ApplyOnce();")
+        self.assertEqual(shop.run(*copies), "", "copied files do not collide with the package")
+
+    def test_laravel(self):
+        self.follow(LaravelGuide)
+
+
+@hook.slow
+class Function(unittest.TestCase):
+    """Each test runs PHP statements that have $db, the headers of a forward in $headers and $_SERVER, and the work $insert."""
+    PRELUDE = """<?php
+        require 'once.php';
+        $db = new PDO('sqlite:' . getenv('DATABASE'));
+        $insert = fn (PDO $tx) => $tx->exec("INSERT INTO orders VALUES ('cs')");
+        $headers = json_decode(getenv('HEADERS'), true);
+        foreach ($headers + ['Host' => 'localhost'] as $name => $value) {
+            $_SERVER['HTTP_' . strtoupper(strtr($name, '-', '_'))] = $value;
+        }
+        $_SERVER['REQUEST_METHOD'] = 'POST';
+        set_exception_handler(fn (Throwable $error) => printf('%s %s: %s', $error::class, $error->getCode(), $error->getMessage()));
+    """
+
+    def setUp(self):
+        self.store = SQLite()
+        self.addCleanup(self.store.close)
+        self.store.sql("CREATE TABLE orders (session_id TEXT);" + (EXAMPLES / "php/webhook_marks.sql").read_text())
+        self.directory = self.enterContext(tempfile.TemporaryDirectory())
+        for name in "once.php", "OncePDO.php":
+            shutil.copy(EXAMPLES / "php" / name, self.directory)
+
+    def php(self, code, key=KEY, **variables):
+        env = hook.environment(DATABASE=self.store.name, HEADERS=json.dumps(stack_signer.headers(b"body", key)), **variables)
+        return subprocess.run(php_apps.PHP, input=self.PRELUDE + code, cwd=self.directory, env=env, capture_output=True, text=True, timeout=hook.PATIENCE).stdout
+
+    def assertNothingStored(self):
+        self.assertEqual(self.store.sql("SELECT * FROM orders; SELECT * FROM webhook_marks"), [])
+
+    def test_misuse_rolls_back(self):
+        cases = {"echo 'done';": 'must not respond.*printed "done"', "http_response_code(404);": "must not respond",
+                 "require 'Nyholm/Psr7/autoload.php'; return new Nyholm\\Psr7\\Response();": "must not respond", "yield;": "generator",
+                 "$tx->commit();": "return to commit", "$tx->beginTransaction();": "left a transaction open",
+                 "try { $tx->rollBack(); } catch (Exception) {}": "caught a database error",
+                 "try { $tx->prepare('SELECT no'); } catch (Exception) {}": "caught a database error",
+                 "Hookonce\\once($_SERVER, $tx, $insert);": "already open", "Hookonce\\once($_SERVER, $db, $insert);": "already open"}
+        for key in KEY, None:
+            for code, error in cases.items():
+                with self.subTest(code, key=key):
+                    self.assertRegex(self.php("Hookonce\\once($_SERVER, $db, function ($tx) use ($db, $insert) { $insert($tx); %s });" % code, key), error)
+                    self.assertNothingStored()
+
+    def test_exit_rolls_back(self):
+        self.php("Hookonce\\once($_SERVER, $db, fn ($tx) => $insert($tx) && exit);")
+        self.assertIn("the script ended inside the work", pathlib.Path(self.directory, "errors").read_text())
+        self.assertNothingStored()
+
+    def test_wrong_arguments(self):
+        cases = {"Hookonce\\once($headers, $db, $insert);": "TypeError.*the request must be", "Hookonce\\once($db, $db, $insert);": "the request must be",
+                 "$db->beginTransaction(); Hookonce\\once($_SERVER, $db, $insert);": "already open",
+                 "require 'OncePDO.php'; $db = new Hookonce\\OncePDO('sqlite:' . getenv('DATABASE'));"
+                 "$db->applyOnce(fn () => Hookonce\\once($_SERVER, $db, $insert));": "already open",
+                 "Hookonce\\once($_SERVER, new PDO('sqlite::memory:'), $insert);": "PDOException.*no such table: webhook_marks"}
+        for code, error in cases.items():
+            self.assertRegex(self.php(code), error)
+            self.assertNothingStored()
+
+    def test_the_transaction_ends_with_the_work(self):
+        self.assertIn("has ended", self.php("Hookonce\\once($_SERVER, $db, function ($tx) use (&$kept) { $kept = $tx; }); $insert($kept);"))
+        self.assertEqual(orders(self.store), [])
+
+    def test_the_connection_is_usable_after_sqlite_has_rolled_back(self):
+        printed = self.php("""$conflict = fn ($tx) => $tx->exec('INSERT OR ROLLBACK INTO webhook_marks SELECT * FROM webhook_marks');
+            try { Hookonce\\once($_SERVER, $db, $conflict); } catch (PDOException) {}
+            echo Hookonce\\once($_SERVER, $db, $insert)['Hookonce-Applied'];""")
+        self.assertEqual((printed, orders(self.store)), (KEY, ["cs"]))
+
+    def test_the_transaction_is_a_complete_pdo(self):
+        printed = self.php("""Hookonce\\once($_SERVER, $db, function (PDO $tx) use ($insert, &$seen) {
+                $insert($tx);
+                $tx->sqliteCreateFunction('seven', fn () => 7);
+                $seen = [$tx->lastInsertId(), $tx->quote("'"), $tx->query('SELECT seven()', PDO::FETCH_COLUMN, 0)->fetch(), $tx->errorCode()];
+                $seen[] = array_filter((new ReflectionClass($tx))->getMethods(), fn ($method) => $method->class === 'PDO' && !$method->isStatic());
+            });
+            echo json_encode($seen);""")
+        self.assertEqual(json.loads(printed), ["1", "''''", 7, "00000", []])
+
+    def test_the_sources_of_the_secret(self):
+        call = "echo Hookonce\\once($_SERVER, $db, $insert, %s)['Hookonce-Library'];"
+        signed = "pdo/%s; function; signed" % VERSION
+        self.assertRegex(self.php(call % "'whsec_other'", HOOKONCE_SECRET=SECRET), r"^Hookonce\\RejectedKey 403")
+        self.assertEqual(self.php(call % "''", HOOKONCE_SECRET=SECRET), signed)
+        self.assertEqual(self.php("define('HOOKONCE_SECRET', '%s');" % SECRET + call % "null", HOOKONCE_SECRET="whsec_other"), signed)
+        middleware = "require 'OncePDO.php'; (new Hookonce\\OncePDO('sqlite::memory:'))->applyOnce(fn () => 0, secret: 'whsec_other');"
+        self.assertIn("does not match", self.php(middleware))
+
+    def test_request_objects(self):
+        makers = ("require 'Nyholm/Psr7/autoload.php'; $request = new Nyholm\\Psr7\\ServerRequest('POST', '/', $headers, getenv('BODY'));",
+                  "require 'Symfony/Component/HttpFoundation/autoload.php';"
+                  "$request = new Symfony\\Component\\HttpFoundation\\Request(server: $_SERVER, content: getenv('BODY'));")
+        for maker in makers:
+            code = maker + "$_SERVER = []; echo Hookonce\\once($request, $db, $insert)['Hookonce-Applied'];"
+            self.assertRegex(self.php(code, BODY="other", HOOKONCE_SECRET=SECRET), "403: .*another body")
+            self.assertEqual(self.php(code, BODY="body", HOOKONCE_SECRET=SECRET), KEY)
+        self.assertEqual(orders(self.store), ["cs"])

@@ -1,0 +1,49 @@
+"""Mutants of src/sdk/php. The PDO files are built from the shared classes, and the Laravel file has its own copies."""
+FORWARD = "src/sdk/php/src/Forward.php"
+GUARD = "src/sdk/php/src/Guard.php"
+PDO = "src/sdk/php/src/OncePDO.php"
+LARAVEL = "src/sdk/php/src/Laravel/ApplyOnce.php"
+CONFORMANCE = "sdk/test_conformance.py::php_"
+MIDDLEWARES = "sdk/test_php_middlewares.py::"
+IN_LARAVEL = "sdk/test_php_laravel.py::"
+
+MUTANTS = {
+    1: (
+        ("PDO commits after die()", [(PDO, "($exitIsSuccess || http_response_code() !== self::NO_STATUS)", "true")],
+         [MIDDLEWARES + "PdoPostgreSQL::test_die_is_retried"]),
+        ("PDO ignores the Status header", [(PDO, "$header === false || headers_sent()", "true")],
+         [MIDDLEWARES + "PdoPostgreSQL::test_a_status_header_alone"]),
+        ("PDO ignores a swallowed error", [(GUARD, "} elseif ($result === false) {", "} elseif (false) {")],
+         [CONFORMANCE + "SilentPdoFunction_MariaDB::test_a_caught_error_is_not_confirmed_silently"]),
+        ("PHP does not read the mark back", [(FORWARD, "if (!$this->isMarked()) {", "if (false) {")],
+         [CONFORMANCE + "PdoFunction_SQLite::test_the_mark_is_read_back"]),
+        ("PHP keeps a mark that failed work has committed", [(FORWARD, "$hasEnded && self::attempt(", "false && self::attempt(")],
+         [CONFORMANCE + "SilentPdoFunction_MariaDB::test_failed_work_that_has_committed_leaves_no_mark"]),
+        ("Laravel commits after an error status", [(LARAVEL, "return $response->isSuccessful() ? self::commit(", "return true ? self::commit(")],
+         [MIDDLEWARES + "LaravelSQLite::test_failures_are_retried"]),
+        ("Laravel hides a failed enqueue", [(LARAVEL, "if ($confirmation === []) {", "if (true) {")],
+         [IN_LARAVEL + "Jobs::test_a_failed_enqueue_is_reported_as_committed"]),
+        ("Laravel queues a job before the commit", [(LARAVEL, "self::setAfterCommit($queue, $isOutside)", "self::setAfterCommit($queue, false)")],
+         [IN_LARAVEL + "Jobs::test_a_job_on_another_connection_waits_for_the_commit"]),
+    ),
+    2: (
+        ("PHP runs the work for a key that it has seen", [(FORWARD, "if ($inserted !== 1) {", "if (false) {")],
+         [CONFORMANCE + "PdoFunction_SQLite::test_a_duplicate_runs_no_work"]),
+        ("PHP commits a trial", [(FORWARD, "if ($this->isTrial && $this->hasSavepoint) {", "if (false) {")],
+         [CONFORMANCE + "PdoFunction_SQLite::test_a_trial_is_rolled_back"]),
+        ("Laravel continues after SQLite's rollback", [(LARAVEL, "$this->mayHaveRolledBack && $this->sqliteHasRolledBack()", "false")],
+         [MIDDLEWARES + "LaravelSQLite::test_a_duplicate_key_that_ends_the_transaction"]),
+    ),
+    5: (
+        ("PHP accepts any MAC", [(FORWARD, "hash_equals($mac, $given)", "true")],
+         [CONFORMANCE + "PdoFunction_SQLite::test_bad_signatures"]),
+        ("Laravel forgets its secret after config:cache", [(LARAVEL, "!app()->configurationIsCached()", "true")],
+         [IN_LARAVEL + "Use::test_the_secret_survives_a_cached_configuration"]),
+    ),
+    10: (
+        ("Laravel leaves a queue's after_commit changed", [(LARAVEL, "self::setAfterCommit($queue, $afterCommit);", ";")],
+         [IN_LARAVEL + "Jobs::test_nothing_leaks_to_later_requests"]),
+        ("Laravel uses READ COMMITTED with a binary log of statements", [(LARAVEL, "($settings['binlog_format'] ?? '') !== 'STATEMENT'", "true")],
+         [IN_LARAVEL + "OnMariaDB::test_a_binary_log_of_statements_keeps_the_isolation_level"]),
+    ),
+}
