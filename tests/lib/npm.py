@@ -29,6 +29,19 @@ def install(*packages):
     return directory
 
 
+def derived(directory, name, create):
+    """Returns directory/name, after create(path) has filled it in the first process that needs it."""
+    path = os.path.join(directory, name)
+    with open(path + ".lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not os.path.exists(path):
+            shutil.rmtree(path + ".new", ignore_errors=True)
+            os.mkdir(path + ".new")
+            create(path + ".new")
+            os.rename(path + ".new", path)
+    return path
+
+
 def command(script, *packages):
     """Returns the command that runs a one-file script, CommonJS or ES module, with the packages.
     It runs a copy beside node_modules, because import ignores NODE_PATH."""

@@ -1,4 +1,4 @@
-// Applies each webhook that hookonce forwards exactly once. Load webhook_marks.sql, and wrap your route:
+// Applies each webhook that hookonce forwards exactly once. Load webhook_marks.sql, set HOOKONCE_SECRET, and wrap your route:
 //
 //   const once = applyOnce(postgres(pool)); // or mysql(pool), or sqlite(db)
 //   app.post("/stripe", express.raw({ type: "*/*" }), once(route));
@@ -6,108 +6,122 @@
 // The request's Hookonce-Key is inserted as a "mark" in the same transaction as the route's changes. A retry finds
 // the mark and skips the route. The Hookonce-Applied response header tells hookonce that the mark is committed.
 //
-// The route keeps using your pool. The adapters at the end of this file change the pool so that the queries of a
-// wrapped route go to its transaction. You can delete the adapters that you do not use.
+// The route keeps using your pool, which postgres(), mysql() and sqlite() patch so that the queries of a wrapped route go
+// to its transaction. Queries that bypass that very object are not protected, and a queue that several requests share
+// can send a query to another request's transaction. applyOnce() is therefore deprecated: use once(), from the package.
 import { AsyncLocalStorage } from "node:async_hooks";
-import { setImmediate } from "node:timers/promises";
+import { mysqlAdapter, pgAdapter, refuseOpenTransaction } from "./drivers.mjs";
+import { Guard, RejectedKeyError, TIME_LIMIT_MS, acceptKey, applyForward, claim, header, rawBody } from "./protocol.mjs";
+/** @import { Adapter } from "./protocol.mjs" */
 
-/** A route that has not finished by then is rolled back, so that it cannot hold its locks forever. */
-const TIME_LIMIT_MS = 120_000;
-
-/**
- * @typedef {object} Session A connection on which a transaction has begun.
- * @property {(key: string) => Promise<boolean>} insertMark Whether the key is new; waits for a concurrent insert.
- * @property {(key: string) => Promise<boolean>} hasMark
- * @property {(commit: boolean) => Promise<unknown>} end
- * @property {(broken: boolean) => void} release
- * @property {unknown} connection
- */
-
-/** @type {AsyncLocalStorage<Transaction>} */
+/** @type {AsyncLocalStorage<RouteTransaction | undefined>} */
 const context = new AsyncLocalStorage();
 
-/** @param {() => Promise<Session>} begin The result of postgres(), mysql() or sqlite(). */
-export function applyOnce(begin) {
-  return (route) => (request, response, ...rest) => {
-    const key = request.headers["hookonce-key"];
-    if (key === undefined) return route(request, response, ...rest);
-    if (!/^[0-9a-f]{64}$/.test(key)) return response.writeHead(400).end("Hookonce-Key must be 64 lowercase hex digits");
+/** Thrown to roll back a route that has responded with an error status. */
+const ERROR_STATUS = new Error("the route has responded with an error status");
 
-    const held = holdBack(response);
-    return withMark(begin, key, (transaction) => runRoute(transaction, held, route, request, response, ...rest))
-      .then((applied) => {
-        if (applied) response.setHeader("Hookonce-Applied", key);
-        held.send();
-      })
-      .catch((error) => {
-        held.discard();
-        if (typeof rest[0] === "function") return rest[0](error); // Express's next
-        console.error(error);
-        response.writeHead(500).end();
-      });
+/**
+ * @deprecated Use once().
+ * @param {Adapter} adapter The result of postgres(), mysql() or sqlite().
+ * @param {{ secret?: string }} [options]
+ * @returns {(route: (...args: any[]) => unknown) => (request: any, response: any, ...rest: any[]) => unknown}
+ */
+export function applyOnce(adapter, { secret } = {}) {
+  if (typeof adapter?.transaction !== "function" || !adapter.db) {
+    throw new TypeError("hookonce: applyOnce() needs the result of postgres(), mysql() or sqlite()");
+  }
+  return (route) => (request, response, ...rest) => {
+    if (request?.headers && header(request, "hookonce-key") === undefined) return route(request, response, ...rest);
+    if (typeof request?.emit !== "function" || typeof response?.writeHead !== "function") {
+      throw new TypeError("hookonce: applyOnce() wraps routes of Express and node:http only; in a Fetch-style or Fastify route, call once()");
+    }
+    let forward;
+    try {
+      forward = acceptKey(request, "middleware", { secret, body: rawBody(request) });
+    } catch (error) {
+      if (!(error instanceof RejectedKeyError)) throw error;
+      return response.writeHead(error.status, { "Content-Type": "text/plain", ...error.headers }).end(error.message);
+    }
+    return respond(adapter, forward, route, request, response, rest);
   };
 }
 
-/** Returns true if the mark is committed, and false if the route has responded with an error status. */
-async function withMark(begin, key, run) {
-  const session = await begin();
-  const transaction = new Transaction(begin, session.connection);
-  let broken = false;
-  let ended;
+/**
+ * @param {Adapter} adapter
+ * @param {Parameters<typeof applyForward>[1]} forward
+ * @param {(...args: any[]) => unknown} route
+ * @param {any} request
+ * @param {any} response
+ * @param {any[]} rest
+ */
+async function respond(adapter, forward, route, request, response, rest) {
+  const held = holdBack(response);
+  const transaction = new RouteTransaction(adapter);
   try {
-    const succeeded = !(await session.insertMark(key)) || (await run(transaction));
-    await transaction.close(succeeded);
-    transaction.ending = new Promise((resolve) => (ended = resolve));
-    await session.end(succeeded);
-    // PostgreSQL turns the COMMIT of a failed transaction into a rollback, so read the mark back.
-    if (succeeded && !(await session.hasMark(key))) throw new Error("the mark was not committed");
-    return (transaction.committed = succeeded);
+    const headers = await claim(request, () => transaction.apply(forward, () => runRoute(transaction, held, route, request, response, ...rest)));
+    for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
+    held.send();
   } catch (error) {
-    await transaction.close(false);
-    await session.end(false).catch(() => (broken = true));
-    throw error;
-  } finally {
-    session.release(broken);
-    transaction.ending = undefined;
-    ended?.();
+    held.discard();
+    if (typeof rest[0] === "function") return rest[0](error); // Express's next
+    console.error(error);
+    response.writeHead(500).end();
   }
 }
 
-/** Waits for the response and for the route's promise, since a route may respond first. Returns whether it was 2xx. */
+/**
+ * Waits for the response and for the route's promise, since a route may respond first. Returns whether it was 2xx.
+ * @param {RouteTransaction} transaction
+ * @param {{ status: Promise<number> }} held
+ * @param {(...args: any[]) => unknown} route
+ * @param {any} request
+ * @param {any} response
+ * @param {any[]} rest
+ * @returns {Promise<boolean>}
+ */
 function runRoute(transaction, held, route, request, response, ...rest) {
+  /** @type {NodeJS.Timeout} */
   let timer;
   return new Promise((resolve, reject) => {
     timer = setTimeout(reject, TIME_LIMIT_MS, new Error("the route did not finish in time"));
     const [next] = rest;
-    if (typeof next === "function") rest[0] = (error) => (error && error !== "route" ? reject(error) : next(error));
+    if (typeof next === "function") rest[0] = (/** @type {unknown} */ error) => (error && error !== "route" ? reject(error) : next(error));
     // The route's listeners, as in request.on("end"), belong to the transaction too.
     const emit = request.emit.bind(request);
-    request.emit = (...args) => context.run(transaction, emit, ...args);
+    request.emit = (/** @type {unknown[]} */ ...args) => context.run(transaction, emit, ...args);
     const returned = context.run(transaction, route, request, response, ...rest);
     Promise.all([held.status, returned]).then(([status]) => resolve(status >= 200 && status < 300), reject);
   }).finally(() => clearTimeout(timer));
 }
 
-/** Records what the route sends, until send() or discard(). The promise `status` resolves when it ends the response. */
+/**
+ * Records what the route sends, until send() or discard(). The promise `status` resolves when it ends the response.
+ * @param {any} response
+ */
 function holdBack(response) {
   const { writeHead, flushHeaders, write, end } = response;
   const originals = { writeHead, flushHeaders, write, end };
   const headers = response.getHeaders();
+  /** @type {{ name: string, args: unknown[] }[]} */
   const calls = [];
-  let code, ended;
+  /** @type {number | undefined} */
+  let code;
+  /** @type {(status: any) => void} */
+  let ended;
+  /** @type {Promise<number>} */
   const status = new Promise((resolve) => (ended = resolve));
   // A route may wait for these events, as pipeline() does, so its listeners cannot wait for the commit.
   const earlier = { finish: response.rawListeners("finish"), close: response.rawListeners("close") };
   function notifyRoute() {
     for (const [event, others] of Object.entries(earlier)) {
-      for (const listener of response.rawListeners(event).filter((listener) => !others.includes(listener))) {
+      for (const listener of response.rawListeners(event).filter((/** @type {unknown} */ listener) => !others.includes(listener))) {
         response.off(event, listener);
         listener.call(response);
       }
     }
   }
   for (const name of Object.keys(originals)) {
-    response[name] = (...args) => {
+    response[name] = (/** @type {any[]} */ ...args) => {
       code ??= name === "writeHead" ? args[0] : response.statusCode;
       if (typeof args.at(-1) === "function") process.nextTick(args.pop());
       if (calls.at(-1)?.name !== "end") calls.push({ name, args });
@@ -117,6 +131,7 @@ function holdBack(response) {
   }
   Object.defineProperty(response, "headersSent", { get: () => calls.length > 0, configurable: true });
   Object.defineProperty(response, "writableEnded", { get: () => calls.at(-1)?.name === "end", configurable: true });
+  /** @param {number} statusCode */
   function restore(statusCode) {
     Object.assign(response, originals, { statusCode });
     delete response.headersSent;
@@ -127,38 +142,70 @@ function holdBack(response) {
     send() {
       restore(code ?? 200);
       for (const { name, args } of calls) response[name](...args);
-      if (calls.length === 0) response.end(); // a duplicate, for which the route did not run
+      if (calls.length === 0) response.setHeader("Cache-Control", "no-store").end(); // a duplicate, for which the route did not run
     },
     discard() {
       restore(500);
       for (const name of response.getHeaderNames()) if (!(name in headers)) response.removeHeader(name);
+      response.setHeader("Cache-Control", "no-store");
     },
   };
 }
 
 /** The rules for the statements of one wrapped route. */
-class Transaction {
+class RouteTransaction extends Guard {
   committed = false;
-  ending; // a promise, while the commit is under way
-  #error; // once it is set, the route can run no further statement
-  #nested; // the route's own transaction: the client that began it, and whether another has run a statement since
-  #queue = Promise.resolve();
+  /** @type {any} */
+  connection;
+  /** @type {Promise<unknown> | undefined} Settles when the request's outcome is known. */
+  outcome;
+  /** @type {{ client: unknown, shared: boolean } | undefined} The route's own transaction: its client, and whether another has run a statement since. */
+  #nested;
 
-  constructor(database, connection) {
-    Object.assign(this, { database, connection });
+  /** @param {Adapter} adapter */
+  constructor(adapter) {
+    super();
+    this.adapter = adapter;
   }
 
-  /** The transaction of the calling route. Work that a route leaves running after the commit uses the pool again. */
-  static current(database) {
+  /**
+   * The transaction of the calling route. Work that a route leaves running after the commit uses the pool again.
+   * @param {Adapter} adapter
+   */
+  static current(adapter) {
     const transaction = context.getStore();
-    return transaction?.database === database && !transaction.committed ? transaction : undefined;
+    return transaction?.adapter === adapter && !transaction.committed ? transaction : undefined;
   }
 
-  /** Returns the statement to run. A transaction of the route's own becomes a savepoint in ours. */
+  /**
+   * Returns the response headers, which are empty after an error status.
+   * @param {Parameters<typeof applyForward>[1]} forward
+   * @param {() => Promise<boolean>} route Returns whether it has responded with 2xx.
+   */
+  apply(forward, route) {
+    const work = async (/** @type {unknown} */ connection) => {
+      this.connection = connection;
+      if (!(await route())) throw ERROR_STATUS;
+      await this.settle();
+      if (this.#nested && !this.error) throw new Error("the route has left its transaction open");
+    };
+    // Outside any route's context, the pool hands out a connection of its own.
+    const headers = context
+      .run(undefined, applyForward, this.adapter, forward, this, work)
+      .then((result) => ((this.committed = "Hookonce-Applied" in result), result))
+      .catch((error) => (error === ERROR_STATUS ? {} : Promise.reject(error)));
+    this.outcome = headers.catch(() => {}).then(() => (this.outcome = undefined));
+    return headers;
+  }
+
+  /**
+   * Returns the statement to run. A transaction of the route's own becomes a savepoint in ours.
+   * @param {string} sql
+   * @param {unknown} [client]
+   */
   translate(sql, client) {
-    if (this.#error) throw this.#error;
-    const [, verb, options] = /^\s*(BEGIN|START TRANSACTION|COMMIT|END|ROLLBACK)\b(.*)/is.exec(sql) ?? [];
-    if (this.#nested) this.#checkSharing(verb, client);
+    const [, verb = "", options = ""] = /^\s*(BEGIN|START TRANSACTION|COMMIT|END|ROLLBACK)\b(.*)/is.exec(sql) ?? [];
+    this.#checkSharing(verb, client);
     if (!verb || /^\s+((WORK|TRANSACTION)\s+)?TO\b/i.test(options)) return sql;
     const begins = /^(BEGIN|START)/i.test(verb);
     const wasNested = this.#nested;
@@ -171,190 +218,183 @@ class Transaction {
     return /^ROLLBACK/i.test(verb) ? "ROLLBACK TO SAVEPOINT route" : "RELEASE SAVEPOINT route";
   }
 
-  /** The pool and its borrowed clients share one connection, so one client's rollback would undo the others' work. */
+  /**
+   * The pool and its borrowed clients share one connection, so one client's rollback would undo the others' work.
+   * @param {string} verb
+   * @param {unknown} client
+   */
   #checkSharing(verb, client) {
+    if (!this.#nested) return;
     if (client !== this.#nested.client) {
       if (verb) throw new Error("a wrapped route cannot run two transactions at once");
       this.#nested.shared = true;
-    } else if (this.#nested.shared && /^ROLLBACK/i.test(verb ?? "")) {
+    } else if (this.#nested.shared && /^ROLLBACK/i.test(verb)) {
       throw new Error("this ROLLBACK would also undo a query that the route sent through the pool or another client");
     }
   }
 
   /**
-   * MySQL and SQLite continue after a failed statement, so a route that catches the error would commit the mark
-   * without the effect. A route may catch a duplicate key: that row exists.
+   * @param {unknown} client
+   * @param {"query" | "execute"} method
+   * @param {any[]} args
+   * @returns {Promise<unknown>}
    */
-  fail(error) {
-    const duplicate = ["23505", "ER_DUP_ENTRY", "SQLITE_CONSTRAINT_PRIMARYKEY", "SQLITE_CONSTRAINT_UNIQUE", 1555, 2067];
-    if (!duplicate.includes(error.errcode ?? error.code)) this.#error ??= error;
-    throw error;
-  }
-
-  /** Sends one statement at a time, because MySQL would run those behind a deadlock in autocommit. */
-  query(client, method, statement, ...args) {
-    const sql = statement.text ?? statement.sql ?? statement;
-    const result = this.#queue
-      .then(() => {
-        const translated = this.translate(sql, client);
-        return translated === sql ? this.connection[method](statement, ...args) : this.connection.query(translated);
-      })
-      .catch((error) => this.fail(error));
-    this.#queue = result.catch(() => {});
-    return result.then(); // a promise of its own, so that Node still reports an unhandled error
-  }
-
-  /** Refuses further statements. Before a commit, waits for those that were not awaited, and throws if any failed. */
-  async close(commit) {
-    for (let last; commit && last !== this.#queue; ) {
-      await (last = this.#queue);
-      await setImmediate(); // the route may send its next statement now
-    }
-    const error = this.#error ?? (this.#nested && new Error("the route has left its transaction open"));
-    this.#error ??= new Error("the webhook's transaction has ended");
-    if (commit && error) throw error;
+  query(client, method, args) {
+    const sql = args[0].text ?? args[0].sql ?? args[0];
+    return this.send(() => {
+      const translated = this.translate(sql, client);
+      return translated === sql ? this.connection[method](...args) : this.connection.query(translated);
+    });
   }
 }
 
-/** Replaces methods of a pool for wrapped routes only. A replacement gets the transaction, then the arguments. */
-function redirect(pool, database, replacements) {
+/**
+ * Replaces methods of a pool for wrapped routes only. A replacement gets the transaction, then the arguments.
+ * @param {any} pool
+ * @param {Adapter} adapter
+ * @param {Record<string, (transaction: RouteTransaction, ...args: any[]) => unknown>} replacements
+ */
+function redirect(pool, adapter, replacements) {
   for (const [name, replacement] of Object.entries(replacements)) {
     const original = pool[name].bind(pool);
-    pool[name] = (...args) => {
-      const transaction = Transaction.current(database);
-      if (transaction?.ending) return transaction.ending.then(() => pool[name](...args));
+    pool[name] = (/** @type {unknown[]} */ ...args) => {
+      const transaction = RouteTransaction.current(adapter);
+      if (transaction?.outcome && !transaction.open) return transaction.outcome.then(() => pool[name](...args));
       return transaction ? replacement(transaction, ...args) : original(...args);
     };
   }
+  return adapter;
 }
 
-/** What a route gets when it asks the pool for a connection: that of its transaction, which it cannot close. */
+/**
+ * What a route gets when it asks the pool for a connection: that of its transaction, which it cannot close.
+ * @param {RouteTransaction} transaction
+ * @param {Record<string, (...args: any[]) => unknown>} methods
+ * @returns {any}
+ */
 function borrowed(transaction, methods) {
   const ignore = () => {};
   return { __proto__: transaction.connection, release: ignore, end: ignore, destroy: ignore, ...methods };
 }
 
-/** The adapter for a Pool of the package pg. */
-export function postgres(pool) {
-  async function begin() {
-    const connection = await pool.connect();
-    connection.on("error", console.error); // without a listener, a lost connection would end the process
-    const release = (broken) => connection.off("error", console.error).release(broken);
-    await connection.query("BEGIN").catch((error) => (release(true), Promise.reject(error)));
-    const matches = async (sql, key) => (await connection.query(sql, [key])).rowCount > 0;
-    return {
-      connection,
-      insertMark: (key) => matches("INSERT INTO webhook_marks (id) VALUES ($1) ON CONFLICT DO NOTHING", key),
-      hasMark: (key) => matches("SELECT 1 FROM webhook_marks WHERE id = $1", key),
-      end: (commit) => connection.query(commit ? "COMMIT" : "ROLLBACK"),
-      release,
-    };
-  }
-  function query(transaction, client, ...args) {
-    const callback = typeof args.at(-1) === "function" && args.pop();
-    const result = transaction.query(client, "query", ...args);
-    return callback ? void result.then((value) => callback(null, value), callback) : result;
-  }
-  function connect(transaction, callback) {
-    const client = borrowed(transaction, { query: (...args) => query(transaction, client, ...args) });
-    return callback ? process.nextTick(callback, null, client, client.release) : Promise.resolve(client);
-  }
-  redirect(pool, begin, { query: (transaction, ...args) => query(transaction, pool, ...args), connect });
-  return begin;
+/**
+ * @param {any} object
+ * @param {string[]} methods
+ * @param {string} need
+ */
+function expectMethods(object, methods, need) {
+  if (methods.some((name) => typeof object?.[name] !== "function")) throw new TypeError(`hookonce: ${need}; for other libraries, call once()`);
 }
 
-/** The adapter for a pool of the package mysql2/promise. */
-export function mysql(pool) {
-  async function begin() {
-    const connection = await pool.getConnection();
-    const release = (broken) => (broken ? connection.destroy() : connection.release());
-    await connection.query("BEGIN").catch((error) => (release(true), Promise.reject(error)));
-    const query = async (sql, ...values) => (await connection.query(sql, values))[0];
-    return {
-      connection,
-      async insertMark(key) {
-        // MyISAM ignores a rollback, so the mark of a failed route would remain.
-        const unsafe = await query(`SELECT 1 FROM information_schema.tables
-          WHERE table_schema = DATABASE() AND table_name = 'webhook_marks' AND engine <> 'InnoDB'`);
-        if (unsafe.length > 0) throw new Error("webhook_marks and the tables that the route writes must use InnoDB");
-        return (await query("INSERT IGNORE INTO webhook_marks (id) VALUES (?)", key)).affectedRows > 0;
-      },
-      hasMark: async (key) => (await query("SELECT 1 FROM webhook_marks WHERE id = ?", key)).length > 0,
-      end: (commit) => query(commit ? "COMMIT" : "ROLLBACK"),
-      release,
-    };
+/**
+ * The adapter for a Pool of the package pg.
+ * @param {any} pool
+ */
+export function postgres(pool) {
+  expectMethods(pool, ["connect", "query"], "postgres() needs a Pool of pg");
+  /** @type {(transaction: RouteTransaction, client: unknown, args: any[]) => unknown} */
+  function query(transaction, client, args) {
+    const callback = typeof args.at(-1) === "function" && args.pop();
+    const result = transaction.query(client, "query", args);
+    return callback ? void result.then((value) => callback(null, value), callback) : result;
   }
-  const query = (transaction, ...args) => transaction.query(pool, "query", ...args);
-  const execute = (transaction, ...args) => transaction.query(pool, "execute", ...args);
+  /** @type {(transaction: RouteTransaction, callback?: Function) => unknown} */
+  function connect(transaction, callback) {
+    const client = borrowed(transaction, { query: (...args) => query(transaction, client, args) });
+    return callback ? process.nextTick(callback, null, client, client.release) : Promise.resolve(client);
+  }
+  return redirect(pool, pgAdapter(pool, (client) => client), { query: (transaction, ...args) => query(transaction, pool, args), connect });
+}
+
+/**
+ * The adapter for a pool of the package mysql2/promise.
+ * @param {any} pool
+ */
+export function mysql(pool) {
+  expectMethods(pool, ["getConnection", "releaseConnection", "query", "execute"], "mysql() needs a pool of mysql2/promise");
+  /** @param {RouteTransaction} transaction */
   async function getConnection(transaction) {
     const client = borrowed(transaction, {
-      query: (...args) => transaction.query(client, "query", ...args),
-      execute: (...args) => transaction.query(client, "execute", ...args),
+      query: (...args) => transaction.query(client, "query", args),
+      execute: (...args) => transaction.query(client, "execute", args),
       beginTransaction: () => client.query("BEGIN"),
       commit: () => client.query("COMMIT"),
       rollback: () => client.query("ROLLBACK"),
     });
     return client;
   }
-  redirect(pool, begin, { query, execute, getConnection, releaseConnection() {} });
-  return begin;
+  // The route was written for autocommit: after it has taken a lock, it expects to read current rows.
+  const adapter = mysqlAdapter(pool, (connection) => connection, ["SET TRANSACTION ISOLATION LEVEL READ COMMITTED", "BEGIN"]);
+  return redirect(pool, adapter, {
+    query: (transaction, ...args) => transaction.query(pool, "query", args),
+    execute: (transaction, ...args) => transaction.query(pool, "execute", args),
+    getConnection,
+    releaseConnection() {},
+  });
 }
 
 /**
  * The adapter for a database of node:sqlite, better-sqlite3 or libsql. Call it before you prepare any statement.
  * All requests share this one connection. Wrapped routes therefore take turns, and while one of them awaits something,
  * a write by another request throws an error: it would otherwise be rolled back with the route's.
+ * @param {any} db
  */
 export function sqlite(db) {
+  expectMethods(db, ["exec", "prepare"], "sqlite() needs a database of node:sqlite, better-sqlite3 or libsql");
   const [exec, prepare] = [db.exec.bind(db), db.prepare.bind(db)];
-  let turn = Promise.resolve();
   let busy = false;
 
-  async function begin() {
-    let finish;
-    const previous = turn;
-    turn = new Promise((resolve) => (finish = resolve));
-    await previous;
-    try {
-      exec("BEGIN IMMEDIATE");
-    } catch (error) {
-      finish();
-      throw error;
-    }
+  /** @type {Adapter["transaction"]} */
+  async function transaction(run) {
+    refuseOpenTransaction(db.inTransaction ?? db.isTransaction);
+    exec("BEGIN IMMEDIATE");
     busy = true;
-    return {
-      insertMark: async (key) => prepare("INSERT OR IGNORE INTO webhook_marks (id) VALUES (?)").run(key).changes > 0,
-      hasMark: async (key) => prepare("SELECT 1 FROM webhook_marks WHERE id = ?").all(key).length > 0,
-      end: async (commit) => exec(commit ? "COMMIT" : "ROLLBACK"),
-      release: () => ((busy = false), finish()),
-    };
-  }
-  function guarded(sql, run) {
-    const transaction = Transaction.current(begin);
-    if (!transaction && busy && !/^\s*SELECT\b/i.test(sql)) throw new Error("the database is locked by a webhook");
-    if (!transaction) return run();
     try {
-      const translated = transaction.translate(sql);
-      if ((db.inTransaction ?? db.isTransaction) === false) throw new Error("SQLite has rolled the transaction back");
-      return translated === sql ? run() : exec(translated);
+      await run({ tx: db, execute: exec, select: (sql) => prepare(sql).all() });
+      exec("COMMIT");
     } catch (error) {
-      transaction.fail(error);
+      if (db.inTransaction ?? db.isTransaction ?? true) exec("ROLLBACK");
+      throw error;
+    } finally {
+      busy = false;
     }
   }
-  db.exec = (sql) => guarded(sql, () => exec(sql));
-  db.prepare = (sql, ...options) => {
+  /** @type {Adapter} */
+  const adapter = { db, dialect: "sqlite", transaction };
+  patchSqlite(db, adapter, () => busy);
+  return adapter;
+}
+
+/**
+ * @param {any} db
+ * @param {Adapter} adapter
+ * @param {() => boolean} isBusy Whether a wrapped route's transaction is open.
+ */
+function patchSqlite(db, adapter, isBusy) {
+  const [exec, prepare] = [db.exec.bind(db), db.prepare.bind(db)];
+  /** @type {(sql: string, run: () => unknown) => unknown} */
+  function guarded(sql, run) {
+    const transaction = RouteTransaction.current(adapter);
+    if (!transaction && isBusy() && !/^\s*SELECT\b/i.test(sql)) throw new Error("the database is locked by a webhook");
+    if (!transaction) return run();
+    return transaction.run(() => {
+      const translated = transaction.translate(sql);
+      return translated === sql ? run() : exec(translated);
+    }, db);
+  }
+  db.exec = (/** @type {string} */ sql) => guarded(sql, () => exec(sql));
+  db.prepare = (/** @type {string} */ sql, /** @type {unknown[]} */ ...options) => {
     let statement;
     try {
       statement = prepare(sql, ...options);
     } catch (error) {
-      Transaction.current(begin)?.fail(error);
+      RouteTransaction.current(adapter)?.record(error);
       throw error;
     }
     for (const name of ["run", "get", "all", "iterate"].filter((name) => name in statement)) {
       const original = statement[name].bind(statement);
-      statement[name] = (...args) => guarded(sql, () => original(...args));
+      statement[name] = (/** @type {unknown[]} */ ...args) => guarded(sql, () => original(...args));
     }
     return statement;
   };
-  return begin;
 }

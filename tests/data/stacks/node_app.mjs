@@ -1,4 +1,5 @@
 // An Express or node:http application with apply-once.mjs beside it. tests/lib/stack_apps.py describes the modes of its route.
+import { createHmac } from "node:crypto";
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { Readable } from "node:stream";
@@ -42,8 +43,15 @@ async function transaction(sql, end) {
   }
 }
 
+function isFromStripe({ headers }, body) {
+  const secret = process.env.STRIPE_WEBHOOK_SECRET;
+  const [, time] = /t=(\d+)/.exec(headers["stripe-signature"]) ?? [];
+  return !secret || headers["stripe-signature"]?.includes(createHmac("sha256", secret).update(`${time}.${body}`).digest("hex"));
+}
+
 /** Returns the status. */
-async function work(body) {
+async function work(request, body) {
+  if (!isFromStripe(request, body)) return 400;
   let mode = readFileSync("mode", "utf8");
   const { id } = JSON.parse(body).data.object;
   if (mode === "duplicate") await transaction("INSERT INTO customers VALUES (1)", "rollback");
@@ -64,11 +72,12 @@ async function work(body) {
   } else if (mode === "swallow") await query(insert(null)).catch(ignore);
   else await query(insert(id));
   if (mode === "stall") {
-    writeFileSync("stalled", "");
+    appendFileSync("stalled", "");
     while ((mode = readFileSync("stalled", "utf8")) === "") await sleep(10);
   }
+  if (mode.startsWith("truncate")) await query("TRUNCATE TABLE scratch");
   if (mode === "abandon") await (await connect()).query("BEGIN");
-  if (["raise", "rescued", "early raise"].includes(mode)) throw new Error(mode);
+  if (["raise", "truncate", "rescued", "early raise"].includes(mode)) throw new Error(mode);
   return Number(mode) || 201;
 }
 
@@ -91,22 +100,22 @@ async function expressRoute(request, response, next) {
   if (mode.startsWith("pipeline")) {
     response.status(201);
     await pipeline(mode === "pipeline stream" ? Readable.from(["from the route"]) : ["from the route"], response);
-    await work(request.body);
+    await work(request, request.body);
     if (mode === "pipeline raise") throw new Error(mode);
     return;
   }
   if (mode.startsWith("early")) {
     response.status(201).send("from the route");
-    return work(request.body);
+    return work(request, request.body);
   }
-  work(request.body).then((status) => response.status(status).send("from the route"), next);
+  work(request, request.body).then((status) => response.status(status).send("from the route"), next);
 }
 
 function plainRoute(request, response) {
   const chunks = [];
   writeFileSync("reading", "");
   request.on("data", (chunk) => chunks.push(chunk));
-  request.on("end", async () => response.writeHead(await work(Buffer.concat(chunks)).catch(() => 500)).end("from the route"));
+  request.on("end", async () => response.writeHead(await work(request, Buffer.concat(chunks)).catch(() => 500)).end("from the route"));
 }
 
 // A request that has nothing to do with webhooks.

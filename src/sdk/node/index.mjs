@@ -1,0 +1,3 @@
+export { applyOnce, mysql, postgres, sqlite } from "./apply-once.mjs";
+export { once } from "./once.mjs";
+export { RejectedKeyError } from "./protocol.mjs";

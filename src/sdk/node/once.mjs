@@ -1,0 +1,113 @@
+// once(): the explicit call. hookonce.d.mts describes it for its users.
+import { libsqlClientAdapter, mysqlAdapter, pgAdapter, postgresJsAdapter, refuseOpenTransaction, sqliteAdapter } from "./drivers.mjs";
+import { drizzleAdapter, drizzleDialect, kyselyAdapter, knexAdapter, prismaAdapter, sequelizeAdapter, typeormAdapter } from "./orms.mjs";
+import { Guard, acceptKey, applyForward, claim, header, rawBody } from "./protocol.mjs";
+/** @import { Adapter } from "./protocol.mjs" */
+
+/**
+ * @param {any} object
+ * @param {string[]} methods
+ */
+const has = (object, ...methods) => methods.every((name) => typeof object[name] === "function");
+
+/**
+ * How to recognize each library, without importing it. The first match wins.
+ * @type {[(db: any) => unknown, (db: any) => Adapter][]}
+ */
+const ADAPTERS = [
+  [(db) => has(db, "$queryRawUnsafe"), prismaAdapter],
+  [drizzleDialect, drizzleAdapter],
+  [(db) => has(db, "selectFrom", "transaction"), kyselyAdapter],
+  [(db) => has(db, "raw", "transaction") && db.client, knexAdapter],
+  [(db) => has(db, "getDialect", "transaction"), sequelizeAdapter],
+  [(db) => has(db, "createQueryRunner", "transaction"), typeormAdapter],
+  [(db) => has(db, "unsafe", "begin", "end"), postgresJsAdapter],
+  [(db) => has(db, "connect", "query") && "totalCount" in db, (db) => pgAdapter(db)],
+  [(db) => has(db, "getConnection", "promise"), (db) => mysqlAdapter(db.promise())],
+  [(db) => has(db, "getConnection", "execute") && db.pool, (db) => mysqlAdapter(db)],
+  [(db) => has(db, "executeMultiple", "transaction"), libsqlClientAdapter],
+  [(db) => has(db, "prepare", "exec", "close"), sqliteAdapter],
+];
+
+/**
+ * @param {any} db
+ * @param {boolean | undefined} dedicated
+ */
+function adapterFor(db, dedicated) {
+  const [, create] = (db && ADAPTERS.find(([matches]) => matches(db))) ?? [];
+  if (!create) {
+    // The transactions of postgres.js, Sequelize, libsql and TypeORM, which have types of their own.
+    refuseOpenTransaction(db && (has(db, "savepoint") || has(db, "afterCommit") || has(db, "batch", "commit") || db.queryRunner?.isTransactionActive));
+    throw new TypeError(
+      "hookonce: once() needs a pool of pg or mysql2, a database of postgres.js, SQLite, Prisma, Drizzle, Kysely, Knex or Sequelize, or TypeORM's DataSource",
+    );
+  }
+  const adapter = create(db);
+  if (adapter.shared && !dedicated) {
+    throw new TypeError(
+      "hookonce: this client has a single connection, so other requests' writes would be rolled back with the webhook's; " +
+        "use a pool, or create a client for once() alone and pass { dedicated: true }",
+    );
+  }
+  return adapter;
+}
+
+/**
+ * The response of a request of node:http, Express or Fastify. It must be looked up before it ends.
+ * @param {any} incoming
+ * @returns {{ headersSent: boolean } | undefined}
+ */
+function responseOf(incoming) {
+  const current = incoming.socket?._httpMessage;
+  return incoming.res ?? (current?.req === incoming ? current : undefined);
+}
+
+/**
+ * Wraps the work so that misuse throws before the commit.
+ * @param {(tx: any) => any} work
+ * @param {Adapter} adapter
+ * @param {{ headersSent: boolean } | undefined} response
+ * @returns {(tx: unknown) => unknown}
+ */
+function checked(work, adapter, response) {
+  /** @param {unknown} result */
+  function refuseResponse(result) {
+    if (response?.headersSent || result instanceof Response) throw new Error("hookonce: await once(), and respond after it, not inside its work");
+  }
+  if (!adapter.synchronous) return async (tx) => refuseResponse(await work(tx));
+
+  const notSynchronous = () => new TypeError("hookonce: with this SQLite driver the work must be synchronous, or other requests' writes would join it");
+  if (work.constructor.name === "AsyncFunction") throw notSynchronous();
+  return (tx) => {
+    const result = work(tx);
+    if (result instanceof Promise) result.catch(() => {}); // its next statement fails, because the transaction has ended
+    if (typeof result?.then === "function") throw notSynchronous();
+    refuseResponse(result);
+  };
+}
+
+/**
+ * The body of a Fetch-style request, if the route has left it unread.
+ * @param {any} request
+ */
+async function unreadBody(request) {
+  if (!has(request, "clone") || request.bodyUsed || request.body?.locked) return undefined;
+  return new Uint8Array(await request.clone().arrayBuffer());
+}
+
+/** @type {typeof import("./hookonce.d.mts").once} */
+export async function once(request, db, work, { secret, body, dedicated } = {}) {
+  if (!request?.headers || typeof request.headers !== "object") {
+    throw new TypeError("hookonce: once() needs the request first: a Fetch Request, or that of Express, Fastify or node:http");
+  }
+  if (typeof work !== "function") throw new TypeError("hookonce: once() needs the work as its third argument, a function of the transaction");
+  const adapter = adapterFor(db, dedicated);
+  if (header(request, "hookonce-key") === undefined) return applyForward(adapter, undefined, new Guard(), checked(work, adapter, undefined));
+
+  const incoming = /** @type {{ raw?: object }} */ (request).raw ?? request;
+  const checkedWork = checked(work, adapter, responseOf(incoming));
+  return claim(incoming, async () => {
+    const forward = acceptKey(request, "function", { secret, body: body ?? rawBody(request) ?? (await unreadBody(request)) });
+    return applyForward(adapter, forward, new Guard(), checkedWork);
+  });
+}
