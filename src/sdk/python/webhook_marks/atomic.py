@@ -20,7 +20,8 @@ def once(request: HttpRequest, work: Callable[[], None], *, using: str | None = 
     on the database `using`, by default the one to which the routers write WebhookMark.
     """
     forward = Forward(request, "django", "function", configured_secret(secret))
-    atomic = Atomic(forward, lambda: require_none(work()), using)
+    call: Callable[[], object] = work
+    atomic = Atomic(forward, lambda: require_none(call()), using)
     outer = open_forward(atomic.alias)
     if outer and "middleware" in outer.forward.flags and outer.forward.key == forward.key:
         outer.join(atomic.call)
