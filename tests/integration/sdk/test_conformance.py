@@ -6,11 +6,14 @@ Each tests/lib/sdk_LANGUAGE.py lists its ADAPTERS, and each gets a class LANGUAG
     SDK=node pytest-3 tests/integration/sdk/test_conformance.py -k _Knex_     one adapter
     STACKS=all pytest-3 tests/integration/sdk/test_conformance.py             every database, and every kind of crash
 
+By default, an adapter runs on its first database, and a middleware's transactions also on its second. Only a language's
+first adapter has its dispatcher and database killed, and only a library's first function and middleware run without a secret.
+
 An adapter is a subclass of stack_apps.Application. Its install() creates webhook_marks and returns the command. It has:
 
     method          "function" or "middleware"
     library         the name in Hookonce-Library
-    databases       classes of app_databases; without STACKS=all, only the first is used
+    databases       classes of app_databases, with the one of the default run first
     errors_unseen   the database.driver names for which the library reports that flag
     sees_body       False for a middleware that cannot get the raw body, and so does not compare its digest
     marks           the table of marks, if webhook_marks is only a view of it
@@ -42,11 +45,12 @@ import pathlib
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
+import guides
 import hook
 import stack_signer
 from example_apps import checkout, orders
 from forward_case import STRIPE, Forward
-from stack_case import ONCE, server, tearDownModule  # noqa: F401
+from stack_case import server, tearDownModule  # noqa: F401
 from stack_crashes import Crashes
 from stack_signer import KEY, SECRET
 
@@ -66,7 +70,7 @@ LOSE_MARKS = {"mysql": "CREATE TRIGGER lose AFTER INSERT ON orders FOR EACH ROW 
 
 class Adapter:
     """A mixin for Forward. The tests of a class share self.shop, the application, and self.store, its database."""
-    thorough = EVERYTHING  # also runs what takes many restarts
+    thorough = False  # also runs what takes many restarts
 
     @classmethod
     def setUpClass(cls):
@@ -221,6 +225,8 @@ class AcceptTheKey(Adapter):
         self.assertOutcome(self.post(Stripe_Signature=hook.sign(BODY, "whsec_other")), 400)
         self.assertStored(0, 0)
 
+
+class WithoutASecret(Adapter):
     def test_without_a_secret(self):
         """Tests run in alphabetical order, so the application need not be restarted again after this one."""
         for secret in [None] + [" \n"] * self.thorough:
@@ -300,6 +306,13 @@ class ApplyTheEvent(Adapter):
         self.assertOutcome(self.post(), 5)
         self.assertEqual(orders(self.store), [])
 
+    def test_the_guides_statement_deletes_old_marks(self):
+        self.assertConfirmed(self.post())
+        self.store.sql("INSERT INTO webhook_marks (id, created_at) VALUES ('%s', '2020-01-01 00:00:00')" % OTHER_KEY)
+        name = {"mysql": "MySQL, MariaDB", "pgsql": "PostgreSQL", "sqlite": "SQLite"}[self.store.driver]
+        self.store.sql(guides.read("exactly-once").split("| %s | `" % name)[1].split("`")[0])
+        self.assertEqual(self.store.sql("SELECT id FROM webhook_marks"), [(KEY,)])
+
 
 class BehindHookonce(Crashes, Adapter):
     def test_crashes(self):
@@ -316,7 +329,7 @@ class BehindHookonce(Crashes, Adapter):
         self.assertEqual(run.stdout.count("\nwarning "), self.store.driver in self.stack.errors_unseen, run.stdout)
 
 
-class Middleware(Adapter):
+class AcceptTheKeyInAMiddleware(AcceptTheKey):
     def test_an_altered_body(self):
         if not self.stack.sees_body:
             self.skipTest("the middleware cannot get the raw body")
@@ -342,6 +355,7 @@ class OnMariaDB(Adapter):
 
     def test_myisam_marks_are_refused(self):
         self.use_myisam(self.stack.marks)
+        self.assertEqual(self.store.sql(guides.blocks("exactly-once", "MySQL and MariaDB")[0]), [(self.stack.marks, "MyISAM")])
         self.assertRolledBack(self.post())
 
     def test_myisam_effects_are_committed_and_reported(self):
@@ -386,7 +400,7 @@ class OnPostgreSQL(Adapter):
 class OncePerLanguage(Crashes, Adapter):
     def test_a_replay_is_applied_again(self):
         self.set_up_hookonce()
-        self.configure("%sforward = %s\n%s" % (STRIPE, self.shop.url, ONCE))
+        self.configure("%sforward = %s\n%stimeout = 5m\n" % (STRIPE, self.shop.url, guides.blocks("exactly-once", "Roll out safely")[-1]))
         self.deliver(BODY)
         self.dispatch()
         self.assertStored(1, 1)
@@ -406,15 +420,29 @@ class OncePerLanguage(Crashes, Adapter):
         self.assertGreater(orders(self.store).count(struck), 1)
 
 
-def define(language, stack, kind, first):
+def suites(stack, kind, adapters):
+    """The mixins with the tests of an adapter on a database. Without STACKS=all, the costly ones do not repeat what adapters share."""
     middleware = stack.method == "middleware"
-    database = {"mysql": [MiddlewareOnMariaDB if middleware else OnMariaDB], "pgsql": [OnPostgreSQL], "sqlite": []}[kind.driver]
-    bases = *database, *[Middleware] * middleware, *[OncePerLanguage] * first, BehindHookonce, AcceptTheKey, ApplyTheEvent, Forward
-    name = "_".join((language, stack.__name__, kind.__name__))
-    globals()[name] = hook.slow(type(name, bases, {"stack": stack, "kind": kind, "thorough": EVERYTHING or first}))
+    first = EVERYTHING or kind is stack.databases[0]
+    if first or (middleware and kind is stack.databases[1]):
+        yield ApplyTheEvent
+        yield from {"mysql": [MiddlewareOnMariaDB if middleware else OnMariaDB], "pgsql": [OnPostgreSQL], "sqlite": []}[kind.driver]
+    if first:
+        yield from (AcceptTheKeyInAMiddleware if middleware else AcceptTheKey, BehindHookonce)
+        if EVERYTHING or stack is next(other for other in adapters if (other.library, other.method) == (stack.library, stack.method)):
+            yield WithoutASecret
+    if (stack, kind) == (adapters[0], adapters[0].databases[0]):
+        yield OncePerLanguage
+
+
+def define_classes(language, adapters):
+    for stack in adapters:
+        for kind in stack.databases:
+            name, bases = "_".join((language, stack.__name__, kind.__name__)), list(suites(stack, kind, adapters))
+            if bases:
+                members = {"stack": stack, "kind": kind, "thorough": EVERYTHING or OncePerLanguage in bases}
+                globals()[name] = hook.slow(type(name, (*bases, Forward), members))
 
 
 for path in sorted(pathlib.Path(hook.TESTS, "lib").glob("sdk_%s.py" % os.environ.get("SDK", "*"))):
-    adapters = importlib.import_module(path.stem).ADAPTERS
-    for i, pair in enumerate((stack, kind) for stack in adapters for kind in stack.databases[:None if EVERYTHING else 1]):
-        define(path.stem.removeprefix("sdk_"), *pair, first=i == 0)
+    define_classes(path.stem.removeprefix("sdk_"), importlib.import_module(path.stem).ADAPTERS)
