@@ -1,0 +1,64 @@
+"""The recipe of src/doc/supabase.md, with the real supabase-js, a stand-in for PostgREST, and Supabase's roles and grants."""
+import shutil
+
+import guides
+import npm
+import stack_apps
+from app_databases import PostgreSQL
+
+PACKAGES = "@supabase/supabase-js@2.109.0", "stripe@23.4.0", "pg@8.16.3"
+FILES = stack_apps.EXAMPLES / "supabase"
+
+# Migrations run as "owner", because Supabase's user "postgres" is no superuser either.
+PROJECT = """
+DO $$ BEGIN
+    CREATE ROLE anon NOINHERIT; CREATE ROLE authenticated NOINHERIT; CREATE ROLE service_role NOINHERIT BYPASSRLS;
+    CREATE ROLE authenticator LOGIN NOINHERIT IN ROLE anon, authenticated, service_role; CREATE ROLE owner;
+EXCEPTION WHEN duplicate_object THEN END $$;
+GRANT CREATE ON DATABASE app TO owner;
+GRANT ALL ON SCHEMA public TO owner;
+GRANT USAGE ON SCHEMA public TO anon, authenticated, service_role;
+GRANT ALL ON ALL TABLES IN SCHEMA public TO anon, authenticated, service_role;
+GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO anon, authenticated, service_role;
+SET ROLE owner;
+ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO anon, authenticated, service_role;
+ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON FUNCTIONS TO anon, authenticated, service_role;
+"""
+
+WORK_WITH_MODES = """
+CREATE FUNCTION webhook_work.create_order(args jsonb) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    mode text = current_setting('test.mode');
+BEGIN
+    BEGIN
+        INSERT INTO customers SELECT 1 WHERE mode = 'duplicate';
+        INSERT INTO orders (session_id) SELECT NULL WHERE mode = 'swallow';
+    EXCEPTION WHEN OTHERS THEN
+    END;
+    INSERT INTO orders (session_id) SELECT args ->> 'session_id' WHERE mode <> 'swallow';
+    ASSERT mode <> 'raise', 'the work fails';
+END $$
+"""
+
+
+class AsPrinted(stack_apps.Application):
+    def work(self):
+        return guides.blocks("supabase", "Write the SQL function")[0]
+
+    def install(self):
+        self.database.sql(PROJECT + (FILES / "webhook_marks.sql").read_text() + self.work())
+        (self.directory / "node_modules").symlink_to(npm.install(*PACKAGES) + "/node_modules")
+        shutil.copy(FILES / "once.mjs", self.directory)
+        self.write("route.mjs", guides.blocks("supabase", "Call it from the route")[0])
+        # supabase-js demands WebSocket, which Node has by default only from version 22.
+        return ["node", "--experimental-websocket", shutil.copy(stack_apps.SOURCES / "supabase_app.mjs", self.directory)]
+
+
+class Rpc(AsPrinted):
+    method, library, databases, errors_unseen = "function", "supabase", (PostgreSQL,), ("pgsql",)
+
+    def work(self):
+        return WORK_WITH_MODES
+
+
+ADAPTERS = [Rpc]
