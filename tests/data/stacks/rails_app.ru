@@ -59,6 +59,10 @@ if ENV['JOBS']
     def perform(id) = Customer.create!(id: id + 1)
   end
 
+  class PatientFulfil < Fulfil
+    try(:enqueue_after_transaction_commit=, Rails::VERSION::MAJOR < 8 ? :always : true)
+  end
+
   class InlineFulfil < Fulfil
     self.queue_adapter = :inline
   end
@@ -113,8 +117,12 @@ module Work
       when 'in German' then I18n.with_locale(:de) { Fulfil.set(wait: 60).perform_later(order.id) }
       when 'in bulk' then ActiveJob.perform_all_later(Fulfil.new(order.id))
       when 'unserializable' then Fulfil.perform_later(Object.new)
-      else { 'inline' => InlineFulfil, 'in the database' => DelayedFulfil }.fetch(way, Fulfil).perform_later(order.id)
+      else job_class(way).perform_later(order.id)
       end
+    end
+
+    def job_class(way)
+      { 'inline' => InlineFulfil, 'in the database' => DelayedFulfil, 'Rails waits' => PatientFulfil }.fetch(way, Fulfil)
     end
 
     def finish(mode)
