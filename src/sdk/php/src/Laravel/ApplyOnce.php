@@ -116,7 +116,7 @@ class ApplyOnce
             return $error->render();
         } catch (Throwable $error) {
             report($error);
-            return self::text("Not applied; see the application's log", 500);
+            return self::text("Not confirmed; see the application's log", 500);
         }
     }
 
