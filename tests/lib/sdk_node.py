@@ -7,7 +7,6 @@ import os
 import pathlib
 import shutil
 import subprocess
-import tarfile
 
 import conda
 import hook
@@ -52,16 +51,16 @@ def generate_prisma(directory):
         subprocess.run([node(), "../node_modules/prisma/build/index.js", "generate", "--no-hints"], cwd=directory, env=env, check=True, timeout=hook.PATIENCE)
 
 
-def create_project(directory, prisma=False):
-    """Gives a directory the built package, the libraries, and node_databases.mjs."""
+def create_project(directory, prisma=False, package=None):
+    """Gives a directory the libraries, node_databases.mjs, and the package: the built one, or a directory of sources."""
     cache, modules = npm.install(*PACKAGES), pathlib.Path(directory, "node_modules")
     modules.mkdir()
-    for package in pathlib.Path(cache, "node_modules").iterdir():
-        (modules / package.name).symlink_to(package)
-    with tarfile.open(TARBALL) as archive:
-        (modules / "hookonce").mkdir()
-        for member in archive:
-            (modules / "hookonce" / os.path.basename(member.name)).write_bytes(archive.extractfile(member).read())
+    for library in pathlib.Path(cache, "node_modules").iterdir():
+        (modules / library.name).symlink_to(library)
+    if package:
+        shutil.copytree(package, modules / "hookonce")
+    else:
+        subprocess.run(["tar", "-xzf", TARBALL, "-C", modules, "--transform=s/^package/hookonce/"], check=True)
     shutil.copy(stack_apps.SOURCES / "node_databases.mjs", directory)
     if prisma:
         name = "prisma-" + hashlib.sha256(PRISMA_SCHEMA.encode()).hexdigest()[:8]

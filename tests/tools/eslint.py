@@ -1,4 +1,4 @@
-"""make check-javascript: runs ESLint's recommended rules on the examples and the tests' scripts."""
+"""make check-javascript: runs ESLint's recommended rules on the Node package, the examples and the tests' scripts."""
 import os
 import subprocess
 import sys
@@ -7,5 +7,5 @@ import hook
 import npm
 
 modules = os.path.join(npm.install("eslint@9.17.0", "@eslint/js@9.17.0", "globals@15.14.0"), "node_modules")
-sys.exit(subprocess.call([os.path.join(modules, ".bin/eslint"), "--config", "tests/tools/eslint.config.cjs", "src/doc", "tests"],
+sys.exit(subprocess.call([os.path.join(modules, ".bin/eslint"), "--config", "tests/tools/eslint.config.cjs", "src/doc", "src/sdk", "tests"],
                          cwd=hook.ROOT, env={**os.environ, "NODE_PATH": modules}))

@@ -1,6 +1,6 @@
 // The adapters for ORMs and query builders. Each uses the library's own transaction, and imports nothing from it.
 import { LIBSQL_METHODS, guardedMethods, guardedSqlite, refuseOpenTransaction } from "./drivers.mjs";
-import { TIME_LIMIT_MS } from "./protocol.mjs";
+import { TIME_LIMIT_MS, hasCode } from "./protocol.mjs";
 /** @import { Adapter, Guard, Session } from "./protocol.mjs" */
 
 /**
@@ -31,6 +31,15 @@ function driverSession(tx, dialect, query) {
 }
 
 /**
+ * Prisma prepares every statement by default, and MySQL, unlike MariaDB, cannot prepare SAVEPOINT.
+ * @param {unknown} cause
+ */
+function explainPrisma(cause) {
+  if (!hasCode(cause, [1295])) throw cause;
+  throw new Error("hookonce: on MySQL, create Prisma's adapter as new PrismaMariaDb(settings, { useTextProtocol: true })", { cause });
+}
+
+/**
  * @param {any} db A PrismaClient.
  * @returns {Adapter}
  */
@@ -51,7 +60,7 @@ export function prismaAdapter(db) {
     }
     // Prisma's default limits, of 2 and 5 seconds, would fail work that succeeds without a transaction.
     return db.$extends({ query: { $allOperations } }).$transaction(
-      async (/** @type {any} */ tx) => run({ tx, execute: (sql) => tx.$executeRawUnsafe(sql), select: (sql) => tx.$queryRawUnsafe(sql) }),
+      async (/** @type {any} */ tx) => run({ tx, execute: (sql) => tx.$executeRawUnsafe(sql).catch(explainPrisma), select: (sql) => tx.$queryRawUnsafe(sql) }),
       { maxWait: TIME_LIMIT_MS, timeout: TIME_LIMIT_MS },
     );
   }
@@ -104,7 +113,6 @@ export function drizzleAdapter(db) {
     function start(tx) {
       const view = connection ? drizzleView(tx, connection(tx.session, guard)) : tx;
       if (dialect !== "sqlite") return run(driverSession(view, dialect, (sql) => tx.execute(sql)));
-      // Drizzle's raw statements are lazy, unless the driver is synchronous.
       return run({ tx: view, execute: (sql) => tx.run(sql), select: (sql) => tx.all(sql) });
     }
     if (synchronous) refuseOpenTransaction(client?.inTransaction);
@@ -144,7 +152,8 @@ export function knexAdapter(db) {
   /** @type {Adapter["transaction"]} */
   const transaction = (run, guard) =>
     db.transaction(async (/** @type {any} */ tx) => {
-      tx.on("query", () => guard.open && guard.check());
+      // Knex's own ROLLBACK has no method. It must pass, or the connection would return to the pool in a transaction.
+      tx.on("query", (/** @type {{ method?: string }} */ query) => guard.open && query.method && guard.check());
       tx.on("query-error", (/** @type {unknown} */ error) => guard.record(error));
       await run(driverSession(tx, dialect, (sql) => tx.raw(sql)));
     });
@@ -168,6 +177,30 @@ export function sequelizeAdapter(db) {
 }
 
 /**
+ * Tells the guard of the statements of one TypeORM connection.
+ * @param {any} runner
+ * @param {Guard} guard
+ * @returns {Record<string, (event: any) => void>}
+ */
+function typeormSubscriber(runner, guard) {
+  // The rollback of a nested transaction must pass, or TypeORM would take the outer rollback for it.
+  let rollingBack = false;
+  return {
+    beforeTransactionRollback({ queryRunner }) {
+      if (queryRunner === runner) rollingBack = true;
+    },
+    beforeQuery({ queryRunner }) {
+      if (queryRunner !== runner) return;
+      if (guard.open && !rollingBack) guard.check();
+      rollingBack = false;
+    },
+    afterQuery({ queryRunner, success, error }) {
+      if (queryRunner === runner && !success) guard.record(error, runner.driver.databaseConnection);
+    },
+  };
+}
+
+/**
  * @param {any} db A DataSource of TypeORM.
  * @returns {Adapter}
  */
@@ -177,14 +210,14 @@ export function typeormAdapter(db) {
   async function transaction(run, guard) {
     if (dialect === "sqlite") refuseOpenTransaction(db.createQueryRunner().isTransactionActive);
     await db.transaction(async (/** @type {any} */ tx) => {
-      /** @type {Record<string, (event: any) => void>} */
-      const subscriber = {
-        beforeQuery: ({ queryRunner }) => void (queryRunner === tx.queryRunner && guard.open && guard.check()),
-        afterQuery: ({ queryRunner, success, error }) => void (queryRunner === tx.queryRunner && !success && guard.record(error)),
-      };
+      const subscriber = typeormSubscriber(tx.queryRunner, guard);
       db.subscribers.push(subscriber);
       try {
         await run({ tx, execute: async (sql) => (await tx.query(sql))?.affectedRows, select: (sql) => tx.query(sql) });
+      } catch (error) {
+        // If SQLite has ended the transaction, TypeORM's ROLLBACK would fail, and it would never count the transaction as ended.
+        if (db.driver.databaseConnection?.inTransaction === false) await tx.query("BEGIN");
+        throw error;
       } finally {
         db.subscribers.splice(db.subscribers.indexOf(subscriber) >>> 0, 1);
       }

@@ -26,7 +26,7 @@ export const TIME_LIMIT_MS = 120_000;
  * @typedef {object} Adapter
  * @property {object} db The application's pool, connection or ORM.
  * @property {"postgres" | "mysql" | "sqlite"} dialect
- * @property {(run: (session: Session) => any, guard: Guard) => unknown} transaction Commits unless run throws.
+ * @property {(run: (session: Session) => any, guard: Guard) => any} transaction Commits unless run throws.
  * @property {boolean} [synchronous] The whole transaction runs without yielding to other requests.
  * @property {boolean} [shared] Statements of other requests would join the transaction.
  * @property {boolean} [errorsUnseen] The guard is not told of failed statements.
@@ -148,7 +148,7 @@ const ROLLED_BACK = ["ER_LOCK_DEADLOCK", "ER_LOCK_WAIT_TIMEOUT", "ER_CHECKREAD",
  * @param {unknown[]} codes
  * @returns {boolean}
  */
-function hasCode(error, codes) {
+export function hasCode(error, codes) {
   for (let depth = 0; error && depth < 5; depth++) {
     if ([error.code, error.errcode, error.kind].some((code) => codes.includes(code))) return true;
     error = error.meta?.driverAdapterError ?? error.driverError ?? error.parent ?? error.cause;
@@ -163,7 +163,8 @@ function hasCode(error, codes) {
 export class Guard {
   /** @type {unknown} Once it is set, the work can run no further statement. */
   error;
-  open = true;
+  /** Whether the work is running. The protocol's own statements, before and after it, are not guarded. */
+  open = false;
   /** Whether the database has rolled the transaction back by itself. */
   rolledBack = false;
   /** @type {Promise<unknown>} */
@@ -308,7 +309,7 @@ class Attempt {
 
   /** @param {Session} session @returns {Steps} */
   *#apply(session) {
-    if (this.forward && !(yield* this.#insertMark(session))) return void (this.guard.open = false);
+    if (this.forward && !(yield* this.#insertMark(session))) return;
     yield session.execute("SAVEPOINT hookonce");
     try {
       yield* this.#runWork(session);
@@ -349,6 +350,7 @@ class Attempt {
 
   /** @param {Session} session @returns {Steps} */
   *#runWork(session) {
+    this.guard.open = true;
     try {
       yield this.work(session.tx);
       if (!this.adapter.synchronous) yield this.guard.settle();

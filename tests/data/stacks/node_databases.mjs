@@ -42,7 +42,7 @@ async function drizzle(driver, client) {
 
 const prismaDrivers = {
   pg: async () => new (await import("@prisma/adapter-pg")).PrismaPg(await pgPool()),
-  mysql: async () => new (await import("@prisma/adapter-mariadb")).PrismaMariaDb(href.replace("mysql:", "mariadb:"), { useTextProtocol: true }),
+  mysql: async () => new (await import("@prisma/adapter-mariadb")).PrismaMariaDb(href.replace("mysql:", "mariadb:")),
   sqlite: async () => new (await import("@prisma/adapter-libsql")).PrismaLibSql({ url: `file:${pathname}` }),
 };
 
@@ -57,7 +57,7 @@ export const libraries = {
   },
   async mysql2(module) {
     const db = await mysqlPool(module);
-    return { db, order: (tx, id) => (tx ?? db).execute("INSERT INTO orders (session_id) VALUES (?)", [id]), raw: (tx, sql) => tx.query(sql) };
+    return { db, order: (tx, id) => (tx ?? db.promise?.() ?? db).execute("INSERT INTO orders (session_id) VALUES (?)", [id]), raw: (tx, sql) => tx.query(sql) };
   },
   mysql2Callbacks: () => libraries.mysql2("mysql2"),
   betterSqlite3: () => sqlite("better-sqlite3"),

@@ -1,16 +1,12 @@
 """The recipes of forwarding.md, run as printed."""
-import contextlib
 import json
 import os
 import pathlib
-import shutil
-import sqlite3
 import subprocess
 
 import example_apps
 import guides
 import hook
-import npm
 from forward_case import STRIPE, Forward
 from scheme_case import mac
 
@@ -63,24 +59,6 @@ class Recipes(Forward):
         self.deliver(example_apps.checkout("1"), "ignored")
         self.shell(commands.replace(example_apps.GUIDE_URL, self.app.url) * 2)
         self.assertEqual([json.loads(request.body)["type"] for request in self.app.requests], ["checkout.session.completed"] * 4)
-
-    def test_node_server_with_sqlite(self):
-        """libsql has the interface of better-sqlite3, and installs without a compiler or a download."""
-        port = hook.free_port()
-        server = guides.blocks("forwarding", "Node")[1].replace("better-sqlite3", "libsql").replace("3000", str(port))
-        pathlib.Path(self.dir, "server.mjs").write_text(server)
-        examples = pathlib.Path(hook.BUILD, "sdk/examples/node")
-        shutil.copy(examples / "apply-once.mjs", self.dir)
-        os.symlink(npm.install("libsql@0.5.29", "stripe@23.4.0") + "/node_modules", self.dir + "/node_modules")
-        shop = self.enterContext(contextlib.closing(sqlite3.connect(self.dir + "/shop.sqlite")))
-        shop.executescript("CREATE TABLE orders (session_id TEXT, amount INTEGER);" + (examples / "webhook_marks.sql").read_text())
-        node = self.enterContext(subprocess.Popen(["node", "server.mjs"], cwd=self.dir, env=hook.environment(STRIPE_WEBHOOK_SECRET=hook.SECRET)))
-        self.addCleanup(node.kill)
-        hook.wait_for(lambda: hook.listens(port), what="the server")
-        trigger = "hookonce trigger --id evt_1 --secret env:STRIPE_WEBHOOK_SECRET --url http://127.0.0.1:%d/ stripe checkout.session.completed" % port
-        self.assertEqual(hook.deliver(port, example_apps.checkout("1"), "whsec_another", "/").status, 500)
-        self.shell("STRIPE_WEBHOOK_SECRET=whsec_another %s && exit 1; %s; %s" % (trigger, trigger, trigger))
-        self.assertEqual(shop.execute("SELECT * FROM orders").fetchall(), [("cs_evt_1", 2000)])
 
     def test_backfill_and_replay(self):
         self.db.sql(example_apps.TABLE)

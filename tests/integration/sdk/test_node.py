@@ -1,0 +1,159 @@
+"""The npm package: its installation, its guide, misuse of once(), and the routes that a patched pool could not protect.
+
+test_conformance.py drives every adapter through the protocol, and test_middlewares.py has the rest of applyOnce().
+"""
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import tarfile
+import unittest
+
+import guides
+import hook
+import npm
+import sdk_node
+import stack_apps
+from app_databases import MariaDB, PostgreSQL, SQLite
+from example_apps import GUIDE_URL, checkout, orders
+from forward_case import STRIPE, Forward
+from stack_case import ONCE, server, tearDownModule  # noqa: F401
+
+SOURCES = pathlib.Path(hook.ROOT, "src/sdk/node")
+SECRETS = {"STRIPE_WEBHOOK_SECRET": hook.SECRET, "HOOKONCE_SECRET": hook.SECRET}
+ORDERS = "DROP TABLE orders; CREATE TABLE orders (session_id TEXT, amount INTEGER)"
+
+
+class Package(unittest.TestCase):
+    def test_versions(self):
+        self.assertEqual(json.loads((SOURCES / "package.json").read_text())["version"], sdk_node.VERSION)
+        self.assertIn('"node/%s"' % sdk_node.VERSION, (SOURCES / "protocol.mjs").read_text())
+        self.assertEqual(set(re.findall(r"hookonce-([\d.]+)\.tgz", guides.read("node"))), {sdk_node.VERSION})
+
+    def test_the_archive(self):
+        with tarfile.open(sdk_node.TARBALL) as archive:
+            self.assertEqual({os.path.basename(name) for name in archive.getnames()}, set(os.listdir(SOURCES)) - {"pack.sh"} | {"LICENSE"})
+            manifest = json.load(archive.extractfile("package/package.json"))
+        self.assertEqual((manifest["private"], {"dependencies", "scripts"} & set(manifest)), (True, set()))
+
+
+class WithApplication(Forward):
+    def launch(self, kind, install, **variables):
+        """install(application) returns the command."""
+        self.store = server(kind)
+        self.store.reset()
+        self.shop = type("Shop", (stack_apps.Application,), {"install": install, "variables": {**SECRETS, **variables}})(self.store)
+        self.addCleanup(self.shop.close)
+
+    def forward_to(self, url, *names):
+        self.configure("%sforward = %s\n%s" % (STRIPE, url, ONCE))
+        for name in names:
+            self.deliver(checkout(name))
+        self.dispatch()
+
+    def check_route(self, url):
+        """Runs the guide's command."""
+        command = guides.blocks("node", "Check the route")[0].replace(GUIDE_URL, url)
+        command = re.sub(r"--count '.*'", '--count "$COUNT"', command)
+        env = hook.environment(PATH=hook.BUILD + ":" + os.environ["PATH"], COUNT=self.store.command("SELECT count(*) FROM orders"), **SECRETS)
+        return subprocess.run(["sh", "-ec", command], env=env, capture_output=True, text=True, timeout=hook.PATIENCE)
+
+
+@hook.slow
+class Guide(WithApplication):
+    def assertExample(self, kind, example, node):
+        def install(shop):
+            """Into an empty project, offline. The example's other packages are found in the parent directory."""
+            (shop.directory / "node_modules").symlink_to(npm.install(*sdk_node.PACKAGES) + "/node_modules")
+            self.project = shop.directory / "shop"
+            self.project.mkdir()
+            (self.project / "package.json").write_text("{}")
+            commands = guides.blocks("node", "Install the package")[0].replace("/usr/local/share/hookonce/sdk", str(sdk_node.TARBALL.parent))
+            env = hook.environment(HOME=str(shop.directory), npm_config_offline="true", npm_config_audit="false", npm_config_update_notifier="false")
+            subprocess.run(["sh", "-ec", commands], cwd=self.project, env=env, check=True, timeout=hook.PATIENCE)
+            shop.database.sql(ORDERS + ";" + (self.project / "node_modules/hookonce/webhook_marks.sql").read_text())
+            (self.project / "server.mjs").write_text(example.replace("3000", str(shop.port)).replace("shop.sqlite", shop.database.name))
+            return [node, self.project / "server.mjs"]
+        self.launch(kind, install, DATABASE_URL=server(kind).url)
+        self.forward_to(self.shop.url, "cs")
+        self.assertEqual((self.store.sql("SELECT * FROM orders"), self.forwards("published_at IS NOT NULL")), ([("cs", "1200")], ["evt_cs"]))
+        run = self.check_route(self.shop.url)
+        self.assertEqual(run.returncode, 0, run.stdout + run.stderr)
+
+    def test_express_with_pg(self):
+        self.assertExample(PostgreSQL, guides.blocks("node", "Call once()")[0], "node")
+
+    def test_sqlite_and_commonjs(self):
+        self.assertExample(SQLite, guides.blocks("node", "SQLite")[0], sdk_node.node())
+        for block in guides.blocks("node", "CommonJS and TypeScript")[:2]:
+            (self.project / "check.cjs").write_text("(async () => { %s; console.log(typeof once); })();" % block)
+            self.assertEqual(subprocess.check_output([sdk_node.node(), self.project / "check.cjs"], text=True), "function\n")
+
+
+@hook.slow
+class Routes(WithApplication):
+    def setUp(self):
+        def install(shop):
+            sdk_node.create_project(shop.directory)
+            shop.database.sql((SOURCES / "webhook_marks.sql").read_text())
+            return ["node", shutil.copy(stack_apps.SOURCES / "node_queue_app.mjs", shop.directory)]
+        super().setUp()
+        self.launch(PostgreSQL, install)
+
+    def url(self, route):
+        return self.shop.url.replace("stripe", route)
+
+    def assertExactAfterOneFailure(self, route, *names):
+        self.forward_to(self.url(route), *names)
+        self.assertEqual(len(self.forwards("published_at IS NULL AND last_error LIKE 'HTTP 502%'") or self.forwards("attempts > 1")), 1)
+        self.again()
+        self.dispatch()
+        self.assertEqual((orders(self.store), self.forwards("published_at IS NULL")), (list(names), []))
+        self.assertEqual(self.check_route(self.url(route)).returncode, 0)
+
+    def test_writes_through_a_shared_queue(self):
+        self.assertExactAfterOneFailure("queue", "a", "b")
+
+    def test_a_pool_of_the_routes_own(self):
+        self.assertExactAfterOneFailure("second-pool", "a")
+
+    def test_check_route_fails_writes_outside_the_transaction(self):
+        for route in "without-tx", "patched":
+            run = self.check_route(self.url(route))
+            self.assertEqual(run.returncode, 1, run.stdout + run.stderr)
+            self.assertRegex(run.stdout, r"(?im)^fail.*rollback")
+
+
+@hook.slow
+class Misuse(unittest.TestCase):
+    ORMS = "prisma", "drizzle", "kysely", "knex", "typeorm"
+
+    def assertCases(self, kind, *libraries):
+        class Cases(sdk_node.Once):
+            variables = {"LIBRARY": "prisma"}
+
+            def start(self, **variables):
+                """There is no server, only its project and its tables."""
+
+            def kill(self):
+                pass
+        server(kind).reset()
+        project = Cases(server(kind))
+        self.addCleanup(project.close)
+        script = shutil.copy(stack_apps.SOURCES / "node_once_cases.mjs", project.directory)
+        run = subprocess.run([sdk_node.node(), "--no-warnings", "--test-force-exit", "--test-reporter=spec", script, *libraries, *self.ORMS],
+                             env=project.env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=hook.PATIENCE)
+        print(run.stdout)
+        self.assertEqual(run.returncode, 0, run.stdout.partition("failing tests")[2])
+        self.assertIn("applyOnce() refuses", run.stdout)
+
+    def test_postgresql(self):
+        self.assertCases(PostgreSQL, "pg", "postgresJs", "drizzlePostgresJs", "sequelize")
+
+    def test_mariadb(self):
+        self.assertCases(MariaDB, "mysql2", "mysql2Callbacks", "sequelize")
+
+    def test_sqlite(self):
+        self.assertCases(SQLite, "betterSqlite3", "nodeSqlite", "libsql", "libsqlClient", "drizzleLibsql")
