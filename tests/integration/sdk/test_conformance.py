@@ -89,6 +89,14 @@ class Adapter:
             self.restart()
         self.clear()
 
+    def _callTestMethod(self, method):
+        """A failed test may leave a transaction open, for which every later test would wait."""
+        try:
+            method()
+        except Exception:
+            self.shop.kill()
+            raise
+
     def set_up_hookonce(self):
         """Most tests need no inbox, which would take longer to create than they do."""
         super().setUp()
