@@ -1,4 +1,4 @@
--- The hookonce schema, version 30
+-- The hookonce schema, version 31
 --
 -- This file is for reading: it shows the result of all migrations. To install or upgrade, run hookonce migrate,
 -- which also revokes a host's default grants. Privileges are in roles.sql.
@@ -1400,6 +1400,8 @@ CREATE TABLE hookonce_sinks (
     backfilled        tstzrange,
     -- The digests of the filter that it used.
     backfilled_filter jsonb,
+    -- The library and setup that its latest confirmation reported in Hookonce-Library; empty: it named none.
+    library           text,
     PRIMARY KEY (name)
 );
 
@@ -2213,7 +2215,7 @@ INSERT INTO hookonce_versions (version, name) VALUES
     (8, 'waiting'), (9, 'names'), (10, 'answers'), (11, 'traces'), (12, 'views'), (13, 'variants'), (14, 'spool'),
     (15, 'signals'), (16, 'sinks'), (17, 'search'), (18, 'queues'), (19, 'forwards'), (20, 'signatures'),
     (21, 'pauses'), (22, 'responses'), (23, 'storage'), (24, 'tenants'), (25, 'attempts'), (26, 'forward_queue'),
-    (27, 'confirmations'), (28, 'when_lists'), (29, 'store_search'), (30, 'corrections');
+    (27, 'confirmations'), (28, 'when_lists'), (29, 'store_search'), (30, 'corrections'), (31, 'libraries');
 
 -- Only the owner may call these functions, and the roles that roles.sql names.
 REVOKE ALL ON FUNCTION hookonce_advance_sequences, hookonce_binding_removed, hookonce_cascade_forwards,

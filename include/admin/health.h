@@ -51,7 +51,7 @@ struct thresholds {
 };
 
 #define HEALTH_REJECTED_MIN 3 /* fewer rejections are never reported */
-#define HEALTH_RESULTS_MAX  (44 + CONF_SINKS_MAX)
+#define HEALTH_RESULTS_MAX  (46 + CONF_SINKS_MAX)
 
 struct queue_stats {
     int64_t unprocessed;      /* events, including dead letters */
@@ -97,6 +97,7 @@ struct health {
     int64_t schema_needed;  /* the newest migration of this program */
 
     struct db_rows *response_times; /* for response_times.h; may be NULL */
+    struct db_rows *libraries;      /* for sinks_library; NULL after a failure */
 
     /* What the role may read. The monitoring role may read only the last. */
     struct {

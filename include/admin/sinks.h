@@ -5,6 +5,7 @@
 
 #include "admin/audit.h"
 #include "conf/conf.h"
+#include "outbox/sdk_report.h"
 #include "outbox/sink_state.h"
 
 /* Pauses a sink. *changed is 0 if it is paused already, else 1. */
@@ -25,5 +26,14 @@ struct sink_backlog {
 /* Fills in one entry for each configured sink. */
 enum status sinks_backlog(struct db *db, const struct conf *conf,
                           struct sink_backlog *sinks) MUST_CHECK;
+
+/* Lists the libraries that confirm the sinks' forwards; none before schema version 31. The caller
+ * frees the rows. */
+enum { LIBRARY_SINK, LIBRARY_REPORT };
+enum status sinks_libraries(struct db *db, struct db_rows **rows) MUST_CHECK;
+/* Finds a configured sink's library in those rows. Returns false if none is known, or if the sink
+ * no longer gets forwards by HTTP. */
+bool sinks_library(const struct db_rows *rows, const struct conf_sink *sink,
+                   struct sdk_report *report) MUST_CHECK;
 
 #endif

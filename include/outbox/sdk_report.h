@@ -6,7 +6,8 @@
 #include "common/compiler.h"
 #include <stdbool.h>
 
-#define SDK_VERSION "1.2.0" /* of the libraries in src/sdk */
+#define SDK_VERSION    "1.2.0" /* of the libraries in src/sdk */
+#define SDK_REPORT_MAX 128     /* of the texts that this module writes */
 
 enum sdk_flag {
     SDK_FUNCTION = 1 << 0,
@@ -26,5 +27,17 @@ struct sdk_report {
 
 /* Parses the header's value. Ignores letter case, white space and unknown flags. */
 struct sdk_report sdk_report_parse(const char *header) MUST_CHECK;
+
+/* Writes the library and the flags that describe its setup, in the header's syntax. The flags that
+ * depend on the event are left out, so the text changes only with the application. Returns out. */
+const char *sdk_report_format(const struct sdk_report *report, char out[SDK_REPORT_MAX]);
+/* The same for people: "laravel/1.2.0 (middleware, signed)", or "an unnamed library". */
+const char *sdk_report_describe(const struct sdk_report *report, char out[SDK_REPORT_MAX]);
+
+/* Returns whether the library has no name, or is one of src/sdk in a version below SDK_VERSION. */
+bool sdk_report_is_outdated(const struct sdk_report *report) MUST_CHECK;
+/* Returns whether the library is a middleware that does not verify the key. A function need not,
+ * because the route calls it after it has verified the provider's signature. */
+bool sdk_report_is_unsigned(const struct sdk_report *report) MUST_CHECK;
 
 #endif

@@ -10,6 +10,7 @@
 #include "common/status.h"
 #include "conf/conf.h"
 #include "outbox/forward_key.h"
+#include "outbox/sdk_report.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -48,6 +49,7 @@ struct sink_message {
 struct sink_result {
     bool delivered;
     enum forward_echo echo;     /* of a forward's key */
+    struct sdk_report report;   /* from an HTTP response with ECHO_KEY; else zeroed */
     bool failed_itself;         /* the receiver reported a failure, not a gateway or a timeout */
     bool seen;                  /* if not delivered: the sink may have the message all the same */
     int retry_after;            /* seconds that the receiver asks to wait, 0 when it names none */

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-extern const char sinks_make_due_sql[], sinks_backlog_sql[];
+extern const char sinks_make_due_sql[], sinks_backlog_sql[], sinks_libraries_sql[];
 
 enum status sinks_pause(struct db *db, const char *name, struct actor *actor, int64_t *changed)
 {
@@ -83,4 +83,23 @@ enum status sinks_backlog(struct db *db, const struct conf *conf, struct sink_ba
         sum_up(&conf->sinks[i], rows, &sinks[i]);
     db_rows_free(rows);
     return status;
+}
+
+enum status sinks_libraries(struct db *db, struct db_rows **rows)
+{
+    return db_query(db, sinks_libraries_sql, NULL, rows);
+}
+
+bool sinks_library(const struct db_rows *rows, const struct conf_sink *sink,
+                   struct sdk_report *report)
+{
+    if (sink->type != SINK_HTTP || sink->forwarded == NULL)
+        return false;
+    for (int row = 0; row < db_rows_count(rows); row++) {
+        if (strcmp(db_value(rows, row, LIBRARY_SINK), sink->name) == 0) {
+            *report = sdk_report_parse(db_value(rows, row, LIBRARY_REPORT));
+            return true;
+        }
+    }
+    return false;
 }

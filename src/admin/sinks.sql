@@ -34,3 +34,16 @@ SELECT aggregate_type, event_type, coalesce(array_to_string(finished_sinks, ' ')
        sink
   FROM unsent
  GROUP BY 1, 2, 3, sink
+
+-- name: sinks_libraries
+-- The sinks' libraries, with the LIBRARY_ columns of sinks.h. to_jsonb hides that the column is missing before schema
+-- version 31. Only a confirmation replaces the stored library, so it stays after an application has removed it. It is
+-- therefore left out if the sink's latest 20 successes, among the latest 1000 messages, are all unconfirmed.
+SELECT name, reported
+  FROM hookonce_sinks AS s, LATERAL (SELECT to_jsonb(s) ->> 'library' OFFSET 0) AS stored (reported)
+ WHERE CASE WHEN reported IS NOT NULL
+            THEN (SELECT bool_or(applied_at IS NOT NULL)
+                    FROM (SELECT applied_at FROM hookonce_forwards
+                           WHERE id > (SELECT max(id) - 1000 FROM outbox) AND sink = name AND state = 'processed'
+                           ORDER BY id DESC LIMIT 20) AS latest) IS NOT FALSE END
+ ORDER BY name

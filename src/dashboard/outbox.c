@@ -43,8 +43,22 @@ static void add_held_tenants(struct buf *out, const char *sink, const struct sin
         buf_format(out, "<small>and %d more</small>", count - SHOWN_MAX);
 }
 
-static void add_sink(struct page *p, const struct sink_backlog *sink,
-                     const struct sink_holds *holds)
+static void add_library(struct buf *out, const struct conf_sink *sink,
+                        const struct db_rows *libraries)
+{
+    char text[SDK_REPORT_MAX];
+    struct sdk_report report;
+
+    if (!sinks_library(libraries, sink, &report))
+        return;
+    buf_text(out, "<small>confirms with ");
+    html_text(out, sdk_report_describe(&report, text));
+    buf_text(out, "</small>");
+}
+
+static void add_sink(struct page *p, const struct conf_sink *configured,
+                     const struct sink_backlog *sink, const struct sink_holds *holds,
+                     const struct db_rows *libraries)
 {
     const struct sink_hold hold = sink_holds_find(holds, sink->name);
     bool active = hold.state == SINK_ACTIVE;
@@ -54,6 +68,7 @@ static void add_sink(struct page *p, const struct sink_backlog *sink,
     buf_text(out, "<tr>");
     html_cell(out, "sink", "lead");
     html_element(out, "b", sink->name);
+    add_library(out, configured, libraries);
     if (!active)
         buf_format(out, "<small>%s for %s</small>", sink_state_name(hold.state),
                    text_age(hold.age, age));
@@ -71,28 +86,33 @@ static void add_sink(struct page *p, const struct sink_backlog *sink,
     buf_text(out, "</tr>\n");
 }
 
-/* Adds a table of the configured sinks, if any, with each one's backlog and state. */
+/* Adds a table of the configured sinks, if any, with each one's library, backlog and state. */
 static enum status add_sinks(struct page *p)
 {
     struct sink_backlog sinks[CONF_SINKS_MAX];
     struct sink_holds holds = {0};
+    struct db_rows *libraries = NULL;
     enum status status;
 
     if (p->conf == NULL || p->conf->sink_count == 0)
         return ST_OK;
     status = sinks_backlog(p->db, p->conf, sinks);
     if (status == ST_OK)
+        status = sinks_libraries(p->db, &libraries);
+    if (status == ST_OK)
         status = sink_holds_load(p->db, &holds);
     if (status != ST_OK)
-        return status;
+        goto out;
     ui_card(&p->html, "Sinks");
     html_table(&p->html, "Sinks", "sink|state|#pending|#retrying|#dead-lettered|#oldest|_actions");
     for (int i = 0; i < p->conf->sink_count; i++)
-        add_sink(p, &sinks[i], &holds);
+        add_sink(p, &p->conf->sinks[i], &sinks[i], &holds, libraries);
     html_table_end(&p->html);
     ui_card_end(&p->html);
+out:
+    db_rows_free(libraries);
     sink_holds_release(&holds);
-    return ST_OK;
+    return status;
 }
 
 static void add_form(struct page *p, const struct db_rows *rows)

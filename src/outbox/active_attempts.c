@@ -344,6 +344,7 @@ static void retire(struct active_attempts *active, int64_t expired)
                     db_error(active->db)[0] != '\0' ? db_error(active->db) : "its row is locked");
         if (a->state != ATTEMPT_RETURNED)
             attempt_log(a, active->policy->max_attempts);
+        sdk_notes_add(&active->notes[a->sink - active->conf->sinks], a);
         sink_scheduler_notify(scheduler_of(active, a));
         *link = a->next;
         attempt_free(a);
@@ -362,9 +363,15 @@ static void note_renewals(struct active_attempts *active, int64_t began)
     }
 }
 
+static void store_notes(struct active_attempts *active, bool last)
+{
+    for (int i = 0; i < active->conf->sink_count; i++)
+        sdk_notes_store(&active->notes[i], active->db, active->conf->sinks[i].name, last);
+}
+
 /* Without a connection, a result is kept even after its lease has ended. It can still be recorded
  * later, unless another dispatcher has claimed the message by then. */
-enum status active_attempts_record(struct active_attempts *active)
+static enum status record_results(struct active_attempts *active)
 {
     int64_t began = clock_ms();
     bool renew = choose_renewals(active, began);
@@ -387,6 +394,15 @@ enum status active_attempts_record(struct active_attempts *active)
     return status;
 }
 
+enum status active_attempts_record(struct active_attempts *active)
+{
+    enum status status = record_results(active);
+
+    if (status == ST_OK)
+        store_notes(active, false);
+    return status;
+}
+
 void active_attempts_finish(struct active_attempts *active, int64_t until)
 {
     int64_t last_ran = clock_ms();
@@ -406,4 +422,5 @@ void active_attempts_finish(struct active_attempts *active, int64_t until)
         if (active->list != NULL)
             clock_jitter(QUEUE_POLL_MS, 2 * QUEUE_POLL_MS, INT64_MAX);
     }
+    store_notes(active, true);
 }

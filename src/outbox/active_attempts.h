@@ -5,6 +5,7 @@
 #define HOOKONCE_OUTBOX_ACTIVE_ATTEMPTS_H
 
 #include "outbox/dispatch.h"
+#include "sdk_notes.h"
 #include "sink_queue.h"
 #include "sink_scheduler.h"
 
@@ -15,6 +16,7 @@ struct active_attempts {
     struct db *db;
     struct sink_scheduler schedulers[CONF_SINKS_MAX]; /* indexed like conf->sinks */
     struct sink_claim claims[CONF_SINKS_MAX];
+    struct sdk_notes notes[CONF_SINKS_MAX];
     struct attempt *list; /* oldest first */
     bool unrecorded;      /* the last active_attempts_record left some results unrecorded */
     int64_t close_at;     /* clock_ms from which claimed attempts are returned instead of started */

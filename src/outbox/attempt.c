@@ -124,6 +124,11 @@ bool attempt_is_contradictory(const struct attempt *a)
     return a->result.delivered && a->result.failed_itself;
 }
 
+bool attempt_cannot_roll_back(const struct attempt *a)
+{
+    return (a->result.report.flags & SDK_NO_ROLLBACK) != 0;
+}
+
 static int retry_after(const struct attempt *a)
 {
     return a->result.retry_after < RETRY_AFTER_MAX ? a->result.retry_after : RETRY_AFTER_MAX;
@@ -196,6 +201,9 @@ void attempt_log(const struct attempt *a, int max_attempts)
             line.level = LOG_ERR;
             log_add(&line, "review", "%s", REVIEW_CONTRADICTION);
             log_text(&line, "error", a->result.error);
+        } else if (attempt_cannot_roll_back(a)) {
+            line.level = LOG_WARNING;
+            log_add(&line, "review", "%s", REVIEW_NO_ROLLBACK);
         }
     } else {
         line.level = dead ? LOG_ERR : LOG_WARNING;

@@ -59,6 +59,9 @@ struct attempt {
     char key[FORWARD_KEY_LEN + 1];
     struct buf key_lines;
     char tenant[CONF_TENANT_MAX + 1];
+    /* Of a forward: what hookonce_sinks had as its sink's library at the claim (sdk_notes.h). */
+    enum { STORED_UNSUPPORTED, STORED_NOTHING, STORED_LIBRARY } stored;
+    char stored_library[SDK_REPORT_MAX];
     char texts[];
 };
 
@@ -79,6 +82,8 @@ const char *attempt_dead_reason(const struct attempt *a, int max_attempts);
 /* Returns whether the application both marked a forward as applied and reported a failure. The
  * forward then counts as delivered, but keeps its error and gets a review. */
 bool attempt_is_contradictory(const struct attempt *a);
+/* Returns whether the application confirmed a forward with the flag no-rollback. */
+bool attempt_cannot_roll_back(const struct attempt *a);
 /* Returns the seconds until a failed attempt is retried. */
 double attempt_backoff(const struct attempt *a);
 /* Returns the tenant if it has its own URL, and so is held separately from its sink; else NULL. */

@@ -18,7 +18,7 @@ extern const char forward_messages_sql[], forward_receipt_sql[], forward_newer_s
 enum { UNCONFIRMED_MAX = 3 }; /* each unconfirmed success may have repeated the effect */
 
 /* The columns of forward_messages_sql. forward_receipt_sql has the first five. */
-enum { EVENT_ID, EVENT_TYPE, REQUEST, RAW_HEX, PAYLOAD, ENDPOINT, APPLIED, KEY };
+enum { EVENT_ID, EVENT_TYPE, REQUEST, RAW_HEX, PAYLOAD, ENDPOINT, APPLIED, KEY, LIBRARY };
 
 /* Repeats an event's request for a sink, which may be NULL. */
 static enum status repeat_for(const struct conf_endpoint *endpoint,
@@ -178,7 +178,7 @@ static void fail(struct attempt *a, const char *what, const char *cause)
 static void accept_confirmation(struct attempt *a)
 {
     if (!a->result.failed_itself)
-        a->result = (struct sink_result){.echo = a->result.echo};
+        a->result = (struct sink_result){.echo = a->result.echo, .report = a->result.report};
     a->result.delivered = true;
     a->state = ATTEMPT_ENDED;
 }
@@ -251,11 +251,22 @@ static void build_for_tenant(struct attempt *a, const char *name, const struct d
     tenant_free(tenant);
 }
 
+static void copy_library(struct attempt *a, const char *stored)
+{
+    if (stored == NULL) {
+        a->stored = STORED_NOTHING;
+    } else if (strcmp(stored, "-") != 0) { /* as in forward_messages_sql */
+        a->stored = STORED_LIBRARY;
+        snprintf(a->stored_library, sizeof(a->stored_library), "%s", stored);
+    }
+}
+
 static void prepare(struct attempt *a, const struct db_rows *rows, int row)
 {
     const struct conf_endpoint *endpoint = a->sink->forwarded;
     const char *source = db_value(rows, row, ENDPOINT);
 
+    copy_library(a, db_value(rows, row, LIBRARY));
     if (end_if_obsolete(a, rows, row))
         return;
     if (endpoint == NULL || source == NULL || !tenant_same_section(source, endpoint->name) ||

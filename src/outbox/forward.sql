@@ -3,7 +3,7 @@
 
 -- name: forward_messages
 -- Returns a row for each forward in $1, a comma-separated list of message ids, in that order: the receipt, its
--- endpoint, whether the application has called hookonce_once, and the forward's Hookonce-Key.
+-- endpoint, whether the application has called hookonce_once, the forward's Hookonce-Key, and its sink's library.
 --   $2 read the receipts
 --   $3 some of the endpoints split lists
 SELECT w.event_id, w.event_type, w.request, encode(w.raw_body, 'hex'),
@@ -13,7 +13,10 @@ SELECT w.event_id, w.event_type, w.request, encode(w.raw_body, 'hex'),
        (SELECT true FROM hookonce_applied WHERE message = o.id),
        -- Applications store the key, so this expression must never change. It does not depend on the row's id or age,
        -- which differ if the event is received again after a restore.
-       CASE WHEN $2 THEN encode(sha256(convert_to(concat_ws(' ', o.idempotency_key, o.payload ->> 'replay'), 'UTF8')), 'hex') END
+       CASE WHEN $2 THEN encode(sha256(convert_to(concat_ws(' ', o.idempotency_key, o.payload ->> 'replay'), 'UTF8')), 'hex') END,
+       -- Before schema version 31, hookonce_sinks lacks the column, and its name refers to the outer '-'.
+       CASE WHEN $2 THEN (SELECT (SELECT library FROM (SELECT) AS one_row LEFT JOIN hookonce_sinks ON name = o.sink)
+                            FROM (SELECT '-' AS library) AS missing) END
   FROM unnest(string_to_array($1, ',')::bigint[]) WITH ORDINALITY AS given (id, n)
   LEFT JOIN LATERAL (SELECT * FROM outbox WHERE id = given.id OFFSET 0) AS o ON true
   LEFT JOIN LATERAL (SELECT * FROM webhook_inbox

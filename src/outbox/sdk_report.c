@@ -1,6 +1,8 @@
 #include "outbox/sdk_report.h"
 
 #include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -14,6 +16,10 @@ static const struct {
     {"signed", SDK_SIGNED},           {"deferred-jobs", SDK_DEFERRED_JOBS},
     {"no-rollback", SDK_NO_ROLLBACK}, {"errors-unseen", SDK_ERRORS_UNSEEN},
 };
+
+/* The names under which the libraries of src/sdk report. */
+static const char *const shipped[] = {"django", "laravel", "node",     "php",      "python",
+                                      "rails",  "ruby",    "supabase", "wordpress"};
 
 static bool is_library(const char *word, size_t len)
 {
@@ -51,4 +57,79 @@ struct sdk_report sdk_report_parse(const char *header)
         report.flags |= flag_of(word, len);
     }
     return report;
+}
+
+/* Writes the library and the flags of its setup. first precedes the first flag, next each further
+ * one, and end follows the last. */
+static const char *write_setup(const struct sdk_report *report, const char *first, const char *next,
+                               const char *end, char out[SDK_REPORT_MAX])
+{
+    unsigned setup = report->flags & (SDK_FUNCTION | SDK_MIDDLEWARE | SDK_SIGNED);
+    char *to = stpcpy(out, report->library);
+
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
+        if ((setup & flags[i].flag) == 0)
+            continue;
+        to = stpcpy(stpcpy(to, first), flags[i].name);
+        first = next;
+    }
+    stpcpy(to, setup != 0 ? end : "");
+    return out;
+}
+
+const char *sdk_report_format(const struct sdk_report *report, char out[SDK_REPORT_MAX])
+{
+    return write_setup(report, "; ", "; ", "", out);
+}
+
+const char *sdk_report_describe(const struct sdk_report *report, char out[SDK_REPORT_MAX])
+{
+    if (report->library[0] != '\0')
+        return write_setup(report, " (", ", ", ")", out);
+    snprintf(out, SDK_REPORT_MAX, "an unnamed library");
+    return out;
+}
+
+static bool is_shipped(const char *name, size_t len)
+{
+    for (size_t i = 0; i < ARRAY_LEN(shipped); i++) {
+        if (strlen(shipped[i]) == len && strncmp(name, shipped[i], len) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns a version's next number, and moves past it. After the numbers, as at "-rc1", it is 0. */
+static unsigned long next_number(const char **version)
+{
+    char *end;
+    unsigned long number;
+
+    if (!isdigit((unsigned char)**version))
+        return 0;
+    number = strtoul(*version, &end, 10);
+    *version = end + (*end == '.');
+    return number;
+}
+
+bool sdk_report_is_outdated(const struct sdk_report *report)
+{
+    const char *slash = strchr(report->library, '/'), *current = SDK_VERSION;
+
+    if (slash == NULL)
+        return true;
+    if (!is_shipped(report->library, (size_t)(slash - report->library)))
+        return false;
+    for (const char *version = slash + 1; isdigit((unsigned char)*current);) {
+        unsigned long has = next_number(&version), wanted = next_number(&current);
+
+        if (has != wanted)
+            return has < wanted;
+    }
+    return false;
+}
+
+bool sdk_report_is_unsigned(const struct sdk_report *report)
+{
+    return (report->flags & (SDK_MIDDLEWARE | SDK_SIGNED)) == SDK_MIDDLEWARE;
 }

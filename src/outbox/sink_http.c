@@ -282,6 +282,8 @@ static bool http_advance(struct sink_attempt *a)
     a->result.status = response->code;
     if (http->key[0] != '\0' && response->code != 0)
         a->result.echo = forward_key_echo(http->key, response->applied);
+    if (a->result.echo == ECHO_KEY)
+        a->result.report = sdk_report_parse(response->library);
     if (http->forward && response->outcome[0] != '\0')
         snprintf(a->result.error, SINK_ERROR_MAX,
                  "HTTP %d from hookonce itself: forward to the application's URL instead",

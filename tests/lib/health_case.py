@@ -62,6 +62,7 @@ class Case(dashboard_case.Program):
         self.addCleanup(shutil.rmtree, self.dir, True)
         self.env = hook.environment(HOOKONCE_CONF=self.conf, TMPDIR=self.dir)
         self.listed, self.sink_status, self.serial = [], 200, 0
+        self.library = None  # the Hookonce-Library with which the sink confirms forwards
         self.server = receiver.Receiver(self.respond)
         self.addCleanup(self.server.close)
         self.sink = "[sink crm]\ntype = http\nurl = %s/sink\nsecret = whsec_%s\n" % (self.server.url, receiver.KEY)
@@ -71,6 +72,8 @@ class Case(dashboard_case.Program):
     def respond(self, request):
         """Plays the sink and Stripe's API."""
         url = urllib.parse.urlsplit(request.path)
+        if url.path == "/sink" and self.library is not None:
+            return self.sink_status, {"Hookonce-Applied": request.headers["Hookonce-Key"], "Hookonce-Library": self.library}, b""
         if url.path == "/sink":
             return self.sink_status
         since = dict(urllib.parse.parse_qsl(url.query)).get("created[gte]", 0)
@@ -139,7 +142,7 @@ class Case(dashboard_case.Program):
             self.assertBrowserAdvice(self.ask(to, env=self.env).body.decode() if codes else "")
         check = self.run_("status", "--check")
         self.assertEqual((check.returncode, re.findall(r" \[(\w+)\],", check.stdout), check.stdout.count("\n")),
-                         (3 if UNMEASURED & set(codes) else LEVELS.index(verdict), codes, 1))
+                         (3 if UNMEASURED & set(codes) else LEVELS.index(verdict), [] if verdict == "ok" else codes, 1))
         for command in ("causes", "doctor"):
             self.assertEqual([m[::-1] for m in re.findall(r"(\w+) \[(\w+)\]: ", self.run_(command).stdout)], expected, command)
         for text in (self.run_("status", "--json").stdout, self.ask("status.json", env=self.env).body):

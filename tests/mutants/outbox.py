@@ -84,4 +84,16 @@ MUTANTS = {
         ("outbox: sinks share one order", [("src/outbox/routing.sql", "hashtextextended(name, aggregate)", "aggregate")],
          ["outbox/test_sink_queues.py::OneSink::test_skip"]),
     ),
+    9: (
+        ("library: no-rollback is confirmed silently", [("src/outbox/sdk_notes.c", "notes->no_rollback_row = a->row;", "notes->no_rollback_row = 0;")],
+         ["forward/test_library_reports.py::Reports::test_no_rollback_stays_until_it_is_resolved"]),
+        ("library: a resolved no_rollback never reopens", [("src/outbox/sdk_notes.sql", "reason = $2 AND resolved_at IS NULL", "reason = $2")],
+         ["forward/test_library_reports.py::Reports::test_no_rollback_stays_until_it_is_resolved"]),
+        ("library: every drain stores it", [("src/outbox/sdk_notes.c", "strcmp(a->stored_library, reported) != 0", "true")],
+         ["forward/test_library_reports.py::Reports::test_only_a_change_runs_a_statement"]),
+        ("library: a drain's last change is lost", [("src/outbox/active_attempts.c", "store_notes(active, true);", "")],
+         ["forward/test_library_reports.py::Reports::test_last_of_quick_changes_is_stored"]),
+        ("library: an old one fails the check", [("src/admin/health/libraries.c", ".severity = SEVERITY_OK", ".severity = SEVERITY_WARNING")],
+         ["forward/test_library_reports.py::Reports::test_notices_end_with_a_current_signed_library"]),
+    ),
 }

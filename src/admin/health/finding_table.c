@@ -103,6 +103,15 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_SINK_GONE] = {"sink_gone", "waiting", NULL, REMEDY_RESUME,
                            "correct the sink's url or its receiver, then resume it",
                            .label = "pending", .check_label = "waiting"},
+    [FINDING_LIBRARY_OUTDATED] =
+        {"library_outdated", "outdated", NULL, REMEDY_DOCTOR,
+         "install the library that comes with this release in the application; the next confirmed forward ends this notice"},
+    [FINDING_MIDDLEWARE_UNSIGNED] =
+        {"middleware_unsigned", "unsigned", NULL, REMEDY_DOCTOR,
+         "set HOOKONCE_SECRET in the application to the sink's secret, or else to the endpoint's; "
+         "if the endpoint has only a public key, first give the sink a secret"},
+    [FINDING_NO_ROLLBACK] = {"no_rollback", "open", NULL, REMEDY_REVIEW,
+                             "convert the application's tables to InnoDB, then resolve the review"},
     [FINDING_SPOOL_UNUSABLE] = {"spool_unusable", "spooled", "spool", REMEDY_DOCTOR,
                                 "fix the directory, or free space in it"},
     [FINDING_SPOOL_FAILING] = {"spool_failing", "spooled", "spool", REMEDY_WORKER,

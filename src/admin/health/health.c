@@ -139,10 +139,10 @@ static enum status load_responses(struct health *h, struct db *db)
 static enum status run_steps(struct health *h, struct db *db)
 {
     static enum status (*const steps[])(struct health *, struct db *) = {
-        load_session,          load_queues,         load_sinks,      load_responses,
-        evaluate_installation, evaluate_deliveries, evaluate_causes, evaluate_queues,
-        evaluate_corrections,  evaluate_filters,    evaluate_lapses, evaluate_response_times,
-        evaluate_daemons,      evaluate_standby,
+        load_session,          load_queues,         load_sinks,         load_responses,
+        evaluate_installation, evaluate_deliveries, evaluate_causes,    evaluate_queues,
+        evaluate_corrections,  evaluate_filters,    evaluate_lapses,    evaluate_response_times,
+        evaluate_daemons,      evaluate_standby,    evaluate_libraries,
     };
     static const struct db_limits limits = {.statement_ms = 60000, .trial = true};
     enum status status = db_begin(db, &limits);
@@ -224,6 +224,7 @@ void health_release(struct health *health)
     db_rows_free(health->unexpected_roles);
     db_rows_free(health->pauses);
     health->endpoints = health->response_times = health->pauses = health->unexpected_roles = NULL;
+    health->libraries = NULL;
     health->database = NULL;
     sink_holds_release(&health->holds);
     spool_health_release(&health->spools);

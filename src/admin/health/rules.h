@@ -58,6 +58,7 @@ enum status evaluate_installation(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_deliveries(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_causes(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_queues(struct health *h, struct db *db) MUST_CHECK;
+enum status evaluate_libraries(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_filters(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_lapses(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_corrections(struct health *h, struct db *db) MUST_CHECK;

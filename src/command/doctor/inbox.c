@@ -65,6 +65,22 @@ static void report_unexpected_roles(struct doctor *d, const struct db_rows *open
         doctor_report(d, DOCTOR_OK, "rights", "no unexpected roles have table privileges");
 }
 
+/* A library with a finding is reported by that. */
+static void report_libraries(struct doctor *d, const struct conf *conf)
+{
+    const struct findings *findings = &d->health.findings;
+    char text[SDK_REPORT_MAX];
+    struct sdk_report report;
+
+    for (const struct conf_sink *s = conf->sinks; s < conf->sinks + conf->sink_count; s++) {
+        if (sinks_library(d->health.libraries, s, &report) && !sdk_report_is_outdated(&report) &&
+            !sdk_report_is_unsigned(&report) &&
+            findings_find(findings, FINDING_NO_ROLLBACK, s->name) == NULL)
+            doctor_report(d, DOCTOR_OK, s->name, "the application confirms with %s",
+                          sdk_report_describe(&report, text));
+    }
+}
+
 static void report_figures(struct doctor *d, const struct conf *conf)
 {
     const struct health *h = &d->health;
@@ -73,6 +89,7 @@ static void report_figures(struct doctor *d, const struct conf *conf)
         return;
     report_unexpected_roles(d, h->unexpected_roles);
     report_programs(d, conf, &h->queues, h);
+    report_libraries(d, conf);
     if (h->findings.verdict == SEVERITY_OK)
         doctor_report(d, DOCTOR_OK, "inbox",
                       "%" PRId64 " events in the last hour, %" PRId64 " unprocessed",

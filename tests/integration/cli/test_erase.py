@@ -25,7 +25,7 @@ EXEMPT = {
     "hookonce_pauses": "endpoint",
     "hookonce_signatures": "digest events",
     "hookonce_rates": "sink",
-    "hookonce_sinks": "name backfilled_filter",
+    "hookonce_sinks": "name backfilled_filter library",
     "hookonce_versions": "name",
     "invoices": "status currency",
     "ledger_entries": "kind currency",

@@ -442,6 +442,35 @@ def sink_paused(t):
     assert_sent(t)
 
 
+def confirm(t, library):
+    t.configure("forward = crm\n" + t.sink)
+    t.library = library
+    t.pay()
+    t.ok("dispatch", "--drain")
+
+
+@scenario
+def library_outdated(t):
+    confirm(t, "")
+    yield "ok"
+    yield confirm(t, "mine/1.0; function")
+
+
+@scenario
+def middleware_unsigned(t):
+    confirm(t, "mine/1.0; middleware")
+    yield "ok"
+    yield confirm(t, "mine/1.0; middleware; signed")
+
+
+@scenario
+def no_rollback(t):
+    confirm(t, "mine/1.0; function; no-rollback")
+    yield "warning"
+    yield confirm(t, "mine/1.0; function")
+    resolve_reviews(t)
+
+
 @scenario
 def sink_gone(t):
     dispatch(t, 410)

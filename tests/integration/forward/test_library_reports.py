@@ -1,0 +1,150 @@
+"""Guarantee 9: what confirmations report in Hookonce-Library is remembered and shown, at no cost to deliveries."""
+import glob
+import json
+import os
+import re
+import subprocess
+
+import health_case
+import hook
+import postgres
+
+with open(os.path.join(hook.ROOT, "src/sdk/VERSION")) as version_file:
+    VERSION = version_file.read().strip()
+CURRENT = "node/%s; middleware; signed" % VERSION
+
+
+class Reports(health_case.Case):
+    def setUp(self):
+        super().setUp()
+        self.configure("forward = crm\n" + self.sink)
+
+    def confirm(self, library, events=1):
+        """Forwards events to a sink that confirms them, unless library is None. Returns the dispatcher's log."""
+        self.library = library
+        for _ in range(events):
+            self.pay()
+        run = self.run_("dispatch", "--drain")
+        self.assertEqual((run.returncode, self.db.count("hookonce_forwards", "state <> 'processed'")), (0, 0), run)
+        return run.stderr
+
+    def stored(self):
+        return [row[0] for row in self.db.sql("SELECT library FROM hookonce_sinks")]
+
+    def verdicts(self):
+        return [(f["code"], f["severity"]) for f in self.findings()]
+
+    def before_writes(self, statement):
+        self.db.sql("CREATE FUNCTION before_write() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN %s; RETURN NULL; END $$;"
+                    "CREATE TRIGGER before_write BEFORE INSERT ON hookonce_sinks EXECUTE FUNCTION before_write()" % statement)
+
+    def test_version_is_that_of_the_libraries(self):
+        with open(os.path.join(hook.ROOT, "include/outbox/sdk_report.h")) as f:
+            self.assertEqual(re.findall(r'#define SDK_VERSION +"(.*?)"', f.read()), [VERSION])
+
+    def test_notices_end_with_a_current_signed_library(self):
+        self.configure("forward = crm\n%s[alerts]\ncommand = touch %s/alerted\nstate = %s/alerts" % (self.sink, self.dir, self.dir))
+        self.confirm("node/1.1.9; middleware")
+        self.ok("alerts", "run")
+        self.assertFalse(os.path.exists(self.dir + "/alerted"))
+        self.assertEqual(self.verdicts(), [("library_outdated", "ok"), ("middleware_unsigned", "ok")])
+        self.ok("status", "--check")
+        self.assertRegex(self.run_("doctor").stdout, r"\nnote +crm .*node/1\.1\.9, but %s is current" % VERSION)
+        self.confirm(CURRENT)
+        self.assertEqual(self.verdicts(), [])
+        shown = "confirms with node/%s (middleware, signed)" % VERSION
+        self.assertRegex(self.run_("doctor").stdout, r"\nok +crm .*" + re.escape(shown))
+        self.assertIn(shown, self.ask("outbox", env=self.env).body.decode())
+
+    def test_malformed_header_names_no_library(self):
+        self.confirm("<script>/1'; function; signed")
+        self.assertEqual((self.stored(), self.codes()), ([""], ["library_outdated"]))
+        self.assertIn("confirms with an unnamed library", self.ask("outbox", env=self.env).body.decode())
+
+    def test_only_a_change_runs_a_statement(self):
+        self.db.sql("CREATE TABLE writes ()")
+        self.before_writes("INSERT INTO writes DEFAULT VALUES")
+        for library, writes in (None, 0), ("", 1), ("", 1), (CURRENT, 2), (CURRENT + "; deferred-jobs", 2), (None, 2):
+            self.confirm(library)
+            self.assertEqual(self.db.count("writes"), writes, library)
+
+    def test_failure_to_store_does_not_affect_the_delivery(self):
+        self.before_writes("RAISE 'not now'")
+        self.assertEqual(self.confirm(CURRENT).count("cannot record what the library of sink crm reports"), 1)
+        self.assertEqual((self.stored(), len(self.server.requests)), ([], 1))
+
+    @hook.slow
+    def test_locked_row_does_not_hold_up_the_dispatcher(self):
+        self.confirm("")
+        session = postgres.Connection(self.db.url)
+        session.run("BEGIN")
+        session.run("SELECT FROM hookonce_sinks FOR UPDATE")
+        self.assertIn("55P03", self.confirm(CURRENT))
+        session.run("COMMIT")
+        self.confirm(CURRENT)
+        self.assertEqual(self.stored(), [CURRENT])
+
+    def test_no_rollback_stays_until_it_is_resolved(self):
+        self.assertIn("review=no_rollback", self.confirm(CURRENT + "; no-rollback"))
+        self.confirm(CURRENT + "; no-rollback")
+        self.confirm(CURRENT)
+        self.assertEqual((self.verdicts(), self.run_("status", "--check").returncode), ([("no_rollback", "warning")], 1))
+        review, = json.loads(self.ok("review", "--json"))
+        self.assertIn("evt_1", json.dumps(review["detail"]))
+        self.ok("review", "resolve", str(review["id"]), "--note", "converted")
+        self.confirm(CURRENT)
+        self.assertEqual(self.verdicts(), [])
+        self.sink_status = 500  # a confirmation counts with any status
+        self.confirm(CURRENT + "; no-rollback")
+        self.assertIn("no_rollback", self.codes())
+
+    @hook.slow
+    def test_removed_library_is_forgotten(self):
+        self.confirm("")
+        self.confirm(None, events=19)
+        self.assertEqual(self.codes(), ["library_outdated"])
+        self.confirm(None)
+        self.assertEqual(self.codes(), [])
+
+    @hook.slow
+    def test_only_configured_http_sinks_have_a_library(self):
+        command = 'forward = crm\n[sink crm]\ntype = exec\ncommand = echo "Hookonce-Applied: $HOOKONCE_KEY"'
+        self.confirm("mine/1; middleware")
+        self.configure(command)
+        self.confirm(None)
+        self.assertEqual(self.db.count("hookonce_forwards", "applied_at IS NOT NULL"), 2)
+        self.assertEqual((self.stored(), self.codes()), (["mine/1; middleware"], []))
+
+    @hook.slow
+    def test_last_of_quick_changes_is_stored(self):
+        libraries = iter(["", "mine/1; function", CURRENT])
+        self.server.answer = lambda request: (200, {"Hookonce-Applied": request.headers["Hookonce-Key"], "Hookonce-Library": next(libraries)}, b"")
+        self.configure("forward = crm\n%sorder = body:type" % self.sink)
+        self.confirm(None, events=3)
+        self.assertEqual(self.stored(), [CURRENT])
+
+    @hook.slow
+    def test_schema_30_and_its_roles(self):
+        """A running dispatcher, with the privileges that it got before the migration."""
+        self.db = hook.Database(migrate=False)
+        self.addCleanup(self.db.close)
+        for path in sorted(glob.glob(hook.ROOT + "/db/0*.sql"))[:30]:
+            with open(path) as f:
+                self.db.sql(f.read())
+        role = self.role()[1]
+        self.grant(role)
+        self.conf = self.env["HOOKONCE_CONF"] = self.write("")  # its name follows the database's
+        self.configure("forward = crm\n" + self.sink, database=self.db.url.replace("user=postgres", "user=" + role))
+        self.assertNotIn("cannot record", self.confirm("mine/1; middleware; no-rollback"))
+        self.assertCountEqual(self.codes(), ["schema_outdated", "no_rollback"])
+        self.assertIn("<b>crm</b>", self.ask("outbox", env=self.env).body.decode())
+
+        dispatcher = subprocess.Popen([hook.OPERATOR, "dispatch"], env=self.env, stderr=subprocess.DEVNULL)
+        self.addCleanup(dispatcher.wait)
+        self.addCleanup(dispatcher.terminate)
+        for sent in range(2, 5):  # so that its statements are prepared
+            self.pay()
+            hook.wait_for(lambda: self.db.count("hookonce_forwards", "state = 'processed'") == sent, hook.PATIENCE)
+        self.ok("migrate", "--database", self.db.url)
+        self.pay()
+        hook.wait_for(lambda: self.stored() == ["mine/1; middleware"], hook.PATIENCE)
