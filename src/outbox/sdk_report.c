@@ -18,8 +18,9 @@ static const struct {
 };
 
 /* The names under which the libraries of src/sdk report. */
-static const char *const shipped[] = {"django", "laravel", "node",     "php",      "python",
-                                      "rails",  "ruby",    "supabase", "wordpress"};
+static const char *const shipped[] = {"active-record", "django",   "laravel",  "node",
+                                      "pdo",           "psycopg",  "psycopg2", "rails",
+                                      "sqlalchemy",    "supabase", "wordpress"};
 
 static bool is_library(const char *word, size_t len)
 {

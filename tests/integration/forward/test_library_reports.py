@@ -1,7 +1,9 @@
 """Guarantee 9: what confirmations report in Hookonce-Library is remembered and shown, at no cost to deliveries."""
 import glob
+import importlib
 import json
 import os
+import pathlib
 import re
 import subprocess
 
@@ -41,6 +43,12 @@ class Reports(health_case.Case):
     def test_version_is_that_of_the_libraries(self):
         with open(os.path.join(hook.ROOT, "include/outbox/sdk_report.h")) as f:
             self.assertEqual(re.findall(r'#define SDK_VERSION +"(.*?)"', f.read()), [VERSION])
+
+    def test_every_shipped_library_can_be_recognized_as_old(self):
+        names = {adapter.library for path in pathlib.Path(hook.TESTS, "lib").glob("sdk_*.py")
+                 for adapter in getattr(importlib.import_module(path.stem), "ADAPTERS", [])}
+        shipped = re.search(r"shipped\[\] = \{(.*?)\}", pathlib.Path(hook.ROOT, "src/outbox/sdk_report.c").read_text(), re.S)[1]
+        self.assertLessEqual(names, set(re.findall(r'"(.*?)"', shipped)))
 
     def test_notices_end_with_a_current_signed_library(self):
         self.configure("forward = crm\n%s[alerts]\ncommand = touch %s/alerted\nstate = %s/alerts" % (self.sink, self.dir, self.dir))
