@@ -134,9 +134,12 @@ WITH here AS MATERIALIZED (
     FROM here, statements AS s JOIN own_tables AS t ON t.name = on_table
    WHERE s.kind = 'trigger' AND s.name = ANY (triggers) AND s.version <> ALL (recorded)
   UNION
-  -- A migration that only replaces functions has left nothing to do if they all have its definitions.
+  -- A migration that only replaces functions or adds columns has left nothing to do if the schema has them all.
   SELECT version FROM here, statements WHERE recorded <> '{}' AND version <> ALL (recorded) GROUP BY version
-  HAVING bool_and(n IN (SELECT n FROM found_functions WHERE same) OR starts_with(sql, 'INSERT INTO hookonce_versions '))
+  HAVING bool_and(n IN (SELECT n FROM found_functions WHERE same) OR starts_with(sql, 'INSERT INTO hookonce_versions ')
+                  OR verb = 'ALTER' AND (SELECT bool_and((c.name = ANY (t.columns)) IS TRUE)
+                                           FROM all_columns AS c LEFT JOIN own_tables AS t ON t.name = c.on_table
+                                          WHERE (c.version, c.on_table) = (statements.version, statements.on_table)) IS TRUE)
 ), state AS MATERIALIZED (
   SELECT here.*, recorded = '{}' AND EXISTS (SELECT FROM applied) AS unrecorded,
          NOT filled <@ bookkeeping AS has_data,

@@ -215,7 +215,7 @@ class Remains(Case):
 
     def test_the_newest_versions_are_not_recorded(self):
         structure = dump(self.db, "-s")
-        for first in (29, 28, 27, 24):
+        for first in (31, 29, 28, 27, 24):
             self.db.sql("DELETE FROM hookonce_versions WHERE version >= %d" % first)
             self.assertRegex(self.call("migrate"), "^repaired the record of applied migrations\nthe schema is at")
             self.assertStructure(structure)
