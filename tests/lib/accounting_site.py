@@ -60,7 +60,7 @@ class Application(receiver.Receiver):
             return self.call_hookonce_once(request.headers["Hookonce-Event-Id"], message["data"]["object"]["id"])
         key = request.headers["Hookonce-Key" if sink == "once" else "Idempotency-Key"]
         self.applied.setdefault(key, message["data"]["object"]["id"])
-        return 200, {"Hookonce-Applied": key} if sink == "once" else {}, b""
+        return 200, {"Hookonce-Applied": key, "Hookonce-Library": "shop/1.0; function"} if sink == "once" else {}, b""
 
     def call_hookonce_once(self, event_id, effect):
         try:

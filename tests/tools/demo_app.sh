@@ -37,4 +37,4 @@ fi
 
 # Only a mark that can be read back is confirmed.
 [ "$(sqlite3 shop.sqlite "SELECT count(*) FROM webhook_marks WHERE id = '$key'")" = 1 ]
-printf 'Status: 200\r\nHookonce-Applied: %s\r\n\r\n' "$key"
+printf 'Status: 200\r\nHookonce-Applied: %s\r\nHookonce-Library: demo/1.0; function\r\n\r\n' "$key"
