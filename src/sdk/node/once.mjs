@@ -104,7 +104,8 @@ export async function once(request, db, work, { secret, body, dedicated } = {}) 
   const adapter = adapterFor(db, dedicated);
   if (header(request, "hookonce-key") === undefined) return applyForward(adapter, undefined, new Guard(), checked(work, adapter, undefined));
 
-  const incoming = /** @type {{ raw?: object }} */ (request).raw ?? request;
+  const { raw } = /** @type {{ raw?: { headers?: object } }} */ (request); // Fastify wraps the request of node:http
+  const incoming = raw?.headers ? raw : request;
   const checkedWork = checked(work, adapter, responseOf(incoming));
   return claim(incoming, async () => {
     const forward = acceptKey(request, "function", { secret, body: body ?? rawBody(request) ?? (await unreadBody(request)) });

@@ -27,7 +27,7 @@ export const TIME_LIMIT_MS = 120_000;
  * @property {object} db The application's pool, connection or ORM.
  * @property {"postgres" | "mysql" | "sqlite"} dialect
  * @property {(run: (session: Session) => any, guard: Guard) => any} transaction Commits unless run throws.
- * @property {boolean} [synchronous] The whole transaction runs without yielding to other requests.
+ * @property {boolean} [synchronous] The work must not yield, so that no other request can run during the transaction.
  * @property {boolean} [shared] Statements of other requests would join the transaction.
  * @property {boolean} [errorsUnseen] The guard is not told of failed statements.
  */
@@ -167,6 +167,8 @@ export class Guard {
   open = false;
   /** Whether the database has rolled the transaction back by itself. */
   rolledBack = false;
+  /** The number of statements that have been sent and have not finished. */
+  pending = 0;
   /** @type {Promise<unknown>} */
   #queue = Promise.resolve();
 
@@ -209,12 +211,14 @@ export class Guard {
    * @returns {Promise<T>}
    */
   send(statement) {
+    this.pending++;
     const result = this.#queue
       .then(() => (this.check(), statement()))
       .catch((error) => {
         this.record(error);
         throw error;
-      });
+      })
+      .finally(() => this.pending--);
     this.#queue = result.catch(() => {});
     return result.then(); // a promise of its own, so that Node still reports an unhandled error
   }
@@ -244,6 +248,9 @@ function proceed(steps, step = steps.next()) {
     (error) => proceed(steps, steps.throw(error)),
   );
 }
+
+const MARKS_WITHOUT_ROLLBACK = `SELECT 1 AS found FROM information_schema.tables JOIN information_schema.engines USING (engine)
+  WHERE table_schema = DATABASE() AND table_name = 'webhook_marks' AND transactions = 'NO'`;
 
 /** Thrown to make the driver roll back the work of a trial. */
 const TRIAL_ENDED = new Error("hookonce: the trial is rolled back");
@@ -337,15 +344,11 @@ class Attempt {
     if (this.adapter.dialect === "sqlite") return (yield session.select(`INSERT OR IGNORE ${mark} RETURNING id`)).length > 0;
     const inserted = Number(yield session.execute(`INSERT IGNORE ${mark}`));
     if (Number.isNaN(inserted)) throw new TypeError("hookonce: this MySQL driver is not supported");
-    if (inserted === 0) return false;
-    let usable = false;
-    try {
-      usable = !(yield* this.#cannotRollBack(session));
-    } finally {
-      if (!usable) yield session.execute(`DELETE ${this.#fromMarks()}`);
-    }
-    if (!usable) throw new Error("hookonce: webhook_marks cannot roll back; convert it to InnoDB");
-    return true;
+    // In a table that cannot roll back, an existing mark may be one that a concurrent attempt is about to delete.
+    const unsafe = inserted ? yield* this.#cannotRollBack(session) : (yield session.select(MARKS_WITHOUT_ROLLBACK)).length > 0;
+    if (!unsafe) return inserted > 0;
+    if (inserted) yield session.execute(`DELETE ${this.#fromMarks()}`);
+    throw new Error("hookonce: webhook_marks cannot roll back; convert it to InnoDB");
   }
 
   /** @param {Session} session @returns {Steps} */
@@ -353,7 +356,8 @@ class Attempt {
     this.guard.open = true;
     try {
       yield this.work(session.tx);
-      if (!this.adapter.synchronous) yield this.guard.settle();
+      // Only if needed: while this yields, other requests find SQLite locked.
+      if (this.guard.pending > 0) yield this.guard.settle();
       this.guard.check();
     } finally {
       this.guard.open = false;

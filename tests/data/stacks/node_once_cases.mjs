@@ -1,5 +1,5 @@
 // Misuse of once(), and what differs between libraries, on APP_DATABASE. The arguments name libraries of node_databases.mjs.
-// The tables exist, and errors of a library that reports errors-unseen are not expected to be noticed.
+// tests/integration/sdk/test_node.py creates the tables.
 import assert from "node:assert/strict";
 import { createHash, createHmac, randomBytes } from "node:crypto";
 import { createServer } from "node:http";
@@ -196,6 +196,19 @@ describe("requests", () => {
     const key = unique();
     await assert.rejects(once(forward(key), db, (tx) => void order(tx, key).then(() => order(tx, null)).catch(ignore)));
     assert.deepEqual(await stored(key), [0, 0]);
+  });
+
+  test("a mark that cannot roll back is not trusted", { skip: kind !== "mysql" }, async () => {
+    const key = unique();
+    await once(forward(key), db, ignore);
+    await db.query("ALTER TABLE webhook_marks ENGINE = MyISAM");
+    await assert.rejects(once(forward(key), db, assert.fail), /convert it to InnoDB/).finally(() => db.query("ALTER TABLE webhook_marks ENGINE = InnoDB"));
+  });
+
+  test("an extended Prisma client keeps its extension", async () => {
+    const [key, extension] = [unique(), { client: { offset: () => 42 } }];
+    await once(forward(key), (await libraries.prisma()).db.$extends(extension), (tx) => tx.order.create({ data: { sessionId: key, id: 1e6 + tx.offset() } }));
+    assert.deepEqual(await stored(key), [1, 1]);
   });
 
   /** Sends a forward to a server with this route, and returns the error of the route's promise. */
