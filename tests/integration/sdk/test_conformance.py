@@ -301,8 +301,7 @@ class ApplyTheEvent(Adapter):
 
     def test_a_trial_keeps_an_earlier_mark(self):
         self.assertConfirmed(self.post())
-        self.assertLess(self.post(trial="rollback").status, 300)
-        self.assertStored(1, 1)
+        self.assertDuplicate(self.post(trial="rollback"))
 
     def test_the_mark_is_read_back(self):
         self.alter(LOSE_MARKS[self.store.driver], "DROP FUNCTION lose CASCADE" if self.store.driver == "pgsql" else "DROP TRIGGER lose")
@@ -366,8 +365,21 @@ class OnMariaDB(Adapter):
         self.assertEqual(self.store.sql(guides.blocks("exactly-once", "MySQL and MariaDB")[0]), [(self.stack.marks, "MyISAM")])
         self.assertRolledBack(self.post())
 
+    def test_a_myisam_mark_confirms_no_duplicate(self):
+        """It may be the mark that a concurrent attempt is about to delete, and then the event would be lost.
+        A duplicate writes nothing and so gets no warning 1196: the library must look up the table's engine."""
+        self.use_myisam(self.stack.marks)
+        self.store.sql("INSERT INTO webhook_marks (id, created_at) VALUES ('%s', NOW())" % KEY)
+        self.assertOutcome(self.post(), 5)
+        self.assertStored(0, 1)
+
     def test_myisam_effects_are_committed_and_reported(self):
         self.use_myisam("orders")
+        response = self.post(trial="rollback")
+        self.assertOutcome(response, 2, trial="rolled-back")
+        self.assertLibrary(response, "no-rollback")
+        self.assertStored(1, 0)
+        self.clear()
         self.assertConfirmed(self.post(), "no-rollback")
         self.assertDuplicate(self.post())
 
@@ -378,8 +390,11 @@ class OnMariaDB(Adapter):
         self.assertConfirmed(self.post(""))
 
     def test_an_implicit_commit_fails_the_request(self):
+        """The work has succeeded, so the retry must not repeat it."""
         response = self.post("truncate quietly")
         self.assertGreaterEqual(response.status, 500, response.raw[:2000])
+        self.assertOutcome(self.post(""), 2, KEY)
+        self.assertStored(1, 1)
 
 
 class MiddlewareOnMariaDB(OnMariaDB):
