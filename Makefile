@@ -71,6 +71,7 @@ TEST_PACKAGES = $(CORE_TEST_PACKAGES) apache2 libapache2-mod-fcgid nginx-light s
 SLOW_PACKAGES = git libinih-dev python3-aiosmtpd chromium php-pgsql python3-django python3-psycopg2 valgrind multiwatch mmdebstrap buildah iproute2 \
 	patroni python3-etcd etcd-server haproxy logrotate \
 	mariadb-server-core mariadb-client-core python3-pymysql php-mysql php-sqlite3 php-laravel-framework wordpress \
+	composer php-zip php-nyholm-psr7 \
 	python3-mysqldb ruby-railties ruby-activerecord ruby-mysql2 ruby-pg ruby-sqlite3 puma prometheus-alertmanager docker-registry
 STYLE_PACKAGES = python3 clang-format shellcheck flake8 mandoc
 LINT_PACKAGES = $(STYLE_PACKAGES) clang-tidy cppcheck mypy php-cli php-codesniffer rubocop
@@ -351,27 +352,33 @@ lint: lint-deps ## run the style checks and static analysis
 
 # Word splitting is intentional (SC2046).
 check-scripts:
-	shellcheck -S warning -e SC2046 .ci/run tests/*.sh tests/*/*.sh httpd-conf/*.sh httpd-conf/cluster/*.sh httpd-conf/container/*.sh httpd-conf/packaging/*/*.sh
+	shellcheck -S warning -e SC2046 .ci/run tests/*.sh tests/*/*.sh httpd-conf/*.sh httpd-conf/cluster/*.sh httpd-conf/container/*.sh httpd-conf/packaging/*/*.sh \
+		src/sdk/*.sh src/sdk/*/*.sh
 	flake8
 
 check-mutants:
 	@PYTHONDONTWRITEBYTECODE=1 python3 tests/tools/mutants.py --check
 
-# Debian's Django has no type stubs. As a namespace package, src/doc/examples/django would be taken for it.
+# Django has no type stubs. The Python package is checked in the environment of tests/lib/conda.py, which has SQLAlchemy 2.
+MYPY = mypy --strict --ignore-missing-imports --allow-subclassing-any
 check-types: lint-deps
-	mypy --strict --ignore-missing-imports --allow-subclassing-any --no-namespace-packages --cache-dir=build-mypy \
-		src/doc/examples/*.py src/doc/examples/django/webhook_marks db/examples/*.py httpd-conf/cluster/*.py
+	$(MYPY) --cache-dir=build-mypy src/doc/examples/*.py db/examples/*.py httpd-conf/cluster/*.py
+	python=$$(PYTHONPATH=tests/lib python3 -B -c 'import conda; print(conda.program("python"))') && \
+		"$$python" -m $(MYPY) --cache-dir=build-mypy/sdk src/sdk/python/hookonce src/sdk/python/webhook_marks
 
 # A one-file example both declares and runs code.
+PHP_SOURCES = $(filter %.php,$(EXAMPLES) $(SDK_SOURCES))
 check-php: lint-deps
-	for f in $(filter %.php,$(EXAMPLES)) httpd-conf/*.php tests/data/stacks/*.php; do php -l $$f || exit 1; done
-	phpcs --standard=PSR12 --exclude=PSR1.Files.SideEffects $(filter %.php,$(EXAMPLES))
+	python3 -B tests/tools/embed_forward.py --check src/sdk/php/src/Laravel/ApplyOnce.php src/sdk/wordpress/apply-once.php
+	for f in $(PHP_SOURCES) httpd-conf/*.php tests/data/stacks/*.php; do php -l $$f || exit 1; done
+	phpcs --standard=PSR12 --exclude=PSR1.Files.SideEffects $(PHP_SOURCES)
 
 check-ruby: lint-deps
-	rubocop --cache false --config tests/tools/rubocop.yml src/doc/examples/rails tests/data/stacks/*.ru
+	rubocop --cache false --config tests/tools/rubocop.yml src/sdk/ruby tests/data/stacks/*.ru
 
 check-javascript: lint-deps
 	PYTHONPATH=tests/lib python3 -B tests/tools/eslint.py
+	PYTHONPATH=tests/lib python3 -B tests/tools/tsc.py
 
 lint-deps:
 	@tests/packages.sh $(BUILD_PACKAGES) $(LINT_PACKAGES)

@@ -39,6 +39,7 @@ is_usable() {
     python3-*) python3 -c "import ${1#python3-}" ;;
     php-pgsql) php -m | grep -q pgsql ;;
     php-mysql) php -m | grep -q pdo_mysql ;;
+    php-zip) php -m | grep -q zip ;;
     php-sqlite3) php -m | grep -q pdo_sqlite ;;
     mariadb-server-core) has mariadbd ;;
     mariadb-client-core) has mariadb ;;

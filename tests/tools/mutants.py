@@ -117,7 +117,7 @@ class Tree:
         self.path = os.path.join(COPY, str(job))
         for name in ("src", "include", "db", "tests", "httpd-conf"):
             shutil.copytree(os.path.join(ROOT, name), os.path.join(self.path, name), ignore=shutil.ignore_patterns("__pycache__"))
-        for name in ("Makefile", "README.md", ".dockerignore", ".pytest.ini"):
+        for name in ("Makefile", "README.md", "LICENSE", ".dockerignore", ".pytest.ini"):
             shutil.copy2(os.path.join(ROOT, name), self.path)
         shutil.copytree(os.path.join(ROOT, binaries), os.path.join(self.path, "build"), ignore=shutil.ignore_patterns("deb"))
         releases = os.path.join(ROOT, "build-release")  # built once, for the upgrade tests
@@ -132,7 +132,7 @@ class Tree:
                               text=True, errors="replace")
 
     def build(self, tests):
-        made = self.run("make", "-s", "WERROR=", "OPT=-O2", "all", *(["build/tests"] if any(map(is_unit, tests)) else []))
+        made = self.run("make", "-s", "WERROR=", "OPT=-O2", "all", "sdk", *(["build/tests"] if any(map(is_unit, tests)) else []))
         if made.returncode != 0:
             raise Broken("it does not build:\n" + made.stdout)
 
