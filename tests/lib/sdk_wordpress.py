@@ -1,7 +1,7 @@
 """Runs the WordPress plugin in Debian's WordPress, on the route that php_apps.py describes.
 
 The query parameter "style" says what leads to the route: rest, which is the default, admin-post, admin-ajax, wc-api,
-or the name of a hook. The file "site.php" may add hooks. The site makes no HTTP request, but appends its URL to "requests".
+or the name of a hook. The file "hooks" may hold PHP code that adds hooks. The site makes no HTTP request, but appends its URL to "requests".
 """
 import json
 import os

@@ -269,6 +269,7 @@ final class Transaction
     private bool $routeInTransaction = false;
     /** @var list<string> the statements that release the work's named locks */
     private array $unlocks = [];
+    private OptionUpdates $options;
 
     /** @param \Closure(string): void $abort ends the request */
     public function __construct(private Forward $forward, private \Closure $abort)
@@ -330,6 +331,7 @@ final class Transaction
         }
         $this->placeholder = 'unfinished-' . bin2hex(random_bytes(16));
         $this->run("UPDATE $this->table SET id = '$this->placeholder' WHERE id = '$key'");
+        $this->options = new OptionUpdates(fn (string $sql) => $this->run($sql));
         add_filter('query', [$this, 'beforeQuery'], PHP_INT_MAX);
         return $this->isOpen = true;
     }
@@ -345,10 +347,7 @@ final class Transaction
         if ($fault !== null) {
             throw new RuntimeException("rolled back, because $fault");
         }
-        $restore = "UPDATE $this->table SET id = '$this->key' WHERE id = '$this->placeholder'";
-        if ($this->placeholder && !$this->run($restore)) {
-            throw new RuntimeException('the work has rolled the transaction back, or deleted the mark');
-        }
+        $this->placeholder && $this->completeWork();
         $commit = function (): void {
             $this->isOpen = false;
             $this->run('COMMIT');
@@ -357,6 +356,15 @@ final class Transaction
         // After an implicit commit, finish() fails. A retry would repeat what is committed, so the rest follows it.
         $isTrial = ($_SERVER['HTTP_HOOKONCE_TRIAL'] ?? null) === 'rollback';
         return $this->forward->finish($commit, fn () => $this->isOpen && !$isTrial ? $commit() : $this->rollBack());
+    }
+
+    private function completeWork(): void
+    {
+        $this->options->write();
+        $restore = "SET id = '$this->key', created_at = CURRENT_TIMESTAMP WHERE id = '$this->placeholder'";
+        if (!$this->run("UPDATE $this->table $restore")) {
+            throw new RuntimeException('the work has rolled the transaction back, or deleted the mark');
+        }
     }
 
     /** Does nothing after a commit. */
@@ -409,10 +417,25 @@ final class Transaction
         if (!$this->isOpen || !$query) {
             return $query;
         }
-        $fault = $this->fault();
-        $fault === null || ($this->abort)("rolled back, because $fault");
+        try {
+            $fault = $this->fault();
+            if ($fault === null) {
+                return $this->rewrite($query);
+            }
+        } catch (RuntimeException $error) {
+            $fault = 'a statement has failed: ' . $error->getMessage();
+        }
+        return ($this->abort)("rolled back, because $fault");
+    }
+
+    private function rewrite(string $query): string
+    {
         $sql = preg_replace('~^(?:\s+|/\*.*?\*/|--[^\n]*)+~s', '', $query) ?? $query;
         $this->hasWritten = $this->hasWritten || preg_match('/^(?:INSERT|REPLACE|UPDATE|DELETE)\b/i', $sql);
+        if ($this->options->postpone($sql)) { // update_option() expects one changed row, so it gets one of ours.
+            return "UPDATE $this->table SET created_at = created_at + INTERVAL 1 SECOND"
+                . " WHERE id = '$this->placeholder'";
+        }
         // Whoever gets a lock next expects to see what was written under it, so it is held until the commit.
         if (preg_match(self::UNLOCK, $sql, $parts)) {
             $this->unlocks[] = $sql;
@@ -426,7 +449,80 @@ final class Transaction
     {
         $wasInTransaction = $this->routeInTransaction;
         $this->routeInTransaction = $word !== 'COMMIT' && $word !== 'ROLLBACK';
-        return $word === 'ROLLBACK' && $wasInTransaction ? 'ROLLBACK TO SAVEPOINT route' : 'SAVEPOINT route';
+        if ($word === 'ROLLBACK' && $wasInTransaction) {
+            $this->options->rollBack();
+            return 'ROLLBACK TO SAVEPOINT route';
+        }
+        $this->options->setSavepoint();
+        return 'SAVEPOINT route';
+    }
+}
+
+/**
+ * Postpones the statement of update_option() until just before the commit. Some plugins update one option
+ * in every request, and every visitor would otherwise wait for the lock on its row. Meanwhile the work
+ * reads the new value from WordPress's cache.
+ */
+final class OptionUpdates
+{
+    /** The quoted name of the option that update_option() is about to write. */
+    private ?string $next = null;
+    /** @var array<string, list<string>> the statements for each quoted name */
+    private array $postponed = [];
+    /** @var array<string, list<string>> */
+    private array $atSavepoint = [];
+    private bool $isEnabled = true;
+
+    /** @param \Closure(string): mixed $run runs a statement in the transaction */
+    public function __construct(private \Closure $run)
+    {
+        add_action('update_option', fn (mixed $name) => $this->next = "'$name'", PHP_INT_MAX);
+    }
+
+    /** Returns true if it keeps the statement. Otherwise it first writes what the statement could depend on. */
+    public function postpone(string $sql): bool
+    {
+        $table = $GLOBALS['wpdb']->options;
+        $isNext = $this->next !== null && str_ends_with($sql, " WHERE `option_name` = $this->next");
+        if ($isNext && $this->isEnabled && str_starts_with($sql, "UPDATE `$table` ")) {
+            $this->postponed[$this->next][] = $sql;
+            $this->next = null;
+            return true;
+        }
+        if (preg_match('/^(?:SHOW|SELECT autoload FROM) /', $sql)) { // update_option() asks these first.
+            return false;
+        }
+        // A rollback to a savepoint that the work has named must undo exactly the later updates.
+        $this->isEnabled = $this->isEnabled && !preg_match('/^SAVEPOINT\b/i', $sql);
+        if (!$this->isEnabled || (str_contains($sql, $table) && !$this->isAboutOtherOptions($sql))) {
+            $this->write();
+        }
+        return false;
+    }
+
+    private function isAboutOtherOptions(string $sql): bool
+    {
+        $isByName = '/^INSERT INTO `\w+` \(`option_name`, `option_value`, `autoload`\) VALUES '
+            . '| WHERE `?option_name`? (?:= \'[^\']*\'|IN \([^()]*\))(?: LIMIT 1)?$/';
+        $isNamed = static fn (string $name): bool => stripos($sql, $name) !== false;
+        return preg_match($isByName, $sql) && !array_filter(array_keys($this->postponed), $isNamed);
+    }
+
+    public function setSavepoint(): void
+    {
+        $this->atSavepoint = $this->postponed;
+    }
+
+    public function rollBack(): void
+    {
+        $this->postponed = $this->atSavepoint;
+    }
+
+    public function write(): void
+    {
+        [$postponed, $this->postponed] = [$this->postponed, []];
+        ksort($postponed); // In one order, so that two forwards do not deadlock.
+        array_map($this->run, array_merge(...array_values($postponed)));
     }
 }
 
@@ -639,7 +735,7 @@ final class CacheJournal
 }
 
 // BEGIN Forward, a generated copy of hookonce's Forward.php
-/** @internal One request that has a Hookonce-Key. */
+/** @internal One request, and its mark. */
 final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasses
 {
     public const VERSION = '1.2.0';
@@ -651,11 +747,11 @@ final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasse
     private $query;
     private bool $isMysql;
     private string $table;
-    /** True once this request has inserted the mark and set the savepoint. */
-    private bool $ownsMark = false;
+    /** True once the work may start: the mark is new, and the savepoint is set. */
+    private bool $hasSavepoint = false;
 
     /** @param list<string> $library the elements of Hookonce-Library */
-    private function __construct(private string $key, private bool $isTrial, private array $library)
+    private function __construct(private ?string $key, private bool $isTrial, private array $library)
     {
     }
 
@@ -693,6 +789,12 @@ final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasse
             $library[] = 'signed';
         }
         return new self($key, $header('Hookonce-Trial') === 'rollback', $library);
+    }
+
+    /** For a request that is not a forward: the same transaction, but no mark and no headers. */
+    public static function withoutKey(): self
+    {
+        return new self(null, false, []);
     }
 
     /** Returns the argument, the constant or the variable HOOKONCE_SECRET: the first that is not empty. */
@@ -772,6 +874,10 @@ final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasse
     /** Returns whether the key is new. A concurrent duplicate waits here for the first transaction. */
     public function insertMark(): bool
     {
+        if ($this->key === null) {
+            ($this->query)('SAVEPOINT webhook');
+            return $this->hasSavepoint = true;
+        }
         $inserted = ($this->query)($this->isMysql // accept() has checked that the key is only hex digits.
             ? "INSERT IGNORE INTO $this->table (id) VALUES ('$this->key')"
             : "INSERT INTO $this->table (id) VALUES ('$this->key') ON CONFLICT (id) DO NOTHING");
@@ -783,7 +889,7 @@ final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasse
             throw new \RuntimeException("hookonce: the table $this->table cannot roll back; convert it to InnoDB");
         }
         ($this->query)('SAVEPOINT webhook');
-        return $this->ownsMark = true;
+        return $this->hasSavepoint = true;
     }
 
     /**
@@ -794,12 +900,12 @@ final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasse
      */
     public function finish(callable $commit, callable $rollBack): array
     {
-        if ($this->isTrial && $this->ownsMark) {
+        if ($this->isTrial && $this->hasSavepoint) {
             $this->release(fn () => $this->rollBack($rollBack));
             $rollBack();
             return ['Hookonce-Trial' => 'rolled-back', 'Hookonce-Library' => implode('; ', $this->library)];
         }
-        if ($this->ownsMark) {
+        if ($this->hasSavepoint) {
             $this->release($rollBack);
         }
         try {
@@ -807,6 +913,9 @@ final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasse
         } catch (\Throwable $error) {
             self::attempt($rollBack);
             throw $error;
+        }
+        if ($this->key === null) {
+            return [];
         }
         if (!$this->isMarked()) {
             throw new \RuntimeException('hookonce: the mark is missing after the commit');
@@ -830,9 +939,9 @@ final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasse
     /** Ends the transaction of failed work, so that the retry runs the work again. It never throws. */
     public function rollBack(callable $rollBack): void
     {
-        $this->ownsMark && self::attempt(fn () => $this->reportPermanentWrites());
-        $hasEnded = $this->ownsMark && !self::attempt(fn () => ($this->query)('ROLLBACK TO SAVEPOINT webhook'));
-        $this->ownsMark = false;
+        $this->hasSavepoint && self::attempt(fn () => $this->reportPermanentWrites());
+        $hasEnded = $this->hasSavepoint && !self::attempt(fn () => ($this->query)('ROLLBACK TO SAVEPOINT webhook'));
+        $this->hasSavepoint = false;
         self::attempt($rollBack);
         $hasEnded && self::attempt(function (): void {
             if ($this->isMarked()) { // The work has committed it, as TRUNCATE does in MySQL.
@@ -844,7 +953,7 @@ final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasse
 
     public function isMarked(): bool
     {
-        return ($this->query)("SELECT 1 FROM $this->table WHERE id = '$this->key'") !== [];
+        return $this->key !== null && ($this->query)("SELECT 1 FROM $this->table WHERE id = '$this->key'") !== [];
     }
 
     /**
@@ -855,6 +964,20 @@ final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasse
     public function confirmation(): array
     {
         return ['Hookonce-Applied' => $this->key, 'Hookonce-Library' => implode('; ', $this->library)];
+    }
+
+    /**
+     * After finish() has thrown: the confirmation if the mark is committed all the same, and otherwise nothing.
+     *
+     * @return array<string, string>
+     */
+    public function confirmationIfMarked(): array
+    {
+        try {
+            return $this->isMarked() ? $this->confirmation() : [];
+        } catch (\Throwable) {
+            return [];
+        }
     }
 
     /** Adds a flag to Hookonce-Library. */

@@ -71,8 +71,8 @@ if (PHP_SAPI === 'cli') {
     exit;
 }
 record_key();
-if (file_exists(app_file('site.php'))) {
-    require app_file('site.php');
+if (file_exists(app_file('hooks'))) {
+    eval(file_get_contents(app_file('hooks')));
 }
 $style = $_GET['style'] ?? 'rest';
 if ($style === 'rest') {

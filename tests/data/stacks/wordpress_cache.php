@@ -69,3 +69,7 @@ function wp_cache_flush(): bool
 function wp_cache_close(): void
 {
 }
+
+function wp_cache_add_non_persistent_groups(): void
+{
+}

@@ -1,0 +1,35 @@
+"""Mutants of the WordPress plugin, by guarantee. tests/tools/mutants.py describes the format."""
+
+PLUGIN = "src/sdk/wordpress/apply-once.php"
+TESTS = "sdk/test_wordpress.py::"
+WHOLE = TESTS + "WholeRequest::"
+CONFORMANCE = "sdk/test_conformance.py::wordpress_WordPress_MariaDB::"
+
+MUTANTS = {
+    1: (
+        ("WordPress accepts MyISAM marks", [(PLUGIN, "INCOMPLETE_ROLLBACK = 1196", "INCOMPLETE_ROLLBACK = -1")],
+         [CONFORMANCE + "test_myisam_marks_are_refused"]),
+        ("WordPress ignores a failed statement", [(PLUGIN, "return $error === '' && count($errors) <= $this->earlierErrors ? null", "return true ? null")],
+         [CONFORMANCE + "test_a_caught_error_is_not_confirmed_silently"]),
+        ("WordPress commits after a fatal error", [(PLUGIN, "} elseif ($this->hasCrashed) {", "} elseif (false) {")],
+         [WHOLE + "test_a_fatal_error_is_not_hidden"]),
+        ("WordPress trusts the cache after a kill", [(PLUGIN, "if (wp_cache_get($key, 'hookonce')) {", "if (false) {")],
+         [TESTS + "ObjectCache::test_the_retry_after_a_kill_does_not_trust_the_cache"]),
+    ),
+    2: (
+        ("WordPress reconnects silently", [(PLUGIN, "[$this->wpdb->reconnect_retries, 0]", "[$this->wpdb->reconnect_retries, 5]")],
+         [WHOLE + "test_no_silent_reconnection"]),
+        ("WordPress commits before the shutdown", [(PLUGIN, "[$this, 'noteCrash'], PHP_INT_MIN", "fn () => $this->finish(), PHP_INT_MIN")],
+         [WHOLE + "test_writes_during_the_shutdown"]),
+        ("WordPress releases a lock before the commit", [(PLUGIN, "preg_match(self::UNLOCK, $sql, $parts)", "false")],
+         [WHOLE + "test_a_lock_is_held_until_the_commit"]),
+        ("WordPress commits a trial", [(PLUGIN, "if ($this->isTrial && $this->hasSavepoint) {", "if (false) {")],
+         [CONFORMANCE + "test_a_trial_is_rolled_back"]),
+    ),
+    5: (
+        ("WordPress accepts an unsigned key", [(PLUGIN, "if ($fault !== null) {\n                throw new \\Unexpected", "if (false) {\n                throw new \\Unexpected")],
+         [WHOLE + "test_a_visitor_cannot_store_a_mark"]),
+        ("WordPress wraps a whole unsigned request", [(PLUGIN, "new UnsignedRoutes(new self(false))", "(new self(false))->wrapRequest()")],
+         [TESTS + "WithoutASecret::test_a_visitor_cannot_roll_back_what_surrounds_the_route"]),
+    ),
+}
