@@ -7,8 +7,8 @@ CONFORMANCE = "sdk/test_conformance.py::wordpress_WordPress_MariaDB::"
 
 MUTANTS = {
     1: (
-        ("WordPress accepts MyISAM marks", [(PLUGIN, "INCOMPLETE_ROLLBACK = 1196", "INCOMPLETE_ROLLBACK = -1")],
-         [CONFORMANCE + "test_myisam_marks_are_refused"]),
+        ("WordPress accepts MyISAM marks", [(PLUGIN, "$engine !== null && $engine !== 'InnoDB'", "false")],
+         [CONFORMANCE + "test_a_myisam_mark_confirms_no_duplicate"]),
         ("WordPress ignores a failed statement", [(PLUGIN, "return $error === '' && count($errors) <= $this->earlierErrors ? null", "return true ? null")],
          [CONFORMANCE + "test_a_caught_error_is_not_confirmed_silently"]),
         ("WordPress commits after a fatal error", [(PLUGIN, "} elseif ($this->hasCrashed) {", "} elseif (false) {")],
@@ -20,7 +20,7 @@ MUTANTS = {
         ("WordPress reconnects silently", [(PLUGIN, "[$this->wpdb->reconnect_retries, 0]", "[$this->wpdb->reconnect_retries, 5]")],
          [WHOLE + "test_no_silent_reconnection"]),
         ("WordPress commits before the shutdown", [(PLUGIN, "[$this, 'noteCrash'], PHP_INT_MIN", "fn () => $this->finish(), PHP_INT_MIN")],
-         [WHOLE + "test_writes_during_the_shutdown"]),
+         [WHOLE + "test_failures_during_the_shutdown"]),
         ("WordPress releases a lock before the commit", [(PLUGIN, "preg_match(self::UNLOCK, $sql, $parts)", "false")],
          [WHOLE + "test_a_lock_is_held_until_the_commit"]),
         ("WordPress commits a trial", [(PLUGIN, "if ($this->isTrial && $this->hasSavepoint) {", "if (false) {")],

@@ -279,7 +279,7 @@ final class Transaction
             throw new RuntimeException('this plugin needs MySQL or MariaDB');
         }
         $this->table = $this->wpdb->prefix . 'webhook_marks';
-        $this->createTable();
+        $this->prepareTable();
         $this->connection = $this->wpdb->dbh;
         $this->earlierErrors = count($GLOBALS['EZSQL_ERROR'] ?? []);
         // On a new connection, the rest of the work would be committed without the mark.
@@ -287,11 +287,14 @@ final class Transaction
         $forward->connect(fn (string $sql) => $this->run($sql), 'mysql', $this->table);
     }
 
-    private function createTable(): void
+    private function prepareTable(): void
     {
         $wpdb = $this->wpdb;
-        $exists = $wpdb->get_var($wpdb->prepare('SHOW TABLES LIKE %s', $wpdb->esc_like($this->table)));
-        $exists || $wpdb->query("CREATE TABLE IF NOT EXISTS $this->table (
+        $engine = $wpdb->get_var($wpdb->prepare('SHOW TABLE STATUS LIKE %s', $wpdb->esc_like($this->table)), 1);
+        if ($engine !== null && $engine !== 'InnoDB') { // A duplicate could confirm a mark that is about to be deleted.
+            throw new RuntimeException("the table $this->table cannot roll back; convert it to InnoDB");
+        }
+        $engine || $wpdb->query("CREATE TABLE IF NOT EXISTS $this->table (
             id CHAR(64) NOT NULL PRIMARY KEY,
             created_at TIMESTAMP NOT NULL DEFAULT CURRENT_TIMESTAMP
         ) ENGINE = InnoDB");
@@ -374,8 +377,10 @@ final class Transaction
         if ($this->isCommitted) {
             return;
         }
-        $this->attempt('ROLLBACK');
-        if ($this->placeholder) {
+        if ($this->attempt('ROLLBACK') && $this->placeholder) {
+            if ($this->connection->warning_count) { // The only warning of a rollback is that it was incomplete.
+                error_log('hookonce: no-rollback: the failed work wrote to a table that cannot roll back');
+            }
             $this->attempt("DELETE FROM $this->table WHERE id = '$this->placeholder'", 'COMMIT');
         }
     }
@@ -389,11 +394,13 @@ final class Transaction
         }
     }
 
-    private function attempt(string ...$statements): void
+    private function attempt(string ...$statements): bool
     {
         try {
             array_map(fn (string $sql) => $this->run($sql), $statements);
+            return true;
         } catch (Throwable) { // The server has lost the connection, and so has rolled back and released the locks.
+            return false;
         }
     }
 

@@ -259,6 +259,14 @@ class WholeRequest(AnyRoute, SharedSite, unittest.TestCase):
         self.assertEqual([self.send(""), self.send("")], [(500, None), (200, KEY)])
         self.assertRows("cs", marks=1)
 
+    def test_an_incomplete_rollback_is_logged(self):
+        self.assertFails("404", 404)
+        self.assertNotIn("no-rollback", self.shop.errors())
+        self.store.sql("ALTER TABLE orders ENGINE = MyISAM")
+        self.addCleanup(self.store.sql, "ALTER TABLE orders ENGINE = InnoDB")
+        self.assertEqual(self.send("404"), (404, None))
+        self.assertIn("no-rollback", self.shop.errors())
+
     def test_background_requests_follow_the_commit(self):
         self.hooks("add_action('shutdown', fn () => wp_remote_post(site_url('/job'), ['blocking' => false]));")
         self.assertFails("404", 404)
@@ -427,5 +435,9 @@ class Installation(SharedSite, Forward):
         self.dispatch()
         self.assertEqual(self.forwards("published_at IS NOT NULL"), ["evt_cs"])
         self.assertEqual(self.store.sql("SELECT session_id FROM wp_shop_orders"), [("cs",)])
+        check = guides.blocks("wordpress", "Check the route")[0].replace("https://staging.shop.example/", self.shop.url)
+        check = check.replace("mariadb -N staging", "mariadb --no-defaults -h 127.0.0.1 -P %d -u root -N app" % self.store.port)
+        env = {**self.env, "PATH": hook.BUILD + ":" + os.environ["PATH"], "STRIPE_WEBHOOK_SECRET": SECRET}
+        subprocess.run(["sh", "-ec", check], env=env, check=True, timeout=hook.PATIENCE)
         self.clear()
         self.hooks("")
