@@ -36,7 +36,6 @@ model Order {
   @@map("orders")
 }
 """
-conda.PROGRAMS.setdefault("node", "nodejs=24.16.0")
 
 
 def node():

@@ -7,7 +7,7 @@ CONFORMANCE = "sdk/test_conformance.py::wordpress_WordPress_MariaDB::"
 
 MUTANTS = {
     1: (
-        ("WordPress accepts MyISAM marks", [(PLUGIN, "$engine !== null && $engine !== 'InnoDB'", "false")],
+        ("WordPress accepts MyISAM marks", [(PLUGIN, "$this->marksArePermanent())", "false)")],
          [CONFORMANCE + "test_a_myisam_mark_confirms_no_duplicate"]),
         ("WordPress ignores a failed statement", [(PLUGIN, "return $error === '' && count($errors) <= $this->earlierErrors ? null", "return true ? null")],
          [CONFORMANCE + "test_a_caught_error_is_not_confirmed_silently"]),

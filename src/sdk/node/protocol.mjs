@@ -249,6 +249,8 @@ function proceed(steps, step = steps.next()) {
   );
 }
 
+const INCOMPLETE_ROLLBACK = "1196";
+const NO_SAVEPOINTS = "1178";
 const MARKS_WITHOUT_ROLLBACK = `SELECT 1 AS found FROM information_schema.tables JOIN information_schema.engines USING (engine)
   WHERE table_schema = DATABASE() AND table_name = 'webhook_marks' AND transactions = 'NO'`;
 
@@ -321,7 +323,8 @@ class Attempt {
     try {
       yield* this.#runWork(session);
     } catch (error) {
-      yield* this.#undo(session);
+      // After the database's own rollback, a mark would be that of a concurrent duplicate.
+      if (!this.guard.rolledBack && !hasCode(error, ROLLED_BACK)) yield* this.#undo(session);
       throw error;
     }
     try {
@@ -370,8 +373,7 @@ class Attempt {
    * @returns {Steps}
    */
   *#undo(session) {
-    // After the database's own rollback, a mark would be that of a concurrent duplicate.
-    if (!this.forward || this.guard.rolledBack) return;
+    if (!this.forward) return;
     try {
       if (yield* succeeds(() => session.execute("ROLLBACK TO SAVEPOINT hookonce"))) {
         if (yield* this.#cannotRollBack(session)) this.#reportNoRollback();
@@ -393,11 +395,10 @@ class Attempt {
    */
   *#cannotRollBack(session) {
     if (this.adapter.dialect !== "mysql") return false;
-    yield session.execute("SAVEPOINT hookonce_probe");
+    // MariaDB refuses a savepoint once the transaction has used an Aria table.
+    if (!(yield* succeeds(() => session.execute("SAVEPOINT hookonce_probe")))) return yield* hasWarning(session, NO_SAVEPOINTS);
     yield session.execute("ROLLBACK TO SAVEPOINT hookonce_probe");
-    /** @type {object[]} */
-    const warnings = yield session.select("SHOW WARNINGS");
-    return warnings.some((warning) => Object.values(warning).some((value) => String(value) === "1196"));
+    return yield* hasWarning(session, INCOMPLETE_ROLLBACK);
   }
 
   #reportNoRollback() {
@@ -426,6 +427,18 @@ function* succeeds(statement) {
   } catch {
     return false;
   }
+}
+
+/**
+ * Whether MySQL's last statement has raised a warning or an error with this number.
+ * @param {Session} session
+ * @param {string} code
+ * @returns {Generator<unknown, boolean, any>}
+ */
+function* hasWarning(session, code) {
+  /** @type {object[]} */
+  const warnings = yield session.select("SHOW WARNINGS");
+  return warnings.some((warning) => Object.values(warning).some((value) => String(value) === code));
 }
 
 /** @type {WeakMap<object, Promise<unknown>>} */

@@ -290,11 +290,8 @@ final class Transaction
     private function prepareTable(): void
     {
         $wpdb = $this->wpdb;
-        $engine = $wpdb->get_var($wpdb->prepare('SHOW TABLE STATUS LIKE %s', $wpdb->esc_like($this->table)), 1);
-        if ($engine !== null && $engine !== 'InnoDB') { // A duplicate could confirm a mark that is about to be deleted.
-            throw new RuntimeException("the table $this->table cannot roll back; convert it to InnoDB");
-        }
-        $engine || $wpdb->query("CREATE TABLE IF NOT EXISTS $this->table (
+        $exists = $wpdb->get_var($wpdb->prepare('SHOW TABLES LIKE %s', $wpdb->esc_like($this->table)));
+        $exists || $wpdb->query("CREATE TABLE IF NOT EXISTS $this->table (
             id CHAR(64) NOT NULL PRIMARY KEY,
             created_at TIMESTAMP NOT NULL DEFAULT CURRENT_TIMESTAMP
         ) ENGINE = InnoDB");
@@ -749,6 +746,8 @@ final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasse
     private const TOLERANCE_SECONDS = 300;
     /** MySQL's warning that a rollback has left some changes in place. */
     private const INCOMPLETE_ROLLBACK = 1196;
+    /** MariaDB's error for a savepoint in a transaction that has used an Aria table. */
+    private const NO_SAVEPOINTS = 1178;
 
     /** @var callable(string): (list<list<mixed>>|int) */
     private $query;
@@ -756,6 +755,8 @@ final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasse
     private string $table;
     /** True once the work may start: the mark is new, and the savepoint is set. */
     private bool $hasSavepoint = false;
+    /** @var list<list<mixed>> the mark that this request has inserted, as readMark() returns it */
+    private array $ownMark = [];
 
     /** @param list<string> $library the elements of Hookonce-Library */
     private function __construct(private ?string $key, private bool $isTrial, private array $library)
@@ -888,13 +889,15 @@ final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasse
         $inserted = ($this->query)($this->isMysql // accept() has checked that the key is only hex digits.
             ? "INSERT IGNORE INTO $this->table (id) VALUES ('$this->key')"
             : "INSERT INTO $this->table (id) VALUES ('$this->key') ON CONFLICT (id) DO NOTHING");
+        if ($inserted === 1 ? $this->hasPermanentWrites() : $this->marksArePermanent()) {
+            $inserted === 1 && $this->deleteMark();
+            throw new \RuntimeException("hookonce: the table $this->table cannot roll back; convert it to InnoDB");
+        }
         if ($inserted !== 1) {
             return false;
         }
-        if ($this->hasPermanentWrites()) {
-            $this->deleteMark();
-            throw new \RuntimeException("hookonce: the table $this->table cannot roll back; convert it to InnoDB");
-        }
+        // In MySQL, a plain read would fix the work's snapshot before the work has taken its locks.
+        $this->ownMark = $this->readMark($this->isMysql ? ' FOR UPDATE' : '');
         ($this->query)('SAVEPOINT webhook');
         return $this->hasSavepoint = true;
     }
@@ -951,7 +954,8 @@ final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasse
         $this->hasSavepoint = false;
         self::attempt($rollBack);
         $hasEnded && self::attempt(function (): void {
-            if ($this->isMarked()) { // The work has committed it, as TRUNCATE does in MySQL.
+            // The work has committed it, as TRUNCATE does in MySQL. After a deadlock, a duplicate may have.
+            if ($this->ownMark !== [] && $this->readMark() === $this->ownMark) {
                 $this->deleteMark();
                 $this->isMysql && ($this->query)('COMMIT'); // The connection's autocommit may be off.
             }
@@ -960,7 +964,7 @@ final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasse
 
     public function isMarked(): bool
     {
-        return $this->key !== null && ($this->query)("SELECT 1 FROM $this->table WHERE id = '$this->key'") !== [];
+        return $this->key !== null && $this->readMark() !== [];
     }
 
     /**
@@ -993,6 +997,12 @@ final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasse
         $this->library = array_values(array_unique([...$this->library, $flag]));
     }
 
+    /** @return list<list<mixed>> */
+    private function readMark(string $lock = ''): array
+    {
+        return ($this->query)("SELECT * FROM $this->table WHERE id = '$this->key'$lock");
+    }
+
     private function deleteMark(): void
     {
         ($this->query)("DELETE FROM $this->table WHERE id = '$this->key'");
@@ -1012,9 +1022,20 @@ final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasse
         if (!$this->isMysql) {
             return false;
         }
-        ($this->query)('SAVEPOINT webhook_probe');
-        ($this->query)('ROLLBACK TO SAVEPOINT webhook_probe');
-        return in_array(self::INCOMPLETE_ROLLBACK, array_column(($this->query)('SHOW WARNINGS'), 1));
+        if (self::attempt(fn () => ($this->query)('SAVEPOINT webhook_probe'))) {
+            ($this->query)('ROLLBACK TO SAVEPOINT webhook_probe');
+        }
+        $codes = array_column(($this->query)('SHOW WARNINGS'), 1);
+        return array_intersect($codes, [self::INCOMPLETE_ROLLBACK, self::NO_SAVEPOINTS]) !== [];
+    }
+
+    /** For a duplicate, which writes nothing. In such a table, another attempt may be about to delete the mark. */
+    private function marksArePermanent(): bool
+    {
+        $name = trim($this->table, '`');
+        return $this->isMysql && ($this->query)("SELECT 1
+            FROM information_schema.tables JOIN information_schema.engines USING (engine)
+            WHERE table_schema = DATABASE() AND table_name = '$name' AND transactions = 'NO'") !== [];
     }
 
     /** Returns whether the step succeeded. It is for steps that follow a failure, whose error matters more. */

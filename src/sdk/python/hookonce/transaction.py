@@ -18,12 +18,16 @@ Rows = Sequence[Sequence[Any]]
 INSERT_MARK = "INSERT INTO webhook_marks (id, created_at) VALUES (:key, CURRENT_TIMESTAMP)"
 SELECT_MARK = "SELECT created_at FROM webhook_marks WHERE id = :key"
 DELETE_MARK = "DELETE FROM webhook_marks WHERE id = :key"
+MARKS_WITHOUT_ROLLBACK = """SELECT 1 FROM information_schema.tables JOIN information_schema.engines USING (engine)
+    WHERE table_schema = DATABASE() AND table_name = 'webhook_marks' AND transactions = 'NO'"""
+CONVERT_MARKS = "webhook_marks cannot roll back: run ALTER TABLE webhook_marks ENGINE = InnoDB"
 
 # PostgreSQL's SQLSTATE, MySQL's error number, and SQLite's codes for a primary and a unique key.
 DUPLICATE_KEY = ("23505", 1062, 1555, 2067)
 # With these errors, InnoDB rolls back the whole transaction: a deadlock, and a row changed since the snapshot.
 ROLLED_BACK = (1213, 1020)
 INCOMPLETE_ROLLBACK = 1196  # MySQL's warning
+NO_SAVEPOINTS = 1178  # MariaDB's error for a savepoint in a transaction that has used an Aria table
 
 log = logging.getLogger("hookonce")
 
@@ -125,11 +129,14 @@ class Transaction(ABC):
         try:
             await self.insert_mark()
         except self.integrity_error as error:
+            # A duplicate writes nothing. In such a table, another attempt may be about to delete the mark.
+            if self.is_mysql and await self.execute(MARKS_WITHOUT_ROLLBACK):
+                raise NotApplied(CONVERT_MARKS) from None
             self._conflict = error
             raise _RollBack from None
         if await self._cannot_roll_back():
             await self.execute(DELETE_MARK)
-            raise NotApplied("webhook_marks cannot roll back: run ALTER TABLE webhook_marks ENGINE = InnoDB")
+            raise NotApplied(CONVERT_MARKS)
         # In MySQL, a plain read would fix the work's snapshot before the work has taken its locks.
         self._mark = await self.execute(SELECT_MARK + (" FOR UPDATE" if self.is_mysql else ""))
 
@@ -178,9 +185,9 @@ class Transaction(ABC):
         """Whether the transaction has written to a table such as a MyISAM one."""
         if not self.is_mysql:
             return False
-        await self.execute("SAVEPOINT hookonce_probe")
-        await self.execute("ROLLBACK TO SAVEPOINT hookonce_probe")
-        return any(int(code) == INCOMPLETE_ROLLBACK for _, code, _ in await self.execute("SHOW WARNINGS"))
+        if await self._succeeds("SAVEPOINT hookonce_probe"):
+            await self.execute("ROLLBACK TO SAVEPOINT hookonce_probe")
+        return any(int(code) in (INCOMPLETE_ROLLBACK, NO_SAVEPOINTS) for _, code, _ in await self.execute("SHOW WARNINGS"))
 
     async def _succeeds(self, sql: str) -> bool:
         try:
