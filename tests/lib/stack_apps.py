@@ -1,5 +1,5 @@
-"""Runs the Django, Rails and Node wrappers of src/doc/examples, copied into the applications of tests/data/stacks.
-php_apps.py adds the PHP stacks.
+"""Runs the applications of tests/data/stacks. Those here have the Django, Rails or Node middleware as copied files;
+php_apps.py and sdk_*.py add the others. tests/integration/sdk/test_conformance.py describes an adapter's attributes.
 
 Each application inserts an order for a Stripe event, into a table without a unique key, and responds with 201.
 It appends each request's key to the file "keys". The file "mode" changes what the route does:
@@ -12,6 +12,7 @@ It appends each request's key to the file "keys". The file "mode" changes what t
     nested           first rolls back a transaction of its own
     abandon          leaves the transaction unfit for a commit, and still reports success
     reconnect        first loses its connection, and continues
+    truncate ...     runs a TRUNCATE after the insert, and raises unless the mode is "truncate quietly"
     stall            creates "stalled" after the insert, and waits until that file names the mode to continue in
 """
 import os

@@ -96,14 +96,6 @@ class AnyStack:
         self.assertEqual(self.post(), (200, KEY))
 
 
-class OnMariaDB:
-    """The conformance suite has all the common tests for this database."""
-
-
-class OnPostgreSQL:
-    """The conformance suite has all the common tests for this database."""
-
-
 class OnSQLite:
     def test_a_duplicate_key_that_ends_the_transaction(self):
         """The route catches the error of an INSERT OR ROLLBACK. Its next write would run in autocommit."""
