@@ -350,8 +350,8 @@ class OnMariaDB(Adapter):
         (value,), = self.store.sql("DO sleep(0.11); SELECT %s FROM information_schema.innodb_trx WHERE trx_rows_modified > 0" % column)
         return value
 
-    def use_myisam(self, table):
-        self.alter("ALTER TABLE %s ENGINE = MyISAM" % table, "ALTER TABLE %s ENGINE = InnoDB" % table)
+    def use_engine(self, table, engine):
+        self.alter("ALTER TABLE %s ENGINE = %s" % (table, engine), "ALTER TABLE %s ENGINE = InnoDB" % table)
 
     def test_a_killed_connection(self):
         with self.stalled("201") as response:
@@ -361,20 +361,20 @@ class OnMariaDB(Adapter):
         self.assertStored(1, 1)
 
     def test_myisam_marks_are_refused(self):
-        self.use_myisam(self.stack.marks)
+        self.use_engine(self.stack.marks, "MyISAM")
         self.assertEqual(self.store.sql(guides.blocks("exactly-once", "MySQL and MariaDB")[0]), [(self.stack.marks, "MyISAM")])
         self.assertRolledBack(self.post())
 
     def test_a_myisam_mark_confirms_no_duplicate(self):
         """It may be the mark that a concurrent attempt is about to delete, and then the event would be lost.
         A duplicate writes nothing and so gets no warning 1196: the library must look up the table's engine."""
-        self.use_myisam(self.stack.marks)
+        self.use_engine(self.stack.marks, "MyISAM")
         self.store.sql("INSERT INTO webhook_marks (id, created_at) VALUES ('%s', NOW())" % KEY)
         self.assertOutcome(self.post(), 5)
         self.assertStored(0, 1)
 
     def test_myisam_effects_are_committed_and_reported(self):
-        self.use_myisam("orders")
+        self.use_engine("orders", "MyISAM")
         response = self.post(trial="rollback")
         self.assertOutcome(response, 2, trial="rolled-back")
         self.assertLibrary(response, "no-rollback")
@@ -382,6 +382,27 @@ class OnMariaDB(Adapter):
         self.clear()
         self.assertConfirmed(self.post(), "no-rollback")
         self.assertDuplicate(self.post())
+
+    def test_aria_marks_are_refused(self):
+        self.use_engine(self.stack.marks, "Aria")
+        self.assertRolledBack(self.post())
+
+    def test_aria_effects_are_committed_and_reported(self):
+        self.use_engine("orders", "Aria")
+        self.assertConfirmed(self.post(), "no-rollback")
+
+    def test_a_deadlock_keeps_the_mark_of_a_duplicate(self):
+        """The test plays the duplicate. It has written more rows, so the server rolls back the application's transaction."""
+        self.alter("CREATE TRIGGER waits BEFORE INSERT ON orders FOR EACH ROW UPDATE customers SET id = id", "DROP TRIGGER waits")
+        with ThreadPoolExecutor() as threads, self.store.connect("app") as connection, connection.cursor() as cursor:
+            for sql in "BEGIN", "INSERT INTO scratch SELECT seq FROM seq_1_to_100", "UPDATE customers SET id = id":
+                cursor.execute(sql)
+            response = threads.submit(self.post)
+            hook.wait_for(lambda: self.store.sql("SELECT 1 FROM information_schema.processlist WHERE info LIKE 'UPDATE customers%'"), what="the work")
+            cursor.execute("INSERT INTO %s (id, created_at) VALUES ('%s', NOW()); COMMIT" % (self.stack.marks, KEY))
+            cursor.execute("DO 0")  # waits for the commit
+        self.assertGreaterEqual(response.result().status, 500)
+        self.assertStored(0, 1)
 
     def test_failed_work_that_has_committed_leaves_no_mark(self):
         self.assertOutcome(self.post("truncate"), 5)
