@@ -10,7 +10,7 @@ struct run {
     struct route *route;
     struct counter *counter;
     struct sdk_report sdk; /* the library, with the flags of all its responses */
-    bool event_applied;
+    bool event_applied, pair_unproven;
     int failures;
 
     /* Of the current check. */
@@ -235,8 +235,10 @@ static enum status explain_no_effect(struct run *run)
 
     run->route->key++;
     status = send(run, REQUEST_ORDINARY, 1, false);
-    if (status == ST_OK && run->added == 0 && is_confirmed(run->replies))
-        say(run, HOLDS, "confirmed, no effect: the route recognizes the event's object by itself");
+    run->pair_unproven = status == ST_OK && run->added == 0 && is_confirmed(run->replies);
+    if (run->pair_unproven)
+        say(run, WARNS,
+            "confirmed, but not proven: the route already knows the event's object, so neither request had anything to do");
     else if (status == ST_OK)
         say(run, FAILS,
             "confirmed without an effect: confirm only after the commit, and only a mark that "
@@ -309,6 +311,8 @@ static void conclude(const struct run *run)
         puts("Effects were not counted, so the route is not proven: add --count COMMAND.");
     else if (has_jobs(run))
         puts("The route's transaction is protected, but its jobs are not.");
+    else if (run->pair_unproven)
+        puts("Retries are harmless, but concurrent ones could not be tested with this event.");
     else
         puts("The counted effect is applied exactly once.");
 }
@@ -333,7 +337,7 @@ enum status checks_run(struct route *route, struct counter *counter)
     warn(&run);
     if (run.failures > 0)
         return cmd_fail(ST_REFUSED,
-                        "%d of %zu checks failed: fix the route, or forward to it "
+                        "%d of %zu checks failed: fix the route, or use a plain forward, "
                         "without the library and with once = off",
                         run.failures, ARRAY_LEN(checks));
     conclude(&run);

@@ -90,7 +90,7 @@ static enum status build(const struct route *route, enum route_request kind,
     static char guess[] = "not the application's secret";
     bool forged = kind == REQUEST_BAD_SIGNATURE;
 
-    trial->rollback = kind != REQUEST_ORDINARY && !forged;
+    trial->rollback = kind == REQUEST_ROLLBACK || kind == REQUEST_FORGED_KEY;
     if (kind == REQUEST_FORGED_KEY)
         trial->secrets = (struct secrets){.count = 1, .of = {{guess, sizeof(guess) - 1}}};
     else if (kind != REQUEST_UNSIGNED_KEY)

@@ -32,9 +32,8 @@ enum route_request {
     REQUEST_ORDINARY,
     REQUEST_ROLLBACK,
     REQUEST_BAD_SIGNATURE, /* the provider's; the key's is valid */
-    /* These two ask for a rollback, so that a library that accepts them leaves nothing behind. */
-    REQUEST_FORGED_KEY,
-    REQUEST_UNSIGNED_KEY,
+    REQUEST_FORGED_KEY,   /* asks for a rollback, so that a library that accepts it keeps nothing */
+    REQUEST_UNSIGNED_KEY, /* does not, because a library may have rejected only that */
 };
 
 struct reply {

@@ -339,17 +339,21 @@ enum status signer_target_url(struct signer *signer, const char *given, struct b
 
 struct secrets signer_key_secrets(const struct signer *signer, const char *url)
 {
+    static const char space[] = " \t\r\n";
     struct secrets secrets = forward_key_secrets(
         signer->endpoint != NULL ? route_url_nearest_sink(signer->endpoint, url) : NULL,
         &signer->policy);
     char *own = signer->endpoint == NULL ? getenv("HOOKONCE_SECRET") : NULL;
+    size_t len;
 
-    if (own != NULL) {
-        own += strspn(own, " \t\r\n");
-        secrets.of[secrets.count].text = own;
-        secrets.of[secrets.count].len = strcspn(own, "\r\n");
-        secrets.count += *own != '\0';
-    }
+    if (own == NULL)
+        return secrets;
+    own += strspn(own, space);
+    for (len = strlen(own); len > 0 && strchr(space, own[len - 1]) != NULL;)
+        len--;
+    secrets.of[secrets.count].text = own;
+    secrets.of[secrets.count].len = len;
+    secrets.count += len > 0;
     return secrets;
 }
 

@@ -106,8 +106,13 @@ class Failures(CheckRoute):
         class AnySignature(Route):
             def accepts_key(self, request):
                 return "Hookonce-Signature" in request.headers
+
+        class RejectsOnlyTrials(NoSecret):
+            def accepts_key(self, request):
+                return "Hookonce-Trial" not in request.headers
         for route in NoSecret, OnlyIfPresent, AnySignature:
             self.assertFailsOnly(route, "forged key", "HOOKONCE_SECRET")
+        self.assertRegex(self.check(RejectsOnlyTrials)["forged key"], "^FAILED .*HOOKONCE_SECRET")
 
     def test_an_effect_survives_the_rollback(self):
         class OtherConnection(Route):
@@ -240,8 +245,9 @@ class StoredEvents(CheckRoute):
             provider_signed = staticmethod(lambda request: True)
         self.forward(endpoint="secret = whsec_next")
         self.deliver(event("evt_1"))
-        for route in Route, Idempotent:
-            self.assertEqual((self.check(route, "--event", "evt_1"), self.proven), ({}, True))
+        self.assertEqual((self.check(Route, "--event", "evt_1"), self.proven), ({}, True))
+        (name, line), = self.check(Idempotent, "--event", "evt_1").items()
+        self.assertEqual((name, line.split(":")[0], self.proven), ("concurrent pair", "warning confirmed, but not proven", False))
         self.assertFailsOnly(Unverified, "bad signature", "verify", "--event", "evt_1")
         real, = self.dispatch()
         self.assertNotIn(real.headers["Hookonce-Key"], [request.headers["Hookonce-Key"] for request in self.app.requests[:-1]])

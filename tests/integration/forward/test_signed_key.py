@@ -47,4 +47,4 @@ class SignedKey(Forward):
                 self.assertEqual(self.trial(*command, "--url", self.app.url + route), [secret], command)
         given = "trigger", "stripe", "invoice.paid", "--url", self.app.url, "--secret", hook.SECRET
         self.assertEqual(self.trial(*given), [hook.SECRET])
-        self.assertEqual(self.trial(*given, HOOKONCE_SECRET=SINK_SECRET + "\n"), [hook.SECRET, SINK_SECRET])
+        self.assertEqual(self.trial(*given, HOOKONCE_SECRET=" %s \n" % SINK_SECRET), [hook.SECRET, SINK_SECRET])
