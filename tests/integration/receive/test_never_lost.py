@@ -17,6 +17,8 @@ MODES = ("sync", "auto", "async")
 LISTS = {"fastspring": ["events"], "gocardless": ["events"], "hubspot": [], "okta": ["data", "events"], "quickbooks": [],
          "sendgrid": [], "xero": ["events"], "line": ["events"], "twilio-events": [], "cloudevents": [], "docker-registry": ["events"]}
 EVERY_DELIVERY = ("mollie-classic", "plaid", "ghost", "microsoft-graph")  # can be an event
+# By default, the same body is a new event after 15 seconds, which a busy machine may need for a history.
+SETTINGS = {"supabase": "duplicate_window = 1h\n"}
 ODD_VALUES = (None, "", "x" * 300, "a\nb", "a\0b", 10 ** 25, 1.5, True, {}, [], ['"\\'])
 MARK = re.compile(r"mark\d+x")
 HANDLER = """
@@ -113,7 +115,7 @@ class NeverLost(every_sender.Case):
         self.addCleanup(hook.shutil.rmtree, spool)
         # Without sends_once, mode sync does not wait for the outage to end.
         responder = self.start("spool = %s\n" % spool + "".join(
-            "%smode = %s\nsends_once = off\n" % (s.section, self.modes[s.name]) for s in senders))
+            "%smode = %s\nsends_once = off\n%s" % (s.section, self.modes[s.name], SETTINGS.get(s.name, "")) for s in senders))
         acknowledged = self.deliver(responder, [history.delivery(s) for s in senders for _ in range(count)])
         self.allow_connections(False)
         spooling = [s for s in senders if self.modes[s.name] != "sync"]
