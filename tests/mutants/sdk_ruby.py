@@ -27,6 +27,8 @@ MUTANTS = {
         ("Ruby accepts any signature", [(FORWARD, "OpenSSL.secure_compare(mac, expected)", "mac && expected")], [FUNCTION + "test_bad_signatures"]),
     ),
     9: (
+        ("Ruby hides a job from an after_commit callback", [(JOBS, "@deferred = true if @state.committed?", "")],
+         [OWN + "Function::test_a_job_from_an_after_commit_callback_is_reported"]),
         ("Ruby hides a job that could not be enqueued", [(TRANSACTION, "if errors.any?", "if false")],
          [OWN + "Function::test_a_queue_that_is_down_is_reported_with_the_confirmation"]),
     ),

@@ -34,6 +34,10 @@ end
 
 class Order < ApplicationRecord
   after_commit { File.read('mode') == 'late' ? raise('after_commit fails') : FileUtils.touch('committed') }
+
+  attr_accessor :follow_up
+
+  after_create_commit { follow_up&.perform_later(id) }
 end
 
 class Customer < ApplicationRecord; end
@@ -65,6 +69,12 @@ if ENV['JOBS']
 
   class InlineFulfil < Fulfil
     self.queue_adapter = :inline
+  end
+
+  class PatientInlineFulfil < PatientFulfil
+    self.queue_adapter = :inline
+
+    def perform(_id) = File.write('transaction', Order.connection.transaction_open? ? 'open' : 'closed')
   end
 
   class DelayedFulfil < Fulfil
@@ -117,12 +127,14 @@ module Work
       when 'in German' then I18n.with_locale(:de) { Fulfil.set(wait: 60).perform_later(order.id) }
       when 'in bulk' then ActiveJob.perform_all_later(Fulfil.new(order.id))
       when 'unserializable' then Fulfil.perform_later(Object.new)
+      when /^after the commit, (.*)/ then order.follow_up = job_class(Regexp.last_match(1))
       else job_class(way).perform_later(order.id)
       end
     end
 
     def job_class(way)
-      { 'inline' => InlineFulfil, 'in the database' => DelayedFulfil, 'Rails waits' => PatientFulfil }.fetch(way, Fulfil)
+      { 'inline' => InlineFulfil, 'in the database' => DelayedFulfil, 'Rails waits' => PatientFulfil,
+        'Rails waits, inline' => PatientInlineFulfil }.fetch(way, Fulfil)
     end
 
     def finish(mode)

@@ -64,6 +64,12 @@ class Jobs(Requests):
         file = self.shop.directory / "jobs"
         return file.read_text().splitlines() if file.exists() else []
 
+    def ways_into_the_database(self):
+        """Each queue that writes on the mark's connection, with a query for its effect."""
+        self.store.sql("CREATE TABLE delayed_jobs (id SERIAL PRIMARY KEY, priority INTEGER, attempts INTEGER, handler TEXT, queue TEXT, run_at TIMESTAMP)")
+        self.addCleanup(self.store.sql, "DROP TABLE delayed_jobs")
+        return ("in the database", "SELECT 1 FROM delayed_jobs"), ("inline", "SELECT 1 FROM customers WHERE id > 1")
+
     def test_a_job_waits_for_the_commit(self):
         for way in "", "Rails waits":
             self.clear()
@@ -104,12 +110,24 @@ class Jobs(Requests):
         self.assertEqual(self.jobs(), ["seen en"])
 
     def test_jobs_on_the_same_connection_commit_with_the_mark(self):
-        self.store.sql("CREATE TABLE delayed_jobs (id SERIAL PRIMARY KEY, priority INTEGER, attempts INTEGER, handler TEXT, queue TEXT, run_at TIMESTAMP)")
-        for way, query in ("in the database", "SELECT 1 FROM delayed_jobs"), ("inline", "SELECT 1 FROM customers WHERE id > 1"):
+        for way, query in self.ways_into_the_database():
             self.clear()
             self.assertEqual((self.enqueue(way, "raise"), self.store.sql(query)), ((500, None), []), way)
             self.assertEqual((self.enqueue(way), self.store.sql(query)), ((201, KEY), [("1",)]), way)
             self.assertNotIn("deferred-jobs", self.flags())
+
+    def test_an_inline_job_that_rails_holds_is_reported(self):
+        self.assertEqual(self.enqueue("Rails waits, inline"), (201, KEY))
+        self.assertEqual("deferred-jobs" in self.flags(), (self.shop.directory / "transaction").read_text() == "closed")
+
+    def test_a_job_from_an_after_commit_callback_is_reported(self):
+        for way, query in self.ways_into_the_database():
+            self.clear()
+            self.assertEqual((self.enqueue("after the commit, " + way), self.store.sql(query)), ((201, KEY), [("1",)]), way)
+            self.assertIn("deferred-jobs", self.flags(), way)
+        self.clear()
+        self.assertEqual((self.enqueue("after the commit, elsewhere"), self.jobs()), ((201, KEY), ["seen en"]))
+        self.assertIn("deferred-jobs", self.flags())
 
 
 @hook.slow

@@ -54,18 +54,17 @@ module Hookonce
 
     attr_writer :state
 
-    # Returns whether a job has to wait for the commit.
+    # Returns whether a job is enqueued after the commit, so that a crash could lose it.
     def deferred? = @deferred
 
     # Calls the block, which enqueues the job, now or in release. Returns what enqueue would.
     def add(job, &enqueue)
-      return yield if @state.nil? || @state.rolledback? || inline?(job)
-      return add_to_transaction(job, &enqueue) if same_connection?(job)
+      return yield if @state.nil? || @state.rolledback?
 
-      @deferred = true
-      @held << [job, job.serialize.deep_dup, @connection.current_transaction.state, enqueue]
-      job.successfully_enqueued = true if job.respond_to?(:successfully_enqueued=)
-      job
+      @deferred = true if @state.committed? # The caller is an after_commit callback.
+      return run_inline(job, &enqueue) if inline?(job)
+
+      same_connection?(job) ? add_to_transaction(job, &enqueue) : postpone(job, enqueue)
     end
 
     # Enqueues the jobs, except those of a nested transaction that was rolled back. Returns the errors.
@@ -87,6 +86,19 @@ module Hookonce
 
     def same_connection?(job)
       MODELS[job.queue_adapter.class.name]&.safe_constantize.try(:connection_pool).equal?(@pool)
+    end
+
+    # Since Rails 7.2, a job's class can make even an inline job wait for the commit.
+    def run_inline(job)
+      @deferred = true if [true, :always].include?(job.class.try(:enqueue_after_transaction_commit))
+      yield
+    end
+
+    def postpone(job, enqueue)
+      @deferred = true
+      @held << [job, job.serialize.deep_dup, @connection.current_transaction.state, enqueue]
+      job.successfully_enqueued = true if job.respond_to?(:successfully_enqueued=)
+      job
     end
 
     # A job without an id has not been stored: enqueue_after_transaction_commit makes Rails hold it.
