@@ -1,10 +1,12 @@
 """Mutants of src/sdk/php. The PDO files are built from the shared classes, and the Laravel file has its own copies."""
 FORWARD = "src/sdk/php/src/Forward.php"
 GUARD = "src/sdk/php/src/Guard.php"
+TRANSACTION = "src/sdk/php/src/Transaction.php"
 PDO = "src/sdk/php/src/OncePDO.php"
 LARAVEL = "src/sdk/php/src/Laravel/ApplyOnce.php"
 CONFORMANCE = "sdk/test_conformance.py::php_"
 MIDDLEWARES = "sdk/test_php_middlewares.py::"
+FUNCTION = "sdk/test_php.py::Function::"
 IN_LARAVEL = "sdk/test_php_laravel.py::"
 
 MUTANTS = {
@@ -13,8 +15,9 @@ MUTANTS = {
          [MIDDLEWARES + "PdoPostgreSQL::test_die_is_retried"]),
         ("PDO ignores the Status header", [(PDO, "$header === false || headers_sent()", "true")],
          [MIDDLEWARES + "PdoPostgreSQL::test_a_status_header_alone"]),
-        ("PDO ignores a swallowed error", [(GUARD, "} elseif ($result === false) {", "} elseif (false) {")],
+        ("PDO ignores a swallowed error", [(GUARD, "$result === false && $this->noteError(", "false && $this->noteError(")],
          [CONFORMANCE + "SilentPdoFunction_MariaDB::test_a_caught_error_is_not_confirmed_silently"]),
+        ("PDO ignores an error in a subclass's method", [(TRANSACTION, "$cause !== null;", "false;")], [FUNCTION + "test_the_methods_of_a_subclass"]),
         ("PHP does not read the mark back", [(FORWARD, "if (!$this->isMarked()) {", "if (false) {")],
          [CONFORMANCE + "PdoFunction_SQLite::test_the_mark_is_read_back"]),
         ("PHP keeps a mark that failed work has committed", [(FORWARD, "$hasEnded && self::attempt(", "false && self::attempt(")],
@@ -29,6 +32,8 @@ MUTANTS = {
     2: (
         ("PHP runs the work for a key that it has seen", [(FORWARD, "if ($inserted !== 1) {", "if (false) {")],
          [CONFORMANCE + "PdoFunction_SQLite::test_a_duplicate_runs_no_work"]),
+        ("PHP deletes the mark of a concurrent duplicate", [(FORWARD, " && $this->readMark() === $this->ownMark", "")],
+         [FUNCTION + "test_a_failed_attempt_keeps_the_mark_of_a_duplicate"]),
         ("PHP commits a trial", [(FORWARD, "if ($this->isTrial && $this->hasSavepoint) {", "if (false) {")],
          [CONFORMANCE + "PdoFunction_SQLite::test_a_trial_is_rolled_back"]),
         ("Laravel continues after SQLite's rollback", [(LARAVEL, "$this->mayHaveRolledBack && $this->sqliteHasRolledBack()", "false")],
@@ -39,6 +44,10 @@ MUTANTS = {
          [CONFORMANCE + "PdoFunction_SQLite::test_bad_signatures"]),
         ("Laravel forgets its secret after config:cache", [(LARAVEL, "!app()->configurationIsCached()", "true")],
          [IN_LARAVEL + "Use::test_the_secret_survives_a_cached_configuration"]),
+    ),
+    9: (
+        ("Laravel hides after-commit callbacks", [(LARAVEL, "$this->jobs->reportCallbacks();", "")],
+         [IN_LARAVEL + "Jobs::test_after_commit_callbacks_are_reported"]),
     ),
     10: (
         ("Laravel leaves a queue's after_commit changed", [(LARAVEL, "self::setAfterCommit($queue, $afterCommit);", ";")],

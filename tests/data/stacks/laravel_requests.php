@@ -24,6 +24,16 @@ class UniqueJob extends Job implements ShouldBeUnique
 {
 }
 
+class PatientListener
+{
+    public bool $afterCommit = true;
+
+    public function handle(): void
+    {
+        Steps::job('same');
+    }
+}
+
 class Steps
 {
     /** @var list<mixed> */
@@ -43,6 +53,32 @@ class Steps
     public static function beforeCommit(): void
     {
         dispatch(new Job())->onConnection('other')->beforeCommit();
+    }
+
+    public static function callback(): void
+    {
+        DB::afterCommit(fn () => self::job('same'));
+    }
+
+    public static function listener(): void
+    {
+        app('events')->forget('ordered');
+        app('events')->listen('ordered', PatientListener::class);
+        event('ordered');
+    }
+
+    /** Sees the number of orders, which tells whether the job has run already. */
+    public static function syncAfterCommit(): void
+    {
+        dispatch(new Job())->onConnection('sync')->afterCommit();
+        self::$seen = [DB::table('orders')->count()];
+    }
+
+    public static function savepoint(string $end): void
+    {
+        DB::beginTransaction();
+        self::callback();
+        DB::$end();
     }
 
     public static function unique(): void

@@ -165,6 +165,47 @@ class Function(unittest.TestCase):
             echo Hookonce\\once($_SERVER, $db, $insert)['Hookonce-Applied'];""")
         self.assertEqual((printed, orders(self.store)), (KEY, ["cs"]))
 
+    def test_a_failed_attempt_keeps_the_mark_of_a_duplicate(self):
+        """SQLite rolls the first attempt back. Before that attempt cleans up, a later one applies the event."""
+        printed = self.php("""Hookonce\\once($_SERVER, $db, function ($tx) use ($insert) {
+                try {
+                    $tx->exec('INSERT OR ROLLBACK INTO webhook_marks SELECT * FROM webhook_marks');
+                } finally {
+                    Hookonce\\once($_SERVER, new PDO('sqlite:' . getenv('DATABASE')), fn ($other) =>
+                        $insert($other) && $other->exec("UPDATE webhook_marks SET created_at = datetime(created_at, '+1 minute')"));
+                }
+            });""")
+        self.assertRegex(printed, "^PDOException.*UNIQUE constraint")
+        self.assertEqual(self.store.sql("SELECT id FROM webhook_marks"), [(KEY,)])
+        self.assertEqual((self.php("echo Hookonce\\once($_SERVER, $db, $insert)['Hookonce-Applied'];"), orders(self.store)), (KEY, ["cs"]))
+
+    def test_the_methods_of_a_subclass(self):
+        code = """class Database extends PDO {
+                function run($sql) { return $this->prepare($sql)->execute(); }
+                function wrap($sql) { try { $this->run($sql); } catch (PDOException $error) { throw new Exception('failed', 0, $error); } }
+                function find() { return false; }
+                function reject() { throw new DomainException(); }
+            }
+            echo Hookonce\\once($_SERVER, new Database('sqlite:' . getenv('DATABASE')), function ($tx) {
+                try { $tx->%s; } catch (Exception) {}
+                try { $tx->run("INSERT INTO orders VALUES ('cs')"); } catch (Exception) {}
+            })['Hookonce-Applied'];"""
+        copy = "INTO webhook_marks SELECT * FROM webhook_marks')"
+        for call in "run('SELECT no')", "run('INSERT INTO webhook_marks VALUES (1, NULL)')", "wrap('SELECT no')", "run('INSERT OR ROLLBACK " + copy:
+            self.assertIn("caught a database error", self.php(code % call), call)
+            self.assertNothingStored()
+        for call in "run('INSERT " + copy, "wrap('INSERT " + copy, "find()", "reject()":
+            self.assertEqual((self.php(code % call), orders(self.store)), (KEY, ["cs"]), call)
+            self.store.sql("DELETE FROM orders; DELETE FROM webhook_marks")
+
+    def test_the_middleware_keeps_its_released_method_guard(self):
+        code = """require 'OncePDO.php';
+            $db = new Hookonce\\OncePDO('sqlite:' . getenv('DATABASE'));
+            $db->applyOnce(fn () => $insert($db) && $db->guard('SELECT 1', $db, fn () => %s));"""
+        self.assertEqual(self.php(code % "false"), "")
+        self.assertNothingStored()
+        self.assertEqual((self.php(code % "true"), orders(self.store)), ("", ["cs"]))
+
     def test_the_transaction_is_a_complete_pdo(self):
         printed = self.php("""Hookonce\\once($_SERVER, $db, function (PDO $tx) use ($insert, &$seen) {
                 $insert($tx);

@@ -80,6 +80,19 @@ class Jobs(Case):
             self.assertEqual((failed.jobs, failed.orders), ([0, 0], 0), path)
             self.assertEqual((applied.flags, applied.seen, applied.jobs, applied.orders), ([], [1, 0], [1, 0], 2), path)
 
+    def test_after_commit_callbacks_are_reported(self):
+        for path in PATHS:
+            steps = "callback", "listener", "savepoint commit", "savepoint rollBack"
+            results = self.handle(*[request(path, step, key=str(number) * 64) for number, step in enumerate(steps)], request(path, "callback", trial="rollback"))
+            self.assertEqual([result.flags for result in results], [["deferred-jobs"]] * 3 + [[], ["deferred-jobs"]], path)
+            self.assertEqual([result.jobs[0] for result in results], [1, 2, 3, 3, 3], path)
+
+    def test_a_sync_job_is_reported_if_it_waits_for_the_commit(self):
+        """Laravel 8 ignores afterCommit() on this queue."""
+        for path in PATHS:
+            result, = self.handle(request(path, "syncAfterCommit"))
+            self.assertEqual((result.orders, result.flags), (2, ["deferred-jobs"] if result.seen == [1] else []), path)
+
     def test_nothing_leaks_to_later_requests(self):
         for path in PATHS:
             *failures, direct, applied = self.handle(

@@ -20,7 +20,7 @@ final class Guard
     {
     }
 
-    /** Runs one call of the work. A duplicate key is no failure: routes catch it to skip existing rows. */
+    /** Runs one call of the work. */
     public function run(\PDO|\PDOStatement $caller, callable $call): mixed
     {
         if (!$this->isActive) {
@@ -31,12 +31,22 @@ final class Guard
         try {
             return $result = $call();
         } finally {
-            if ($result === false && self::isDuplicateKey($caller->errorInfo())) {
-                $this->duplicateKeys++;
-                $this->mayHaveRolledBack = true;
-            } elseif ($result === false) {
-                $this->hasFailed = true;
-            }
+            $result === false && $this->noteError($caller->errorInfo());
+        }
+    }
+
+    /**
+     * A duplicate key is no failure: routes catch it to skip existing rows.
+     *
+     * @param list<mixed> $errorInfo
+     */
+    public function noteError(array $errorInfo): void
+    {
+        if (self::isDuplicateKey($errorInfo)) {
+            $this->duplicateKeys++;
+            $this->mayHaveRolledBack = true;
+        } else {
+            $this->hasFailed = true;
         }
     }
 

@@ -90,21 +90,36 @@ final class Transaction extends \PDO
     }
 
     /**
-     * The methods of a driver or of the application's subclass.
+     * The methods of a driver or of the application's subclass. Their statements bypass this object, and false
+     * may be an ordinary result, so only a PDOException shows a failure. Another exception may wrap it.
      *
      * @param array<mixed> $arguments
      */
     public function __call(string $name, array $arguments): mixed
     {
-        return $this->pdo->$name(...$arguments);
+        $this->requireActive();
+        $this->guard->check();
+        try {
+            return $this->pdo->$name(...$arguments);
+        } catch (\Throwable $error) {
+            for ($cause = $error; $cause !== null; $cause = $cause->getPrevious()) {
+                $cause instanceof \PDOException && $this->guard->noteError($cause->errorInfo ?? []);
+            }
+            throw $error;
+        }
     }
 
     private function run(callable $call): mixed
     {
+        $this->requireActive();
+        return $this->guard->run($this->pdo, $call);
+    }
+
+    private function requireActive(): void
+    {
         if (!$this->guard->isActive) {
             throw new \LogicException('hookonce: the transaction has ended, because the work has returned');
         }
-        return $this->guard->run($this->pdo, $call);
     }
 
     private function endNested(): void

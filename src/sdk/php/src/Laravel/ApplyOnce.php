@@ -227,6 +227,7 @@ final class ApplyOnceTransaction
             throw new RuntimeException('hookonce: rolled back, because a statement failed or a transaction was open');
         }
         $this->close();
+        $this->jobs->reportCallbacks();
         $commit = function (): void {
             $this->db->commit();
             $this->db->commit(); // Laravel now queues the jobs, and runs the other callbacks.
@@ -436,6 +437,20 @@ final class ApplyOnceJobs
             $this->uniqueJobs[] = $job;
         }
         return [];
+    }
+
+    /** Whatever Laravel runs after the commit may be a job, or dispatch one, and a crash would lose it. */
+    public function reportCallbacks(): void
+    {
+        $manager = app('db.transactions');
+        $records = method_exists($manager, 'getPendingTransactions') // Later versions keep released savepoints apart.
+            ? [...$manager->getPendingTransactions(), ...$manager->getCommittedTransactions()]
+            : $manager->getTransactions();
+        foreach ($records as $record) {
+            if ($record->connection === $this->db->getName() && $record->getCallbacks() !== []) {
+                $this->forward->flag('deferred-jobs');
+            }
+        }
     }
 
     /** After a rollback, the lock of a unique job that was never queued would make the retry skip that job. */
@@ -784,7 +799,7 @@ final class ApplyOnceGuard // phpcs:ignore PSR1.Classes.ClassDeclaration.Multipl
     {
     }
 
-    /** Runs one call of the work. A duplicate key is no failure: routes catch it to skip existing rows. */
+    /** Runs one call of the work. */
     public function run(\PDO|\PDOStatement $caller, callable $call): mixed
     {
         if (!$this->isActive) {
@@ -795,12 +810,22 @@ final class ApplyOnceGuard // phpcs:ignore PSR1.Classes.ClassDeclaration.Multipl
         try {
             return $result = $call();
         } finally {
-            if ($result === false && self::isDuplicateKey($caller->errorInfo())) {
-                $this->duplicateKeys++;
-                $this->mayHaveRolledBack = true;
-            } elseif ($result === false) {
-                $this->hasFailed = true;
-            }
+            $result === false && $this->noteError($caller->errorInfo());
+        }
+    }
+
+    /**
+     * A duplicate key is no failure: routes catch it to skip existing rows.
+     *
+     * @param list<mixed> $errorInfo
+     */
+    public function noteError(array $errorInfo): void
+    {
+        if (self::isDuplicateKey($errorInfo)) {
+            $this->duplicateKeys++;
+            $this->mayHaveRolledBack = true;
+        } else {
+            $this->hasFailed = true;
         }
     }
 
