@@ -33,6 +33,9 @@ if (defined('ABSPATH') && !class_exists(ApplyOnce::class, false)) :
 /** Leads one forward from its key to its confirmation. */
 final class ApplyOnce
 {
+    /** The name in version 1.1.0, by which a site may test for the plugin. */
+    private const OLD_NAME = 'Hookonce\ApplyOnce';
+
     /** Null once the transaction has ended. */
     private ?Transaction $transaction = null;
     private Forward $forward;
@@ -46,9 +49,17 @@ final class ApplyOnce
     {
     }
 
+    /** Takes the old name only on demand, because a copy of 1.1.0 that is loaded later must be able to declare it. */
+    public static function autoload(string $class): void
+    {
+        if (strcasecmp($class, self::OLD_NAME) === 0) {
+            class_alias(self::class, self::OLD_NAME);
+        }
+    }
+
     public static function load(): void
     {
-        if (class_exists('Hookonce\ApplyOnce', false)) { // Two transactions would end each other.
+        if (!is_a(self::OLD_NAME, self::class, true)) { // Two transactions would end each other.
             self::notify('Delete the file apply-once.php of version 1.1.0. It keeps the current version from running.');
             return;
         }
@@ -1051,5 +1062,6 @@ final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasse
 }
 // END Forward
 
+spl_autoload_register([ApplyOnce::class, 'autoload']);
 add_action('plugins_loaded', [ApplyOnce::class, 'load'], PHP_INT_MIN);
 endif;

@@ -30,6 +30,17 @@ class Source(unittest.TestCase):
         self.assertIn(" * Version: %s\n" % VERSION, PLUGIN.read_text())
         subprocess.run(["python3", os.path.join(hook.TESTS, "tools/embed_forward.py"), "--check", PLUGIN], check=True)
 
+    @hook.slow
+    def test_the_released_name_of_the_class(self):
+        """It exists from the start, but a copy of 1.1.0 that is loaded later may still declare it."""
+        load = "Hookonce\\WordPress\\ApplyOnce::load();"
+        cases = {"echo (int) class_exists($name);" + load: "1", load + "echo (int) class_exists($name, false);": "1",
+                 "eval('namespace Hookonce; class ApplyOnce {}');" + load: "notice"}
+        site = "const ABSPATH = '/', HOOKONCE_SECRET = 'whsec_x'; function add_action($hook) { echo $hook === 'all_admin_notices' ? 'notice' : ''; }"
+        for code, expected in cases.items():
+            command = "php", "-r", site + "require $argv[1]; $name = 'Hookonce\\ApplyOnce';" + code, PLUGIN
+            self.assertEqual(subprocess.check_output(command, text=True, timeout=hook.PATIENCE), expected, code)
+
 
 class Site:
     """self.shop is the site, and self.store its database."""
