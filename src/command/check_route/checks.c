@@ -21,8 +21,7 @@ struct run {
 };
 
 static const char no_library[] =
-    "call once() in the route or add the middleware, return its headers, and let proxies pass "
-    "Hookonce-* headers";
+    "no library responded; check the URL, call once() or add the middleware, let its errors propagate, and return its headers before any output";
 
 PRINTF_LIKE(3, 4) static void say(struct run *run, enum verdict verdict, const char *format, ...)
 {
@@ -112,11 +111,14 @@ static enum status check_forged_key(struct run *run)
         return status;
     if (!accepted_key(run))
         say(run, HOLDS, "rejected with HTTP %d%s", reply->code, counted(run));
+    else if (!reply->success && reply->echo != ECHO_KEY && !reply->rolled_back)
+        say(run, FAILS,
+            "rejected with HTTP %d, but had an effect: do none of the work before the library is called",
+            reply->code);
     else if (reply->rolled_back && run->added == 0 &&
              (reply->sdk.flags & (SDK_FUNCTION | SDK_SIGNED)) == SDK_FUNCTION)
         say(run, WARNS,
-            "only the provider's signature protects the key: set HOOKONCE_SECRET in the "
-            "application");
+            "only the provider's signature protects the key: set HOOKONCE_SECRET in the application");
     else if (reply->sdk.library[0] != '\0')
         say(run, FAILS, "accepted: set HOOKONCE_SECRET in the application, and restart it");
     else if (reply->echo == ECHO_KEY)
@@ -130,18 +132,21 @@ static enum status check_forged_key(struct run *run)
 /* Reports a request that is valid, but was refused or has failed. */
 static void say_failed(struct run *run, const struct reply *reply)
 {
-    const char *remedy = "see the application's log";
+    const char *remedy = "see the application's log, and check that the table webhook_marks exists";
 
     if (reply->echo == ECHO_KEY)
         remedy = "the key was confirmed nevertheless; roll the mark back when the route fails";
     else if (reply->code == 403 && run->route->key_secrets.count == 0)
         remedy = "this provider has no secret that could sign the key, so give the sink one";
-    else if (reply->code == 400 || reply->code == 401 || reply->code == 403)
-        remedy = "check the route's signing secret, HOOKONCE_SECRET and the CSRF exemption";
+    else if (reply->code == 403)
+        remedy = "check the application's HOOKONCE_SECRET, then its clock and the CSRF exemption";
+    else if (reply->code == 400 || reply->code == 401)
+        remedy = "check the route's signing secret";
     else if (reply->code < 500)
         remedy = "check the URL and the CSRF exemption";
     else if (run->route->options.stored.event_id == NULL)
-        remedy = "see the application's log; if the route needs a real event, use --event";
+        remedy =
+            "see the application's log, and check that the table webhook_marks exists; if the route fetches the event from its provider, use --event";
     say(run, FAILS, "the route failed (%s): %s", reply->text, remedy);
 }
 
@@ -154,20 +159,19 @@ static enum status check_rollback(struct run *run)
         return status;
     if (reply->echo == ECHO_KEY && run->added == 0 && reply->sdk.library[0] != '\0')
         say(run, FAILS,
-            "confirmed instead: a rejected request has stored the mark, or the library ignores "
-            "Hookonce-Trial; store marks only for valid requests");
+            "confirmed instead: a rejected request has stored the mark, or the library ignores Hookonce-Trial; store marks only for valid requests");
     else if (reply->echo == ECHO_KEY)
         say(run, FAILS, "confirmed instead: upgrade the library to %s", SDK_VERSION);
     else if (!reply->rolled_back && !reply->success)
         say_failed(run, reply);
     else if (!reply->rolled_back)
-        say(run, FAILS, "not rolled back: %s", no_library);
+        say(run, FAILS, "no rollback was reported: %s", no_library);
     else if (reply->sdk.flags & SDK_NO_ROLLBACK)
         say(run, FAILS, "the route writes to a table that cannot roll back: convert it to InnoDB");
     else if (run->added != 0)
         say(run, FAILS,
-            "the count changed by %+" PRId64 ", so a retry would repeat the effect: write through "
-            "the library's transaction, not through another connection or pool",
+            "the count changed by %+" PRId64
+            ", so a retry would repeat the effect: write through the library's transaction, not through another connection or pool",
             run->added);
     else
         say(run, HOLDS, "rolled back%s", counted(run));
@@ -180,6 +184,10 @@ static void say_unconfirmed(struct run *run, const struct reply *reply)
         say_failed(run, reply);
     else if (reply->echo == ECHO_WRONG)
         say(run, FAILS, "Hookonce-Applied has the wrong key: echo Hookonce-Key unchanged");
+    else if (run->sdk.library[0] != '\0')
+        say(run, FAILS,
+            "not confirmed (%s): call the library for every request, return its headers, and remove duplicate checks outside the database",
+            reply->text);
     else
         say(run, FAILS, "not confirmed (%s): %s", reply->text, no_library);
 }
@@ -194,13 +202,11 @@ static enum status check_event(struct run *run)
         say_unconfirmed(run, run->replies);
     else if (run->counter != NULL && run->added == 0)
         say(run, FAILS,
-            "confirmed without an effect: check that --count counts this event and that it is new "
-            "to the application; then remove duplicate checks outside the database, and let "
-            "errors fail the route");
+            "confirmed without an effect: check that --count counts this event and that it is new to the application; then remove duplicate checks outside the database, and let errors fail the route");
     else if (run->counter != NULL && run->added != 1)
         say(run, FAILS,
-            "the count changed by %+" PRId64 ": --count must count one effect for each event, and "
-            "nothing else may change it meanwhile",
+            "the count changed by %+" PRId64
+            ": --count must count one effect for each event, and nothing else may change it meanwhile",
             run->added);
     else
         say(run, HOLDS, "confirmed%s", counted(run));
@@ -216,14 +222,15 @@ static enum status check_duplicate(struct run *run)
         return status;
     if (run->added != 0)
         say(run, FAILS,
-            "the count changed by %+" PRId64 ": do all of the work inside the library's "
-            "transaction, which a duplicate skips",
+            "the count changed by %+" PRId64
+            ": do all of the work inside the library's transaction, and check that the id of webhook_marks is its primary key",
             run->added);
     else if (!is_confirmed(run->replies))
         say(run, FAILS, "not confirmed (%s): respond to a known key with 2xx and Hookonce-Applied",
             run->replies->text);
     else
         say(run, HOLDS, "confirmed%s", counted(run));
+    run->event_applied = run->verdict == HOLDS;
     return ST_OK;
 }
 
@@ -241,8 +248,7 @@ static enum status explain_no_effect(struct run *run)
             "confirmed, but not proven: the route already knows the event's object, so neither request had anything to do");
     else if (status == ST_OK)
         say(run, FAILS,
-            "confirmed without an effect: confirm only after the commit, and only a mark that "
-            "the database has");
+            "confirmed without an effect: confirm only after the commit, and only a mark that the database has");
     return status;
 }
 
@@ -258,8 +264,8 @@ static enum status check_pair(struct run *run)
         return status;
     if (run->added != 0 && run->added != 1)
         say(run, FAILS,
-            "the count changed by %+" PRId64 ": insert the mark before the work, without looking "
-            "for it first, and make its id the primary key",
+            "the count changed by %+" PRId64
+            ": insert the mark before the work, without looking for it first, and make its id the primary key",
             run->added);
     else if (!is_confirmed(a) && (a->success || !is_confirmed(b)))
         say_unconfirmed(run, a);
@@ -275,7 +281,7 @@ static enum status check_pair(struct run *run)
 static const struct {
     const char *name;
     enum status (*run)(struct run *run);
-    bool needs_event; /* means nothing unless the event was applied */
+    bool needs_event; /* means nothing unless the event has been applied once so far */
 } checks[CHECKS_COUNT] = {
     {"bad signature", check_bad_signature, false}, {"forged key", check_forged_key, false},
     {"forced rollback", check_rollback, false},    {"the event", check_event, false},
@@ -292,15 +298,13 @@ static void warn(struct run *run)
     run->name = "deferred jobs";
     if (has_jobs(run))
         say(run, WARNS,
-            "%s, which the mark does not cover: a crash after the commit loses it; use a queue in "
-            "the same database, or a plain forward",
+            "%s, which the mark does not cover: a crash after the commit loses it; use a queue in the same database, or a plain forward",
             run->sdk.flags & SDK_DEFERRED_JOBS ? "the route queues a job"
                                                : "the effect came later, as from a job");
     run->name = "caught errors";
     if (run->sdk.flags & SDK_ERRORS_UNSEEN)
         say(run, WARNS,
-            "this driver hides them from the library: never catch a database error inside the "
-            "transaction");
+            "this driver hides them from the library: never catch a database error inside the transaction");
 }
 
 static void conclude(const struct run *run)
@@ -328,7 +332,7 @@ enum status checks_run(struct route *route, struct counter *counter)
         if (run.verdict == FAILS)
             route->event++;
         if (checks[i].needs_event && !run.event_applied)
-            say(&run, UNTRIED, "the event must be applied first");
+            say(&run, UNTRIED, "the check above must hold first");
         else
             status = checks[i].run(&run);
     }
@@ -336,10 +340,7 @@ enum status checks_run(struct route *route, struct counter *counter)
         return status;
     warn(&run);
     if (run.failures > 0)
-        return cmd_fail(ST_REFUSED,
-                        "%d of %zu checks failed: fix the route, or use a plain forward, "
-                        "without the library and with once = off",
-                        run.failures, ARRAY_LEN(checks));
+        return cmd_fail(ST_REFUSED, "%d of %zu checks failed", run.failures, ARRAY_LEN(checks));
     conclude(&run);
     return ST_OK;
 }

@@ -42,6 +42,8 @@ enum status counter_read(struct counter *counter, int64_t *added)
     if (ended != 0 && len < sizeof(output) - 1)
         return cmd_fail(ST_REFUSED, "the command of --count failed: try it by itself");
     if (ended != 0 || !read_number(output, &total)) {
+        for (char *end = output; (end = strchr(end, '\n')) != NULL;)
+            *end = ' ';
         text_clean(shown, sizeof(shown), output, SHOWN_COLUMNS, 0);
         return cmd_fail(ST_REFUSED,
                         "the command of --count printed \"%s\": it must print only a number, as "

@@ -10,7 +10,7 @@
 static void spoil(char *text, size_t len)
 {
     for (size_t i = len > 16 ? len - 8 : len; i-- > 0;) {
-        if (isalnum((unsigned char)text[i]) && (i < 2 || memchr(text + i - 2, '%', 2) == NULL)) {
+        if ((i < 2 || memchr(text + i - 2, '%', 2) == NULL) && isalnum((unsigned char)text[i])) {
             text[i] = text[i] == '0' ? '4' : text[i] == '4' ? '8' : '0';
             return;
         }

@@ -110,6 +110,11 @@ class Failures(CheckRoute):
         class RejectsOnlyTrials(NoSecret):
             def accepts_key(self, request):
                 return "Hookonce-Trial" not in request.headers
+
+        class WorksFirst(Route):
+            def accepts_key(self, request):
+                return super().accepts_key(request) or self.work(request)
+        self.assertFailsOnly(WorksFirst, "forged key", "rejected with HTTP 403, but had an effect")
         for route in NoSecret, OnlyIfPresent, AnySignature:
             self.assertFailsOnly(route, "forged key", "HOOKONCE_SECRET")
         self.assertRegex(self.check(RejectsOnlyTrials)["forged key"], "^FAILED .*HOOKONCE_SECRET")
@@ -147,7 +152,7 @@ class Failures(CheckRoute):
                 return 200
         self.assertFailsOnly(RemembersInMemory, "the event", "without an effect.*outside the database")
         self.assertFailsOnly(Twice, "the event", r"\+2")
-        self.assertFailsOnly(Unconfirmed, "the event", "not confirmed")
+        self.assertFailsOnly(Unconfirmed, "the event", "not confirmed.*return its headers")
 
     def test_a_duplicate_is_applied_or_refused(self):
         class Again(Route):
@@ -158,7 +163,7 @@ class Failures(CheckRoute):
         class Conflict(Route):
             def duplicate(self, request, key):
                 return 409
-        self.assertRegex(self.check(Again)["its duplicate"], r"^FAILED .*\+1")
+        self.assertFailsOnly(Again, "its duplicate", r"\+1.*primary key")
         self.assertFailsOnly(Conflict, "its duplicate", "409")
 
     def test_a_concurrent_pair_is_doubled_or_lost(self):
