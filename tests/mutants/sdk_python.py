@@ -21,6 +21,12 @@ MUTANTS = {
          [CONFORMANCE + "FlaskSQLAlchemy_MariaDB::test_failed_work_that_has_committed_leaves_no_mark"]),
         ("SQLAlchemy's commit() commits the mark", [(SQLALCHEMY, '"create_savepoint"', '"control_fully"')],
          [WORK + "test_sqlalchemy_on_sqlite"]),
+        ("SQLAlchemy excuses a rollback after further statements", [(SQLALCHEMY, "if not isinstance(statement, RollbackToSavepointClause):", "if False:")],
+         [WORK + "test_sqlalchemy_on_sqlite"]),
+        ("SQLAlchemy excuses a rollback after begin_nested() has recovered", [(SQLALCHEMY, "return not self.is_undone", "return True")],
+         [WORK + "test_sqlalchemy_on_sqlite"]),
+        ("SQLAlchemy excuses a rollback for another exception", [(SQLALCHEMY, "return self.error in causes", "return True")],
+         [WORK + "test_sqlalchemy_on_sqlite"]),
         ("Django's decorator takes the middleware's mark for a duplicate", [(DECORATOR, " or open_forward():", ":")],
          [WORK + "test_django"]),
     ),
@@ -37,5 +43,8 @@ MUTANTS = {
     5: (
         ("Python accepts a forged key", [(FORWARD, 'hmac.compare_digest(mac, value.encode(errors="replace"))', "True")],
          [CONFORMANCE + "DjangoFunction_SQLite::test_bad_signatures"]),
+    ),
+    10: (
+        ("Django uses READ COMMITTED with a binary log of statements", [(DECORATOR, '"STATEMENT"', '""')], [WORK + "test_django_on_mariadb"]),
     ),
 }

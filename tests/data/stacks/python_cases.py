@@ -1,13 +1,15 @@
 """What the work can do to each Python library's transaction. tests/integration/sdk/test_python.py runs one class at a time,
-with conda-forge's Python, on the database in APP_DATABASE."""
+with conda-forge's Python or Debian's, on the database in APP_DATABASE."""
 import asyncio
 import contextlib
 import hashlib
 import hmac
+import itertools
 import os
 import time
 import types
 import unittest
+import urllib.parse
 from typing import Any
 
 from hookonce import NotApplied, Rejected
@@ -74,6 +76,79 @@ class SQLAlchemy(Case):
         self.assertRaisesRegex(NotApplied, "begin_nested", self.apply, ORDER, lambda session: session.rollback())
         self.assertStored(0, 0)
         self.apply(lambda session: session.begin_nested(), ORDER, lambda session: session.get_nested_transaction().rollback(), ORDER)
+        self.assertStored(1, 1)
+
+    def after_a_duplicate(self) -> Any:
+        """Yields functions that write an order and catch a duplicate key, and thereby give no reason for a rollback."""
+        from sqlalchemy.orm import registry
+        table = self.sa.Table("orders", self.sa.MetaData(), autoload_with=self.engine)
+        order = type("Order", (), {})
+        registry().map_imperatively(order, table)
+
+        def insert(session: Any) -> None:
+            session.execute(self.sa.text(ORDER))
+
+        def nested(session: Any) -> None:
+            with contextlib.suppress(self.sa.exc.IntegrityError), session.begin_nested():
+                session.execute(self.sa.text(CUSTOMER))
+
+        def bare(session: Any) -> None:
+            with contextlib.suppress(self.sa.exc.IntegrityError):
+                session.execute(self.sa.text(CUSTOMER))
+        yield from ((nested, insert), (insert, nested), (bare, lambda session: session.rollback(), insert), (bare, lambda session: session.add(order())))
+        if self.engine.name != "postgresql":  # where the transaction has failed
+            yield from ((bare, insert), (bare, lambda session: session.commit(), insert))
+
+    def test_an_earlier_duplicate_key_excuses_no_rollback(self) -> None:
+        for steps in self.after_a_duplicate():
+            self.assertRaisesRegex(NotApplied, "begin_nested", self.apply, *steps, lambda session: session.rollback())
+            self.assertStored(0, 0)
+
+    def test_a_rollback_is_excused_only_for_the_duplicates_exception(self) -> None:
+        from hookonce.sqlalchemy import once_async
+        from sqlalchemy.ext.asyncio import create_async_engine
+
+        def fail(session: Any) -> None:
+            try:
+                with session.begin_nested() if nested else contextlib.nullcontext():
+                    session.execute(self.sa.text(CUSTOMER))
+            except self.sa.exc.IntegrityError as error:
+                if cause == "duplicate":
+                    raise
+                if cause == "wrapped":
+                    raise LookupError from error
+                raise TimeoutError
+
+        def work(session: Any) -> None:
+            try:
+                fail(session)
+            except Exception:
+                session.rollback()
+            session.execute(self.sa.text(ORDER))
+
+        async def async_work(session: Any) -> None:
+            try:
+                await session.run_sync(fail)
+            except Exception:
+                await session.rollback()
+            await session.execute(self.sa.text(ORDER))
+
+        async def main() -> None:
+            engine = create_async_engine(self.url.replace("sqlite:", "sqlite+aiosqlite:"), poolclass=self.sa.NullPool)
+            await once_async(REQUEST, engine, async_work)
+        ways = [lambda: self.once(REQUEST, self.engine, work)] + [lambda: asyncio.run(main())] * (self.engine.name != "mysql")
+        for apply, nested, cause in itertools.product(ways, (False, True), ("duplicate", "wrapped", "other")):
+            with self.subTest(way=ways.index(apply), nested=nested, cause=cause):
+                Case.setUp(self)
+                with self.assertRaises(NotApplied) if cause == "other" else contextlib.nullcontext():
+                    apply()
+                self.assertStored(*[int(cause != "other")] * 2)
+
+    def test_a_rollback_after_a_flush_with_a_duplicate_key(self) -> None:
+        from sqlalchemy.orm import registry
+        customer = type("Customer", (), {"__init__": lambda row: setattr(row, "id", 1)})
+        registry().map_imperatively(customer, self.sa.Table("customers", self.sa.MetaData(), autoload_with=self.engine))
+        self.apply(lambda session: session.add(customer()), lambda session: session.commit(), lambda session: session.rollback(), ORDER)
         self.assertStored(1, 1)
 
     def test_the_connection_cannot_end_the_transaction(self) -> None:
@@ -319,6 +394,62 @@ class Django(Case):
         result = unittest.TestSuite([test()]).run(unittest.TestResult())
         self.assertEqual(result.errors + result.failures, [])
         self.assertStored(0, 0)
+
+
+class DjangoOnMariaDB(Case):
+    """The server has a binary log, and the project has chosen REPEATABLE READ."""
+    sql = Django.sql
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        import django
+        from django.conf import settings
+        url = urllib.parse.urlsplit(URL)
+        database = {"ENGINE": "django.db.backends.mysql", "HOST": url.hostname, "PORT": url.port, "USER": url.username, "NAME": url.path[1:],
+                    "OPTIONS": {"isolation_level": "repeatable read"}}
+        settings.configure(DATABASES={"default": database}, INSTALLED_APPS=["webhook_marks"], HOOKONCE_SECRET="secret", LOGGING_CONFIG=None)
+        django.setup()
+
+    def test_read_committed_unless_statements_are_logged(self) -> None:
+        from django.db import connection, transaction
+        from django.http import HttpResponse
+        from django.test import RequestFactory
+        from webhook_marks.decorators import apply_once
+        from webhook_marks.middleware import ApplyOnceMiddleware
+
+        def view(request: Any) -> Any:
+            """Responds with the number of another connection's commits that it sees after its first read."""
+            self.sql(ORDER)
+            before, = self.sql("SELECT count(*) FROM customers")
+            with contextlib.closing(connection.copy()) as other, other.cursor() as cursor:
+                cursor.execute("INSERT INTO customers VALUES (%s)", [before + 1])
+            return HttpResponse(str(self.sql("SELECT count(*) FROM customers")[0] - before))
+        headers = {"HTTP_" + name.upper().replace("-", "_"): value for name, value in signed(b"body").items()}
+        for wrapped in apply_once(view), transaction.atomic(apply_once(view)), ApplyOnceMiddleware(view):
+            for log, binlog_format, seen in (1, "STATEMENT", b"0"), (0, "STATEMENT", b"1"), (1, "MIXED", b"1"):
+                self.setUp()
+                self.sql(f"SET sql_log_bin = {log}, binlog_format = {binlog_format}")
+                response = wrapped(RequestFactory().post("/", b"body", "text/plain", **headers))
+                self.assertEqual((response["Hookonce-Applied"], response.content), (KEY, seen))
+                self.assertStored(1, 1)
+
+    def test_the_released_helpers(self) -> None:
+        from django.core.exceptions import ImproperlyConfigured
+        from django.db import transaction
+        from webhook_marks.decorators import DUPLICATE_KEY, confirm, insert_mark, require_innodb
+        response: dict[str, str] = {}
+        self.assertRaises(NotApplied, confirm, "default", KEY, response)
+        require_innodb("default")
+        with transaction.atomic():
+            self.assertEqual([insert_mark("default", KEY), insert_mark("default", KEY)], [True, False])
+            self.sql(ORDER)
+        confirm("default", KEY, response)
+        self.assertEqual(response, {"Hookonce-Applied": KEY})
+        self.assertStored(1, 1)
+        self.assertIn(1062, DUPLICATE_KEY)
+        self.sql("ALTER TABLE webhook_marks ENGINE = MyISAM")
+        self.addCleanup(self.sql, "ALTER TABLE webhook_marks ENGINE = InnoDB")
+        self.assertRaisesRegex(ImproperlyConfigured, "InnoDB", require_innodb, "default")
 
 
 class Rescue:

@@ -146,14 +146,19 @@ class Guides(Forward):
         self.follow("django", DjangoExample)
 
 
+class WithBinaryLog(MariaDB):
+    OPTIONS = *MariaDB.OPTIONS, "--log-bin=binlog", "--server-id=1", "--binlog-format=MIXED"
+
+
 @hook.slow
 class Work(unittest.TestCase):
-    def cases(self, name, kind):
+    def cases(self, name, kind, python=None):
         store = server(kind)
         store.reset()
         store.sql("CREATE TABLE orders (id %s PRIMARY KEY, session_id TEXT NOT NULL); CREATE TABLE customers (id INTEGER PRIMARY KEY);"
                   "INSERT INTO customers VALUES (1); %s" % (stack_apps.SERIAL[store.driver], MARKS))
-        run(conda.program("python"), stack_apps.SOURCES / "python_cases.py", name, env=hook.environment(APP_DATABASE=store.url, PYTHONPATH=str(WHEEL.resolve())))
+        run(python or conda.program("python"), stack_apps.SOURCES / "python_cases.py", name,
+            env=hook.environment(APP_DATABASE=store.url, PYTHONPATH=str(WHEEL.resolve())))
 
     def test_sqlalchemy_on_sqlite(self):
         self.cases("SQLAlchemy", SQLite)
@@ -162,10 +167,13 @@ class Work(unittest.TestCase):
         self.cases("SQLAlchemy", PostgreSQL)
 
     def test_sqlalchemy_on_mariadb(self):
-        self.cases("SQLAlchemy", MariaDB)
+        self.cases("SQLAlchemy", WithBinaryLog)
 
     def test_psycopg(self):
         self.cases("Psycopg", PostgreSQL)
 
     def test_django(self):
         self.cases("Django", SQLite)
+
+    def test_django_on_mariadb(self):
+        self.cases("DjangoOnMariaDB", WithBinaryLog, sys.executable)  # Debian's Python has mysqlclient

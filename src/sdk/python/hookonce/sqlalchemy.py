@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import contextlib
+import sys
 import threading
 import weakref
 from typing import TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Iterator
@@ -59,7 +60,9 @@ async def once_async(request: Request, db: AsyncEngine | async_sessionmaker[Any]
     session = AsyncSession(db) if isinstance(db, AsyncEngine) else db()
 
     def apply(connection: Connection) -> dict[str, str]:
-        return complete(_Transaction(forward, connection, session.sync_session, lambda: await_only(require_awaitable(work(session)))).apply())
+        transaction = _Transaction(forward, connection, session.sync_session, lambda: await_only(require_awaitable(work(session))))
+        transaction.watch_async_rollback(session)
+        return complete(transaction.apply())
 
     async with AsyncEngine(_engine_of(session.sync_session)).connect() as connection:
         session.bind = connection
@@ -92,7 +95,8 @@ def _in_scope(db: object, session: Session) -> Iterator[None]:
 def _on_error(context: ExceptionContext) -> None:
     transaction = _working.get(context.connection)
     if transaction and context.sqlalchemy_exception:
-        transaction.saw_duplicate |= transaction.notice(context.sqlalchemy_exception, context.original_exception)
+        is_duplicate = transaction.notice(context.sqlalchemy_exception, context.original_exception)
+        transaction.duplicate = _Duplicate(context.original_exception) if is_duplicate else None
 
 
 def _watch(engine: Engine) -> None:
@@ -103,6 +107,24 @@ def _watch(engine: Engine) -> None:
             _watched.add(engine.dialect)
 
 
+class _Duplicate:
+    """A duplicate key after which the work has done nothing else."""
+
+    def __init__(self, error: BaseException) -> None:
+        self.error = error
+        self.is_undone = False  # by the rollback of a begin_nested()
+
+    def explains_rollback(self, handled: BaseException | None) -> bool:
+        """handled is the exception of the except block that has called rollback(), if there is one."""
+        if handled is None:
+            return not self.is_undone
+        causes = []
+        while handled is not None and handled not in causes:
+            causes.append(handled)
+            handled = handled.__cause__
+        return self.error in causes
+
+
 class _Transaction(Transaction):
     integrity_error = IntegrityError
 
@@ -111,7 +133,8 @@ class _Transaction(Transaction):
         self.connection, self.session, self._work = connection, session, work
         self.is_mysql = connection.dialect.name in ("mysql", "mariadb")
         self.sqlite: Any = connection.connection.driver_connection if connection.dialect.name == "sqlite" else None
-        self.saw_duplicate = False
+        self.duplicate: _Duplicate | None = None
+        self._handled: BaseException | None = None
         _watch(connection.engine)
         self._join_session()
 
@@ -126,6 +149,19 @@ class _Transaction(Transaction):
         self.session.get_bind = get_bind  # type: ignore[method-assign]
         self.session.bind = self.connection
         self.session.join_transaction_mode = "create_savepoint"
+
+    def watch_async_rollback(self, session: AsyncSession) -> None:
+        """The listeners run in another greenlet, which cannot see the exception that the work is handling."""
+        original = session.rollback
+
+        async def rollback() -> None:
+            self._handled = sys.exc_info()[1]
+            try:
+                await original()
+            finally:
+                self._handled = None
+
+        session.rollback = rollback  # type: ignore[method-assign]
 
     @contextlib.asynccontextmanager
     async def atomic(self) -> AsyncIterator[None]:
@@ -176,6 +212,7 @@ class _Transaction(Transaction):
         event.listen(self.connection, "commit", self._on_end)
         event.listen(self.connection, "rollback", self._on_end)
         event.listen(self.session, "after_soft_rollback", self._on_session_rollback)
+        event.listen(self.session, "after_attach", self._on_attach)
         _working[self.connection] = self
         try:
             require_none(self._work())
@@ -193,8 +230,13 @@ class _Transaction(Transaction):
 
     def _on_statement(self, connection: Connection, cursor: object, sql: str, parameters: object, context: Any, many: bool) -> None:
         statement = getattr(getattr(context, "compiled", None), "statement", None)
+        if not isinstance(statement, RollbackToSavepointClause):
+            self.duplicate = None
         if connection in _working and not isinstance(statement, (ReleaseSavepointClause, RollbackToSavepointClause)):
             self.check()
+
+    def _on_attach(self, session: Session, instance: object) -> None:
+        self.duplicate = None
 
     def _on_end(self, connection: Connection) -> None:
         """Runs before the driver is called, so the exception prevents the commit."""
@@ -204,8 +246,10 @@ class _Transaction(Transaction):
             self.check()
 
     def _on_session_rollback(self, session: Session, transaction: SessionTransaction) -> None:
-        """Apart from the recovery after a duplicate key, a rollback means that the work has failed."""
+        """Apart from the recovery directly after a duplicate key, a rollback means that the work has failed."""
         if transaction.parent is None:
-            if not self.saw_duplicate:
+            if not (self.duplicate and self.duplicate.explains_rollback(sys.exc_info()[1] or self._handled)):
                 self.failure = self.failure or NotApplied("the work has called rollback(); to undo only a part, use begin_nested()")
-            self.saw_duplicate = False
+            self.duplicate = None
+        elif transaction.nested and self.duplicate:
+            self.duplicate.is_undone = True

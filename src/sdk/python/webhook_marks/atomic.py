@@ -41,6 +41,14 @@ def open_forward(alias: str | None = None) -> Atomic | None:
     return next((wrapper for wrapper in wrappers if isinstance(wrapper, Atomic)), None)
 
 
+def create_mark(alias: str, key: str | None) -> None:
+    _model().objects.using(alias).create(id=key)
+
+
+def has_mark(alias: str, key: str | None) -> bool:
+    return bool(_model().objects.using(alias).filter(id=key).exists())
+
+
 def _model() -> Any:
     """Django imports this module before models can be defined."""
     return apps.get_model("webhook_marks", "WebhookMark")
@@ -89,10 +97,10 @@ class Atomic(Transaction):
             return list(cursor.fetchall()) if cursor.description else []
 
     async def insert_mark(self) -> None:
-        _model().objects.using(self.alias).create(id=self.forward.key)
+        create_mark(self.alias, self.forward.key)
 
     async def read_back(self) -> bool:
-        return bool(_model().objects.using(self.alias).filter(id=self.forward.key).exists())
+        return has_mark(self.alias, self.forward.key)
 
     async def work(self) -> None:
         callbacks = len(self.database.run_on_commit)

@@ -11,15 +11,16 @@ import inspect
 from functools import wraps
 from typing import Any, Callable
 
-from django.db import Error, transaction
+from django.core.exceptions import ImproperlyConfigured
+from django.db import Error, IntegrityError, connections, transaction
 from django.http import HttpRequest, HttpResponse
 
 from hookonce.forward import Forward, Rejected
-from hookonce.transaction import NotApplied, complete, log
+from hookonce.transaction import CONVERT_MARKS, DUPLICATE_KEY, MARKS_WITHOUT_ROLLBACK, NotApplied, complete, log
 
-from .atomic import Atomic, configured_secret, open_forward
+from .atomic import Atomic, configured_secret, create_mark, has_mark, open_forward
 
-__all__ = ["NotApplied", "apply_once"]
+__all__ = ["DUPLICATE_KEY", "NotApplied", "apply_once", "confirm", "insert_mark", "require_innodb"]
 
 View = Callable[..., HttpResponse]
 
@@ -40,6 +41,36 @@ def apply_once(view: View) -> View:
         return _ViewTransaction(forward, lambda: view(request, *args, **kwargs)).respond()
 
     return wrapper
+
+
+def insert_mark(database: str, key: str) -> bool:
+    """Returns whether the key is new. If another request has just inserted it, waits for that transaction.
+
+    This, confirm() and require_innodb() serve views that hold their own transaction. Unlike once(), they neither verify
+    the key's signature nor roll a trial back.
+    """
+    try:
+        with transaction.atomic(database):
+            create_mark(database, key)
+    except IntegrityError:
+        return False
+    return True
+
+
+def confirm(database: str, key: str, response: HttpResponse) -> None:
+    """Reads the mark back, because PostgreSQL turns the COMMIT of a failed transaction into a rollback."""
+    if not has_mark(database, key):
+        raise NotApplied("the mark was not committed")
+    response["Hookonce-Applied"] = key
+
+
+def require_innodb(database: str) -> None:
+    """MyISAM ignores a rollback, so the mark of a failed view would remain."""
+    if connections[database].vendor == "mysql":
+        with connections[database].cursor() as cursor:
+            cursor.execute(MARKS_WITHOUT_ROLLBACK)
+            if cursor.fetchone():
+                raise ImproperlyConfigured(CONVERT_MARKS)
 
 
 def _own_response(status: int, text: str = "") -> HttpResponse:
@@ -80,7 +111,10 @@ class _ViewTransaction(Atomic):
         """Django's default on MySQL, unless the settings choose another level. A running transaction cannot change it."""
         if self.is_mysql and self.database.isolation_level != "read committed":
             with contextlib.suppress(Error), self.database.cursor() as cursor:
-                cursor.execute("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
+                cursor.execute("SHOW VARIABLES WHERE Variable_name IN ('log_bin', 'sql_log_bin', 'binlog_format')")
+                # With a binary log of statements, MySQL refuses every write to InnoDB at READ COMMITTED.
+                if dict(cursor.fetchall()) != {"log_bin": "ON", "sql_log_bin": "ON", "binlog_format": "STATEMENT"}:
+                    cursor.execute("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
 
     def _call_view(self) -> None:
         self.response = self.view()
