@@ -11,8 +11,16 @@
 // can send a query to another request's transaction. applyOnce() is therefore deprecated: use once(), from the package.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { mysqlAdapter, pgAdapter, refuseOpenTransaction } from "./drivers.mjs";
-import { Guard, RejectedKeyError, TIME_LIMIT_MS, acceptKey, applyForward, claim, header, rawBody } from "./protocol.mjs";
+import { Guard, LIBRARY, RejectedKeyError, TIME_LIMIT_MS, acceptKey, applyForward, claim, header, rawBody } from "./protocol.mjs";
 /** @import { Adapter } from "./protocol.mjs" */
+
+/**
+ * @typedef {object} CustomSession A transaction that the application has begun, and to which it sends the route's queries itself.
+ * @property {(key: string) => Promise<boolean>} insertMark Whether the key is new; waits for a concurrent insert.
+ * @property {(key: string) => Promise<boolean>} hasMark
+ * @property {(commit: boolean) => Promise<unknown>} end
+ * @property {(broken: boolean) => void} release
+ */
 
 /** @type {AsyncLocalStorage<RouteTransaction | undefined>} */
 const context = new AsyncLocalStorage();
@@ -22,12 +30,13 @@ const ERROR_STATUS = new Error("the route has responded with an error status");
 
 /**
  * @deprecated Use once().
- * @param {Adapter} adapter The result of postgres(), mysql() or sqlite().
+ * @param {Adapter | (() => Promise<CustomSession>)} adapter The result of postgres(), mysql() or sqlite(), or a function that begins a session.
  * @param {{ secret?: string }} [options]
  * @returns {(route: (...args: any[]) => unknown) => (request: any, response: any, ...rest: any[]) => unknown}
  */
 export function applyOnce(adapter, { secret } = {}) {
-  if (typeof adapter?.transaction !== "function" || !adapter.db) {
+  // The databases of Knex and postgres.js are functions too.
+  if (typeof adapter === "function" ? "transaction" in adapter || "begin" in adapter : typeof adapter?.transaction !== "function" || !adapter.db) {
     throw new TypeError("hookonce: applyOnce() needs the result of postgres(), mysql() or sqlite()");
   }
   return (route) => (request, response, ...rest) => {
@@ -47,8 +56,8 @@ export function applyOnce(adapter, { secret } = {}) {
 }
 
 /**
- * @param {Adapter} adapter
- * @param {Parameters<typeof applyForward>[1]} forward
+ * @param {Parameters<typeof applyOnce>[0]} adapter
+ * @param {ReturnType<typeof acceptKey>} forward
  * @param {(...args: any[]) => unknown} route
  * @param {any} request
  * @param {any} response
@@ -56,9 +65,14 @@ export function applyOnce(adapter, { secret } = {}) {
  */
 async function respond(adapter, forward, route, request, response, rest) {
   const held = holdBack(response);
-  const transaction = new RouteTransaction(adapter);
+  const run = (/** @type {RouteTransaction | undefined} */ transaction) => runRoute(transaction, held, route, request, response, ...rest);
+  function apply() {
+    if (typeof adapter === "function") return applyInSession(adapter, forward, () => run(undefined));
+    const transaction = new RouteTransaction(adapter);
+    return transaction.apply(forward, () => run(transaction));
+  }
   try {
-    const headers = await claim(request, () => transaction.apply(forward, () => runRoute(transaction, held, route, request, response, ...rest)));
+    const headers = await claim(request, apply);
     for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
     held.send();
   } catch (error) {
@@ -70,8 +84,36 @@ async function respond(adapter, forward, route, request, response, rest) {
 }
 
 /**
+ * Returns the response headers, which are empty after an error status. No guard sees the statements of such a session.
+ * @param {() => Promise<CustomSession>} begin
+ * @param {ReturnType<typeof acceptKey>} forward
+ * @param {() => Promise<boolean>} route Returns whether it has responded with 2xx.
+ * @returns {Promise<Record<string, string>>}
+ */
+async function applyInSession(begin, { key, trial, flags }, route) {
+  const library = { "Hookonce-Library": [LIBRARY, ...flags, "errors-unseen"].join("; ") };
+  const session = await begin();
+  let broken = false;
+  try {
+    const isNew = await session.insertMark(key);
+    const succeeded = !isNew || (await route());
+    const isTrial = isNew && trial;
+    await session.end(succeeded && !isTrial);
+    if (!succeeded) return {};
+    if (isTrial) return { "Hookonce-Trial": "rolled-back", ...library };
+    if (!(await session.hasMark(key))) throw new Error("hookonce: the mark was not committed");
+    return { "Hookonce-Applied": key, ...library };
+  } catch (error) {
+    await session.end(false).catch(() => (broken = true));
+    throw error;
+  } finally {
+    session.release(broken);
+  }
+}
+
+/**
  * Waits for the response and for the route's promise, since a route may respond first. Returns whether it was 2xx.
- * @param {RouteTransaction} transaction
+ * @param {RouteTransaction | undefined} transaction
  * @param {{ status: Promise<number> }} held
  * @param {(...args: any[]) => unknown} route
  * @param {any} request
@@ -307,6 +349,17 @@ export function postgres(pool) {
 }
 
 /**
+ * The route was written for autocommit: after it has taken a lock, it expects to read current rows. But with a binary log
+ * of statements, MySQL refuses every write to InnoDB at READ COMMITTED.
+ * @param {(sql: string) => Promise<any[]>} select
+ */
+async function useReadCommitted(select) {
+  const rows = await select("SHOW VARIABLES WHERE Variable_name IN ('log_bin', 'sql_log_bin', 'binlog_format')");
+  const values = rows.flatMap((row) => Object.values(row).map(String)); // the pool may return rows as arrays
+  if (!values.includes("STATEMENT") || values.includes("OFF")) await select("SET TRANSACTION ISOLATION LEVEL READ COMMITTED");
+}
+
+/**
  * The adapter for a pool of the package mysql2/promise.
  * @param {any} pool
  */
@@ -323,8 +376,7 @@ export function mysql(pool) {
     });
     return client;
   }
-  // The route was written for autocommit: after it has taken a lock, it expects to read current rows.
-  const adapter = mysqlAdapter(pool, (connection) => connection, ["SET TRANSACTION ISOLATION LEVEL READ COMMITTED", "BEGIN"]);
+  const adapter = mysqlAdapter(pool, (connection) => connection, useReadCommitted);
   return redirect(pool, adapter, {
     query: (transaction, ...args) => transaction.query(pool, "query", args),
     execute: (transaction, ...args) => transaction.query(pool, "execute", args),

@@ -36,14 +36,14 @@ export function guardedSqlite(connection, guard, target = connection) {
 /**
  * Runs a transaction on a connection from a pool.
  * @param {{ query(sql: string): Promise<unknown> }} connection
- * @param {string[]} begin The statements that begin it.
+ * @param {() => unknown} begin
  * @param {() => unknown} run
  * @param {(broken: boolean) => void} release
  */
 async function pooledTransaction(connection, begin, run, release) {
   let broken = false;
   try {
-    for (const sql of begin) await connection.query(sql);
+    await begin();
     await run();
     await connection.query("COMMIT");
   } catch (error) {
@@ -67,7 +67,7 @@ export function pgAdapter(pool, expose = (client, guard) => guardedMethods(clien
     client.on("error", log); // without a listener, a lost connection would end the process
     const select = async (/** @type {string} */ sql) => (await client.query(sql)).rows;
     const session = { tx: expose(client, guard), execute: select, select };
-    await pooledTransaction(client, ["BEGIN"], () => run(session), (broken) => client.off("error", log).release(broken));
+    await pooledTransaction(client, () => client.query("BEGIN"), () => run(session), (broken) => client.off("error", log).release(broken));
   }
   return { db: pool, dialect: "postgres", transaction };
 }
@@ -75,16 +75,17 @@ export function pgAdapter(pool, expose = (client, guard) => guardedMethods(clien
 /**
  * @param {any} pool A pool of mysql2/promise.
  * @param {(connection: any, guard: Guard) => unknown} expose Returns what the work gets.
- * @param {string[]} begin
+ * @param {(select: (sql: string) => Promise<any[]>) => unknown} [prepare] Runs before the transaction begins.
  * @returns {Adapter}
  */
-export function mysqlAdapter(pool, expose = (connection, guard) => guardedMethods(connection, guard, ["query", "execute"]), begin = ["BEGIN"]) {
+export function mysqlAdapter(pool, expose = (connection, guard) => guardedMethods(connection, guard, ["query", "execute"]), prepare = undefined) {
   /** @type {Adapter["transaction"]} */
   async function transaction(run, guard) {
     const connection = await pool.getConnection();
     const select = async (/** @type {string} */ sql) => (await connection.query({ sql, nestTables: false }))[0];
     /** @type {Session} */
     const session = { tx: expose(connection, guard), execute: async (sql) => (await select(sql)).affectedRows, select };
+    const begin = async () => (await prepare?.(select), connection.query("BEGIN"));
     await pooledTransaction(connection, begin, () => run(session), (broken) => (broken ? connection.destroy() : connection.release()));
   }
   return { db: pool, dialect: "mysql", transaction };

@@ -76,12 +76,21 @@ export interface PatchedPool {
   readonly dialect: string;
 }
 
+/** A transaction that the application has begun, and to which it sends the route's queries itself. */
+export interface CustomSession {
+  /** Whether the key is new. Waits for a concurrent insert. */
+  insertMark(key: string): Promise<boolean>;
+  hasMark(key: string): Promise<boolean>;
+  end(commit: boolean): Promise<unknown>;
+  release(broken: boolean): void;
+}
+
 /**
  * Returns a function that wraps a route of Express or node:http.
  * @deprecated Use once(). This cannot tell whether the route's writes reach its transaction.
  */
 export function applyOnce(
-  pool: PatchedPool,
+  pool: PatchedPool | (() => Promise<CustomSession>),
   options?: Pick<Options, "secret">,
 ): <Args extends [request: any, response: any, ...rest: any[]]>(route: (...args: Args) => unknown) => (...args: Args) => any;
 

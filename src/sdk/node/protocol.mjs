@@ -2,7 +2,7 @@
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import { setImmediate } from "node:timers/promises";
 
-const LIBRARY = "node/1.2.0";
+export const LIBRARY = "node/1.2.0";
 const TOLERANCE_SECONDS = 300;
 
 /** Work that has not finished by then is rolled back, where a limit is needed, so that it cannot hold its locks forever. */

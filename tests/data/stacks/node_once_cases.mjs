@@ -221,6 +221,67 @@ describe("requests", () => {
     return promise;
   }
 
+  /** Returns the response of a wrapped route to a forward. */
+  async function post(route, key, headers = {}) {
+    const server = createServer(route);
+    await new Promise((listening) => server.listen(0, "127.0.0.1", listening));
+    return fetch(`http://127.0.0.1:${server.address().port}/`, { method: "POST", headers: { "Hookonce-Key": key, ...headers } }).finally(() => server.close());
+  }
+
+  test("applyOnce() uses READ COMMITTED unless statements are logged", { skip: kind !== "mysql" }, async () => {
+    const { createPool } = await import("mysql2/promise");
+    for (const rowsAsArray of [false, true]) {
+      const pool = createPool({ uri: process.env.APP_DATABASE, connectionLimit: 1, rowsAsArray });
+      const wrap = applyOnce(mysql(pool));
+      for (const [log, format, seen] of [[1, "STATEMENT", "0"], [0, "STATEMENT", "1"], [1, "MIXED", "1"]]) {
+        const [key, other] = [unique(), unique()];
+        const read = async () => (await pool.query("SELECT 1 FROM orders WHERE session_id = ?", [other]))[0].length;
+        async function route(request, response) {
+          await order(pool, key);
+          await read();
+          await order(db, other);
+          response.end(String(await read()));
+        }
+        await pool.query(`SET sql_log_bin = ${log}, binlog_format = ${format}`);
+        const response = await post(wrap(route), key);
+        assert.deepEqual([response.headers.get("Hookonce-Applied"), await response.text(), await stored(key)], [key, seen, [1, 1]]);
+      }
+      await pool.end();
+    }
+  });
+
+  test("applyOnce() takes a session function of the application's own", { skip: kind !== "sqlite" }, async (context) => {
+    context.mock.method(console, "error", ignore);
+    let [open, loseCommit] = [0, false];
+    async function begin() {
+      db.exec("BEGIN IMMEDIATE");
+      open++;
+      return {
+        insertMark: async (key) => db.prepare("INSERT OR IGNORE INTO webhook_marks (id) VALUES (?)").run(key).changes > 0,
+        hasMark: async (key) => (await stored(key))[1] > 0,
+        end: async (commit) => db.exec(commit && !loseCommit ? "COMMIT" : "ROLLBACK"),
+        release: () => open--,
+      };
+    }
+    const key = unique();
+    async function outcome(finish, headers, options) {
+      const response = await post(applyOnce(begin, options)((request, response) => (order(db, key), finish(response))), key, headers);
+      return [response.status, response.headers.get("Hookonce-Applied") ?? response.headers.get("Hookonce-Trial"), ...(await stored(key)), open];
+    }
+    const status = (code) => (response) => response.writeHead(code).end();
+    assert.deepEqual(await outcome(status(201), {}, { secret: "k" }), [403, null, 0, 0, 0]);
+    assert.deepEqual(await outcome(status(409)), [409, null, 0, 0, 0]);
+    assert.deepEqual(await outcome(() => assert.fail(failure)), [500, null, 0, 0, 0]);
+    assert.deepEqual(await outcome(status(201), { "Hookonce-Trial": "rollback" }), [201, "rolled-back", 0, 0, 0]);
+    loseCommit = true;
+    assert.deepEqual(await outcome(status(201)), [500, null, 0, 0, 0]);
+    loseCommit = false;
+    for (const code of [201, 200]) assert.deepEqual(await outcome(status(201)), [code, key, 1, 1, 0]);
+    assert.match((await post(applyOnce(begin)(assert.fail), key)).headers.get("Hookonce-Library"), /; middleware; errors-unseen$/);
+    const knex = await libraries.knex();
+    assert.throws(() => applyOnce(knex.db), /needs the result of/);
+  });
+
   test("a response before the commit rolls back", async () => {
     const key = unique();
     assert.match(String(await routeError(key, (request, response) => once(request, db, (tx) => (response.end(), order(tx, key))))), /respond after it/);

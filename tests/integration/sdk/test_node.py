@@ -126,6 +126,10 @@ class Routes(WithApplication):
             self.assertRegex(run.stdout, r"(?im)^fail.*rollback")
 
 
+class WithBinaryLog(MariaDB):
+    OPTIONS = *MariaDB.OPTIONS, "--log-bin=binlog", "--server-id=1", "--binlog-format=MIXED"
+
+
 @hook.slow
 class Misuse(unittest.TestCase):
     ORMS = "prisma", "drizzle", "kysely", "knex", "typeorm"
@@ -153,7 +157,7 @@ class Misuse(unittest.TestCase):
         self.assertCases(PostgreSQL, "pg", "postgresJs", "drizzlePostgresJs", "sequelize")
 
     def test_mariadb(self):
-        self.assertCases(MariaDB, "mysql2", "mysql2Callbacks", "sequelize")
+        self.assertCases(WithBinaryLog, "mysql2", "mysql2Callbacks", "sequelize")
 
     def test_sqlite(self):
         self.assertCases(SQLite, "betterSqlite3", "nodeSqlite", "libsql", "libsqlClient", "drizzleLibsql")
