@@ -49,7 +49,9 @@ class Database
     public function begin(): void
     {
         DB::beginTransaction();
-        DB::afterCommit(fn () => touch(app_file('committed')));
+        if (file_exists(app_file('with callback'))) { // It adds the flag deferred-jobs.
+            DB::afterCommit(fn () => touch(app_file('committed')));
+        }
     }
 
     public function __call(string $name, array $arguments): void

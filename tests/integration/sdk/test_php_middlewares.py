@@ -129,6 +129,10 @@ class InPdo:
 
 
 class InLaravel:
+    def setUp(self):
+        super().setUp()
+        self.shop.write("with callback", "")
+
     def test_unbalanced_transactions(self):
         for call in "commit()", "rollBack()":
             self.assertRolledBack("then " + call, 500)
