@@ -72,7 +72,8 @@ final class Call
         try {
             $this->forward->insertMark() && $this->perform($work);
         } catch (\Throwable $error) {
-            $this->forward->rollBack([$this->guard, 'rollBack']);
+            $this->guard->noteException($error);
+            $this->forward->rollBack([$this->guard, 'rollBack'], $this->guard->hasDeadlocked);
             throw $error;
         }
         return $this->forward->finish([$this->guard, 'commit'], [$this->guard, 'rollBack']);
@@ -129,7 +130,7 @@ final class Call
     private function afterExit(): void
     {
         $this->guard->isActive = false;
-        $this->forward->rollBack([$this->guard, 'rollBack']);
+        $this->forward->rollBack([$this->guard, 'rollBack'], $this->guard->hasDeadlocked);
         error_log('hookonce: rolled back, because the script ended inside the work');
         if (!headers_sent() && http_response_code() < 300) {
             header('HTTP/1.1 500 Internal Server Error');

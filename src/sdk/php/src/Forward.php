@@ -228,15 +228,19 @@ final class Forward
         }
     }
 
-    /** Ends the transaction of failed work, so that the retry runs the work again. It never throws. */
-    public function rollBack(callable $rollBack): void
+    /**
+     * Ends the transaction of failed work, so that the retry runs the work again. It never throws.
+     *
+     * @param bool $hasDeadlocked any mark is then a duplicate's, even one with the same second as its created_at
+     */
+    public function rollBack(callable $rollBack, bool $hasDeadlocked = false): void
     {
         $this->hasSavepoint && self::attempt(fn () => $this->reportPermanentWrites());
         $hasEnded = $this->hasSavepoint && !self::attempt(fn () => ($this->query)('ROLLBACK TO SAVEPOINT webhook'));
         $this->hasSavepoint = false;
         self::attempt($rollBack);
-        $hasEnded && self::attempt(function (): void {
-            // The work has committed it, as TRUNCATE does in MySQL. After a deadlock, a duplicate may have.
+        $hasEnded && !$hasDeadlocked && self::attempt(function (): void {
+            // The work has committed it, as TRUNCATE does in MySQL. After a rollback, a duplicate may have.
             if ($this->ownMark !== [] && $this->readMark() === $this->ownMark) {
                 $this->deleteMark();
                 $this->isMysql && ($this->query)('COMMIT'); // The connection's autocommit may be off.

@@ -9,9 +9,13 @@ namespace Hookonce;
 /** @internal Notices the failed statements of the work on one PDO connection, and runs the library's own. */
 final class Guard
 {
+    /** MySQL's error after which it has rolled the whole transaction back. */
+    private const DEADLOCK = 1213;
+
     /** True while the work runs. */
     public bool $isActive = false;
     public bool $hasFailed = false;
+    public bool $hasDeadlocked = false;
     public int $duplicateKeys = 0;
     /** Checked before the next statement, because the work may first read errorInfo(). */
     private bool $mayHaveRolledBack = false;
@@ -40,13 +44,22 @@ final class Guard
      *
      * @param list<mixed> $errorInfo
      */
-    public function noteError(array $errorInfo): void
+    private function noteError(array $errorInfo): void
     {
         if (self::isDuplicateKey($errorInfo)) {
             $this->duplicateKeys++;
             $this->mayHaveRolledBack = true;
         } else {
             $this->hasFailed = true;
+            $this->hasDeadlocked = $this->hasDeadlocked || ($errorInfo[1] ?? null) === self::DEADLOCK;
+        }
+    }
+
+    /** For statements that bypass run(). Another exception may wrap theirs. */
+    public function noteException(\Throwable $error): void
+    {
+        for ($cause = $error; $cause !== null; $cause = $cause->getPrevious()) {
+            $cause instanceof \PDOException && $this->noteError($cause->errorInfo ?? []);
         }
     }
 

@@ -151,7 +151,7 @@ class OncePDO extends \PDO
             default => null,
         };
         if ($failure !== null) {
-            $forward->rollBack([$this->guard, 'rollBack']);
+            $forward->rollBack([$this->guard, 'rollBack'], $this->guard->hasDeadlocked);
             self::respond([], $isSuccess ? "hookonce: rolled back, because $failure" : null);
             return;
         }

@@ -91,7 +91,7 @@ final class Transaction extends \PDO
 
     /**
      * The methods of a driver or of the application's subclass. Their statements bypass this object, and false
-     * may be an ordinary result, so only a PDOException shows a failure. Another exception may wrap it.
+     * may be an ordinary result, so only a PDOException shows a failure.
      *
      * @param array<mixed> $arguments
      */
@@ -102,9 +102,7 @@ final class Transaction extends \PDO
         try {
             return $this->pdo->$name(...$arguments);
         } catch (\Throwable $error) {
-            for ($cause = $error; $cause !== null; $cause = $cause->getPrevious()) {
-                $cause instanceof \PDOException && $this->guard->noteError($cause->errorInfo ?? []);
-            }
+            $this->guard->noteException($error);
             throw $error;
         }
     }

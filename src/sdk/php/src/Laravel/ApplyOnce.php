@@ -251,7 +251,7 @@ final class ApplyOnceTransaction
     {
         if ($this->isOpen) {
             $this->close();
-            $this->forward->rollBack(fn () => $this->undo());
+            $this->forward->rollBack(fn () => $this->undo(), $this->guard->hasDeadlocked);
         }
     }
 
@@ -679,15 +679,19 @@ final class ApplyOnceForward // phpcs:ignore PSR1.Classes.ClassDeclaration.Multi
         }
     }
 
-    /** Ends the transaction of failed work, so that the retry runs the work again. It never throws. */
-    public function rollBack(callable $rollBack): void
+    /**
+     * Ends the transaction of failed work, so that the retry runs the work again. It never throws.
+     *
+     * @param bool $hasDeadlocked any mark is then a duplicate's, even one with the same second as its created_at
+     */
+    public function rollBack(callable $rollBack, bool $hasDeadlocked = false): void
     {
         $this->hasSavepoint && self::attempt(fn () => $this->reportPermanentWrites());
         $hasEnded = $this->hasSavepoint && !self::attempt(fn () => ($this->query)('ROLLBACK TO SAVEPOINT webhook'));
         $this->hasSavepoint = false;
         self::attempt($rollBack);
-        $hasEnded && self::attempt(function (): void {
-            // The work has committed it, as TRUNCATE does in MySQL. After a deadlock, a duplicate may have.
+        $hasEnded && !$hasDeadlocked && self::attempt(function (): void {
+            // The work has committed it, as TRUNCATE does in MySQL. After a rollback, a duplicate may have.
             if ($this->ownMark !== [] && $this->readMark() === $this->ownMark) {
                 $this->deleteMark();
                 $this->isMysql && ($this->query)('COMMIT'); // The connection's autocommit may be off.
@@ -788,9 +792,13 @@ final class ApplyOnceForward // phpcs:ignore PSR1.Classes.ClassDeclaration.Multi
 /** @internal Notices the failed statements of the work on one PDO connection, and runs the library's own. */
 final class ApplyOnceGuard // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasses
 {
+    /** MySQL's error after which it has rolled the whole transaction back. */
+    private const DEADLOCK = 1213;
+
     /** True while the work runs. */
     public bool $isActive = false;
     public bool $hasFailed = false;
+    public bool $hasDeadlocked = false;
     public int $duplicateKeys = 0;
     /** Checked before the next statement, because the work may first read errorInfo(). */
     private bool $mayHaveRolledBack = false;
@@ -819,13 +827,22 @@ final class ApplyOnceGuard // phpcs:ignore PSR1.Classes.ClassDeclaration.Multipl
      *
      * @param list<mixed> $errorInfo
      */
-    public function noteError(array $errorInfo): void
+    private function noteError(array $errorInfo): void
     {
         if (self::isDuplicateKey($errorInfo)) {
             $this->duplicateKeys++;
             $this->mayHaveRolledBack = true;
         } else {
             $this->hasFailed = true;
+            $this->hasDeadlocked = $this->hasDeadlocked || ($errorInfo[1] ?? null) === self::DEADLOCK;
+        }
+    }
+
+    /** For statements that bypass run(). Another exception may wrap theirs. */
+    public function noteException(\Throwable $error): void
+    {
+        for ($cause = $error; $cause !== null; $cause = $cause->getPrevious()) {
+            $cause instanceof \PDOException && $this->noteError($cause->errorInfo ?? []);
         }
     }
 
