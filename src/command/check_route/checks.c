@@ -298,8 +298,8 @@ static void warn(struct run *run)
     run->name = "deferred jobs";
     if (has_jobs(run))
         say(run, WARNS,
-            "%s, which the mark does not cover: a crash after the commit loses it; use a queue in the same database, or a plain forward",
-            run->sdk.flags & SDK_DEFERRED_JOBS ? "the route queues a job"
+            "%s, which the mark does not cover: a crash can lose it; enqueue inside the transaction, in the same database, or use a plain forward",
+            run->sdk.flags & SDK_DEFERRED_JOBS ? "the route has a job or callback after the commit"
                                                : "the effect came later, as from a job");
     run->name = "caught errors";
     if (run->sdk.flags & SDK_ERRORS_UNSEEN)

@@ -469,7 +469,8 @@ final class Transaction
             return 'ROLLBACK TO SAVEPOINT route';
         }
         $this->options->setSavepoint();
-        return 'SAVEPOINT route';
+        // Only a new transaction needs a savepoint, which MariaDB refuses after the use of an Aria table.
+        return $this->routeInTransaction ? 'SAVEPOINT route' : 'DO 0';
     }
 }
 
