@@ -9,6 +9,11 @@ import unittest
 import guides
 import hook
 
+# Since 1.1.0, applications copy these from the installation.
+COPIED = ("php/OncePDO.php", "php/webhook_marks.sql", "laravel/ApplyOnce.php", "laravel/2026_01_01_000000_create_webhook_marks_table.php",
+          "wordpress/apply-once.php", "django/webhook_marks/decorators.py", "django/webhook_marks/migrations/0001_initial.py",
+          "rails/apply_once.rb", "rails/20260101000000_create_webhook_marks.rb", "node/apply-once.mjs", "node/webhook_marks.sql")
+
 
 def make(*args, limit=None):
     """limit: no file that is written may be longer."""
@@ -40,6 +45,9 @@ class Install(unittest.TestCase):
             self.assertEqual(guides.shipping_errors(root + "/opt/hooks/share/doc/hookonce"), [])
             installed = tree(root)
             self.assertEqual(installed["srv/fcgi/hookonce.fcgi"][0], 0o755)
+            self.assertEqual([path for path in COPIED if "opt/hooks/share/doc/hookonce/guides/examples/" + path not in installed], [])
+            self.assertEqual(sorted(path.rsplit(".")[-1] for path in installed if path.startswith("opt/hooks/share/hookonce/sdk/")),
+                             ["gem", "tgz", "whl", "zip", "zip"])
             texts = {path: text for path, (_, text) in installed.items() if text is not None and not text.startswith(b"\x7fELF")}
             self.assertGreater(len(texts), 50)
             self.assertEqual([path for path, text in texts.items() if b"/usr/local" in text], [])

@@ -2,6 +2,7 @@
 import contextlib
 import os
 import pathlib
+import shutil
 import tempfile
 import unittest
 
@@ -74,10 +75,12 @@ class Steps(hook.Case):
 
     @hook.slow
     def test_shop(self):
-        """It records a repeated forward once, and one with the wrong signature never."""
+        """It records a repeated forward once, and one with the wrong signature never. It passes the guide's check-route."""
         self.open_terminal()
         port = hook.free_port()
-        places = (("sudo apt install", ": "), ("/usr/local/share/doc/hookonce/guides", os.path.abspath(guides.DIRECTORY)), (":3000", ":%d" % port))
+        for source in guides.DIRECTORY, hook.BUILD + "/sdk":  # make install merges the two
+            shutil.copytree(os.path.join(source, "examples"), self.home + "/guides/examples", dirs_exist_ok=True)
+        places = (("sudo apt install", ": "), ("/usr/local/share/doc/hookonce", self.home), (":3000", ":%d" % port))
         for step in under("2. Start the shop"):
             self.follow(step, *places)
         hook.wait_for(lambda: self.terminal.type("true 3<>/dev/tcp/127.0.0.1/%d\n" % port)[0], what="the shop")
@@ -87,3 +90,5 @@ class Steps(hook.Case):
         _, printed = self.terminal.type(twice.code.replace(":3000", ":%d" % port).replace("evt_2", "evt_3").replace("file:secret", "whsec_wrong"))
         self.assertIn("400 invalid signature", printed)
         self.assertEqual(self.terminal.type("sqlite3 shop.sqlite 'SELECT * FROM orders'\n"), (True, "cs_evt_2|2000\n"))
+        check, = (step for step in walkthrough.steps("exactly-once") if step.heading == "Check your route")
+        self.follow(check, *places)
