@@ -45,6 +45,10 @@ MUTANTS = {
          ["outbox/test_several_dispatchers.py::StaleDispatcher::test_on_another_host"]),
     ),
     5: (
+        ("a public key signs the forward's key", [("src/outbox/forward_key.c", " && policy->scheme->algorithm == ALGORITHM_HMAC", "")],
+         ["forward/test_check_route.py::EveryProvider::test_bad_signatures_are_bad_and_public_keys_sign_no_key"]),
+        ("only the first secret signs the forward's key", [("src/outbox/forward_key.c", "i < secrets->count && status", "i < 1 && status")],
+         ["forward/test_signed_key.py::SignedKey::test_every_secret_of_the_endpoint_signs"]),
         ("a receiver's words are kept with what lets others in", [("src/outbox/sink_http.c", "    mask_secrets(sink, credentials, text);\n", "    (void)mask_secrets, (void)sink, (void)credentials;\n")],
          ["outbox/test_dispatch.py::Failures::test_receivers_words"]),
     ),
