@@ -10,7 +10,7 @@ struct run {
     struct route *route;
     struct counter *counter;
     struct sdk_report sdk; /* the library, with the flags of all its responses */
-    bool event_applied, pair_unproven;
+    bool pair_unproven;
     int failures;
 
     /* Of the current check. */
@@ -38,7 +38,7 @@ PRINTF_LIKE(3, 4) static void say(struct run *run, enum verdict verdict, const c
     run->failures += verdict == FAILS;
 }
 
-/* Appends what was counted to the text of a check that holds. */
+/* Returns what was counted, as the end of the line of a check that holds. */
 static const char *counted(const struct run *run)
 {
     if (run->counter == NULL)
@@ -210,7 +210,6 @@ static enum status check_event(struct run *run)
             run->added);
     else
         say(run, HOLDS, "confirmed%s", counted(run));
-    run->event_applied = run->verdict == HOLDS;
     return ST_OK;
 }
 
@@ -230,7 +229,6 @@ static enum status check_duplicate(struct run *run)
             run->replies->text);
     else
         say(run, HOLDS, "confirmed%s", counted(run));
-    run->event_applied = run->verdict == HOLDS;
     return ST_OK;
 }
 
@@ -281,7 +279,7 @@ static enum status check_pair(struct run *run)
 static const struct {
     const char *name;
     enum status (*run)(struct run *run);
-    bool needs_event; /* means nothing unless the event has been applied once so far */
+    bool needs_previous; /* is skipped unless the check before it holds */
 } checks[CHECKS_COUNT] = {
     {"bad signature", check_bad_signature, false}, {"forged key", check_forged_key, false},
     {"forced rollback", check_rollback, false},    {"the event", check_event, false},
@@ -331,7 +329,7 @@ enum status checks_run(struct route *route, struct counter *counter)
         run.added = 0;
         if (run.verdict == FAILS)
             route->event++;
-        if (checks[i].needs_event && !run.event_applied)
+        if (checks[i].needs_previous && run.verdict != HOLDS)
             say(&run, UNTRIED, "the check above must hold first");
         else
             status = checks[i].run(&run);
