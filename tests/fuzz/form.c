@@ -1,5 +1,5 @@
 /* Forms: whatever comes, the fields as JSON are a text that json-c and jsonb read alike. */
-#include "provider/form_body.h"
+#include "provider/event/form_body.h"
 
 #include "common/jsontext.h"
 #include "common/transcode.h"

@@ -1,7 +1,7 @@
 /* SNS's parsers: an ARN leads only to an SNS host, and a message's topic is the one that is signed.
  */
-#include "../../src/provider/place.h"
-#include "../../src/provider/sns_message.h"
+#include "../../src/provider/event/place.h"
+#include "../../src/provider/protocols/sns_message.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
 #include "input.h"

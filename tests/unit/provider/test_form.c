@@ -2,7 +2,7 @@
 
 #include "common/jsontext.h"
 #include "common/transcode.h"
-#include "provider/form_body.h"
+#include "provider/event/form_body.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

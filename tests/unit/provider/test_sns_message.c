@@ -1,5 +1,5 @@
 /* The host that a topic's ARN permits. */
-#include "../../../src/provider/sns_message.h"
+#include "../../../src/provider/protocols/sns_message.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

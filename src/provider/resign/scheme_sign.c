@@ -1,8 +1,8 @@
 #include "provider/scheme_sign.h"
 
-#include "jwt_scheme.h"
-#include "place.h"
-#include "scheme_content.h"
+#include "provider/event/place.h"
+#include "provider/jwt/jwt_scheme.h"
+#include "provider/verify/scheme_content.h"
 
 #include <ctype.h>
 #include <inttypes.h>

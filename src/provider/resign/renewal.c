@@ -1,7 +1,7 @@
 #include "renewal.h"
 
 #include "common/text.h"
-#include "place.h"
+#include "provider/event/place.h"
 #include "provider/resign.h"
 
 #include <string.h>

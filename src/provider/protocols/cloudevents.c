@@ -4,8 +4,8 @@
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
 #include "common/transcode.h"
+#include "provider/event/sensitive.h"
 #include "provider/protocol.h"
-#include "sensitive.h"
 
 #include <limits.h>
 #include <string.h>

@@ -3,10 +3,10 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/shared_map.h"
-#include "fetch_cache.h"
 #include "key_source.h"
 #include "provider/key_probe.h"
 #include "provider/keyset.h"
+#include "provider/verify/fetch_cache.h"
 
 #include <inttypes.h>
 #include <stdatomic.h>

@@ -3,8 +3,8 @@
 #include "common/jsonquote.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
-#include "form_body.h"
-#include "place.h"
+#include "provider/event/form_body.h"
+#include "provider/event/place.h"
 #include "provider/protocol.h"
 #include "provider/scheme_sign.h"
 

@@ -2,7 +2,7 @@
  * The rows follow the providers' documentation and SDKs. */
 #include "provider/scheme.h"
 
-#include "place.h"
+#include "provider/event/place.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,12 +1,12 @@
 /* Checks the claims of a token whose signature is valid. */
 #include "jwt_scheme.h"
 
-#include "apple.h"
 #include "common/jsonpath.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
 #include "common/text.h"
-#include "sensitive.h"
+#include "provider/event/sensitive.h"
+#include "provider/protocols/apple.h"
 
 #include <limits.h>
 #include <stdarg.h>

@@ -1,9 +1,9 @@
 #include "envelope.h"
 
-#include "cloudevents.h"
 #include "common/jsontext.h"
 #include "place.h"
 #include "provider/protocol.h"
+#include "provider/protocols/cloudevents.h"
 #include "provider/redelivery.h"
 
 #include <limits.h>

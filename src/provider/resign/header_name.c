@@ -1,7 +1,7 @@
 #include "header_name.h"
 
-#include "cloudevents.h"
-#include "sensitive.h"
+#include "provider/event/sensitive.h"
+#include "provider/protocols/cloudevents.h"
 
 #include <ctype.h>
 #include <string.h>

@@ -1,18 +1,18 @@
 #include "provider/original.h"
 
-#include "cloudevents.h"
 #include "common/jsonquote.h"
 #include "common/jsontext.h"
 #include "common/text.h"
 #include "header_name.h"
-#include "jwt_scheme.h"
+#include "provider/event/sensitive.h"
+#include "provider/jwt/jwt_scheme.h"
 #include "provider/payload.h"
+#include "provider/protocols/cloudevents.h"
 #include "provider/request_context.h"
 #include "provider/resign.h"
 #include "provider/scheme_sign.h"
+#include "provider/verify/signature.h"
 #include "renewal.h"
-#include "sensitive.h"
-#include "signature.h"
 
 #include <json-c/json_object_iterator.h>
 #include <json-c/json_tokener.h>

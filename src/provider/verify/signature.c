@@ -1,7 +1,7 @@
 #include "signature.h"
 
 #include "common/clock.h"
-#include "place.h"
+#include "provider/event/place.h"
 
 #include <string.h>
 

@@ -5,7 +5,7 @@
 #ifndef HOOKONCE_CLOUDEVENTS_H
 #define HOOKONCE_CLOUDEVENTS_H
 
-#include "place.h"
+#include "provider/event/place.h"
 
 /* The id rule that cloudevents_key implements. */
 #define CLOUDEVENTS_ID "body:source + body:id"

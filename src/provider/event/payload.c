@@ -1,11 +1,11 @@
 #include "provider/payload.h"
 
-#include "cloudevents.h"
 #include "common/jsontext.h"
 #include "common/transcode.h"
 #include "form_body.h"
 #include "provider/decoding.h"
 #include "provider/form.h"
+#include "provider/protocols/cloudevents.h"
 #include "provider/unreadable.h"
 
 #include <limits.h>

@@ -4,8 +4,8 @@
 #include "common/jsonquote.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
-#include "fetch_cache.h"
 #include "provider/keyset.h"
+#include "provider/verify/fetch_cache.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "fetch_cache.h"
-#include "place.h"
+#include "provider/event/place.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -2,10 +2,10 @@
 
 #include "common/clock.h"
 #include "common/jsonpath.h"
-#include "form_body.h"
-#include "jwt_scheme.h"
-#include "place.h"
 #include "provider/certificate.h"
+#include "provider/event/form_body.h"
+#include "provider/event/place.h"
+#include "provider/jwt/jwt_scheme.h"
 #include "provider/protocol.h"
 #include "scheme_content.h"
 #include "signature.h"

@@ -4,7 +4,7 @@
 #ifndef HOOKONCE_JWT_SCHEME_H
 #define HOOKONCE_JWT_SCHEME_H
 
-#include "place.h"
+#include "provider/event/place.h"
 #include "provider/jwt.h"
 #include "provider/scheme_sign.h"
 

@@ -1,6 +1,6 @@
 #include "provider/challenge.h"
 
-#include "place.h"
+#include "provider/event/place.h"
 #include "scheme_content.h"
 
 #include <string.h>

@@ -1,6 +1,6 @@
 #include "provider/credential.h"
 
-#include "place.h"
+#include "provider/event/place.h"
 
 #include <strings.h>
 

@@ -1,6 +1,6 @@
 #include "scheme_content.h"
 
-#include "place.h"
+#include "provider/event/place.h"
 #include "provider/form.h"
 
 #include <ctype.h>

@@ -6,7 +6,7 @@
 #include "common/jsonquote.h"
 #include "common/jsonscan.h"
 #include "http/web.h"
-#include "place.h"
+#include "provider/event/place.h"
 #include "provider/test_mark.h"
 #include "provider/unreadable.h"
 

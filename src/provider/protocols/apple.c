@@ -2,7 +2,7 @@
 
 #include "common/jsonpath.h"
 #include "common/text.h"
-#include "place.h"
+#include "provider/event/place.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -4,7 +4,7 @@
 #ifndef HOOKONCE_SCHEME_CONTENT_H
 #define HOOKONCE_SCHEME_CONTENT_H
 
-#include "place.h"
+#include "provider/event/place.h"
 #include "provider/scheme.h"
 
 #define CONTENT_PARTS  32

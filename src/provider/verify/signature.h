@@ -4,7 +4,7 @@
 #define HOOKONCE_SIGNATURE_H
 
 #include "common/compiler.h"
-#include "place.h"
+#include "provider/event/place.h"
 #include "provider/scheme.h"
 
 #define SIGNATURES_MAX 16

@@ -1,9 +1,9 @@
 /* Verifies a token with the certificates in its header (x5c), which must lead to a pinned root. */
 #include "jwt_scheme.h"
 
-#include "apple.h"
 #include "common/chain.h"
 #include "common/jsonpath.h"
+#include "provider/protocols/apple.h"
 
 enum { CHAIN_MAX = 5 };
 
