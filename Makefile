@@ -160,8 +160,8 @@ $(B)/sdk/complete: $(SDK_SOURCES) LICENSE
 	@touch $@
 
 .PHONY: schema
-schema: all ## regenerate db/schema.sql from a migrated database
-	@B=$(B) python3 tests/tools/schema_sql.py
+schema: ## regenerate db/schema.sql and src/admin/schema_objects.sql from a migrated database
+	@python3 -B tests/tools/schema_sql.py
 
 .PHONY: docs
 docs: all ## regenerate the provider lists in src/doc

@@ -1,5 +1,5 @@
-/* attempts.h: the history of failed attempts to deliver a message or a forward. On schema version
- * 24, and for a role that may not read it, the history is empty. */
+/* attempts.h: the history of failed attempts to deliver a message or a forward. For a role that
+ * may not read it, the history is empty. */
 #ifndef HOOKONCE_ADMIN_ATTEMPTS_H
 #define HOOKONCE_ADMIN_ATTEMPTS_H
 

@@ -13,8 +13,9 @@ struct backfill {
 
     /* Results of backfill_select, in events. */
     int64_t missing, existing, purged;
-    int64_t superseded; /* by a newer event, if the sink has latest = on */
-    int64_t created;    /* by backfill_apply, also after a failure */
+    int64_t superseded;    /* by a newer event, if the sink has latest = on */
+    const char *elsewhere; /* how many of the missing events other sinks have; NULL: none */
+    int64_t created;       /* by backfill_apply, also after a failure */
 
     /* Private. */
     struct buf rules;
@@ -28,7 +29,7 @@ enum status backfill_select(struct db *db, struct backfill *backfill) MUST_CHECK
 enum status backfill_apply(struct db *db, struct backfill *backfill,
                            struct actor *actor) MUST_CHECK;
 /* Tells the health check that no event of the period is left to forward under the sink's current
- * filter. Does nothing on a schema before version 30. */
+ * filter. */
 enum status backfill_record(struct db *db, const struct backfill *backfill) MUST_CHECK;
 void backfill_release(struct backfill *backfill);
 

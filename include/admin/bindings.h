@@ -26,4 +26,8 @@ enum status bindings_list(struct db *db, const struct conf *conf, const char *en
 /* Returns what is wrong with a binding, as a message; NULL if nothing is. */
 const char *bindings_trouble(const struct db_rows *rows, int row);
 
+/* Records the bound functions' OIDs anew, which a restore changes, so that a function is still
+ * found if it is renamed later. Does nothing for a role that may not change bindings. */
+enum status bindings_refresh(struct db *db) MUST_CHECK;
+
 #endif

@@ -79,7 +79,8 @@ struct events_change {
     struct {
         int64_t count;
         int64_t replays; /* delivered forwards; a replay removes their mark and changes their key */
-        int64_t risky, same_key; /* as counted by forwards.h */
+        int64_t superseded; /* finished ones that are left out, because of latest = on */
+        int64_t risky;      /* as counted by forwards.h */
         /* Private. */
         const struct conf *conf;
         struct db_rows *rows, *filtered;

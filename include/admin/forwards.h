@@ -14,6 +14,15 @@
     "%" PRId64 " unconfirmed, or first sent outside idempotency_window: the application may "      \
     "have the effect without its mark, and would then repeat it"
 
+/* A format for the number of forwards that :message_superseded (messages.sql) leaves out. */
+#define FORWARDS_SUPERSEDED_NOTE                                                                   \
+    "%" PRId64 " excluded: superseded by a newer event, for a sink with latest = on"
+
+#define FORWARDS_LATEST_MAX (CONF_SINKS_MAX * (CONF_ENDPOINT_MAX + 1) + 1)
+/* Writes and returns the parameter of :message_superseded: the sinks that have latest = on,
+ * separated by spaces. conf may be NULL; the dispatcher then skips what is superseded. */
+const char *forwards_latest_sinks(const struct conf *conf, char out[FORWARDS_LATEST_MAX]);
+
 /* What a resend does to finished forwards. */
 struct forwards_resend {
     int64_t marked;    /* marked as applied by hookonce_once, so not sent again */
@@ -28,12 +37,5 @@ enum status forwards_count_resend(struct db *db, const char *ids,
  * out, and may be NULL. */
 enum status forwards_count_risky(struct db *db, const struct conf *conf, const char *ids,
                                  const char *replays, int64_t *count) MUST_CHECK;
-
-/* Counts the forwards without a hookonce_once mark whose key a replay cannot change. That happens
- * only before schema version 27, to a role with limited privileges. */
-enum status forwards_count_same_key(struct db *db, const char *ids, int64_t *count) MUST_CHECK;
-
-/* Makes sure that the locked forwards, which the caller is about to replay, get new keys. */
-enum status forwards_rekey(struct db *db, const char *ids) MUST_CHECK;
 
 #endif

@@ -97,7 +97,7 @@ struct health {
     int64_t schema_needed;  /* the newest migration of this program */
 
     struct db_rows *response_times; /* for response_times.h; may be NULL */
-    struct db_rows *libraries;      /* for sinks_library; NULL after a failure */
+    struct db_rows *libraries;      /* for sinks_library; may be NULL */
 
     /* What the role may read. The monitoring role may read only the last. */
     struct {

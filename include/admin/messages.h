@@ -9,6 +9,8 @@
 #include "conf/conf.h"
 
 #define MESSAGE_STATES "waiting, sending, failing, resting, behind, published, ignored, skipped"
+/* The states that outbox replay takes. Pending and blocked messages will be sent in any case. */
+#define MESSAGE_STATES_RESENT "failing resting published"
 
 /* A member that is NULL or 0 does not restrict. */
 struct message_filter {
@@ -19,15 +21,22 @@ struct message_filter {
     const char *cause;     /* a cause's name, or part of the error */
     int64_t older;         /* minimum age in seconds */
     int64_t limit, offset; /* oldest first */
-    const char *period;    /* a tstzrange that contains created_at */
+    /* A tstzrange that contains created_at. A resend (messages_resends) takes instead all that was
+     * unfinished at any time in it, because a backup from that time may lack its effect. */
+    const char *period;
     /* Only this sink's messages, each in its state for this sink; an action leaves the other sinks
-     * alone. configured: the sink's section in the configuration, or NULL. */
+     * alone. SINK/TENANT takes only that tenant's. */
     const char *sink;
-    const struct conf_sink *configured;
+    const struct conf *conf; /* says what each sink takes, and which have latest = on */
 };
 
+/* Returns the section of the filter's sink; NULL if it names none, or one that conf lacks. */
+const struct conf_sink *messages_sink(const struct message_filter *filter);
+/* Returns whether a retry with this filter is a resend, that is, takes finished messages. */
+bool messages_resends(const struct message_filter *filter);
+
 enum message_action {
-    MESSAGES_RETRY, /* or replay; never a message that is redacted or being sent */
+    MESSAGES_RETRY, /* or replay; never one of struct messages_excluded */
     MESSAGES_SKIP,  /* only unsent messages */
 };
 
@@ -45,20 +54,20 @@ enum status messages_deliveries(struct db *db, const char *ids, struct db_rows *
 enum status messages_select(struct db *db, enum message_action action,
                             const struct message_filter *filter,
                             struct selection *selection) MUST_CHECK;
-/* Counts the matching messages that a retry leaves out because they are redacted. */
-enum status messages_count_redacted(struct db *db, const struct message_filter *filter,
-                                    int64_t *count) MUST_CHECK;
+
+/* The matching messages that a retry leaves out, each counted once. */
+struct messages_excluded {
+    int64_t superseded; /* finished forwards that latest = on has made obsolete */
+    int64_t redacted;
+    int64_t sending; /* counted only for a resend */
+};
+enum status messages_count_excluded(struct db *db, const struct message_filter *filter,
+                                    struct messages_excluded *excluded) MUST_CHECK;
 
 /* Changes the selected messages that still match the filter, resolves their reviews, and unblocks
  * their aggregates. Sinks that are gone or throttled are tried again; paused ones stay paused. */
 enum status messages_change(struct db *db, enum message_action action,
                             const struct message_filter *filter, const struct selection *selection,
                             struct actor *actor, int64_t *changed) MUST_CHECK;
-
-/* The steps of messages_change, for a caller that has a transaction and checks the rows in between.
- * sink NULL: for all sinks. */
-enum status messages_lock(struct db *db, const char *keys) MUST_CHECK;
-enum status messages_update(struct db *db, enum message_action which, const char *keys,
-                            const char *sink) MUST_CHECK;
 
 #endif

@@ -1,6 +1,7 @@
 /* repair.h: finds and repairs what other tools have done to hookonce's database objects: a dump
- * without data, dropped or emptied tables, a replaced function. The migrations are the only
- * description of what must exist. A repair never drops a row or another application's object.
+ * without data, dropped or emptied tables, a replaced function. schema_objects.sql, which make
+ * schema generates, lists what must exist. A repair never drops a row or another application's
+ * object.
  *
  * The caller holds a transaction with the schema gate off, in which the tables' schema is the
  * current one. schema.h has the functions that open such a transaction. */
@@ -41,5 +42,9 @@ enum status repair_check(struct db *db, struct repair *repair) MUST_CHECK;
 /* Restores the objects of the applied migrations and, if it is lost, the record of which were
  * applied. ST_REFUSED: see repair->obstacle; the caller must roll back. */
 enum status repair_run(struct db *db, struct repair *repair) MUST_CHECK;
+
+/* Like db_query, for a statement that continues the WITH clause of schema_objects.sql. */
+enum status repair_query(struct db *db, const char *sql, const struct db_params *params,
+                         struct db_rows **rows) MUST_CHECK;
 
 #endif

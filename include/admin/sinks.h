@@ -27,8 +27,8 @@ struct sink_backlog {
 enum status sinks_backlog(struct db *db, const struct conf *conf,
                           struct sink_backlog *sinks) MUST_CHECK;
 
-/* Lists the libraries that confirm the sinks' forwards; none before schema version 31. The caller
- * frees the rows. */
+/* Lists the libraries that confirm the sinks' forwards. The rows are NULL before schema
+ * version 31; the caller frees them. */
 enum { LIBRARY_SINK, LIBRARY_REPORT };
 enum status sinks_libraries(struct db *db, struct db_rows **rows) MUST_CHECK;
 /* Finds a configured sink's library in those rows. Returns false if none is known, or if the sink

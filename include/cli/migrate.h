@@ -10,6 +10,7 @@
 struct migrate_options {
     bool second;   /* create an inbox even if another schema has one */
     bool recreate; /* create lost tables empty, even if other tables have data */
+    bool restored; /* the operator says that the database was restored or rebuilt */
 };
 
 /* Repairs the schema, applies the missing migrations, and prints what it did. Reports failures. cmd

@@ -12,7 +12,8 @@
 #define TEXT_AGE_MAX  32
 #define TEXT_TIME_MAX 32
 
-/* Writes an age: "4s", "3m 12s", "5h 2m", "8d 1h". Returns out. */
+/* Writes an age: "4s", "3m 12s", "5h 2m", "8d 1h". A negative one, as after a clock was set
+ * back, is "0s". Returns out. */
 const char *text_age(int64_t seconds, char out[TEXT_AGE_MAX]);
 
 /* Writes "2026-12-16T17:07:51Z" as local time, "2026-12-16 18:07:51", and any other text as it is.

@@ -52,6 +52,7 @@ struct delivery {
     const char **keys;     /* chosen for each event (receipt_key.h); it and each may be NULL */
     struct db_rows *key_rows; /* owns the texts of keys */
     bool ambiguous_key;       /* one of them may be another event's */
+    bool occurrences_noted;   /* context has the times of its recurring events */
     struct receive_result result;
     const char *db_error;   /* the database's error, or "" */
     const char *conf_error; /* what is wrong with the configuration, or "" */

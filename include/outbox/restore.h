@@ -10,7 +10,10 @@
     "continue at higher values"
 
 /* Advances both sequences if this database is a copy of the one that last used them, and then sets
- * *advanced. Does nothing on schema version 24, or without privileges on hookonce_origin. */
+ * *advanced. Does nothing without privileges on hookonce_origin. */
 enum status restore_detect(struct db *db, bool *advanced) MUST_CHECK;
+/* Advances them in any case: a file system snapshot or a rebuilt database does not look like a
+ * copy. */
+enum status restore_adopt(struct db *db, bool *advanced) MUST_CHECK;
 
 #endif

@@ -53,7 +53,7 @@ enum status sink_state_fail(struct db *db, const char *name, const char *error, 
 /* *changed is 0 if the sink is paused already. note may be NULL. */
 enum status sink_state_pause(struct db *db, const char *name, const char *note,
                              int64_t *changed) MUST_CHECK;
-/* Ends every hold of a sink and of its tenants or, with name NULL, all holds except pauses. */
+/* Ends every hold of a sink and of its tenants. */
 enum status sink_state_resume(struct db *db, const char *name, const char *note,
                               int64_t *changed) MUST_CHECK;
 

@@ -22,7 +22,7 @@
 #define DB_STALL_MS   250
 
 /* The oldest schema version that these programs work on: that of the previous release. */
-#define DB_SCHEMA_OLDEST 24
+#define DB_SCHEMA_OLDEST 30
 
 struct db;
 struct db_rows; /* a result's rows; freed by the caller with db_rows_free */
@@ -79,6 +79,12 @@ void db_require_inbox(struct db *db, bool required);
  * with ST_DB_SCHEMA if there is no inbox. Only callers that create, migrate or diagnose the schema
  * turn it off, and they may then assume nothing about the tables. Returns the previous setting. */
 bool db_require_schema(struct db *db, bool required);
+/* Returns the schema version that the gate has found, for a feature that needs a later one than
+ * DB_SCHEMA_OLDEST. It is known after the session's first transaction; before that, and for a role
+ * that may not read it, DB_SCHEMA_OLDEST is returned. */
+int db_schema_version(const struct db *db);
+/* Makes the gate check the next transaction too, so that a session notices a migration. */
+void db_recheck_schema(struct db *db);
 /* While the gate is on, a statement also fails with ST_DB_SCHEMA if it names one of hookonce's
  * tables in which row-level security may hide rows. A session that receives deliveries is held to
  * that only for the bindings: its other statements write, so PostgreSQL rejects what a policy
@@ -86,11 +92,6 @@ bool db_require_schema(struct db *db, bool required);
 void db_set_receiver(struct db *db);
 /* The names of hookonce's tables as an SQL array, and a part of a query (db_policies.sql). */
 extern const char db_tables[], db_policies_filters_sql[];
-/* Sets *yes if a table that is newer than DB_SCHEMA_OLDEST exists beside the inbox, and the role
- * has all of the privileges on it, such as "INSERT, DELETE", or "" for none. A missing table or
- * privilege is no error. Runs one statement as db_query does, and remembers nothing. */
-enum status db_can_use(struct db *db, const char *table, const char *privileges,
-                       bool *yes) MUST_CHECK;
 /* Returns the schema that comes first, NULL when none was set. */
 const char *db_schema(const struct db *db);
 /* Ends the session without waiting; NULL is legal. */
@@ -183,6 +184,12 @@ bool db_denied_root(const struct db *db);
 /* Returns whether the last attempt to connect got no byte from any host. A pooler responds even if
  * the server behind it does not. */
 bool db_server_is_silent(const struct db *db);
+/* Returns whether an error of db_error has the SQLSTATE of a full disk, whose status is ST_DB_DOWN.
+ */
+bool db_disk_full(const char *error) MUST_CHECK;
+#define DB_DISK_FULL        "the database's disk is full"
+#define DB_DISK_FULL_ADVICE "enlarge the database's disk or free space on it; purge cannot do that"
+
 /* Returns whether the connection string names a search_path. */
 bool db_names_path(const struct db *db);
 

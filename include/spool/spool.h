@@ -20,6 +20,7 @@
 #define SPOOL_OUTAGE    "outage"   /* the last failure to connect */
 #define SPOOL_REPORTED  "reported" /* the database may list this spool as not empty */
 #define SPOOL_EXPOSED   "exposed"  /* a request showed that the spool is below the document root */
+#define SPOOL_NO_SPACE  "no-space" /* the latest failure was a full disk of the database */
 #define SPOOL_OUTAGE_MS 2000       /* how long the database is skipped after such a failure */
 
 enum spool_dir {

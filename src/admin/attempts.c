@@ -3,11 +3,14 @@
 extern const char attempts_none_sql[], attempts_of_message_sql[], attempts_json_sql[],
     attempts_omitted_sql[], attempts_list_sql[];
 
+/* The monitor role of db/roles.sql may not read the history. */
+static const char readable_sql[] = "SELECT has_table_privilege('hookonce_attempts', 'SELECT')::int";
+
 enum status attempts_select(struct db *db, const struct view *view, const struct db_params *params,
                             struct db_rows **rows)
 {
-    bool readable;
-    enum status status = db_can_use(db, "hookonce_attempts", "SELECT", &readable);
+    int64_t readable = 0;
+    enum status status = db_count(db, readable_sql, NULL, &readable);
     const struct sql_part parts[] = {
         {"attempts_table", readable ? "hookonce_attempts" : attempts_none_sql},
         {"attempts_of_message", attempts_of_message_sql},

@@ -1,16 +1,15 @@
 #include "admin/backfill.h"
 
-#include "admin/messages.h"
-#include "admin/schema.h"
 #include "common/clock.h"
 #include "inbox/forward_rules.h"
 #include "inbox/receipt_codes.h"
+#include "outbox/queue_actions.h"
 
-enum { BATCH_MS = 300000, RECORDING_SCHEMA = 30 };
+enum { BATCH_MS = 300000 };
 
 extern const char backfill_select_sql[], backfill_create_sql[], backfill_forward_ids_sql[],
     backfill_record_sql[];
-enum { IDS = 1, MISSING, EXISTING, PURGED, SUPERSEDED, ENDPOINT, PERIOD };
+enum { IDS = 1, MISSING, EXISTING, PURGED, SUPERSEDED, ENDPOINT, PERIOD, ELSEWHERE };
 
 static void bind_sink(struct db_params *params, const struct backfill *backfill,
                       const char *endpoint)
@@ -39,6 +38,7 @@ enum status backfill_select(struct db *db, struct backfill *backfill)
     backfill->existing = db_number(backfill->batches, 0, EXISTING);
     backfill->purged = db_number(backfill->batches, 0, PURGED);
     backfill->superseded = db_number(backfill->batches, 0, SUPERSEDED);
+    backfill->elsewhere = db_value(backfill->batches, 0, ELSEWHERE);
     return ST_OK;
 }
 
@@ -54,7 +54,7 @@ static enum status skip_forwards(struct db *db, const struct backfill *backfill,
     db_text(&params, events);
     status = db_query(db, backfill_forward_ids_sql, &params, &ids);
     if (status == ST_OK)
-        status = messages_update(db, MESSAGES_SKIP, db_value(ids, 0, 0), backfill->sink->name);
+        status = queue_skip(db, db_value(ids, 0, 0), backfill->sink->name);
     db_rows_free(ids);
     return status;
 }
@@ -114,8 +114,6 @@ enum status backfill_record(struct db *db, const struct backfill *backfill)
     int64_t count;
 
     db_until(db, clock_ms() + BATCH_MS);
-    if (schema_version(db) < RECORDING_SCHEMA)
-        return ST_OK;
     buf_init(&digests, INT32_MAX);
     forward_filter_digests(backfill->sink, &digests);
     db_text(&params, backfill->sink->name);

@@ -1,6 +1,7 @@
 -- name: backfill_select
 -- Finds the events that lack a forward. $1 provider, $2 the endpoint's section, $3 the forwarding rules of one sink,
--- $4 period, $5 event keys or null. The first row has the counts and the period until now; each further row is a batch of one endpoint's event
+-- $4 period, $5 event keys or null. The first row has the counts, the period until now, and how many of the events
+-- other sinks have received; each further row is a batch of one endpoint's event
 -- ids, in order of arrival. For a sink with "latest = on", the counts say beforehand how many events are superseded,
 -- and these are left out. That takes the events after the period too.
 WITH stored AS MATERIALIZED (
@@ -27,15 +28,22 @@ WITH stored AS MATERIALIZED (
 ), missing AS (
   SELECT endpoint, event_id, row_number() OVER (PARTITION BY endpoint ORDER BY arrived_at, received_at, event_id) - 1 AS n
     FROM matching WHERE NOT forwarded AND NOT superseded
+), elsewhere AS (
+  SELECT format('%s already %s sink %s', count(*), CASE WHEN confirmed THEN 'confirmed by' ELSE 'delivered to' END, sink) AS line
+    FROM missing, LATERAL (
+         SELECT sink, confirmed_at IS NOT NULL AS confirmed FROM outbox
+          WHERE (source_provider, source_endpoint, source_event_id) = ($1, endpoint, event_id) AND sink = ANY (delivered_to)
+         OFFSET 0) AS other
+   GROUP BY sink, confirmed
 )
 SELECT -1 AS batch, NULL AS ids, (SELECT count(*) FROM missing), count(*) FILTER (WHERE forwarded),
        count(*) FILTER (WHERE purged AND NOT forwarded
                           AND hookonce_matches(lower(event_type), lower(coalesce($3 #>> '{0,types}', '["*"]'))::jsonb)),
        (SELECT count(*) FROM matching WHERE superseded AND NOT forwarded), NULL AS endpoint,
-       $4::tstzrange * tstzrange(NULL, now())
+       $4::tstzrange * tstzrange(NULL, now()), (SELECT string_agg(line, ', ' ORDER BY line) FROM elsewhere)
   FROM stored WHERE chosen
 UNION ALL
-SELECT n / 1000, array_agg(event_id ORDER BY n), 0, 0, 0, 0, endpoint, NULL FROM missing GROUP BY 1, endpoint
+SELECT n / 1000, array_agg(event_id ORDER BY n), 0, 0, 0, 0, endpoint, NULL, NULL FROM missing GROUP BY 1, endpoint
  ORDER BY batch
 
 -- name: backfill_create

@@ -64,3 +64,18 @@ const char *bindings_trouble(const struct db_rows *rows, int row)
         return "the handler function was renamed: bind the new name before upgrading PostgreSQL";
     return NULL;
 }
+
+static const char may_bind_sql[] =
+    "SELECT has_table_privilege('webhook_handlers', 'UPDATE')::integer";
+
+/* The trigger webhook_handlers_check writes the OID. It would reject a dropped function. */
+static const char refresh_sql[] =
+    "UPDATE webhook_handlers SET handler = handler WHERE to_regprocedure(handler) IS NOT NULL";
+
+enum status bindings_refresh(struct db *db)
+{
+    int64_t may = 0;
+    enum status status = db_count(db, may_bind_sql, NULL, &may);
+
+    return may > 0 ? db_script(db, refresh_sql) : status;
+}

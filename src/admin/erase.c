@@ -316,15 +316,13 @@ static enum status scan_store(struct db *db, struct erase_plan *plan,
                               const struct erase_store *store)
 {
     const struct erase_match unreadable = {.store = store->name, .verdict = ERASE_UNREADABLE};
-    bool exists = true, readable = true;
+    bool readable = true;
     enum status status = ST_OK;
 
     db_until(db, clock_ms() + SCAN_MS);
-    if (store->is_optional)
-        status = db_can_use(db, store->table, "", &exists);
-    if (exists && store != erase_stores)
+    if (store != erase_stores)
         status = check_readable(db, store, &readable);
-    if (status != ST_OK || !exists)
+    if (status != ST_OK)
         return status;
     if (readable)
         return find_matches(db, plan, store);

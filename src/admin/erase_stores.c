@@ -112,7 +112,7 @@ const struct erase_store erase_stores[] = {
      .unprocessed = "event_id ~* $2 AND :erase_failure_open", .blank = delete_failures,
      .columns = {{"event_id", &content}, {"event_type", &text}, {"last_error", &text}}},
     {"sink queues", "hookonce_queue", "message_id, sink", .columns = {{"last_error", &text}}},
-    {"attempts", "hookonce_attempts", "message_id, lease_token", .is_optional = true,
+    {"attempts", "hookonce_attempts", "message_id, lease_token",
      .endpoint = "SELECT source_endpoint FROM outbox WHERE id = message_id",
      .columns = {{"error", &text}, {"destination", &text}}},
     {"sinks", "hookonce_sinks", "name",

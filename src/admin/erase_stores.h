@@ -26,7 +26,6 @@ struct erase_store {
     const char *unprocessed; /* SQL: still needed, so erased only with --unprocessed */
     const char *has_content; /* SQL: not blanked yet */
     const char *source;      /* SQL: the endpoint, if the row derives from an erased receipt */
-    bool is_optional;        /* the oldest supported schema lacks the table */
     /* Removes the content of rows: $1 their keys as JSON, $2 include unprocessed rows. */
     enum status (*blank)(struct db *db, const struct db_params *params, int64_t *count);
     struct erase_column columns[ERASE_COLUMNS_MAX]; /* ends without a name */

@@ -69,7 +69,8 @@ static const struct view_column columns[] = {
     {"state", "state", "state", VIEW_WORD},
     {"deliveries", "deliveries", "del", VIEW_NUMBER},
     {"attempts", "attempts", "att", VIEW_NUMBER},
-    {"extract(epoch FROM now() - received_at)::bigint", "age_seconds", "age", VIEW_AGE},
+    {"greatest(extract(epoch FROM now() - received_at), 0)::bigint", "age_seconds", "age",
+     VIEW_AGE},
     {"received_at", "received_at", "received", VIEW_TIME},
     {"last_error", "last_error", "last error", VIEW_LINE},
     {0},
@@ -77,7 +78,7 @@ static const struct view_column columns[] = {
 
 const struct view events_view = {
     .columns = columns,
-    .from = "  FROM hookonce_receipts AS i WHERE :event_filter\n"
+    .from = "  FROM :events_page AS i\n"
             " ORDER BY received_at DESC, event_id LIMIT $8 OFFSET $9",
     .none = "no receipts",
     .spare = "|del|att|received|",
@@ -99,7 +100,7 @@ const struct view_column events_columns[] = {
 
 const struct view events_cursor_view = {
     .columns = events_columns,
-    .from = "  FROM hookonce_receipts AS i WHERE :event_filter\n"
+    .from = "  FROM :events_page AS i\n"
             " ORDER BY received_at DESC, event_id DESC LIMIT $8 OFFSET $9",
     .none = "no receipts",
 };

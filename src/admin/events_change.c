@@ -4,9 +4,9 @@
 #include "admin/backfill.h"
 #include "admin/events.h"
 #include "admin/forwards.h"
-#include "admin/messages.h"
 #include "inbox/event_filter.h"
 #include "inbox/receipt_codes.h"
+#include "outbox/queue_actions.h"
 #include "provider/field.h"
 
 #include <json-c/json_tokener.h>
@@ -145,13 +145,15 @@ enum {
     FORWARD_IDS,
     FORWARD_COUNT,
     REPLAY_IDS,
-    REPLAY_COUNT
+    REPLAY_COUNT,
+    SUPERSEDED_COUNT
 };
 
 static enum status query_forwards(struct db *db, struct events_change *change)
 {
     const enum events_action action = change->action;
     struct events_params bound = {0};
+    char latest[FORWARDS_LATEST_MAX];
 
     events_bind(&bound, &change->filter);
     db_text(&bound.params, change->selection.keys);
@@ -159,6 +161,7 @@ static enum status query_forwards(struct db *db, struct events_change *change)
     db_bool(&bound.params, action == EVENTS_REPLAY || action == EVENTS_RETRY_OR_REPLAY);
     db_bool(&bound.params, action == EVENTS_RETRY_IGNORED && change->filter.ids != NULL);
     db_bool(&bound.params, action == EVENTS_SKIP);
+    db_text(&bound.params, forwards_latest_sinks(change->forwards.conf, latest));
     return view_query(db, events_select_forwards_sql, &bound.params, &change->forwards.rows);
 }
 
@@ -193,6 +196,7 @@ static enum status select_events(struct db *db, struct events_change *change)
     change->receipts = db_number(rows, 0, RECEIPT_COUNT);
     change->forwards.count = db_number(rows, 0, FORWARD_COUNT);
     change->forwards.replays = db_number(rows, 0, REPLAY_COUNT);
+    change->forwards.superseded = db_number(rows, 0, SUPERSEDED_COUNT);
     if (change->forwards.count == 0 && change->receipts == change->selection.count)
         return ST_OK;
     selection_release(&change->selection);
@@ -207,11 +211,9 @@ static enum status count_risks(struct db *db, const struct conf *conf, struct ev
                *replays = db_value(change->forwards.rows, 0, REPLAY_IDS);
     enum status status = ST_OK;
 
-    change->forwards.risky = change->forwards.same_key = 0;
+    change->forwards.risky = 0;
     if (ids != NULL && change->action != EVENTS_SKIP)
         status = forwards_count_risky(db, conf, ids, replays, &change->forwards.risky);
-    if (status == ST_OK && replays != NULL)
-        status = forwards_count_same_key(db, replays, &change->forwards.same_key);
     return status;
 }
 
@@ -276,7 +278,7 @@ static enum status change_forwards(struct db *db, enum events_action action, con
     bool skips = action == EVENTS_SKIP;
     struct db_params params = {0};
     struct db_rows *rows = NULL;
-    enum status status = messages_lock(db, ids);
+    enum status status = queue_lock(db, ids);
 
     db_text(&params, ids);
     db_text(&params, replays);
@@ -285,12 +287,10 @@ static enum status change_forwards(struct db *db, enum events_action action, con
     db_text(&params, receipts);
     if (status == ST_OK)
         status = db_query(db, events_prepare_forwards_sql, &params, &rows);
-    if (status == ST_OK && db_value(rows, 0, 2) != NULL)
-        status = forwards_rekey(db, db_value(rows, 0, 2));
     if (status == ST_OK && db_value(rows, 0, 0) != NULL) {
         *changed += db_number(rows, 0, 1);
-        status =
-            messages_update(db, skips ? MESSAGES_SKIP : MESSAGES_RETRY, db_value(rows, 0, 0), NULL);
+        status = skips ? queue_skip(db, db_value(rows, 0, 0), NULL)
+                       : queue_replay(db, db_value(rows, 0, 0));
     }
     db_rows_free(rows);
     return status;

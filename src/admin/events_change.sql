@@ -42,8 +42,9 @@ SELECT :event_key, event_id FROM (SELECT *, first_at AS received_at FROM :open_f
 -- name: events_select_forwards
 -- Chooses the forwards that an action would change. $8: the keys of the receipts that qualify by themselves.
 -- The action takes: $9 failed forwards, $10 delivered ones, $11 skipped ones. $12: the action is a skip.
--- Returns the receipts to change (keys, number), the keys of all affected events, the forwards (ids, number), and
--- the delivered ones among them (ids, number).
+-- $13: the sinks with latest = on.
+-- Returns the receipts to change (keys, number), the keys of all affected events, the forwards (ids, number),
+-- the delivered ones among them (ids, number), and the number of superseded forwards that were left out.
 WITH matching AS NOT MATERIALIZED (
   SELECT provider, endpoint, event_id, processed_at IS NULL AS unprocessed, :receipt_held AS held
     FROM webhook_inbox WHERE :event_scope
@@ -64,20 +65,23 @@ WITH matching AS NOT MATERIALIZED (
   SELECT *, bool_or(unprocessed OR finished_at IS NULL) OVER event AS unfinished,
          bool_or(state IN ('failing', 'resting')) OVER event AS failed, key IN (SELECT unnest((SELECT $8::text[]))) AS qualifies
     FROM candidates WINDOW event AS (PARTITION BY key)
-), chosen AS (
-  SELECT id, key, state = 'processed' AS replayed FROM with_event_state
+), wanted AS (
+  SELECT id, key, state = 'processed' AS replayed, :message_superseded AS superseded FROM with_event_state
    WHERE redacted IS NOT TRUE AND ($12 OR NOT sending)
      AND CASE WHEN state = 'processed' THEN $10 AND NOT unfinished AND $6 IS NULL
-              WHEN state = 'ignored' THEN $11 AND last_error IS DISTINCT FROM 'superseded by a newer event' -- a stored code
+              WHEN state = 'ignored' THEN $11
               WHEN $12 AND held AND qualifies THEN true
               WHEN state IN ('failing', 'resting')
               THEN $9 AND has_cause AND ($3 IS NULL OR state = ANY (string_to_array($3, ' ')))
               ELSE $12 AND (failed OR qualifies) AND $3 IS NULL AND $6 IS NULL END
+), chosen AS (
+  SELECT * FROM wanted WHERE NOT superseded
 ), receipts (key) AS ( -- an event with an unsent forward is not processed, so its handler is not replayed
   SELECT unnest($8::text[]) EXCEPT SELECT key FROM with_event_state WHERE $10 AND unfinished AND NOT unprocessed
 )
 SELECT ARRAY(TABLE receipts), (SELECT count(*) FROM receipts), ARRAY(TABLE receipts UNION SELECT key FROM chosen),
-       array_agg(id), count(*), array_agg(id) FILTER (WHERE replayed), count(*) FILTER (WHERE replayed)
+       array_agg(id), count(*), array_agg(id) FILTER (WHERE replayed), count(*) FILTER (WHERE replayed),
+       (SELECT count(*) FROM wanted WHERE superseded)
   FROM chosen
 
 -- name: receipt_confirmed
@@ -122,11 +126,11 @@ WITH resolved AS (
 SELECT count(*) + $2 FROM resolved
 
 -- name: events_prepare_forwards
--- Checks the locked forwards $1 again before messages_update changes them, and writes their events' history.
+-- Checks the locked forwards $1 again before they are changed, and writes their events' history.
 -- $2: the forwards that were confirmed as replays; only they lose their hookonce_once marks, and have the reviews of
 -- their contradictions resolved. $3: the action is a skip.
 -- $4: it retries skipped forwards. $5: the keys of the changed receipts, which have their history entry already.
--- Returns the forwards that still qualify, the number of events that are not in $5, and the replays that still qualify.
+-- Returns the forwards that still qualify, and the number of events that are not in $5.
 WITH chosen AS (
   SELECT id, provider, endpoint, event_id, state FROM hookonce_forwards
    WHERE id = ANY ((SELECT $1::bigint[])::bigint[]) AND redacted IS NOT TRUE
@@ -146,4 +150,4 @@ WITH chosen AS (
    WHERE concat_ws(' ', provider, endpoint, event_id) NOT IN (SELECT unnest((SELECT $5::text[])))
   RETURNING 1
 )
-SELECT array_agg(id), (SELECT count(*) FROM remembered), array_agg(id) FILTER (WHERE state = 'processed') FROM chosen
+SELECT array_agg(id), (SELECT count(*) FROM remembered) FROM chosen

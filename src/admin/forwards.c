@@ -2,7 +2,22 @@
 
 #include "admin/sql.h"
 
-extern const char forwards_resend_sql[], forwards_risky_sql[], forwards_rekeying_sql[];
+#include <stdio.h>
+
+extern const char forwards_resend_sql[], forwards_risky_sql[];
+
+const char *forwards_latest_sinks(const struct conf *conf, char out[FORWARDS_LATEST_MAX])
+{
+    size_t len = 0;
+
+    out[0] = '\0';
+    for (int i = 0; conf != NULL && i < conf->sink_count; i++) {
+        if (conf->sinks[i].latest)
+            len += (size_t)snprintf(out + len, FORWARDS_LATEST_MAX - len, "%.*s ",
+                                    CONF_ENDPOINT_MAX, conf->sinks[i].name);
+    }
+    return out;
+}
 
 enum status forwards_count_resend(struct db *db, const char *ids, struct forwards_resend *counts)
 {
@@ -37,51 +52,7 @@ enum status forwards_count_risky(struct db *db, const struct conf *conf, const c
     db_text(&params, replays);
     status = buf_status(&windows, ST_NOMEM);
     if (status == ST_OK)
-        status = db_count(db, forwards_risky_sql, &params, count);
+        status = sql_count(db, forwards_risky_sql, &params, count);
     buf_release(&windows);
     return status;
-}
-
-enum rekeying { REKEY_BY_TRIGGER, REKEY_BY_UPDATE, REKEY_IMPOSSIBLE };
-
-static enum status find_rekeying(struct db *db, enum rekeying *how)
-{
-    struct db_rows *rows;
-    enum status status = db_query(db, forwards_rekeying_sql, NULL, &rows);
-
-    *how = REKEY_IMPOSSIBLE;
-    if (status == ST_OK && db_true(rows, 0, 0))
-        *how = REKEY_BY_TRIGGER;
-    else if (status == ST_OK && db_true(rows, 0, 1))
-        *how = REKEY_BY_UPDATE;
-    db_rows_free(rows);
-    return status;
-}
-
-enum status forwards_count_same_key(struct db *db, const char *ids, int64_t *count)
-{
-    struct forwards_resend counts = {0};
-    enum rekeying how;
-    enum status status = find_rekeying(db, &how);
-
-    if (status == ST_OK && how == REKEY_IMPOSSIBLE)
-        status = forwards_count_resend(db, ids, &counts);
-    *count = counts.unmarked;
-    return status;
-}
-
-/* Does what hookonce_message_replayed does from schema version 27. */
-static const char rekey_sql[] =
-    "UPDATE outbox\n"
-    "   SET payload = payload || jsonb_build_object('replay', extract(epoch FROM now())::text)\n"
-    " WHERE id = ANY ((SELECT $1::bigint[])::bigint[])";
-
-enum status forwards_rekey(struct db *db, const char *ids)
-{
-    struct db_params params = {0};
-    enum rekeying how;
-    enum status status = find_rekeying(db, &how);
-
-    db_text(&params, ids);
-    return status == ST_OK && how == REKEY_BY_UPDATE ? sql_execute(db, rekey_sql, &params) : status;
 }

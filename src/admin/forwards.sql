@@ -11,7 +11,7 @@ SELECT count(mark), count(applied_at) - count(mark), count(*) FILTER (WHERE appl
 -- unconfirmed, except the replays $3.
 --   $2 lines "SINK SECONDS"
 SELECT count(*)
-  FROM outbox
+  FROM :messages_with_state AS m
   LEFT JOIN (SELECT split_part(line, ' ', 1) AS sink, split_part(line, ' ', 2)::bigint AS seconds
                FROM unnest(string_to_array($2, E'\n')) AS line WHERE line <> '') AS windows USING (sink)
  WHERE id = ANY ((SELECT $1::bigint[])::bigint[]) AND id NOT IN (SELECT unnest((SELECT $3::bigint[])))
@@ -20,9 +20,3 @@ SELECT count(*)
              WHERE (provider, endpoint, event_id, reason) = ('outbox', sink, idempotency_key, 'message_may_be_there')
                AND resolved_at IS NULL))
    AND (SELECT true FROM hookonce_applied WHERE message = id) IS NULL
-
--- name: forwards_rekeying
--- Returns whether the trigger hookonce_message_replayed gives a replay its new key, as it does from schema version
--- 27, and whether this role could do so itself.
-SELECT EXISTS (SELECT FROM pg_attribute WHERE attrelid = 'outbox'::regclass AND attname = 'confirmed_at'),
-       has_column_privilege('outbox', 'payload', 'UPDATE')

@@ -1,14 +1,53 @@
 #include "admin/messages.h"
 
 #include "admin/attempts.h"
+#include "admin/forwards.h"
 #include "common/jsonbuild.h"
-#include "outbox/sink_state.h"
+#include "common/text.h"
+#include "conf/tenant.h"
+#include "outbox/queue_actions.h"
+
+#include <stdio.h>
+#include <string.h>
 
 extern const char messages_for_sink_sql[], messages_deliveries_sql[], messages_attempts_sql[],
-    messages_retry_sql[], messages_unblock_sql[], messages_sink_replay_sql[],
-    messages_sink_retry_sql[], messages_remember_sql[];
+    messages_excluded_sql[], messages_remember_sql[];
 
 static const char unsent_states[] = "waiting sending failing resting behind";
+
+static const struct action {
+    const char *default_states, *audit_verb;
+    const char *eligible; /* SQL: the messages that the action can change */
+    enum status (*change)(struct db *db, const char *ids, const char *sink);
+} actions[] = {
+    [MESSAGES_RETRY] = {.default_states = "failing resting",
+                        .audit_verb = "sent again",
+                        .eligible =
+                            "state <> 'sending' AND NOT redacted AND NOT :message_superseded",
+                        .change = queue_retry},
+    [MESSAGES_SKIP] = {.default_states = unsent_states,
+                       .audit_verb = "skipped",
+                       .eligible = "state NOT IN ('published', 'skipped')",
+                       .change = queue_skip},
+};
+
+const struct conf_sink *messages_sink(const struct message_filter *filter)
+{
+    const struct conf *conf = filter->conf;
+
+    for (int i = 0; conf != NULL && filter->sink != NULL && i < conf->sink_count; i++) {
+        if (tenant_same_section(conf->sinks[i].name, filter->sink))
+            return &conf->sinks[i];
+    }
+    return NULL;
+}
+
+bool messages_resends(const struct message_filter *filter)
+{
+    return filter->states != NULL &&
+           (text_has_word(filter->states, "published") ||
+            text_has_word(filter->states, "skipped") || text_has_word(filter->states, "ignored"));
+}
 
 static const char kinds_sql[] =
     "SELECT DISTINCT aggregate_type, event_type FROM outbox\n"
@@ -34,17 +73,18 @@ static void write_kinds(const struct conf_sink *sink, const struct db_rows *rows
  * nothing if the sink is not configured. buf_release must follow in any case. */
 static enum status find_kinds(struct db *db, const struct message_filter *filter, struct buf *kinds)
 {
+    const struct conf_sink *sink = messages_sink(filter);
     struct db_params params = {0};
     struct db_rows *rows = NULL;
     enum status status;
 
     buf_init(kinds, INT32_MAX);
-    if (filter->configured == NULL)
+    if (sink == NULL)
         return ST_OK;
     db_text(&params, filter->states);
     status = db_query(db, kinds_sql, &params, &rows);
     if (status == ST_OK)
-        write_kinds(filter->configured, rows, kinds);
+        write_kinds(sink, rows, kinds);
     db_rows_free(rows);
     return buf_failed(kinds) ? ST_NOMEM : status;
 }
@@ -54,31 +94,58 @@ struct query {
     struct db_params params; /* those of messages_filter in messages.sql */
     const char *with;        /* defines the relation "messages" */
     struct buf kinds;
+    char sink[CONF_ENDPOINT_MAX + 1], latest[FORWARDS_LATEST_MAX];
 };
 
-/* keys: those of a selection, or NULL. buf_release(&query->kinds) must follow. */
+/* Returns the filter's sink without a tenant, or NULL. */
+static const char *sink_name(const struct message_filter *filter, char out[CONF_ENDPOINT_MAX + 1])
+{
+    if (filter->sink == NULL)
+        return NULL;
+    snprintf(out, CONF_ENDPOINT_MAX + 1, "%.*s", (int)strcspn(filter->sink, "/"), filter->sink);
+    return out;
+}
+
+/* Returns the definition of the relation "messages". A search by state or cause may have to pass
+ * over all unfinished messages, so it joins the queue instead of looking each one up. */
+static const char *choose_relation(const struct message_filter *filter, const struct action *action)
+{
+    bool is_page =
+        action == NULL && filter->limit > 0 && filter->states == NULL && filter->cause == NULL;
+
+    if (filter->sink != NULL)
+        return messages_for_sink_sql;
+    if (filter->ids != NULL || is_page || messages_resends(filter))
+        return messages_view.with;
+    return "WITH messages AS NOT MATERIALIZED :unfinished_with_state\n";
+}
+
+/* action: NULL for a list. keys: those of a selection, or NULL. buf_release(&query->kinds) must
+ * follow. */
 static enum status query_init(struct query *query, struct db *db,
-                              const struct message_filter *filter, const char *default_states,
+                              const struct message_filter *filter, const struct action *action,
                               const char *keys)
 {
     struct db_params *params = &query->params;
     enum status status;
 
-    *query =
-        (struct query){.with = filter->sink != NULL ? messages_for_sink_sql : messages_view.with};
+    *query = (struct query){.with = choose_relation(filter, action)};
     status = find_kinds(db, filter, &query->kinds);
     db_text(params, filter->ids);
     db_text(params, filter->type);
     db_text(params, filter->states);
     db_int(params, filter->older);
-    db_text(params, default_states);
+    db_text(params, action != NULL ? action->default_states : unsent_states);
     db_text(params, filter->cause);
     db_int(params, filter->limit);
     db_int(params, filter->offset);
     db_text(params, keys);
     db_text(params, filter->period);
-    db_text(params, filter->sink);
+    db_text(params, sink_name(filter, query->sink));
     db_text(params, query->kinds.data);
+    db_text(params, forwards_latest_sinks(filter->conf, query->latest));
+    db_text(params, filter->sink != NULL ? tenant_of(filter->sink) : NULL);
+    db_bool(params, action == &actions[MESSAGES_RETRY] && messages_resends(filter));
     return status;
 }
 
@@ -88,7 +155,7 @@ static const struct view_column columns[] = {
     {"aggregate_id", "aggregate_id", "aggregate", VIEW_TEXT},
     {"state", "state", "state", VIEW_WORD},
     {"attempts", "attempts", "att", VIEW_NUMBER},
-    {"extract(epoch FROM now() - created_at)::bigint", "age_seconds", "age", VIEW_AGE},
+    {"greatest(extract(epoch FROM now() - created_at), 0)::bigint", "age_seconds", "age", VIEW_AGE},
     {"created_at", "created_at", "created", VIEW_TIME},
     {"array_to_string(delivered_to, ' ')", "delivered_to", "delivered to", VIEW_TEXT},
     {"source_endpoint", "source_endpoint", NULL, VIEW_TEXT},
@@ -110,7 +177,7 @@ enum status messages_list(struct db *db, const struct message_filter *filter, st
 {
     struct view view = messages_view;
     struct query query;
-    enum status status = query_init(&query, db, filter, unsent_states, NULL);
+    enum status status = query_init(&query, db, filter, NULL, NULL);
 
     view.with = query.with;
     *rows = NULL;
@@ -145,72 +212,23 @@ enum status messages_deliveries(struct db *db, const char *ids, struct db_rows *
     return attempts_select(db, &messages_deliveries_view, &params, rows);
 }
 
-static const char skip_sql[] =
-    "UPDATE outbox\n"
-    "   SET published_at = now(), skipped_at = now(), last_error = 'skipped', lease_token = NULL\n"
-    " WHERE id = ANY ((SELECT $1::bigint[])::bigint[])";
-
-/* The trigger hookonce_message_replayed keeps replay_sinks only if the replay changes the column,
- * so the value of an earlier replay is cleared first. */
-static const char sink_clear_replay_sql[] =
-    "UPDATE outbox SET replay_sinks = NULL\n"
-    " WHERE id = ANY ((SELECT $1::bigint[])::bigint[])\n"
-    "   AND published_at IS NOT NULL AND replay_sinks IS NOT NULL";
-
-static const char sink_skip_sql[] =
-    "UPDATE outbox SET skipped_sinks = array_append(skipped_sinks, $3)\n"
-    " WHERE id = ANY ((SELECT $1::bigint[])::bigint[])";
-
-static const char sink_resolve_sql[] =
-    "UPDATE webhook_reviews SET resolved_at = now(), note = $2\n"
-    " WHERE provider = 'outbox' AND endpoint IN ($3, '') AND resolved_at IS NULL\n"
-    "   AND reason <> 'applied_with_error'\n"
-    "   AND (event_id IN (SELECT :message_key FROM outbox\n"
-    "                      WHERE id = ANY ((SELECT $1::bigint[])::bigint[]))) IS TRUE";
-
-static const char sink_resume_sql[] =
-    "UPDATE hookonce_sinks\n"
-    "   SET gone = false, throttled_until = NULL, error = NULL, message = NULL, resume_note = $2\n"
-    " WHERE split_part(name, '/', 1) = $3 AND (gone OR throttled_until > now())";
-
-static const struct action {
-    const char *default_states, *review_note;
-    const char *eligible; /* SQL: the messages that the action can change */
-    /* The statements that make the change, ending with NULL. Their parameters: $1 the ids of the
-     * locked messages, $2 the note for their reviews, $3 the sink. */
-    const char *for_all_sinks[3], *for_one_sink[6];
-} actions[] = {
-    [MESSAGES_RETRY] = {.default_states = "failing resting",
-                        .review_note = "sent again",
-                        .eligible = "state <> 'sending' AND NOT redacted",
-                        .for_all_sinks = {messages_retry_sql, messages_unblock_sql},
-                        .for_one_sink = {sink_clear_replay_sql, messages_sink_replay_sql,
-                                         messages_sink_retry_sql, sink_resolve_sql,
-                                         sink_resume_sql}},
-    [MESSAGES_SKIP] = {.default_states = unsent_states,
-                       .review_note = "skipped",
-                       .eligible = "state NOT IN ('published', 'skipped')",
-                       .for_all_sinks = {skip_sql, messages_unblock_sql},
-                       .for_one_sink = {sink_skip_sql, sink_resolve_sql, sink_resume_sql}},
-};
-
 static const char page_sql[] = "ORDER BY id LIMIT nullif($7, 0) OFFSET $8";
 static const char selected_sql[] = "AND (id::text IN (SELECT unnest((SELECT $9::text[])))) IS TRUE";
 
-/* Selects the messages that match the filter and an SQL condition. ending: the end of the
+/* Selects the messages that match the filter and that the action can change. ending: the end of the
  * statement. keys: the parameter of selected_sql, or NULL. */
 static enum status load(struct db *db, const struct action *action,
-                        const struct message_filter *filter, const char *condition,
-                        const char *ending, const char *keys, struct selection *selection)
+                        const struct message_filter *filter, const char *ending, const char *keys,
+                        struct selection *selection)
 {
     struct query query;
     struct buf sql;
-    enum status status = query_init(&query, db, filter, action->default_states, keys);
+    enum status status = query_init(&query, db, filter, action, keys);
 
     *selection = (struct selection){0};
     buf_init(&sql, SQL_TEXT_MAX);
     buf_format(&sql, "%sSELECT id, key FROM messages WHERE :messages_filter AND %s %s", query.with,
-               condition, ending);
+               action->eligible, ending);
     if (status == ST_OK)
         status = buf_failed(&sql)
                      ? ST_NOMEM
@@ -223,61 +241,35 @@ static enum status load(struct db *db, const struct action *action,
 enum status messages_select(struct db *db, enum message_action action,
                             const struct message_filter *filter, struct selection *selection)
 {
-    return load(db, &actions[action], filter, actions[action].eligible, page_sql, NULL, selection);
+    return load(db, &actions[action], filter, page_sql, NULL, selection);
 }
 
-enum status messages_count_redacted(struct db *db, const struct message_filter *filter,
-                                    int64_t *count)
+enum status messages_count_excluded(struct db *db, const struct message_filter *filter,
+                                    struct messages_excluded *excluded)
 {
-    struct selection redacted;
-    enum status status =
-        load(db, &actions[MESSAGES_RETRY], filter, "redacted", "", NULL, &redacted);
-
-    *count = redacted.count;
-    selection_release(&redacted);
-    return status;
-}
-
-static enum status execute_all(struct db *db, const char *const *statements,
-                               const struct db_params *params)
-{
-    enum status status = ST_OK;
-
-    for (; status == ST_OK && *statements != NULL; statements++)
-        status = sql_execute(db, *statements, params);
-    return status;
-}
-
-enum status messages_update(struct db *db, enum message_action which, const char *keys,
-                            const char *sink)
-{
-    const struct action *action = &actions[which];
-    struct db_params params = {0};
-    int64_t resumed;
+    struct message_filter with_sending = *filter;
+    char states[sizeof(MESSAGE_STATES) * 2];
+    struct db_rows *rows = NULL;
+    struct query query;
+    struct buf sql;
     enum status status;
 
-    db_text(&params, keys);
-    db_text(&params, action->review_note);
-    db_text(&params, sink);
-    if (sink != NULL) {
-        /* The queue's statistics are stale, and a scan would compare each row with each id. */
-        status = db_script(db, "SET LOCAL enable_seqscan = off");
-        return status == ST_OK ? execute_all(db, action->for_one_sink, &params) : status;
+    if (messages_resends(filter)) {
+        snprintf(states, sizeof(states), "sending %s", filter->states);
+        with_sending.states = states;
     }
-    status = execute_all(db, action->for_all_sinks, &params);
-    return status == ST_OK ? sink_state_resume(db, NULL, action->review_note, &resumed) : status;
-}
-
-static const char lock_sql[] =
-    "SELECT FROM outbox WHERE id = ANY ((SELECT $1::bigint[])::bigint[])\n"
-    " ORDER BY id FOR UPDATE";
-
-enum status messages_lock(struct db *db, const char *keys)
-{
-    struct db_params params = {0};
-
-    db_text(&params, keys);
-    return sql_execute(db, lock_sql, &params);
+    status = query_init(&query, db, &with_sending, &actions[MESSAGES_RETRY], NULL);
+    buf_init(&sql, SQL_TEXT_MAX);
+    buf_format(&sql, "%s%s", query.with, messages_excluded_sql);
+    if (status == ST_OK)
+        status = buf_failed(&sql) ? ST_NOMEM : sql_query(db, sql.data, &query.params, &rows);
+    if (status == ST_OK)
+        *excluded = (struct messages_excluded){db_number(rows, 0, 0), db_number(rows, 0, 1),
+                                               db_number(rows, 0, 2)};
+    db_rows_free(rows);
+    buf_release(&sql);
+    buf_release(&query.kinds);
+    return status;
 }
 
 static enum status remember(struct db *db, const char *keys)
@@ -293,17 +285,17 @@ enum status messages_change(struct db *db, enum message_action action,
                             struct actor *actor, int64_t *changed)
 {
     struct selection locked = {0};
-    enum status status = audit_begin(db, actor, actions[action].review_note);
+    char sink[CONF_ENDPOINT_MAX + 1];
+    enum status status = audit_begin(db, actor, actions[action].audit_verb);
 
     *changed = 0;
     if (status != ST_OK)
         return status;
-    status = messages_lock(db, selection->keys);
+    status = queue_lock(db, selection->keys);
     if (status == ST_OK)
-        status = load(db, &actions[action], filter, actions[action].eligible, selected_sql,
-                      selection->keys, &locked);
+        status = load(db, &actions[action], filter, selected_sql, selection->keys, &locked);
     if (status == ST_OK && locked.count > 0)
-        status = messages_update(db, action, locked.keys, filter->sink);
+        status = actions[action].change(db, locked.keys, sink_name(filter, sink));
     if (status == ST_OK && locked.count > 0)
         status = remember(db, locked.keys);
     *changed = locked.count;

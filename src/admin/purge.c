@@ -23,26 +23,25 @@ static const struct purge_step {
     enum purge_age age;
     enum purge_count count;
     const char *sql;
-    const char *optional_table; /* the step is left out unless the role may purge this table */
 } steps[] = {
-    {PURGE_DEAD_LETTERS, PURGED_DEAD_LETTERS, purge_dead_forwards_sql, NULL},
-    {PURGE_DEAD_LETTERS, PURGED_DEAD_LETTERS, purge_dead_letters_sql, NULL},
-    {PURGE_MESSAGES, PURGED_MESSAGES, purge_messages_sql, NULL},
-    {PURGE_KEYS, PURGED_UNTAKEN, purge_untaken_sql, NULL},
-    {PURGE_PAYLOADS, PURGED_OTHER, purge_attempts_sql, "hookonce_attempts"},
-    {PURGE_REVIEWS, PURGED_REVIEWS, purge_reviews_sql, NULL},
-    {PURGE_RESPONSES, PURGED_OTHER, failed_events_settle_sql, NULL},
-    {PURGE_RESPONSES, PURGED_OTHER, purge_test_responses_sql, NULL},
-    {PURGE_RESPONSES, PURGED_OTHER, purge_responses_sql, NULL},
-    {PURGE_RESPONSES, PURGED_OTHER, purge_durations_sql, NULL},
-    {PURGE_RESPONSES, PURGED_OTHER, purge_rejections_sql, NULL},
-    {PURGE_PAYLOADS, PURGED_OTHER, purge_rejections_sql, NULL},
-    {PURGE_RESPONSES, PURGED_OTHER, purge_failures_sql, NULL},
-    {PURGE_RESPONSES, PURGED_OTHER, purge_workers_sql, NULL},
-    {PURGE_KEYS, PURGED_OTHER, purge_history_sql, NULL},
-    {PURGE_KEYS, PURGED_OTHER, purge_index_sql, NULL},
-    {PURGE_PAYLOADS, PURGED_OTHER, purge_signatures_sql, NULL},
-    {PURGE_PAYLOADS, PURGED_VARIANTS, purge_variants_sql, NULL},
+    {PURGE_DEAD_LETTERS, PURGED_DEAD_LETTERS, purge_dead_forwards_sql},
+    {PURGE_DEAD_LETTERS, PURGED_DEAD_LETTERS, purge_dead_letters_sql},
+    {PURGE_MESSAGES, PURGED_MESSAGES, purge_messages_sql},
+    {PURGE_KEYS, PURGED_UNTAKEN, purge_untaken_sql},
+    {PURGE_PAYLOADS, PURGED_OTHER, purge_attempts_sql},
+    {PURGE_REVIEWS, PURGED_REVIEWS, purge_reviews_sql},
+    {PURGE_RESPONSES, PURGED_OTHER, failed_events_settle_sql},
+    {PURGE_RESPONSES, PURGED_OTHER, purge_test_responses_sql},
+    {PURGE_RESPONSES, PURGED_OTHER, purge_responses_sql},
+    {PURGE_RESPONSES, PURGED_OTHER, purge_durations_sql},
+    {PURGE_RESPONSES, PURGED_OTHER, purge_rejections_sql},
+    {PURGE_PAYLOADS, PURGED_OTHER, purge_rejections_sql},
+    {PURGE_RESPONSES, PURGED_OTHER, purge_failures_sql},
+    {PURGE_RESPONSES, PURGED_OTHER, purge_workers_sql},
+    {PURGE_KEYS, PURGED_OTHER, purge_history_sql},
+    {PURGE_KEYS, PURGED_OTHER, purge_index_sql},
+    {PURGE_PAYLOADS, PURGED_OTHER, purge_signatures_sql},
+    {PURGE_PAYLOADS, PURGED_VARIANTS, purge_variants_sql},
 };
 
 /* Runs one transaction and pauses as long as it took, so that deliveries get the disk too. */
@@ -143,10 +142,6 @@ static enum status run_step(struct db *db, const struct purge_step *step, struct
     bool more = true;
     enum status status = ST_OK;
 
-    if (step->optional_table != NULL) {
-        db_until(db, clock_ms() + PURGE_STEP_MS);
-        status = db_can_use(db, step->optional_table, "SELECT, DELETE", &more);
-    }
     while (more && !stop_requested()) {
         struct db_params params = {0};
         struct db_rows *rows;
@@ -262,7 +257,7 @@ enum status purge_preview(struct db *db, struct purge *purge)
     for (int age = 0; age < PURGE_AGES; age++)
         db_int(&params, purge->seconds[age]);
     db_until(db, clock_ms() + SCAN_MS);
-    status = db_query(db, purge_preview_sql, &params, &rows);
+    status = sql_query(db, purge_preview_sql, &params, &rows);
     for (int count = 0; count < PURGED_VARIANTS && status == ST_OK; count++)
         purge->counts[count] = db_number(rows, 0, count);
     db_rows_free(rows);

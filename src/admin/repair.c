@@ -1,4 +1,4 @@
-/* Splits the migrations into statements, lets repair.sql plan with them, and runs the plan. */
+/* Lets repair.sql plan with the list of objects and the migrations' statements; runs the plan. */
 #include "admin/repair.h"
 
 #include "admin/schema.h"
@@ -8,7 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-extern const char repair_plan_sql[], repair_has_table_sql[], repair_prepare_sql[];
+extern const char schema_objects_sql[], repair_plan_sql[], repair_has_table_sql[],
+    repair_prepare_sql[];
 
 /* The first round drops and records, the second creates, and the third finds nothing to do. */
 enum { ROUNDS = 3, JSON_MAX = 1 << 21 };
@@ -31,25 +32,29 @@ static size_t token_length(const char *sql)
     return end != NULL ? (size_t)(end - sql) + strlen(quote) : 1;
 }
 
-/* Appends [version, statement] for each statement, without the comments outside function bodies. */
-static void add_statements(const struct migration *m, struct buf *json)
+/* Appends [version, file, [statement, ...]], without the comments outside function bodies. The
+ * list of objects counts statements as this function does. */
+static void add_migration(const struct migration *m, struct buf *json)
 {
     struct buf text;
+    const char *comma = "";
     size_t len;
 
+    buf_format(json, "%s[%d,\"%s\",[", json->len > 1 ? "," : "", m->version, m->name);
     buf_init(&text, JSON_MAX);
     for (const char *at = m->sql; *at != '\0'; at += len) {
         len = token_length(at);
         if (*at == ';') {
-            buf_format(json, "%s[%d,", json->len > 1 ? "," : "", m->version);
+            buf_text(json, comma);
             jsonquote(text.data, text.len, json);
-            buf_text(json, "]");
+            comma = ",";
             buf_release(&text);
             buf_init(&text, JSON_MAX);
         } else if (strncmp(at, "--", 2) != 0 && (text.len > 0 || strchr(" \n", *at) == NULL)) {
             buf_add(&text, at, len);
         }
     }
+    buf_text(json, "]]");
     if (buf_failed(&text))
         buf_text(json, "?"); /* invalid JSON, so that no plan is made from a part */
     buf_release(&text);
@@ -70,6 +75,20 @@ static enum status read_table(struct db *db, const char *table, bool optional, c
     return status == ST_OK && exists > 0 ? db_query(db, sql, NULL, rows) : status;
 }
 
+enum status repair_query(struct db *db, const char *sql, const struct db_params *params,
+                         struct db_rows **rows)
+{
+    struct buf text;
+    enum status status;
+
+    buf_init(&text, JSON_MAX);
+    buf_text(&text, schema_objects_sql);
+    buf_text(&text, sql);
+    status = buf_failed(&text) ? ST_NOMEM : db_query(db, text.data, params, rows);
+    buf_release(&text);
+    return status;
+}
+
 /* Plans the next round. filled: the array of tables that have rows; NULL: not known yet. */
 static enum status query_plan(struct db *db, const struct repair *repair, const char *filled,
                               struct db_rows **plan)
@@ -85,7 +104,7 @@ static enum status query_plan(struct db *db, const struct repair *repair, const 
     buf_init(&json, JSON_MAX);
     buf_text(&json, "[");
     for (size_t i = 0; i < migrations_count; i++)
-        add_statements(&migrations[i], &json);
+        add_migration(&migrations[i], &json);
     buf_text(&json, "]");
     db_text(&params, json.data);
     db_text(&params, versions != NULL ? db_value(versions, 0, 0) : "{}");
@@ -93,7 +112,7 @@ static enum status query_plan(struct db *db, const struct repair *repair, const 
     db_bool(&params, repair->recreate);
     db_text(&params, origins != NULL ? db_value(origins, 0, 0) : NULL);
     if (status == ST_OK)
-        status = buf_failed(&json) ? ST_NOMEM : db_query(db, repair_plan_sql, &params, plan);
+        status = buf_failed(&json) ? ST_NOMEM : repair_query(db, repair_plan_sql, &params, plan);
     buf_release(&json);
     db_rows_free(origins);
     db_rows_free(versions);

@@ -13,94 +13,68 @@ SET LOCAL row_security = off;
 SET LOCAL check_function_bodies = off
 
 -- name: repair_plan
--- Compares the catalogue with the applied migrations. An object that is missing or differs is restored
--- by running its statements again.
--- $1: the statements of all migrations, as [[version, text], ...]. $2: the recorded versions.
+-- Follows schema_objects.sql, and compares the catalogue with that list. An object that is missing or differs is
+-- restored by running its statements again.
+-- $1: the migrations, as [[version, file, [statement, ...]], ...]. $2: the recorded versions.
 -- $3: the tables that have rows; null if not known yet. $4: lost tables may be created empty.
 -- $5: the number of rows in hookonce_origin; null if the role may not read it.
 -- Returns the obstacle (repair.h), the objects concerned, the script that repairs them or removes the
 -- obstacle, the query that yields $3, whether the script creates an object that needs grants, the schema,
 -- and the lines that report the repair.
-WITH here AS MATERIALIZED (
+, here AS MATERIALIZED (
   SELECT to_regnamespace(quote_ident(current_schema()))::oid AS schema, $2::integer[] AS recorded,
          coalesce($3::text[], '{}') AS filled,
          -- These tables hold only statistics, logs and caches. Their rows do not count as data.
          '{hookonce_versions,hookonce_origin,hookonce_actions,hookonce_index,hookonce_rates,hookonce_durations,
            hookonce_former_bindings,hookonce_rejections,webhook_answers,webhook_responders,webhook_workers}'::text[] AS bookkeeping
 
--- What the migrations create.
+-- What the migrations create, in any version.
+), migrations AS MATERIALIZED (
+  SELECT (item ->> 0)::integer AS version, substr(split_part(item ->> 1, '.', 1), 5) AS name, item -> 2 AS texts
+    FROM jsonb_array_elements($1::jsonb) AS item
 ), statements AS MATERIALIZED (
-  SELECT n, (item ->> 0)::integer AS version, sql, word[1] AS verb,
-         CASE word[1] WHEN 'CREATE' THEN lower(word[2]) END AS kind,
-         CASE word[1] WHEN 'CREATE' THEN word[3] END AS name,
-         CASE WHEN word[2] = 'TABLE' THEN word[3]
-              WHEN word[2] IN ('INDEX', 'TRIGGER') THEN split_part(split_part(flat, ' ON ', 2), ' ', 1)
-              WHEN word[1] = 'DO' AND strpos(sql, 'ALTER TABLE ') > 0
-              THEN split_part(split_part(flat, 'ALTER TABLE ', 2), ' ', 1)
-              WHEN word[1] = 'DO' AND strpos(sql, 'CREATE INDEX ') > 0
-              THEN split_part(split_part(flat, ' ON ', 2), ' ', 1) END AS on_table,
-         word[3] AS subject
-    FROM jsonb_array_elements($1::jsonb) WITH ORDINALITY AS items (item, n),
-         btrim(item ->> 1) AS sql, translate(left(sql, 400), E'\n(', '  ') AS flat,
-         string_to_array(replace(replace(replace(left(flat, 90), 'CREATE OR REPLACE', 'CREATE'),
-                                         'CREATE UNIQUE', 'CREATE'), 'CREATE CONSTRAINT', 'CREATE'), ' ') AS word
-), all_columns AS MATERIALIZED (
-  SELECT on_table, version, verb = 'CREATE' AS original, m.parts[1] AS name
-    FROM statements, regexp_matches(sql, CASE verb WHEN 'CREATE' THEN '(?<=\n    )[a-z_0-9]+(?= )'
-                                                   ELSE '(?<=ADD |ADD COLUMN )[a-z_0-9]+(?= )' END, 'g') AS m (parts)
-   WHERE kind = 'table' OR verb = 'ALTER' AND on_table IS NOT NULL
-), all_functions AS MATERIALIZED (
-  SELECT n, version, name, sql, head, split_part(sql, '$$', 2) AS body,
-         ARRAY(SELECT split_part(btrim(argument, E' \n'), ' ', 2)
-                 FROM unnest(string_to_array(split_part(split_part(head, '(', 2), ')', 1), ',')) AS argument) AS types
-    FROM statements, split_part(sql, '$$', 1) AS head
-   WHERE kind = 'function'
-), private_functions AS MATERIALIZED (
-  SELECT unnest(string_to_array(translate(split_part(revoked, ' FROM ', 1), E',(\n', '   '), ' '))
-    FROM statements, unnest((string_to_array(sql, 'REVOKE ALL ON FUNCTION '))[2:]) AS revoked
-   WHERE verb IN ('REVOKE', 'DO')
+  SELECT version || '.' || n AS id, version, n, sql
+    FROM migrations, jsonb_array_elements_text(texts) WITH ORDINALITY AS items (sql, n)
+), listed AS MATERIALIZED (
+  SELECT row_number() OVER () AS n, * FROM objects
 ), all_relations AS MATERIALIZED (
-  SELECT kind, name, min(version) AS version, min(sql) FILTER (WHERE kind = 'table') AS sql
-    FROM statements WHERE kind IN ('table', 'view', 'sequence') GROUP BY kind, name
--- The names that PostgreSQL gives to the constraints, and to the sequence of a serial column.
-), generated_names (on_table, name) AS MATERIALIZED (
-  SELECT name, name || '_pkey' FROM all_relations WHERE strpos(sql, 'PRIMARY KEY') > 0
-  UNION ALL
-  SELECT name, concat_ws('_', name, replace(parts[1], ', ', '_'), suffix)
-    FROM all_relations,
-         (VALUES ('key', 'UNIQUE \(([^)]+)\)'), ('key', '\n    ([a-z_0-9]+) [^\n]* UNIQUE'),
-                 ('check', 'CHECK \(([a-z_0-9]+)')) AS patterns (suffix, pattern),
-         regexp_matches(sql, pattern, 'g') AS m (parts)
-  UNION ALL
-  SELECT on_table, concat_ws('_', on_table, name, 'seq') FROM all_columns
+  SELECT kind, name, min(since) AS version FROM listed WHERE kind IN ('table', 'view', 'sequence') GROUP BY kind, name
+), all_columns AS MATERIALIZED (
+  SELECT name AS on_table, unnest(details) AS name, since, until FROM listed WHERE kind = 'columns'
+), all_triggers AS MATERIALIZED (
+  SELECT details[1] AS on_table, name, min(since) AS version FROM listed WHERE kind = 'trigger' GROUP BY 1, 2
+), all_parts AS MATERIALIZED (
+  SELECT name AS on_table, unnest(details) AS name FROM listed WHERE kind = 'parts'
 
 -- What the schema has under those names.
 ), found_relations AS MATERIALIZED (
   SELECT r.*, c.oid, c.reltype, c.relowner, c.relrowsecurity,
          relkind = ANY (CASE kind WHEN 'table' THEN '{r,p}' WHEN 'view' THEN '{v}' ELSE '{S}' END::"char"[]) AS same_kind,
          ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped) AS columns,
+         ARRAY(SELECT 'primary key' FROM pg_index WHERE indrelid = c.oid AND indisprimary UNION ALL
+               SELECT 'identity on column ' || attname FROM pg_attribute WHERE attrelid = c.oid AND attidentity <> '') AS keys,
          ARRAY(SELECT tgname::text FROM pg_trigger WHERE tgrelid = c.oid AND NOT tgisinternal) AS triggers,
          ARRAY(SELECT name FROM all_columns WHERE on_table = r.name) AS known_columns
     FROM here, all_relations AS r, pg_class AS c
    WHERE relname = r.name::name AND relnamespace = schema
 ), found_functions AS MATERIALIZED (
-  SELECT f.n, f.version, f.name, f.types, p.oid, proowner, proacl, same_body,
-         same_body AND prosecdef = (strpos(head, 'SECURITY DEFINER') > 0) AND proisstrict = (strpos(head, 'STRICT') > 0)
-           AND (provolatile = 'v') = (head !~ 'IMMUTABLE|STABLE')
-           AND (strpos(head, 'SET search_path') = 0 OR 'search_path=pg_catalog, pg_temp' = ANY (proconfig))
-           AND coalesce(cardinality(proconfig), 0) >= cardinality(string_to_array(head, 'SET ')) - 1 AS same
-    FROM here, all_functions AS f, pg_proc AS p, LATERAL (SELECT replace(prosrc, E'\r', '') = body) AS compared (same_body)
-   WHERE proname = f.name::name AND pronamespace = schema
-     AND ARRAY(SELECT unnest(proargtypes)) = ARRAY(SELECT to_regtype(type)::oid FROM unnest(types) AS type)
+  SELECT f.n, since, until, f.name, p.oid, proacl, same_body,
+         same_body AND prosecdef = ('definer' = ANY (details)) AND proisstrict = ('strict' = ANY (details))
+           AND (provolatile <> 'v') = ('stable' = ANY (details))
+           AND details <@ ('{private,definer,strict,stable}' || proconfig) AS same
+    FROM here, listed AS f JOIN statements ON id = f.statements[1], pg_proc AS p,
+         LATERAL (SELECT strpos(sql, '$$' || replace(prosrc, E'\r', '') || '$$') > 0) AS compared (same_body)
+   WHERE kind = 'function' AND proname = split_part(f.name, '(', 1)::name AND pronamespace = schema
+     AND f.name = format('%s(%s)', proname, oidvectortypes(proargtypes))
 
 -- A name such as outbox or invoices proves nothing: the table is hookonce's only if its columns or triggers are.
 ), own_tables AS MATERIALIZED (
   SELECT r.*, certain
     FROM here, found_relations AS r,
          LATERAL (SELECT count(*) FILTER (WHERE name <> ALL (columns)), count(*)
-                    FROM all_columns WHERE on_table = r.name AND original) AS originals (lost, total),
+                    FROM all_columns WHERE on_table = r.name AND since = r.version AND until IS NULL) AS originals (lost, total),
          LATERAL (SELECT starts_with(name, 'hookonce_')
-                         OR triggers && ARRAY(SELECT name FROM statements WHERE kind = 'trigger')
+                         OR triggers && ARRAY(SELECT name FROM all_triggers)
                          -- Beside hookonce's other tables, it may also have lost one column, or gained some.
                          OR lost + (NOT columns <@ known_columns)::integer
                             <= (EXISTS (SELECT FROM found_relations WHERE kind = 'table' AND starts_with(name, 'hookonce_')))::integer
@@ -117,56 +91,71 @@ WITH here AS MATERIALIZED (
           OR EXISTS (SELECT FROM pg_rewrite AS w JOIN pg_depend ON classid = 'pg_rewrite'::regclass AND objid = w.oid
                       WHERE ev_class = r.oid AND refobjid IN (SELECT oid FROM own_tables)))
 
--- Without a record, the newest migration that has left a trace gives the version.
-), traces AS (
-  SELECT version FROM own
+-- Which migrations have run, even if they are not recorded. Only the first version with an object leaves a trace.
+), traces (kind, version) AS MATERIALIZED (
+  SELECT 'relation', version FROM own
   UNION ALL
-  SELECT c.version FROM all_columns AS c JOIN own_tables AS t ON t.name = on_table AND c.name = ANY (columns)
+  SELECT 'column', min(since) FROM all_columns AS c JOIN own_tables AS t ON t.name = on_table AND c.name = ANY (columns)
+   GROUP BY on_table, c.name
   UNION ALL
-  SELECT min(version) FROM found_functions WHERE same_body GROUP BY oid
-), applied AS MATERIALIZED (
+  SELECT 'trigger', g.version FROM all_triggers AS g JOIN own_tables AS t ON t.name = on_table AND g.name = ANY (triggers)
+  UNION ALL
+  SELECT CASE min(since) WHEN version THEN 'function' ELSE 'replacement' END, version
+    FROM (SELECT since, oid, coalesce(min(since) FILTER (WHERE same) OVER f, min(since) FILTER (WHERE same_body) OVER f) AS version
+            FROM found_functions WINDOW f AS (PARTITION BY oid)) AS compared
+   WHERE version IS NOT NULL GROUP BY oid, version
+), unfinished (version) AS MATERIALIZED (
+  -- The migrations whose result the schema lacks, unless a recorded one has replaced it; and those that would drop a column.
+  SELECT since FROM here, listed AS o LEFT JOIN own AS r USING (name)
+   WHERE (until = ANY (recorded)) IS NOT TRUE
+     AND CASE WHEN o.kind = 'function' THEN until IS NULL AND n NOT IN (SELECT n FROM found_functions WHERE same)
+              WHEN o.kind = 'columns' THEN (details <@ columns) IS NOT TRUE
+              WHEN o.kind IN ('table', 'view', 'sequence') THEN oid IS NULL END
+  UNION
+  SELECT until FROM all_columns AS c JOIN own_tables AS t ON t.name = on_table WHERE c.name = ANY (columns) AND until IS NOT NULL
+), proven AS MATERIALIZED (
   SELECT unnest(recorded) AS version FROM here
-  UNION ALL
-  SELECT generate_series(1, (SELECT max(version) FROM traces)) FROM here WHERE recorded = '{}'
   UNION
-  -- A trigger proves that its migration has run, and with it those since the previous recorded one.
-  SELECT generate_series((SELECT max(v) + 1 FROM unnest(recorded) AS v WHERE v < s.version), s.version)
-    FROM here, statements AS s JOIN own_tables AS t ON t.name = on_table
-   WHERE s.kind = 'trigger' AND s.name = ANY (triggers) AND s.version <> ALL (recorded)
+  -- Without a record, any trace proves a migration, and with it those since the previous recorded one. With a record, a
+  -- new relation or function proves nothing, because it survives the restore of an older dump.
+  SELECT generate_series((SELECT coalesce(max(v), 0) + 1 FROM unnest(recorded) AS v WHERE v < version), version)
+    FROM here, (SELECT DISTINCT * FROM traces) AS t
+   WHERE version <> ALL (recorded)
+     AND (recorded = '{}' OR kind = 'trigger' OR kind IN ('column', 'replacement') AND version NOT IN (TABLE unfinished))
+), applied AS MATERIALIZED (
+  TABLE proven
   UNION
-  -- A migration that only replaces functions or adds columns has left nothing to do if the schema has them all.
-  SELECT version FROM here, statements WHERE recorded <> '{}' AND version <> ALL (recorded) GROUP BY version
-  HAVING bool_and(n IN (SELECT n FROM found_functions WHERE same) OR starts_with(sql, 'INSERT INTO hookonce_versions ')
-                  OR verb = 'ALTER' AND (SELECT bool_and((c.name = ANY (t.columns)) IS TRUE)
-                                           FROM all_columns AS c LEFT JOIN own_tables AS t ON t.name = c.on_table
-                                          WHERE (c.version, c.on_table) = (statements.version, statements.on_table)) IS TRUE)
+  -- Running this one again would undo a recorded one.
+  SELECT since FROM here, listed WHERE until = ANY (recorded) AND since NOT IN (TABLE unfinished)
+  UNION
+  -- The next migration has run too if its result is there, and running it again would fail.
+  SELECT version + 1 FROM proven
+   WHERE version + 1 NOT IN (TABLE unfinished)
+     AND version + 1 IN (SELECT version FROM own UNION ALL
+                         SELECT until FROM all_columns WHERE on_table IN (SELECT name FROM own_tables))
 ), state AS MATERIALIZED (
   SELECT here.*, recorded = '{}' AND EXISTS (SELECT FROM applied) AS unrecorded,
          NOT filled <@ bookkeeping AS has_data,
          -- This release does not know what a later one must have.
-         (SELECT max(version) FROM applied) > (SELECT max(version) FROM statements) AS is_newer,
+         (SELECT max(version) FROM applied) > (SELECT max(version) FROM migrations) AS is_newer,
          (SELECT mode() WITHIN GROUP (ORDER BY relowner) FROM own_tables)::regrole AS owner
     FROM here
 
--- What differs.
+-- What differs from the objects of the applied migrations.
+), expected AS MATERIALIZED (
+  SELECT * FROM listed WHERE since IN (TABLE applied) AND (until <= (SELECT max(version) FROM applied)) IS NOT TRUE
+), scripts AS MATERIALIZED (
+  SELECT e.n, string_agg(sql, E';\n' ORDER BY version, s.n) AS sql
+    FROM expected AS e, unnest(e.statements) AS id JOIN statements AS s USING (id) WHERE version IN (TABLE applied) GROUP BY e.n
 ), functions AS MATERIALIZED (
-  SELECT f.*, found.oid, found.same, found.proacl
-    FROM (SELECT DISTINCT ON (name, types) name, types, sql, n AS last, min(n) OVER (PARTITION BY name, types) AS n,
-                 format('%s(%s)', name, array_to_string(types, ', ')) AS signature,
-                 name IN (TABLE private_functions) AS private
-            FROM all_functions AS f WHERE version IN (TABLE applied) ORDER BY name, types, f.n DESC) AS f
-         LEFT JOIN found_functions AS found ON found.n = f.last
+  SELECT n, split_part(e.name, '(', 1) AS name, e.name AS signature, 'private' = ANY (details) AS private, oid, same, proacl
+    FROM expected AS e LEFT JOIN found_functions USING (n) WHERE kind = 'function'
 ), missing AS MATERIALIZED (
-  SELECT * FROM all_relations WHERE version IN (TABLE applied) AND name NOT IN (SELECT name FROM own)
+  SELECT n, kind, name FROM expected WHERE kind IN ('table', 'view', 'sequence') AND name NOT IN (SELECT name FROM own)
 ), defects (name, defect) AS (
-  SELECT t.name, 'column ' || c.name FROM own_tables AS t JOIN all_columns AS c ON on_table = t.name
-   WHERE c.version IN (TABLE applied) AND c.name <> ALL (columns)
-  UNION
-  SELECT name, 'primary key' FROM own_tables AS t
-   WHERE strpos(sql, 'PRIMARY KEY') > 0 AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = t.oid AND indisprimary)
-  UNION
-  SELECT name, 'identity on column id' FROM own_tables AS t
-   WHERE strpos(sql, 'AS IDENTITY') > 0 AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = t.oid AND attidentity <> '')
+  SELECT name, CASE e.kind WHEN 'columns' THEN 'column ' || detail ELSE detail END
+    FROM own_tables JOIN expected AS e USING (name), unnest(details) AS detail
+   WHERE e.kind IN ('columns', 'keys') AND detail <> ALL (columns || keys)
 ), incomplete AS MATERIALIZED (
   SELECT name, string_agg('no ' || defect, ', ' ORDER BY defect) AS defects FROM defects GROUP BY name
 
@@ -190,14 +179,11 @@ WITH here AS MATERIALIZED (
                   SELECT FROM pg_constraint AS c
                    WHERE c.oid = objid AND conrelid = t.oid
                      -- NOT NULL has a row here since PostgreSQL 18. Constraint triggers are checked below.
-                     AND (contype IN ('n', 't') OR conname::text IN (SELECT name FROM generated_names WHERE on_table = t.name)))
+                     AND (contype IN ('n', 't') OR conname::text IN (SELECT name FROM all_parts WHERE on_table = t.name)))
                 WHEN 'pg_proc' THEN objid NOT IN (SELECT oid FROM found_functions)
-                WHEN 'pg_trigger' THEN (SELECT tgname::text FROM pg_trigger WHERE oid = objid)
-                                       NOT IN (SELECT name FROM statements WHERE kind = 'trigger')
-                WHEN 'pg_class' THEN (SELECT relname::text NOT IN (SELECT name FROM generated_names WHERE on_table = t.name)
-                                             AND strpos($1::text, ' ' || relname || ' ON ') = 0
-                                             AND relname::text NOT IN (SELECT name FROM statements WHERE kind = 'index')
-                                        FROM pg_class WHERE oid = objid)
+                WHEN 'pg_trigger' THEN (SELECT tgname::text FROM pg_trigger WHERE oid = objid) NOT IN (SELECT name FROM all_triggers)
+                WHEN 'pg_class' THEN (SELECT relname::text FROM pg_class WHERE oid = objid)
+                                     NOT IN (SELECT name FROM all_parts WHERE on_table = t.name)
                 ELSE true END)
 
 ), obstacles (obstacle, name, script) AS (
@@ -206,7 +192,7 @@ WITH here AS MATERIALIZED (
   SELECT 2, relname, NULL FROM state, pg_class
    WHERE unrecorded AND relnamespace = schema AND relkind = 'r' AND starts_with(relname, 'hookonce_')
      AND relname::text NOT IN (SELECT name FROM all_relations)
-     AND (SELECT max(version) FROM applied) = (SELECT max(version) FROM statements)
+     AND (SELECT max(version) FROM applied) >= (SELECT max(since) FROM all_columns)
   UNION ALL
   SELECT 3, format('%s (%s)', name, defects),
          format('CREATE TABLE %1$s.saved_%2$s AS TABLE %1$s.%2$s; DROP TABLE %1$s.%2$s CASCADE;', schema::regnamespace, name)
@@ -217,8 +203,9 @@ WITH here AS MATERIALIZED (
 
 -- Stubs under the names of functions that a pending migration creates.
 ), stubs AS MATERIALIZED (
-  SELECT DISTINCT oid, name FROM found_functions
-   WHERE starts_with(name, 'hookonce_') AND (name, types) NOT IN (SELECT name, types FROM functions)
+  SELECT DISTINCT oid, split_part(name, '(', 1) AS name FROM found_functions
+   WHERE starts_with(name, 'hookonce_') AND name NOT IN (SELECT signature FROM functions)
+     AND since > (SELECT coalesce(max(version), 0) FROM applied)
 
 -- The first round: drop, and record the version, so that the next round does not depend on traces.
 ), first_round (n, label, script) AS (
@@ -230,31 +217,28 @@ WITH here AS MATERIALIZED (
   SELECT 2, 'function ' || name, 'DROP FUNCTION ' || oid::regprocedure FROM stubs
   UNION ALL
   SELECT 3, 'the record of applied migrations',
-         concat_ws('; ', (SELECT replace(sql, 'CREATE TABLE', 'CREATE TABLE IF NOT EXISTS') FROM all_relations WHERE name = 'hookonce_versions'),
-                   (SELECT string_agg(CASE WHEN verb = 'DO' THEN sql ELSE sql || ' ON CONFLICT DO NOTHING' END, '; ' ORDER BY n)
-                      FROM statements
-                     WHERE verb IN ('INSERT', 'DO') AND strpos(sql, ' (version, name) VALUES ') > 0
-                       AND version IN (TABLE applied) AND version <> ALL (recorded)))
+         (SELECT replace(sql, 'CREATE TABLE', 'CREATE TABLE IF NOT EXISTS') FROM expected JOIN scripts USING (n)
+           WHERE kind = 'table' AND name = 'hookonce_versions')
+         || (SELECT format('; INSERT INTO hookonce_versions (version, name) VALUES %s ON CONFLICT DO NOTHING',
+                           string_agg(format('(%s, %L)', version, name), ', ' ORDER BY version))
+               FROM migrations WHERE version IN (TABLE applied) AND version <> ALL (recorded))
     FROM state WHERE NOT recorded @> ARRAY(TABLE applied)
   UNION ALL
   -- A dump without grants lets everyone run every function.
   SELECT 4, NULL, format('REVOKE ALL ON FUNCTION %s FROM PUBLIC', signature) FROM state, functions
    WHERE unrecorded AND private AND oid IS NOT NULL AND proacl IS NULL AND NOT EXISTS (TABLE droppable)
 
--- The second round: run the statements of each object again, in their original order.
+-- The second round: run the statements of each object again, in the order of the list.
 ), second_round (n, label, script) AS (
-  SELECT n, m.kind || ' ' || m.name, sql
-    FROM (SELECT kind, name FROM missing) AS m JOIN statements AS s
-         ON m.name = coalesce(CASE verb WHEN 'DROP' THEN (SELECT min(on_table) FROM statements WHERE kind = 'index' AND name = s.subject)
-                                        ELSE on_table END, s.name)
-   WHERE version IN (TABLE applied)
+  SELECT n, kind || ' ' || name, sql FROM missing JOIN scripts USING (n)
   UNION ALL
-  SELECT n, 'trigger ' || s.name, s.sql FROM statements AS s JOIN own_tables AS t ON t.name = on_table
-   WHERE s.kind = 'trigger' AND s.version IN (TABLE applied) AND s.name <> ALL (triggers)
+  SELECT n, coalesce('table ' || (SELECT name FROM missing WHERE name = details[1]), 'trigger ' || e.name), sql
+    FROM expected AS e JOIN scripts USING (n)
+   WHERE kind = 'trigger' AND NOT EXISTS (SELECT FROM own_tables WHERE name = details[1] AND e.name = ANY (triggers))
   UNION ALL
-  SELECT n, 'disabled trigger ' || s.name, format('ALTER TABLE %s ENABLE TRIGGER %s', t.name, s.name)
-    FROM statements AS s JOIN own_tables AS t ON t.name = on_table JOIN pg_trigger ON tgrelid = t.oid AND tgname = s.name::name
-   WHERE s.kind = 'trigger' AND s.version IN (TABLE applied) AND tgenabled IN ('D', 'R')
+  SELECT n, 'disabled trigger ' || e.name, format('ALTER TABLE %s ENABLE TRIGGER %s', t.name, e.name)
+    FROM expected AS e JOIN own_tables AS t ON t.name = details[1] JOIN pg_trigger ON tgrelid = t.oid AND tgname = e.name::name
+   WHERE e.kind = 'trigger' AND tgenabled IN ('D', 'R')
   UNION ALL
   -- Replacing cannot change the result type or the names of parameters. After a DROP, the grants are repeated.
   SELECT n, 'function ' || name,
@@ -263,7 +247,7 @@ WITH here AS MATERIALIZED (
                                 regexp_replace(sql, '^CREATE FUNCTION', 'CREATE OR REPLACE FUNCTION'), signature,
                                 (SELECT string_agg(format('GRANT EXECUTE ON FUNCTION %s TO %s;', signature, grantee::regrole), ' ')
                                    FROM aclexplode(proacl) WHERE grantee <> 0)))
-    FROM functions WHERE same IS NOT TRUE
+    FROM functions JOIN scripts USING (n) WHERE same IS NOT TRUE
   UNION ALL
   -- The row's unknown identity makes migrate advance the sequences, as after any restore.
   SELECT 1000000, 'the row of hookonce_origin',

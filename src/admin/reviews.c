@@ -13,7 +13,7 @@ static const struct view_column columns[] = {
     {"reason", "reason", "reason", VIEW_WORD},
     {"event_id", "event_id", "event", VIEW_WORD},
     {"endpoint", "endpoint", "endpoint", VIEW_TEXT},
-    {"extract(epoch FROM now() - created_at)::bigint", "age_seconds", "age", VIEW_AGE},
+    {"greatest(extract(epoch FROM now() - created_at), 0)::bigint", "age_seconds", "age", VIEW_AGE},
     {"created_at", "created_at", NULL, VIEW_TIME},
     {"detail::text", "detail", NULL, VIEW_LINE},
     {"coalesce((detail ->> 'error') || ': ' || (detail ->> 'advice'), detail::text)", NULL,
@@ -40,7 +40,7 @@ static const struct view_column brief_columns[] = {
      "             FROM jsonb_each_text(detail - 'advice'))\n"
      "     ELSE detail::text END",
      "summary", "detail", VIEW_LINE},
-    {"extract(epoch FROM now() - created_at)::bigint", "age_seconds", "age", VIEW_AGE},
+    {"greatest(extract(epoch FROM now() - created_at), 0)::bigint", "age_seconds", "age", VIEW_AGE},
     {reviews_source_sql, "source_event_id", NULL, VIEW_TEXT},
     {"reason", "reason", NULL, VIEW_WORD},
     {"endpoint", "endpoint", NULL, VIEW_WORD},
@@ -68,7 +68,8 @@ static const struct view_column resolved_columns[] = {
     {"reason", "reason", "reason", VIEW_WORD},
     {"event_id", "event_id", "event", VIEW_WORD},
     {"endpoint", "endpoint", "endpoint", VIEW_TEXT},
-    {"extract(epoch FROM now() - resolved_at)::bigint", "resolved_seconds", "resolved", VIEW_AGE},
+    {"extract(epoch FROM greatest(now(), resolved_at) - resolved_at)::bigint", "resolved_seconds",
+     "resolved", VIEW_AGE},
     {"created_at", "created_at", NULL, VIEW_TIME},
     {"resolved_at", "resolved_at", NULL, VIEW_TIME},
     {"detail::text", "detail", NULL, VIEW_LINE},
@@ -167,25 +168,18 @@ enum status reviews_resolve(struct db *db, int64_t id, struct actor *actor,
 /* The columns of reviews_contradiction_sql. */
 enum { IS_CONTRADICTION, FORWARD_IDS, FORWARD_DELIVERED };
 
-static enum status find_obstacle(struct db *db, const struct db_rows *rows, const char **obstacle)
+/* Returns why the review has no replay; NULL if it has one. */
+static const char *find_obstacle(const struct db_rows *rows)
 {
-    int64_t same_key = 0;
-    enum status status = ST_OK;
-
     if (db_rows_count(rows) == 0)
-        *obstacle = "is not open";
-    else if (!db_true(rows, 0, IS_CONTRADICTION))
-        *obstacle = "is not about a forward that was applied with an error, so it has no replay";
-    else if (db_value(rows, 0, FORWARD_IDS) == NULL)
-        *obstacle = "is about an event that was purged or erased, which cannot be replayed";
-    else if (!db_true(rows, 0, FORWARD_DELIVERED))
-        *obstacle = "is about a forward that was requeued: replay it once it is delivered";
-    else
-        status = forwards_count_same_key(db, db_value(rows, 0, FORWARD_IDS), &same_key);
-    if (same_key > 0)
-        *obstacle = ADVICE("needs a new Hookonce-Key for its replay: run hookonce migrate first",
-                           "needs a new Hookonce-Key for its replay: upgrade the database first");
-    return status;
+        return "is not open";
+    if (!db_true(rows, 0, IS_CONTRADICTION))
+        return "is not about a forward that was applied with an error, so it has no replay";
+    if (db_value(rows, 0, FORWARD_IDS) == NULL)
+        return "is about an event that was purged or erased, which cannot be replayed";
+    if (!db_true(rows, 0, FORWARD_DELIVERED))
+        return "is about a forward that was requeued: replay it once it is delivered";
+    return NULL;
 }
 
 enum status reviews_replay(struct db *db, int64_t id, struct actor *actor, const char **obstacle)
@@ -201,7 +195,7 @@ enum status reviews_replay(struct db *db, int64_t id, struct actor *actor, const
     db_int(&params, id);
     status = db_query(db, reviews_contradiction_sql, &params, &rows);
     if (status == ST_OK)
-        status = find_obstacle(db, rows, obstacle);
+        *obstacle = find_obstacle(rows);
     if (status == ST_OK && *obstacle == NULL)
         status = events_replay_forwards(db, db_value(rows, 0, FORWARD_IDS), &changed);
     db_rows_free(rows);

@@ -3,8 +3,6 @@
 
 #include "common/clock.h"
 
-enum { SQL_MAX = 1 << 20 };
-
 extern const char schema_next_index_sql[], schema_denial_sql[], schema_elsewhere_sql[],
     schema_missing_sql[], schema_collisions_sql[], schema_unexpected_roles_sql[];
 
@@ -37,17 +35,18 @@ static const char has_old_version_sql[] =
     "SELECT 1 FROM schema_migrations\n"
     " WHERE version = $1 AND (SELECT name FROM schema_migrations WHERE version = 1) = 'inbox'";
 
-/* Runs a query with the session's schema as $1 and a text as $2. *rows is NULL if the result is no
- * row or null. */
-static enum status query_with_text(struct db *db, const char *sql, const char *text,
-                                   struct db_rows **rows)
+typedef enum status query_fn(struct db *, const char *, const struct db_params *,
+                             struct db_rows **);
+
+/* Runs a query with the session's schema as $1. *rows is NULL if the result is no row or null. */
+static enum status query_with(query_fn *query, struct db *db, const char *sql,
+                              struct db_rows **rows)
 {
     struct db_params params = {0};
     enum status status;
 
     db_text(&params, db_schema(db));
-    db_text(&params, text);
-    status = db_query(db, sql, &params, rows);
+    status = query(db, sql, &params, rows);
     if (status == ST_OK && (db_rows_count(*rows) == 0 || db_value(*rows, 0, 0) == NULL)) {
         db_rows_free(*rows);
         *rows = NULL;
@@ -57,7 +56,7 @@ static enum status query_with_text(struct db *db, const char *sql, const char *t
 
 static enum status query_schema(struct db *db, const char *sql, struct db_rows **rows)
 {
-    return query_with_text(db, sql, NULL, rows);
+    return query_with(db_query, db, sql, rows);
 }
 
 static enum status query_bool(struct db *db, const char *sql, const struct db_params *params,
@@ -230,26 +229,12 @@ enum status schema_missing(struct db *db, struct db_rows **rows)
     return query_schema(db, schema_missing_sql, rows);
 }
 
-/* Runs a query with the text of all migrations as $2. */
-static enum status query_with_migrations(struct db *db, const char *sql, struct db_rows **rows)
-{
-    struct buf files;
-    enum status status;
-
-    buf_init(&files, SQL_MAX);
-    for (size_t i = 0; i < migrations_count; i++)
-        buf_text(&files, migrations[i].sql);
-    status = query_with_text(db, sql, files.data, rows);
-    buf_release(&files);
-    return status;
-}
-
 enum status schema_name_collisions(struct db *db, struct db_rows **rows)
 {
-    return query_with_migrations(db, schema_collisions_sql, rows);
+    return query_with(repair_query, db, schema_collisions_sql, rows);
 }
 
 enum status schema_unexpected_roles(struct db *db, struct db_rows **rows)
 {
-    return query_with_migrations(db, schema_unexpected_roles_sql, rows);
+    return query_with(repair_query, db, schema_unexpected_roles_sql, rows);
 }

@@ -68,20 +68,19 @@ SELECT CASE name WHEN '$user' THEN quote_ident(current_user) ELSE first END,
    AND (current_schema() IS NULL OR name <> '$user' AND to_regnamespace(first) IS NULL)
 
 -- name: schema_collisions
--- Lists another application's relations that have the name of a table in the migrations $2. Returns
--- no row if the schema already has an inbox.
+-- Follows schema_objects.sql. Lists another application's relations that have the name of one of its
+-- tables. Returns no row if the schema already has an inbox.
 SELECT string_agg(quote_ident(relname), ', ' ORDER BY relname), quote_ident(nspname)
   FROM pg_class JOIN pg_namespace AS n ON n.oid = relnamespace
  WHERE nspname = coalesce($1, current_schema())
-   AND strpos($2, format(E'\nCREATE TABLE %s (', relname)) > 0
+   AND relname::text IN (SELECT name FROM objects WHERE kind = 'table')
    AND to_regclass(format('%I.webhook_handlers', nspname)) IS NULL
  GROUP BY nspname
 
 -- name: schema_unexpected_roles
--- Lists the roles that have privileges on the whole inbox, as a host's default grants give them, and
--- the tables and views of the migrations $2 that they can reach. Roles with column privileges are left
--- out, because those come from roles.sql. The subquery filters by schema before strpos, which is slow
--- for the relations of a thousand other sites.
+-- Follows schema_objects.sql. Lists the roles that have privileges on the whole inbox, as a host's
+-- default grants give them, and hookonce's tables and views that they can reach. Roles with column
+-- privileges are left out, because those come from roles.sql.
 SELECT string_agg(DISTINCT role, ', '), string_agg(DISTINCT c.oid::regclass::text, ', '),
        json_agg(DISTINCT role)
   FROM pg_class AS inbox, pg_class AS c,
@@ -91,8 +90,7 @@ SELECT string_agg(DISTINCT role, ', '), string_agg(DISTINCT c.oid::regclass::tex
    AND c.relnamespace = (SELECT relnamespace FROM pg_class
                           WHERE oid = to_regclass('webhook_inbox'))
    AND c.relkind IN ('r', 'p', 'v') AND cardinality(c.relacl) > 1
-   AND (strpos($2, format(E'\nCREATE TABLE %s (', c.relname)) > 0
-        OR strpos($2, format(E'\nCREATE VIEW %s AS', c.relname)) > 0)
+   AND c.relname = ANY (ARRAY(SELECT name::name FROM objects WHERE kind IN ('table', 'view')))
    AND given.grantee NOT IN (c.relowner, current_user::regrole)
    AND given.grantee IN (SELECT grantee FROM aclexplode(inbox.relacl))
    AND given.grantee NOT IN (SELECT grantee FROM pg_attribute, aclexplode(attacl)

@@ -145,10 +145,13 @@ SELECT (extract(epoch FROM (TABLE indexed)) * 1000000)::bigint, (extract(epoch F
 -- name: search_messages
 -- A FROM clause: the newest $2 messages of the events whose ids are the lines of $1. A message is found by its
 -- source event, or by a key that begins with "webhook:" and the event's id.
-  FROM (SELECT * FROM outbox WHERE source_event_id = ANY (string_to_array($1, E'\n'))
-        UNION
-        SELECT near.* FROM unnest(string_to_array($1, E'\n')) AS event,
-               LATERAL (SELECT * FROM outbox WHERE idempotency_key >= 'webhook:' || event || ':'
-                         ORDER BY idempotency_key LIMIT 5) AS near
-         WHERE starts_with(idempotency_key, 'webhook:' || event || ':')) AS o
- ORDER BY o.id DESC LIMIT $2
+  FROM :messages_with_state AS o
+ WHERE id = ANY (ARRAY(
+         SELECT id FROM outbox WHERE source_event_id = ANY (string_to_array($1, E'\n'))
+         UNION
+         SELECT id FROM unnest(string_to_array($1, E'\n')) AS event,
+                LATERAL (SELECT id, idempotency_key FROM outbox WHERE idempotency_key >= 'webhook:' || event || ':'
+                          ORDER BY idempotency_key LIMIT 5) AS near
+          WHERE starts_with(idempotency_key, 'webhook:' || event || ':')
+          ORDER BY id DESC LIMIT $2))
+ ORDER BY o.id DESC

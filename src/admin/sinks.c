@@ -1,8 +1,11 @@
 #include "admin/sinks.h"
 
+#include "admin/sql.h"
+#include "outbox/queue_actions.h"
+
 #include <string.h>
 
-extern const char sinks_make_due_sql[], sinks_backlog_sql[], sinks_libraries_sql[];
+extern const char sinks_backlog_sql[], sinks_libraries_sql[];
 
 enum status sinks_pause(struct db *db, const char *name, struct actor *actor, int64_t *changed)
 {
@@ -14,14 +17,6 @@ enum status sinks_pause(struct db *db, const char *name, struct actor *actor, in
     return audit_end(db, actor, sink_state_pause(db, name, actor->note, changed), changed);
 }
 
-static enum status make_due(struct db *db, const char *name)
-{
-    struct db_params params = {0};
-
-    db_text(&params, name);
-    return sql_execute(db, sinks_make_due_sql, &params);
-}
-
 enum status sinks_resume(struct db *db, const char *name, struct actor *actor, int64_t *changed)
 {
     enum status status = audit_begin(db, actor, "resumed");
@@ -31,7 +26,7 @@ enum status sinks_resume(struct db *db, const char *name, struct actor *actor, i
         return status;
     status = sink_state_resume(db, name, actor->note, changed);
     if (status == ST_OK && *changed > 0)
-        status = make_due(db, name);
+        status = queue_make_due(db, name);
     return audit_end(db, actor, status, changed);
 }
 
@@ -78,7 +73,7 @@ enum status sinks_backlog(struct db *db, const struct conf *conf, struct sink_ba
 
     if (conf->sink_count == 0)
         return ST_OK;
-    status = db_query(db, sinks_backlog_sql, NULL, &rows);
+    status = sql_query(db, sinks_backlog_sql, NULL, &rows);
     for (int i = 0; status == ST_OK && i < conf->sink_count; i++)
         sum_up(&conf->sinks[i], rows, &sinks[i]);
     db_rows_free(rows);
@@ -87,13 +82,17 @@ enum status sinks_backlog(struct db *db, const struct conf *conf, struct sink_ba
 
 enum status sinks_libraries(struct db *db, struct db_rows **rows)
 {
-    return db_query(db, sinks_libraries_sql, NULL, rows);
+    enum { LIBRARIES_SINCE = 31 }; /* the schema version */
+
+    *rows = NULL;
+    return db_schema_version(db) < LIBRARIES_SINCE ? ST_OK
+                                                   : db_query(db, sinks_libraries_sql, NULL, rows);
 }
 
 bool sinks_library(const struct db_rows *rows, const struct conf_sink *sink,
                    struct sdk_report *report)
 {
-    if (sink->type != SINK_HTTP || sink->forwarded == NULL)
+    if (rows == NULL || sink->type != SINK_HTTP || sink->forwarded == NULL)
         return false;
     for (int row = 0; row < db_rows_count(rows); row++) {
         if (strcmp(db_value(rows, row, LIBRARY_SINK), sink->name) == 0) {

@@ -43,6 +43,8 @@ void spool_health_local(const struct conf *conf, struct spool_health *health)
         !spool_measure(&s, &local->usage) || !spool_was_outside(&s) ||
         !spool_fits(&s, &local->usage, SPOOL_SMALL_FILE))
         memcpy(local->error, s.error, sizeof(local->error));
+    local->database_full =
+        local->usage.files > 0 && spool_marker_age(&s, SPOOL_NO_SPACE) < INT64_MAX;
     /* A monitoring user may not read the directory, and sees the spool as this host reported it. */
     if (s.error_number != EACCES || is_conf_user(conf))
         local->name = conf->spool.path;
@@ -103,8 +105,9 @@ enum status spool_state_level(const struct spool_state *state)
 
     if (state->error[0] != '\0')
         return ST_CHECK_CRITICAL;
-    return u->bad + u->failing > 0 || u->oldest_seconds >= OVERDUE_SECONDS ? ST_CHECK_WARNING
-                                                                           : ST_OK;
+    return state->database_full || u->bad + u->failing > 0 || u->oldest_seconds >= OVERDUE_SECONDS
+               ? ST_CHECK_WARNING
+               : ST_OK;
 }
 
 const char *spool_state_summary(const struct spool_state *state, char out[SPOOL_SUMMARY_MAX])
@@ -120,7 +123,9 @@ const char *spool_state_summary(const struct spool_state *state, char out[SPOOL_
                    text_age(u->oldest_seconds, age));
     if (state->error[0] != '\0')
         buf_format(&line, "; %s", state->error);
-    if (u->failing > 0)
+    if (state->database_full)
+        buf_text(&line, "; " DB_DISK_FULL);
+    else if (u->failing > 0)
         buf_format(&line, "; %" PRId64 " cannot be stored: see the log", u->failing);
     else if (u->oldest_seconds >= OVERDUE_SECONDS)
         buf_text(&line, ADVICE("; with the database up, run hookonce worker --drain on that host",

@@ -17,9 +17,6 @@
     X(receipt_filtered)                                                                            \
     X(forwards_finished)                                                                           \
     X(failure_reviews_of_chosen)                                                                   \
-    X(message_key)                                                                                 \
-    X(message_redacted)                                                                            \
-    X(messages_with_state)                                                                         \
     X(variant_in_review)                                                                           \
     X(variant_undecided)                                                                           \
     X(variant_pending)                                                                             \
@@ -46,6 +43,8 @@
     /* erase.sql */                                                                                \
     X(erase_redacted)                                                                              \
     X(erase_failure_open)                                                                          \
+    /* events.sql */                                                                               \
+    X(events_page)                                                                                 \
     /* events_change.sql */                                                                        \
     X(receipt_qualifies)                                                                           \
     X(receipt_origin)                                                                              \
@@ -62,7 +61,25 @@
     X(search_hits)                                                                                 \
     /* timeline.sql */                                                                             \
     X(timeline_messages)                                                                           \
+    /* message_state.sql */                                                                        \
+    X(message_key)                                                                                 \
+    X(message_redacted)                                                                            \
+    X(finished_state)                                                                              \
+    X(delivery_state)                                                                              \
+    X(lease_is_valid)                                                                              \
+    X(queued_deliveries)                                                                           \
+    X(queued_messages)                                                                             \
+    X(message_progress)                                                                            \
+    X(unfinished_outbox)                                                                           \
+    X(unfinished_messages)                                                                         \
+    X(unfinished_deliveries)                                                                       \
+    X(message_columns)                                                                             \
+    X(unfinished_with_state)                                                                       \
+    X(messages_with_state)                                                                         \
+    /* outbox/forward/forward.sql */                                                               \
+    X(forward_superseded)                                                                          \
     /* messages.sql */                                                                             \
+    X(message_superseded)                                                                          \
     X(messages_filter)                                                                             \
     /* variants.sql */                                                                             \
     X(variant_differences)                                                                         \

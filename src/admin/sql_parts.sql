@@ -79,39 +79,6 @@ CASE WHEN processed_at IS NOT NULL THEN coalesce(outcome, 'processed')
         AND reason IN ('parked', 'attempts_exhausted') OFFSET 0) AS r)))
 
 
--- Messages: these parts are about a row of outbox.
-
--- name: message_key
--- The id by which sinks and users know a message.
-coalesce(idempotency_key, 'outbox:' || id)
-
--- name: message_redacted
--- The payload was purged or erased. Rows from before db/016_sinks.sql show this only by an empty payload.
-coalesce(redacted, isfinite(published_at) AND payload = '{}', false)
-
--- name: messages_with_state
--- A relation of all messages with their keys and states. The view hookonce_messages has the same states, but no ids.
--- maybe_unsent repeats the condition of the index hookonce_outbox_unsent, which finds ignored and skipped messages.
--- first_lease is the end of a forward's first lease, which at first only its queue has.
-(SELECT id, idempotency_key, aggregate_type, aggregate_id, event_type, payload, created_at, published_at,
-        CASE WHEN first_lease IS NULL THEN attempts ELSE 1 END AS attempts,
-        last_error, delivered_to, source_provider, source_endpoint, source_event_id,
-        :message_key AS key, :message_redacted AS redacted,
-        published_at IS NOT NULL AND (delivered_to IS NULL OR last_error IS NOT NULL OR skipped_at IS NOT NULL) AS maybe_unsent,
-        CASE WHEN published_at IS NOT NULL
-             THEN CASE WHEN skipped_at IS NOT NULL OR last_error = 'skipped' THEN 'skipped'
-                       WHEN delivered_to IS NULL THEN 'ignored' ELSE 'published' END
-             WHEN available_at = 'infinity' AND attempts > 0 THEN 'resting'
-             WHEN available_at = 'infinity' AND attempts = 0 THEN 'behind'
-             WHEN coalesce(first_lease, CASE WHEN lease_token IS NOT NULL THEN available_at END) > now() THEN 'sending'
-             WHEN attempts = 0 AND last_error IS NULL AND first_lease IS NULL THEN 'waiting'
-             ELSE 'failing' END AS state
-   FROM outbox,
-        LATERAL (SELECT CASE WHEN published_at IS NULL AND attempts = 0 AND sink IS NOT NULL
-                             THEN (SELECT available_at FROM hookonce_queue
-                                    WHERE message_id = id AND lease_token IS NOT NULL LIMIT 1) END) AS queued (first_lease))
-
-
 -- Variants: these parts are about a row v of webhook_variants.
 
 -- name: variant_in_review
@@ -238,4 +205,6 @@ left(md5(concat_ws(' ', :message_error_source)), 8)
  AND ($6::text IS NULL OR processed_at IS NULL AND (:event_key IN (SELECT unnest((SELECT ARRAY(
         SELECT :event_key FROM webhook_inbox WHERE processed_at IS NULL AND :receipt_cause_filter
         UNION ALL
-        SELECT :event_key FROM hookonce_forwards WHERE finished_at IS NULL AND :message_cause_filter))))) IS TRUE))
+        SELECT :event_key FROM hookonce_forwards
+         WHERE finished_at IS NULL
+           AND (id IN (SELECT unnest(ARRAY(SELECT id FROM :unfinished_messages AS m WHERE :message_cause_filter)))) IS TRUE))))) IS TRUE))

@@ -63,7 +63,7 @@ enum status timeline_load(struct db *db, const char *event_id, const char *endpo
 }
 
 static const char reviews_sql[] =
-    "SELECT id, reason, extract(epoch FROM now() - created_at)::bigint, resolved_at IS NULL,\n"
+    "SELECT id, reason, greatest(extract(epoch FROM now() - created_at), 0)::bigint, resolved_at IS NULL,\n"
     "       coalesce(note, '')\n"
     "  FROM webhook_reviews\n"
     " WHERE :endpoint_filter AND event_id = $2\n"

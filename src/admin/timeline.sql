@@ -33,14 +33,13 @@
 -- name: timeline_messages
 -- A part: a relation of the messages and forwards of the receipt i.
 (
-  SELECT * FROM :messages_with_state AS m
-   WHERE (source_provider, source_endpoint, source_event_id) = (i.provider, i.endpoint, i.event_id)
-  UNION ALL
-  -- A message without a recorded source is found by its key.
-  SELECT * FROM (SELECT * FROM :messages_with_state AS m
-                  WHERE idempotency_key >= 'webhook:' || i.event_id || ':'
-                  ORDER BY idempotency_key LIMIT 50) AS near
-   WHERE source_event_id IS NULL AND starts_with(idempotency_key, 'webhook:' || i.event_id || ':')
+  SELECT * FROM :messages_with_state AS m WHERE id = ANY (ARRAY(
+    SELECT id FROM outbox WHERE (source_provider, source_endpoint, source_event_id) = (i.provider, i.endpoint, i.event_id)
+    UNION ALL
+    -- A message without a recorded source is found by its key.
+    SELECT id FROM (SELECT id, idempotency_key, source_event_id FROM outbox
+                     WHERE idempotency_key >= 'webhook:' || i.event_id || ':' ORDER BY idempotency_key LIMIT 50) AS near
+     WHERE source_event_id IS NULL AND starts_with(idempotency_key, 'webhook:' || i.event_id || ':')))
 )
 
 -- name: timeline_attempts

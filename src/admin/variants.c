@@ -21,7 +21,8 @@ static const struct view_column columns[] = {
     {":variant_state", "state", "state", VIEW_WORD},
     {"deliveries", "deliveries", "deliveries", VIEW_NUMBER},
     {"review_id", "review", "review", VIEW_NUMBER},
-    {"extract(epoch FROM now() - received_at)::bigint", "age_seconds", "age", VIEW_AGE},
+    {"greatest(extract(epoch FROM now() - received_at), 0)::bigint", "age_seconds", "age",
+     VIEW_AGE},
     {"received_at", "received", NULL, VIEW_TIME},
     {"applied_as", "applied_as", NULL, VIEW_TEXT},
     {0},
@@ -30,7 +31,8 @@ static const struct view_column columns[] = {
 static const struct view_column brief_columns[] = {
     {"event_type", "event_type", "event", VIEW_TEXT},
     {"event_id", "event_id", "event", VIEW_WORD},
-    {"extract(epoch FROM now() - received_at)::bigint", "age_seconds", "age", VIEW_AGE},
+    {"greatest(extract(epoch FROM now() - received_at), 0)::bigint", "age_seconds", "age",
+     VIEW_AGE},
     {0},
 };
 

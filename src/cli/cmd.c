@@ -183,11 +183,10 @@ enum status cmd_db_fail(struct db *db, enum status status)
                 "such as the tables' owner, or see db/roles.sql: %s",
                 "insufficient privileges: connect as another role, such as the tables' owner, or see db/roles.sql: %s"),
             error);
+    if (db_disk_full(error))
+        return cmd_fail(status, DB_DISK_FULL " (%s): " DB_DISK_FULL_ADVICE, error);
     if (strncmp(error, "22021 ", 6) == 0)
         return cmd_fail(status, "a value is not valid UTF-8: check the input's encoding: %s",
-                        error);
-    if (strncmp(error, "55000 ", 6) == 0) /* schema 24 has tables without a replica identity */
-        return cmd_fail(status, "%s; if the database has a publication, run hookonce migrate",
                         error);
     if (strncmp(error, "42P01 ", 6) == 0 && (rows = find_other_inbox(db)) != NULL)
         return report_elsewhere(db, rows, status, "");

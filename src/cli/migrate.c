@@ -1,6 +1,7 @@
 #include "cli/migrate.h"
 
 #include "admin/audit.h"
+#include "admin/bindings.h"
 #include "admin/schema.h"
 #include "common/audience.h"
 #include "outbox/restore.h"
@@ -144,10 +145,19 @@ static void print_result(const struct repair *repair, int applied)
     printf("\n");
 }
 
-static enum status migrate(struct db *db, const struct cmd *cmd, bool recreate)
+static enum status adopt_restored(struct db *db, bool *advanced)
+{
+    enum status status = restore_adopt(db, advanced);
+
+    if (status == ST_OK)
+        status = bindings_refresh(db);
+    return status == ST_OK ? status : cmd_db_fail(db, status);
+}
+
+static enum status migrate(struct db *db, const struct cmd *cmd, struct migrate_options options)
 {
     struct command c = {.cmd = cmd, .db = db}; /* for the audit log */
-    struct repair repair = {.recreate = recreate};
+    struct repair repair = {.recreate = options.recreate};
     int applied;
     bool advanced = false;
     enum status status = schema_migrate(db, &repair, &applied);
@@ -161,7 +171,7 @@ static enum status migrate(struct db *db, const struct cmd *cmd, bool recreate)
         status = audit_record(
             db, cmd_actor(&c, repair.objects[0] != '\0' ? "repaired the schema" : NULL), applied);
     if (status == ST_OK)
-        status = restore_detect(db, &advanced);
+        status = options.restored ? adopt_restored(db, &advanced) : restore_detect(db, &advanced);
     if (advanced)
         puts(RESTORE_NOTICE);
     return status == ST_OK ? build_index(db) : status;
@@ -177,5 +187,5 @@ enum status migrate_tables(struct db *db, const struct cmd *cmd, struct migrate_
                                ADVICE(". To create a second, empty inbox, use --second", ""));
     if (status == ST_OK)
         status = check_schema(db);
-    return status == ST_OK ? migrate(db, cmd, options.recreate) : status;
+    return status == ST_OK ? migrate(db, cmd, options) : status;
 }

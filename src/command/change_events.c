@@ -45,12 +45,6 @@ static void warn_forwards(const struct events_change *change)
             " delivered forward%s with a new Hookonce-Key and deletes any hookonce_once mark, "
             "so the application repeats the effect; --handler-only avoids that",
             replays, replays == 1 ? "" : "s");
-    if (change->forwards.same_key > 0)
-        (void)cmd_fail(ST_OK,
-                       "%" PRId64
-                       " cannot get a new Hookonce-Key, so an application that stores the key "
-                       "ignores the replay: run hookonce migrate, then replay",
-                       change->forwards.same_key);
     if (change->forwards.risky > 0)
         (void)cmd_fail(ST_OK, FORWARDS_RISKY_WARNING, change->forwards.risky);
     if (change->action == EVENTS_SKIP && count > 0)
@@ -132,6 +126,8 @@ enum status change_events(struct command *c, enum events_action action, const ch
         (void)cmd_fail(
             ST_OK, "%" PRId64 " excluded by the endpoint's livemode or account setting%s",
             change.excluded, c->conf == NULL ? " at delivery: --config checks them again" : "");
+    if (change.forwards.superseded > 0)
+        (void)cmd_fail(ST_OK, FORWARDS_SUPERSEDED_NOTE, change.forwards.superseded);
     if (status == ST_OK && change.selection.count == 0 && action != EVENTS_SKIP)
         warn_paused(c);
     if (status == ST_OK)

@@ -56,6 +56,10 @@ static enum status confirm_and_apply(struct command *c, struct backfill *backfil
         puts(backfill->skips ? "nothing to skip" : "nothing to forward");
         return ST_OK;
     }
+    if (backfill->elsewhere != NULL && !backfill->skips)
+        printf("%s: if that is the same application under another name, it applies them again, "
+               "because their keys differ\n",
+               backfill->elsewhere);
     if (!cmd_confirmed(c, backfill->missing, "event",
                        backfill->skips ? "be skipped and never forwarded" : "be forwarded",
                        &status))

@@ -3,11 +3,12 @@
 
 #include "admin/attempts.h"
 #include "admin/events.h"
-#include "admin/forwards.h"
 #include "admin/messages.h"
+#include "admin/resend.h"
 #include "admin/sinks.h"
 #include "cli/ids.h"
 #include "cli/print.h"
+#include "common/audience.h"
 #include "common/text.h"
 
 #include <inttypes.h>
@@ -24,7 +25,7 @@ enum { PAGE_ROWS = 50 }; /* with --page alone, as in the list */
     [STATE] = {"state", "STATE", "only these states (default: " states ")", CMD_WORD,                       \
                .words = MESSAGE_STATES},                                                           \
     [OLDER] = {"older", "TIME", "only messages older than this: 90m, 24h, 30d", CMD_SECONDS},      \
-    [SINK] = {"sink", "NAME", "only deliveries to this sink"},                                     \
+    [SINK] = {"sink", "NAME", "only deliveries to this sink, or to SINK/TENANT"},                                     \
     [CAUSE] = {"cause", "CAUSE", CAUSE_HELP}
 #define ACTION_OPTIONS                                                                             \
     [NOTE] = {"note", "TEXT", "the reason, for the audit log"},                                    \
@@ -58,13 +59,19 @@ const struct conf_sink *outbox_sink_find(const struct conf *conf, const char *si
     return NULL;
 }
 
+/* Returns whether the configuration has the sink of a name that may be SINK/TENANT. */
+static bool is_configured(const struct conf *conf, const char *sink)
+{
+    return messages_sink(&(struct message_filter){.conf = conf, .sink = sink}) != NULL;
+}
+
 /* Warns if the configuration has no such sink. That is no error, because another host may define
  * it. Either argument may be NULL. */
 static void warn_unknown_sink(const struct conf *conf, const char *sink)
 {
-    if (conf != NULL && sink != NULL && outbox_sink_find(conf, sink) == NULL)
-        (void)cmd_fail(ST_OK, "%s has no sink %s: check the name, unless another host defines it",
-                       conf->source, sink);
+    if (conf != NULL && sink != NULL && !is_configured(conf, sink))
+        (void)cmd_fail(ST_OK, "%s has no sink %.*s: check the name, unless another host defines it",
+                       conf->source, (int)strcspn(sink, "/"), sink);
 }
 
 static struct message_filter read_filter(const struct command *c, int64_t limit, int64_t offset)
@@ -75,7 +82,7 @@ static struct message_filter read_filter(const struct command *c, int64_t limit,
                                    .older = c->number[OLDER],
                                    .period = c->period,
                                    .sink = c->value[SINK],
-                                   .configured = outbox_sink_find(c->conf, c->value[SINK]),
+                                   .conf = c->conf,
                                    .limit = limit,
                                    .offset = offset};
 }
@@ -98,43 +105,26 @@ static enum status report_none(const struct command *c, const char *eligible)
     return ST_OK;
 }
 
-static enum status warn_redacted(struct db *db, const struct message_filter *filter)
+static enum status print_notes(struct db *db, const struct message_filter *filter,
+                               const struct selection *selection)
 {
-    int64_t count = 0;
-    enum status status = messages_count_redacted(db, filter, &count);
+    struct resend_notes notes;
+    enum status status = resend_describe(db, filter, selection, &notes);
 
-    if (count > 0)
-        (void)cmd_fail(ST_OK, "%" PRId64 " excluded: a redacted message is never sent again",
-                       count);
+    for (int i = 0; i < notes.count; i++)
+        (void)cmd_fail(ST_OK, "%s", notes.of[i].text);
     return status;
 }
 
-static enum status warn_forwards(const struct command *c, const struct selection *selection)
+static void warn_still_paused(struct db *db, const struct message_filter *filter)
 {
-    struct forwards_resend counts = {0};
-    int64_t risky = 0;
-    enum status status = forwards_count_resend(c->db, selection->keys, &counts);
+    bool paused;
 
-    if (status == ST_OK)
-        status = forwards_count_risky(c->db, c->conf, selection->keys, NULL, &risky);
-    if (risky > 0)
-        (void)cmd_fail(ST_OK, FORWARDS_RISKY_WARNING, risky);
-    if (counts.marked > 0)
+    if (resend_is_paused(db, filter, &paused) == ST_OK && paused)
         (void)cmd_fail(ST_OK,
-                       "%" PRId64 " marked by hookonce_once will not be sent again: "
-                       "to repeat an effect, use hookonce replay ID",
-                       counts.marked);
-    if (counts.confirmed > 0)
-        (void)cmd_fail(ST_OK,
-                       "%" PRId64 " confirmed by the application will be sent with the same key: "
-                       "to repeat an effect, use hookonce replay ID",
-                       counts.confirmed);
-    if (counts.unmarked > 0)
-        (void)cmd_fail(ST_OK,
-                       "%" PRId64 " already forwarded without hookonce_once: "
-                       "the application may repeat the effect",
-                       counts.unmarked);
-    return status;
+                       ADVICE("sink %s is paused: its messages wait for hookonce outbox resume",
+                              "sink %s is paused: its messages wait until you resume it"),
+                       filter->sink);
 }
 
 static enum status confirm_and_change(struct command *c, enum message_action action,
@@ -167,17 +157,17 @@ static enum status run_action(struct command *c, enum message_action action)
     filter.ids = ids.data;
     if (action == MESSAGES_RETRY && c->aliased &&
         (c->count > 0 || (filter.sink != NULL && c->period != NULL)) && filter.states == NULL)
-        filter.states = "failing resting published"; /* outbox replay */
+        filter.states = MESSAGE_STATES_RESENT; /* outbox replay */
     if (action == MESSAGES_SKIP && filter.ids != NULL && filter.states == NULL)
         filter.states = "waiting sending failing resting behind ignored";
-    if (status == ST_OK && action == MESSAGES_RETRY)
-        status = warn_redacted(c->db, &filter);
     if (status == ST_OK)
         status = messages_select(c->db, action, &filter, &selection);
     if (status == ST_OK && action == MESSAGES_RETRY)
-        status = warn_forwards(c, &selection);
+        status = print_notes(c->db, &filter, &selection);
     if (status == ST_OK)
         status = confirm_and_change(c, action, &filter, &selection);
+    if (status == ST_OK && action == MESSAGES_RETRY && !c->dry_run)
+        warn_still_paused(c->db, &filter);
     selection_release(&selection);
     buf_release(&ids);
     return status;
@@ -200,7 +190,7 @@ static enum status outbox_retry_check(struct command *c)
 
 static enum status outbox_retry(struct command *c)
 {
-    if (c->value[SINK] != NULL && outbox_sink_find(c->conf, c->value[SINK]) == NULL)
+    if (c->value[SINK] != NULL && !is_configured(c->conf, c->value[SINK]))
         return cmd_fail(ST_USAGE, "the configuration has no sink %s: check the name and --config",
                         c->value[SINK]);
     return run_action(c, MESSAGES_RETRY);
@@ -212,8 +202,10 @@ static const struct cmd cmd_outbox_retry = {
     .args = "[ID...]",
     .summary = "retry failed messages, or replay published ones",
     .text = "outbox replay also selects published messages, by ID or by --sink with a period.\n"
-            "Redacted messages are never sent again. Gone or throttled sinks are tried\n"
-            "again; paused sinks stay paused.",
+            "It resends, with the same keys, all that was unfinished at any time in that\n"
+            "period: after restoring a receiver, give the time of its backup as --since.\n"
+            "Redacted messages and superseded forwards are never sent again. Gone or\n"
+            "throttled sinks are tried again; paused sinks stay paused.",
     .options = retry_options,
     .needs = CMD_URL | CMD_DB | CMD_YES | CMD_DRY | CMD_PERIOD,
     .seconds = 300,
@@ -320,15 +312,6 @@ static enum status check_sink_name(struct command *c)
                : cmd_fail(ST_USAGE, "%s needs one sink name", c->cmd->name);
 }
 
-/* Warns like warn_unknown_sink, for a name that may be SINK/TENANT. */
-static void warn_unknown_destination(const struct conf *conf, const char *name)
-{
-    char sink[CONF_ENDPOINT_MAX + 1];
-
-    snprintf(sink, sizeof(sink), "%.*s", (int)strcspn(name, "/"), name);
-    warn_unknown_sink(conf, sink);
-}
-
 /* For --dry-run: finds out whether the sink is not yet in the wanted state. Resuming a sink also
  * ends the holds that its tenants' receivers have asked for. */
 static enum status preview_sink(const struct command *c, enum sink_state wanted, int64_t *changed)
@@ -356,7 +339,7 @@ static enum status outbox_pause(struct command *c)
 
     if (status != ST_OK)
         return status;
-    warn_unknown_destination(c->conf, sink);
+    warn_unknown_sink(c->conf, sink);
     printf("sink %s %s\n", sink,
            changed == 0 ? "is already paused"
            : c->dry_run ? "would be paused"
@@ -375,7 +358,7 @@ static enum status outbox_resume(struct command *c)
     if (status != ST_OK)
         return status;
     if (changed == 0)
-        warn_unknown_destination(c->conf, sink);
+        warn_unknown_sink(c->conf, sink);
     printf("sink %s %s\n", sink,
            changed == 0 ? "is already active"
            : c->dry_run ? "would be resumed"

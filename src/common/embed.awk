@@ -3,11 +3,13 @@
 # In a .sql file, the line "-- name: NAME" begins the string NAME_sql, which runs to the next such
 # line. A file without these lines is one string that is named after the file: style.css becomes
 # style_css. Empty lines and whole-line comments ("-- text") of SQL are left out, because they would
-# be sent to the server with every statement that is not prepared.
+# be sent to the server with every statement that is not prepared. The line "-- include: NAME"
+# stands for an earlier string of the same file, or for one that "-- part: NAME" begins for that use alone.
 
 function finish() {
-    if (text != "")
+    if (text != "" && !is_part)
         printf "const char %s[] =\n%s;\n", name, text
+    strings[name] = text
     text = ""
 }
 
@@ -18,10 +20,13 @@ FNR == 1 {
     sub(/\./, "_", name)
 }
 
-is_sql && /^-- name: / {
+is_sql && /^-- (name|part): / {
     finish()
+    is_part = $2 == "part:"
     name = $3 "_sql"
 }
+
+is_sql && /^ *-- include: / { text = text strings[$3 "_sql"] }
 
 is_sql && /^ *(--( .*)?)?$/ { next }
 

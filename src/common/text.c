@@ -22,7 +22,7 @@ enum {
 const char *text_age(int64_t seconds, char out[TEXT_AGE_MAX])
 {
     if (seconds < 60)
-        snprintf(out, TEXT_AGE_MAX, "%" PRId64 "s", seconds);
+        snprintf(out, TEXT_AGE_MAX, "%" PRId64 "s", seconds < 0 ? 0 : seconds);
     else if (seconds < 3600)
         snprintf(out, TEXT_AGE_MAX, "%" PRId64 "m %" PRId64 "s", seconds / 60, seconds % 60);
     else if (seconds < 86400)

@@ -6,6 +6,7 @@
 #include "admin/forwards.h"
 #include "admin/messages.h"
 #include "admin/pause.h"
+#include "admin/resend.h"
 #include "admin/sinks.h"
 #include "child.h"
 #include "events.h"
@@ -44,6 +45,14 @@ const char *action_option(const struct page *p, const char *field, const char *o
     return value;
 }
 
+void action_confirmation_end(struct page *p, const struct selection *selection)
+{
+    page_hidden(p, "selection", selection->fingerprint);
+    page_primary(p, fields_get(&p->form, "deed"), "Confirm");
+    buf_text(&p->html, "</form>\n");
+    ui_card_end(&p->html);
+}
+
 /* Adds a form that repeats the request, bound to the selection. */
 static void add_confirmation(struct page *p, const struct selection *selection)
 {
@@ -63,16 +72,11 @@ static void add_confirmation(struct page *p, const struct selection *selection)
     page_form(p, "");
     for (size_t i = 0; i < ARRAY_LEN(kept); i++)
         page_hidden(p, kept[i], fields_get(&p->form, kept[i]));
-    page_hidden(p, "selection", selection->fingerprint);
-    page_primary(p, fields_get(&p->form, "deed"), "Confirm");
-    buf_text(&p->html, "</form>\n");
-    ui_card_end(&p->html);
+    action_confirmation_end(p, selection);
 }
 
-/* Begins the page of an action by filter. Returns true if the user has confirmed this selection;
- * otherwise the page asks "COUNT NOUNs will EFFECT", unless the selection is empty. */
-static bool action_confirmed(struct page *p, const struct selection *selection, const char *noun,
-                             const char *effect)
+bool action_is_confirmed(struct page *p, const struct selection *selection, const char *noun,
+                         const char *effect)
 {
     const char *shown = fields_get(&p->form, "selection");
     char heading[160];
@@ -95,7 +99,17 @@ static bool action_confirmed(struct page *p, const struct selection *selection, 
             &p->html,
             "<p class=\"notice warn\">The matching %ss differ from those you saw. Nothing was changed yet.</p>\n",
             noun);
-    add_confirmation(p, selection);
+    return false;
+}
+
+/* Like action_is_confirmed, and adds the form that confirms. */
+static bool action_confirmed(struct page *p, const struct selection *selection, const char *noun,
+                             const char *effect)
+{
+    if (action_is_confirmed(p, selection, noun, effect))
+        return true;
+    if (selection->count > 0)
+        add_confirmation(p, selection);
     return false;
 }
 
@@ -201,6 +215,8 @@ static enum status select_and_apply(struct page *p, struct events_change *change
         action_report(p, true, "nothing to %s", events_wording(change->action)->verb);
     if (change->forwards.risky > 0)
         action_report(p, false, FORWARDS_RISKY_WARNING, change->forwards.risky);
+    if (change->forwards.superseded > 0)
+        action_report(p, true, FORWARDS_SUPERSEDED_NOTE, change->forwards.superseded);
     if (change->excluded > 0)
         action_report(p, false,
                       "%" PRId64 " excluded by the endpoint's livemode or account setting",
@@ -252,10 +268,10 @@ static enum status change_messages(struct page *p, enum message_action what,
 enum status action_messages(struct page *p, const struct action *action, const char *ids)
 {
     const enum message_action what = (enum message_action)action->variant;
-    struct message_filter filter = {.ids = ids};
+    struct message_filter filter = {.ids = ids, .conf = p->conf};
     struct selection selection = {0};
+    struct resend_notes notes = {0};
     struct actor actor;
-    int64_t risky = 0;
     enum status status;
 
     action_actor(p, action, ids, &actor);
@@ -267,14 +283,14 @@ enum status action_messages(struct page *p, const struct action *action, const c
     }
     status = messages_select(p->db, what, &filter, &selection);
     if (status == ST_OK && what == MESSAGES_RETRY)
-        status = forwards_count_risky(p->db, p->conf, selection.keys, NULL, &risky);
+        status = resend_describe(p->db, &filter, &selection, &notes);
     if (status == ST_OK &&
         (ids != NULL || action_confirmed(p, &selection, "message", "be sent again")))
         status = change_messages(p, what, &filter, &selection, &actor);
     else if (status == ST_OK && selection.count == 0)
         action_report(p, true, "no matching messages");
-    if (risky > 0)
-        action_report(p, false, FORWARDS_RISKY_WARNING, risky);
+    for (int i = 0; i < notes.count; i++)
+        ui_notice(&p->html, notes.of[i].warns ? TONE_WARN : TONE_INFO, notes.of[i].text);
     selection_release(&selection);
     return status;
 }

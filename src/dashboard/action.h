@@ -36,6 +36,12 @@ const char *action_option(const struct page *p, const char *field, const char *o
 void action_report(struct page *p, bool good, const char *format, ...) PRINTF_LIKE(3, 4);
 /* Reports a change that is missing from the audit log. */
 void action_check_logged(struct page *p, const struct actor *actor);
+/* Begins the page of an action by filter. Returns true if the user has confirmed this selection;
+ * otherwise the heading is "COUNT NOUNs will EFFECT", unless the selection is empty. */
+bool action_is_confirmed(struct page *p, const struct selection *selection, const char *noun,
+                         const char *effect) MUST_CHECK;
+/* Ends the form and the card of a confirmation with the button that is bound to the selection. */
+void action_confirmation_end(struct page *p, const struct selection *selection);
 
 /* In action.c. */
 enum status action_events(struct page *p, const struct action *action,
@@ -57,7 +63,13 @@ enum status action_review_subject(struct page *p, const struct action *action,
 enum status action_preview(struct page *p, const struct action *action,
                            const char *value) MUST_CHECK;
 
-/* In action_command.c. */
+/* In action_resend.c. Reads the form's sink, tenant and since. */
+enum status action_resend(struct page *p, const struct action *action,
+                          const char *value) MUST_CHECK;
+
+/* In action_command.c. action_run_replay runs outbox replay without asking. */
+enum status action_run_replay(struct page *p, const char *sink, const char *since,
+                              const char *until) MUST_CHECK;
 enum status action_reconcile(struct page *p, const struct action *action,
                              const char *endpoint) MUST_CHECK;
 enum status action_resume(struct page *p, const struct action *action,

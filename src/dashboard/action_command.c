@@ -78,6 +78,19 @@ enum status action_reconcile(struct page *p, const struct action *action UNUSED,
     return run_command(p, &cmd_reconcile, (const char *[]){"--since", "--type", NULL}, endpoint);
 }
 
+enum status action_run_replay(struct page *p, const char *sink, const char *since,
+                              const char *until)
+{
+    struct child child = {
+        .args = {"replay", "--yes", "--sink", sink, "--since", since, "--until", until},
+        .count = 8};
+    enum status status = child_run(p, &cmd_outbox, &child);
+
+    if (status == ST_OK)
+        add_output(p, &child);
+    return status;
+}
+
 enum status action_resume(struct page *p, const struct action *action UNUSED, const char *endpoint)
 {
     return run_command(p, &cmd_resume, (const char *[]){"--note", NULL}, endpoint);

@@ -20,6 +20,7 @@ static const struct action actions[] = {
     {"skip-all", "skip", action_events, EVENTS_SKIP, .needs_note = true},
     {"send", "outbox retry", action_messages, MESSAGES_RETRY, "id", .batch = BATCH_ALL},
     {"send-all", "outbox retry", action_messages, MESSAGES_RETRY, .field = NULL},
+    {"resend", "outbox replay", action_resend, .field = NULL},
     {"drop", "outbox skip", action_messages, MESSAGES_SKIP, "id", .batch = BATCH_ALL},
     {"pause", "outbox pause", action_sink, 1, .field = "sink"},
     {"resume", "outbox resume", action_sink, 0, .field = "sink"},

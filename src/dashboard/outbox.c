@@ -115,6 +115,41 @@ out:
     return status;
 }
 
+static bool has_tenants(const struct conf *conf)
+{
+    for (int i = 0; i < conf->count; i++) {
+        if (conf->endpoints[i].has_tenants)
+            return true;
+    }
+    return false;
+}
+
+static void add_resend(struct page *p)
+{
+    struct buf *out = &p->html;
+
+    if (!p->changes || p->conf == NULL || p->conf->sink_count == 0)
+        return;
+    ui_card(out, "Resend after a restore");
+    html_element(out, "p",
+                 "If you restore a sink's receiver from a backup, it loses what it has received "
+                 "since. Pause the sink, restore the receiver, resend, and resume the sink. Give a "
+                 "time a few minutes before the backup began.");
+    page_form(p, "");
+    buf_text(out, "<label>sink <select name=\"sink\">");
+    for (int i = 0; i < p->conf->sink_count; i++)
+        html_element(out, "option", p->conf->sinks[i].name);
+    buf_text(out, "</select></label>");
+    if (has_tenants(p->conf))
+        buf_text(out,
+                 "<label>tenant<input name=\"tenant\" size=\"10\" placeholder=\"all\"></label>");
+    buf_text(out, "<label>time of the backup<input name=\"since\" required size=\"16\" "
+                  "placeholder=\"2026-12-31 03:00\"></label>");
+    page_button(p, "resend", "Count messages", false);
+    buf_text(out, "</form>\n");
+    ui_card_end(out);
+}
+
 static void add_form(struct page *p, const struct db_rows *rows)
 {
     page_form(p, "all");
@@ -162,8 +197,10 @@ enum status outbox_page(struct page *p)
     page_begin(p, NULL, "Outbox", 0);
     page_subtitle(p, "Messages and forwards on their way to your services.");
     status = add_sinks(p);
-    if (status == ST_OK)
+    if (status == ST_OK) {
         add_messages(p, rows);
+        add_resend(p);
+    }
     db_rows_free(rows);
     return status;
 }

@@ -9,6 +9,7 @@
 #include "inbox/refetch.h"
 #include "provider/id_rules.h"
 
+#include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,6 +17,7 @@
 
 extern const char receipt_keys_sql[];
 
+enum { OCCURRENCES_SCHEMA = 33 };
 enum { INDEX, KEY, PREVIOUS_KEY, TYPE, STORED_PAYLOAD, PAYLOAD, SAME_DIGEST };
 
 /* The older ids of scheme_table.c are looked up by the statements that write receipts. */
@@ -113,6 +115,47 @@ static enum status look_up(struct db *db, struct delivery *d, struct buf *events
     return status;
 }
 
+/* Adds the type of a recurring event to the member "occurrences", unless it is there already. */
+static void add_occurrence(const struct delivery *d, int i, const struct event *event,
+                           struct buf *out)
+{
+    size_t before = out->len;
+
+    (void)i;
+    if (!event_recurs(d->endpoint, event))
+        return;
+    buf_text(out, before == 0 ? "\"occurrences\":{" : ",");
+    jsonquote(event->type, strlen(event->type), out);
+    if (buf_failed(out))
+        return;
+    if (before > 0 && strstr(out->data, out->data + before + 1) < out->data + before)
+        out->data[out->len = before] = '\0';
+    else
+        buf_format(out, ":%" PRId64, clock_wall_us());
+}
+
+/* The number of an occurrence depends on the receipts that are present, so it repeats after a
+ * restore or a purge. The request context therefore gets a time, which hookonce_forward adds to the
+ * key of a forward. It is noted by type, because the events of a list share the context. An older
+ * schema would ignore it, and a forward that is created again after migrate must keep its key. */
+static enum status note_occurrences(const struct db *db, struct delivery *d)
+{
+    struct buf member;
+    enum status status;
+
+    if (d->occurrences_noted || db_schema_version(db) < OCCURRENCES_SCHEMA)
+        return ST_OK;
+    buf_init(&member, INT_MAX);
+    status = delivery_describe(d, add_occurrence, &member);
+    if (status == ST_OK && member.len > 0) {
+        buf_text(&member, "}");
+        status = buf_failed(&member) ? ST_NOMEM : delivery_add_context(d, member.data);
+    }
+    d->occurrences_noted = status == ST_OK;
+    buf_release(&member);
+    return status;
+}
+
 /* Posting an id again after a retry has fetched its object is a duplicate. */
 static enum status look_up_refetched(struct db *db, struct delivery *d)
 {
@@ -149,6 +192,8 @@ enum status receipt_keys_choose(struct db *db, struct delivery *d)
     status = delivery_describe(d, add_event, &events);
     if (status == ST_OK && events.len > 0)
         status = look_up(db, d, &events);
+    if (status == ST_OK && events.len > 0)
+        status = note_occurrences(db, d);
     buf_release(&events);
     return status;
 }

@@ -1,6 +1,7 @@
 #include "inbox/refetch.h"
 
 #include "inbox/forward_rules.h"
+#include "inbox/statement.h"
 #include "postgres/wake.h"
 
 #include <limits.h>
@@ -14,20 +15,44 @@ static void bind_endpoint(struct db_params *params, const struct conf_endpoint *
     db_text(params, endpoint->name);
 }
 
+/* Runs the receive statement in the open transaction, and leaves the event to a worker. */
+static enum status receive(struct db *db, const struct conf_endpoint *endpoint,
+                           const struct event *fetched, const char *request)
+{
+    struct receive_item item = {.receipt = {.provider = endpoint->policy.scheme->provider,
+                                            .endpoint = endpoint->name,
+                                            .event = fetched,
+                                            .request = request},
+                                .action = ACTION_QUEUE};
+    struct db_rows *rows = NULL;
+    enum status status = item_prepare(&item);
+
+    if (status == ST_OK)
+        status = db_query(db, item.sql, &item.params, &rows);
+    db_rows_free(rows);
+    return status;
+}
+
 static enum status replace(struct db *db, const struct conf_endpoint *endpoint,
-                           const char *parked_id, const struct event *fetched, int64_t *stored)
+                           const char *parked_id, const struct event *fetched, bool *stored)
 {
     struct db_params params = {0};
+    struct db_rows *request = NULL;
     enum status status;
+    int64_t locks;
 
     bind_endpoint(&params, endpoint);
-    status = db_count(db, refetch_lock_sql, &params, stored);
+    status = db_count(db, refetch_lock_sql, &params, &locks);
     db_text(&params, parked_id);
     db_text(&params, fetched->id);
     db_text(&params, fetched->type);
-    db_json(&params, fetched->text, fetched->len);
-    db_bytes(&params, fetched->raw, fetched->raw_len);
-    return status == ST_OK ? db_count(db, refetch_replace_sql, &params, stored) : status;
+    if (status == ST_OK)
+        status = db_query(db, refetch_replace_sql, &params, &request);
+    *stored = status == ST_OK && db_rows_count(request) > 0;
+    if (*stored)
+        status = receive(db, endpoint, fetched, db_value(request, 0, 0));
+    db_rows_free(request);
+    return status;
 }
 
 static enum status forward(struct db *db, const struct conf_endpoint *endpoint,
@@ -54,14 +79,14 @@ enum status refetch_store(struct db *db, const struct db_limits *limits,
                           const struct event *fetched)
 {
     enum status status = db_begin(db, limits);
-    int64_t stored = 0;
+    bool stored = false;
 
     if (status == ST_OK)
         status = replace(db, endpoint, parked_id, fetched, &stored);
-    if (status == ST_OK && stored > 0 && endpoint->forwards.count > 0)
+    if (status == ST_OK && stored && endpoint->forwards.count > 0)
         status = forward(db, endpoint, parked_id, fetched->id);
     status = db_end(db, status);
-    if (status == ST_OK && stored > 0)
+    if (status == ST_OK && stored)
         wake_send(db, WAKE_ALL);
     return status;
 }

@@ -6,8 +6,8 @@
 SELECT count(pg_advisory_xact_lock(730947131, hashtext(concat_ws(':', current_schema, $1::text, $2::text))))
 
 -- name: refetch_replace
--- Finishes the parked receipt $3, and stores the event with the id $4, the type $5, the payload $6 and the bytes $7,
--- unless the object was fetched after that receipt arrived. Returns the number of new receipts.
+-- Finishes the parked receipt $3 in favour of the event with the id $4 and the type $5. Returns the request context
+-- with which that event is to be received; no row if the object was fetched after the parked receipt arrived.
 WITH parked AS (
     UPDATE webhook_inbox SET processed_at = now(), outcome = 'processed', last_error = NULL
      WHERE (provider, endpoint, event_id) = ($1, $2, $3) AND coalesce(processed_at, 'infinity') = 'infinity'
@@ -18,19 +18,13 @@ WITH parked AS (
        AND event_id BETWEEN stem || '0' AND stem || 'g' AND starts_with(event_id, stem)
        AND w.received_at >= parked.received_at
      LIMIT 1
-), stored AS (
-    INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, raw_body, request, received_at)
-    SELECT $1, $2, $4, $5, $6, $7,
-           coalesce(request, '{"headers": {}, "query": {}}') - 'arrived_us'::text - 'unreadable'::text
-             || jsonb_build_object('fetched_for', $3),
-           clock_timestamp()
-      FROM parked WHERE NOT EXISTS (TABLE later)
-    RETURNING event_id
 ), noted AS (
     INSERT INTO hookonce_history (provider, endpoint, event_id, what)
-    SELECT $1, $2, $3, 'its object is in event ' || event_id FROM (TABLE later UNION ALL TABLE stored) AS successor
+    SELECT $1, $2, $3, 'its object is in event ' || coalesce((TABLE later), $4) FROM parked
 )
-SELECT count(*) FROM stored
+SELECT coalesce(request, '{"headers": {}, "query": {}}') - 'arrived_us'::text - 'unreadable'::text
+         || jsonb_build_object('fetched_for', $3)
+  FROM parked WHERE NOT EXISTS (TABLE later)
 
 -- name: refetch_forward
 -- Forwards the new receipt $4 by the rules $5. A forward carries only the object's id, so a sink that has a forward of

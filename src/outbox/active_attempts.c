@@ -3,8 +3,11 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/stop.h"
-#include "forward.h"
-#include "sink_rate.h"
+#include "outbox/forward/forward.h"
+#include "outbox/forward/verdict.h"
+#include "outbox/queue/record.h"
+#include "outbox/queue/sink_queue.h"
+#include "outbox/sink/rate.h"
 
 #include <string.h>
 
@@ -53,8 +56,7 @@ static bool any_in_state(const struct active_attempts *active, enum attempt_stat
 
 static bool has_results(const struct active_attempts *active)
 {
-    return any_in_state(active, ATTEMPT_ENDED) || any_in_state(active, ATTEMPT_SKIPPED) ||
-           any_in_state(active, ATTEMPT_RETURNED);
+    return any_in_state(active, ATTEMPT_ENDED) || any_in_state(active, ATTEMPT_RETURNED);
 }
 
 bool active_attempts_are_stalled(const struct active_attempts *active)
@@ -63,12 +65,11 @@ bool active_attempts_are_stalled(const struct active_attempts *active)
            !any_in_state(active, ATTEMPT_CLAIMED);
 }
 
-/* Returns whether the policy allows sending to the sink, and its rate can be enforced. */
+/* Returns whether the policy allows sending to the sink. */
 static bool serves(const struct active_attempts *active, const struct conf_sink *sink)
 {
-    return (sink->rate.count == 0 || active->has_rates) &&
-           (active->policy->timeout_max_ms == 0 ||
-            sink->timeout_ms <= active->policy->timeout_max_ms);
+    return active->policy->timeout_max_ms == 0 ||
+           sink->timeout_ms <= active->policy->timeout_max_ms;
 }
 
 /* Fills in what each sink wants; returns whether any wants something. */
@@ -213,10 +214,8 @@ static enum status apply_rates(struct active_attempts *active, struct attempt *l
     enum status status = ST_OK;
 
     for (int i = 0; status == ST_OK && i < active->conf->sink_count; i++) {
-        if (active->has_rates && active->conf->sinks[i].rate.count > 0)
+        if (active->conf->sinks[i].rate.count > 0)
             status = take_permits(active, &active->schedulers[i], list);
-        else
-            active->schedulers[i].rate_backlog = false;
     }
     return status;
 }
@@ -234,7 +233,7 @@ enum status active_attempts_claim(struct active_attempts *active, int batch, boo
     status = claim_demands(active, &claimed, starved, again);
     active_attempts_refill(active);
     if (status == ST_OK)
-        status = forward_prepare(active->db, claimed, active->has_arrivals);
+        status = forward_prepare(active->db, claimed);
     if (status == ST_OK)
         status = apply_rates(active, claimed);
     admit(active, claimed, status != ST_OK);
@@ -282,8 +281,8 @@ void active_attempts_refill(struct active_attempts *active)
 }
 
 /* Returns when a running attempt's lease is renewed: after a third of its time, which leaves the
- * rest for a database outage. A forward's first lease is not in its row of outbox until it has been
- * renewed (hookonce_queue_summarize), so that is done early. */
+ * rest for a database outage. The copy for the programs of 1.1.0 shows a forward's first lease only
+ * once it has been renewed (hookonce_queue_summarize), so that is done early. */
 static int64_t renewal_at(const struct active_attempts *active, const struct attempt *a)
 {
     int64_t regular = a->message.lease_until - active->policy->lease_seconds * INT64_C(2000) / 3;
@@ -339,10 +338,12 @@ static void retire(struct active_attempts *active, int64_t expired)
             link = &a->next;
             continue;
         }
-        if (a->record == RECORD_PENDING && a->result.delivered)
+        if (a->record == RECORD_PENDING && (a->result.delivered || attempt_is_delivered(a)))
             log_say("a delivery could not be recorded (%s): the message will be sent again",
                     db_error(active->db)[0] != '\0' ? db_error(active->db) : "its row is locked");
-        if (a->state != ATTEMPT_RETURNED)
+        if (a->verdict == VERDICT_OPEN) /* the facts could not be read */
+            a->verdict = verdict_after_sending(a);
+        if (a->state != ATTEMPT_RETURNED && a->record != RECORD_REJECTED)
             attempt_log(a, active->policy->max_attempts);
         sdk_notes_add(&active->notes[a->sink - active->conf->sinks], a);
         sink_scheduler_notify(scheduler_of(active, a));
@@ -385,9 +386,10 @@ static enum status record_results(struct active_attempts *active)
         return status;
     status = hold_destinations(active);
     if (status == ST_OK)
-        status = forward_confirm(active->db, active->list, active->has_arrivals);
+        status = forward_confirm(active->db, active->list, active->conf, active->notes);
     if (status == ST_OK)
-        status = sink_queue_record(active->db, active->policy, active->list, active->has_history);
+        status = sink_queue_record(active->db, active->policy, active->list);
+    outage_note(&active->outages, active->db, active->conf, active->policy, active->list);
     note_renewals(active, began);
     retire(active, began);
     active->unrecorded = has_results(active);

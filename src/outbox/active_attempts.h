@@ -5,9 +5,10 @@
 #define HOOKONCE_OUTBOX_ACTIVE_ATTEMPTS_H
 
 #include "outbox/dispatch.h"
-#include "sdk_notes.h"
-#include "sink_queue.h"
-#include "sink_scheduler.h"
+#include "outbox/forward/sdk_notes.h"
+#include "outbox/queue/claim.h"
+#include "outbox/queue/outage.h"
+#include "outbox/sink/scheduler.h"
 
 struct active_attempts {
     const struct conf *conf;
@@ -17,12 +18,10 @@ struct active_attempts {
     struct sink_scheduler schedulers[CONF_SINKS_MAX]; /* indexed like conf->sinks */
     struct sink_claim claims[CONF_SINKS_MAX];
     struct sdk_notes notes[CONF_SINKS_MAX];
+    struct outages outages;
     struct attempt *list; /* oldest first */
     bool unrecorded;      /* the last active_attempts_record left some results unrecorded */
     int64_t close_at;     /* clock_ms from which claimed attempts are returned instead of started */
-    /* Whether the role can use hookonce_attempts, hookonce_arrivals and hookonce_rates, which
-     * schema 24 lacks. */
-    bool has_history, has_arrivals, has_rates;
 };
 
 /* Claims up to batch messages for each sink that has room, and starts them. *starved is set if a

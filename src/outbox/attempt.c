@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/text.h"
 #include "outbox/review_reasons.h"
 #include "postgres/fault.h"
 
@@ -55,6 +56,10 @@ struct attempt *attempt_new(const struct db_rows *rows, int row, const struct co
     a->number = (int)db_number(rows, row, CLAIM_NUMBER);
     a->forward = db_true(rows, row, CLAIM_FORWARD);
     a->seen_seconds = seen ? db_number(rows, row, CLAIM_SEEN_SECONDS) : -1;
+    a->unconfirmed = (int)db_number(rows, row, CLAIM_UNCONFIRMED);
+    if (db_value(rows, row, CLAIM_OWN_ERROR) != NULL)
+        text_clean(a->own_error, SINK_ERROR_MAX, db_value(rows, row, CLAIM_OWN_ERROR),
+                   SINK_ERROR_MAX, 0);
     a->since = clock_ms();
     return a;
 }
@@ -67,6 +72,15 @@ void attempt_free(struct attempt *a)
         free(a->event_id);
     }
     free(a);
+}
+
+void attempt_fail(struct attempt *a, const char *what, const char *cause)
+{
+    char error[2 * SINK_ERROR_MAX];
+
+    snprintf(error, sizeof(error), "%s: %s", what, cause);
+    text_clean(a->result.error, sizeof(a->result.error), error, sizeof(a->result.error), 0);
+    a->state = ATTEMPT_ENDED;
 }
 
 void attempt_start(struct attempt *a, struct sink_pool *pool)
@@ -100,6 +114,7 @@ struct attempt *attempt_collect(struct sink_pool *pool, int timeout_ms)
         return NULL;
     FAULT("handed over", -1);
     a->state = ATTEMPT_ENDED;
+    a->sent = true;
     a->result = result;
     a->ms = (int)(clock_ms() - a->since);
     return a;
@@ -107,21 +122,62 @@ struct attempt *attempt_collect(struct sink_pool *pool, int timeout_ms)
 
 bool attempt_seen(const struct attempt *a)
 {
-    return a->seen_seconds >= 0 || a->state == ATTEMPT_RUNNING || a->result.seen;
+    return a->seen_seconds >= 0 || a->state == ATTEMPT_RUNNING || a->result.seen ||
+           a->result.delivered;
+}
+
+bool attempt_awaits_record(const struct attempt *a)
+{
+    return a->record == RECORD_PENDING && (a->state >= ATTEMPT_ENDED || a->renewing);
+}
+
+bool attempt_is_confirmed(const struct attempt *a)
+{
+    return a->result.echo == ECHO_KEY || a->facts.marked;
+}
+
+bool attempt_is_delivered(const struct attempt *a)
+{
+    return a->verdict == VERDICT_DELIVERED || a->verdict == VERDICT_CONTRADICTORY;
+}
+
+bool attempt_is_unconfirmed(const struct attempt *a)
+{
+    return a->result.delivered && !attempt_is_delivered(a);
+}
+
+static const char *unconfirmed_error(const struct attempt *a)
+{
+    if (a->result.echo == ECHO_WRONG)
+        return "the application reported success, but Hookonce-Applied has the wrong key: the "
+               "effect may have happened; it must echo this request's Hookonce-Key unchanged";
+    return "the application reported success, but sent no Hookonce-Applied and committed no "
+           "hookonce_once: the effect may have happened; look for a rollback, or a route without "
+           "the library";
+}
+
+const char *attempt_error(const struct attempt *a)
+{
+    if (a->verdict == VERDICT_DELIVERED)
+        return NULL;
+    if (a->verdict == VERDICT_CONTRADICTORY && !a->sent)
+        return a->own_error;
+    if (attempt_is_unconfirmed(a))
+        return unconfirmed_error(a);
+    return a->result.error[0] != '\0' ? a->result.error : NULL;
 }
 
 const char *attempt_dead_reason(const struct attempt *a, int max_attempts)
 {
+    bool last = a->number >= max_attempts;
+
+    if (a->verdict == VERDICT_AMBIGUOUS || (a->verdict == VERDICT_UNCONFIRMED && last))
+        return REVIEW_MAY_BE_THERE;
+    if (a->verdict != VERDICT_FAILED)
+        return NULL;
     if (a->result.dead_reason != NULL)
         return a->result.dead_reason;
-    if (a->number < max_attempts)
-        return NULL;
-    return a->unconfirmed ? REVIEW_MAY_BE_THERE : REVIEW_UNDELIVERED;
-}
-
-bool attempt_is_contradictory(const struct attempt *a)
-{
-    return a->result.delivered && a->result.failed_itself;
+    return last ? REVIEW_UNDELIVERED : NULL;
 }
 
 bool attempt_cannot_roll_back(const struct attempt *a)
@@ -156,6 +212,14 @@ const char *attempt_tenant_destination(const struct attempt *a)
     const char *url = a->sink->policy.url;
 
     return url != NULL && strstr(url, CONF_TENANT_PART) != NULL ? a->message.tenant : NULL;
+}
+
+void attempt_destination(const struct attempt *a, char name[ATTEMPT_DESTINATION_MAX])
+{
+    const char *tenant = attempt_tenant_destination(a);
+
+    snprintf(name, ATTEMPT_DESTINATION_MAX, "%s%s%s", a->sink->name, tenant != NULL ? "/" : "",
+             tenant != NULL ? tenant : "");
 }
 
 bool attempt_same_destination(const struct attempt *a, const struct attempt *b)
@@ -193,14 +257,14 @@ void attempt_log(const struct attempt *a, int max_attempts)
 
     log_begin(&line);
     log_add(&line, "sink", "%s", a->sink->name);
-    if (a->state == ATTEMPT_SKIPPED) {
+    if (a->verdict == VERDICT_SUPERSEDED) {
         log_message(&line, "skipped", &a->message, a->number);
-    } else if (a->result.delivered) {
+    } else if (attempt_is_delivered(a)) {
         log_message(&line, recorded ? "delivered" : "unmarked", &a->message, a->number);
-        if (attempt_is_contradictory(a)) {
+        if (a->verdict == VERDICT_CONTRADICTORY) {
             line.level = LOG_ERR;
             log_add(&line, "review", "%s", REVIEW_CONTRADICTION);
-            log_text(&line, "error", a->result.error);
+            log_text(&line, "error", attempt_error(a));
         } else if (attempt_cannot_roll_back(a)) {
             line.level = LOG_WARNING;
             log_add(&line, "review", "%s", REVIEW_NO_ROLLBACK);
@@ -208,8 +272,21 @@ void attempt_log(const struct attempt *a, int max_attempts)
     } else {
         line.level = dead ? LOG_ERR : LOG_WARNING;
         log_message(&line, dead ? "rests" : "failed", &a->message, a->number);
-        log_text(&line, "error", a->result.error);
+        log_text(&line, "error", attempt_error(a));
     }
+    log_add(&line, "ms", "%d", a->ms);
+    log_end(&line);
+}
+
+void attempt_log_rejected(const struct attempt *a, const char *error)
+{
+    struct log_line line;
+
+    log_begin(&line);
+    line.level = LOG_ERR;
+    log_add(&line, "sink", "%s", a->sink->name);
+    log_message(&line, attempt_is_delivered(a) ? "unmarked" : "failed", &a->message, a->number);
+    log_text(&line, "error", error);
     log_add(&line, "ms", "%d", a->ms);
     log_end(&line);
 }

@@ -1,5 +1,5 @@
 /* attempt.h: one attempt to deliver one message to one sink, from its claim until its outcome is
- * recorded. Decides what a sink's result means; talks to no database. */
+ * recorded. Talks to no database. */
 #ifndef HOOKONCE_OUTBOX_ATTEMPT_H
 #define HOOKONCE_OUTBOX_ATTEMPT_H
 
@@ -7,7 +7,7 @@
 #include "postgres/db.h"
 #include "provider/resign.h"
 
-/* The columns of sink_queue_claim (sink_queue.sql). */
+/* The columns of sink_queue_claim (queue/claim.sql). */
 enum {
     CLAIM_ID,
     CLAIM_TOKEN,
@@ -21,14 +21,34 @@ enum {
     CLAIM_FORWARD,
     CLAIM_SINK,
     CLAIM_DUE_US,
+    CLAIM_OWN_ERROR,
+    CLAIM_UNCONFIRMED,
 };
 
 enum attempt_state {
     ATTEMPT_CLAIMED,
     ATTEMPT_RUNNING,
-    ATTEMPT_ENDED,    /* result is set */
-    ATTEMPT_SKIPPED,  /* a forward that a newer one supersedes */
+    ATTEMPT_ENDED,    /* with a result, or without having been sent */
     ATTEMPT_RETURNED, /* never started, and not counted */
+};
+
+/* What becomes of an attempt. forward/verdict.c decides. */
+enum verdict {
+    VERDICT_OPEN, /* nothing is decided: it is sent */
+    VERDICT_DELIVERED,
+    VERDICT_CONTRADICTORY, /* marked as applied beside the application's own error: it is delivered,
+                              with a review */
+    VERDICT_SUPERSEDED,    /* latest = on, and a newer event has arrived */
+    VERDICT_FAILED,        /* it is retried, while attempts are left */
+    VERDICT_UNCONFIRMED,   /* once = on, and a success without a confirmation: it is retried too */
+    VERDICT_AMBIGUOUS,     /* the same, but an operator must decide */
+};
+
+/* What the database knows about a forward besides its queue row. */
+struct forward_facts {
+    bool marked;               /* the application has committed a call of hookonce_once */
+    bool superseded;           /* its sink has latest = on, and a newer event has arrived */
+    bool sink_never_confirmed; /* so the application probably has no library */
 };
 
 struct attempt {
@@ -38,30 +58,35 @@ struct attempt {
     int64_t row;  /* outbox.id */
     int number;   /* from 1 */
     bool forward; /* outbox.sink is set */
-    /* Its sink has latest = on, and a forward that arrived later is unsent. */
-    bool has_newer;
-    /* Seconds since an earlier attempt may have reached the sink; -1: none did. */
-    int64_t seen_seconds;
     enum attempt_state state;
-    int64_t since;    /* clock_ms of the claim, then of the start */
-    int ms;           /* how long it ran */
-    int64_t position; /* among the attempts that its sink's scheduler has started */
-    bool connects;    /* it found no idle connection, by the scheduler's count */
-    struct sink_result result;
+
+    /* The delivery's past, from the claim. */
+    int64_t seen_seconds; /* since an earlier attempt may have reached the sink; -1: none did */
+    int unconfirmed;      /* successes without a confirmation */
+    char own_error[SINK_ERROR_MAX]; /* if the application itself failed the previous attempt; else
+                                       "" */
+
+    bool sent;                 /* the sink's pool has run it */
+    int64_t since;             /* clock_ms of the claim, then of the start */
+    int ms;                    /* how long it ran */
+    int64_t position;          /* among the attempts that its sink's scheduler has started */
+    bool connects;             /* it found no idle connection, by the scheduler's count */
+    struct sink_result result; /* what the sink did, or why nothing was sent */
+    struct forward_facts facts;
+    enum verdict verdict;
+
     bool renewing, renewed; /* its lease: in the next record, and at least once */
     bool hold_recorded;
-    bool marked_earlier; /* a forward that was not sent, because it had a hookonce_once mark */
-    bool unconfirmed;    /* once = on: a success without a mark or an echo; result is a failure */
-    bool remembered;     /* a failed forward whose queue can store more (schema version 27) */
-    enum { RECORD_PENDING, RECORD_DONE, RECORD_LEASE_LOST } record; /* by sink_queue_record */
+    /* Set by sink_queue_record. RECORD_REJECTED: the database has refused its result. */
+    enum { RECORD_PENDING, RECORD_DONE, RECORD_LEASE_LOST, RECORD_REJECTED } record;
+    int64_t
+        record_alone_at; /* not 0: recording it has timed out, and is next tried at this clock_ms */
+
     struct signed_request request; /* of a forward; message points into this and event_id */
     char *event_id;
     char key[FORWARD_KEY_LEN + 1];
     struct buf key_lines;
     char tenant[CONF_TENANT_MAX + 1];
-    /* Of a forward: what hookonce_sinks had as its sink's library at the claim (sdk_notes.h). */
-    enum { STORED_UNSUPPORTED, STORED_NOTHING, STORED_LIBRARY } stored;
-    char stored_library[SDK_REPORT_MAX];
     char texts[];
 };
 
@@ -70,6 +95,8 @@ struct attempt *attempt_new(const struct db_rows *rows, int row, const struct co
                             int64_t lease_until) MUST_CHECK;
 void attempt_free(struct attempt *a);
 
+/* Ends a claimed attempt unsent, with the error "what: cause". */
+void attempt_fail(struct attempt *a, const char *what, const char *cause);
 /* Starts a claimed attempt, or ends it if it cannot or must not be made. */
 void attempt_start(struct attempt *a, struct sink_pool *pool);
 /* Returns an attempt that has ended within timeout_ms, or NULL. */
@@ -77,17 +104,30 @@ struct attempt *attempt_collect(struct sink_pool *pool, int timeout_ms);
 
 /* Returns whether the sink may have the message, from this attempt or an earlier one. */
 bool attempt_seen(const struct attempt *a);
-/* Returns the review's reason if a failed attempt dead-letters the delivery, else NULL. */
+/* Returns whether the next record includes it: for its result, or to renew its lease. */
+bool attempt_awaits_record(const struct attempt *a);
+
+/* Returns whether the application has confirmed a forward, by an echo of its key or by a mark. */
+bool attempt_is_confirmed(const struct attempt *a);
+
+/* The next four functions go by the verdict. This one includes a contradictory forward. */
+bool attempt_is_delivered(const struct attempt *a);
+/* Returns whether the application reported a success that does not count. */
+bool attempt_is_unconfirmed(const struct attempt *a);
+/* Returns what went wrong, or NULL. */
+const char *attempt_error(const struct attempt *a);
+/* Returns the review's reason if the delivery is dead-lettered, else NULL. */
 const char *attempt_dead_reason(const struct attempt *a, int max_attempts);
-/* Returns whether the application both marked a forward as applied and reported a failure. The
- * forward then counts as delivered, but keeps its error and gets a review. */
-bool attempt_is_contradictory(const struct attempt *a);
+
 /* Returns whether the application confirmed a forward with the flag no-rollback. */
 bool attempt_cannot_roll_back(const struct attempt *a);
 /* Returns the seconds until a failed attempt is retried. */
 double attempt_backoff(const struct attempt *a);
 /* Returns the tenant if it has its own URL, and so is held separately from its sink; else NULL. */
 const char *attempt_tenant_destination(const struct attempt *a);
+/* Writes the name of its destination in hookonce_sinks: SINK or SINK/TENANT. */
+#define ATTEMPT_DESTINATION_MAX (CONF_ENDPOINT_MAX + CONF_TENANT_MAX + 2)
+void attempt_destination(const struct attempt *a, char name[ATTEMPT_DESTINATION_MAX]);
 /* Returns whether two attempts go to the same destination: a sink, or a tenant of a sink. */
 bool attempt_same_destination(const struct attempt *a, const struct attempt *b);
 /* Returns for how many seconds the destination must get no messages after this result. 0: it is not
@@ -95,8 +135,10 @@ bool attempt_same_destination(const struct attempt *a, const struct attempt *b);
 int attempt_hold_seconds(const struct attempt *a);
 #define HOLD_GONE_SECONDS INT32_MAX
 
-/* Logs an attempt that has ended or was skipped. */
+/* Logs an attempt that has its verdict. */
 void attempt_log(const struct attempt *a, int max_attempts);
+/* Logs an attempt whose result the database has refused. */
+void attempt_log_rejected(const struct attempt *a, const char *error);
 /* Logs a message that no sink takes. */
 void attempt_log_ignored(const char *id, const char *event_type, const char *aggregate_id);
 

@@ -6,11 +6,12 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/stop.h"
+#include "outbox/queue/routing.h"
+#include "outbox/queue/sink_queue.h"
+#include "outbox/queue/sweep.h"
 #include "outbox/restore.h"
 #include "outbox/sink_state.h"
 #include "postgres/wake.h"
-#include "routing.h"
-#include "sink_queue.h"
 
 #include <stdlib.h>
 
@@ -32,47 +33,13 @@ struct dispatcher {
     struct active_attempts active;
     bool permitted; /* the role has the privileges to dispatch */
     bool warned;    /* the log has asked for them */
-    bool warned_of_rates;
-    bool knows_tables; /* find_tables has run */
-    bool refreshed;    /* routing_refresh has run */
+    bool refreshed; /* routing_refresh has run */
     struct routing_cursor routing;
     bool advanced; /* a round has moved the cursors */
     bool more_to_route;
     int64_t started, next_route, next_tidy, next_wake; /* clock_ms */
     int64_t earliest_route;                            /* after a wake-up */
 };
-
-static const struct conf_sink *sink_with_rate(const struct conf *conf)
-{
-    for (int i = 0; i < conf->sink_count; i++) {
-        if (conf->sinks[i].rate.count > 0)
-            return &conf->sinks[i];
-    }
-    return NULL;
-}
-
-/* Finds out which of the tables that schema 24 lacks can be used. Each sweep looks again. */
-static enum status find_tables(struct dispatcher *d)
-{
-    struct active_attempts *active = &d->active;
-    const struct conf_sink *limited = sink_with_rate(active->conf);
-    enum status status =
-        db_can_use(active->db, "hookonce_attempts", "SELECT, INSERT, DELETE", &active->has_history);
-
-    if (status == ST_OK)
-        status = db_can_use(active->db, "hookonce_arrivals", "SELECT", &active->has_arrivals);
-    if (status == ST_OK && limited != NULL)
-        status =
-            db_can_use(active->db, "hookonce_rates", "SELECT, INSERT, UPDATE", &active->has_rates);
-    if (status == ST_OK && limited != NULL && !active->has_rates && !d->warned_of_rates) {
-        log_say("sink %s has a rate, so its messages wait until you run hookonce migrate and "
-                "db/roles.sql",
-                limited->name);
-        d->warned_of_rates = true;
-    }
-    d->knows_tables = status == ST_OK;
-    return status;
-}
 
 /* A role that could claim a message but not record the result would send it again and again. */
 static enum status check_privileges(struct dispatcher *d)
@@ -82,7 +49,7 @@ static enum status check_privileges(struct dispatcher *d)
     d->permitted = status == ST_OK;
     if (status == ST_DB_SCHEMA && !d->warned)
         d->warned = sink_state_request_privileges(d->active.db);
-    return status == ST_OK && !d->knows_tables ? find_tables(d) : status;
+    return status;
 }
 
 /* Lets routing and all sinks poll at once, without their usual pause. */
@@ -302,18 +269,25 @@ static enum status dispatch_sweep(const struct queue *q, int *dead)
     enum status status = active_attempts_record(active);
 
     db_until(active->db, deadline);
-    d->knows_tables = false;
+    if (d->refreshed && db_schema_version(active->db) < SINK_QUEUE_MEMORY_VERSION)
+        db_recheck_schema(active->db);
     if (status == ST_OK)
         status = check_privileges(d);
     if (status == ST_OK)
         status = check_restore(active->db);
+    if (status == ST_OK)
+        status = sdk_notes_load(active->notes, active->db, active->conf);
     if (status == ST_OK && !d->refreshed) {
         status = routing_refresh(active->db, active->conf);
         d->refreshed = status == ST_OK;
     }
     if (status == ST_OK)
         status = sink_queue_sweep(active->db, active->policy, dead);
-    return status == ST_OK ? routing_adopt(active->db, active->conf) : status;
+    if (status == ST_OK)
+        status = routing_adopt(active->db, active->conf);
+    if (status == ST_OK)
+        outage_sweep(&active->outages, active->db);
+    return status;
 }
 
 static const struct queue_kind messages = {

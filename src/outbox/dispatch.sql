@@ -1,8 +1,8 @@
 -- The statements that the loop of postgres/queue.h needs from the dispatcher.
 
 -- name: dispatch_probe
--- Checks that commits are confirmed. If there is a synchronous standby, locks one due message: nothing changes, but
--- COMMIT waits for the standby.
+-- Checks that commits are confirmed. If there is a synchronous standby, locks one unsent message: nothing changes, but
+-- COMMIT waits for the standby. The condition on available_at only spares an idle dispatcher that write.
 SELECT 1 FROM outbox
  WHERE published_at IS NULL AND attempts >= 0 AND available_at <= now()
    AND current_setting('synchronous_standby_names') <> ''

@@ -11,7 +11,7 @@
 enum { SETTINGS_MAX = 4096 }; /* bytes of db_settings_sql and db_by_index_sql */
 
 extern const char db_settings_sql[], db_by_index_sql[], db_schema_sql[], db_own_schema_sql[],
-    db_before_commit_sql[], db_output_settings_sql[], db_can_use_sql[];
+    db_before_commit_sql[], db_output_settings_sql[];
 
 /* Lifts the role's time limit for a session's first statements, which read the server's catalogue
  * and may take longer. */
@@ -100,6 +100,17 @@ static const char *settings_sql(const struct db_limits *limits)
     return by_index;
 }
 
+static const char *schema_sql(const struct db *db)
+{
+    static char own[SETTINGS_MAX];
+
+    if (!db->needs_inbox)
+        return db_schema_sql;
+    if (own[0] == '\0')
+        snprintf(own, sizeof(own), "%s\n%s", db_schema_sql, db_own_schema_sql);
+    return own;
+}
+
 /* Adds BEGIN and the settings, and to a round trip's first transaction the schema gate. Behind a
  * pooler BEGIN is not prepared: it may be sent before the prepared names are known. */
 static void add_begin(struct round_trip *t, const struct db *db, const struct db_limits *limits)
@@ -111,7 +122,7 @@ static void add_begin(struct round_trip *t, const struct db *db, const struct db
         add_step(t, no_limit_sql, NULL, NULL);
     add_step(t, settings_sql(limits), &t->limits, NULL)->on_result = policies_notice;
     if (db->schema[0] != '\0')
-        add_step(t, db->needs_inbox ? db_own_schema_sql : db_schema_sql, &t->schema, NULL);
+        add_step(t, schema_sql(db), &t->schema, NULL);
     if (first)
         t->count += gate_steps(db, &t->steps[t->count], t->gate, &t->gate_rows);
 }
@@ -351,18 +362,5 @@ enum status db_count(struct db *db, const char *sql, const struct db_params *par
     if (status == ST_OK)
         *count = db_number(rows, 0, 0);
     db_rows_free(rows);
-    return status;
-}
-
-enum status db_can_use(struct db *db, const char *table, const char *privileges, bool *yes)
-{
-    struct db_params params = {0};
-    int64_t usable = 0;
-    enum status status;
-
-    db_text(&params, table);
-    db_text(&params, privileges);
-    status = db_count(db, db_can_use_sql, &params, &usable);
-    *yes = status == ST_OK && usable > 0;
     return status;
 }

@@ -41,19 +41,22 @@ SELECT pg_catalog.num_nulls(
                        pg_catalog.set_config('jit', 'off', true))
 
 -- name: db_schema
--- Puts hookonce's schema $1 first in search_path. In hookonce.path it comes last: webhook_call
--- switches to that path, so that an application's handler finds its own tables first.
-SELECT set_config('hookonce.path', concat_ws(', ', path, quote_ident($1)), true),
+-- Puts hookonce's schema $1 first in search_path. webhook_call switches to hookonce.path, in which the
+-- application's schemas come first, so that a handler finds its own tables. In both paths, $1 precedes
+-- any schema with another site, and so hides that site's functions and tables.
+SELECT set_config('hookonce.path', CASE WHEN site IS NULL THEN concat_ws(', ', path, quote_ident($1))
+         ELSE concat_ws(', ', (SELECT string_agg(quote_ident(earlier), ', ')
+                                 FROM unnest((current_schemas(false))[:array_position(current_schemas(false), site) - 1])
+                                      AS earlier), quote_ident($1), path) END, true),
        set_config('search_path', concat_ws(', ', quote_ident($1), path), true)
-  FROM (SELECT nullif(current_setting('search_path'), '') AS path) AS given
+  FROM (SELECT nullif(current_setting('search_path'), '') AS path,
+               (pg_identify_object_as_address('pg_catalog.pg_class'::regclass, to_regclass('hookonce_versions'), 0)
+               ).object_names[1]::name AS site) AS given
 
 -- name: db_own_schema
--- As db_schema, for db_require_inbox: the cast fails if the schema has no inbox. Unlike the schema
+-- Appended to db_schema for db_require_inbox: the cast fails if the schema has no inbox. Unlike the schema
 -- gate this runs in every transaction, because a site's schema may be dropped at any time, and its
 -- events would then go to the next inbox in the search_path.
-SELECT set_config('hookonce.path', concat_ws(', ', path, quote_ident($1)), true),
-       set_config('search_path', concat_ws(', ', quote_ident($1), path), true)
-  FROM (SELECT nullif(current_setting('search_path'), '') AS path) AS given
  WHERE (quote_ident($1) || '.webhook_inbox')::regclass IS NOT NULL
 
 -- name: db_before_commit
@@ -75,12 +78,3 @@ SELECT set_config('TimeZone', 'UTC', true),
        set_config('quote_all_identifiers', 'off', true),
        set_config('array_nulls', 'on', true),
        set_config('jit', 'off', true)
-
--- name: db_can_use
--- Returns 1 if the role has all the privileges $2 on the table $1. The table must be in the inbox's
--- schema, because a later one in the search_path may be another site's.
-SELECT count(*) FROM pg_class AS wanted
- WHERE oid = to_regclass($1)
-   AND relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = to_regclass('webhook_inbox'))
-   AND (SELECT bool_and(has_table_privilege(wanted.oid, trim(privilege)))
-          FROM unnest(string_to_array($2, ',')) AS privilege) IS NOT FALSE

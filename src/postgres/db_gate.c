@@ -10,7 +10,7 @@
 extern const char db_gate_installed_sql[], db_gate_unsecured_sql[],
     db_gate_bindings_unsecured_sql[], db_gate_version_sql[], db_gate_catalogue_sql[];
 
-enum { INBOX, HANDLERS }; /* the first columns of the version check */
+enum { INBOX, HANDLERS, VERSION }; /* the first columns of the version check */
 
 bool db_require_schema(struct db *db, bool required)
 {
@@ -18,6 +18,16 @@ bool db_require_schema(struct db *db, bool required)
 
     db->gate.off = !required;
     return previous;
+}
+
+int db_schema_version(const struct db *db)
+{
+    return db->gate.version > DB_SCHEMA_OLDEST ? db->gate.version : DB_SCHEMA_OLDEST;
+}
+
+void db_recheck_schema(struct db *db)
+{
+    db->gate.passed = false;
 }
 
 static bool failed_with(const struct db *db, const char *sqlstate)
@@ -31,6 +41,7 @@ static enum status take_result(struct db *db, enum status status, struct db_rows
     if (status == ST_OK && db_rows_count(*rows) == 1 && db_value(*rows, 0, INBOX) != NULL) {
         db->gate.inbox = digest_quick(db_value(*rows, 0, INBOX));
         db->gate.handlers = db_number(*rows, 0, HANDLERS);
+        db->gate.version = (int)db_number(*rows, 0, VERSION);
     }
     db_rows_free(*rows);
     *rows = NULL;

@@ -27,24 +27,22 @@ SELECT 'webhook_inbox'::regclass,
 -- that out, and is cheaper than comparing the two tables' schemas.
 -- Fails with 22003 (out of range) if the table shows no row: after a dump without data, or under
 -- row-level security.
--- The first column identifies the inbox for wake-ups (wake.h). The time of its installation is the
--- same for every role and pooler, and survives a failover or a restore.
+-- The third column is the schema version. The first identifies the inbox for wake-ups (wake.h). The
+-- time of its installation is the same for every role and pooler, and survives a failover or a restore.
 SELECT concat(current_database(), ' ', (SELECT encode(timestamptz_send(min(applied_at)), 'hex')
                                           FROM hookonce_versions)),
        to_regclass('webhook_handlers')::oid,
-       CASE WHEN EXISTS (SELECT FROM hookonce_versions WHERE version >= $1) THEN '0'
+       CASE WHEN EXISTS (SELECT FROM hookonce_versions WHERE version >= $1)
+            THEN (SELECT max(version)::text FROM hookonce_versions)
             WHEN EXISTS (SELECT FROM hookonce_versions) THEN 'the schema is too old: run hookonce migrate'
             ELSE '9999999999' END::integer,
        (NULL::webhook_inbox).padding
 
 -- name: db_gate_catalogue
 -- The same check for a role that sees no row of hookonce_versions, such as the purge role of
--- db/roles.sql. It recognizes version 24 in the catalogue, and must change with DB_SCHEMA_OLDEST:
--- version 23 added padding, and version 24 replaced this line of hookonce_hold.
+-- db/roles.sql. It recognizes version 30 by a function that this version added, and must change with
+-- DB_SCHEMA_OLDEST. A table would not do: a copy without functions has lost its keys and triggers too.
 SELECT current_database(), to_regclass('webhook_handlers')::oid,
-       CASE WHEN EXISTS (SELECT FROM pg_class AS inbox JOIN pg_attribute ON attrelid = inbox.oid
-                          WHERE inbox.oid = 'webhook_inbox'::regclass AND attname = 'padding'
-                            AND EXISTS (SELECT FROM pg_proc
-                                             WHERE proname = 'hookonce_hold' AND pronamespace = relnamespace
-                                               AND strpos(prosrc, 'INTO draining FROM hookonce_pauses WHERE endpoint = NEW.endpoint;') = 0))
+       CASE WHEN EXISTS (SELECT FROM pg_class AS inbox JOIN pg_proc ON pronamespace = relnamespace
+                          WHERE inbox.oid = 'webhook_inbox'::regclass AND proname = 'hookonce_binding_removed')
             THEN '0' ELSE 'the schema is too old: run hookonce migrate' END::integer

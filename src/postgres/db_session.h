@@ -24,6 +24,7 @@ struct gate {
     bool off;          /* see db_require_schema */
     bool passed;       /* the version was checked since the last login */
     bool by_catalogue; /* the role sees no row of hookonce_versions */
+    int version;       /* that the last check found; 0: none yet */
     uint64_t inbox;    /* a hash that identifies the inbox (wake.h); 0: not known yet */
 
     /* Row-level security (db_policies.h). */

@@ -1,6 +1,7 @@
 #include "sqlstate.h"
 
 #include "common/compiler.h"
+#include "postgres/db.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -37,6 +38,11 @@ enum status sqlstate_classify(const char *sqlstate)
             return rows[i].status;
     }
     return ST_DB_SQL;
+}
+
+bool db_disk_full(const char *error)
+{
+    return strncmp(error, "53100 ", 6) == 0;
 }
 
 bool sqlstate_take(char *message, char state[6])

@@ -59,6 +59,8 @@ static bool write_to_spool(struct spool *spool, const char *site, struct deliver
     written = status == ST_OK ? spool_write(spool, arrived_us, &content)
                               : spool_fail(spool, 0, status_text(status));
     buf_release(&content);
+    if (written && db_disk_full(d->db_error))
+        spool_mark(spool, SPOOL_NO_SPACE);
     if (written) {
         d->result = (struct receive_result){.outcome = OUTCOME_SPOOLED};
         snprintf(d->result.failure, sizeof(d->result.failure), "%s",

@@ -30,7 +30,7 @@ VALUES ($1, '-infinity', now(), $2, $3,
 -- name: spool_db_depths
 -- Lists the spools that were reported as not empty. $1 the "HOST:PATH" to leave out, or NULL.
 SELECT process, spool_files, spool_bytes,
-       extract(epoch FROM now() - spool_oldest_at)::bigint, spool_failing, spool_bad
+       extract(epoch FROM greatest(now(), spool_oldest_at) - spool_oldest_at)::bigint, spool_failing, spool_bad
   FROM webhook_responders
  WHERE spool_files + spool_bad > 0 AND process IS DISTINCT FROM $1
  ORDER BY process

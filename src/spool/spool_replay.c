@@ -77,6 +77,10 @@ static enum status handle_failure(struct pass *p, const struct spool_entry *entr
 
     snprintf(why, sizeof(why), "%s",
              status_of_database(failure) ? db_error(p->db) : status_text(failure));
+    if (db_disk_full(why))
+        spool_mark(&p->spool, SPOOL_NO_SPACE);
+    else
+        spool_unmark(&p->spool, SPOOL_NO_SPACE);
     status = check_database(p);
     return status == ST_OK ? set_aside(p, entry, SPOOL_RETRY, why) : status;
 }
@@ -134,6 +138,7 @@ static enum status store_record(struct pass *p, const struct spool_entry *entry,
     if (status != ST_OK)
         return handle_failure(p, entry, status);
     p->changed = true;
+    spool_unmark(&p->spool, SPOOL_NO_SPACE);
     return spool_remove(&p->spool, entry) ? ST_OK : ST_IO;
 }
 

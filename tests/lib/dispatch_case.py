@@ -8,6 +8,7 @@ import hook
 from receiver import KEY, Receiver
 
 SECRET = "secret = whsec_" + KEY
+HELD = "gone OR throttled_until IS NOT NULL OR down IS NOT NULL"  # a condition on hookonce_sinks
 
 
 def put(db, aggregate, *types, aggregate_type="Invoice"):
@@ -75,7 +76,7 @@ class Dispatch(hook.Case):
 
     def again(self):
         """As if the wait after a failure were over."""
-        self.db.sql("UPDATE outbox SET available_at = now() WHERE published_at IS NULL AND available_at < 'infinity'")
+        self.db.set_deliveries("available_at = now()", "available_at < 'infinity'")
 
     def published(self):
         return self.db.count("outbox", "published_at IS NOT NULL")

@@ -28,6 +28,10 @@ class Forward(Shape):
         """Forwards the endpoint billing to the sink app."""
         self.configure("%s\n%s%s\nforward = app\n%s" % (top, STRIPE, endpoint, self.sink("app", *sink_keys)))
 
+    def has_confirmed(self, sink="app"):
+        """As if the application had confirmed an earlier forward."""
+        self.db.sql("INSERT INTO hookonce_sinks (name, confirmed) VALUES ('%s', true) ON CONFLICT (name) DO UPDATE SET confirmed = true" % sink)
+
     def deliver(self, body, word="accepted", **more):
         self.assertAnswer(self.cgi(body, **more), 200, word)
 
@@ -47,7 +51,7 @@ class Forward(Shape):
 
     def again(self):
         """Makes failed and dead-lettered forwards due."""
-        self.db.sql("UPDATE outbox SET available_at = now(), attempts = 0 WHERE published_at IS NULL AND attempts > 0")
+        self.db.set_deliveries("available_at = now(), attempts = 0", "attempts > 0")
 
     def forwards(self, where="true"):
         return [row[0] for row in self.db.sql("SELECT source_event_id FROM outbox WHERE sink IS NOT NULL AND %s ORDER BY id" % where)]

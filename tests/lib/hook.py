@@ -34,6 +34,7 @@ REPORTS = os.path.join(TESTS, "data/reports")
 SERVER = os.environ.get("TEST_CLUSTER", "")  # folder of the private cluster
 CONNINFO = os.environ.get("TEST_CONNINFO", "")  # its connection string, dbname last
 TEMPLATE = "migrated"  # the database that each test copies
+WITHOUT_COPY = os.environ.get("WITHOUT_COPY") == "1"  # applies tests/data/without_copy.sql to TEMPLATE
 SECRET = "whsec_test_secret"
 PATH = "/stripe/billing"
 SANITIZED = "asan" in BUILD  # slower, and larger in memory
@@ -75,6 +76,20 @@ def sign(body, secret=SECRET, t=None):
 server_session = functools.lru_cache(None)(postgres.Session)  # in which databases are made and dropped
 
 
+MESSAGES = """(SELECT id, aggregate_type, aggregate_id, event_type, idempotency_key, created_at, published_at, delivered_to,
+                      sink, source_event_id, d.*
+                 FROM outbox AS o, LATERAL (
+                      SELECT attempts, CASE WHEN blocked THEN 'infinity' ELSE available_at END AS available_at, last_error,
+                             lease_token, first_sent_at, true AS queued FROM hookonce_queue WHERE message_id = id
+                      UNION ALL SELECT attempts, available_at, last_error, lease_token, first_sent_at, false
+                      ORDER BY queued DESC, attempts DESC LIMIT 1) AS d) AS messages"""
+SET_DELIVERIES = """
+    WITH chosen AS (SELECT id, queued FROM {messages} WHERE published_at IS NULL AND ({where})),
+         unrouted AS (UPDATE outbox SET {assignments} WHERE id IN (SELECT id FROM chosen WHERE NOT queued)),
+         changed AS (UPDATE hookonce_queue SET {assignments} WHERE message_id IN (SELECT id FROM chosen) RETURNING message_id)
+    SELECT hookonce_queue_summarize(array_agg(DISTINCT message_id)) FROM changed"""
+
+
 class Database:
     """A fresh database with the tables, dropped by close()."""
 
@@ -108,6 +123,19 @@ class Database:
     def counts(self, *tables):
         return [int(n) for n in self.sql("SELECT " + ", ".join("(SELECT count(*) FROM %s)" % t for t in tables))[0]]
 
+    def messages(self, columns, where="true", rest=""):
+        """Selects from outbox, with the attempts, available_at, last_error, lease_token and first_sent_at of an unfinished
+        message taken from its first delivery. rest: GROUP BY, ORDER BY."""
+        return self.sql("SELECT %s FROM %s WHERE %s %s" % (columns, MESSAGES, where, rest))
+
+    def message(self, column, where="true"):
+        return self.messages(column, where)[0][0]
+
+    def set_deliveries(self, assignments, where="true"):
+        """Changes those columns of the unfinished messages that match, as for messages(): in the queue, or else in the
+        initial state of a message that is not routed yet."""
+        self.sql(SET_DELIVERIES.format(messages=MESSAGES, assignments=assignments, where=where))
+
     def flush_statistics(self):
         """Ends this session and waits for the others to end: a backend reports its statistics when it exits."""
         self.session.close()
@@ -126,6 +154,9 @@ def create_template(server):
     copy and read the rows that the migrations left dead. The tables are not, because that would change plans."""
     db = Database(migrate=False, server=server)
     subprocess.run([OPERATOR, "migrate", "--database", db.url], check=True, stdout=subprocess.DEVNULL)
+    if WITHOUT_COPY:
+        with open(os.path.join(os.path.dirname(__file__), "../data/without_copy.sql")) as script:
+            db.sql(script.read())
     catalogues = db.one("SELECT string_agg(oid::regclass::text, ', ') FROM pg_class"
                         " WHERE relkind = 'r' AND NOT relisshared AND relnamespace = 'pg_catalog'::regnamespace")
     db.sql("VACUUM (FULL, FREEZE) " + catalogues)
@@ -515,6 +546,12 @@ class Case(unittest.TestCase):
         self.assertEqual(answer.status, status, answer)
         if word is not None:
             self.assertEqual(answer.word, word, answer)
+
+
+def needs_copy(test):
+    """Marks a test that WITHOUT_COPY=1 skips: it is about the copy of a delivery's state in outbox, or about the schema's
+    version, which that switch raises."""
+    return unittest.skipIf(WITHOUT_COPY, "WITHOUT_COPY is set")(test)
 
 
 def slow(test):

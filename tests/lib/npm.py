@@ -24,7 +24,7 @@ def install(*packages):
             shutil.rmtree(directory, ignore_errors=True)
             os.mkdir(directory)
             subprocess.run(["npm", "install", "--prefix", directory, "--ignore-scripts", "--no-audit", "--no-fund",
-                            "--loglevel=error", *packages], check=True, timeout=hook.PATIENCE)
+                            "--loglevel=error", *packages], check=True, timeout=900)  # hundreds of downloads
             open(complete, "w").close()
     return directory
 

@@ -6,6 +6,7 @@ import gzip
 import hashlib
 import json
 import os
+import pathlib
 import re
 import shutil
 import subprocess
@@ -67,6 +68,11 @@ USAGE_ERROR = 2
 
 # A member that was null in every row: no type is promised.
 NEVER_SET = "never set"
+
+
+def migrations(version):
+    """The SQL that creates a schema version."""
+    return "".join(path.read_text() for path in sorted(pathlib.Path(hook.ROOT).glob("db/0*.sql"))[:version])
 
 
 @functools.lru_cache(None)
@@ -417,42 +423,28 @@ class SideBySide(Old):
     def migrate(self):
         self.run_new("migrate", "--database", self.db.url)
 
-    def test_keys(self):
-        """Either one knows again what the other took, from every provider."""
-        self.migrate()
-        old, new, t = self.responder_of(self.programs), self.responder_of(NEW), int(time.time())
+    def grant_as_release(self):
+        """Returns the URL of a role that has the privileges of the release's roles.sql."""
+        role = self.role()[1]
+        subprocess.run(["psql", "-qX", "-v", "ON_ERROR_STOP=1", "-v", "role=" + role, "-d", self.db.url, "-f",
+                        os.path.join(os.path.dirname(self.programs.operator), "../db/roles.sql")], check=True)
+        self.db.sql("GRANT SELECT, INSERT ON members TO " + role)  # for the bound function
+        return self.db.url.replace("user=postgres", "user=" + role)
+
+    def one_of_each_provider(self, name):
         with open(self.conf) as f:
             secrets = dict(re.findall(r"^\[endpoint (\w+)\]\n(?:.+\n)*?secret = (.+)", f.read(), re.M))
-        for endpoint, signs in SIGNERS.items():
-            # The first release knows fewer of Shopify's events apart, so its key is another one.
-            for name, first, second in (("old", old, new), ("new", new, old))[:1 if (endpoint, self.left) == ("shop", "v6") else 2]:
-                body = senders.body_of(name)
-                variables = {**hook.variables(body, path="/" + endpoint), **signs(secrets[endpoint], body, t, name)}
-                with self.subTest(endpoint, first=name):
-                    self.assertEqual(first.request(variables, body).status, 200)
-                    self.assertAnswer(second.request(variables, body), 200, "duplicate")
+        body = senders.body_of(name)
+        return {endpoint: ({**hook.variables(body, path="/" + endpoint), **signs(secrets[endpoint], body, int(time.time()), name)}, body)
+                for endpoint, signs in SIGNERS.items()}
 
-    def test_while_migrating(self):
-        """Processes of both take deliveries, work and send while migrate runs: each payment is taken, and has one effect.
-        On a schema before version 24, the current responders have the provider retry until then."""
-        r = self.responder_of(self.programs, NEW, self.programs, NEW)
-        others = [subprocess.Popen([programs.operator, command], env=self.env, stderr=r.log_file, stdout=subprocess.DEVNULL)
-                  for programs in (self.programs, NEW) for command in ("worker", "dispatch")]
-        self.addCleanup(lambda: [p.kill() for p in others if p.poll() is None])
-        answers = self.send_meanwhile(r, self.migrate, again=None if self.release == "v24" else "schema_too_old")
-        for p in others:
-            p.terminate()
-        self.assertEqual([p.wait(hook.PATIENCE) for p in others], [0] * 4, r.log)
-        for command in ("worker", "dispatch"):
-            self.run_new(command, "--drain")
-        self.assertEqual([a for all in answers.values() for a in all if a.status != 200], [])
-        self.assertEqual([name for name, all in answers.items() if sum(a.word != "duplicate" for a in all) != 1], [])
-        names = [(name,) for name in sorted(answers)]
-        for sql in ("SELECT event_id FROM webhook_inbox WHERE outcome = 'processed'", "SELECT invoice_id FROM ledger_entries"):
-            self.assertEqual(sorted(row for row in self.db.sql(sql) if row[0].startswith("up_")), names, sql)
-        with open(self.sent) as f:
-            sent = re.findall(r"^webhook:(up_\w+):", f.read(), re.M)
-        self.assertEqual(sorted((name,) for name in sent), names)
+    def test_keys(self):
+        """What the release took from any provider stays a duplicate."""
+        old, requests = self.responder_of(self.programs), self.one_of_each_provider("old")
+        self.assertEqual({endpoint: old.request(*request).status for endpoint, request in requests.items()}, dict.fromkeys(requests, 200))
+        self.migrate()
+        new = self.responder_of(NEW)
+        self.assertEqual({endpoint: new.request(*request).word for endpoint, request in requests.items()}, dict.fromkeys(requests, "duplicate"))
 
 
 @hook.slow
@@ -473,18 +465,3 @@ class Release(SideBySide):
                 f.write(re.sub(r"\[[^][{}]+\]", lambda found: re.sub(r"\n *", " ", found[0]).replace("[ ", "[").replace(" ]", "]"), text) + "\n")
         else:
             self.assertEqual(said, self.record)
-
-    def test_new_tables(self):
-        """On the newest tables they go on: another host may be upgraded later. (handlers alone cannot list bindings.)"""
-        self.run_new("migrate")
-        self.assertKept("rows", self.said_of_rows())
-        self.assertKept("deliveries", self.said_to_senders())
-
-    def test_its_migrate(self):
-        """On newer tables, whose versions it does not find, it fails and changes nothing."""
-        self.run_new("migrate")
-        tables = "SELECT oid, relname, relfilenode FROM pg_class WHERE relnamespace = 'public'::regnamespace ORDER BY 1"
-        before = self.db.sql(tables)
-        run = self.call("migrate")
-        self.assertEqual((run.returncode, run.stdout), (4, ""))
-        self.assertEqual(self.db.sql(tables), before)

@@ -56,3 +56,12 @@ class Clock:
         monday = (self.now() - 4 * DAY) // WEEK * WEEK + WEEK + 4 * DAY  # the epoch was a Thursday
         self.advance(monday - self.now() + 1)
         return monday
+
+
+def age(db, seconds):
+    """Moves every time in hookonce's tables into the past. No dispatcher may be sending."""
+    updates = db.sql("SELECT format('UPDATE %%I SET %%s', relname, string_agg(format('%%1$I = %%1$I - interval ''%s s''', attname), ', '))"
+                     "  FROM pg_class AS c JOIN pg_attribute ON attrelid = c.oid"
+                     " WHERE relnamespace = current_schema::regnamespace AND relkind = 'r' AND atttypid = 'timestamptz'::regtype"
+                     "   AND pg_relation_size(c.oid) > 0 GROUP BY relname" % seconds)
+    db.sql("BEGIN; SET LOCAL session_replication_role = replica; %s; COMMIT" % "; ".join(row[0] for row in updates))

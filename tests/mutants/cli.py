@@ -2,6 +2,8 @@
 
 MUTANTS = {
     2: (
+        ("migrate --restored misses a snapshot", [("src/cli/migrate.c", "status = restore_adopt(", "status = restore_detect(")],
+         ["database/test_restored_ids.py::Restored::test_physical_copy"]),
         ("migrate makes a second inbox", [("src/cli/migrate.c", "if (!options.second && (", "if (false && (")],
          ["database/test_connections.py::Migrate::test_no_second_inbox"]),
     ),

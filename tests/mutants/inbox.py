@@ -8,6 +8,8 @@ MUTANTS = {
          ["inbox/a_failure_leaves_nothing"]),
         ("a recurring id is a duplicate for ever", [("src/inbox/receipt_keys.sql", "WHEN NOT recurs THEN", "WHEN true THEN")],
          ["receive/test_event_keys.py::Recurring::test_window"]),
+        ("a new occurrence gets a used key", [("src/inbox/receipt_key.c", "status = note_occurrences(db, d);", "status = note_occurrences(db, &(struct delivery){.occurrences_noted = true});")],
+         ["forward/test_recurring_keys.py::RecurringKeys::test_lost_occurrence"]),
         ("the duplicate window starts at the spool's replay", [("src/inbox/receipt_keys.sql", "'spooled_ms'", "'none'")],
          ["receive/test_event_keys.py::Recurring::test_spool"]),
         ("a restart of the database loses what is never sent again", [("src/inbox/store.c", "(d->tries < TRIES || last_chance)", "d->tries < TRIES")],
@@ -32,6 +34,8 @@ MUTANTS = {
          ["receive/test_lists.py::Lists::test_handler_outlasts_the_deadline"]),
     ),
     2: (
+        ("an ordinary id in a list gets a new key", [("src/inbox/receipt_key.c", "    if (!event_recurs(d->endpoint, event))\n", "    if (!conf_recurs(d->endpoint, NULL))\n")],
+         ["forward/test_recurring_keys.py::RecurringKeys::test_rebuilt_inbox"]),
         ("a corrected id forgets earlier receipts", [("src/inbox/receipt_key.c", "same ? PREVIOUS_KEY : KEY", "KEY")],
          ["receive/test_event_keys.py::PreviousId::test_retries"]),
         ("a corrected id forgets purged receipts", [("src/inbox/receipt_key.c", "match != ID_DIFFERENT", "match == ID_SAME")],

@@ -12,6 +12,7 @@ JOBS is the number of mutants judged in parallel. Each job has its own copy of t
 import concurrent.futures
 import glob
 import os
+import pathlib
 import queue
 import re
 import runpy
@@ -92,12 +93,24 @@ def compiles(name, text, flags):
     return subprocess.run(compiler, cwd=ROOT, input=text, text=True).returncode == 0
 
 
+def replaced_by(name, old):
+    """The later migration that replaces or drops the function in which an edit lies, which then has no effect."""
+    texts = {path: (pathlib.Path(ROOT) / path).read_text() for path in sorted(glob.glob("db/0*.sql", root_dir=ROOT))}
+    head = texts[name].partition(old)[0] if name in texts else ""
+    if head.count("$$") % 2 == 0:
+        return None
+    function = re.findall(r"^(?:CREATE (?:OR REPLACE )?FUNCTION (\w+)|DO )", head, re.M)[-1]
+    return next((path for path in texts if path > name and re.search(r"(REPLACE|DROP) FUNCTION %s\(" % function, texts[path])), None)
+
+
 def check():
     unknown = {test for _, _, _, tests in select(()) for test in tests} - known_tests()
     if unknown:
         sys.exit("tests/tools/mutants.py: no such test: " + ", ".join(sorted(unknown)))
     flags = subprocess.check_output(["pkg-config", "--cflags", "libpq", "json-c"], text=True).split()
     for _, what, edits, _ in select(()):
+        for later in filter(None, (replaced_by(name, old) for name, old, _ in edits)):
+            sys.exit("tests/tools/mutants.py: this mutant edits a function that %s replaces: %s" % (later, what))
         if not all(compiles(name, text, flags) for name, text in edit(edits, ROOT)[1].items() if name.endswith(".c")):
             sys.exit("tests/tools/mutants.py: this mutant does not compile: " + what)
 

@@ -1,8 +1,8 @@
-"""make schema: writes db/schema.sql, the current schema in reading order.
+"""make schema: writes db/schema.sql, the current schema in reading order, and the list of schema_objects.py.
 
 A freshly migrated database says which objects exist, and what the tables look like. Functions, views, indexes and
 triggers are quoted from the last migration that defines them, because PostgreSQL prints them less readably.
-schema_outline.txt gives each object its place and its comment. B names the build directory.
+schema_outline.txt gives each object its place and its comment.
 """
 import dataclasses
 import os
@@ -209,15 +209,18 @@ def generate(sql, outline=None):
 def main():
     sys.path.insert(0, str(ROOT / "tests/lib"))
     import postgres
+    import schema_objects
 
     cluster = ROOT / "tests/tools/cluster.sh"
     directory = tempfile.mkdtemp(prefix="hookschema")
     os.chmod(directory, 0o755)
     try:
         url = subprocess.run([cluster, "start", directory], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
-        subprocess.run([ROOT / os.environ.get("B", "build") / "hookonce", "migrate", "--database", url], stdout=subprocess.DEVNULL, check=True)
-        (ROOT / "db/schema.sql").write_text(generate(postgres.Session(url).run))
-    except OutlineError as error:
+        sql = postgres.Session(url).run
+        sql("SET client_min_messages = warning")
+        schema_objects.PATH.write_text(schema_objects.generate(sql))
+        (ROOT / "db/schema.sql").write_text(generate(sql))
+    except (OutlineError, schema_objects.MigrationError, postgres.Refused) as error:
         sys.exit(str(error))
     finally:
         subprocess.run([cluster, "remove", directory], check=True)

@@ -1,6 +1,7 @@
 /* Findings about failed events and messages, one for each cause. */
 #include "rules.h"
 
+#include "admin/sql.h"
 #include "admin/view.h"
 #include "common/audience.h"
 #include "provider/unreadable.h"
@@ -17,10 +18,12 @@ enum {
     GROUP_TEST,
     GROUP_ONE_ERROR,
     GROUP_SINK,
-    GROUP_UNCONFIRMED
+    GROUP_UNCONFIRMED,
+    GROUP_NEVER_CONFIRMED
 };
 
-extern const char causes_events_sql[], causes_messages_sql[], causes_group_sql[];
+extern const char causes_events_sql[], causes_messages_sql[], causes_never_confirmed_sql[],
+    causes_group_sql[];
 
 static void add_cause(struct health *h, struct finding *f, const struct db_rows *rows, int row)
 {
@@ -86,7 +89,18 @@ static void classify_messages(struct health *h, struct finding *f, const struct 
     if (!dead && only_stopped_sinks_fail(h))
         return; /* the stopped sink has a finding of its own */
     f->code = dead ? FINDING_MESSAGES_DEAD : FINDING_MESSAGES_RETRYING;
-    if (db_true(rows, row, GROUP_UNCONFIRMED)) {
+    if (dead && sink != NULL && db_true(rows, row, GROUP_UNCONFIRMED) &&
+        db_true(rows, row, GROUP_NEVER_CONFIRMED)) {
+        snprintf(
+            advice, sizeof(advice),
+            "the sink %s has once = on, but has never confirmed a forward: its route has no library or does not call it, or a proxy strips Hookonce-Applied. "
+            "The application has probably applied these, so a retry would repeat their effect. Install the library, or set once = off. "
+            "Then look for the effect of each one that %s%s lists. If it is there, %s. Retry only the rest",
+            sink, ADVICE("hookonce outbox --cause ", "the page Outbox"),
+            ADVICE(db_value(rows, row, GROUP_CAUSE), ""),
+            ADVICE("run hookonce outbox skip ID", "skip the message"));
+        f->advice = advice;
+    } else if (db_true(rows, row, GROUP_UNCONFIRMED)) {
         snprintf(
             advice, sizeof(advice),
             "the receiver may have applied these, even more than once. Look for the effect of "
@@ -105,12 +119,29 @@ static void classify_messages(struct health *h, struct finding *f, const struct 
     add_cause(h, f, rows, row);
 }
 
+static enum status evaluate_messages(struct health *h, struct db *db)
+{
+    enum { CONFIRMED_SINCE = 34 }; /* the schema version of hookonce_sinks.confirmed */
+    const struct sql_part parts[] = {
+        {"sink_never_confirmed",
+         db_schema_version(db) >= CONFIRMED_SINCE ? causes_never_confirmed_sql : "false"},
+        {0}};
+    struct buf sql;
+    enum status status;
+
+    buf_init(&sql, SQL_TEXT_MAX);
+    sql_expand(&sql, causes_messages_sql, parts);
+    status = buf_status(&sql, ST_NOMEM);
+    if (status == ST_OK)
+        status = rule_run_parts(h, db, sql.data, causes_group_sql, NULL, classify_messages);
+    buf_release(&sql);
+    return status;
+}
+
 enum status evaluate_causes(struct health *h, struct db *db)
 {
     enum status status =
         rule_run_parts(h, db, causes_events_sql, causes_group_sql, NULL, classify_events);
 
-    if (status != ST_OK)
-        return status;
-    return rule_run_parts(h, db, causes_messages_sql, causes_group_sql, NULL, classify_messages);
+    return status == ST_OK ? evaluate_messages(h, db) : status;
 }

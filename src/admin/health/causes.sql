@@ -10,6 +10,7 @@
 WITH errors AS MATERIALIZED (
   SELECT endpoint AS subject, NULL AS sink, event_type, last_error, count(*), min(received_at) AS since, max(received_at) AS latest,
          bool_or(available_at = 'infinity') AS dead, :receipt_needs_object AS thin, false AS unconfirmed,
+         false AS never_confirmed,
          :receipt_cause AS narrow, :receipt_broad_cause AS broad, :key_fingerprint AS fingerprint,
          test OR event_type = 'hookonce.selftest' AS of_test
     FROM webhook_inbox, LATERAL (SELECT :event_key) AS k (key)
@@ -20,22 +21,22 @@ WITH errors AS MATERIALIZED (
 -- name: causes_messages
 -- Messages that are dead-lettered, or wait for a retry; not those that an operator has retried and that
 -- are due. Test messages count as real while a real message is blocked, as in health_real_messages.
--- unconfirmed is true if the newest message of a group got a success response without a confirmation. It reads the
--- queue's row as JSON, because the column unconfirmed_at exists only from schema version 27.
+-- unconfirmed is true if the newest message of a group got a success response without a confirmation.
 WITH errors AS MATERIALIZED (
   SELECT 'outbox' AS subject, sink, event_type, last_error, count(*), min(created_at) AS since, max(created_at) AS latest,
-         bool_or(available_at = 'infinity' AND attempts > 0) AS dead, false AS thin,
-         (SELECT bool_or(to_jsonb(q) -> 'unconfirmed_at' NOT IN ('null', '[]'))
-            FROM hookonce_queue AS q WHERE message_id = max(id)) AS unconfirmed,
+         bool_or(state = 'resting') AS dead, false AS thin,
+         (SELECT bool_or(unconfirmed_at <> '{}') FROM hookonce_queue WHERE message_id = max(id)) AS unconfirmed,
+         :sink_never_confirmed AS never_confirmed,
          :message_cause AS narrow, :message_broad_cause AS broad, :key_fingerprint AS fingerprint,
-         test AND NOT EXISTS (SELECT FROM outbox
-                               WHERE published_at IS NULL AND available_at = 'infinity' AND attempts = 0 AND NOT test) AS of_test
-    FROM outbox, LATERAL (SELECT id) AS k (key)
-   WHERE published_at IS NULL
-     AND (available_at = 'infinity' AND attempts > 0
-          OR last_error IS NOT NULL AND (attempts > 0 OR available_at > now()))
+         test AND NOT EXISTS (SELECT FROM :unfinished_messages AS m WHERE state = 'behind' AND NOT test) AS of_test
+    FROM :unfinished_messages AS m, LATERAL (SELECT id) AS k (key)
+   WHERE state = 'resting' OR last_error IS NOT NULL AND (attempts > 0 OR available_at > now())
    GROUP BY sink, event_type, last_error, of_test
 )
+
+-- name: causes_never_confirmed
+-- The part :sink_never_confirmed. Needs schema version 34.
+NOT EXISTS (SELECT FROM hookonce_sinks WHERE split_part(name, '/', 1) = sink AND confirmed)
 
 -- name: causes_group
 -- A row for each cause, and another for its test events. Real dead letters come first. The columns are RULE_* of
@@ -46,7 +47,8 @@ SELECT subject, extract(epoch FROM min(since))::bigint, extract(epoch FROM max(l
        (array_agg(last_error ORDER BY latest DESC))[1], cause,
        CASE WHEN min(event_type) = max(event_type) THEN min(event_type) END,
        bool_or(dead), bool_or(thin), sum(fingerprint::numeric), of_test, min(last_error) = max(last_error),
-       CASE WHEN count(sink) = count(*) AND min(sink) = max(sink) THEN min(sink) END, bool_or(unconfirmed)
+       CASE WHEN count(sink) = count(*) AND min(sink) = max(sink) THEN min(sink) END, bool_or(unconfirmed),
+       bool_and(never_confirmed)
   FROM (SELECT *, CASE WHEN max(rank) OVER (PARTITION BY of_test, broad) > 3 THEN broad ELSE narrow END AS cause
           FROM (SELECT *, dense_rank() OVER (PARTITION BY of_test, broad ORDER BY narrow) AS rank FROM errors) AS ranked) AS keyed
  GROUP BY subject, cause, of_test

@@ -12,7 +12,7 @@
 enum { DELIVERY_DELAY = 3600 };
 
 /* The further columns of deliveries_failed and of deliveries_rejected. */
-enum { FAILED_MISROUTED = RULE_COLUMNS };
+enum { FAILED_MISROUTED = RULE_COLUMNS, FAILED_ERROR };
 enum { REJECTED_REASON = RULE_COLUMNS, REJECTED_MISROUTED };
 
 extern const char deliveries_successes_sql[], deliveries_failed_sql[],
@@ -58,6 +58,9 @@ static void classify_failed(struct health *h, struct finding *f, const struct db
     f->code = FINDING_DELIVERIES_FAILED;
     f->severity = severity_of(f->count, h->thresholds.warn_failed, h->thresholds.crit_failed);
     f->remedy = offer_reconcile(h, f);
+    if (db_disk_full(db_value(rows, row, FAILED_ERROR)))
+        f->advice =
+            "enlarge the database's disk or free space on it, then have the provider resend the events";
     if (!conf_endpoint_removed(h->conf, f->subject))
         findings_add(&h->findings, f, "%s%s", lost ? "lost, as the provider never retries: " : "",
                      db_value(rows, row, RULE_DETAIL));

@@ -223,6 +223,7 @@ void health_release(struct health *health)
         db_rows_free(health->results[--health->result_count]);
     db_rows_free(health->unexpected_roles);
     db_rows_free(health->pauses);
+    db_rows_free(health->libraries);
     health->endpoints = health->response_times = health->pauses = health->unexpected_roles = NULL;
     health->libraries = NULL;
     health->database = NULL;

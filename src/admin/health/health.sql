@@ -1,9 +1,9 @@
 -- The figures of a site. health.c runs these statements in one snapshot, and the monitoring role
 -- must be able to run all but health_api_versions.
 --
--- available_at encodes a state. 'infinity' is a dead letter or, for a message without attempts, one
--- that is blocked by an earlier message of its aggregate. A receipt that is due after the year 9000
--- is held by a pause. A message with published_at = 'infinity' matches no sink.
+-- A receipt with available_at = 'infinity' is a dead letter, and one that is due after the year 9000 is
+-- held by a pause. A message with that value cannot be sent (message_state.sql), and one with
+-- published_at = 'infinity' matches no sink.
 
 -- name: health_session
 -- The database's clock and name, whether this is a standby, and the three members of health.readable.
@@ -31,12 +31,12 @@ SELECT inbox.*, hour.*,
                count(*) FILTER (WHERE available_at = 'infinity') AS dead,
                count(*) FILTER (WHERE available_at = 'infinity'
                                   AND (test OR event_type = 'hookonce.selftest')) AS test_dead,
-               extract(epoch FROM now() - min(received_at) FILTER (WHERE available_at < '9000-01-01'))::bigint
+               extract(epoch FROM now() - min(least(received_at, now())) FILTER (WHERE available_at < '9000-01-01'))::bigint
                  AS oldest_seconds,
                count(*) FILTER (WHERE last_error IS NOT NULL AND attempts > 0
                                   AND available_at < '9000-01-01') AS failing,
                count(*) FILTER (WHERE due) AS due,
-               extract(epoch FROM now() - min(available_at) FILTER (WHERE due))::bigint AS due_seconds
+               extract(epoch FROM now() - min(least(available_at, now())) FILTER (WHERE due))::bigint AS due_seconds
           FROM webhook_inbox,
                LATERAL (SELECT available_at <= now() AND NOT test AND event_type <> 'hookonce.selftest') AS d (due)
          WHERE processed_at IS NULL) AS inbox,
@@ -48,18 +48,18 @@ SELECT inbox.*, hour.*,
        -- A site need not run a dispatcher, so messages count as late only once one has taken a lease.
        -- Newer servers return null to a role that may not read the sequence.
        (SELECT count(*) AS waiting,
-               count(*) FILTER (WHERE available_at = 'infinity' AND attempts > 0) AS dead,
-               extract(epoch FROM now() - min(created_at) FILTER (
+               count(*) FILTER (WHERE state = 'resting') AS dead,
+               extract(epoch FROM now() - min(least(created_at, now())) FILTER (
                  WHERE available_at < 'infinity'
                    AND (SELECT pg_sequence_last_value('outbox_lease_tokens') > 0
                                OR NOT has_sequence_privilege('outbox_lease_tokens', 'SELECT, USAGE'))))::bigint AS seconds
-          FROM outbox WHERE published_at IS NULL) AS unsent,
+          FROM :unfinished_messages AS m) AS unsent,
 
-       (SELECT count(*), extract(epoch FROM now() - min(created_at))::bigint AS seconds
+       (SELECT count(*), extract(epoch FROM now() - min(least(created_at, now())))::bigint AS seconds
           FROM outbox WHERE published_at = 'infinity') AS unrouted,
 
        (SELECT running,
-               coalesce(CASE WHEN running > 0 THEN extract(epoch FROM now() - seen_at) END, -1)::bigint AS poll_seconds
+               coalesce(CASE WHEN running > 0 THEN extract(epoch FROM now() - least(seen_at, now())) END, -1)::bigint AS poll_seconds
           FROM webhook_worker_status WHERE queue = 'receipts') AS workers
 
 -- name: health_real_messages
@@ -67,13 +67,10 @@ SELECT inbox.*, hour.*,
 -- oldest message that can be sent, and the messages that match no sink. Test messages do count while
 -- a real message is blocked, because one of them may be what blocks it.
 SELECT *
-  FROM (SELECT count(*) FILTER (WHERE available_at = 'infinity' AND attempts > 0) AS dead,
-               extract(epoch FROM now() - min(created_at) FILTER (WHERE available_at < 'infinity'))::bigint AS seconds
-          FROM outbox
-         WHERE published_at IS NULL
-           AND (NOT test OR EXISTS (SELECT FROM outbox
-                                     WHERE published_at IS NULL AND available_at = 'infinity' AND attempts = 0
-                                       AND NOT test))) AS unsent,
+  FROM (SELECT count(*) FILTER (WHERE state = 'resting') AS dead,
+               extract(epoch FROM now() - min(least(created_at, now())) FILTER (WHERE available_at < 'infinity'))::bigint AS seconds
+          FROM :unfinished_messages AS m
+         WHERE NOT test OR EXISTS (SELECT FROM :unfinished_messages AS m WHERE state = 'behind' AND NOT test)) AS unsent,
        (SELECT count(*) FROM outbox WHERE published_at = 'infinity' AND NOT test) AS unrouted
 
 -- name: health_api_versions
@@ -97,7 +94,7 @@ SELECT CASE WHEN count(*) > 0 THEN count(*) FILTER (WHERE running) ELSE -1 END,
        CASE WHEN NOT bool_or(running)
              AND max(last) >= (SELECT coalesce(max(last_at), '-infinity') FROM webhook_answers
                                 WHERE hour = (SELECT max(hour) FROM webhook_answers))
-            THEN extract(epoch FROM now() - max(last))::bigint ELSE -1 END
+            THEN extract(epoch FROM now() - least(max(last), now()))::bigint ELSE -1 END
   FROM (SELECT coalesce(ended_at, seen_at) AS last,
                ended_at IS NULL AND seen_at > now() - interval '150 seconds' AS running
           FROM webhook_responders WHERE seen_at > now() - interval '7 days') AS responders
@@ -112,7 +109,7 @@ SELECT event_type, count(*), sum(deliveries - 1)
 -- name: health_event_states
 -- One row with the columns STATES_* of health.h. The view gives an event the state of its unsent forwards, as list does.
 SELECT count(*) FILTER (WHERE state NOT IN ('resting', 'paused')),
-       extract(epoch FROM now() - min(received_at) FILTER (WHERE state NOT IN ('resting', 'paused')))::bigint,
+       extract(epoch FROM now() - min(least(received_at, now())) FILTER (WHERE state NOT IN ('resting', 'paused')))::bigint,
        count(*) FILTER (WHERE state = 'failing'),
        count(*) FILTER (WHERE state = 'paused'),
        count(*) FILTER (WHERE state = 'resting')

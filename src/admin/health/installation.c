@@ -33,6 +33,7 @@ static const char *connection_advice(enum status failure, const char *error)
         {"3D000 ", ST_OK,
          ADVICE("create the database with sudo hookonce setup, or correct its name",
                 "create the database, or correct its name")},
+        {"53100 ", ST_OK, DB_DISK_FULL_ADVICE},
         {NULL, ST_DB_CHARSET,
          ADVICE("create a UTF8 database: createdb -E UTF8 -T template0 NAME",
                 "create a UTF8 database")},
@@ -87,8 +88,9 @@ void evaluate_failure(struct health *h, const char *error)
     f.code = h->failure == ST_DB_SCHEMA ? FINDING_SCHEMA_UNUSABLE : FINDING_DATABASE_UNAVAILABLE;
     f.advice = connection_advice(h->failure, error);
     error += strspn(error, "- "); /* the placeholder for a missing SQLSTATE */
-    findings_add(&h->findings, &f, "%s%s%s", status_text(h->failure), error[0] != '\0' ? ": " : "",
-                 error);
+    findings_add(&h->findings, &f, "%s%s%s",
+                 db_disk_full(error) ? DB_DISK_FULL : status_text(h->failure),
+                 error[0] != '\0' ? ": " : "", error);
 }
 
 /* Only a warning, because the other side may really use such a text as its secret. */
@@ -190,6 +192,8 @@ static void evaluate_spool(struct health *h, const struct spool_state *state)
         f.since = h->now - usage->oldest_seconds;
         f.severity = severity_of_age(h, usage->oldest_seconds);
     }
+    if (state->database_full && state->error[0] == '\0')
+        f.advice = DB_DISK_FULL_ADVICE;
     if (state->error[0] != '\0') {
         f.code = FINDING_SPOOL_UNUSABLE;
         f.severity = SEVERITY_CRITICAL;

@@ -16,7 +16,7 @@ static void add_finding(struct jsonbuild list, const struct finding *f, int64_t 
     jsonbuild_text(item, "code", finding_kinds[f->code].code);
     jsonbuild_text(item, "severity", severity_name(f->severity));
     jsonbuild_text(item, "subject", f->subject);
-    jsonbuild_number(item, "since_seconds", now - since);
+    jsonbuild_number(item, "since_seconds", now > since ? now - since : 0);
     jsonbuild_text(item, "since", finding_time(since, time));
     jsonbuild_text(item, "endpoint", f->subject);
     jsonbuild_text(item, "event_type", f->event_type);

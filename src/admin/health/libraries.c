@@ -3,8 +3,6 @@
 
 #include "outbox/review_reasons.h"
 
-extern const char sinks_libraries_sql[];
-
 static const char no_rollback_sql[] =
     "SELECT endpoint, extract(epoch FROM created_at)::bigint, 0, 0\n"
     "  FROM webhook_reviews\n"
@@ -43,9 +41,9 @@ static void classify_no_rollback(struct health *h, struct finding *f,
 enum status evaluate_libraries(struct health *h, struct db *db)
 {
     struct db_params params = {0};
-    enum status status = health_query(h, db, sinks_libraries_sql, NULL, &h->libraries);
+    enum status status = sinks_libraries(db, &h->libraries);
 
-    for (int row = 0; status == ST_OK && row < db_rows_count(h->libraries); row++) {
+    for (int row = 0; h->libraries != NULL && row < db_rows_count(h->libraries); row++) {
         const char *name = db_value(h->libraries, row, LIBRARY_SINK);
         const struct conf_sink *sink = h->conf != NULL ? health_sink(h, name) : NULL;
         struct sdk_report report = sdk_report_parse(db_value(h->libraries, row, LIBRARY_REPORT));

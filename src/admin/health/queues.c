@@ -2,6 +2,7 @@
  * for a sink, and reviews for an operator. */
 #include "rules.h"
 
+#include "admin/sql.h"
 #include "common/audience.h"
 #include "outbox/review_reasons.h"
 #include "reconcile/reconcile.h"
@@ -121,7 +122,7 @@ static enum status evaluate_pauses(struct health *h, struct db *db)
         return ST_OK;
     for (int row = 0; row < db_rows_count(h->pauses); row++)
         evaluate_pause(h, row);
-    status = db_count(db, queues_unpaused_age_sql, NULL, &seconds);
+    status = sql_count(db, queues_unpaused_age_sql, NULL, &seconds);
     if (seconds < h->queues.unsent_seconds)
         h->queues.unsent_seconds = seconds;
     return status;

@@ -18,7 +18,8 @@ HAVING count(*) > 0
 -- name: queues_tenants
 -- For each tenant of a sink, as SINK/TENANT: its unsent forwards, and the age in seconds of the oldest one
 -- that can be sent.
-SELECT name, count(*), extract(epoch FROM now() - min(created_at) FILTER (WHERE available_at < 'infinity'))::bigint
+SELECT name, count(*), extract(epoch FROM now() - min(created_at) FILTER (WHERE id IN (SELECT unnest(ARRAY(
+         SELECT id FROM :unfinished_messages AS m WHERE available_at < 'infinity')))))::bigint
   FROM hookonce_forwards, concat(sink, '/', split_part(endpoint, '/', 2)) AS name
  WHERE finished_at IS NULL AND strpos(endpoint, '/') > 0
  GROUP BY name
@@ -45,17 +46,14 @@ HAVING bool_and(outcome = 'ignored')
 -- name: queues_unpaused_age
 -- The age in seconds of the oldest message that can be sent, not counting the forwards that a pause
 -- holds. The sink of a paused tenant still serves the other tenants, so their forwards do count.
-WITH forwards AS (
-  SELECT *, endpoint IN (SELECT endpoint FROM hookonce_pauses)
-            OR split_part(endpoint, '/', 1) IN (SELECT endpoint FROM hookonce_pauses) AS held
-    FROM (SELECT sink, endpoint, created_at, available_at FROM hookonce_forwards WHERE finished_at IS NULL) AS unsent
+WITH held AS (
+  SELECT id FROM hookonce_forwards
+   WHERE finished_at IS NULL AND (endpoint IN (SELECT endpoint FROM hookonce_pauses)
+                                  OR split_part(endpoint, '/', 1) IN (SELECT endpoint FROM hookonce_pauses))
 )
-SELECT extract(epoch FROM now() - least(
-         min(created_at),
-         (SELECT min(created_at) FROM forwards WHERE NOT held AND available_at < 'infinity')))::bigint
-  FROM outbox
- WHERE published_at IS NULL AND available_at < 'infinity'
-   AND (sink = ANY (ARRAY(SELECT DISTINCT sink FROM forwards WHERE held))) IS NOT TRUE
+SELECT extract(epoch FROM now() - min(created_at))::bigint
+  FROM :unfinished_messages AS m
+ WHERE available_at < 'infinity' AND id NOT IN (SELECT unnest(ARRAY(SELECT id FROM held)))
 
 -- name: queues_unrouted_types
 -- The first five types of the messages that no sink takes.
@@ -71,7 +69,7 @@ SELECT endpoint, extract(epoch FROM since)::bigint, extract(epoch FROM latest)::
                min(created_at) AS since, max(created_at) AS latest, count(*)
           FROM webhook_reviews WHERE resolved_at IS NULL AND provider <> 'sink' GROUP BY 1, 2, 3) AS r
  WHERE CASE WHEN of_message AND reason <> 'applied_with_error'
-            THEN NOT EXISTS (SELECT FROM outbox WHERE published_at IS NULL AND available_at = 'infinity' AND attempts > 0)
+            THEN NOT EXISTS (SELECT FROM :unfinished_messages AS m WHERE state = 'resting')
             WHEN reason IN ('parked', 'attempts_exhausted')
             THEN endpoint NOT IN (SELECT DISTINCT endpoint FROM webhook_inbox
                                    WHERE processed_at IS NULL AND available_at = 'infinity')

@@ -311,7 +311,7 @@ class Deeds(Program):
         self.do(deed="drop", id="outbox:2", note="told by phone")
         self.assertEqual(self.db.count("webhook_reviews", "note = 'refunded' AND resolved_at IS NOT NULL"), 2)
         self.assertIn("refunded", self.page("reviews?resolved=1").texts)
-        self.assertEqual(self.db.sql("SELECT attempts, published_at IS NULL FROM outbox ORDER BY id"), [("0", "t"), ("5", "f")])
+        self.assertEqual(self.db.messages("attempts, published_at IS NULL", rest="ORDER BY id"), [("0", "t"), ("5", "f")])
         self.assertEqual(self.db.count("hookonce_actions", "who = 'anna'"), 4)
 
     def test_pause_a_sink(self):

@@ -1,4 +1,4 @@
-"""The database moves to another place, by the commands of database.md. There are two servers, this run's and the
+"""The database moves to another place, by the commands of backup.md and database.md. There are two servers, this run's and the
 system's own: what moves goes from the older version to the newer one. Every kind of row goes along."""
 import os
 import re
@@ -77,8 +77,9 @@ class Moves(releases.Old):
             self.run_new(command, "--drain")
 
     def restore(self, *changes):
-        """The commands under "Backup", with these changes; the dump is carried to the other server."""
-        (commands,) = guides.blocks("database", "Backup")
+        """The commands of backup.md, with these changes; the dump is carried to the other server."""
+        commands = guides.blocks("backup", "Make a backup")[0] + guides.blocks("backup", "hookonce's database was restored or rebuilt")[1]
+        changes += (("sudo -u postgres ", ""), ("/usr/local/share/doc/hookonce/", ""), ("hookonce migrate", hook.OPERATOR + " >/dev/null migrate"))
         for old, new in changes:
             self.assertIn(old, commands)
             commands = commands.replace(old, new)
@@ -98,8 +99,9 @@ class Moves(releases.Old):
         self.assertEqual(self.deliver("renamed"), ["processed", "processed"])
 
     def test_dump_for_another_owner(self):
-        self.assertIn("`createdb -O hooks_owner` and `pg_restore --role=hooks_owner`", guides.read("database"))
-        url = self.restore(("createdb", "createdb -O hooks_owner"), ("pg_restore", "pg_restore --role=hooks_owner"))
+        self.assertIn("`createdb -O hooks_owner` and `pg_restore --role=hooks_owner`", guides.read("backup"))
+        url = self.restore(("createdb", "createdb -O hooks_owner"), ("pg_restore", "pg_restore --role=hooks_owner"),
+                           (":///restored", "://hooks_owner@/restored"))
         self.assertEqual(hook.psql(url, "SELECT DISTINCT tableowner FROM pg_tables WHERE schemaname = 'public'"), [("hooks_owner",)])
         self.assertGoesOn(url.replace("user=postgres", "user=hooks_owner"))
 

@@ -14,7 +14,7 @@ NEWEST = max(int(name[:3]) for name in os.listdir(os.path.join(hook.ROOT, "db"))
 
 
 def for_each(statement, query):
-    return "DO $$ DECLARE name text; BEGIN FOR name IN %s LOOP EXECUTE format('%s', name); END LOOP; END $$" % (query, statement)
+    return "DO $$ DECLARE name text; BEGIN FOREACH name IN ARRAY ARRAY(%s) LOOP EXECUTE format('%s', name); END LOOP; END $$" % (query, statement)
 
 
 def relations(kind, where="true"):
@@ -45,6 +45,9 @@ class Case(hook.Case):
         self.db = hook.Database(migrate=migrate)
         self.addCleanup(self.db.close)
         self.env = hook.environment(self.db)
+
+    def doctor(self):
+        return subprocess.run([hook.OPERATOR, "doctor"], env=self.env, capture_output=True, text=True).stdout
 
     def pay(self, name, word="processed"):
         self.assertAnswer(self.cgi(hook.paid("evt_" + name, "in_" + name)), 200, word)
@@ -136,12 +139,11 @@ class Remains(Case):
 
     def test_structure_dumps_of_releases(self):
         """The result equals that of an ordinary upgrade, except for the old record of versions, whose name others use too."""
-        for release in ("v6", "v8", "v12", "v24"):
+        for release in ("v6", "v8", "v12", "v24", "v30"):
             with self.subTest(release):
                 self.new_database(migrate=False)
-                if release == "v24":
-                    names = sorted(name for name in os.listdir(os.path.join(hook.ROOT, "db")) if "001" <= name < "025")
-                    self.db.sql("".join(open(os.path.join(hook.ROOT, "db", name)).read() for name in names))
+                if release in ("v24", "v30"):
+                    self.db.sql(releases.migrations(int(release[1:])))
                 else:
                     with gzip.open(os.path.join(releases.HERE, release + ".sql.gz"), "rt") as f:
                         hook.psql(self.db.url, re.sub(r"^\\(un)?restrict .*|^ALTER TABLE .* SET COMPRESSION lz4;$", "", f.read(), flags=re.M))
@@ -155,6 +157,19 @@ class Remains(Case):
                 self.assertStructure(upgraded)
                 self.assertRegex(self.call("migrate"), "^nothing to do")
                 self.pay("new")
+
+    def test_supported_versions(self):
+        """Each is judged by its own objects. One that a later migration drops is restored for it, and then stays away."""
+        structure = dump(self.db, "-s")
+        for version in (30, 31):
+            with self.subTest(version):
+                self.new_database(migrate=False)
+                self.db.sql(releases.migrations(version))
+                self.db.sql("DROP FUNCTION hookonce_claim_rejected CASCADE")
+                self.assertRegex(self.call("migrate"), "^repaired function hookonce_claim_rejected\n(repaired trigger hookonce_claims?_rejected\n){2}if other roles")
+                self.assertStructure(structure)
+                self.assertRegex(self.call("migrate"), "^nothing to do")
+                self.assertNotIn("missing or changed", self.doctor())
 
     def test_lost_table_beside_data(self):
         structure = dump(self.db, "-s")
@@ -209,15 +224,15 @@ class Remains(Case):
     def test_disabled_trigger(self):
         structure = dump(self.db, "-s")
         self.db.sql("ALTER TABLE outbox DISABLE TRIGGER hookonce_enqueue")
-        done = subprocess.run([hook.OPERATOR, "doctor"], env=self.env, capture_output=True, text=True)
-        self.assertIn("disabled trigger hookonce_enqueue: run hookonce migrate", done.stdout)
+        self.assertIn("disabled trigger hookonce_enqueue: run hookonce migrate", self.doctor())
         self.assertRepairs(structure)
 
     def test_the_newest_versions_are_not_recorded(self):
         structure = dump(self.db, "-s")
-        for first in (31, 29, 28, 27, 24):
-            self.db.sql("DELETE FROM hookonce_versions WHERE version >= %d" % first)
-            self.assertRegex(self.call("migrate"), "^repaired the record of applied migrations\nthe schema is at")
+        for lost in (">= 34", ">= 32", ">= 31", ">= 29", ">= 28", ">= 27", ">= 24", "= 28"):
+            self.db.sql("DELETE FROM hookonce_versions WHERE version " + lost)
+            # A last migration that only replaces views leaves no trace, and runs again.
+            self.assertRegex(self.call("migrate"), "^repaired the record of applied migrations\n(applied 1 of .*: )?the schema is at", lost)
             self.assertStructure(structure)
 
     def test_owner_and_default_grants(self):
@@ -244,8 +259,7 @@ class Remains(Case):
 
     def test_doctor_notices_a_dropped_trigger(self):
         self.db.sql("DROP TRIGGER hookonce_hold ON webhook_inbox")
-        done = subprocess.run([hook.OPERATOR, "doctor"], env=self.env, capture_output=True, text=True)
-        self.assertIn("trigger hookonce_hold: run hookonce migrate", done.stdout)
+        self.assertIn("trigger hookonce_hold: run hookonce migrate", self.doctor())
 
     def test_a_row_arrives_before_the_drop(self):
         """A table that was empty when the repair was planned is kept if it has a row once it is locked."""

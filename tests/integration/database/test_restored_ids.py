@@ -41,9 +41,8 @@ class Restored(Forward):
         self.last = int(new.removeprefix("outbox:"))
 
     def documented(self, url):
-        (command,) = guides.blocks("database", "Ids after a restore")
-        self.assertIn(command.strip(), guides.blocks("database", "Backup")[0])
-        subprocess.run(command.replace("-d restored", '-d "$URL"'), shell=True, check=True, env={**os.environ, "URL": url})
+        self.assertIn("hookonce migrate --restored --database", "".join(guides.blocks("backup", "hookonce's database was restored or rebuilt")))
+        self.assertIn("was restored", self.cli("migrate", "--restored", "--database", url))
 
     def test_dump(self):
         """The same dump is restored four times."""

@@ -1,4 +1,4 @@
-"""db/schema.sql shows the schema that the migrations create. make schema regenerates it."""
+"""db/schema.sql and the list of objects describe what the migrations create. make schema regenerates both."""
 import os
 import re
 import runpy
@@ -7,6 +7,7 @@ import types
 import hook
 
 generator = types.SimpleNamespace(**runpy.run_path(os.path.join(hook.TESTS, "tools/schema_sql.py")))
+objects = types.SimpleNamespace(**runpy.run_path(os.path.join(hook.TESTS, "tools/schema_objects.py")))
 
 # Both databases are on one server, so it does not matter how a version of PostgreSQL prints these.
 CATALOGUE = {
@@ -56,3 +57,34 @@ class SchemaSql(hook.Case):
             generator.generate(self.db.sql, generator.OUTLINE.read_text() + "function extra\n")
         self.assertEqual(re.findall(r": (.*)", str(raised.exception)), [
             "table extra has no place", "view hookonce_reviews does not exist", "function extra has no comment", "column outbox.extra has no comment"])
+
+
+class ObjectList(hook.Case):
+    maxDiff = None
+
+    def generate(self, *texts):
+        empty = hook.Database(migrate=False)
+        self.addCleanup(empty.close)
+        return objects.generate(empty.sql, dict(enumerate(texts, 1)))
+
+    @hook.slow
+    def test_is_up_to_date(self):
+        self.assertEqual(objects.PATH.read_text(), self.generate(), "run make schema")
+
+    def test_drops_and_replacements_end_a_row(self):
+        text = self.generate(
+            "CREATE TABLE t (a int, b int); CREATE INDEX i ON t (b); CREATE VIEW v AS SELECT a FROM t; -- not ; this\n"
+            "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN NULL; END $$;"
+            "CREATE TRIGGER g AFTER INSERT ON t EXECUTE FUNCTION f();",
+            "ALTER TABLE t DROP b; DROP FUNCTION f CASCADE; CREATE VIEW w AS SELECT a FROM t; CREATE OR REPLACE VIEW v AS TABLE w;")
+        self.assertEqual(re.findall(r"^\((.*)\),?$", text.replace("::text[]", "").replace("'", ""), re.M), [
+            "table, t, 1, NULL, {1.1,1.2,2.1}, {}", "columns, t, 1, 2, {}, {b}", "columns, t, 1, NULL, {}, {a}", "parts, t, 1, 2, {}, {i}",
+            "function, f(), 1, 2, {1.4}, {}", "view, w, 2, NULL, {2.3}, {}", "view, v, 1, 2, {1.3}, {}", "view, v, 2, NULL, {2.4}, {}",
+            "trigger, g, 1, 2, {1.5}, {t}"])
+
+    def test_what_could_not_be_restored_is_rejected(self):
+        for text, error in (("DO $$ BEGIN CREATE TABLE a (); CREATE TABLE b (); END $$;", "1.1 changes . and ."),
+                            ("CREATE TABLE a (); ALTER TABLE a RENAME TO b;", "1.2 renames the table b"),
+                            ("CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1';", "1.1 must quote")):
+            with self.assertRaisesRegex(objects.MigrationError, error):
+                self.generate(text)

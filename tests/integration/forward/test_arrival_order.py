@@ -93,8 +93,7 @@ class Latest(Case):
         self.store(2, 1)
         self.db.sql("SELECT hookonce_supersede(NULL, 'app', aggregate_id) FROM outbox LIMIT 1")
         self.cli("outbox", "replay", "--state", "skipped", "--sink", "app", "--since", "1d", "--yes")
-        self.assertEqual(self.sent()[0], "2")
-        self.assertEqual(self.forwards("skipped_at IS NOT NULL"), [])
+        self.assertEqual((self.sent(), self.forwards("skipped_at IS NOT NULL")), (["2"], ["1"]))
 
     @hook.slow
     def test_turned_on_with_a_backlog(self):

@@ -54,6 +54,7 @@ class Actions(Case):
     @hook.slow
     def test_states(self):
         self.forward("once = on")
+        self.has_confirmed()
         self.deliver(event("evt_1"))
         self.assertState("waiting")
         self.attempt()

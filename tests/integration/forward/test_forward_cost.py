@@ -22,7 +22,7 @@ class ForwardCost(Forward):
         self.assertRegex(self.cli("outbox"), "sending +1 ")
         self.db.sql("DELETE FROM hookonce_queue; SELECT hookonce_queue_summarize('{1}', '{\"1\": \"{app}\"}')")
         self.assertEqual(self.db.sql("TABLE updates"), [("t",)])
-        self.assertEqual(self.db.sql("SELECT attempts, delivered_to, first_sent_at IS NOT NULL FROM outbox"), [("1", "{app}", "t")])
+        self.assertEqual(self.db.messages("attempts, delivered_to, first_sent_at IS NOT NULL"), [("1", "{app}", "t")])
 
     def test_message_from_a_trigger_is_routed_as_usual(self):
         self.db.sql("CREATE FUNCTION announce() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO outbox"

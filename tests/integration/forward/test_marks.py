@@ -86,6 +86,7 @@ class Keys(Marks):
     @hook.slow
     def test_wrong_echoes(self):
         self.start("once = on")
+        self.has_confirmed()
         for change in lambda key: key[:-1], lambda key: key + "0", lambda key: "x " + key, lambda key: "0" * 64:
             self.assertEqual(self.attempt(echo(change=change)), 1)
             self.assertIn("wrong key", self.db.one("SELECT last_error FROM hookonce_forwards WHERE state = 'failing'"))
@@ -199,9 +200,28 @@ class Contradictions(Marks):
 
 
 class Unconfirmed(Marks):
+    def test_missing_library_repeats_nothing(self):
+        self.start("once = on")
+        self.assertEqual([self.attempt(lambda request: code) for code in (500, 200, 200)], [1, 1, 0])
+        self.assertEqual((self.state(), self.reviews()), ("resting", ["message_may_be_there"]))
+
+    @hook.slow
+    def test_any_confirmation_ends_that(self):
+        self.hold_retries()
+        for confirm in echo(), lambda request: self.mark() and 200:
+            self.db.sql("DELETE FROM outbox; DELETE FROM webhook_inbox; DELETE FROM hookonce_sinks")
+            self.forward("once = on")
+            self.deliver(event("evt_1"))
+            self.attempt(confirm)
+            self.db.sql("DELETE FROM webhook_inbox")  # as purge does
+            self.deliver(event("evt_2"))
+            self.attempt(lambda request: 200)
+            self.assertEqual((self.state(), self.reviews()), ("failing", []))
+
     @hook.slow
     def test_third_success_is_dead_lettered(self):
         self.start("once = on")
+        self.has_confirmed()
         for codes in (500, 200, 404, 200, 502, 200), (200, 200, 200):
             for code in codes:
                 self.assertEqual((self.reviews(), self.attempt(lambda request: code)), ([], 1))
@@ -212,12 +232,12 @@ class Unconfirmed(Marks):
 
 
 @hook.slow
-class Release24(Marks):
-    """With the schema, the roles and the programs of release 1.0.0."""
+class Release30(Marks):
+    """With the schema, the roles and the programs of release 1.1.0."""
 
     def setUp(self):
         super().setUp()
-        programs = releases.released("v24")
+        programs = releases.released("v30")
         if isinstance(programs, str):
             self.skipTest(programs)
         self.program, self.owner = programs.operator, self.db.url
@@ -237,9 +257,7 @@ class Release24(Marks):
 
     def test_keys(self):
         self.attempt(echo(500))
-        self.assertIn("hookonce migrate", self.says("review", "replay", self.review(), code=1))
-        self.assertIn("hookonce migrate", self.says("retry", "--processed", "evt_1", "--dry-run"))
-        self.cli("review", "replay", self.review(), "--database", self.owner)
+        self.cli("review", "replay", self.review())
         self.attempt(lambda request: 500)
         self.cli("migrate", "--database", self.owner)
         self.attempt(echo())

@@ -81,7 +81,7 @@ class Original(Forward):
         self.app.answer = lambda request: 200 if signer(request) == NEW else 400
         for _ in range(3):
             self.dispatch()
-            self.db.sql("UPDATE outbox SET available_at = now() WHERE published_at IS NULL")
+            self.db.set_deliveries("available_at = now()")
         self.assertEqual([signer(request) for request in self.app.requests], [OLD, OLD, NEW])
         self.assertEqual(self.forwards("published_at IS NOT NULL"), ["evt_1"])
 

@@ -157,4 +157,4 @@ class Resigning(Forward):
             self.db.sql("UPDATE webhook_inbox SET received_at = now() - interval '{0} s';"
                         "UPDATE outbox SET created_at = now() - interval '{0} s'".format(age))
             self.dispatch()
-        self.assertEqual(self.db.sql("SELECT attempts, last_error, count(delivered_to) FROM outbox GROUP BY 1, 2"), [("1", "", "36")])
+        self.assertEqual(self.db.messages("attempts, last_error, count(delivered_to)", rest="GROUP BY 1, 2"), [("1", "", "36")])

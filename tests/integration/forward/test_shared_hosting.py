@@ -55,7 +55,7 @@ class SharedHosting(hook.Case):
         self.assertEqual(self.delivered(), 0)
         self.example.start()
         self.deliver(NAMES[:3], "duplicate")
-        self.db.sql("UPDATE outbox SET available_at = now() WHERE attempts > 0")  # a minute later
+        self.db.set_deliveries("available_at = now()", "attempts > 0")  # a minute later
         self.cron()
         self.assertEqual((example_apps.orders(self.db), self.delivered()), (NAMES, len(NAMES)))
 

@@ -165,11 +165,6 @@ class Tampering(Roles):
                 self.assertEqual(self.seen_by(self.monitor), (True, ["schema_unusable"]))
                 self.follow_advice(text)
 
-    def test_a_role_from_the_previous_release_is_complete(self):
-        self.db.sql("REVOKE ALL ON hookonce_attempts, hookonce_origin, hookonce_arrivals, hookonce_rates FROM {0};"
-                    "REVOKE ALL ON FUNCTION hookonce_identity FROM {0}".format(self.web))
-        self.assertEqual(self.seen_by(self.web), (False, []))
-
     def test_an_event_that_a_trigger_discards_is_not_acknowledged(self):
         self.db.sql(DISCARD + "CREATE TRIGGER t BEFORE INSERT ON webhook_inbox FOR EACH ROW EXECUTE FUNCTION discard()")
         self.assertGreaterEqual(self.cgi(self.payment()).status, 500)

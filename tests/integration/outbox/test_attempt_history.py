@@ -57,14 +57,13 @@ class Shown(Case):
         self.hold_retries()
         self.app.answer = lambda request: 500
         for _ in range(12):
-            self.db.sql("UPDATE outbox SET available_at = now() WHERE id = 1")
+            self.db.set_deliveries("available_at = now()", "id = 1")
             self.assertEqual(len(self.dispatch()), 1)
         self.assertEqual([(a["attempt"], a["omitted_before"], a["status"], a["destination"]) for a in self.shown()["failed_attempts"]],
                          [(n, 2 if n == 4 else 0, 500, self.app.url + "/app") for n in (1, *range(4, 13))])
 
     @hook.slow
     def test_no_step_has_the_time_of_viewing(self):
-        """Also without the table, as on schema version 24."""
         self.app.answer = lambda request: 403
         self.dispatch("--max-attempts", "1")
         self.db.sql("UPDATE webhook_reviews SET created_at = created_at - interval '2 hours';"
@@ -72,12 +71,9 @@ class Shown(Case):
                     "UPDATE webhook_inbox SET processed_at = received_at")
         times = self.db.sql("SELECT to_char(at AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"') FROM unnest(ARRAY["
                             "(SELECT created_at FROM webhook_reviews), (SELECT created_at FROM outbox WHERE id = 2)]) AS at")
-        for change in "SELECT", "ALTER TABLE hookonce_attempts RENAME TO hidden":
-            self.db.sql(change)
-            dead, ignored = self.shown()["story"][-2:]
-            self.assertRegex(dead["what"], "^forward to app is dead-lettered")
-            self.assertEqual((ignored["what"], [(dead["at"],), (ignored["at"],)]), ("no sink takes Paid", times))
-        self.assertEqual(self.shown()["failed_attempts"], [])
+        dead, ignored = self.shown()["story"][-2:]
+        self.assertRegex(dead["what"], "^forward to app is dead-lettered")
+        self.assertEqual((ignored["what"], [(dead["at"],), (ignored["at"],)]), ("no sink takes Paid", times))
         self.assertRegex(self.cli("show", "evt_1"), r"\n {23}no sink matches Paid\n")
 
     @hook.slow
@@ -125,13 +121,6 @@ class Removed(Case):
         self.assertRegex(self.cli("erase", "kim@example.org", "--endpoint", "billing", "--yes", "--database", env["DATABASE_URL"]),
                          r"(?s)attempts +billing +error +3 +erase.*3 erased\n0 remaining")
         self.assertEqual(self.db.sql("SELECT DISTINCT error FROM hookonce_attempts"), [("HTTP 422: [erased] is unknown",)])
-
-    @hook.slow
-    def test_without_the_table(self):
-        """As on schema version 24: no command fails, or mentions the history."""
-        self.db.sql("ALTER TABLE hookonce_attempts RENAME TO hidden")
-        for command in ["purge"], ["erase", "evt_1", "--dry-run"], ["outbox", "show", "paid"]:
-            self.assertNotIn("attempts", self.cli(*command))
 
     def test_published_database(self):
         """PostgreSQL rejects changes to a published table that has no replica identity."""

@@ -12,7 +12,7 @@ from collections import defaultdict
 
 import hook
 import servers
-from dispatch_case import Dispatch, SECRET, put
+from dispatch_case import HELD, Dispatch, SECRET, put
 from receiver import KEY
 
 
@@ -111,7 +111,7 @@ class Sinks(HeldRetries):
                 began = hook.idle_time()
                 _, log = self.drain()
                 self.assertLess(hook.idle_time() - began, 5)
-                self.assertRegex(self.db.one("SELECT last_error FROM outbox WHERE published_at IS NULL AND attempts = 1"), error)
+                self.assertRegex(self.db.message("last_error", "published_at IS NULL AND attempts = 1"), error)
                 self.assertLess(len(log), 20000)
         self.assertNotIn(sleep, subprocess.run(["ps", "-eo", "args"], capture_output=True, text=True).stdout)
 
@@ -146,7 +146,7 @@ class Sinks(HeldRetries):
         put(self.db, "o_1", "Sent", aggregate_type="Order")
         self.drain()
         self.assertEqual([len(a.requests), len(b.requests)], [4, 1])
-        self.assertEqual(self.db.sql("SELECT delivered_to, attempts, last_error FROM outbox WHERE event_type = 'Paid'"),
+        self.assertEqual(self.db.messages("delivered_to, attempts, last_error", "event_type = 'Paid'"),
                          [("{all}", "1", "HTTP 500")])
         self.again()
         fails[0] = False
@@ -175,6 +175,7 @@ class Sinks(HeldRetries):
         self.assertEqual([json.loads(q.body)["type"] for q in r.requests], ["Paid", "Sent"])
         told(1)
 
+    @hook.needs_copy
     def test_tables_of_before(self):
         """After migrate, it sends the messages that a release without the column seen_by left behind."""
         r = self.receiver()
@@ -261,7 +262,7 @@ class Failures(HeldRetries):
         _, log = p.communicate(timeout=hook.PATIENCE)
         self.assertEqual(p.returncode, 0, log)
         self.assertLess(hook.idle_time() - began, 4)
-        got = self.db.sql("SELECT last_error, attempts, available_at > now() FROM outbox WHERE published_at IS NULL")[0]
+        got = self.db.messages("last_error, attempts, available_at > now()", "published_at IS NULL")[0]
         self.assertRegex(got[0], error)
         self.assertEqual(got[1:], ("1", "t"))
         for secret in ("token-in-the-path", KEY):
@@ -320,7 +321,7 @@ class Failures(HeldRetries):
         """Retry-After is waited for, a day at most."""
         for asked, least, most in ("7000", 6900, 7000), ("864000", 86300, 86400):
             self.fails(self.receiver(lambda request: (503, {"Retry-After": asked}, b"")), "HTTP 503")
-            wait = float(self.db.one("SELECT extract(epoch FROM available_at - now()) FROM outbox"))
+            wait = float(self.db.message("extract(epoch FROM available_at - now())"))
             self.assertTrue(least < wait <= most, wait)
 
     def test_hangs(self):
@@ -333,7 +334,7 @@ class Failures(HeldRetries):
                 put(self.db, "in_1", "A")
                 self.drain()
                 self.assertEqual(self.db.count("outbox", "available_at > now() AND last_error LIKE '%timed out%'"), 1)
-                self.assertEqual(self.db.counts("webhook_reviews", "hookonce_sinks"), [0, 0])
+                self.assertEqual((self.db.count("webhook_reviews"), self.db.count("hookonce_sinks", HELD)), (0, 0))
 
     def test_two_fail(self):
         """A sink that asks for a long pause does not hold up what another one lacks."""
@@ -386,7 +387,7 @@ class Failures(HeldRetries):
         put(self.db, "in_1", "A")
         self.drain()
         self.assertEqual((len(crm.requests), len(other.requests)), (0, 1))
-        self.assertIn("sink crm is paused (hookonce outbox resume restarts it): moves house", self.db.one("SELECT last_error FROM outbox"))
+        self.assertIn("sink crm is paused (hookonce outbox resume restarts it): moves house", self.db.message("last_error"))
         outbox("retry", "--yes")
         self.drain()
         self.assertEqual(len(crm.requests), 0)
@@ -433,7 +434,7 @@ class Failures(HeldRetries):
             r = self.receiver(lambda request: (code, {}, answer(request) if callable(answer) else answer))
             self.configure(crm=self.http(r, path="/services/T0AB12CD/" + token + "?key=k3y%2Bsecretkey"))
             _, log = self.drain()
-            error = self.db.one("SELECT last_error FROM outbox")
+            error = self.db.message("last_error")
             for secret in (KEY, token, "T0AB12CD", "secretkey", r.requests[0].headers["webhook-signature"][3:]):
                 self.assertNotIn(secret, error + log)
             return error
@@ -459,7 +460,7 @@ class Failures(HeldRetries):
         self.configure(mail=["type = exec", r"command = printf 'unm\366glich\n' >&2; exit 1"])
         put(self.db, "in_1", "A")
         self.drain()
-        self.assertEqual(self.db.sql("SELECT last_error, available_at < now() + interval '10 s' FROM outbox"),
+        self.assertEqual(self.db.messages("last_error, available_at < now() + interval '10 s'"),
                          [("exit status 1: unm?glich", "t")])
 
     def test_order_and_limit(self):
@@ -490,10 +491,10 @@ class Failures(HeldRetries):
         refused = "http://127.0.0.1:%d/" % hook.free_port()
         self.configure(crm=["type = http", "url = " + refused, SECRET, "idempotency_window = 1h"])
         put(self.db, "unseen", "A")
-        self.db.sql("UPDATE outbox SET available_at = now() WHERE aggregate_id = 'unseen'")
+        self.db.set_deliveries("available_at = now()", "aggregate_id = 'unseen'")
         self.drain()
-        self.assertEqual(self.db.sql("SELECT aggregate_id, first_sent_at IS NULL FROM outbox ORDER BY 1"), [("seen", "f"), ("unseen", "t")])
-        self.db.sql("UPDATE outbox SET available_at = now(), first_sent_at = first_sent_at - interval '2 hours'")
+        self.assertEqual(self.db.messages("aggregate_id, first_sent_at IS NULL", rest="ORDER BY 1"), [("seen", "f"), ("unseen", "t")])
+        self.db.set_deliveries("available_at = now(), first_sent_at = first_sent_at - interval '2 hours'")
         r.answer = lambda request: 200
         self.configure(crm=self.http(r, "idempotency_window = 1h"))
         self.drain()
@@ -510,7 +511,7 @@ class Failures(HeldRetries):
                 self.configure(crm=self.http(r))
                 put(self.db, "in_1", "A")
                 self.drain()
-                self.db.sql("UPDATE outbox SET available_at = now(), first_sent_at = first_sent_at - interval '2 days'")
+                self.db.set_deliveries("available_at = now(), first_sent_at = first_sent_at - interval '2 days'")
                 self.drain()
                 self.assertEqual(self.db.count("outbox", "published_at IS NOT NULL"), int(delivered))
                 self.assertEqual(self.db.count("webhook_reviews", "reason = 'message_may_be_there'"), int(not delivered))
@@ -527,7 +528,7 @@ class Failures(HeldRetries):
                 put(self.db, "in_1", "A")
                 self.configure(**sinks)
                 self.assertEqual(self.drain()[1].count("outcome=failed"), 2, "each failure is told")
-                self.db.sql("UPDATE outbox SET available_at = now(), first_sent_at = first_sent_at - interval '2 hours'")
+                self.db.set_deliveries("available_at = now(), first_sent_at = first_sent_at - interval '2 hours'")
                 self.db.empty("webhook_reviews")  # the pause is over
                 self.configure(down=down)  # it cannot have it, and may be asked again
                 self.drain()
@@ -547,7 +548,7 @@ class Failures(HeldRetries):
         for attempt in (11, 98):
             self.db.sql("UPDATE outbox SET attempts = %d, available_at = now()" % attempt)
             self.drain()
-            waits.add(float(self.db.one("SELECT extract(epoch FROM available_at - now()) FROM outbox")))
+            waits.add(float(self.db.message("extract(epoch FROM available_at - now())")))
         self.assertTrue(1790 < min(waits) and max(waits) < 3600, waits)
         self.assertGreater(max(waits) - min(waits), 0.5)
         self.again()
@@ -605,7 +606,7 @@ class Hands(HeldRetries):
         """A message that is being sent is not sent again beside that, nor is one skipped that was sent."""
         self.configure(slow=self.gated_command())
         put(self.db, "in_1", "A")
-        self.db.sql("UPDATE outbox SET attempts = 1, last_error = 'exit status 1'")
+        self.db.set_deliveries("attempts = 1, last_error = 'exit status 1'")
         p = self.start("--drain", "--jobs", "2")
         hook.wait_for(lambda: os.path.exists(self.dir + "/seen"))
         self.assertEqual(self.states(), [("in_1A", "sending")])
@@ -645,11 +646,11 @@ class Hands(HeldRetries):
         put(self.db, "in_2", "A")
         p = self.start()
         hook.wait_for(lambda: os.path.exists(self.dir + "/seen"))
-        self.db.sql("UPDATE outbox SET attempts = 0, available_at = now(), lease_token = NULL")
+        self.db.set_deliveries("attempts = 0, available_at = now(), lease_token = NULL")
         p.terminate()
         self.open_gate()
         self.assertEqual(p.wait(hook.PATIENCE), 0)
-        self.assertEqual(self.db.one("SELECT min(attempts) FROM outbox"), "0")
+        self.assertEqual(self.db.message("min(attempts)"), "0")
         self.drain()
         self.assertEqual(self.published(), 2)
 
@@ -672,7 +673,7 @@ class Hands(HeldRetries):
         self.configure(crm=self.http(r))
         put(self.db, "in_1", "A", "B")
         self.drain()
-        self.db.sql("UPDATE outbox SET available_at = now() + interval '1 hour' WHERE event_type = 'A'")
+        self.db.set_deliveries("available_at = now() + interval '1 hour'", "event_type = 'A'")
         self.drain()
         self.assertEqual(self.states(), [("in_1A", "failing"), ("in_1B", "behind")])
         r.answer = lambda request: 200
@@ -717,7 +718,7 @@ class Hands(HeldRetries):
         finally:
             self.db.url = owner
         self.assertAnswer(self.cgi(hook.paid("evt_1")), 200, "processed")
-        self.assertEqual(self.db.one("SELECT last_error FROM outbox"), "HTTP 429")
+        self.assertEqual(self.db.message("last_error"), "HTTP 429")
         self.db.sql("UPDATE webhook_reviews SET resolved_at = now()")
         self.again()
         self.assertAnswer(self.cgi(hook.paid("evt_1")), 200, "duplicate")
@@ -789,8 +790,8 @@ class Backlog(Dispatch):
     def test_failed_before_its_head(self):
         """One that failed itself before it stood behind another goes out after that, with all its attempts."""
         put(self.db, "in_1", "A", "B")
-        self.db.sql("UPDATE outbox SET attempts = 20, available_at = 'infinity' WHERE event_type = 'A'")
-        self.db.sql("UPDATE outbox SET attempts = 19, last_error = 'HTTP 500' WHERE event_type = 'B'")
+        self.db.set_deliveries("attempts = 20, available_at = 'infinity'", "event_type = 'A'")
+        self.db.set_deliveries("attempts = 19, last_error = 'HTTP 500'", "event_type = 'B'")
         self.assertEqual(self.drain()[0], "")
         subprocess.run([hook.OPERATOR, "outbox", "skip", "webhook:evt_in_1:A", "--yes", "--config", self.conf], check=True, stdout=subprocess.DEVNULL)
         out, log = self.drain()
@@ -836,7 +837,7 @@ class Crashes(Dispatch):
         hook.wait_for(lambda: self.db.count("outbox", "attempts = 1 AND available_at < now()"), 10, "the lease's end")
         self.drain()
         self.assertNotIn(KEY, subprocess.run(["ps", "-eo", "args"], capture_output=True, text=True).stdout)
-        self.assertEqual(self.db.sql("SELECT attempts, last_error FROM outbox"), [("2", "HTTP 500")])
+        self.assertEqual(self.db.messages("attempts, last_error"), [("2", "HTTP 500")])
         before = self.db.sql("SELECT * FROM outbox")
         woken.set()
         time.sleep(0.1)  # the answer is in its socket

@@ -6,7 +6,7 @@ import threading
 import time
 
 import hook
-from dispatch_case import Dispatch
+from dispatch_case import HELD, Dispatch
 from forward_case import Forward, event
 
 
@@ -45,7 +45,7 @@ class Isolation(Case):
         self.fill("(ARRAY['500', '502', '503', '504', 'reset'])[n % 5 + 1]", 10)
         self.fill("'good'")
         self.drain()
-        self.assertEqual((self.published(), self.db.count("outbox", "attempts = 1"), self.db.count("hookonce_sinks")), (1, 11, 0))
+        self.assertEqual((self.published(), self.db.count("outbox", "attempts = 1"), self.db.count("hookonce_sinks", HELD)), (1, 11, 0))
 
     @hook.slow
     def test_untried_messages_go_before_retries(self):
@@ -169,12 +169,12 @@ class Rate(Case):
 
     @hook.slow
     def test_without_the_table(self):
-        r, other = self.receiver(), self.receiver()
-        self.configure(crm=self.http(r, "rate = 5/s"), other=self.http(other))
+        r = self.receiver()
+        self.configure(crm=self.http(r, "rate = 5/s"))
         self.db.sql("DROP TABLE hookonce_rates")
         self.fill("'good'")
-        self.assertIn("hookonce migrate", self.drain()[1])
-        self.assertEqual((len(r.requests), len(other.requests)), (0, 1))
+        self.assertIn("hookonce migrate", self.drain(code=4)[1])
+        self.assertEqual(len(r.requests), 0)
 
 
 class Tenants(Forward):
@@ -204,6 +204,24 @@ class Tenants(Forward):
         self.assertEqual([(f["subject"], f["count"]) for f in findings if f["code"] == "sink_gone"], [("shops/a", 2)])
         self.cli("outbox", "resume", "shops/a")
         self.assertEqual(sorted(self.sent()), ["1", "2"])
+
+    @hook.slow
+    def test_each_tenant_has_its_own_outage(self):
+        def forward(tenant, event_id):
+            self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, processed_at)"
+                        " VALUES ('stripe', 'shops/{0}', '{1}', 't', '[1]', now());"
+                        "SELECT hookonce_forward('stripe', 'shops/{0}', ARRAY['{1}'], '[{{\"sink\": \"shops\"}}]')".format(tenant, event_id))
+
+        self.app.answer = lambda request: 502 if request.path == "/a" else 200
+        forward("a", "1")
+        self.db.sql("UPDATE hookonce_queue SET attempts = 12")
+        self.assertEqual(self.sent(), ["1"])
+        forward("b", "2")
+        self.assertEqual(self.sent(), ["2"])
+        self.assertEqual(self.db.sql("SELECT name FROM hookonce_sinks WHERE down IS NOT NULL")[0][0], "shops/a")
+        self.app.answer = lambda request: 200
+        forward("a", "3")
+        self.assertEqual(self.sent(), ["3", "1"])
 
     @hook.slow
     def test_tenant_that_is_down(self):

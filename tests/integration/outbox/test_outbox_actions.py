@@ -114,7 +114,7 @@ class Privileges(Outbox):
         for privilege in ("DELETE ON hookonce_queue", "ALL ON hookonce_queue", "UPDATE (routing) ON outbox",
                           "UPDATE (seen_by) ON outbox", "SELECT ON hookonce_sinks", "SELECT ON hookonce_pauses"):
             self.assertAsksForRoles("dispatch --drain", privilege)
-        self.assertEqual(self.db.one("SELECT attempts FROM outbox"), "0")
+        self.assertEqual(self.db.message("attempts"), "0")
         self.assertEqual(self.sent(), ["A"])
 
     def test_daemon_waits_for_the_grant(self):
@@ -156,7 +156,7 @@ class Sinks(Outbox):
 
     @hook.slow
     def test_beside_the_previous_release(self):
-        release = releases.released("v12")
+        release = releases.released("v30")
         if isinstance(release, str):
             self.skipTest(release)
         env, role = self.role()

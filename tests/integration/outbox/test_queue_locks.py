@@ -1,4 +1,4 @@
-"""The lock rules of db/018_queues.sql: the dispatcher's statements, interleaved step by step."""
+"""The lock rules of hookonce_queue (db/schema.sql): the dispatcher's statements, interleaved step by step."""
 import json
 import pathlib
 from concurrent.futures import ThreadPoolExecutor
@@ -9,7 +9,7 @@ from dispatch_case import put
 
 
 def statement(name, types, *values):
-    queries = "".join(pathlib.Path(hook.ROOT, "src/outbox", file).read_text() for file in ("routing.sql", "sink_queue.sql"))
+    queries = "".join(file.read_text() for file in pathlib.Path(hook.ROOT, "src/outbox/queue").glob("*.sql"))
     text = queries.split("-- name: %s\n" % name)[1].split("-- name: ")[0]
     return "PREPARE s (%s) AS %s; EXECUTE s (%s); DEALLOCATE s" % (types, text, ", ".join("'%s'" % json.dumps(v) for v in values))
 

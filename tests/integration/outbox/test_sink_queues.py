@@ -206,8 +206,8 @@ class OneSink(Queues):
 
 @hook.slow
 class EarlierRelease(Queues):
-    def old(self):
-        programs = releases.released("v12")
+    def old(self, release="v30"):
+        programs = releases.released(release)
         if isinstance(programs, str):
             self.skipTest(programs)
         return programs.operator
@@ -221,7 +221,7 @@ class EarlierRelease(Queues):
         good, bad = self.receiver(), self.receiver(lambda request: 500 if len(bad.requests) == 2 else 200)
         self.configure(good=self.http(good), bad=self.http(bad))
         put(self.db, "1", *"ABC")
-        self.cli("dispatch --drain --max-attempts 1", program=self.old())
+        self.cli("dispatch --drain --max-attempts 1", program=self.old("v12"))
         self.assertEqual(self.db.sql("SELECT delivered_to, first_sent_at IS NOT NULL FROM outbox WHERE last_error = 'HTTP 500'"), [("{good}", "t")])
         self.assertIn("migrate", subprocess.run([hook.OPERATOR, "outbox", "--sink", "bad"], env=self.env, capture_output=True, text=True).stderr)
         self.cli("migrate")
@@ -231,22 +231,12 @@ class EarlierRelease(Queues):
         self.drain()
         self.assertEqual((types(good), types(bad)), ("ABC", "ABBC"))
 
+    @hook.needs_copy
     def test_takes_over_the_queues(self):
         good, bad = self.dead_for_one_sink()
         self.cli("outbox retry --yes", program=self.old())
         self.cli("dispatch --drain", program=self.old())
         self.assertEqual((types(good), types(bad), self.published(), self.db.count("hookonce_queue")), ("ABC", "AABC", 3, 0))
-
-    def test_leaves_forwards_alone(self):
-        r = self.receiver()
-        self.configure(all=self.http(r))
-        self.fill(1000, 1000)
-        self.db.sql("UPDATE outbox SET sink = 'app'")
-        put(self.db, "1", *"AB")
-        self.cli("dispatch --drain", program=self.old())
-        self.assertEqual((types(r), self.published()), ("AB", 2))
-        self.drain()
-        self.assertEqual((types(r), self.db.count("hookonce_queue", "sink = 'app' AND attempts = 0 AND available_at <= now()")), ("AB", 1000))
 
     def test_side_by_side(self):
         """Each sink gets each message once and in order, whichever release sends it."""

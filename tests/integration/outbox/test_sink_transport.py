@@ -26,7 +26,7 @@ class Transport(Dispatch):
         self.file.touch(0o600)
 
     def error(self):
-        return self.db.one("SELECT last_error FROM outbox")
+        return self.db.message("last_error")
 
     def command(self, *args, **env):
         return subprocess.run([hook.OPERATOR, *args], env={**self.env, **env}, text=True, timeout=hook.PATIENCE,

@@ -32,9 +32,9 @@ def push(name):
     return {**hook.variables(body, path="/deploys"), **senders.github("a secret's text", body, 0, name)}, body
 
 
-class Schema23(releases.Old):
-    """The last schema that is too old. It would accept every statement, but not keep tenants apart."""
-    left, version = "v12", 23
+class Schema29(releases.Old):
+    """The last schema that is too old. It would accept most statements."""
+    left, version = "v12", 29
 
     @classmethod
     def prepare_template(cls):
@@ -93,12 +93,17 @@ class Schema23(releases.Old):
 
 
 @hook.slow
-class Schema12(Schema23):
+class Schema24(Schema29):
+    left, version = "v12", 24
+
+
+@hook.slow
+class Schema12(Schema29):
     left, version = "v12", 12
 
 
 @hook.slow
-class Schema6(Schema23):
+class Schema6(Schema29):
     """Its versions are in schema_migrations."""
     left, version = "v6", 6
 
@@ -117,10 +122,10 @@ class Versions(hook.Case):
         between = pooler.Pooler(hook.SERVER + "/sock")
         self.addCleanup(between.close)
         responders = [self.responder(DATABASE_URL=between.url(self.db.name)) for _ in range(2)]
-        self.db.sql("DELETE FROM hookonce_versions WHERE version >= 24")
+        self.db.sql("DELETE FROM hookonce_versions WHERE version >= 30")
         bodies = [hook.paid("evt_%d" % n, "in_%d" % n) for n in range(6)]
         for n, body in enumerate(bodies):
             self.assertAnswer(responders[n % 2].request(hook.signed(body), body), 503, "schema_too_old")
-        self.db.sql("INSERT INTO hookonce_versions (version, name) VALUES (24, 'tenants')")
+        self.db.sql("INSERT INTO hookonce_versions (version, name) VALUES (30, 'restored')")
         for n, body in enumerate(bodies):
             self.assertAnswer(responders[n % 2].request(hook.signed(body), body), 200, "processed")

@@ -1,7 +1,5 @@
 """Every command works in a database whose tables are all published for logical replication. PostgreSQL then
 rejects each UPDATE and DELETE on a table that has no replica identity, even one that changes no row."""
-import glob
-
 import hook
 import releases
 
@@ -26,11 +24,3 @@ class Published(releases.Old):
                 self.assertNotIn("55000 ", run.stderr)
                 if line.split()[0] in ("erase", "purge", "find", "migrate"):
                     self.assertEqual(run.returncode, 0, run.stderr)
-
-    def test_schema_24_asks_for_migrate(self):
-        for path in sorted(glob.glob(hook.ROOT + "/db/0*.sql"))[12:24]:
-            with open(path) as f:
-                self.db.sql(f.read())
-        self.assertIn("hookonce migrate", self.call("purge").stderr)
-        self.run_new("migrate")
-        self.run_new("purge")

@@ -953,7 +953,7 @@ class Mail(Example):
         for up in False, True:
             if up:
                 open(os.path.join(folder, "up"), "w").close()
-                self.db.sql("UPDATE outbox SET available_at = now()")
+                self.db.set_deliveries("available_at = now()")
             subprocess.run([hook.OPERATOR, "dispatch", "--drain", "--config", conf], capture_output=True, timeout=hook.PATIENCE)
         with open(os.path.join(folder, "mails")) as f:
             mails = f.read()

@@ -212,7 +212,7 @@ class Tokens(Retries, app_stores.Case):
 
 def test_every_reason_is_known_to_a_retry():
     """A retry would take any other reason for a handler's own."""
-    sources = {path.name: path.read_text() for path in pathlib.Path(hook.ROOT, "src/provider").glob("*.c")}
+    sources = {path.name: path.read_text() for path in pathlib.Path(hook.ROOT, "src/provider").rglob("*.c")}
     assert [name for name, text in sources.items() if re.search(r'->(unreadable|problem) =\s*"', text)] == []
     assert set(re.findall(r"\bUNREADABLE_\w+", "".join(sources.values()))) == set(re.findall(r"{(UNREADABLE_\w+)", sources["unreadable.c"]))
 

@@ -1,0 +1,150 @@
+-- The programs' one definition of the state of messages and deliveries, as parts (admin/sql.h).
+--
+-- A delivery is the sending of one message to one sink. While it is unfinished, only its row in hookonce_queue describes
+-- it. The columns of outbox with the same names count only for a message that is in no queue: they hold its initial
+-- state until it is routed, and its result once it is finished.
+-- The views of db/schema.sql follow the same rules; test_message_states.py compares the two.
+
+-- name: message_key
+-- The id by which sinks and users know a message.
+coalesce(idempotency_key, 'outbox:' || id)
+
+-- name: message_redacted
+-- The payload was purged or erased. Rows from before db/016_sinks.sql show this only by an empty payload.
+coalesce(redacted, isfinite(published_at) AND payload = '{}', false)
+
+-- name: finished_state
+-- The state of a finished message. The last_error is only for schema versions before 35, in which a message that was
+-- skipped before version 16 has no skipped_at.
+CASE WHEN skipped_at IS NOT NULL OR last_error = 'skipped' THEN 'skipped'
+     WHEN delivered_to IS NULL THEN 'ignored' ELSE 'published' END
+
+-- name: delivery_state
+-- The state of an unfinished delivery or message, from the columns of :queued_deliveries.
+CASE WHEN available_at = 'infinity' THEN CASE WHEN attempts > 0 THEN 'resting' ELSE 'behind' END
+     WHEN sending THEN 'sending'
+     WHEN attempts > 0 OR last_error IS NOT NULL THEN 'failing' ELSE 'waiting' END
+
+-- name: lease_is_valid
+-- A dispatcher is sending this row of hookonce_queue, or of outbox.
+(lease_token IS NOT NULL AND available_at > now() AND isfinite(available_at))
+
+-- name: queued_deliveries
+-- A relation of the unfinished deliveries. A blocked one is never due, and shows no attempts.
+(SELECT message_id, sink, last_error, first_sent_at, :lease_is_valid AS sending, attempts AS attempts_made,
+        CASE WHEN blocked AND NOT :lease_is_valid THEN 'infinity' ELSE available_at END AS available_at,
+        CASE WHEN blocked AND NOT :lease_is_valid THEN 0 ELSE attempts END AS attempts
+   FROM hookonce_queue)
+
+-- name: queued_messages
+-- The same with one row for each message. Of several deliveries, the first that is being sent, dead-lettered,
+-- scheduled or blocked stands for the message. The error is that of the worst one.
+(SELECT message_id, bool_or(sending) AS sending, max(attempts) AS attempts, min(first_sent_at) AS first_sent_at,
+        coalesce(max(available_at) FILTER (WHERE sending),
+                 max(available_at) FILTER (WHERE available_at = 'infinity' AND attempts > 0), min(available_at)) AS available_at,
+        coalesce(min(last_error) FILTER (WHERE available_at = 'infinity' AND attempts > 0),
+                 min(last_error) FILTER (WHERE attempts > 0), min(last_error)) AS last_error
+   FROM :queued_deliveries AS d GROUP BY message_id)
+
+-- name: message_progress
+-- Columns of a message o and its row q of the queue, if it has one.
+coalesce(q.available_at, o.available_at) AS available_at, coalesce(q.attempts, o.attempts) AS attempts,
+CASE WHEN q.message_id IS NULL THEN o.last_error ELSE q.last_error END AS last_error
+
+
+-- Totals join the whole queue. Its statistics are always stale, so an ordinary join could compare every message with
+-- every delivery. A FULL JOIN is always a hash or merge join, and OFFSET 0 keeps it from being simplified.
+
+-- name: unfinished_outbox
+-- The rows of unfinished messages, with the columns that the monitor role may read.
+(SELECT id, sink, aggregate_type, event_type, created_at, test, routing, delivered_to, replay_sinks, skipped_sinks,
+        available_at, attempts, last_error
+   FROM outbox WHERE published_at IS NULL)
+
+-- name: unfinished_messages
+-- A relation of all unfinished messages, for the health check.
+(SELECT *, :delivery_state AS state
+   FROM (SELECT id, sink, event_type, created_at, test, sending, :message_progress
+           FROM :unfinished_outbox AS o FULL JOIN :queued_messages AS q ON message_id = id OFFSET 0) AS joined
+  WHERE id IS NOT NULL)
+
+-- name: unfinished_deliveries
+-- A relation of all unfinished deliveries, for the health check. A message that is not routed yet has one row, which
+-- may lack the sink.
+(SELECT *, :delivery_state AS state
+   FROM (SELECT coalesce(q.sink, o.sink) AS sink, message_id IS NOT NULL AS queued, routing, aggregate_type, event_type,
+                created_at, delivered_to || skipped_sinks AS finished_sinks, replay_sinks, sending, :message_progress
+           FROM :unfinished_outbox AS o FULL JOIN :queued_deliveries AS q ON message_id = id OFFSET 0) AS joined
+  WHERE queued OR routing IS NULL)
+
+
+-- Lists. maybe_unsent repeats the condition of the index hookonce_outbox_unsent, which finds ignored and skipped messages.
+
+-- name: message_columns
+-- The columns of a message o and its row q of :queued_messages.
+id, idempotency_key, aggregate_type, aggregate_id, event_type, created_at, published_at, skipped_at, delivered_to, o.sink,
+skipped_sinks, source_provider, source_endpoint, source_event_id, :message_key AS key, :message_redacted AS redacted,
+published_at IS NOT NULL AND (delivered_to IS NULL OR o.last_error IS NOT NULL OR skipped_at IS NOT NULL) AS maybe_unsent,
+coalesce(sending, o.lease_token IS NOT NULL AND o.available_at > now()) AS sending,
+CASE WHEN q.message_id IS NULL THEN o.first_sent_at ELSE q.first_sent_at END AS first_sent_at, :message_progress
+
+-- name: messages_with_state
+-- A relation of all messages, for a page or for some ids: it looks each message up in the queue. The messages are
+-- sorted first, so that a LIMIT ends the look-ups.
+(SELECT *, CASE WHEN published_at IS NULL THEN :delivery_state ELSE :finished_state END AS state
+   FROM (SELECT :message_columns
+           FROM (SELECT * FROM outbox ORDER BY id) AS o LEFT JOIN LATERAL (
+                SELECT * FROM :queued_messages AS m WHERE message_id = o.id AND o.published_at IS NULL OFFSET 0) AS q ON true) AS m)
+
+-- name: unfinished_with_state
+-- The same columns for a search among all unfinished messages: it joins the queue.
+(SELECT *, :delivery_state AS state
+   FROM (SELECT :message_columns
+           FROM (SELECT * FROM outbox WHERE published_at IS NULL) AS o
+                FULL JOIN :queued_messages AS q ON message_id = id OFFSET 0) AS joined
+  WHERE id IS NOT NULL)
+
+-- name: messages_for_sink
+-- Defines "messages" like :messages_with_state, but with only the messages of the sink $11, each in its state for
+-- that sink. $12: the pairs of aggregate type and event type that the sink takes, or null if it is not configured.
+-- A message that was published before the sink existed counts as published, so that a replay can fill a new sink.
+WITH messages AS NOT MATERIALIZED (
+  SELECT id, idempotency_key, aggregate_type, aggregate_id, event_type, created_at, delivered_to,
+         source_provider, source_endpoint, source_event_id, :message_key AS key,
+         :message_redacted AS redacted, true AS maybe_unsent,
+         published_at, coalesce(d.attempts, 0) AS attempts, CASE WHEN outcome IS NULL THEN d.last_error END AS last_error,
+         coalesce(outcome, d.state, 'waiting') AS state
+    FROM outbox AS o
+         CROSS JOIN LATERAL (
+           SELECT CASE WHEN $11 = ANY (delivered_to) THEN 'published'
+                       WHEN $11 = ANY (skipped_sinks) THEN 'skipped'
+                       WHEN published_at IS NOT NULL THEN :finished_state
+                       WHEN $11 <> ALL (replay_sinks) THEN 'published' END) AS finished (outcome)
+         LEFT JOIN LATERAL (
+           SELECT *, :delivery_state AS state
+             FROM (SELECT true AS queued, attempts, last_error, available_at, sending
+                     FROM :queued_deliveries AS q WHERE message_id = o.id AND sink = $11
+                   UNION ALL
+                   SELECT false, attempts, last_error, available_at, :lease_is_valid
+                    WHERE o.routing IS NULL OR o.published_at IS NOT NULL) AS delivery) AS d ON true
+   WHERE queued OR CASE WHEN o.sink IS NOT NULL THEN o.sink = $11
+                        WHEN $12 IS NULL THEN $11 = ANY (delivered_to || skipped_sinks)
+                        ELSE (aggregate_type, event_type) IN (SELECT value ->> 0, value ->> 1
+                                                                FROM jsonb_array_elements($12::jsonb)) END
+)
+
+-- name: messages_deliveries
+-- Defines "deliveries": the state of the messages $1 (ids separated by newlines) for each of their sinks. A message
+-- that is not routed yet, or that no sink takes, has one row.
+WITH deliveries AS (
+  SELECT o.id, key, coalesce(d.sink, o.sink) AS sink, d.attempts, d.due,
+         CASE WHEN d.sink IS NULL THEN o.last_error ELSE d.last_error END AS last_error, coalesce(d.state, o.state) AS state
+    FROM :messages_with_state AS o LEFT JOIN LATERAL (
+         SELECT sink, attempts_made AS attempts, nullif(available_at, 'infinity') AS due, last_error, :delivery_state AS state
+           FROM :queued_deliveries AS q WHERE message_id = o.id
+         UNION ALL SELECT unnest(delivered_to), NULL, NULL, NULL, 'published'
+         UNION ALL SELECT unnest(skipped_sinks), NULL, NULL, NULL, 'skipped') AS d ON true
+   WHERE idempotency_key = ANY (string_to_array($1, E'\n'))
+      OR idempotency_key IS NULL AND o.id = ANY (ARRAY(SELECT substring(key FROM '^outbox:([0-9]{1,18})$')::bigint
+                                                         FROM unnest(string_to_array($1, E'\n')) AS key))
+)

@@ -1,0 +1,106 @@
+#include "forward.h"
+
+#include "outbox/queue/sink_queue.h"
+#include "request.h"
+#include "verdict.h"
+
+#include <inttypes.h>
+
+extern const char forward_messages_sql[];
+
+/* Returns whether the attempt is a forward in the given state whose verdict depends on the facts.
+ */
+static bool needs_facts(const struct attempt *a, enum attempt_state state)
+{
+    bool succeeded = a->result.echo == ECHO_KEY || (a->result.delivered && !a->sink->once);
+    bool failed_unsent = !a->sent && a->result.error[0] != '\0';
+
+    return a->forward && a->state == state && !succeeded && !failed_unsent;
+}
+
+/* Reads a row for each attempt that needs one, in list order. *rows stays NULL if none does. */
+static enum status read_forwards(struct db *db, const struct attempt *list,
+                                 enum attempt_state state, struct db_rows **rows)
+{
+    bool lists = false, latest = false;
+    struct db_params params = {0};
+    enum status status;
+    struct buf ids;
+
+    buf_init(&ids, INT32_MAX);
+    for (const struct attempt *a = list; a != NULL; a = a->next) {
+        const struct conf_endpoint *e = a->sink->forwarded;
+
+        if (!needs_facts(a, state))
+            continue;
+        buf_format(&ids, "%s%" PRId64, ids.len == 0 ? "" : ",", a->row);
+        lists |= e != NULL && e->wrong == NULL && e->policy.scheme->each != NULL;
+        latest |= a->sink->latest;
+    }
+    db_text(&params, ids.data);
+    db_bool(&params, state == ATTEMPT_CLAIMED);
+    db_bool(&params, lists);
+    db_bool(&params, latest);
+    status = buf_status(&ids, ST_INTERNAL);
+    if (status == ST_OK && ids.len > 0)
+        status = sink_queue_query(db, forward_messages_sql, &params, rows);
+    buf_release(&ids);
+    return status;
+}
+
+/* A fact that has ended an attempt stays, because the attempt has no result to fall back on. */
+static void take_facts(struct attempt *a, const struct db_rows *rows, int row)
+{
+    a->facts.marked |= db_true(rows, row, FORWARD_MARKED);
+    a->facts.superseded |= a->sink->latest && db_true(rows, row, FORWARD_SUPERSEDED);
+}
+
+static void prepare(struct attempt *a, const struct db_rows *rows, int row)
+{
+    take_facts(a, rows, row);
+    if (verdict_before_sending(a) == VERDICT_OPEN)
+        forward_build(a, rows, row);
+    else
+        a->state = ATTEMPT_ENDED;
+}
+
+enum status forward_prepare(struct db *db, struct attempt *list)
+{
+    struct db_rows *rows = NULL;
+    enum status status = read_forwards(db, list, ATTEMPT_CLAIMED, &rows);
+    int row = 0;
+
+    if (status != ST_OK && status != ST_DB_SCHEMA && status != ST_DB_SQL)
+        return status;
+    for (struct attempt *a = list; a != NULL; a = a->next) {
+        if (!needs_facts(a, ATTEMPT_CLAIMED))
+            continue;
+        if (status == ST_OK)
+            prepare(a, rows, row++);
+        else /* a lasting error must not stop the other sinks */
+            attempt_fail(a, "cannot read the event", db_error(db));
+    }
+    db_rows_free(rows);
+    return ST_OK;
+}
+
+enum status forward_confirm(struct db *db, struct attempt *list, const struct conf *conf,
+                            struct sdk_notes *notes)
+{
+    struct db_rows *rows = NULL;
+    enum status status = read_forwards(db, list, ATTEMPT_ENDED, &rows);
+    int row = 0;
+
+    for (struct attempt *a = list; status == ST_OK && a != NULL; a = a->next) {
+        if (needs_facts(a, ATTEMPT_ENDED))
+            take_facts(a, rows, row++);
+    }
+    db_rows_free(rows);
+    if (status == ST_OK)
+        status = sdk_notes_recall(notes, db, conf, list);
+    for (struct attempt *a = list; status == ST_OK && a != NULL; a = a->next) {
+        if (a->state == ATTEMPT_ENDED)
+            a->verdict = verdict_after_sending(a);
+    }
+    return status;
+}

@@ -1,0 +1,43 @@
+-- forward_messages and forward_receipt begin with the same five columns of a receipt, from which request.c builds the
+-- request. The payload is read only if the raw body is missing, or if it may hold a list of which the event is one element.
+
+-- name: forward_superseded
+-- A part, about the forward "id" of a sink with latest = on: a newer event of its aggregate has arrived, whether or not
+-- that has been sent. Skipping the newer one gives the turn back to the forwards that were written before it.
+-- hookonce_supersede has the same words, because a responder may not read these tables.
+(SELECT true FROM hookonce_arrivals AS own, LATERAL (
+        SELECT FROM hookonce_arrivals AS later
+         WHERE later.order_key = own.order_key AND (later.arrived_at, later.message_id * 1) > (own.arrived_at, own.message_id)
+           AND (later.message_id + 0 < own.message_id OR (SELECT skipped_at IS NULL FROM outbox WHERE id = later.message_id))
+         ORDER BY later.arrived_at DESC, later.message_id * 1 DESC LIMIT 1) AS newer
+  WHERE own.message_id = id) IS TRUE
+
+-- name: forward_messages
+-- Returns a row for each forward in $1, a comma-separated list of message ids, in that order: the receipt, its
+-- endpoint, the forward's Hookonce-Key, and the members of struct forward_facts.
+--   $2 read the receipts
+--   $3 some of the endpoints split lists
+--   $4 some of the sinks have latest = on
+SELECT w.event_id, w.event_type, w.request, encode(w.raw_body, 'hex'),
+       CASE WHEN w.raw_body IS NULL THEN nullif(w.payload, '{}')
+            WHEN $3 THEN w.payload END,
+       o.source_endpoint,
+       -- Applications store the key, so this expression must never change. It does not depend on the row's id or age,
+       -- which differ if the event is received again after a restore.
+       CASE WHEN $2 THEN encode(sha256(convert_to(concat_ws(' ', o.idempotency_key, o.payload ->> 'replay'), 'UTF8')), 'hex') END,
+       (SELECT true FROM hookonce_applied WHERE message = o.id),
+       $4 AND
+       -- include: forward_superseded
+  FROM unnest(string_to_array($1, ',')::bigint[]) WITH ORDINALITY AS given (message, n)
+  LEFT JOIN LATERAL (SELECT * FROM outbox WHERE id = given.message OFFSET 0) AS o ON true
+  LEFT JOIN LATERAL (SELECT * FROM webhook_inbox
+                      WHERE $2 AND provider = source_provider AND endpoint = source_endpoint
+                        AND event_id = source_event_id OFFSET 0) AS w ON true
+ ORDER BY n
+
+-- name: forward_receipt
+-- Returns the receipt of provider $1, endpoint $2 and event id $3.
+SELECT event_id, event_type, request, encode(raw_body, 'hex'),
+       CASE WHEN raw_body IS NULL THEN nullif(payload, '{}') ELSE payload END
+  FROM webhook_inbox
+ WHERE provider = $1 AND endpoint = $2 AND event_id = $3

@@ -1,0 +1,162 @@
+#include "request.h"
+
+#include "conf/route_url.h"
+#include "conf/tenant.h"
+#include "outbox/forward_request.h"
+#include "outbox/review_reasons.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+extern const char forward_receipt_sql[];
+
+/* Repeats an event's request for a sink, which may be NULL. */
+static enum status repeat_for(const struct conf_endpoint *endpoint,
+                              const struct stored_event *event, const struct conf_sink *sink,
+                              int attempt, struct signed_request *out)
+{
+    struct resign_target target = {.listed = endpoint->context, .attempt = attempt};
+    const char *tenant = tenant_of(endpoint->name);
+    enum status status = ST_NOMEM;
+    struct buf url, route;
+
+    buf_init_secret(&url, INT32_MAX);
+    buf_init_secret(&route, INT32_MAX);
+    target.url = sink != NULL ? sink->policy.url : NULL;
+    if (target.url != NULL && tenant != NULL) {
+        tenant_expand(target.url, tenant, &url);
+        target.url = url.data;
+    }
+    if (target.url != NULL && sink->sign_url == SIGN_URL_SINK &&
+        scheme_signs(endpoint->policy.scheme, "{url}"))
+        route_url(sink, target.url, &route);
+    target.signed_url = route.data;
+    if (!buf_failed(&url) && !buf_failed(&route))
+        status = resign(&endpoint->policy, event, &target, out);
+    buf_wipe(&url);
+    buf_wipe(&route);
+    return status;
+}
+
+/* Builds the request from the receipt in a row. Errors as in forward_request. */
+static enum status request_from_row(const struct db_rows *rows, int row,
+                                    const struct conf_endpoint *endpoint,
+                                    const struct conf_sink *sink, int attempt,
+                                    struct signed_request *out)
+{
+    struct stored_event event = {.id = db_value(rows, row, FORWARD_EVENT_ID),
+                                 .type = db_value(rows, row, FORWARD_EVENT_TYPE),
+                                 .request = db_value(rows, row, FORWARD_REQUEST),
+                                 .payload = db_value(rows, row, FORWARD_PAYLOAD)};
+    const char *hex = db_value(rows, row, FORWARD_RAW_HEX);
+    size_t len = hex == NULL ? 0 : strlen(hex);
+    enum status status = ST_NOMEM;
+    unsigned char *raw;
+
+    memset(out, 0, sizeof(*out));
+    if (hex == NULL)
+        return event.payload == NULL ? ST_REFUSED
+                                     : repeat_for(endpoint, &event, sink, attempt, out);
+    raw = calloc(len / 2 + 1, 1);
+    event.raw = (const char *)raw;
+    if (raw != NULL && (len == 0 || decode(ENCODE_HEX, hex, len, raw, len / 2, &event.raw_len)))
+        status = repeat_for(endpoint, &event, sink, attempt, out);
+    free(raw);
+    return status;
+}
+
+enum status forward_request(struct db *db, const struct conf_endpoint *endpoint,
+                            const char *event_id, const struct conf_sink *sink,
+                            struct signed_request *out)
+{
+    struct db_params params = {0};
+    struct db_rows *rows = NULL;
+    enum status status;
+
+    memset(out, 0, sizeof(*out));
+    db_text(&params, endpoint->policy.scheme->provider);
+    db_text(&params, endpoint->name);
+    db_text(&params, event_id);
+    status = db_query(db, forward_receipt_sql, &params, &rows);
+    if (status == ST_OK)
+        status = db_rows_count(rows) == 0 ? ST_REFUSED
+                                          : request_from_row(rows, 0, endpoint, sink, 1, out);
+    db_rows_free(rows);
+    return status;
+}
+
+static enum status sign_key(struct attempt *a, const struct conf_endpoint *endpoint)
+{
+    const struct secrets secrets = forward_key_secrets(a->sink, &endpoint->policy);
+    const struct digest_part body = {a->request.body.data, a->request.body.len};
+
+    buf_init(&a->key_lines, INT32_MAX);
+    return forward_key_sign(a->key, &secrets, false, body, &a->key_lines);
+}
+
+static void build(struct attempt *a, const struct conf_endpoint *endpoint,
+                  const struct db_rows *rows, int row)
+{
+    enum status status = request_from_row(rows, row, endpoint, a->sink, a->number, &a->request);
+
+    if (status == ST_REFUSED) {
+        attempt_fail(a, "the event cannot be forwarded", "it was purged or erased");
+        a->result.dead_reason = REVIEW_UNDELIVERED;
+        return;
+    }
+    snprintf(a->key, sizeof(a->key), "%s", db_value(rows, row, FORWARD_KEY));
+    if (status == ST_OK)
+        status = sign_key(a, endpoint);
+    if (status == ST_OK)
+        a->event_id = strdup(db_value(rows, row, FORWARD_EVENT_ID));
+    if (a->event_id == NULL) {
+        attempt_fail(a, "cannot build the request",
+                     status_text(status == ST_OK ? ST_NOMEM : status));
+        return;
+    }
+    a->message.key = a->key;
+    a->message.key_lines = a->key_lines.data;
+    a->message.event_id = a->event_id;
+    a->message.body = a->request.body.data;
+    a->message.len = a->request.body.len;
+    a->message.headers = a->request.headers.data;
+    a->message.query = a->request.query.data;
+}
+
+/* Reads the tenant's secret for each forward, because the secret may have been rotated. */
+static void build_for_tenant(struct attempt *a, const char *name, const struct db_rows *rows,
+                             int row)
+{
+    struct tenant *tenant;
+    enum status status = tenant_open(a->sink->forwarded, name, &tenant);
+
+    snprintf(a->tenant, sizeof(a->tenant), "%s", name);
+    a->message.tenant = a->tenant;
+    if (status == ST_PATH)
+        attempt_fail(a, "the event's tenant was removed",
+                     "restore its secret file, or skip the event");
+    else if (status != ST_OK || tenant->endpoint.wrong != NULL)
+        attempt_fail(a, "cannot sign the forward",
+                     status != ST_OK ? status_text(status) : tenant->endpoint.wrong);
+    else
+        build(a, &tenant->endpoint, rows, row);
+    tenant_free(tenant);
+}
+
+void forward_build(struct attempt *a, const struct db_rows *rows, int row)
+{
+    const struct conf_endpoint *endpoint = a->sink->forwarded;
+    const char *source = db_value(rows, row, FORWARD_ENDPOINT);
+
+    if (endpoint == NULL || source == NULL || !tenant_same_section(source, endpoint->name) ||
+        (endpoint->wrong == NULL && endpoint->has_tenants != (tenant_of(source) != NULL)))
+        attempt_fail(a, "the event's endpoint does not forward to this sink",
+                     "add the forward key and restart the dispatcher, or skip the event");
+    else if (endpoint->wrong != NULL)
+        attempt_fail(a, "cannot sign the forward", endpoint->wrong);
+    else if (endpoint->has_tenants)
+        build_for_tenant(a, tenant_of(source), rows, row);
+    else
+        build(a, endpoint, rows, row);
+}

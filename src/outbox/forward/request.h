@@ -1,0 +1,24 @@
+/* request.h: builds the request of a forward from its receipt. */
+#ifndef HOOKONCE_OUTBOX_FORWARD_BUILD_H
+#define HOOKONCE_OUTBOX_FORWARD_BUILD_H
+
+#include "outbox/attempt.h"
+
+/* The columns of forward_messages (forward.sql). forward_receipt has the first five. */
+enum {
+    FORWARD_EVENT_ID,
+    FORWARD_EVENT_TYPE,
+    FORWARD_REQUEST,
+    FORWARD_RAW_HEX,
+    FORWARD_PAYLOAD,
+    FORWARD_ENDPOINT,
+    FORWARD_KEY,
+    FORWARD_MARKED,
+    FORWARD_SUPERSEDED
+};
+
+/* Gives a claimed forward its signed request, from a row of forward_messages; or ends it with an
+ * error. */
+void forward_build(struct attempt *a, const struct db_rows *rows, int row);
+
+#endif

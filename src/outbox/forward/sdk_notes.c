@@ -1,0 +1,170 @@
+#include "sdk_notes.h"
+
+#include "common/clock.h"
+#include "common/log.h"
+#include "outbox/queue/sink_queue.h"
+#include "outbox/review_reasons.h"
+
+#include <stdio.h>
+#include <string.h>
+
+extern const char sdk_notes_load_sql[], sdk_notes_confirmed_sql[], sdk_notes_library_sql[],
+    sdk_notes_no_rollback_sql[];
+
+enum { STORE_EACH_MS = 5000 };
+
+/* The columns of sdk_notes_load_sql. */
+enum { NAME, LIBRARY, CONFIRMED };
+
+static void take_row(struct sdk_notes *notes, const struct db_rows *rows, int row)
+{
+    notes->confirms_stored = db_true(rows, row, CONFIRMED);
+    notes->confirms |= notes->confirms_stored;
+    notes->has_stored = db_value(rows, row, LIBRARY) != NULL;
+    if (notes->has_stored)
+        snprintf(notes->stored, sizeof(notes->stored), "%s", db_value(rows, row, LIBRARY));
+}
+
+static bool any_forwards(const struct conf *conf)
+{
+    for (int i = 0; i < conf->sink_count; i++) {
+        if (conf->sinks[i].forwarded != NULL)
+            return true;
+    }
+    return false;
+}
+
+enum status sdk_notes_load(struct sdk_notes *notes, struct db *db, const struct conf *conf)
+{
+    struct db_rows *rows = NULL;
+    enum status status;
+
+    if (db_schema_version(db) < SINK_QUEUE_MEMORY_VERSION || !any_forwards(conf))
+        return ST_OK;
+    status = db_query(db, sdk_notes_load_sql, NULL, &rows);
+    for (int i = 0; status == ST_OK && i < conf->sink_count; i++) {
+        notes[i].has_stored = notes[i].confirms_stored = false;
+        for (int row = 0; row < db_rows_count(rows); row++) {
+            if (strcmp(db_value(rows, row, NAME), conf->sinks[i].name) == 0)
+                take_row(&notes[i], rows, row);
+        }
+    }
+    db_rows_free(rows);
+    return status;
+}
+
+enum status sdk_notes_recall(struct sdk_notes *notes, struct db *db, const struct conf *conf,
+                             struct attempt *list)
+{
+    enum status status = ST_OK;
+    bool loaded = false;
+
+    if (db_schema_version(db) < SINK_QUEUE_MEMORY_VERSION)
+        return ST_OK;
+    for (const struct attempt *a = list; a != NULL; a = a->next)
+        notes[a->sink - conf->sinks].confirms |= attempt_is_confirmed(a);
+    for (struct attempt *a = list; status == ST_OK && a != NULL; a = a->next) {
+        const struct sdk_notes *of_sink = &notes[a->sink - conf->sinks];
+
+        if (!a->sink->once || !a->result.delivered || attempt_is_confirmed(a))
+            continue;
+        if (!of_sink->confirms && !loaded) { /* another dispatcher may have seen a confirmation */
+            status = sdk_notes_load(notes, db, conf);
+            loaded = true;
+        }
+        a->facts.sink_never_confirmed = !of_sink->confirms;
+    }
+    return status;
+}
+
+void sdk_notes_add(struct sdk_notes *notes, const struct attempt *a)
+{
+    char reported[SDK_REPORT_MAX];
+
+    if (a->result.echo != ECHO_KEY || a->sink->type != SINK_HTTP)
+        return;
+    notes->latest = a->result.report;
+    sdk_report_format(&notes->latest, reported);
+    notes->changed = !notes->has_stored || strcmp(notes->stored, reported) != 0;
+    if (attempt_cannot_roll_back(a) && notes->no_rollback_row == 0)
+        notes->no_rollback_row = a->row;
+}
+
+/* Hardly waits for a lock, because the dispatcher sends nothing meanwhile. */
+static enum status run(struct db *db, const char *sql, const struct db_params *params)
+{
+    static const struct db_limits limits = {.statement_ms = 2000, .lock_ms = 50};
+    struct db_rows *rows = NULL;
+    enum status status;
+
+    db_until(db, clock_ms() + SINK_QUEUE_MS);
+    status = db_transaction(db, &limits, sql, params, &rows);
+    db_rows_free(rows);
+    return status;
+}
+
+static enum status store_library(struct sdk_notes *notes, struct db *db, const char *sink)
+{
+    struct db_params params = {0};
+    enum status status;
+
+    db_text(&params, sink);
+    db_text(&params, sdk_report_format(&notes->latest, notes->stored));
+    status = run(db, sdk_notes_library_sql, &params);
+    notes->has_stored = status == ST_OK;
+    notes->confirms_stored |= status == ST_OK;
+    notes->changed = status != ST_OK;
+    return status;
+}
+
+static enum status store_confirms(struct sdk_notes *notes, struct db *db, const char *sink)
+{
+    struct db_params params = {0};
+    enum status status;
+
+    db_text(&params, sink);
+    status = run(db, sdk_notes_confirmed_sql, &params);
+    notes->confirms_stored = status == ST_OK;
+    return status;
+}
+
+static enum status open_review(struct sdk_notes *notes, struct db *db, const char *sink)
+{
+    struct db_params params = {0};
+    enum status status;
+
+    db_text(&params, sink);
+    db_text(&params, REVIEW_NO_ROLLBACK);
+    db_int(&params, notes->no_rollback_row);
+    status = run(db, sdk_notes_no_rollback_sql, &params);
+    if (status == ST_OK)
+        notes->no_rollback_row = 0;
+    return status;
+}
+
+static bool is_unstored(const struct sdk_notes *notes)
+{
+    return notes->changed || (notes->confirms && !notes->confirms_stored);
+}
+
+void sdk_notes_store(struct sdk_notes *notes, struct db *db, const char *sink, bool last)
+{
+    bool remembers = db_schema_version(db) >= SINK_QUEUE_MEMORY_VERSION;
+    enum status status = ST_OK;
+
+    if (!(remembers && is_unstored(notes)) && notes->no_rollback_row == 0)
+        return;
+    if (!db_connected(db) || (!last && clock_ms() < notes->next_store))
+        return;
+    if (notes->no_rollback_row != 0)
+        status = open_review(notes, db, sink);
+    if (status == ST_OK && remembers && notes->changed)
+        status = store_library(notes, db, sink);
+    if (status == ST_OK && remembers && is_unstored(notes))
+        status = store_confirms(notes, db, sink);
+    if (status != ST_OK && !notes->warned)
+        log_say("cannot record what the library of sink %s reports: %s: %s", sink,
+                status_text(status), db_error(db));
+    notes->warned = status != ST_OK;
+    notes->next_store = clock_ms() + STORE_EACH_MS;
+}

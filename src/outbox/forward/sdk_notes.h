@@ -1,0 +1,40 @@
+/* sdk_notes.h: stores what confirmations tell about a sink's application, in hookonce_sinks: that
+ * it confirms at all, and the library that it names in Hookonce-Library (outbox/sdk_report.h). The
+ * flag no-rollback becomes a review. These writes have transactions of their own, so that their
+ * failure cannot affect a delivery. */
+#ifndef HOOKONCE_OUTBOX_SDK_NOTES_H
+#define HOOKONCE_OUTBOX_SDK_NOTES_H
+
+#include "outbox/attempt.h"
+
+/* What is known about one sink, and what remains to be stored. Starts zeroed. */
+struct sdk_notes {
+    bool confirms;        /* it has confirmed a forward */
+    bool confirms_stored; /* the database knows that */
+    bool has_stored;      /* the database has a library */
+    char stored[SDK_REPORT_MAX];
+    bool changed; /* a confirmation has differed from the stored library */
+    struct sdk_report latest;
+    int64_t no_rollback_row; /* outbox.id of a forward that was confirmed with the flag; 0: none */
+    int64_t next_store;      /* clock_ms */
+    bool warned;             /* the log has reported a failure */
+};
+
+/* Reads what is stored about the sinks of conf; notes is indexed like them. The caller sets the
+ * deadline. */
+enum status sdk_notes_load(struct sdk_notes *notes, struct db *db,
+                           const struct conf *conf) MUST_CHECK;
+
+/* Takes note of an ended attempt's confirmation, if it has one. */
+void sdk_notes_add(struct sdk_notes *notes, const struct attempt *a);
+
+/* Sets facts.sink_never_confirmed in the unconfirmed successes of a list. notes as above. */
+enum status sdk_notes_recall(struct sdk_notes *notes, struct db *db, const struct conf *conf,
+                             struct attempt *list) MUST_CHECK;
+
+/* Stores the notes, if there are any. Unless this is the last call, they wait for a few seconds
+ * after the previous write, because a sink's servers may have different libraries. Notes that
+ * cannot be stored are kept. Sets the deadline of db. */
+void sdk_notes_store(struct sdk_notes *notes, struct db *db, const char *sink, bool last);
+
+#endif

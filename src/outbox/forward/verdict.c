@@ -1,0 +1,27 @@
+#include "verdict.h"
+
+enum { UNCONFIRMED_MAX = 3 }; /* each unconfirmed success may have repeated the effect */
+
+enum verdict verdict_before_sending(const struct attempt *a)
+{
+    if (a->facts.marked)
+        return a->own_error[0] != '\0' ? VERDICT_CONTRADICTORY : VERDICT_DELIVERED;
+    return a->facts.superseded ? VERDICT_SUPERSEDED : VERDICT_OPEN;
+}
+
+enum verdict verdict_after_sending(const struct attempt *a)
+{
+    if (!a->sent && verdict_before_sending(a) != VERDICT_OPEN)
+        return verdict_before_sending(a);
+    if (attempt_is_confirmed(a))
+        return a->result.failed_itself ? VERDICT_CONTRADICTORY : VERDICT_DELIVERED;
+    if (a->result.delivered && !(a->forward && a->sink->once))
+        return VERDICT_DELIVERED;
+    if (a->facts.superseded)
+        return VERDICT_SUPERSEDED;
+    if (!a->result.delivered)
+        return VERDICT_FAILED;
+    if (a->facts.sink_never_confirmed || a->unconfirmed + 1 >= UNCONFIRMED_MAX)
+        return VERDICT_AMBIGUOUS;
+    return VERDICT_UNCONFIRMED;
+}

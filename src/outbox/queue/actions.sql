@@ -1,0 +1,91 @@
+-- An operator's changes to the queues.
+--   $1 an array of message ids   $2 the sink, or null for all   $3 the note for resolved reviews
+-- The array is written as ANY ((SELECT $1::bigint[])::bigint[]), so that it is parsed once and the plan does not depend
+-- on its length.
+
+-- name: queue_lock
+SELECT FROM outbox WHERE id = ANY ((SELECT $1::bigint[])::bigint[]) ORDER BY id FOR UPDATE
+
+-- name: queue_retry
+-- Makes unfinished deliveries due, with a fresh count of attempts.
+WITH retried AS (
+  UPDATE hookonce_queue
+     SET attempts = 0, available_at = now(), lease_token = NULL, first_sent_at = NULL
+   WHERE message_id = ANY ((SELECT $1::bigint[])::bigint[]) AND ($2::text IS NULL OR sink = $2)
+  RETURNING message_id
+)
+SELECT hookonce_queue_summarize(array_agg(message_id)) FROM retried
+
+-- name: queue_resend
+-- Starts the messages that are in no queue afresh. Clearing published_at queues a forward, and has any other message
+-- routed to all of its sinks again.
+UPDATE outbox
+   SET attempts = 0, available_at = now(), lease_token = NULL, first_sent_at = NULL, published_at = NULL,
+       delivered_to = CASE WHEN published_at IS NULL THEN delivered_to END,
+       last_error = CASE WHEN published_at IS NULL THEN last_error END
+ WHERE id = ANY ((SELECT $1::bigint[])::bigint[])
+   AND (SELECT true FROM hookonce_queue WHERE message_id = id LIMIT 1) IS NULL
+
+-- name: queue_forget_resend
+-- The trigger hookonce_message_replayed keeps replay_sinks only if the next statement changes the column, so the value
+-- of an earlier resend is cleared first.
+UPDATE outbox SET replay_sinks = NULL
+ WHERE id = ANY ((SELECT $1::bigint[])::bigint[]) AND published_at IS NOT NULL AND replay_sinks IS NOT NULL
+
+-- name: queue_resend_to_sink
+-- Like queue_resend, for the messages that are not in the queue of the sink $2. A finished message goes to no other
+-- sink, and the deliveries to other sinks stay as they are.
+UPDATE outbox
+   SET published_at = NULL,
+       delivered_to = nullif(array_remove(delivered_to, $2), '{}'),
+       skipped_sinks = nullif(array_remove(skipped_sinks, $2), '{}'),
+       replay_sinks = CASE WHEN published_at IS NOT NULL OR replay_sinks IS NOT NULL
+                           THEN array_append(array_remove(replay_sinks, $2), $2) END,
+       last_error = CASE WHEN published_at IS NULL THEN last_error END,
+       (attempts, available_at, lease_token, first_sent_at) = (
+         SELECT attempts, available_at, lease_token, first_sent_at WHERE published_at IS NULL AND routing IS NOT NULL
+         UNION ALL
+         SELECT 0, now(), NULL, NULL WHERE published_at IS NOT NULL OR routing IS NULL)
+ WHERE id = ANY ((SELECT $1::bigint[])::bigint[])
+   AND (SELECT true FROM hookonce_queue WHERE message_id = id AND sink = $2) IS NULL
+
+-- name: queue_skip
+-- The trigger hookonce_message_changed deletes the deliveries, here and in the next statement.
+UPDATE outbox SET published_at = now(), skipped_at = now(), last_error = 'skipped', lease_token = NULL
+ WHERE id = ANY ((SELECT $1::bigint[])::bigint[])
+
+-- name: queue_skip_for_sink
+UPDATE outbox SET skipped_sinks = array_append(skipped_sinks, $2)
+ WHERE id = ANY ((SELECT $1::bigint[])::bigint[])
+
+-- name: queue_release
+-- Follows a retry or a skip: resolves the messages' reviews, and lets gone and throttled sinks be tried again.
+-- IS TRUE makes PostgreSQL use a hash, where a join could compare every message with every review.
+WITH changed AS MATERIALIZED (
+  SELECT coalesce(idempotency_key, 'outbox:' || id) FROM outbox WHERE id = ANY ((SELECT $1::bigint[])::bigint[])
+), resolved AS (
+  UPDATE webhook_reviews SET resolved_at = now(), note = $3
+   WHERE provider = 'outbox' AND resolved_at IS NULL AND ($2::text IS NULL OR endpoint IN ($2, ''))
+     AND reason <> 'applied_with_error' -- only a replay applies such a forward again
+     AND (event_id IN (TABLE changed)) IS TRUE
+)
+UPDATE hookonce_sinks
+   SET gone = false, throttled_until = NULL, error = NULL, message = NULL, resume_note = $3
+ WHERE ($2 IS NULL OR split_part(name, '/', 1) = $2) AND (gone OR throttled_until > now())
+
+-- name: queue_make_due
+-- Ends the delays of the destination $2, SINK or SINK/TENANT. A message that is not routed yet does not record which
+-- sink delayed it, so all of those become due.
+WITH unrouted AS (
+  UPDATE outbox SET available_at = now()
+   WHERE published_at IS NULL AND routing IS NULL AND attempts >= 0
+     AND available_at > now() AND isfinite(available_at) AND lease_token IS NULL
+), due AS (
+  UPDATE hookonce_queue SET available_at = now()
+   WHERE sink = split_part($2, '/', 1) AND NOT blocked
+     AND available_at > now() AND isfinite(available_at) AND lease_token IS NULL
+     AND (SELECT true FROM outbox
+           WHERE id = message_id AND split_part($2, '/', 2) IN ('', split_part(source_endpoint, '/', 2)) FOR NO KEY UPDATE)
+  RETURNING message_id
+)
+SELECT hookonce_queue_summarize(array_agg(message_id)) FROM due

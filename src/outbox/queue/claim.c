@@ -1,0 +1,96 @@
+#include "claim.h"
+
+#include "common/jsonbuild.h"
+#include "sink_queue.h"
+
+extern const char sink_queue_claim_sql[];
+
+/* A claim that has caught up starts this much before its cursor, because a delivery becomes visible
+ * only some time after it is due: when its transaction commits. */
+#define OVERLAP_US 1000000
+
+void sink_cursor_begin(struct sink_cursor *c)
+{
+    if (!c->partial || rescan_due(&c->rescan, !c->caught_up))
+        *c = (struct sink_cursor){.rescan = c->rescan};
+}
+
+void sink_cursor_pass(struct sink_cursor *c, int64_t due_us, int64_t message_id)
+{
+    if (due_us > c->due_us || (due_us == c->due_us && message_id > c->message_id)) {
+        c->due_us = due_us;
+        c->message_id = message_id;
+    }
+}
+
+void sink_cursor_end(struct sink_cursor *c, int64_t began, bool caught_up)
+{
+    if (!c->partial)
+        rescan_done(&c->rescan, began);
+    c->partial = true;
+    c->caught_up = caught_up;
+}
+
+static struct jsonbuild add_tier(struct jsonbuild tiers, enum tier tier, int most)
+{
+    const struct jsonbuild options = jsonbuild_add(tiers, NULL, json_object_new_object());
+
+    jsonbuild_add(options, "retries", json_object_new_boolean(tier == TIER_RETRIES));
+    jsonbuild_number(options, "most", most);
+    return options;
+}
+
+static void add_cursor(struct jsonbuild options, const struct sink_cursor *cursor)
+{
+    jsonbuild_number(options, "due_us", cursor->due_us - (cursor->caught_up ? OVERLAP_US : 0));
+    jsonbuild_number(options, "after_id", cursor->message_id);
+    jsonbuild_add(options, "caught_up", json_object_new_boolean(cursor->caught_up));
+}
+
+static void add_claim(struct jsonbuild root, const char *sink, const struct sink_claim *claim)
+{
+    const struct sink_demand *demand = &claim->demand;
+    const struct jsonbuild options = jsonbuild_add(root, sink, json_object_new_object());
+    const struct jsonbuild tiers = jsonbuild_add(options, "tiers", json_object_new_array());
+
+    jsonbuild_number(options, "most", demand->most);
+    if (demand->newest)
+        jsonbuild_add(add_tier(tiers, TIER_UNTRIED, 1), "newest", json_object_new_boolean(true));
+    for (int i = 0; i < TIERS; i++) {
+        enum tier tier = demand->order[i];
+        const struct jsonbuild tier_options = add_tier(tiers, tier, demand->of_tier[tier]);
+
+        if (claim->cursors[tier].partial)
+            add_cursor(tier_options, &claim->cursors[tier]);
+    }
+}
+
+enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
+                             const struct conf *conf, const struct sink_claim *claims,
+                             struct db_rows **rows)
+{
+    struct db_params params = {0};
+    struct buf json, sources;
+    const struct jsonbuild root = {json_object_new_object(), &json};
+    enum status status;
+
+    buf_init(&json, INT32_MAX);
+    buf_init(&sources, INT32_MAX);
+    for (int i = 0; i < conf->sink_count; i++) {
+        if (claims[i].demand.most > 0)
+            add_claim(root, conf->sinks[i].name, &claims[i]);
+        if (conf->sinks[i].forwarded != NULL)
+            buf_format(&sources, "%s %s\n", conf->sinks[i].name, conf->sinks[i].forwarded->name);
+    }
+    jsonbuild_finish(root);
+    db_json(&params, json.data, json.len);
+    db_int(&params, policy->lease_seconds);
+    db_int(&params, policy->max_attempts);
+    db_text(&params, sources.data);
+    status = buf_failed(&json) || buf_failed(&sources)
+                 ? ST_NOMEM
+                 : sink_queue_query(db, sink_queue_claim_sql, &params, rows);
+    buf_release(&sources);
+    buf_release(&json);
+    return status;
+}

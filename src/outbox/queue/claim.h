@@ -1,0 +1,37 @@
+/* claim.h: leases due deliveries. Transactions and deadlines as in sink_queue.h. */
+#ifndef HOOKONCE_OUTBOX_CLAIM_H
+#define HOOKONCE_OUTBOX_CLAIM_H
+
+#include "outbox/dispatch.h"
+#include "outbox/sink/scheduler.h"
+#include "postgres/rescan.h"
+
+/* Where the next claim starts in a tier of a sink's queue; postgres/rescan.h says why. The order
+ * within an aggregate does not depend on it. Zeroed, the claim starts at the beginning. */
+struct sink_cursor {
+    bool partial;   /* the claim starts after the position */
+    bool caught_up; /* the last claim got less than it wanted: only recent rows are read */
+    int64_t due_us, message_id; /* the position: Unix microseconds, then the id */
+    struct rescan rescan;
+};
+
+/* Call before a claim. Resets the cursor if a full scan is due. */
+void sink_cursor_begin(struct sink_cursor *c);
+/* Moves the cursor past a claimed delivery. */
+void sink_cursor_pass(struct sink_cursor *c, int64_t due_us, int64_t message_id);
+/* Call after a successful claim. began: the clock_ms at which the claim started. */
+void sink_cursor_end(struct sink_cursor *c, int64_t began, bool caught_up);
+
+/* One sink's part of a claim. */
+struct sink_claim {
+    struct sink_demand demand;
+    struct sink_cursor cursors[TIERS]; /* not moved if demand.newest is set */
+};
+
+/* Claims what claims[i] asks for, for each sink of conf that is not held. A row whose CLAIM_ROW is
+ * NULL means that more may be due. */
+enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
+                             const struct conf *conf, const struct sink_claim *claims,
+                             struct db_rows **rows) MUST_CHECK;
+
+#endif

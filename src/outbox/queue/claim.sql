@@ -1,0 +1,88 @@
+-- The notes at the top of sink_queue.sql apply here too.
+
+-- name: sink_queue_claim
+-- Leases due deliveries, and blocks those that turn out to have an earlier delivery in their aggregate.
+--   $1 {sink: {most, tiers: [{retries, most, newest, and the members of its struct sink_cursor}]}}
+--      A tier has either the sink's untried deliveries or its retries. Tiers are read in order until the sink has its most.
+--   $2 the lease in seconds
+--   $3 the attempt limit
+--   $4 the forwarding sinks, as lines "SINK ENDPOINT"
+-- Returns the CLAIM_ columns of attempt.h, or a single row of nulls if deliveries were blocked but none was leased.
+WITH held AS MATERIALIZED (
+  SELECT name FROM hookonce_sinks WHERE paused_at IS NOT NULL OR gone OR throttled_until > now()
+), due AS MATERIALIZED (
+  SELECT of_sink.* FROM jsonb_each($1) AS wanted (name, options), LATERAL (
+    SELECT of_tier.*
+      FROM jsonb_to_recordset(options -> 'tiers')
+           AS tier (retries boolean, most integer, newest boolean, due_us bigint, after_id bigint, caught_up boolean), LATERAL (
+           SELECT q.ctid AS row_version, head, available_at AS due_at
+             FROM hookonce_queue AS q, LATERAL (
+                  -- A delivery is the head of its aggregate if the sink has no earlier one to send.
+                  SELECT CASE WHEN q.follows
+                         THEN (SELECT true FROM hookonce_queue
+                                WHERE (order_key, message_id * 1) < (q.order_key, q.message_id) AND order_key >= q.order_key
+                                ORDER BY order_key DESC, message_id * 1 DESC LIMIT 1)
+                         ELSE (SELECT true FROM hookonce_queue
+                                WHERE (~order_key) = (~q.order_key) AND blocked::integer = 0 AND message_id + 0 < q.message_id
+                                LIMIT 1) END IS NULL OFFSET 0) AS place (head)
+            WHERE sink = wanted.name AND NOT blocked AND isfinite(available_at) AND available_at <= now()
+              AND (attempts > 0) = retries AND attempts < $3
+              -- Start after the tier's cursor, or at its newest delivery.
+              AND (available_at, message_id) > (
+                    greatest('-infinity', timestamptz 'epoch' + due_us * interval '1 microsecond',
+                             CASE WHEN caught_up THEN now() - interval '5 seconds' END,
+                             (SELECT available_at FROM hookonce_queue
+                               WHERE newest AND sink = wanted.name AND NOT blocked AND isfinite(available_at)
+                                 AND available_at <= now() AND attempts = 0
+                               ORDER BY available_at DESC LIMIT 1)), coalesce(after_id, 0))
+              -- A replayed message waits while a later one of its aggregate is in flight.
+              AND (SELECT true FROM hookonce_queue
+                    WHERE (~order_key) = (~q.order_key) AND blocked::integer = 0 AND message_id + 0 > q.message_id
+                      AND lease_token IS NOT NULL AND available_at > now() AND available_at < 'infinity' LIMIT 1) IS NULL
+              -- Blocking a delivery needs a lock on an earlier one. FOR UPDATE on the message skips it while an
+              -- application's transaction that called hookonce_once is open. The forwards of a tenant that is paused
+              -- or held are skipped too.
+              AND CASE WHEN head OR (SELECT true FROM hookonce_queue
+                                      WHERE (~order_key) = (~q.order_key) AND blocked::integer = 0
+                                        AND message_id + 0 < q.message_id LIMIT 1 FOR SHARE SKIP LOCKED)
+                       THEN (SELECT true FROM outbox
+                              WHERE (outbox.sink IS NULL OR strpos(source_endpoint, '/') = 0
+                                     OR source_endpoint NOT IN (SELECT endpoint FROM hookonce_pauses)
+                                        AND outbox.sink || '/' || split_part(source_endpoint, '/', 2) NOT IN (TABLE held))
+                                AND id = message_id FOR UPDATE SKIP LOCKED) END
+            ORDER BY available_at, message_id LIMIT most
+              FOR NO KEY UPDATE OF q SKIP LOCKED) AS of_tier
+     -- A sink gets nothing while it is held, or while the endpoint that forwards to it is paused.
+     LIMIT CASE WHEN wanted.name IN (TABLE held)
+                  OR EXISTS (SELECT FROM hookonce_pauses WHERE wanted.name || ' ' || endpoint = ANY (string_to_array($4, E'\n')))
+                THEN 0 ELSE (options ->> 'most')::integer END) AS of_sink
+), behind AS (
+  -- A row that has changed since this statement's snapshot has another ctid, and is left to the next claim.
+  UPDATE hookonce_queue SET blocked = true, attempts = 0, lease_token = NULL
+    FROM due WHERE ctid = row_version AND NOT head
+  RETURNING message_id
+), claimed AS (
+  UPDATE hookonce_queue
+     SET attempts = attempts + 1, available_at = now() + make_interval(secs => $2),
+         lease_token = nextval('outbox_lease_tokens'), first_sent_at = coalesce(first_sent_at, now())
+    FROM due WHERE ctid = row_version AND head
+  RETURNING message_id, sink, lease_token, attempts, first_sent_at, due_at, failed_attempt, last_error, unconfirmed_at
+), changed AS MATERIALIZED (
+  SELECT hookonce_queue_summarize(array_agg(message_id))
+    FROM (SELECT message_id FROM claimed UNION SELECT message_id FROM behind) AS ids HAVING count(*) > 0
+)
+SELECT key, lease_token, event_type, aggregate_type, aggregate_id,
+       CASE WHEN forward THEN '' -- its body is in the receipt
+            ELSE json_build_object('id', key, 'type', event_type,
+                                   'timestamp', to_char(created_at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
+                                   'aggregate_type', aggregate_type, 'aggregate_id', aggregate_id, 'data', payload)::text END,
+       message_id, attempts, extract(epoch FROM now() - nullif(first_sent_at, now()))::bigint, forward, sink,
+       (date_part('epoch', due_at) * 1000000)::bigint,
+       -- The past. An attempt whose dispatcher died has left a gap in the numbers. An operator's retry restarts them,
+       -- and resets first_sent_at.
+       CASE WHEN failed_attempt IS NOT NULL AND attempts IN (1, failed_attempt + 1) THEN coalesce(last_error, 'failed') END,
+       (SELECT count(*) FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at)
+  FROM changed LEFT JOIN claimed ON true
+       LEFT JOIN LATERAL (SELECT coalesce(idempotency_key, 'outbox:' || id) AS key, event_type, aggregate_type,
+                                 aggregate_id, created_at, payload, sink IS NOT NULL AS forward
+                            FROM outbox WHERE id = message_id OFFSET 0) AS o ON true

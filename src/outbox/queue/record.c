@@ -1,0 +1,248 @@
+#include "record.h"
+
+#include "common/clock.h"
+#include "common/jsonbuild.h"
+#include "common/jsontext.h"
+#include "common/log.h"
+#include "common/text.h"
+#include "outbox/review_reasons.h"
+#include "outbox/sink_state.h"
+#include "sink_queue.h"
+
+#include <stdio.h>
+
+extern const char sink_queue_record_sql[], sink_queue_reject_sql[], sink_queue_reject_copy_sql[],
+    sink_queue_reject_review_sql[];
+
+enum {
+    /* If more results than this time out each by itself, the fault is not theirs. */
+    SLOW_RESULTS_MAX = 4,
+    /* Trying such a result again takes at most a fifth of the dispatcher's time. */
+    SLOW_PAUSE_FACTOR = 4,
+};
+
+static void add_flag(struct jsonbuild out, const char *name, bool value)
+{
+    if (value)
+        jsonbuild_add(out, name, json_object_new_boolean(true));
+}
+
+static void add_error(struct jsonbuild out, const struct attempt *a)
+{
+    struct jsonbuild failure;
+
+    jsonbuild_text(out, "error", attempt_error(a));
+    add_flag(out, "failed_itself", a->result.failed_itself);
+    add_flag(out, "unconfirmed", attempt_is_unconfirmed(a));
+    if (a->verdict == VERDICT_CONTRADICTORY && !a->sent)
+        return; /* the history has the earlier attempt that failed */
+    failure = jsonbuild_add(out, "failure", json_object_new_object());
+    jsonbuild_number(failure, "started_ms_ago", clock_ms() - a->since);
+    jsonbuild_number(failure, "duration_ms", a->ms);
+    jsonbuild_number(failure, "status", a->result.status);
+    jsonbuild_text(failure, "destination", a->result.destination);
+}
+
+static void add_unfinished(struct jsonbuild out, const struct attempt *a, const char *outcome,
+                           double wait)
+{
+    jsonbuild_text(out, "outcome", outcome);
+    jsonbuild_add(out, "wait", json_object_new_double(wait));
+    add_flag(out, "seen", attempt_seen(a));
+}
+
+static void add_verdict(struct jsonbuild out, const struct attempt *a, int max_attempts)
+{
+    const char *reason = attempt_dead_reason(a, max_attempts);
+
+    add_flag(out, "echoed", a->result.echo == ECHO_KEY);
+    if (attempt_error(a) != NULL)
+        add_error(out, a);
+    if (a->verdict == VERDICT_DELIVERED) {
+        jsonbuild_text(out, "outcome", "delivered");
+    } else if (a->verdict == VERDICT_SUPERSEDED) {
+        jsonbuild_text(out, "outcome", "superseded");
+    } else if (a->verdict == VERDICT_CONTRADICTORY) {
+        jsonbuild_text(out, "outcome", "contradictory");
+        jsonbuild_text(out, "reason", REVIEW_CONTRADICTION);
+        jsonbuild_text(out, "advice", "also marked as applied; replay it if the effect is missing");
+    } else {
+        add_unfinished(out, a, reason != NULL ? "dead" : "failed", attempt_backoff(a));
+        jsonbuild_text(out, "reason", reason);
+    }
+}
+
+static void add_attempt(struct jsonbuild root, const struct attempt *a,
+                        const struct outbox_policy *policy)
+{
+    const struct jsonbuild out = jsonbuild_add(root, a->message.token, json_object_new_object());
+
+    jsonbuild_number(out, "row", a->row);
+    if (a->state == ATTEMPT_RUNNING)
+        add_unfinished(out, a, "running", policy->lease_seconds);
+    else if (a->state == ATTEMPT_RETURNED)
+        add_unfinished(out, a, "returned", 0);
+    else
+        add_verdict(out, a, policy->max_attempts);
+}
+
+/* With only, a batch has just that attempt. Otherwise it has all but those that are slow. */
+static bool is_in_batch(const struct attempt *a, const struct attempt *only)
+{
+    return attempt_awaits_record(a) && (only != NULL ? a == only : a->record_alone_at == 0);
+}
+
+static enum status record_batch(struct db *db, const struct outbox_policy *policy,
+                                struct attempt *list, const struct attempt *only)
+{
+    struct db_params params = {0};
+    struct db_rows *rows = NULL;
+    struct buf json;
+    const struct jsonbuild root = {json_object_new_object(), &json};
+    enum status status;
+    bool any = false;
+
+    buf_init(&json, INT32_MAX);
+    for (const struct attempt *a = list; a != NULL; a = a->next) {
+        if (is_in_batch(a, only))
+            add_attempt(root, a, policy);
+        any |= is_in_batch(a, only);
+    }
+    jsonbuild_finish(root);
+    db_json(&params, json.data, json.len);
+    status = buf_status(&json, ST_NOMEM);
+    if (status == ST_OK && any)
+        status = sink_queue_query(db, sink_queue_record_sql, &params, &rows);
+    for (struct attempt *a = list; status == ST_OK && a != NULL; a = a->next) {
+        const char *held =
+            is_in_batch(a, only) ? jsontext_member(db_value(rows, 0, 0), a->message.token) : NULL;
+
+        if (held != NULL)
+            a->record = held[0] == 't' ? RECORD_DONE : RECORD_LEASE_LOST;
+    }
+    db_rows_free(rows);
+    buf_release(&json);
+    return status;
+}
+
+/* Returns whether sending the message again by itself could do harm, or has no point. */
+static bool must_not_repeat(const struct attempt *a, int max_attempts)
+{
+    return (a->result.delivered && !attempt_is_confirmed(a)) || a->number >= max_attempts ||
+           a->verdict == VERDICT_CONTRADICTORY || attempt_dead_reason(a, max_attempts) != NULL;
+}
+
+static enum status store_rejection(struct db *db, const struct attempt *a, const char *error,
+                                   bool dead, const char *first_sql, const char *second_sql)
+{
+    struct db_params params = {0};
+    const struct db_statement statements[] = {{first_sql, &params}, {second_sql, &params}};
+
+    db_int(&params, a->row);
+    db_text(&params, a->message.token);
+    db_text(&params, error);
+    db_int(&params, dead ? -1 : (int64_t)attempt_backoff(a) + 1);
+    db_text(&params, a->sink->name);
+    db_text(&params, attempt_seen(a) ? REVIEW_MAY_BE_THERE : REVIEW_UNDELIVERED);
+    return sink_queue_batch(db, statements, second_sql != NULL ? 2 : 1, NULL);
+}
+
+/* Gives a delivery the database's error in place of its result, by statements that touch less and
+ * less. If its row of outbox cannot be changed, it is dead-lettered, or it would fail a claim. */
+static enum status reject(struct db *db, struct attempt *a, int max_attempts)
+{
+    char text[2 * SINK_ERROR_MAX], error[SINK_ERROR_MAX];
+    bool dead = must_not_repeat(a, max_attempts);
+    enum status status;
+
+    snprintf(text, sizeof(text), "%s, but hookonce's database refused to record that: %s",
+             attempt_is_delivered(a) ? "delivered" : "not delivered", db_error(db));
+    text_clean(error, sizeof(error), text, sizeof(error), 0);
+    status = store_rejection(db, a, error, dead, sink_queue_reject_sql, sink_queue_reject_copy_sql);
+    if (status == ST_DB_SQL) {
+        dead = true;
+        status = store_rejection(db, a, error, dead, sink_queue_reject_sql, NULL);
+    }
+    if (status != ST_OK && status != ST_DB_SQL)
+        return status;
+    a->record = RECORD_REJECTED;
+    attempt_log_rejected(a, error);
+    status = dead ? store_rejection(db, a, error, dead, sink_queue_reject_review_sql, NULL) : ST_OK;
+    return status == ST_DB_SQL ? ST_OK : status;
+}
+
+static bool may_concern_one_result(const struct db *db, enum status status)
+{
+    return db_connected(db) &&
+           (status == ST_DB_SQL || status == ST_DB_TIMEOUT || status == ST_DB_RETRY);
+}
+
+static enum status record_alone(struct db *db, const struct outbox_policy *policy,
+                                struct attempt *a)
+{
+    int64_t began = clock_ms();
+    enum status status = record_batch(db, policy, a, a);
+
+    if (status == ST_DB_SQL && a->state != ATTEMPT_RUNNING)
+        status = reject(db, a, policy->max_attempts);
+    if (!may_concern_one_result(db, status)) {
+        a->record_alone_at = 0;
+        return status;
+    }
+    if (a->record_alone_at == 0)
+        log_say("the result of a delivery to sink %s cannot be recorded yet (%s): retrying",
+                a->sink->name, db_error(db));
+    a->record_alone_at = clock_ms() + QUEUE_POLL_MS + (clock_ms() - began) * SLOW_PAUSE_FACTOR;
+    return status;
+}
+
+/* Makes the slow results part of the next batch, because the database as a whole is failing. */
+static void rejoin(struct attempt *list)
+{
+    for (struct attempt *a = list; a != NULL; a = a->next)
+        a->record_alone_at = 0;
+}
+
+enum status sink_queue_record(struct db *db, const struct outbox_policy *policy,
+                              struct attempt *list)
+{
+    enum status status = record_batch(db, policy, list, NULL);
+    bool split = status != ST_OK;
+    int slow = 0;
+
+    if (split && !may_concern_one_result(db, status))
+        return status;
+    for (struct attempt *a = list; a != NULL; a = a->next) {
+        bool due = a->record_alone_at == 0 ? split : clock_left(a->record_alone_at) == 0;
+
+        status = ST_OK;
+        if (attempt_awaits_record(a) && due) {
+            db_until(db, clock_ms() + SINK_QUEUE_MS);
+            status = record_alone(db, policy, a);
+        }
+        slow += attempt_awaits_record(a) && a->record_alone_at != 0;
+        if (status != ST_OK && (slow > SLOW_RESULTS_MAX || !may_concern_one_result(db, status))) {
+            rejoin(list);
+            return status;
+        }
+    }
+    return ST_OK;
+}
+
+enum status sink_queue_hold(struct db *db, const struct attempt *a)
+{
+    int seconds = attempt_hold_seconds(a);
+    bool gone = seconds == HOLD_GONE_SECONDS;
+    char name[ATTEMPT_DESTINATION_MAX];
+    enum status status;
+
+    attempt_destination(a, name);
+    status = sink_state_fail(db, name, a->result.error, a->message.id, gone ? 0 : seconds);
+    if (status == ST_OK && gone)
+        log_say("sink %s is stopped: the receiver responded with 410 Gone. Its messages wait for "
+                "hookonce outbox resume %s",
+                name, name);
+    if (status == ST_DB_SQL) /* its result must still be recorded */
+        log_say("cannot hold sink %s: %s", name, db_error(db));
+    return status == ST_DB_SQL ? ST_OK : status;
+}

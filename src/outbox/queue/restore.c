@@ -1,0 +1,34 @@
+#include "outbox/restore.h"
+
+static const char may_adopt_sql[] =
+    "SELECT (has_table_privilege('hookonce_origin', 'SELECT')\n"
+    "        AND has_table_privilege('hookonce_origin', 'UPDATE'))::integer";
+
+static const char is_copy_sql[] =
+    "SELECT count(*) FROM hookonce_origin\n"
+    " WHERE known_as <> hookonce_identity('outbox') AND NOT pg_is_in_recovery()";
+
+/* The update's trigger advances the sequences. */
+static const char adopt_sql[] =
+    "WITH adopted AS (UPDATE hookonce_origin SET known_as = DEFAULT RETURNING 1)\n"
+    "SELECT count(*) FROM adopted";
+
+enum status restore_adopt(struct db *db, bool *advanced)
+{
+    int64_t adopted = 0;
+    enum status status = db_count(db, adopt_sql, NULL, &adopted);
+
+    *advanced = adopted > 0;
+    return status;
+}
+
+enum status restore_detect(struct db *db, bool *advanced)
+{
+    int64_t may = 0, is_copy = 0;
+    enum status status = db_count(db, may_adopt_sql, NULL, &may);
+
+    *advanced = false;
+    if (may > 0)
+        status = db_count(db, is_copy_sql, NULL, &is_copy);
+    return is_copy > 0 ? restore_adopt(db, advanced) : status;
+}

@@ -1,0 +1,201 @@
+#include "routing.h"
+
+#include "common/clock.h"
+#include "common/jsonbuild.h"
+#include "outbox/attempt.h"
+#include "sink_queue.h"
+
+extern const char routing_new_sql[], routing_enqueue_sql[], routing_ignored_sql[],
+    routing_refresh_sql[], routing_orphans_sql[], routing_unrouted_sql[], routing_adopt_sql[];
+
+/* FNV-1a, including the final NUL. */
+static uint64_t hash_text(uint64_t hash, const char *text)
+{
+    do {
+        hash = (hash ^ (unsigned char)*text) * 0x100000001b3;
+    } while (*text++ != '\0');
+    return hash;
+}
+
+static uint64_t hash_patterns(uint64_t hash, const struct conf_patterns *patterns)
+{
+    for (int i = 0; i < patterns->count; i++)
+        hash = hash_text(hash, patterns->of[i]);
+    return hash_text(hash, "");
+}
+
+/* Returns the value for outbox.routing, never 0: a hash of what conf_sink_takes depends on. */
+static int64_t routing_hash(const struct conf *conf)
+{
+    uint64_t hash = 0xcbf29ce484222325;
+
+    for (int i = 0; i < conf->sink_count; i++) {
+        if (conf->sinks[i].forwarded != NULL)
+            continue;
+        hash = hash_text(hash, conf->sinks[i].name);
+        hash = hash_patterns(hash, &conf->sinks[i].event_types);
+        hash = hash_patterns(hash, &conf->sinks[i].aggregate_types);
+    }
+    return (int64_t)(hash >> 1 | 1);
+}
+
+/* Runs a counting statement with one more parameter: the names of all sinks, as JSON. */
+static enum status count_with_sinks(struct db *db, const struct conf *conf, const char *sql,
+                                    struct db_params *params, int *count)
+{
+    struct buf json;
+    const struct jsonbuild root = {json_object_new_array(), &json};
+    enum status status;
+
+    buf_init(&json, INT32_MAX);
+    for (int i = 0; i < conf->sink_count; i++)
+        jsonbuild_text(root, NULL, conf->sinks[i].name);
+    jsonbuild_finish(root);
+    db_json(params, json.data, json.len);
+    status = buf_failed(&json) ? ST_NOMEM : sink_queue_count(db, sql, params, count);
+    buf_release(&json);
+    return status;
+}
+
+/* The columns of routing_new_sql, with one row for each kind of message. routing_unrouted_sql has
+ * the first two. */
+enum { AGGREGATE_TYPE, EVENT_TYPE, IDS, ALL_FORWARDS, NEWEST };
+
+static bool takes(const struct conf_sink *sink, const struct db_rows *kinds, int row)
+{
+    return conf_sink_takes(sink, db_value(kinds, row, AGGREGATE_TYPE),
+                           db_value(kinds, row, EVENT_TYPE), "");
+}
+
+static bool any_takes(const struct conf *conf, const struct db_rows *kinds, int row)
+{
+    for (int i = 0; i < conf->sink_count; i++) {
+        if (takes(&conf->sinks[i], kinds, row))
+            return true;
+    }
+    return false;
+}
+
+static void add_kind(struct jsonbuild root, const struct conf *conf, const struct db_rows *kinds,
+                     int row)
+{
+    const struct jsonbuild kind = jsonbuild_add(root, NULL, json_object_new_object());
+    const struct jsonbuild sinks = jsonbuild_add(kind, "sinks", json_object_new_array());
+
+    jsonbuild_text(kind, "ids", db_value(kinds, row, IDS));
+    for (int i = 0; i < conf->sink_count; i++) {
+        if (takes(&conf->sinks[i], kinds, row))
+            jsonbuild_text(sinks, NULL, conf->sinks[i].name);
+    }
+}
+
+static enum status route_kinds(struct db *db, const struct conf *conf, const struct db_rows *kinds,
+                               int *count)
+{
+    struct db_params params = {0};
+    struct buf json;
+    const struct jsonbuild root = {json_object_new_array(), &json};
+    enum status status = ST_NOMEM;
+
+    buf_init(&json, INT32_MAX);
+    for (int row = 0; row < db_rows_count(kinds); row++)
+        add_kind(root, conf, kinds, row);
+    jsonbuild_finish(root);
+    db_json(&params, json.data, json.len);
+    db_int(&params, routing_hash(conf));
+    if (!buf_failed(&json))
+        status = count_with_sinks(db, conf, routing_enqueue_sql, &params, count);
+    buf_release(&json);
+    return status;
+}
+
+static enum status log_ignored(struct db *db, const char *ids)
+{
+    struct db_params params = {0};
+    struct db_rows *rows;
+    enum status status;
+
+    db_text(&params, ids);
+    status = sink_queue_query(db, routing_ignored_sql, &params, &rows);
+    for (int i = 0; status == ST_OK && i < db_rows_count(rows); i++)
+        attempt_log_ignored(db_value(rows, i, 0), db_value(rows, i, 1), db_value(rows, i, 2));
+    db_rows_free(rows);
+    return status;
+}
+
+static enum status find_new(struct db *db, struct routing_cursor *cursor, struct db_rows **kinds)
+{
+    bool full = rescan_due(&cursor->rescan, false);
+    int64_t began = clock_ms();
+    struct db_params params = {0};
+    enum status status;
+
+    db_int(&params, ROUTING_BATCH);
+    db_int(&params, full ? 0 : cursor->newest);
+    status = sink_queue_query(db, routing_new_sql, &params, kinds);
+    if (full && status == ST_OK)
+        rescan_done(&cursor->rescan, began);
+    for (int row = 0; status == ST_OK && row < db_rows_count(*kinds); row++) {
+        if (row == 0 || db_number(*kinds, row, NEWEST) > cursor->newest)
+            cursor->newest = db_number(*kinds, row, NEWEST);
+    }
+    return status;
+}
+
+enum status routing_next(struct db *db, const struct conf *conf, struct routing_cursor *cursor,
+                         int *count)
+{
+    struct db_rows *kinds;
+    enum status status = find_new(db, cursor, &kinds);
+
+    *count = 0;
+    if (status == ST_OK && db_rows_count(kinds) > 0)
+        status = route_kinds(db, conf, kinds, count);
+    for (int row = 0; status == ST_OK && *count > 0 && row < db_rows_count(kinds); row++) {
+        if (!db_true(kinds, row, ALL_FORWARDS) && !any_takes(conf, kinds, row))
+            status = log_ignored(db, db_value(kinds, row, IDS));
+    }
+    db_rows_free(kinds);
+    return status;
+}
+
+enum status routing_refresh(struct db *db, const struct conf *conf)
+{
+    enum { BATCH = 10000 };
+    struct db_params params = {0};
+    enum status status;
+    int count;
+
+    db_int(&params, routing_hash(conf));
+    db_int(&params, BATCH);
+    do {
+        count = 0;
+        status = sink_queue_count(db, routing_refresh_sql, &params, &count);
+    } while (count == BATCH);
+    return status;
+}
+
+enum status routing_drop_orphans(struct db *db, const struct conf *conf, int64_t age_ms, int *count)
+{
+    struct db_params params = {0};
+
+    db_int(&params, age_ms);
+    return count_with_sinks(db, conf, routing_orphans_sql, &params, count);
+}
+
+enum status routing_adopt(struct db *db, const struct conf *conf)
+{
+    struct db_rows *kinds;
+    enum status status = sink_queue_query(db, routing_unrouted_sql, NULL, &kinds);
+
+    for (int row = 0, count = 0; status == ST_OK && row < db_rows_count(kinds); row++) {
+        struct db_params params = {0};
+
+        db_text(&params, db_value(kinds, row, AGGREGATE_TYPE));
+        db_text(&params, db_value(kinds, row, EVENT_TYPE));
+        if (any_takes(conf, kinds, row))
+            status = sink_queue_count(db, routing_adopt_sql, &params, &count);
+    }
+    db_rows_free(kinds);
+    return status;
+}

@@ -1,0 +1,31 @@
+/* routing.h: puts messages into the queues of the sinks that take them, and keeps the queues in
+ * step with the configuration. Transactions and deadlines as in sink_queue.h. */
+#ifndef HOOKONCE_OUTBOX_ROUTING_H
+#define HOOKONCE_OUTBOX_ROUTING_H
+
+#include "conf/conf.h"
+#include "postgres/db.h"
+#include "postgres/rescan.h"
+
+#define ROUTING_BATCH 500
+
+/* Starts zeroed. */
+struct routing_cursor {
+    int64_t newest; /* the highest id of the last batch */
+    struct rescan rescan;
+};
+
+/* Routes up to ROUTING_BATCH new messages, oldest first; *count says how many. */
+enum status routing_next(struct db *db, const struct conf *conf, struct routing_cursor *cursor,
+                         int *count) MUST_CHECK;
+/* Has unsent messages routed again, if they were routed under other sinks or filters, or are in no
+ * queue. */
+enum status routing_refresh(struct db *db, const struct conf *conf) MUST_CHECK;
+/* Drops some deliveries to sinks that are no longer configured, and adds their number to *count.
+ * age_ms: how long ago conf was read. */
+enum status routing_drop_orphans(struct db *db, const struct conf *conf, int64_t age_ms,
+                                 int *count) MUST_CHECK;
+/* Makes messages due that no sink took, if conf has a sink for them. */
+enum status routing_adopt(struct db *db, const struct conf *conf) MUST_CHECK;
+
+#endif

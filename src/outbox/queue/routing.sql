@@ -1,0 +1,171 @@
+-- Routing adds a message of the table outbox to the queue (hookonce_queue) of each sink that takes it. Filters look only
+-- at a message's kind: its aggregate type and event type. A message that no sink takes has published_at = 'infinity'.
+-- The notes at the top of sink_queue.sql apply here too.
+
+-- name: routing_new
+-- Finds up to $1 messages that need routing, oldest first, grouped by kind.
+-- If $2 is not 0, the scan is skipped unless some such message has an id above $2. The scan itself always starts at
+-- the beginning, so that no message overtakes one that was committed late.
+SELECT aggregate_type, event_type, array_agg(id), bool_and(sink IS NOT NULL), max(id)
+  FROM (SELECT id, aggregate_type, event_type, sink FROM outbox
+         WHERE published_at IS NULL AND coalesce(routing, 0) = 0
+           AND ($2 = 0 OR (SELECT min(id) FROM outbox WHERE published_at IS NULL
+                              AND coalesce(routing, 0) = 0 AND id > $2) IS NOT NULL)
+         ORDER BY id LIMIT $1) AS new
+ GROUP BY 1, 2
+
+-- name: routing_enqueue
+-- Adds messages to the queues of their sinks, and returns how many messages were routed.
+--   $1 [{ids, sinks}]
+--   $2 the routing hash
+--   $3 the names of all configured sinks
+WITH wanted AS MATERIALIZED (
+  SELECT unnest(ids) AS id, sinks FROM jsonb_to_recordset($1) AS kind (ids bigint[], sinks text[])
+   -- Dispatchers take turns. Otherwise one with --drain could find all messages locked by another, and exit.
+   WHERE (SELECT true FROM pg_advisory_xact_lock('hookonce_queue'::regclass::oid::integer, 18))
+), candidate AS (
+  -- A message that cannot be locked holds back the later ones of its aggregate. A forward gets here only on a schema
+  -- that lacks the trigger hookonce_enqueue_again, which version 34 added.
+  SELECT o.*, CASE WHEN o.sink IS NULL THEN sinks ELSE ARRAY[o.sink] END AS sinks, aggregate,
+         bool_and(o.id IS NOT NULL AND busy IS NULL) OVER (PARTITION BY aggregate ORDER BY wanted.id) AS in_order
+    FROM wanted
+         CROSS JOIN LATERAL (SELECT hashtextextended(aggregate_id, hashtextextended(aggregate_type, 0)) AS aggregate
+                               FROM outbox WHERE id = wanted.id OFFSET 0) AS unlocked
+         LEFT JOIN LATERAL (
+           SELECT id, sink, routing, available_at, attempts, last_error, lease_token, first_sent_at, seen_by,
+                  delivered_to, replay_sinks, skipped_sinks
+             FROM outbox
+            WHERE id = wanted.id AND coalesce(published_at, '-infinity') = '-infinity' AND coalesce(routing, 0) = 0
+              FOR NO KEY UPDATE SKIP LOCKED) AS o ON true
+         LEFT JOIN LATERAL (
+           -- Locks the deliveries that filtered_out deletes.
+           SELECT true FROM hookonce_queue AS q
+            WHERE o.routing = 0 AND o.sink IS NULL AND message_id = o.id AND sink <> ALL (sinks)
+              AND (SELECT true FROM hookonce_queue WHERE message_id = q.message_id AND sink = q.sink
+                      FOR UPDATE SKIP LOCKED) IS NULL LIMIT 1) AS unwanted (busy) ON true
+), message AS (
+  SELECT *, CASE WHEN routing = 0 THEN (SELECT array_agg(sink) FROM hookonce_queue WHERE message_id = id) END AS queued
+    FROM candidate WHERE in_order
+), delivery AS (
+  -- A message that is not queued yet keeps the attempts and the lease that an earlier release left in outbox.
+  -- A sink that is added to a queued message starts from zero.
+  SELECT id, name, hashtextextended(name, aggregate) AS key,
+         CASE WHEN queued IS NOT NULL OR available_at = '-infinity' THEN now()
+              WHEN attempts = 0 AND (available_at = 'infinity' OR num_nonnulls(sink, replay_sinks, skipped_sinks) > 0)
+              THEN now() ELSE available_at END AS available_at,
+         CASE WHEN queued IS NULL THEN attempts ELSE 0 END AS attempts,
+         CASE WHEN queued IS NULL THEN lease_token END AS lease_token,
+         CASE WHEN queued IS NULL THEN last_error END AS last_error,
+         hookonce_seen_since(first_sent_at, seen_by, queued IS NULL AND lease_token IS NOT NULL, name) AS first_sent_at
+    FROM message, unnest(sinks) AS name
+   WHERE (name = ANY (delivered_to || skipped_sinks || queued)) IS NOT TRUE AND (name = ANY (replay_sinks)) IS NOT FALSE
+), placed AS MATERIALIZED (
+  -- blocked is null if the aggregate has earlier deliveries but none can be locked. The claim then decides.
+  SELECT *, CASE WHEN row_number() OVER (PARTITION BY key ORDER BY id) > 1 THEN nullif(attempts <= 0, false)
+                 WHEN (SELECT true FROM hookonce_queue WHERE (order_key, message_id * 1) < (key, id) AND order_key >= key
+                        ORDER BY order_key DESC, message_id * 1 DESC LIMIT 1) IS NULL THEN false
+                 WHEN attempts <= 0
+                 THEN (SELECT true FROM hookonce_queue WHERE (~order_key) = (~key) AND blocked::integer = 0
+                          AND message_id + 0 < id LIMIT 1 FOR SHARE SKIP LOCKED) END AS blocked
+    FROM delivery
+), added AS (
+  INSERT INTO hookonce_queue (message_id, sink, order_key, available_at, attempts, lease_token, last_error,
+                              first_sent_at, blocked, follows)
+  SELECT id, name, key, available_at, attempts, lease_token, last_error, first_sent_at, blocked IS TRUE, blocked IS NULL
+    FROM placed
+  ON CONFLICT DO NOTHING
+  RETURNING 1
+), filtered_out AS (
+  -- After a change of filters, removes the deliveries to configured sinks that do not take the message.
+  DELETE FROM hookonce_queue
+   WHERE message_id = ANY (ARRAY(SELECT id FROM message WHERE NOT queued <@ sinks)) AND $3 ? sink
+     AND (message_id, sink) NOT IN (SELECT id, unnest(sinks) FROM message)
+     AND (lease_token IS NULL OR available_at <= now())
+  RETURNING order_key, CASE WHEN follows THEN 0 ELSE message_id END AS after_id, blocked
+)
+SELECT count(*), (SELECT count(*) FROM added),
+       (SELECT hookonce_queue_advance(array_agg(order_key), array_agg(after_id)) FROM filtered_out WHERE NOT blocked),
+       hookonce_queue_summarize(array_agg(id), NULL, $2),
+       -- Tells hookonce status that a dispatcher has run.
+       nextval('outbox_lease_tokens')
+  FROM message
+
+-- name: routing_ignored
+-- Returns, for the log, those of the messages $1 that no sink took.
+SELECT coalesce(idempotency_key, 'outbox:' || id), event_type, aggregate_id FROM outbox
+ WHERE id = ANY ($1::bigint[]) AND NOT isfinite(published_at)
+
+-- name: routing_refresh
+-- Has up to $2 unsent messages routed or queued again, if their routing hash is not $1, or if they are in no queue
+-- because a trigger was disabled. Returns how many.
+WITH stale AS (
+  UPDATE outbox SET routing = 0
+   WHERE id = ANY (ARRAY(SELECT id FROM outbox
+                          WHERE published_at IS NULL AND routing <> 0
+                            AND (sink IS NULL AND routing <> $1
+                                 OR (SELECT true FROM hookonce_queue WHERE message_id = id LIMIT 1) IS NULL)
+                          ORDER BY id + 0 LIMIT $2 FOR NO KEY UPDATE))
+  RETURNING 1)
+SELECT count(*) FROM stale
+
+-- name: routing_orphans
+-- Drops due deliveries to sinks that were removed from the configuration, once no configured sink still needs their
+-- message. Returns how many. A message that no sink received then waits for one that takes it.
+--   $1 the milliseconds since this dispatcher started
+--   $2 the names of all configured sinks
+-- Forwards are kept. Another dispatcher may have a newer configuration, so the queue of a sink with a delivery in
+-- flight is kept too, and so are messages that were written after this dispatcher started.
+WITH RECURSIVE queued (name) AS (
+  SELECT min(sink) FROM hookonce_queue WHERE NOT blocked AND isfinite(available_at)
+  UNION ALL
+  SELECT (SELECT min(sink) FROM hookonce_queue WHERE NOT blocked AND isfinite(available_at) AND sink > name)
+    FROM queued WHERE name IS NOT NULL
+), removed AS MATERIALIZED (
+  SELECT name FROM queued
+   WHERE NOT $2 ? name
+     AND (SELECT true FROM hookonce_queue WHERE sink = name AND NOT blocked AND isfinite(available_at)
+                                            AND available_at > now() AND lease_token IS NOT NULL LIMIT 1) IS NULL
+), locked AS MATERIALIZED (
+  SELECT message_id, name FROM removed, LATERAL (
+    SELECT message_id FROM hookonce_queue AS q
+     WHERE sink = name AND NOT blocked AND isfinite(available_at) AND available_at <= now()
+       AND (SELECT true FROM outbox
+             WHERE id = q.message_id AND sink IS NULL AND replay_sinks IS NULL
+               AND created_at <= now() - $1 * interval '1 millisecond'
+               AND NOT (SELECT bool_or($2 ? sink) FROM hookonce_queue WHERE message_id = q.message_id)
+               FOR NO KEY UPDATE SKIP LOCKED)
+     LIMIT 1000 FOR UPDATE SKIP LOCKED) AS due
+), dropped AS (
+  DELETE FROM hookonce_queue
+   WHERE message_id = ANY (ARRAY(SELECT message_id FROM locked)) AND ((message_id, sink) IN (TABLE locked)) IS TRUE
+  RETURNING order_key, message_id
+)
+SELECT count(*), hookonce_queue_summarize(array_agg(message_id), NULL, 0),
+       hookonce_queue_advance(array_agg(order_key), array_agg(message_id))
+  FROM dropped
+
+-- name: routing_unrouted
+-- Finds the kinds of the messages that no sink took, with one index look-up for each kind.
+WITH RECURSIVE kind AS (
+  (SELECT aggregate_type, event_type FROM outbox
+    WHERE published_at = 'infinity'
+    ORDER BY aggregate_type, event_type LIMIT 1)
+  UNION ALL
+  SELECT next.* FROM kind, LATERAL (
+    SELECT aggregate_type, event_type FROM outbox
+     WHERE published_at = 'infinity'
+       AND (aggregate_type, event_type) > (kind.aggregate_type, kind.event_type)
+     ORDER BY aggregate_type, event_type LIMIT 1) AS next
+)
+SELECT aggregate_type, event_type FROM kind
+
+-- name: routing_adopt
+-- Makes messages of the aggregate type $1 and event type $2 due that no sink took, and returns how many.
+-- There may be years of them, so one call takes a limited number.
+WITH adopted AS (
+  UPDATE outbox SET published_at = NULL, available_at = now(), attempts = 0
+   WHERE id = ANY (ARRAY(SELECT id FROM outbox
+                          WHERE published_at = 'infinity' AND aggregate_type = $1 AND event_type = $2
+                          ORDER BY id + 0 LIMIT 10000 FOR NO KEY UPDATE))
+  RETURNING 1)
+SELECT count(*) FROM adopted

@@ -1,0 +1,45 @@
+#include "sink_queue.h"
+
+extern const char sink_queue_plan_sql[], sink_queue_privileges_sql[];
+
+enum status sink_queue_batch(struct db *db, const struct db_statement *statements, int count,
+                             struct db_rows **rows)
+{
+    static const struct db_limits limits = {
+        .statement_ms = 5000, .lock_ms = 2000, .by_index = true};
+    struct db_statement all[DB_BATCH_MAX] = {{sink_queue_plan_sql, NULL}};
+    struct db_rows *results[DB_BATCH_MAX] = {NULL};
+    enum status status;
+
+    for (int i = 0; i < count; i++)
+        all[i + 1] = statements[i];
+    status = db_batch(db, &limits, all, count + 1, results);
+    if (rows != NULL)
+        *rows = results[count--];
+    for (int i = 0; i <= count; i++)
+        db_rows_free(results[i]);
+    return status;
+}
+
+enum status sink_queue_query(struct db *db, const char *sql, const struct db_params *params,
+                             struct db_rows **rows)
+{
+    return sink_queue_batch(db, &(struct db_statement){sql, params}, 1, rows);
+}
+
+enum status sink_queue_count(struct db *db, const char *sql, const struct db_params *params,
+                             int *count)
+{
+    struct db_rows *rows;
+    enum status status = sink_queue_query(db, sql, params, &rows);
+
+    if (status == ST_OK)
+        *count += (int)db_number(rows, 0, 0);
+    db_rows_free(rows);
+    return status;
+}
+
+enum status sink_queue_check_privileges(struct db *db)
+{
+    return sink_queue_query(db, sink_queue_privileges_sql, NULL, NULL);
+}

@@ -1,0 +1,29 @@
+/* sink_queue.h: runs the dispatcher's statements on the sinks' queues. Each function in this
+ * directory commits before it returns, except those of queue_actions.h. The caller sets the
+ * deadline. */
+#ifndef HOOKONCE_OUTBOX_SINK_QUEUE_H
+#define HOOKONCE_OUTBOX_SINK_QUEUE_H
+
+#include "postgres/db.h"
+
+#define SINK_QUEUE_MS 10000 /* the time limit of one step at the database */
+
+/* The schema version from which the database remembers outages, and what sinks have confirmed. */
+#define SINK_QUEUE_MEMORY_VERSION 34
+
+/* Runs a few statements in one transaction, with planner settings that force index scans, because
+ * the statistics of a queue are always stale. Unless rows is NULL, it gets the last statement's
+ * result, which the caller frees. */
+enum status sink_queue_batch(struct db *db, const struct db_statement *statements, int count,
+                             struct db_rows **rows) MUST_CHECK;
+/* The same for one statement. */
+enum status sink_queue_query(struct db *db, const char *sql, const struct db_params *params,
+                             struct db_rows **rows) MUST_CHECK;
+/* Like sink_queue_query, for a statement whose first value is a count, which is added to *count. */
+enum status sink_queue_count(struct db *db, const char *sql, const struct db_params *params,
+                             int *count) MUST_CHECK;
+
+/* Changes nothing. ST_DB_SCHEMA: the role may not use the queues. */
+enum status sink_queue_check_privileges(struct db *db) MUST_CHECK;
+
+#endif

@@ -1,0 +1,17 @@
+-- The statements in this directory work on hookonce_queue, which has a row for each message that a sink still needs: a
+-- delivery. db/schema.sql states the lock rules. Expressions such as "message_id + 0" and "~order_key" look redundant,
+-- but each makes a condition fit exactly one index, because a queue's statistics are always stale.
+
+-- name: sink_queue_plan
+-- Settings for the rest of the transaction. With sequential and bitmap scans off, an ORDER BY that an index serves
+-- needs no sort.
+SELECT set_config('enable_bitmapscan', 'off', true),
+       set_config('plan_cache_mode', 'force_generic_plan', true)
+
+-- name: sink_queue_privileges
+-- Fails unless the role may both claim and record. EXPLAIN checks the privileges and changes nothing.
+EXPLAIN
+WITH routed AS (UPDATE outbox SET routing = NULL, seen_by = NULL WHERE false),
+     recorded AS (DELETE FROM hookonce_queue WHERE false),
+     remembered AS (INSERT INTO hookonce_attempts SELECT * FROM hookonce_attempts WHERE false)
+SELECT FROM hookonce_sinks, hookonce_pauses, hookonce_arrivals

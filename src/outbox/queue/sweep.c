@@ -1,0 +1,39 @@
+#include "sweep.h"
+
+#include "outbox/sink_state.h"
+#include "sink_queue.h"
+
+extern const char sink_queue_held_sql[], sink_queue_sweep_sql[];
+
+enum status sink_queue_explain_holds(struct db *db)
+{
+    struct sink_holds holds = {0};
+    enum status status = sink_holds_load(db, &holds);
+
+    for (int i = 0, noted = 0; status == ST_OK && i < holds.count; i++) {
+        const struct sink_hold hold = sink_holds_at(&holds, i);
+        struct db_params params = {0};
+        char why[SINK_HOLD_TEXT_MAX];
+
+        db_text(&params, hold.name);
+        db_text(&params, sink_hold_text(&hold, why));
+        if (hold.state != SINK_THROTTLED)
+            status = sink_queue_count(db, sink_queue_held_sql, &params, &noted);
+    }
+    sink_holds_release(&holds);
+    return status;
+}
+
+enum status sink_queue_sweep(struct db *db, const struct outbox_policy *policy, int *dead)
+{
+    static const struct db_limits limits = {.statement_ms = 25000, .lock_ms = 2000};
+    struct db_params params = {0};
+    int64_t count = 0;
+    enum status status = db_begin(db, &limits);
+
+    db_int(&params, policy->max_attempts);
+    if (status == ST_OK)
+        status = db_end(db, db_count(db, sink_queue_sweep_sql, &params, &count));
+    *dead = (int)count;
+    return status;
+}

@@ -1,0 +1,15 @@
+/* sweep.h: looks after the deliveries that no claim takes. Transactions and deadlines as in
+ * sink_queue.h. */
+#ifndef HOOKONCE_OUTBOX_SWEEP_H
+#define HOOKONCE_OUTBOX_SWEEP_H
+
+#include "outbox/dispatch.h"
+
+/* Writes the reason for the hold into the due deliveries of paused and gone sinks. */
+enum status sink_queue_explain_holds(struct db *db) MUST_CHECK;
+
+/* Dead-letters the deliveries whose process died during their last attempt; *dead counts them. */
+enum status sink_queue_sweep(struct db *db, const struct outbox_policy *policy,
+                             int *dead) MUST_CHECK;
+
+#endif

@@ -1,0 +1,41 @@
+#include "rate.h"
+
+#include "outbox/queue/sink_queue.h"
+
+extern const char sink_rate_add_sql[], sink_rate_take_sql[];
+
+/* A permit may be used this much early, or the time that claims take would lower the rate. */
+enum { EARLY_MS = 40 };
+
+/* The interval is stretched by the same amount, so that no period gets more than its count. */
+static int64_t interval_us(const struct conf_rate *rate)
+{
+    return (rate->period_ms + EARLY_MS) * INT64_C(1000) / rate->count + 1;
+}
+
+int sink_rate_burst(const struct conf_rate *rate)
+{
+    return (int)(EARLY_MS * INT64_C(1000) / interval_us(rate)) + 1;
+}
+
+enum status sink_rate_take(struct db *db, const struct conf_sink *sink, int wanted,
+                           struct sink_permits *permits)
+{
+    struct db_params params = {0};
+    const struct db_statement statements[] = {{sink_rate_add_sql, &params},
+                                              {sink_rate_take_sql, &params}};
+    struct db_rows *rows;
+    enum status status;
+
+    db_text(&params, sink->name);
+    db_int(&params, wanted);
+    db_int(&params, interval_us(&sink->rate));
+    db_int(&params, EARLY_MS * INT64_C(1000));
+    status = sink_queue_batch(db, statements, ARRAY_LEN(statements), &rows);
+    if (status == ST_OK)
+        *permits = (struct sink_permits){.granted = (int)db_number(rows, 0, 0),
+                                         .wait_ms = (int)db_number(rows, 0, 1),
+                                         .backlog = db_true(rows, 0, 2)};
+    db_rows_free(rows);
+    return status;
+}

@@ -1,0 +1,65 @@
+"""The programs and the views agree on the state of a message, which they read from the queue."""
+import json
+
+from forward_case import Forward, event
+
+LATER = "now() + interval '1 hour'"
+# For each state of a message: its delivery's available_at, attempts, last_error, lease_token and blocked.
+DELIVERIES = {
+    "waiting": "now(), 0, NULL, NULL, false",
+    "sending": LATER + ", 1, NULL, 7, false",
+    "resting": "'infinity', 5, 'HTTP 410', NULL, false",
+    "failing": LATER + ", 2, 'HTTP 500', NULL, false",
+    "behind": "now(), 0, NULL, NULL, true",
+}
+WORST_FIRST = ["sending", "resting", "failing", "waiting", "behind"]
+
+
+class States(Forward):
+    def add(self, name, *states):
+        """A routed message whose row in outbox says nothing about its deliveries."""
+        message = self.db.one("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload, routing)"
+                              " VALUES ('a', '%s', 'T', '[1]', 7) RETURNING id" % name)
+        for number, state in enumerate(states):
+            self.db.sql("INSERT INTO hookonce_queue (message_id, sink, order_key, available_at, attempts, last_error, lease_token, blocked)"
+                        " VALUES (%s, 'sink%d', 0, %s)" % (message, number, DELIVERIES[state]))
+
+    def listed(self, *args):
+        return sorted((row["aggregate_id"], row["state"], str(row["attempts"]), row["last_error"] or "")
+                      for row in json.loads(self.cli("outbox", "--json", *args)))
+
+    def test_views_and_programs_agree(self):
+        self.forward()
+        expected = {}
+        for i, state in enumerate(WORST_FIRST):
+            for states in [[state]] + [[other, state] for other in WORST_FIRST[i:]]:
+                self.add("+".join(states), *states)
+                expected["+".join(states)] = state
+        for state, result in (("published", "now(), NULL, '{crm}'"), ("ignored", "'infinity', NULL, NULL"), ("skipped", "now(), now(), NULL")):
+            self.add(state)
+            self.db.sql("UPDATE outbox SET (published_at, skipped_at, delivered_to) = (%s) WHERE aggregate_id = '%s'" % (result, state))
+            expected[state] = state
+        view = sorted(self.db.sql("SELECT aggregate_id, state, attempts, last_error FROM hookonce_messages"))
+        self.assertEqual({row[0]: row[1] for row in view}, expected)
+        unfinished = [row for row in view if row[1] in DELIVERIES]
+        self.assertEqual(self.listed("--state", ",".join(set(expected.values()))), view)
+        self.assertEqual(self.listed("--state", ",".join(DELIVERIES)), unfinished)
+        self.assertEqual(self.listed(), unfinished)
+
+    def test_ages_after_the_clock_was_set_back(self):
+        self.forward()
+        self.deliver(event("evt_1"))
+        self.db.sql("UPDATE outbox SET created_at = %s; UPDATE webhook_inbox SET received_at = %s" % (LATER, LATER))
+        for command in "list", "outbox":
+            self.assertEqual([row["age_seconds"] for row in json.loads(self.cli(command, "--json"))], [0])
+        self.assertNotRegex(self.cli("status") + self.cli("status", "--json"), r"[ :]-3\d\d\d")
+
+    def test_a_sink_that_has_never_confirmed(self):
+        self.forward("once = on")
+        self.deliver(event("evt_1"))
+        self.dispatch("--max-attempts", "1")
+        for confirmed in False, True:
+            advice = " ".join(self.operator("causes").stdout.split())
+            self.assertIn("look for the effect", advice.lower())
+            self.assertEqual("has never confirmed a forward" in advice, not confirmed)
+            self.db.sql("INSERT INTO hookonce_sinks (name, confirmed) VALUES ('app', true) ON CONFLICT (name) DO UPDATE SET confirmed = true")
