@@ -1,0 +1,33 @@
+"""Guarantees 1, 2 and 7 for forwards: in random histories of the queue, each application ends up with what the reference
+model says (tests/lib/queue_model.py), and the queue drains. MODEL_SEED=7 repeats one history; MODEL_SEEDS=1-200 plays many."""
+import contextlib
+import os
+
+import pytest
+
+import hook
+import simulated_time
+from queue_history import History
+
+SEEDS = "1,7,9"  # with B set to a build of 1.1.0, these find an outdated resend, a stalled dispatcher and an incomplete resend
+
+
+def seeds():
+    """From a list such as 3,10-20."""
+    ranges = [item.split("-") for item in (os.environ.get("MODEL_SEED") or os.environ.get("MODEL_SEEDS") or SEEDS).split(",")]
+    return [seed for ends in ranges for seed in range(int(ends[0]), int(ends[-1]) + 1)]
+
+
+@pytest.fixture(scope="module")
+def clock(cluster):
+    """Restarts this file's cluster on a simulated clock."""
+    clock = simulated_time.Clock(hook.SERVER)
+    hook.cluster("restart", env={**os.environ, **clock.env})
+    return clock
+
+
+@hook.slow
+@pytest.mark.parametrize("seed", seeds())
+def test_history(clock, seed):
+    with contextlib.closing(History(clock, seed)) as history:
+        history.play()
