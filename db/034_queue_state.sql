@@ -371,7 +371,18 @@ BEGIN
 END $$;
 
 -- Queues the forwards that wait for a dispatcher to route them. It still routes those with earlier attempts.
-UPDATE outbox SET routing = 0
- WHERE published_at IS NULL AND coalesce(routing, 0) = 0 AND sink IS NOT NULL AND attempts = 0;
+DO $$
+DECLARE
+    ids bigint[];
+    due timestamptz[];
+BEGIN
+    SELECT array_agg(id), array_agg(available_at) INTO ids, due FROM outbox
+     WHERE published_at IS NULL AND coalesce(routing, 0) = 0 AND sink IS NOT NULL AND attempts = 0;
+    UPDATE outbox SET routing = 0 WHERE id = ANY (ids);
+    -- Each keeps the time at which it became due.
+    UPDATE hookonce_queue SET available_at = at
+      FROM unnest(ids, due) AS waiting (id, at) WHERE message_id = id AND isfinite(at) AND at < available_at;
+    PERFORM hookonce_queue_summarize(ids);
+END $$;
 
 INSERT INTO hookonce_versions (version, name) VALUES (34, 'queue_state');

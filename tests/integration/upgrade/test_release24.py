@@ -30,6 +30,16 @@ class Release(releases.SideBySide):
         self.assertEqual(self.db.count("members", "id = 'old'"), 1)
         self.assertAnswer(hook.cgi(self.env, *request), 200, "duplicate")
 
+    def test_waiting_forward_is_queued_with_its_time(self):
+        with open(self.conf, "a") as conf:
+            conf.write("\n[endpoint forwarded]\npath = /forwarded\nprovider = stripe\nsecret = %s\nforward = app\n"
+                       "[sink app]\ntype = http\nurl = http://127.0.0.1:9/\n" % hook.SECRET)
+        body = hook.event("evt_waiting", "thing.changed", {"id": "waiting"})
+        self.assertEqual(hook.cgi(self.env, hook.signed(body, path="/forwarded"), body, program=self.programs.responder).status, 200)
+        due = self.db.one("SELECT available_at FROM outbox WHERE sink = 'app'")
+        self.migrate()
+        self.assertEqual(self.db.sql("SELECT available_at, attempts FROM hookonce_queue WHERE sink = 'app'"), [(due, "0")])
+
     def test_retry_of_what_was_parked(self):
         """A retry fetches the payment that 1.0.0 parked, and parks its unreadable event again."""
         api = mollie.Api()
