@@ -19,8 +19,9 @@ CONNECTIONS = 16
 TABLES = """CREATE TABLE applied (sink text, event_id text, aggregate text, began timestamptz, ended timestamptz);
 CREATE TABLE rolled_back (sink text, event_id text, PRIMARY KEY (sink, event_id))"""
 # Each forward is rolled back at most once, because the third time would dead-letter it. The record of that is a table,
-# because the soak kills this process.
-FIRST_ROLLBACK = "INSERT INTO rolled_back VALUES ('%s', '%s') ON CONFLICT DO NOTHING RETURNING true"
+# because the soak kills this process. Until its sink has confirmed a forward, even the first time would.
+FIRST_ROLLBACK = ("INSERT INTO rolled_back SELECT name, '%s' FROM hookonce_sinks WHERE name = '%s' AND confirmed"
+                  " ON CONFLICT DO NOTHING RETURNING true")
 APPLY = "BEGIN; INSERT INTO applied SELECT '%s', '%s', '%s', now() WHERE hookonce_once('%s', '%s') RETURNING ctid"
 # What an unreliable application does, in requests per thousand. A stall outlasts the sink's timeout.
 FAULTS = {"500": 10, "502": 10, "reset": 10, "rollback": 20, "500 after commit": 10, "502 after commit": 10, "reset after commit": 10,
@@ -47,7 +48,7 @@ class Application:
         connection = self.pool.get()
         try:
             connection = connection or postgres.Connection(self.url)
-            rolls_back = fate == "rollback" and connection.run(FIRST_ROLLBACK % (sink, event["id"]))
+            rolls_back = fate == "rollback" and connection.run(FIRST_ROLLBACK % (event["id"], sink))
             rows = connection.run(APPLY % (sink, event["id"], event["data"]["object"]["account"], sink, event["id"]))
             time.sleep({"slow": 0.2, "stall in transaction": SINK_TIMEOUT + 0.5}.get(fate, 0))
             connection.run("".join("UPDATE applied SET ended = clock_timestamp() WHERE ctid = '%s';" % row for row in rows))
