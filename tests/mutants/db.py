@@ -57,7 +57,7 @@ MUTANTS = {
         ("an event that is stored late is sent last", [("db/034_queue_state.sql", "IF resent OR arrival < newest THEN", "IF resent THEN")],
          ["forward/test_arrival_order.py::Order::test_any_order_of_storing"]),
         ("a resent forward loses its place", [("db/034_queue_state.sql", "IF resent OR arrival < newest THEN", "IF NOT resent AND arrival < newest THEN")],
-         ["forward/test_arrival_order.py::Order::test_replay_among_late_events"]),
+         ["forward/test_arrival_order.py::Order::test_resent_event_goes_before_one_that_was_stored_first"]),
         ("a stale request applies a superseded event", [("db/034_queue_state.sql", "id = forward AND skipped_at IS NOT NULL", "false")],
          ["forward/test_arrival_order.py::Latest::test_stale_request_is_not_applied"]),
         ("the last state of a shop's order that came stays",

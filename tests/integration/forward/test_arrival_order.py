@@ -182,6 +182,12 @@ class Order(Case):
         self.db.sql("DELETE FROM outbox")
         self.assertEqual(self.db.counts("hookonce_queue", "hookonce_arrivals"), [0, 0])
 
+    def test_resent_event_goes_before_one_that_was_stored_first(self):
+        self.store(5, 1)
+        self.cli("outbox", "skip", "webhook:1:stripe:billing:to:app", "--yes")
+        self.cli("outbox", "retry", "--state", "skipped", "--yes")
+        self.assertEqual(self.sent(), ["1", "5"])
+
     def test_older_event_goes_before_a_failing_one(self):
         """The order also survives the sweep and an operator's retry."""
         self.app.answer = lambda request: 500
