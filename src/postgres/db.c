@@ -8,10 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { SETTINGS_MAX = 4096 }; /* bytes of db_settings_sql and db_by_index_sql */
-
-extern const char db_settings_sql[], db_by_index_sql[], db_schema_sql[], db_own_schema_sql[],
-    db_before_commit_sql[], db_output_settings_sql[];
+extern const char db_settings_sql[], db_by_index_sql[], db_fixed_plan_sql[], db_schema_sql[],
+    db_own_schema_sql[], db_before_commit_sql[], db_output_settings_sql[];
 
 /* Lifts the role's time limit for a session's first statements, which read the server's catalogue
  * and may take longer. */
@@ -88,27 +86,11 @@ static void round_trip_init(struct round_trip *t, const struct db *db,
     db_int(&t->limits, gate_watched_table(db));
 }
 
-/* The joined text is static, because a prepared statement is recognized by its address. */
 static const char *settings_sql(const struct db_limits *limits)
 {
-    static char by_index[SETTINGS_MAX];
-
-    if (!limits->by_index)
-        return db_settings_sql;
-    if (by_index[0] == '\0')
-        snprintf(by_index, sizeof(by_index), "%s%s", db_settings_sql, db_by_index_sql);
-    return by_index;
-}
-
-static const char *schema_sql(const struct db *db)
-{
-    static char own[SETTINGS_MAX];
-
-    if (!db->needs_inbox)
-        return db_schema_sql;
-    if (own[0] == '\0')
-        snprintf(own, sizeof(own), "%s\n%s", db_schema_sql, db_own_schema_sql);
-    return own;
+    if (limits->fixed_plan)
+        return db_fixed_plan_sql;
+    return limits->by_index ? db_by_index_sql : db_settings_sql;
 }
 
 /* Adds BEGIN and the settings, and to a round trip's first transaction the schema gate. Behind a
@@ -122,17 +104,19 @@ static void add_begin(struct round_trip *t, const struct db *db, const struct db
         add_step(t, no_limit_sql, NULL, NULL);
     add_step(t, settings_sql(limits), &t->limits, NULL)->on_result = policies_notice;
     if (db->schema[0] != '\0')
-        add_step(t, schema_sql(db), &t->schema, NULL);
+        add_step(t, db->needs_inbox ? db_own_schema_sql : db_schema_sql, &t->schema, NULL);
     if (first)
         t->count += gate_steps(db, &t->steps[t->count], t->gate, &t->gate_rows);
 }
 
 /* In a failed transaction, COMMIT succeeds with the tag ROLLBACK, so the tag is checked. more:
  * another transaction follows, which must not delay this one's confirmation. */
-static void add_commit(struct round_trip *t, bool more)
+static void add_commit(struct round_trip *t, bool expendable, bool more)
 {
-    add_step(t, constraints_sql, NULL, NULL);
-    add_step(t, db_before_commit_sql, NULL, NULL);
+    if (!expendable) {
+        add_step(t, constraints_sql, NULL, NULL);
+        add_step(t, db_before_commit_sql, NULL, NULL);
+    }
     add_step(t, "COMMIT", NULL, "COMMIT")->flush = more;
 }
 
@@ -149,7 +133,7 @@ static void add_batch(struct round_trip *t, const struct db *db, const struct ba
         step->often = b->often;
         step->rows = &b->rows[i];
         if (i + 1 >= b->shared && !b->limits->trial)
-            add_commit(t, !last);
+            add_commit(t, b->limits->expendable, !last);
     }
 }
 
@@ -305,7 +289,7 @@ enum status db_commit(struct db *db)
 {
     struct round_trip t = {0};
 
-    add_commit(&t, false);
+    add_commit(&t, false, false);
     return run_part(db, t.steps, t.count);
 }
 

@@ -1,7 +1,7 @@
 -- The statements of db.c, most of which it adds to every transaction. All settings are local to the
 -- transaction, because a pooler hands the session to other clients in between.
 
--- name: db_settings
+-- part: db_settings_begin
 -- Follows BEGIN. $1: the statement timeout and $2: the lock timeout, in milliseconds. $3: the random
 -- key by which db_abandon.c finds this backend. $4: the connection string's search_path, or null.
 -- $5: see gate_watched_table.
@@ -31,14 +31,31 @@ SELECT pg_catalog.num_nulls(
   -- The response follows COMMIT, so COMMIT must wait for the disk and for a synchronous standby,
   -- whatever the database or the role is set to.
   CASE WHEN pg_catalog.current_setting('synchronous_commit', true) OPERATOR(pg_catalog.=) ANY ('{off,local}')
-       THEN pg_catalog.set_config('synchronous_commit', 'on', true) END)
+       THEN pg_catalog.set_config('synchronous_commit', 'on', true) END
+
+-- name: db_settings
+-- include: db_settings_begin
+)
+
+-- part: db_no_seqscan
+, pg_catalog.set_config('enable_seqscan', 'off', true)
+, pg_catalog.set_config('jit', 'off', true)
 
 -- name: db_by_index
--- Appended to db_settings for db_limits.by_index. A plan that was cached while a table was small
+-- The settings for db_limits.by_index. A plan that was cached while a table was small
 -- would scan it until the next ANALYZE, however much it grows. jit is off, because the inflated cost
 -- of an unavoidable sequential scan would trigger it.
-, pg_catalog.num_nulls(pg_catalog.set_config('enable_seqscan', 'off', true),
-                       pg_catalog.set_config('jit', 'off', true))
+-- include: db_settings_begin
+-- include: db_no_seqscan
+)
+
+-- name: db_fixed_plan
+-- The settings for db_limits.fixed_plan. With bitmap scans off too, an ORDER BY that an index serves
+-- needs no sort.
+-- include: db_settings_begin
+-- include: db_no_seqscan
+, pg_catalog.set_config('enable_bitmapscan', 'off', true)
+, pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', true))
 
 -- name: db_schema
 -- Puts hookonce's schema $1 first in search_path. webhook_call switches to hookonce.path, in which the
@@ -54,9 +71,10 @@ SELECT set_config('hookonce.path', CASE WHEN site IS NULL THEN concat_ws(', ', p
                ).object_names[1]::name AS site) AS given
 
 -- name: db_own_schema
--- Appended to db_schema for db_require_inbox: the cast fails if the schema has no inbox. Unlike the schema
+-- The same for db_require_inbox: the cast fails if the schema has no inbox. Unlike the schema
 -- gate this runs in every transaction, because a site's schema may be dropped at any time, and its
 -- events would then go to the next inbox in the search_path.
+-- include: db_schema
  WHERE (quote_ident($1) || '.webhook_inbox')::regclass IS NOT NULL
 
 -- name: db_before_commit

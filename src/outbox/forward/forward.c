@@ -43,7 +43,7 @@ static enum status read_forwards(struct db *db, const struct attempt *list,
     db_bool(&params, latest);
     status = buf_status(&ids, ST_INTERNAL);
     if (status == ST_OK && ids.len > 0)
-        status = sink_queue_query(db, forward_messages_sql, &params, rows);
+        status = sink_queue_read(db, forward_messages_sql, &params, rows);
     buf_release(&ids);
     return status;
 }

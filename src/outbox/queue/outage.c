@@ -218,7 +218,7 @@ void outage_sweep(struct outages *outages, struct db *db)
         return;
     db_int(&params, OUTAGE_PROBE_SECONDS);
     db_until(db, clock_ms() + SINK_QUEUE_MS);
-    status = sink_queue_query(db, outage_list_sql, &params, &rows);
+    status = sink_queue_read(db, outage_list_sql, &params, &rows);
     if (status == ST_OK)
         memset(outages->failing, 0, sizeof(outages->failing));
     for (int row = 0; status == ST_OK && row < db_rows_count(rows); row++) {

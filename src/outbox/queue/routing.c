@@ -116,7 +116,7 @@ static enum status log_ignored(struct db *db, const char *ids)
     enum status status;
 
     db_text(&params, ids);
-    status = sink_queue_query(db, routing_ignored_sql, &params, &rows);
+    status = sink_queue_read(db, routing_ignored_sql, &params, &rows);
     for (int i = 0; status == ST_OK && i < db_rows_count(rows); i++)
         attempt_log_ignored(db_value(rows, i, 0), db_value(rows, i, 1), db_value(rows, i, 2));
     db_rows_free(rows);
@@ -132,7 +132,7 @@ static enum status find_new(struct db *db, struct routing_cursor *cursor, struct
 
     db_int(&params, ROUTING_BATCH);
     db_int(&params, full ? 0 : cursor->newest);
-    status = sink_queue_query(db, routing_new_sql, &params, kinds);
+    status = sink_queue_read(db, routing_new_sql, &params, kinds);
     if (full && status == ST_OK)
         rescan_done(&cursor->rescan, began);
     for (int row = 0; status == ST_OK && row < db_rows_count(*kinds); row++) {
@@ -186,7 +186,7 @@ enum status routing_drop_orphans(struct db *db, const struct conf *conf, int64_t
 enum status routing_adopt(struct db *db, const struct conf *conf)
 {
     struct db_rows *kinds;
-    enum status status = sink_queue_query(db, routing_unrouted_sql, NULL, &kinds);
+    enum status status = sink_queue_read(db, routing_unrouted_sql, NULL, &kinds);
 
     for (int row = 0, count = 0; status == ST_OK && row < db_rows_count(kinds); row++) {
         struct db_params params = {0};

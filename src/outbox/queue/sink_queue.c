@@ -1,22 +1,19 @@
 #include "sink_queue.h"
 
-extern const char sink_queue_plan_sql[], sink_queue_privileges_sql[];
+extern const char sink_queue_privileges_sql[];
+
+const struct db_limits sink_queue_limits = {
+    .statement_ms = 5000, .lock_ms = 2000, .fixed_plan = true};
 
 enum status sink_queue_batch(struct db *db, const struct db_statement *statements, int count,
                              struct db_rows **rows)
 {
-    static const struct db_limits limits = {
-        .statement_ms = 5000, .lock_ms = 2000, .by_index = true};
-    struct db_statement all[DB_BATCH_MAX] = {{sink_queue_plan_sql, NULL}};
     struct db_rows *results[DB_BATCH_MAX] = {NULL};
-    enum status status;
+    enum status status = db_batch(db, &sink_queue_limits, statements, count, results);
 
-    for (int i = 0; i < count; i++)
-        all[i + 1] = statements[i];
-    status = db_batch(db, &limits, all, count + 1, results);
     if (rows != NULL)
-        *rows = results[count--];
-    for (int i = 0; i <= count; i++)
+        *rows = results[--count];
+    for (int i = 0; i < count; i++)
         db_rows_free(results[i]);
     return status;
 }
@@ -25,6 +22,15 @@ enum status sink_queue_query(struct db *db, const char *sql, const struct db_par
                              struct db_rows **rows)
 {
     return sink_queue_batch(db, &(struct db_statement){sql, params}, 1, rows);
+}
+
+enum status sink_queue_read(struct db *db, const char *sql, const struct db_params *params,
+                            struct db_rows **rows)
+{
+    struct db_limits limits = sink_queue_limits;
+
+    limits.expendable = true;
+    return db_transaction(db, &limits, sql, params, rows);
 }
 
 enum status sink_queue_count(struct db *db, const char *sql, const struct db_params *params,

@@ -11,14 +11,19 @@
 /* The schema version from which the database remembers outages, and what sinks have confirmed. */
 #define SINK_QUEUE_MEMORY_VERSION 34
 
-/* Runs a few statements in one transaction, with planner settings that force index scans, because
- * the statistics of a queue are always stale. Unless rows is NULL, it gets the last statement's
- * result, which the caller frees. */
+/* These force index scans, because the statistics of a queue are always stale. */
+extern const struct db_limits sink_queue_limits;
+
+/* Runs a few statements in one transaction with those limits. Unless rows is NULL, it gets the last
+ * statement's result, which the caller frees. */
 enum status sink_queue_batch(struct db *db, const struct db_statement *statements, int count,
                              struct db_rows **rows) MUST_CHECK;
 /* The same for one statement. */
 enum status sink_queue_query(struct db *db, const char *sql, const struct db_params *params,
                              struct db_rows **rows) MUST_CHECK;
+/* The same for a statement that writes nothing; rows must not be NULL. */
+enum status sink_queue_read(struct db *db, const char *sql, const struct db_params *params,
+                            struct db_rows **rows) MUST_CHECK;
 /* Like sink_queue_query, for a statement whose first value is a count, which is added to *count. */
 enum status sink_queue_count(struct db *db, const char *sql, const struct db_params *params,
                              int *count) MUST_CHECK;

@@ -2,12 +2,6 @@
 -- delivery. db/schema.sql states the lock rules. Expressions such as "message_id + 0" and "~order_key" look redundant,
 -- but each makes a condition fit exactly one index, because a queue's statistics are always stale.
 
--- name: sink_queue_plan
--- Settings for the rest of the transaction. With sequential and bitmap scans off, an ORDER BY that an index serves
--- needs no sort.
-SELECT set_config('enable_bitmapscan', 'off', true),
-       set_config('plan_cache_mode', 'force_generic_plan', true)
-
 -- name: sink_queue_privileges
 -- Fails unless the role may both claim and record. EXPLAIN checks the privileges and changes nothing.
 EXPLAIN
