@@ -10,7 +10,7 @@ MUTANTS = {
         ("Node ignores a caught error", [(PROTOCOL, "this.error = error;", ";")], [MYSQL2 + "test_a_caught_error_is_not_confirmed_silently"]),
         ("Node gives Drizzle's work the unguarded transaction", [(ORMS, "connection ? drizzleView", "false ? drizzleView")],
          [DRIZZLE + "test_a_caught_error_is_not_confirmed_silently"]),
-        ("Node does not read the mark back", [(PROTOCOL, "await this.#transaction((session) => this.#readBack(session));", "")],
+        ("Node does not read the mark back", [(PROTOCOL, "await (read ?", "if (false) await (read ?")],
          [SQLITE + "test_the_mark_is_read_back"]),
         ("Node accepts MyISAM", [(PROTOCOL, '"1196"', '"0"')], [MYSQL2 + "test_myisam_marks_are_refused"]),
         ("Node keeps a mark that failed work has committed", [(PROTOCOL, "yield* this.#undo(session);", "")],
@@ -20,7 +20,7 @@ MUTANTS = {
          [RELEASED + "test_a_rollback_cannot_undo_a_query_of_the_pool"]),
     ),
     2: (
-        ("Node runs the work for a duplicate", [(PROTOCOL, "DO NOTHING RETURNING id`)).length > 0", "DO NOTHING RETURNING id`)).length >= 0")],
+        ("Node runs the work for a duplicate", [(PROTOCOL, "DO NOTHING RETURNING id${more}`)).length > 0", "DO NOTHING RETURNING id${more}`)).length >= 0")],
          [PG + "test_a_duplicate_runs_no_work"]),
         ("Node commits a trial", [(PROTOCOL, "if (this.forward?.trial) throw TRIAL_ENDED;", "")], [PG + "test_a_trial_is_rolled_back"]),
         ("Node's middleware reads an old snapshot", [(MIDDLEWARE, ", useReadCommitted)", ")")], [EXPRESS + "test_read_committed"]),

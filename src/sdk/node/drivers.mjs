@@ -55,6 +55,12 @@ async function pooledTransaction(connection, begin, run, release) {
 }
 
 /**
+ * @param {any} results What pg returns for one statement, or for several.
+ * @returns {object[]}
+ */
+const rowsOf = (results) => [results].flat().flatMap((result) => result.rows);
+
+/**
  * @param {any} pool A Pool of pg.
  * @param {(client: any, guard: Guard) => unknown} expose Returns what the work gets.
  * @returns {Adapter}
@@ -65,11 +71,19 @@ export function pgAdapter(pool, expose = (client, guard) => guardedMethods(clien
     const client = await pool.connect();
     const log = (/** @type {Error} */ error) => console.error(error);
     client.on("error", log); // without a listener, a lost connection would end the process
-    const select = async (/** @type {string} */ sql) => (await client.query(sql)).rows;
-    const session = { tx: expose(client, guard), execute: select, select };
-    await pooledTransaction(client, () => client.query("BEGIN"), () => run(session), (broken) => client.off("error", log).release(broken));
+    let prefix = ""; // BEGIN shares a round trip with the protocol's first statement, which precedes the work
+    /** @param {string} sql */
+    async function select(sql) {
+      const results = client.query(prefix + sql);
+      prefix = "";
+      return rowsOf(await results);
+    }
+    const session = { tx: expose(client, guard), execute: select, select, takesScripts: true };
+    await pooledTransaction(client, () => (prefix = "BEGIN; "), () => run(session), (broken) => client.off("error", log).release(broken));
   }
-  return { db: pool, dialect: "postgres", transaction };
+  // After an error the pool discards the connection, so the transaction cannot stay open.
+  const read = async (/** @type {string} */ sql) => rowsOf(await pool.query(`BEGIN; ${sql}; COMMIT`));
+  return { db: pool, dialect: "postgres", transaction, read };
 }
 
 /**

@@ -20,6 +20,7 @@ export const TIME_LIMIT_MS = 120_000;
  * @property {any} tx What the work gets.
  * @property {(sql: string) => unknown} execute On MySQL, returns the number of affected rows.
  * @property {(sql: string) => object[] | PromiseLike<object[]>} select
+ * @property {boolean} [takesScripts] select runs several statements in one round trip, and returns the rows of all.
  */
 
 /**
@@ -27,6 +28,7 @@ export const TIME_LIMIT_MS = 120_000;
  * @property {object} db The application's pool, connection or ORM.
  * @property {"postgres" | "mysql" | "sqlite"} dialect
  * @property {(run: (session: Session) => any, guard: Guard) => any} transaction Commits unless run throws.
+ * @property {(sql: string) => Promise<object[]>} [read] Runs a query in a transaction of its own, in one round trip.
  * @property {boolean} [synchronous] The work must not yield, so that no other request can run during the transaction.
  * @property {boolean} [shared] Statements of other requests would join the transaction.
  * @property {boolean} [errorsUnseen] The guard is not told of failed statements.
@@ -60,7 +62,7 @@ export class RejectedKeyError extends Error {
  */
 export function header(request, name) {
   const { headers } = request;
-  const value = typeof headers.get === "function" ? headers.get(name) : Object.entries(headers).find(([key]) => key.toLowerCase() === name)?.[1];
+  const value = typeof headers.get === "function" ? headers.get(name) : (headers[name] ?? Object.entries(headers).find(([key]) => key.toLowerCase() === name)?.[1]);
   return value === null || value === undefined ? undefined : String(value);
 }
 
@@ -283,7 +285,8 @@ class Attempt {
     }
     if (!this.forward) return {};
     // A transaction keeps this query away from read replicas.
-    await this.#transaction((session) => this.#readBack(session));
+    const { read } = this.adapter;
+    await (read ? proceed(this.#readBack({ select: read })) : this.#transaction((session) => this.#readBack(session)));
     return { "Hookonce-Applied": this.forward.key, "Hookonce-Library": this.#library() };
   }
 
@@ -318,8 +321,9 @@ class Attempt {
 
   /** @param {Session} session @returns {Steps} */
   *#apply(session) {
-    if (this.forward && !(yield* this.#insertMark(session))) return;
-    yield session.execute("SAVEPOINT hookonce");
+    const together = this.forward && session.takesScripts;
+    if (this.forward && !(yield* this.#insertMark(session, together ? "; SAVEPOINT hookonce" : ""))) return;
+    if (!together) yield session.execute("SAVEPOINT hookonce");
     try {
       yield* this.#runWork(session);
     } catch (error) {
@@ -339,11 +343,12 @@ class Attempt {
   /**
    * Returns whether the key is new. Waits while another transaction has inserted it.
    * @param {Session} session
+   * @param {string} more Further statements, for a session that takes scripts.
    * @returns {Generator<unknown, boolean, any>}
    */
-  *#insertMark(session) {
+  *#insertMark(session, more) {
     const mark = `INTO webhook_marks (id) VALUES ('${this.forward?.key}')`;
-    if (this.adapter.dialect === "postgres") return (yield session.select(`INSERT ${mark} ON CONFLICT DO NOTHING RETURNING id`)).length > 0;
+    if (this.adapter.dialect === "postgres") return (yield session.select(`INSERT ${mark} ON CONFLICT DO NOTHING RETURNING id${more}`)).length > 0;
     if (this.adapter.dialect === "sqlite") return (yield session.select(`INSERT OR IGNORE ${mark} RETURNING id`)).length > 0;
     const inserted = Number(yield session.execute(`INSERT IGNORE ${mark}`));
     if (Number.isNaN(inserted)) throw new TypeError("hookonce: this MySQL driver is not supported");
@@ -406,7 +411,7 @@ class Attempt {
     console.error("hookonce: no-rollback: the work wrote to a table that cannot roll back, so a retry can repeat the write; convert the table to InnoDB");
   }
 
-  /** @param {Session} session @returns {Steps} */
+  /** @param {Pick<Session, "select">} session @returns {Steps} */
   *#readBack(session) {
     if ((yield session.select(`SELECT 1 AS found ${this.#fromMarks()}`)).length === 0) throw new Error("hookonce: the mark was not committed");
   }
