@@ -1,4 +1,4 @@
--- The hookonce schema, version 35
+-- The hookonce schema, version 36
 --
 -- This file is for reading: it shows the result of all migrations. To install or upgrade, run hookonce migrate,
 -- which also revokes a host's default grants. Privileges are in roles.sql.
@@ -895,6 +895,9 @@ CREATE TABLE outbox (
 -- Finds messages to route.
 CREATE INDEX hookonce_outbox_new ON outbox (id) WHERE published_at IS NULL AND coalesce(routing, 0) = 0;
 
+-- Finds the unsent messages that were routed under another configuration.
+CREATE INDEX hookonce_outbox_routed ON outbox (routing) WHERE published_at IS NULL AND sink IS NULL AND routing <> 0;
+
 -- Finds unsent messages by time. attempts >= 0 is always true: it reserves the index for statements that repeat it.
 CREATE INDEX outbox_unpublished ON outbox (available_at) WHERE published_at IS NULL AND attempts >= 0;
 
@@ -1179,6 +1182,9 @@ CREATE INDEX hookonce_queue_order ON hookonce_queue (order_key, (message_id * 1)
 
 -- Finds the first row of an aggregate without reading the dead entries of delivered rows.
 CREATE INDEX hookonce_queue_heads ON hookonce_queue ((~order_key)) WHERE blocked::integer = 0;
+
+-- Finds the aggregates that have a blocked row. The cast reserves the index for that look-up.
+CREATE INDEX hookonce_queue_blocked ON hookonce_queue (order_key) WHERE blocked::integer = 1;
 
 -- Finds the next ordered forward of an aggregate. "# 1" reserves the index for that look-up.
 CREATE INDEX hookonce_queue_arrival ON hookonce_queue ((order_key # 1), arrived_at, (message_id * 1))
@@ -2318,7 +2324,7 @@ INSERT INTO hookonce_versions (version, name) VALUES
     (15, 'signals'), (16, 'sinks'), (17, 'search'), (18, 'queues'), (19, 'forwards'), (20, 'signatures'),
     (21, 'pauses'), (22, 'responses'), (23, 'storage'), (24, 'tenants'), (25, 'attempts'), (26, 'forward_queue'),
     (27, 'confirmations'), (28, 'when_lists'), (29, 'store_search'), (30, 'corrections'), (31, 'libraries'),
-    (32, 'retired'), (33, 'sites'), (34, 'queue_state'), (35, 'queue_views');
+    (32, 'retired'), (33, 'sites'), (34, 'queue_state'), (35, 'queue_views'), (36, 'costs');
 
 -- Only the owner may call these functions, and the roles that roles.sql names.
 REVOKE ALL ON FUNCTION hookonce_advance_sequences, hookonce_binding_removed, hookonce_cascade_forwards,

@@ -1,7 +1,10 @@
 /* queue.h: the loop that works a queue in the database: receipts (worker.h) or messages
- * (dispatch.h). The loop claims what is due, works it, releases what was not begun, periodically
- * sweeps for rows to dead-letter, and waits for work and for the database. After a request to stop,
- * the loop finishes the current item. The session is the caller's. */
+ * (dispatch.h). It has four kinds of step, and runs each only when there is a reason:
+ * - A look is one cheap query that says when work is due. An idle queue costs nothing else.
+ * - A claim takes due rows, which are then worked, or released if they were not begun.
+ * - A sweep handles due rows that no claim takes, such as those that have used up their attempts.
+ * - The upkeep has the checks and repairs that no row asks for. It runs once a minute (upkeep.h).
+ * After a request to stop, the loop finishes the current item. The session is the caller's. */
 #ifndef HOOKONCE_QUEUE_H
 #define HOOKONCE_QUEUE_H
 
@@ -11,13 +14,29 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define QUEUE_POLL_MS 210 /* between two claims while nothing is due, unless a wake-up comes */
+/* Without work, the pause between two looks grows from the first of these to the second. */
+#define QUEUE_POLL_MS     210
+#define QUEUE_POLL_MAX_MS 5000
 
 struct queue;
+
+/* The result of a look. */
+struct queue_outlook {
+    bool due; /* a claim may find work */
+    /* The clock_ms at which the next row is due; INT64_MAX: none is. Rows that have been due for
+     * seconds are held for some other reason, and do not count. */
+    int64_t next_due;
+};
+
+/* Runs the query of a look. Its first two columns are due, and the milliseconds until next_due or
+ * null. The caller frees *rows, which may have further columns. */
+enum status queue_look_query(struct db *db, const char *sql, struct queue_outlook *outlook,
+                             struct db_rows **rows) MUST_CHECK;
 
 /* The functions for one kind of queue. On each call the session is ready and its deadline set. */
 struct queue_kind {
     const char *name; /* in the log and in webhook_workers: "receipts" */
+    enum status (*look)(const struct queue *q, struct queue_outlook *outlook);
     /* Claims up to most items and sets *count. release must follow. */
     enum status (*claim)(const struct queue *q, int most, int *count);
     /* Works the i-th item, or several from the i-th on; logs and commits each result. Returns how
@@ -25,13 +44,12 @@ struct queue_kind {
     int (*work)(const struct queue *q, int i);
     /* Releases the items from the i-th on, if any, and frees the claim. */
     void (*release)(const struct queue *q, int i);
-    enum status (*sweep)(const struct queue *q, int *dead_lettered);
+    /* Sets *again if it has left some rows for another sweep, or made some due. */
+    enum status (*sweep)(const struct queue *q, int *dead_lettered, bool *again);
+    enum status (*upkeep)(const struct queue *q); /* may be NULL */
     /* Locks one due row if there is a synchronous standby. That changes nothing, but makes COMMIT
      * wait for the standby. */
     const char *probe_sql;
-    /* Returns a query for the milliseconds until the next row is due, or null. Rows that have been
-     * due for seconds are held for some other reason, and must not count. */
-    const char *next_due_sql;
     /* For a kind that keeps work or state between claims, else NULL; the session may be lost. wait
      * takes the place of sleeping: it returns early when fd (-1: none) is readable, and does not
      * read it. finish completes the work when the loop ends. */
@@ -41,9 +59,12 @@ struct queue_kind {
 
 /* A process's heartbeats for one queue. Zeroed, one is due. */
 struct queue_heartbeat {
-    bool running; /* the process counts as running until queue_run returns */
-    int64_t next; /* clock_ms */
-    int backend;  /* of the last heartbeat: a new session sends one at once */
+    /* The process counts as running until queue_run returns. Otherwise it only records, as a part
+     * of the upkeep, that the queue has been worked. */
+    bool running;
+    int64_t next,
+        next_check; /* clock_ms: of the heartbeat, and of checking that it may be written */
+    int backend;    /* of the last heartbeat: a new session sends one at once */
     /* For a drain that is one turn of a daemon: the daemon's pid, and the longest time until the
      * next turn. 0 otherwise. */
     int daemon_pid, pause_ms;
@@ -71,22 +92,16 @@ struct queue {
     int idle_poll_ms; /* without work, disconnect and back off up to this pause; 0: never */
     bool drain;       /* end when nothing is due */
     int64_t until_ms; /* begin nothing after this time (clock.h); INT64_MAX: no end */
+    /* Such loops start often, so this one does not begin with the upkeep unless that is due. */
+    bool frequent;
+    uint64_t upkeep_hash;                  /* of the settings that the upkeep depends on */
     struct queue_heartbeat *heartbeat;     /* NULL: none are sent */
     const struct queue_observer *observer; /* may be NULL */
 };
 
-/* Claims once and works the claim. *count is the number of items worked. */
-enum status process_next(const struct queue *q, int *count) MUST_CHECK;
-
-/* Works until nothing is due, the time is up, a stop is asked for, or the database fails. Sweeps
- * from the clock_ms *next_sweep on, and then sets the next time; 0: sweeps at once. */
-enum status queue_drain(const struct queue *q, int64_t *next_sweep) MUST_CHECK;
-
-/* Returns ms, or less if a known row is due sooner; 0 if the query fails. */
-int queue_until_due(const struct queue *q, int ms);
-
-/* Sends a heartbeat if one is due, without working. */
-void queue_beat(const struct queue *q);
+/* Works until nothing is due, the time is up, a stop is asked for, or the database fails. Unless
+ * next_due is NULL, it gets the value of the last look. */
+enum status queue_drain(const struct queue *q, int64_t *next_due) MUST_CHECK;
 
 /* Records that the process no longer works the queue, if there is a session. queue_run does so
  * itself. */

@@ -13,7 +13,7 @@
 #include "common/status.h"
 #include "conf/conf.h"
 #include "inbox/store_state.h"
-#include "postgres/queue.h"
+#include "postgres/db.h"
 #include "spool/spool_replay.h"
 #include "stats/response_counts.h"
 
@@ -35,11 +35,9 @@ struct site {
     struct response_counts counts;
 
     /* The work after a response (main/drain.h). */
-    bool drain_requested;                   /* by any request but a rejected delivery */
-    bool alerts_requested;                  /* a request was for healthz, with via_healthz on */
-    enum status drained;                    /* how the last drain ended */
-    int64_t sweep_receipts, sweep_messages; /* clock_ms of each queue's next sweep (queue.h) */
-    struct queue_heartbeat beat_receipts, beat_messages;
+    bool drain_requested;  /* by any request but a rejected delivery */
+    bool alerts_requested; /* a request was for healthz, with via_healthz on */
+    enum status drained;   /* how the last drain ended */
 };
 
 /* Makes room for the site's database connection, which may cost another site its own. */

@@ -13,6 +13,7 @@ SELECT min(CASE
          THEN format('DROP INDEX CONCURRENTLY %s.%s', place, replaces) END)
   FROM (VALUES ('webhook_inbox_time', 'webhook_inbox', '(received_at)', 'webhook_inbox_received'),
                ('hookonce_outbox_new', 'outbox', '(id) WHERE published_at IS NULL AND coalesce(routing, 0) = 0', NULL),
+               ('hookonce_outbox_routed', 'outbox', '(routing) WHERE published_at IS NULL AND sink IS NULL AND routing <> 0', NULL),
                ('hookonce_outbox_unsent', 'outbox',
                 '(id) WHERE published_at IS NOT NULL AND (delivered_to IS NULL OR last_error IS NOT NULL OR skipped_at IS NOT NULL)', NULL),
                ('outbox_source', 'outbox', '(source_event_id) WHERE source_event_id IS NOT NULL', NULL))

@@ -154,6 +154,17 @@ static enum status adopt_restored(struct db *db, bool *advanced)
     return status == ST_OK ? status : cmd_db_fail(db, status);
 }
 
+static enum status requeue(struct db *db)
+{
+    int64_t count;
+    enum status status = restore_queues(db, &count);
+
+    if (count > 0)
+        printf("unsent messages that were in no queue and are queued again: %lld\n",
+               (long long)count);
+    return status == ST_OK ? status : cmd_db_fail(db, status);
+}
+
 static enum status migrate(struct db *db, const struct cmd *cmd, struct migrate_options options)
 {
     struct command c = {.cmd = cmd, .db = db}; /* for the audit log */
@@ -174,6 +185,8 @@ static enum status migrate(struct db *db, const struct cmd *cmd, struct migrate_
         status = options.restored ? adopt_restored(db, &advanced) : restore_detect(db, &advanced);
     if (advanced)
         puts(RESTORE_NOTICE);
+    if (status == ST_OK)
+        status = requeue(db);
     return status == ST_OK ? build_index(db) : status;
 }
 

@@ -48,11 +48,20 @@ static struct sink_pool *own_pool(void)
     return pool;
 }
 
+static enum status drain_queue(struct queue queue, int64_t until)
+{
+    struct queue_heartbeat heartbeat = {.running = false};
+
+    queue.frequent = true;
+    queue.heartbeat = &heartbeat;
+    queue.until_ms = until;
+    return queue_drain(&queue, NULL);
+}
+
 static enum status send_messages(struct site *site, int64_t until)
 {
     struct outbox_policy policy = outbox_policy_default;
     struct dispatcher *dispatcher;
-    struct queue queue;
     enum status status;
 
     policy.patience_ms = PATIENCE_MS;
@@ -63,10 +72,7 @@ static enum status send_messages(struct site *site, int64_t until)
     dispatcher = dispatch_new(&policy, site->conf, own_pool(), site->db);
     if (dispatcher == NULL)
         return ST_NOMEM;
-    queue = dispatch_queue(dispatcher);
-    queue.heartbeat = &site->beat_messages;
-    queue.until_ms = until;
-    status = queue_drain(&queue, &site->sweep_messages);
+    status = drain_queue(dispatch_queue(dispatcher), until);
     dispatch_free(dispatcher);
     return status;
 }
@@ -92,7 +98,6 @@ void drain_site(struct site *site)
 {
     struct claim_policy policy = receipts;
     struct worker worker;
-    struct queue queue;
     enum status status;
     int64_t until;
     bool sends;
@@ -111,12 +116,9 @@ void drain_site(struct site *site)
     until = clock_ms() + site->conf->drain_ms;
     sends = sends_messages(site);
     policy.keys = (struct retry_keys){site->conf, .loaded = true};
-    queue = worker_queue(&worker, &policy, site->db);
-    queue.drain = true;
-    queue.heartbeat = &site->beat_receipts;
-    queue.until_ms = sends ? clock_half(until) : until;
     if (status == ST_OK)
-        status = queue_drain(&queue, &site->sweep_receipts);
+        status = drain_queue(worker_queue(&worker, &policy, site->db),
+                             sends ? clock_half(until) : until);
     if (status == ST_OK && sends)
         status = send_messages(site, until);
     if (status != ST_OK && status != site->drained) /* a lasting failure is logged once */

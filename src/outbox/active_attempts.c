@@ -11,7 +11,7 @@
 
 #include <string.h>
 
-enum { FIRST_RENEWAL_MS = 500 };
+enum { FIRST_RENEWAL_MS = 500, RECALL_EACH_MS = 10000 };
 
 static struct sink_scheduler *scheduler_of(struct active_attempts *active, const struct attempt *a)
 {
@@ -346,7 +346,10 @@ static void retire(struct active_attempts *active, int64_t expired)
         if (a->state != ATTEMPT_RETURNED && a->record != RECORD_REJECTED)
             attempt_log(a, active->policy->max_attempts);
         sdk_notes_add(&active->notes[a->sink - active->conf->sinks], a);
-        sink_scheduler_notify(scheduler_of(active, a));
+        if (a->verdict != VERDICT_DELIVERED || !a->unordered) {
+            sink_scheduler_notify(scheduler_of(active, a));
+            active->may_have_successors = true;
+        }
         *link = a->next;
         attempt_free(a);
     }
@@ -370,6 +373,26 @@ static void store_notes(struct active_attempts *active, bool last)
         sdk_notes_store(&active->notes[i], active->db, active->conf->sinks[i].name, last);
 }
 
+/* Reads what other dispatchers have found out about the sinks, which matters only for results.
+ * After a failure, the next result tries again. */
+static void recall(struct active_attempts *active)
+{
+    struct db_rows *memory = NULL;
+
+    if (clock_left(active->next_recall) > 0)
+        return;
+    if (db_schema_version(active->db) < SINK_QUEUE_MEMORY_VERSION)
+        db_recheck_schema(active->db);
+    else if (sink_queue_memory(active->db, &memory) != ST_OK)
+        return;
+    active->next_recall = clock_ms() + RECALL_EACH_MS;
+    if (memory == NULL)
+        return;
+    sdk_notes_take(active->notes, active->conf, memory);
+    outage_take(&active->outages, memory);
+    db_rows_free(memory);
+}
+
 /* Without a connection, a result is kept even after its lease has ended. It can still be recorded
  * later, unless another dispatcher has claimed the message by then. */
 static enum status record_results(struct active_attempts *active)
@@ -389,6 +412,8 @@ static enum status record_results(struct active_attempts *active)
         status = forward_confirm(active->db, active->list, active->conf, active->notes);
     if (status == ST_OK)
         status = sink_queue_record(active->db, active->policy, active->list);
+    if (status == ST_OK)
+        recall(active);
     outage_note(&active->outages, active->db, active->conf, active->policy, active->list);
     note_renewals(active, began);
     retire(active, began);

@@ -19,9 +19,11 @@ struct active_attempts {
     struct sink_claim claims[CONF_SINKS_MAX];
     struct sdk_notes notes[CONF_SINKS_MAX];
     struct outages outages;
-    struct attempt *list; /* oldest first */
-    bool unrecorded;      /* the last active_attempts_record left some results unrecorded */
-    int64_t close_at;     /* clock_ms from which claimed attempts are returned instead of started */
+    int64_t next_recall;      /* clock_ms from which notes and outages are read again */
+    struct attempt *list;     /* oldest first */
+    bool unrecorded;          /* the last active_attempts_record left some results unrecorded */
+    bool may_have_successors; /* a result may have made deliveries due; the caller resets this */
+    int64_t close_at; /* clock_ms from which claimed attempts are returned instead of started */
 };
 
 /* Claims up to batch messages for each sink that has room, and starts them. *starved is set if a

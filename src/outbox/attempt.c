@@ -55,6 +55,8 @@ struct attempt *attempt_new(const struct db_rows *rows, int row, const struct co
     a->row = db_number(rows, row, CLAIM_ROW);
     a->number = (int)db_number(rows, row, CLAIM_NUMBER);
     a->forward = db_true(rows, row, CLAIM_FORWARD);
+    /* outbox.ordered is false in forwards from before schema version 26 */
+    a->unordered = a->forward && !db_true(rows, row, CLAIM_ORDERED) && sink->order == NULL;
     a->seen_seconds = seen ? db_number(rows, row, CLAIM_SEEN_SECONDS) : -1;
     a->unconfirmed = (int)db_number(rows, row, CLAIM_UNCONFIRMED);
     if (db_value(rows, row, CLAIM_OWN_ERROR) != NULL)

@@ -23,6 +23,7 @@ enum {
     CLAIM_DUE_US,
     CLAIM_OWN_ERROR,
     CLAIM_UNCONFIRMED,
+    CLAIM_ORDERED,
 };
 
 enum attempt_state {
@@ -55,9 +56,10 @@ struct attempt {
     struct attempt *next;
     const struct conf_sink *sink;
     struct sink_message message;
-    int64_t row;  /* outbox.id */
-    int number;   /* from 1 */
-    bool forward; /* outbox.sink is set */
+    int64_t row;    /* outbox.id */
+    int number;     /* from 1 */
+    bool forward;   /* outbox.sink is set */
+    bool unordered; /* a forward that is alone in its aggregate, so no delivery waits for it */
     enum attempt_state state;
 
     /* The delivery's past, from the claim. */

@@ -15,12 +15,10 @@
 
 #include <stdlib.h>
 
-extern const char dispatch_probe_sql[], dispatch_next_due_sql[];
+extern const char dispatch_probe_sql[], dispatch_look_sql[];
 
 enum {
     ROUTING_SHARE = 10, /* while all sinks have work, routing takes a tenth of the time */
-    TIDY_MS = 2000,     /* least time between two calls of tidy that drop nothing */
-    TIDY_SHARE = 20,    /* tidy takes at most a twentieth of the time */
     RECORD_RETRY_MS = 20,
     WAKE_MS = 4, /* while attempts are running, the least time between two wake-ups that count */
 };
@@ -31,31 +29,30 @@ const struct outbox_policy outbox_policy_default = {
 
 struct dispatcher {
     struct active_attempts active;
-    bool permitted; /* the role has the privileges to dispatch */
-    bool warned;    /* the log has asked for them */
+    bool warned;    /* the log has asked for privileges */
     bool refreshed; /* routing_refresh has run */
+    bool routes;    /* a sink takes the messages that handlers write */
+    bool looked;    /* the next round follows a look */
     struct routing_cursor routing;
-    bool advanced; /* a round has moved the cursors */
     bool more_to_route;
-    int64_t started, next_route, next_tidy, next_wake; /* clock_ms */
-    int64_t earliest_route;                            /* after a wake-up */
+    int64_t started, next_route, next_wake; /* clock_ms */
+    int64_t earliest_route;                 /* after a wake-up */
 };
 
-/* A role that could claim a message but not record the result would send it again and again. */
-static enum status check_privileges(struct dispatcher *d)
+/* Returns the status. If it says that the role lacks privileges, asks for them, once. */
+static enum status explain_denial(struct dispatcher *d, enum status status)
 {
-    enum status status = d->permitted ? ST_OK : sink_queue_check_privileges(d->active.db);
-
-    d->permitted = status == ST_OK;
     if (status == ST_DB_SCHEMA && !d->warned)
         d->warned = sink_state_request_privileges(d->active.db);
     return status;
 }
 
-/* Lets routing and all sinks poll at once, without their usual pause. */
+/* Lets routing and all sinks poll at once, without their usual pause. A look has already found out
+ * whether routing has work. */
 static void wake(struct dispatcher *d)
 {
-    d->next_route = 0;
+    if (d->routes && !d->looked)
+        d->next_route = 0;
     for (int i = 0; i < d->active.conf->sink_count; i++)
         d->active.schedulers[i].next_poll = 0;
 }
@@ -66,7 +63,7 @@ static void take_wake_up(struct dispatcher *d, int wake_fd)
     if (clock_ms() < d->next_wake || !wake_take(wake_fd))
         return;
     d->next_wake = clock_ms() + WAKE_MS;
-    if (d->earliest_route < d->next_route)
+    if (d->routes && d->earliest_route < d->next_route)
         d->next_route = d->earliest_route;
     for (int i = 0; i < d->active.conf->sink_count; i++)
         sink_scheduler_notify(&d->active.schedulers[i]);
@@ -115,43 +112,39 @@ static enum status route(struct dispatcher *d, bool *again)
     return status;
 }
 
-/* Handles the deliveries that no claim takes: drops those of removed sinks, and notes in those of
- * held sinks why they wait. */
-static enum status tidy(struct dispatcher *d, bool *again)
-{
-    const struct active_attempts *active = &d->active;
-    int64_t began = clock_ms();
-    int dropped = 0;
-    enum status status = ST_OK;
-
-    db_until(active->db, began + SINK_QUEUE_MS);
-    if (!conf_changed(active->conf))
-        status = routing_drop_orphans(active->db, active->conf, began - d->started, &dropped);
-    if (dropped > 0)
-        log_say("dropped %d deliveries to sinks that are no longer configured", dropped);
-    else if (status == ST_OK)
-        status = sink_queue_explain_holds(active->db);
-    d->next_tidy = dropped > 0 ? 0 : began + TIDY_MS + (clock_ms() - began) * TIDY_SHARE;
-    *again = *again || dropped > 0;
-    return status == ST_DB_TIMEOUT ? ST_OK : status;
-}
-
 /* Makes the next round scan the queues from their beginning. */
 static void rewind_cursors(struct dispatcher *d)
 {
     d->routing = (struct routing_cursor){0};
     for (int i = 0; i < d->active.conf->sink_count; i++)
         d->active.claims[i] = (struct sink_claim){0};
-    d->advanced = false;
 }
 
-/* Sets *again unless nothing is in flight and nothing is due for any sink. The cursors can skip
- * messages that were committed late, so a drain ends only after a scan from the beginning. */
-static enum status next_round(const struct queue *q, int batch, bool *again)
+static enum status dispatch_look(const struct queue *q, struct queue_outlook *outlook)
+{
+    enum { UNROUTED = 2 };
+    struct dispatcher *d = q->self;
+    struct db_rows *rows;
+    enum status status = queue_look_query(q->db, dispatch_look_sql, outlook, &rows);
+
+    if (status != ST_OK)
+        return explain_denial(d, status);
+    d->more_to_route = db_true(rows, 0, UNROUTED);
+    db_rows_free(rows);
+    d->next_route = d->more_to_route ? 0 : clock_ms() + QUEUE_POLL_MS;
+    outlook->due |= d->more_to_route || d->active.list != NULL;
+    d->looked = outlook->due;
+    rewind_cursors(d);
+    return ST_OK;
+}
+
+/* Runs a round. To the loop of queue.h, that is a claim of one item; or of none, if nothing is in
+ * flight and nothing is known to be due. */
+static enum status dispatch_claim(const struct queue *q, int batch, int *count)
 {
     struct dispatcher *d = q->self;
     struct active_attempts *active = &d->active;
-    bool starved = false, was_idle = active->list == NULL;
+    bool starved = false, again = false, was_idle = active->list == NULL;
     enum status status = active_attempts_record(active);
 
     active->close_at = q->until_ms;
@@ -161,34 +154,15 @@ static enum status next_round(const struct queue *q, int batch, bool *again)
     if (was_idle)
         wake(d);
     if (status == ST_OK)
-        status = route(d, again);
+        status = route(d, &again);
     if (status == ST_OK)
-        status = active_attempts_claim(active, batch, &starved, again);
+        status = active_attempts_claim(active, batch, &starved, &again);
     if (starved && d->more_to_route)
         d->next_route = 0;
-    *again = *again || !was_idle || active->list != NULL || any_sink_resumes(d, q);
-    if (q->drain && !*again && d->advanced) {
-        rewind_cursors(d);
-        *again = true;
-    } else {
-        d->advanced = true;
-    }
-    if (status == ST_OK && (clock_ms() >= d->next_tidy || (q->drain && d->refreshed && !*again)))
-        status = tidy(d, again);
-    return status;
-}
-
-/* To the loop of queue.h, a round is a claim of one item, or of none if the dispatcher is idle. */
-static enum status dispatch_claim(const struct queue *q, int most, int *count)
-{
-    struct dispatcher *d = q->self;
-    enum status status = check_privileges(d);
-    bool again = false;
-
-    if (status == ST_OK)
-        status = next_round(q, most, &again);
-    *count = again;
-    return status;
+    again |= !was_idle && (d->routes || d->more_to_route || active->may_have_successors);
+    *count = again || active->list != NULL || any_sink_resumes(d, q);
+    d->looked = active->may_have_successors = false;
+    return explain_denial(d, status);
 }
 
 /* Lets the attempts run, or a sink's pause pass, until the next round has something to do. */
@@ -247,7 +221,6 @@ static void dispatch_finish(const struct queue *q)
     active_attempts_finish(&((struct dispatcher *)q->self)->active, q->until_ms);
 }
 
-/* A sweep precedes the first claim, also after a lost connection. */
 static enum status check_restore(struct db *db)
 {
     bool advanced;
@@ -258,46 +231,75 @@ static enum status check_restore(struct db *db)
     return status;
 }
 
-/* Results are recorded first, so that a last attempt that succeeded is not dead-lettered. The
- * routing is refreshed only once, or dispatchers with different configurations would keep undoing
- * each other's. */
-static enum status dispatch_sweep(const struct queue *q, int *dead)
+/* Returns how many rows a sweep or the upkeep examines, so that their cost has a limit whatever the
+ * backlog. A drain's time is short. */
+static int rows_to_examine(const struct queue *q)
+{
+    return q->drain ? 32 : 2000;
+}
+
+/* Handles the due deliveries that no claim takes: dead-letters those without attempts left, drops
+ * those of removed sinks, and notes in those of held sinks why they wait. Results are recorded
+ * first, so that a last attempt that succeeded is not dead-lettered. */
+static enum status dispatch_sweep(const struct queue *q, int *dead, bool *again)
 {
     struct dispatcher *d = q->self;
     struct active_attempts *active = &d->active;
     int64_t deadline = db_deadline(active->db);
     enum status status = active_attempts_record(active);
+    int dropped = 0;
 
     db_until(active->db, deadline);
-    if (d->refreshed && db_schema_version(active->db) < SINK_QUEUE_MEMORY_VERSION)
-        db_recheck_schema(active->db);
     if (status == ST_OK)
-        status = check_privileges(d);
+        status = sink_queue_sweep(active->db, active->policy, rows_to_examine(q), dead);
+    if (status == ST_OK && d->refreshed && !conf_changed(active->conf))
+        status = routing_drop_orphans(active->db, active->conf, clock_ms() - d->started, &dropped);
+    if (dropped > 0)
+        log_say("dropped %d deliveries to sinks that are no longer configured", dropped);
+    else if (status == ST_OK)
+        status = sink_queue_explain_holds(active->db);
+    *again = *dead > 0 || dropped > 0;
+    return status;
+}
+
+/* A role that could claim a message but not record the result would send it again and again, so
+ * the privileges are checked. The routing is refreshed only once, or dispatchers with different
+ * configurations would keep undoing each other's. */
+static enum status begin_dispatching(struct dispatcher *d)
+{
+    enum status status = explain_denial(d, sink_queue_check_privileges(d->active.db));
+
     if (status == ST_OK)
-        status = check_restore(active->db);
+        status = routing_refresh(d->active.db, d->active.conf);
+    d->refreshed = status == ST_OK;
+    return status;
+}
+
+static enum status dispatch_upkeep(const struct queue *q)
+{
+    struct dispatcher *d = q->self;
+    enum status status = check_restore(q->db);
+
+    if (status == ST_OK && !d->refreshed)
+        status = begin_dispatching(d);
     if (status == ST_OK)
-        status = sdk_notes_load(active->notes, active->db, active->conf);
-    if (status == ST_OK && !d->refreshed) {
-        status = routing_refresh(active->db, active->conf);
-        d->refreshed = status == ST_OK;
-    }
+        status = sink_queue_unblock(q->db, rows_to_examine(q));
+    if (status == ST_OK && d->routes)
+        status = routing_adopt(q->db, d->active.conf);
     if (status == ST_OK)
-        status = sink_queue_sweep(active->db, active->policy, dead);
-    if (status == ST_OK)
-        status = routing_adopt(active->db, active->conf);
-    if (status == ST_OK)
-        outage_sweep(&active->outages, active->db);
+        outage_sweep(&d->active.outages, q->db);
     return status;
 }
 
 static const struct queue_kind messages = {
     .name = "messages",
+    .look = dispatch_look,
     .claim = dispatch_claim,
     .work = dispatch_work,
     .release = dispatch_release,
     .sweep = dispatch_sweep,
+    .upkeep = dispatch_upkeep,
     .probe_sql = dispatch_probe_sql,
-    .next_due_sql = dispatch_next_due_sql,
     .wait = dispatch_wait,
     .finish = dispatch_finish,
 };
@@ -310,11 +312,12 @@ struct dispatcher *dispatch_new(const struct outbox_policy *policy, const struct
     if (d == NULL)
         return NULL;
     d->active = (struct active_attempts){.conf = conf, .policy = policy, .pool = pool, .db = db};
-    for (int i = 0; i < conf->sink_count; i++)
+    for (int i = 0; i < conf->sink_count; i++) {
+        d->routes |= conf->sinks[i].forwarded == NULL;
         sink_scheduler_init(&d->active.schedulers[i], &conf->sinks[i], policy->batch,
                             conf->sink_count);
+    }
     d->started = clock_ms();
-    d->next_tidy = d->started + TIDY_MS;
     return d;
 }
 
@@ -333,5 +336,6 @@ struct queue dispatch_queue(struct dispatcher *d)
                           .turn_fd = -1,
                           .wake_fd = -1,
                           .drain = true,
+                          .upkeep_hash = (uint64_t)routing_hash(d->active.conf),
                           .until_ms = INT64_MAX};
 }

@@ -1,5 +1,25 @@
 -- The statements that the loop of postgres/queue.h needs from the dispatcher.
 
+-- name: dispatch_look
+-- Returns the members of struct queue_outlook, and whether a message needs routing. The end of a sink's throttling
+-- counts as a due time. first has the first delivery of each sink, with one index look-up for each.
+WITH RECURSIVE first (name, at) AS (
+  SELECT '', NULL::timestamptz
+  UNION ALL
+  SELECT next.* FROM first, LATERAL (
+    SELECT sink, available_at FROM hookonce_queue WHERE sink > name AND NOT blocked AND isfinite(available_at)
+     ORDER BY sink, available_at LIMIT 1) AS next
+)
+SELECT min(at) <= now(),
+       ceil(1000::float8 * date_part('epoch', least(
+         min((SELECT available_at FROM hookonce_queue
+               WHERE sink = name AND NOT blocked AND isfinite(available_at) AND available_at > now() - interval '3 seconds'
+               ORDER BY available_at LIMIT 1)),
+         (SELECT min(throttled_until) FROM hookonce_sinks WHERE throttled_until > now() AND isfinite(throttled_until))
+       ) - now()))::bigint,
+       (SELECT true FROM outbox WHERE published_at IS NULL AND coalesce(routing, 0) = 0 ORDER BY id LIMIT 1)
+  FROM first
+
 -- name: dispatch_probe
 -- Checks that commits are confirmed. If there is a synchronous standby, locks one unsent message: nothing changes, but
 -- COMMIT waits for the standby. The condition on available_at only spares an idle dispatcher that write.
@@ -8,11 +28,3 @@ SELECT 1 FROM outbox
    AND current_setting('synchronous_standby_names') <> ''
  ORDER BY available_at LIMIT 1 FOR UPDATE SKIP LOCKED
 
--- name: dispatch_next_due
--- Returns the milliseconds until a delivery is due or a sink's throttling ends, or null. A delivery that has been due
--- for seconds without being claimed is waiting for something else, and does not count.
-SELECT ceil(1000 * extract(epoch FROM min(available_at) - now()))::bigint
-  FROM (SELECT available_at, blocked FROM hookonce_queue
-        UNION ALL
-        SELECT throttled_until, false FROM hookonce_sinks) AS times
- WHERE NOT blocked AND available_at > now() - interval '3 seconds' AND available_at < 'infinity'

@@ -164,12 +164,14 @@ static enum status run_part(struct db *db, struct db_step *steps, size_t count)
 
 /* Chooses the steps that are sent by prepared names. Returns whether the session's names must be
  * queried first. */
-static bool use_names(struct db *db, struct round_trip *t)
+static bool use_names(struct db *db, struct round_trip *t, const struct db_limits *limits)
 {
     bool worth = prepared_begin(db), unsure = false;
 
     for (size_t i = 0; i < t->count; i++) {
         t->steps[i].often = t->steps[i].often && worth;
+        if (t->steps[i].often && limits->fixed_plan)
+            prepared_expect(db, t->steps[i].sql);
         if (t->steps[i].often && prepared_unconfirmed(db, t->steps[i].sql))
             unsure = true;
     }
@@ -203,7 +205,7 @@ static enum status transact_once(struct db *db, struct batch *b)
         return status;
     round_trip_init(&t, db, b->limits);
     add_batch(&t, db, b);
-    if (use_names(db, &t)) {
+    if (use_names(db, &t, b->limits)) {
         status = begin_querying_names(db, &t.steps[0]);
         sent = 1;
     }

@@ -68,6 +68,12 @@ bool prepared_begin(struct db *db)
     return !db->unprepared;
 }
 
+void prepared_expect(struct db *db, const char *sql)
+{
+    if (find_prepared(db, sql) == NULL)
+        (void)note_prepared(db, sql);
+}
+
 bool prepared_unconfirmed(struct db *db, const char *sql)
 {
     const struct prepared *prepared;

@@ -32,4 +32,7 @@ void prepared_forget_names(struct db *db);
  * the transaction again: it will query the names, or use none. */
 bool prepared_name_failed(struct db *db) MUST_CHECK;
 
+/* Has a statement prepared on its first use, instead of its second. */
+void prepared_expect(struct db *db, const char *sql);
+
 #endif

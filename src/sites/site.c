@@ -54,7 +54,6 @@ void site_close(struct site *site)
     site->conf = NULL;
     site->wary_until = 0;
     site->drained = ST_OK;
-    site->sweep_receipts = site->sweep_messages = 0;
 }
 
 /* Returns whether the work after a response may run a program. A program such as sendmail may need

@@ -5,6 +5,17 @@
 
 #include <inttypes.h>
 
+extern const char worker_look_sql[], worker_probe_sql[];
+
+static enum status worker_look(const struct queue *q, struct queue_outlook *outlook)
+{
+    struct db_rows *rows;
+    enum status status = queue_look_query(q->db, worker_look_sql, outlook, &rows);
+
+    db_rows_free(rows);
+    return status;
+}
+
 static enum status worker_claim(const struct queue *q, int most, int *count)
 {
     struct worker *worker = q->self;
@@ -117,7 +128,7 @@ static void worker_release(const struct queue *q, int i)
     claims_release(&worker->claims);
 }
 
-static enum status worker_sweep(const struct queue *q, int *dead_lettered)
+static enum status worker_sweep(const struct queue *q, int *dead_lettered, bool *again UNUSED)
 {
     const struct worker *worker = q->self;
 
@@ -129,28 +140,14 @@ static void worker_finish(const struct queue *q)
     due_list_release(&((struct worker *)q->self)->due);
 }
 
-/* Locks one due receipt if there is a synchronous standby: nothing changes, but COMMIT waits for
- * the standby. */
-static const char probe_sql[] =
-    "SELECT 1 FROM webhook_inbox WHERE processed_at IS NULL AND available_at <= now()\n"
-    "   AND current_setting('synchronous_standby_names') <> ''\n"
-    " ORDER BY available_at LIMIT 1 FOR UPDATE SKIP LOCKED";
-
-/* Milliseconds until the next receipt is due, or null. A receipt that polls have left for seconds
- * is held for some other reason, and does not count. */
-static const char next_due_sql[] =
-    "SELECT ceil(1000 * extract(epoch FROM min(available_at) - now()))::bigint FROM webhook_inbox\n"
-    " WHERE processed_at IS NULL\n"
-    "   AND available_at > now() - interval '3 seconds' AND available_at < 'infinity'";
-
 static const struct queue_kind receipts = {
     .name = "receipts",
+    .look = worker_look,
     .claim = worker_claim,
     .work = worker_work,
     .release = worker_release,
     .sweep = worker_sweep,
-    .probe_sql = probe_sql,
-    .next_due_sql = next_due_sql,
+    .probe_sql = worker_probe_sql,
     .finish = worker_finish,
 };
 

@@ -33,8 +33,8 @@ MUTANTS = {
     ),
     7: (
         ("a daemon takes the wake-ups of another", [("src/postgres/wake.c", "slots->empty |= 1U << slot;", "slots->empty = ~0U;")], ["worker/test_wake.py::Senders::test_batch_wakes_every_slot"]),
-        ("a sleeping daemon is not woken", [("src/postgres/queue.c", "wait_for_work(q, idler, ms);", "(void)idler, (void)queue_wait(q, -1, ms);")], ["worker/test_wake.py::Sleepers::test_cgi_with_jobs"]),
-        ("every stray wake-up causes a claim", [("src/postgres/queue.c", "if (pause > 0)", "if (pause < 0)")], ["worker/test_wake.py::Sleepers::test_stray_wake_ups_are_limited"]),
+        ("a sleeping daemon is not woken", [("src/postgres/queue_poll.c", "wait_for_work(q, idler, ms);", "(void)idler, (void)queue_wait(q, -1, ms);")], ["worker/test_wake.py::Sleepers::test_cgi_with_jobs"]),
+        ("every stray wake-up causes a claim", [("src/postgres/queue_poll.c", "if (pause > 0)", "if (pause < 0)")], ["worker/test_wake.py::Sleepers::test_stray_wake_ups_are_limited"]),
         ("a pooler is blamed for its server", [("src/postgres/db_session.c", "return db->silent;", "return db->silent || true;")],
          ["sites/test_breaker.py::Server::test_a_pooler_is_not_blamed"]),
         ("a hung server crashes the pooler", [("src/postgres/db_abandon.c", "POOLER_SECONDS = 3600", "POOLER_SECONDS = 1")],
@@ -43,13 +43,13 @@ MUTANTS = {
          ["sites/test_pool.py::Connections::test_prepared_statements_outlive_a_closed_connection"]),
         ("a connection keeps another site's schema", [("src/postgres/db_session.c", "memcpy(moved.schema, db->schema, sizeof(moved.schema));", "")],
          ["sites/test_pool.py::Connections::test_schemas_pass_a_connection_on"]),
-        ("an idle worker sleeps through a retry", [("src/postgres/queue.c", "ms = queue_until_due(q, ms);", "(void)queue_until_due(q, ms);")],
+        ("an idle worker sleeps through a retry", [("src/postgres/queue_poll.c", "next_due < q->until_ms ? next_due", "next_due < 0 ? next_due")],
          ["worker/test_idle.py::Idle::test_no_sleep_lasts_beyond_a_retry"]),
-        ("a standby outage uses up attempts", [("src/postgres/queue.c", "status = queue_probe(q);", "")], ["database/test_timeouts.py::StandbyDown::test_queues_use_up_no_attempts"]),
+        ("a standby outage uses up attempts", [("src/postgres/queue.c", "status = queue_probe(q);", "status = true ? ST_OK : queue_probe(q);")], ["database/test_timeouts.py::StandbyDown::test_queues_use_up_no_attempts"]),
     ),
     9: (
         ("a password becomes the host", [("src/postgres/db_string.c", "if (has_two_hosts(place))", "if (false)")], ["db_string/in_the_way"]),
-        ("another site's worker counts", [("src/postgres/queue.sql", "> 1)", "> 99)")],
+        ("another site's worker counts", [("src/postgres/heartbeat.sql", "> 1)", "> 99)")],
          ["worker/test_heartbeats.py::Heartbeats::test_two_schemas"]),
     ),
     10: (

@@ -48,7 +48,8 @@ static void classify_unqueued(struct health *h, struct finding *f,
 {
     f->code = FINDING_MESSAGES_OVERDUE;
     f->severity = severity_of(h->now - f->since, INT64_MIN, h->thresholds.crit_age);
-    f->advice = "start or restart a dispatcher, which queues them";
+    f->advice = "queue them again";
+    f->remedy = REMEDY_MIGRATE;
     findings_add(&h->findings, f, "they are in no sink's queue, as when a trigger was disabled");
 }
 

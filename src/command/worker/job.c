@@ -28,7 +28,7 @@ static const struct conf *current_conf(struct worker_spool *w)
     return conf;
 }
 
-static enum status replay_and_claim(const struct queue *q, int most, int *count)
+static void replay(const struct queue *q)
 {
     struct worker_spool *w = q->self;
     int left = clock_left(db_deadline(q->db));
@@ -40,7 +40,26 @@ static enum status replay_and_claim(const struct queue *q, int most, int *count)
             (void)spool_replay_step(&w->replay, conf, q->db);
         db_until(q->db, clock_ms() + left);
     }
+}
+
+static enum status replay_and_claim(const struct queue *q, int most, int *count)
+{
+    const struct worker_spool *w = q->self;
+
+    replay(q);
     return w->receipts->claim(q, most, count);
+}
+
+static enum status replay_and_look(const struct queue *q, struct queue_outlook *outlook)
+{
+    const struct worker_spool *w = q->self;
+    enum status status;
+
+    replay(q);
+    status = w->receipts->look(q, outlook);
+    if (w->replay.next < outlook->next_due && spool_replay_pending(w->conf))
+        outlook->next_due = w->replay.next;
+    return status;
 }
 
 struct queue worker_spool_queue(struct worker_spool *w, const struct job *job, bool replays,
@@ -56,6 +75,7 @@ struct queue worker_spool_queue(struct worker_spool *w, const struct job *job, b
         return queue;
     w->receipts = queue.kind;
     w->kind = *queue.kind;
+    w->kind.look = replay_and_look;
     w->kind.claim = replay_and_claim;
     queue.kind = &w->kind;
     return queue;

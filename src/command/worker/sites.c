@@ -27,7 +27,7 @@ struct turn {
     enum site_phase phase;
     bool woken; /* the last pause ended with a wake-up */
     bool outdated;
-    int64_t next_check, next_sweep, worked_at; /* clock_ms */
+    int64_t next_check, worked_at; /* clock_ms */
 };
 
 /* Returns an upper bound for the time between two calls of the observer; 0: none. */
@@ -99,40 +99,13 @@ static enum status drain_site(struct turn *t)
     return status;
 }
 
-/* Milliseconds until a receipt is due; no row if none ever is. */
-static const char first_due_sql[] =
-    "SELECT ceil(1000 * extract(epoch FROM greatest(min(available_at), now()) - now()))::bigint\n"
-    "  FROM webhook_inbox WHERE processed_at IS NULL AND available_at < 'infinity'\n"
-    "HAVING min(available_at) IS NOT NULL";
-
-/* Returns whether no receipt is due, which spares an idle site the sweep and the claim. Returns
- * false after an error, so that those run and report it. */
-static bool has_no_receipts(struct turn *t)
-{
-    struct db_rows *rows = NULL;
-    int64_t due = 0;
-
-    db_until(t->db, clock_ms() + SITE_CONNECT_MS);
-    if (db_query(t->db, first_due_sql, NULL, &rows) == ST_OK)
-        due = db_rows_count(rows) > 0 ? db_number(rows, 0, 0) : INT64_MAX;
-    db_rows_free(rows);
-    if (due > 0 && due < t->result->next_ms)
-        t->result->next_ms = (int)due;
-    return due > 0;
-}
-
-/* Lets the parent hear of the site's next work. The session must have run a transaction. */
-static void listen_for_work(struct turn *t, const struct queue *queue)
-{
-    t->result->moved |= wake_listen(t->given->wake_fd, t->db, queue->kind->name);
-}
-
 /* Drains the queue once. If that ends the turn, sets *over and the time of the next poll. */
 static enum status poll_queue(struct turn *t, struct queue queue, bool *over)
 {
-    int64_t worked_at = t->worked_at;
+    int64_t worked_at = t->worked_at, next_due;
     enum status status;
 
+    queue.frequent = true;
     queue.wake_fd = t->given->wake_fd;
     queue.heartbeat = &t->heartbeat;
     queue.observer = &t->observer;
@@ -143,23 +116,19 @@ static enum status poll_queue(struct turn *t, struct queue queue, bool *over)
         return ST_OK;
     }
     (void)wake_take(queue.wake_fd);
-    if (t->job.works && !t->result->worked && has_no_receipts(t)) {
-        listen_for_work(t, &queue);
-        queue_beat(&queue);
-        return ST_OK;
-    }
-    status = queue_drain(&queue, &t->next_sweep);
+    status = queue_drain(&queue, &next_due);
     if (status != ST_OK)
         return cmd_db_fail(t->db, status);
-    listen_for_work(t, &queue);
+    /* lets the parent hear of the site's next work */
+    t->result->moved |= wake_listen(queue.wake_fd, t->db, queue.kind->name);
     if (t->woken)
         wake_pace_count(&t->pace, t->worked_at != worked_at);
     if (must_end(t))
         t->result->more = t->phase == SITE_WORKING || t->outdated;
     else if (t->result->worked && clock_ms() - t->worked_at < LINGER_MS)
         *over = false;
-    else
-        t->result->next_ms = queue_until_due(&queue, t->result->next_ms);
+    else if (clock_left(next_due) < t->result->next_ms)
+        t->result->next_ms = clock_left(next_due);
     return ST_OK;
 }
 

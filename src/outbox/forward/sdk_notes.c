@@ -8,48 +8,38 @@
 #include <stdio.h>
 #include <string.h>
 
-extern const char sdk_notes_load_sql[], sdk_notes_confirmed_sql[], sdk_notes_library_sql[],
-    sdk_notes_no_rollback_sql[];
+extern const char sdk_notes_confirmed_sql[], sdk_notes_library_sql[], sdk_notes_no_rollback_sql[];
 
 enum { STORE_EACH_MS = 5000 };
 
-/* The columns of sdk_notes_load_sql. */
-enum { NAME, LIBRARY, CONFIRMED };
-
 static void take_row(struct sdk_notes *notes, const struct db_rows *rows, int row)
 {
-    notes->confirms_stored = db_true(rows, row, CONFIRMED);
+    notes->confirms_stored = db_true(rows, row, MEMORY_CONFIRMED);
     notes->confirms |= notes->confirms_stored;
-    notes->has_stored = db_value(rows, row, LIBRARY) != NULL;
+    notes->has_stored = db_value(rows, row, MEMORY_LIBRARY) != NULL;
     if (notes->has_stored)
-        snprintf(notes->stored, sizeof(notes->stored), "%s", db_value(rows, row, LIBRARY));
+        snprintf(notes->stored, sizeof(notes->stored), "%s", db_value(rows, row, MEMORY_LIBRARY));
 }
 
-static bool any_forwards(const struct conf *conf)
+void sdk_notes_take(struct sdk_notes *notes, const struct conf *conf, const struct db_rows *memory)
 {
     for (int i = 0; i < conf->sink_count; i++) {
-        if (conf->sinks[i].forwarded != NULL)
-            return true;
-    }
-    return false;
-}
-
-enum status sdk_notes_load(struct sdk_notes *notes, struct db *db, const struct conf *conf)
-{
-    struct db_rows *rows = NULL;
-    enum status status;
-
-    if (db_schema_version(db) < SINK_QUEUE_MEMORY_VERSION || !any_forwards(conf))
-        return ST_OK;
-    status = db_query(db, sdk_notes_load_sql, NULL, &rows);
-    for (int i = 0; status == ST_OK && i < conf->sink_count; i++) {
         notes[i].has_stored = notes[i].confirms_stored = false;
-        for (int row = 0; row < db_rows_count(rows); row++) {
-            if (strcmp(db_value(rows, row, NAME), conf->sinks[i].name) == 0)
-                take_row(&notes[i], rows, row);
+        for (int row = 0; row < db_rows_count(memory); row++) {
+            if (strcmp(db_value(memory, row, MEMORY_NAME), conf->sinks[i].name) == 0)
+                take_row(&notes[i], memory, row);
         }
     }
-    db_rows_free(rows);
+}
+
+static enum status load(struct sdk_notes *notes, struct db *db, const struct conf *conf)
+{
+    struct db_rows *memory;
+    enum status status = sink_queue_memory(db, &memory);
+
+    if (status == ST_OK)
+        sdk_notes_take(notes, conf, memory);
+    db_rows_free(memory);
     return status;
 }
 
@@ -69,7 +59,7 @@ enum status sdk_notes_recall(struct sdk_notes *notes, struct db *db, const struc
         if (!a->sink->once || !a->result.delivered || attempt_is_confirmed(a))
             continue;
         if (!of_sink->confirms && !loaded) { /* another dispatcher may have seen a confirmation */
-            status = sdk_notes_load(notes, db, conf);
+            status = load(notes, db, conf);
             loaded = true;
         }
         a->facts.sink_never_confirmed = !of_sink->confirms;

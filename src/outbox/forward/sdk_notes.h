@@ -20,10 +20,8 @@ struct sdk_notes {
     bool warned;             /* the log has reported a failure */
 };
 
-/* Reads what is stored about the sinks of conf; notes is indexed like them. The caller sets the
- * deadline. */
-enum status sdk_notes_load(struct sdk_notes *notes, struct db *db,
-                           const struct conf *conf) MUST_CHECK;
+/* Takes the rows of sink_queue_memory; notes is indexed like the sinks of conf. */
+void sdk_notes_take(struct sdk_notes *notes, const struct conf *conf, const struct db_rows *memory);
 
 /* Takes note of an ended attempt's confirmation, if it has one. */
 void sdk_notes_add(struct sdk_notes *notes, const struct attempt *a);

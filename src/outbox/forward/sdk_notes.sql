@@ -1,6 +1,3 @@
--- name: sdk_notes_load
-SELECT name, library, confirmed FROM hookonce_sinks WHERE strpos(name, '/') = 0
-
 -- name: sdk_notes_library
 -- Stores the library $2 of the sink $1.
 INSERT INTO hookonce_sinks AS s (name, library, confirmed) VALUES ($1, $2, true)

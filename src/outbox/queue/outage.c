@@ -146,6 +146,14 @@ static bool *failing(struct outages *outages, const char *destination)
     return &outages->failing[digest_quick(destination) % ARRAY_LEN(outages->failing)];
 }
 
+void outage_take(struct outages *outages, const struct db_rows *memory)
+{
+    memset(outages->failing, 0, sizeof(outages->failing));
+    for (int row = 0; row < db_rows_count(memory); row++)
+        *failing(outages, db_value(memory, row, MEMORY_NAME)) |=
+            db_true(memory, row, MEMORY_FAILING);
+}
+
 static void report(struct outages *outages, const struct db *db, enum status status)
 {
     if (status != ST_OK && !outages->warned)
@@ -219,10 +227,7 @@ void outage_sweep(struct outages *outages, struct db *db)
     db_int(&params, OUTAGE_PROBE_SECONDS);
     db_until(db, clock_ms() + SINK_QUEUE_MS);
     status = sink_queue_read(db, outage_list_sql, &params, &rows);
-    if (status == ST_OK)
-        memset(outages->failing, 0, sizeof(outages->failing));
     for (int row = 0; status == ST_OK && row < db_rows_count(rows); row++) {
-        *failing(outages, db_value(rows, row, DESTINATION)) = true;
         if (db_true(rows, row, HAS_NO_PROBE))
             status = resume_probes(db, db_value(rows, row, DESTINATION));
     }

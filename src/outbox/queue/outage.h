@@ -20,11 +20,14 @@ struct outages {
     bool warned;                        /* the log has reported a failure */
 };
 
+/* Learns from the rows of sink_queue_memory which destinations are failing. */
+void outage_take(struct outages *outages, const struct db_rows *memory);
+
 /* Takes note of the attempts of a list whose results have just been recorded. */
 void outage_note(struct outages *outages, struct db *db, const struct conf *conf,
                  const struct outbox_policy *policy, const struct attempt *list);
 
-/* Finds the destinations that are failing, and schedules a probe for each that is down and has
+/* Schedules a probe for each destination that is down and has
  * lost its own, for example because the delivery was skipped. */
 void outage_sweep(struct outages *outages, struct db *db);
 

@@ -11,8 +11,8 @@
 
 #include <stdio.h>
 
-extern const char sink_queue_record_sql[], sink_queue_reject_sql[], sink_queue_reject_copy_sql[],
-    sink_queue_reject_review_sql[];
+extern const char sink_queue_record_delivered_sql[], sink_queue_record_others_sql[],
+    sink_queue_reject_sql[], sink_queue_reject_copy_sql[], sink_queue_reject_review_sql[];
 
 enum {
     /* If more results than this time out each by itself, the fault is not theirs. */
@@ -60,6 +60,7 @@ static void add_verdict(struct jsonbuild out, const struct attempt *a, int max_a
         add_error(out, a);
     if (a->verdict == VERDICT_DELIVERED) {
         jsonbuild_text(out, "outcome", "delivered");
+        add_flag(out, "unordered", a->unordered);
     } else if (a->verdict == VERDICT_SUPERSEDED) {
         jsonbuild_text(out, "outcome", "superseded");
     } else if (a->verdict == VERDICT_CONTRADICTORY) {
@@ -92,36 +93,71 @@ static bool is_in_batch(const struct attempt *a, const struct attempt *only)
     return attempt_awaits_record(a) && (only != NULL ? a == only : a->record_alone_at == 0);
 }
 
-static enum status record_batch(struct db *db, const struct outbox_policy *policy,
-                                struct attempt *list, const struct attempt *only)
+static const char *statement_for(const struct attempt *a)
 {
-    struct db_params params = {0};
-    struct db_rows *rows = NULL;
-    struct buf json;
-    const struct jsonbuild root = {json_object_new_object(), &json};
-    enum status status;
+    return a->state == ATTEMPT_ENDED && a->verdict == VERDICT_DELIVERED
+               ? sink_queue_record_delivered_sql
+               : sink_queue_record_others_sql;
+}
+
+/* Writes the results that the statement records, and returns whether there are any. */
+static bool write_results(struct buf *json, const char *sql, const struct outbox_policy *policy,
+                          const struct attempt *list, const struct attempt *only)
+{
+    const struct jsonbuild root = {json_object_new_object(), json};
     bool any = false;
 
-    buf_init(&json, INT32_MAX);
+    buf_init(json, INT32_MAX);
     for (const struct attempt *a = list; a != NULL; a = a->next) {
-        if (is_in_batch(a, only))
+        if (is_in_batch(a, only) && statement_for(a) == sql) {
             add_attempt(root, a, policy);
-        any |= is_in_batch(a, only);
+            any = true;
+        }
     }
     jsonbuild_finish(root);
-    db_json(&params, json.data, json.len);
-    status = buf_status(&json, ST_NOMEM);
-    if (status == ST_OK && any)
-        status = sink_queue_query(db, sink_queue_record_sql, &params, &rows);
-    for (struct attempt *a = list; status == ST_OK && a != NULL; a = a->next) {
-        const char *held =
-            is_in_batch(a, only) ? jsontext_member(db_value(rows, 0, 0), a->message.token) : NULL;
+    return any;
+}
+
+static void note_recorded(struct attempt *list, const struct db_rows *rows)
+{
+    for (struct attempt *a = list; a != NULL; a = a->next) {
+        const char *held = attempt_awaits_record(a)
+                               ? jsontext_member(db_value(rows, 0, 0), a->message.token)
+                               : NULL;
 
         if (held != NULL)
             a->record = held[0] == 't' ? RECORD_DONE : RECORD_LEASE_LOST;
     }
-    db_rows_free(rows);
-    buf_release(&json);
+}
+
+static enum status record_batch(struct db *db, const struct outbox_policy *policy,
+                                struct attempt *list, const struct attempt *only)
+{
+    enum { KINDS = 2 };
+    static const char *const sql[KINDS] = {sink_queue_record_others_sql,
+                                           sink_queue_record_delivered_sql};
+    struct db_statement statements[KINDS];
+    struct db_params params[KINDS] = {0};
+    struct db_rows *rows[KINDS] = {NULL};
+    struct buf json[KINDS];
+    enum status status = ST_OK;
+    int count = 0;
+
+    for (int i = 0; i < KINDS; i++) {
+        if (write_results(&json[i], sql[i], policy, list, only))
+            statements[count++] = (struct db_statement){sql[i], &params[i]};
+        db_json(&params[i], json[i].data, json[i].len);
+        if (buf_failed(&json[i]))
+            status = ST_NOMEM;
+    }
+    if (status == ST_OK && count > 0)
+        status = db_batch(db, &sink_queue_limits, statements, count, rows);
+    for (int i = 0; i < KINDS; i++) {
+        if (rows[i] != NULL)
+            note_recorded(list, rows[i]);
+        db_rows_free(rows[i]);
+        buf_release(&json[i]);
+    }
     return status;
 }
 

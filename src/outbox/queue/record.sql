@@ -1,17 +1,19 @@
 -- The notes at the top of sink_queue.sql apply here too.
 
--- name: sink_queue_record
--- Records the results of attempts.
+-- part: record_lock
+-- Two statements record the results of attempts: one for those that were delivered, and one for all others. PostgreSQL
+-- pays for a statement's size at every execution, and most batches need only the first. Both begin with this part.
 --   $1 {lease token: {row, outcome, ...}}
 --      outcome        delivered, contradictory or superseded, which finish the delivery; failed or dead;
 --                     returned (it was never started) or running (its lease is renewed)
 --      wait           the seconds until the delivery is due again
 --      seen           the sink may have the message
 --      echoed         the forward's key was echoed
+--      unordered      no delivery waits for this one
 --      error          with failed_itself and unconfirmed, which a later claim returns as the delivery's past
 --      failure        what hookonce_attempts keeps of a failed attempt
 --      reason, advice of the review to open
--- Returns {token: whether the lease still held}. A token is missing if its message or delivery is locked: try again.
+-- They return {token: whether the lease still held}. A token is missing if its message or delivery is locked: try again.
 WITH result AS MATERIALIZED (
   SELECT key AS token, (value ->> 'row')::bigint AS id, value ->> 'outcome' AS outcome, value ? 'echoed' AS echoed
     FROM jsonb_each($1)
@@ -28,12 +30,38 @@ WITH result AS MATERIALIZED (
     FROM hookonce_queue
    WHERE message_id = ANY (ARRAY(TABLE locked)) AND $1 ? lease_token::text
      FOR UPDATE SKIP LOCKED
-), delivered AS (
+)
+
+-- part: record_result
+SELECT (SELECT coalesce(json_object_agg(token, recorded), '{}')
+          FROM result, LATERAL (SELECT token::bigint IN (SELECT lease_token FROM ours) OFFSET 0) AS r (recorded)
+         WHERE recorded OR (SELECT true FROM hookonce_queue WHERE message_id = id AND lease_token = token::bigint) IS NULL),
+
+-- part: record_confirmations
+  -- The trigger hookonce_forward_confirmed sets confirmed_at, which the dispatcher's role may not update.
+  FROM set_config('hookonce.confirmed', concat(',', (SELECT string_agg(id || ',', '') FROM result WHERE echoed)), true)
+
+-- name: sink_queue_record_delivered
+-- include: record_lock
+, delivered AS (
   DELETE FROM hookonce_queue
-   WHERE message_id = ANY (ARRAY(SELECT message_id FROM ours WHERE outcome = 'delivered'))
-     AND (lease_token IN (SELECT lease_token FROM ours WHERE outcome = 'delivered')) IS TRUE
-  RETURNING message_id, sink, order_key, attempts, first_sent_at
-), closed AS (
+   WHERE message_id = ANY (ARRAY(SELECT message_id FROM ours)) AND (lease_token IN (SELECT lease_token FROM ours)) IS TRUE
+  RETURNING message_id, sink, order_key, attempts, first_sent_at, lease_token
+)
+-- include: record_result
+       (SELECT hookonce_queue_summarize(
+                 array_agg(message_id),
+                 jsonb_object_agg(message_id, sinks) || jsonb_build_object('attempts', jsonb_object_agg(message_id, attempts),
+                                                                           'first_sent_at', jsonb_object_agg(message_id, since)))
+          FROM (SELECT message_id, array_agg(sink)::text AS sinks, max(attempts) AS attempts, min(first_sent_at) AS since
+                  FROM delivered GROUP BY 1) AS by_message),
+       (SELECT hookonce_queue_advance(array_agg(order_key), array_agg(message_id)) FROM delivered
+         WHERE NOT $1 -> lease_token::text ? 'unordered' HAVING count(*) > 0)
+-- include: record_confirmations
+
+-- name: sink_queue_record_others
+-- include: record_lock
+, closed AS (
   -- These forwards keep an error. The trigger hookonce_message_changed deletes their deliveries.
   UPDATE outbox
      SET (published_at, lease_token, attempts, delivered_to, skipped_at, last_error) = (
@@ -83,19 +111,10 @@ WITH result AS MATERIALIZED (
     DO UPDATE SET detail = excluded.detail, created_at = now(), resolved_at = NULL, note = NULL
   RETURNING 1
 )
-SELECT (SELECT coalesce(json_object_agg(token, recorded), '{}')
-          FROM result, LATERAL (SELECT token::bigint IN (SELECT lease_token FROM ours) OFFSET 0) AS r (recorded)
-         WHERE recorded OR (SELECT true FROM hookonce_queue WHERE message_id = id AND lease_token = token::bigint) IS NULL),
+-- include: record_result
        (SELECT count(*) FROM reviewed),
-       hookonce_queue_summarize(
-         ARRAY(SELECT message_id FROM delivered UNION ALL TABLE kept),
-         (SELECT jsonb_object_agg(message_id, sinks) || jsonb_build_object('attempts', jsonb_object_agg(message_id, attempts),
-                                                                           'first_sent_at', jsonb_object_agg(message_id, since))
-            FROM (SELECT message_id, array_agg(sink)::text AS sinks, max(attempts) AS attempts, min(first_sent_at) AS since
-                    FROM delivered GROUP BY 1) AS by_message)),
-       (SELECT hookonce_queue_advance(array_agg(order_key), array_agg(message_id)) FROM delivered HAVING count(*) > 0)
-  -- The trigger hookonce_forward_confirmed sets confirmed_at, which the dispatcher's role may not update.
-  FROM set_config('hookonce.confirmed', concat(',', (SELECT string_agg(id || ',', '') FROM result WHERE echoed)), true)
+       hookonce_queue_summarize(ARRAY(TABLE kept))
+-- include: record_confirmations
 
 -- name: sink_queue_reject
 -- Stands in for a result that the database has refused, for example because of somebody's trigger or constraint.

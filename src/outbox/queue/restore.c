@@ -1,5 +1,7 @@
 #include "outbox/restore.h"
 
+extern const char routing_requeue_sql[];
+
 static const char may_adopt_sql[] =
     "SELECT (has_table_privilege('hookonce_origin', 'SELECT')\n"
     "        AND has_table_privilege('hookonce_origin', 'UPDATE'))::integer";
@@ -12,6 +14,10 @@ static const char is_copy_sql[] =
 static const char adopt_sql[] =
     "WITH adopted AS (UPDATE hookonce_origin SET known_as = DEFAULT RETURNING 1)\n"
     "SELECT count(*) FROM adopted";
+
+static const char may_requeue_sql[] =
+    "SELECT (has_column_privilege('outbox', 'routing', 'UPDATE') AND NOT pg_is_in_recovery()\n"
+    "        AND has_table_privilege('hookonce_queue', 'SELECT'))::integer";
 
 enum status restore_adopt(struct db *db, bool *advanced)
 {
@@ -31,4 +37,13 @@ enum status restore_detect(struct db *db, bool *advanced)
     if (may > 0)
         status = db_count(db, is_copy_sql, NULL, &is_copy);
     return is_copy > 0 ? restore_adopt(db, advanced) : status;
+}
+
+enum status restore_queues(struct db *db, int64_t *count)
+{
+    int64_t may = 0;
+    enum status status = db_count(db, may_requeue_sql, NULL, &may);
+
+    *count = 0;
+    return may > 0 ? db_count(db, routing_requeue_sql, NULL, count) : status;
 }

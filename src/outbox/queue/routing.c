@@ -24,8 +24,7 @@ static uint64_t hash_patterns(uint64_t hash, const struct conf_patterns *pattern
     return hash_text(hash, "");
 }
 
-/* Returns the value for outbox.routing, never 0: a hash of what conf_sink_takes depends on. */
-static int64_t routing_hash(const struct conf *conf)
+int64_t routing_hash(const struct conf *conf)
 {
     uint64_t hash = 0xcbf29ce484222325;
 

@@ -15,11 +15,12 @@ struct routing_cursor {
     struct rescan rescan;
 };
 
+/* Returns the value for outbox.routing, never 0: a hash of what conf_sink_takes depends on. */
+int64_t routing_hash(const struct conf *conf);
 /* Routes up to ROUTING_BATCH new messages, oldest first; *count says how many. */
 enum status routing_next(struct db *db, const struct conf *conf, struct routing_cursor *cursor,
                          int *count) MUST_CHECK;
-/* Has unsent messages routed again, if they were routed under other sinks or filters, or are in no
- * queue. */
+/* Has unsent messages routed again, if they were routed under other sinks or filters. */
 enum status routing_refresh(struct db *db, const struct conf *conf) MUST_CHECK;
 /* Drops some deliveries to sinks that are no longer configured, and adds their number to *count.
  * age_ms: how long ago conf was read. */

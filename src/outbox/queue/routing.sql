@@ -96,17 +96,28 @@ SELECT coalesce(idempotency_key, 'outbox:' || id), event_type, aggregate_id FROM
  WHERE id = ANY ($1::bigint[]) AND NOT isfinite(published_at)
 
 -- name: routing_refresh
--- Has up to $2 unsent messages routed or queued again, if their routing hash is not $1, or if they are in no queue
--- because a trigger was disabled. Returns how many.
-WITH stale AS (
+-- Has up to $2 unsent messages routed again if their routing hash is not $1, and returns how many. Two ranges stand
+-- for "not $1", which no index can find.
+WITH routed AS NOT MATERIALIZED (
+  SELECT id, routing FROM outbox WHERE published_at IS NULL AND sink IS NULL AND routing <> 0
+), stale AS (
   UPDATE outbox SET routing = 0
    WHERE id = ANY (ARRAY(SELECT id FROM outbox
-                          WHERE published_at IS NULL AND routing <> 0
-                            AND (sink IS NULL AND routing <> $1
-                                 OR (SELECT true FROM hookonce_queue WHERE message_id = id LIMIT 1) IS NULL)
-                          ORDER BY id + 0 LIMIT $2 FOR NO KEY UPDATE))
+                          WHERE id = ANY (ARRAY((SELECT id FROM routed WHERE routing < $1 ORDER BY routing)
+                                                UNION ALL
+                                                (SELECT id FROM routed WHERE routing > $1 ORDER BY routing) LIMIT $2))
+                            AND coalesce(published_at, '-infinity') = '-infinity'
+                          ORDER BY id FOR NO KEY UPDATE))
   RETURNING 1)
 SELECT count(*) FROM stale
+
+-- name: routing_requeue
+-- Has the unsent messages routed or queued again that are in no queue, because a trigger was disabled. Returns how many.
+WITH unqueued AS (
+  UPDATE outbox SET routing = 0
+   WHERE published_at IS NULL AND routing <> 0 AND NOT EXISTS (SELECT FROM hookonce_queue WHERE message_id = id)
+  RETURNING 1)
+SELECT count(*) FROM unqueued
 
 -- name: routing_orphans
 -- Drops due deliveries to sinks that were removed from the configuration, once no configured sink still needs their
@@ -123,6 +134,8 @@ WITH RECURSIVE queued (name) AS (
 ), removed AS MATERIALIZED (
   SELECT name FROM queued
    WHERE NOT $2 ? name
+     -- Spares a site that has only forwards the search.
+     AND (SELECT true FROM outbox WHERE published_at IS NULL AND sink IS NULL AND routing <> 0 ORDER BY routing LIMIT 1)
      AND (SELECT true FROM hookonce_queue WHERE sink = name AND NOT blocked AND isfinite(available_at)
                                             AND available_at > now() AND lease_token IS NOT NULL LIMIT 1) IS NULL
 ), locked AS MATERIALIZED (

@@ -1,6 +1,6 @@
 #include "sink_queue.h"
 
-extern const char sink_queue_privileges_sql[];
+extern const char sink_queue_memory_sql[], sink_queue_privileges_sql[];
 
 const struct db_limits sink_queue_limits = {
     .statement_ms = 5000, .lock_ms = 2000, .fixed_plan = true};
@@ -43,6 +43,11 @@ enum status sink_queue_count(struct db *db, const char *sql, const struct db_par
         *count += (int)db_number(rows, 0, 0);
     db_rows_free(rows);
     return status;
+}
+
+enum status sink_queue_memory(struct db *db, struct db_rows **rows)
+{
+    return sink_queue_read(db, sink_queue_memory_sql, NULL, rows);
 }
 
 enum status sink_queue_check_privileges(struct db *db)

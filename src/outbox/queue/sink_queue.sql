@@ -2,6 +2,11 @@
 -- delivery. db/schema.sql states the lock rules. Expressions such as "message_id + 0" and "~order_key" look redundant,
 -- but each makes a condition fit exactly one index, because a queue's statistics are always stale.
 
+-- name: sink_queue_memory
+-- Returns the MEMORY_ columns of sink_queue.h, for the sinks and for the tenants that are failing.
+SELECT name, library, confirmed, failing_since IS NOT NULL FROM hookonce_sinks
+ WHERE strpos(name, '/') = 0 OR failing_since IS NOT NULL
+
 -- name: sink_queue_privileges
 -- Fails unless the role may both claim and record. EXPLAIN checks the privileges and changes nothing.
 EXPLAIN

@@ -1,9 +1,10 @@
 #include "sweep.h"
 
+#include "common/random.h"
 #include "outbox/sink_state.h"
 #include "sink_queue.h"
 
-extern const char sink_queue_held_sql[], sink_queue_sweep_sql[];
+extern const char sink_queue_held_sql[], sink_queue_sweep_sql[], sink_queue_unblock_sql[];
 
 enum status sink_queue_explain_holds(struct db *db)
 {
@@ -24,16 +25,20 @@ enum status sink_queue_explain_holds(struct db *db)
     return status;
 }
 
-enum status sink_queue_sweep(struct db *db, const struct outbox_policy *policy, int *dead)
+enum status sink_queue_sweep(struct db *db, const struct outbox_policy *policy, int most, int *dead)
 {
-    static const struct db_limits limits = {.statement_ms = 25000, .lock_ms = 2000};
     struct db_params params = {0};
-    int64_t count = 0;
-    enum status status = db_begin(db, &limits);
 
     db_int(&params, policy->max_attempts);
-    if (status == ST_OK)
-        status = db_end(db, db_count(db, sink_queue_sweep_sql, &params, &count));
-    *dead = (int)count;
-    return status;
+    db_int(&params, most);
+    return sink_queue_count(db, sink_queue_sweep_sql, &params, dead);
+}
+
+enum status sink_queue_unblock(struct db *db, int most)
+{
+    struct db_params params = {0};
+
+    db_int(&params, (int64_t)random_bits());
+    db_int(&params, most);
+    return sink_queue_query(db, sink_queue_unblock_sql, &params, NULL);
 }

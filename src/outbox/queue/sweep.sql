@@ -9,22 +9,36 @@ WITH noted AS (
            SELECT message_id FROM hookonce_queue
             WHERE sink = split_part($1, '/', 1) AND NOT blocked AND isfinite(available_at) AND available_at <= now()
               AND last_error IS DISTINCT FROM $2
+              -- The oldest get the reason first, so a backlog whose newest deliveries have it need not be read.
+              AND (SELECT bool_or(last_error IS DISTINCT FROM $2)
+                     FROM (SELECT last_error FROM hookonce_queue
+                            WHERE sink = split_part($1, '/', 1) AND NOT blocked AND isfinite(available_at) AND available_at <= now()
+                            ORDER BY available_at DESC, message_id DESC LIMIT 32) AS newest)
               AND (SELECT true FROM outbox
                     WHERE id = message_id AND split_part($1, '/', 2) IN ('', split_part(source_endpoint, '/', 2))
                       FOR NO KEY UPDATE SKIP LOCKED)
-            LIMIT 1000 FOR NO KEY UPDATE SKIP LOCKED))
+            ORDER BY available_at, message_id LIMIT 1000 FOR NO KEY UPDATE SKIP LOCKED))
   RETURNING message_id
 )
 SELECT count(*), hookonce_queue_summarize(array_agg(message_id)) FROM noted
 
 -- name: sink_queue_sweep
 -- A process that dies during a delivery's last attempt records no result. Dead-letters such deliveries, and returns
--- their number. Also unblocks the deliveries that hookonce_queue_advance skipped because they were locked.
+-- their number. They end up at the front of their sink's queue, because claims take the others.
 --   $1 the attempt limit
-WITH locked AS MATERIALIZED (
+--   $2 how many deliveries of each sink to examine
+WITH RECURSIVE queued (name) AS (
+  SELECT ''
+  UNION ALL
+  SELECT (SELECT min(sink) FROM hookonce_queue WHERE NOT blocked AND isfinite(available_at) AND sink > name)
+    FROM queued WHERE name IS NOT NULL
+), locked AS MATERIALIZED (
   SELECT id FROM outbox
-   WHERE id = ANY (ARRAY(SELECT message_id FROM hookonce_queue
-                          WHERE NOT blocked AND available_at <= now() AND attempts >= $1 LIMIT 10000))
+   WHERE id = ANY (ARRAY(SELECT message_id FROM queued, LATERAL (
+                           SELECT message_id, attempts FROM hookonce_queue
+                            WHERE sink = name AND NOT blocked AND isfinite(available_at) AND available_at <= now()
+                            ORDER BY available_at LIMIT $2) AS front
+                          WHERE attempts >= $1))
      FOR UPDATE SKIP LOCKED
 ), exhausted AS MATERIALIZED (
   SELECT message_id, sink FROM hookonce_queue
@@ -44,9 +58,21 @@ WITH locked AS MATERIALIZED (
   ON CONFLICT (provider, endpoint, event_id, reason)
     DO UPDATE SET detail = excluded.detail, created_at = now(), resolved_at = NULL, note = NULL
 )
-SELECT count(*), hookonce_queue_summarize(array_agg(message_id)),
-       -- Aggregates whose first delivery is blocked, although no earlier one is left.
-       (SELECT hookonce_queue_advance(array_agg(order_key), array_agg(head - 1))
-          FROM (SELECT order_key, min(message_id) AS head FROM hookonce_queue
-                 GROUP BY 1 HAVING min(message_id) = min(message_id) FILTER (WHERE blocked)) AS stuck)
-  FROM dead
+SELECT count(*), hookonce_queue_summarize(array_agg(message_id)) FROM dead
+
+-- name: sink_queue_unblock
+-- Unblocks the deliveries that hookonce_queue_advance skipped because they were locked: the first of its aggregate is
+-- then blocked. Examines up to $2 of the aggregates that have a blocked delivery, in a circle from the order key $1.
+WITH RECURSIVE circle (key) AS (
+  SELECT $1
+  UNION
+  SELECT coalesce((SELECT min(order_key) FROM hookonce_queue WHERE blocked::integer = 1 AND order_key > key),
+                  (SELECT min(order_key) FROM hookonce_queue WHERE blocked::integer = 1))
+    FROM circle WHERE key IS NOT NULL
+)
+SELECT hookonce_queue_advance(array_agg(order_key), array_agg(message_id - 1))
+  FROM (SELECT key FROM circle LIMIT $2) AS examined,
+       LATERAL (SELECT order_key, message_id, blocked FROM hookonce_queue WHERE order_key = key
+                 ORDER BY message_id * 1 LIMIT 1) AS first
+ WHERE blocked
+HAVING count(*) > 0

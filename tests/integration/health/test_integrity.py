@@ -230,9 +230,10 @@ class Tampering(Roles):
                 self.db.sql("ALTER TABLE outbox %s TRIGGER hookonce_enqueue" % state)
                 self.assertAllSee("schema_outdated")
                 self.pay()
-                self.ok("migrate", "--database", self.db.url)
+                self.db.sql("ALTER TABLE outbox ENABLE TRIGGER hookonce_enqueue")
                 self.assertAllSee("messages_overdue")
                 self.follow(self.findings()[0])
+                self.ok("dispatch", "--drain")
                 self.assertEqual(len(self.server.requests), n)
                 self.assertAllSee()
 

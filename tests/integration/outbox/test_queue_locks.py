@@ -1,6 +1,7 @@
 """The lock rules of hookonce_queue (db/schema.sql): the dispatcher's statements, interleaved step by step."""
 import json
 import pathlib
+import re
 from concurrent.futures import ThreadPoolExecutor
 
 import hook
@@ -8,10 +9,14 @@ import postgres
 from dispatch_case import put
 
 
-def statement(name, types, *values):
+def query(name):
     queries = "".join(file.read_text() for file in pathlib.Path(hook.ROOT, "src/outbox/queue").glob("*.sql"))
-    text = queries.split("-- name: %s\n" % name)[1].split("-- name: ")[0]
-    return "PREPARE s (%s) AS %s; EXECUTE s (%s); DEALLOCATE s" % (types, text, ", ".join("'%s'" % json.dumps(v) for v in values))
+    text = re.search(r"^-- (?:name|part): %s\n(.*?)(?=^-- (?:name|part): |\Z)" % name, queries, re.M | re.S)[1]
+    return re.sub(r"-- include: (\w+)", lambda match: query(match[1]), text)
+
+
+def statement(name, types, *values):
+    return "PREPARE s (%s) AS %s; EXECUTE s (%s); DEALLOCATE s" % (types, query(name), ", ".join("'%s'" % json.dumps(v) for v in values))
 
 
 def route(*ids, sinks=("crm",)):
@@ -19,11 +24,11 @@ def route(*ids, sinks=("crm",)):
 
 
 def record(leases):
-    return statement("sink_queue_record", "jsonb", {token: {"row": row, "outcome": "delivered"} for row, token in leases.items()})
+    return statement("sink_queue_record_delivered", "jsonb", {token: {"row": row, "outcome": "delivered"} for row, token in leases.items()})
 
 
 def sweep(max_attempts=100):
-    return statement("sink_queue_sweep", "bigint", max_attempts)
+    return statement("sink_queue_sweep", "bigint, bigint", max_attempts, 32) + ";" + statement("sink_queue_unblock", "bigint, bigint", 0, 32)
 
 
 class QueueLocks(hook.Case):

@@ -1,6 +1,6 @@
--- The heartbeats of workers and dispatchers (queue.c).
+-- The heartbeats of workers and dispatchers (heartbeat.h).
 
--- name: queue_heartbeat_prepare
+-- name: heartbeat_prepare
 -- Returns a row if the role may write heartbeats. $1: the backend's pid, as reported at login.
 -- webhook_worker_status also counts sessions by the two names below, for every site in the database,
 -- and even after a pooler's client has left. So behind a pooler, where the pids differ, and in a
@@ -11,14 +11,10 @@ SELECT CASE WHEN name IN ('hookonce worker', 'hookonce dispatch')
   FROM current_setting('application_name') AS name
  WHERE has_table_privilege('webhook_workers', 'INSERT')
 
--- name: queue_heartbeat_write
+-- name: heartbeat_write
 -- Writes a heartbeat: $1 queue, $2 process, $3 daemon, $4 milliseconds for which it counts as running.
--- Under plain CGI each drain is a new process, so a drain leaves a recent row alone.
 -- The commit waits for neither the disk nor a standby.
 INSERT INTO webhook_workers (queue, process, daemon, seen_at, alive_until)
 SELECT $1, $2, $3, now(), now() + $4 * interval '1 millisecond'
   FROM set_config('synchronous_commit', 'off', true)
- WHERE $3 OR $4 > 0 OR NOT EXISTS (SELECT FROM webhook_workers
-                                    WHERE queue = $1 AND process = $2 AND alive_until <= now()
-                                      AND seen_at > now() - interval '15 seconds')
     ON CONFLICT (queue, process) DO UPDATE SET seen_at = excluded.seen_at, alive_until = excluded.alive_until
