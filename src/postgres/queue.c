@@ -10,10 +10,11 @@
 #include <sys/file.h>
 
 enum {
-    CLAIM_MS = 10000,      /* for a look, a claim or a release, and to record a failure */
-    SWEEP_MS = 30000,      /* for a sweep or the upkeep */
-    SWEEP_PAUSE_MS = 2000, /* between two sweeps of a daemon, at the least */
-    SWEEP_PART = 20,       /* a sweep that took t adds 20 t to that pause */
+    CLAIM_MS = 10000,       /* for a look, a claim or a release, and to record a failure */
+    SWEEP_MS = 30000,       /* for a sweep or the upkeep */
+    SWEEP_PAUSE_MS = 2000,  /* between two sweeps of a daemon, at the least */
+    SWEEP_BACKOFF_MS = 250, /* adds to that pause, doubled for each sweep since the last work */
+    SWEEP_PART = 20,        /* a sweep that took t adds 20 t to that pause */
 };
 
 bool queue_must_end(const struct queue *q)
@@ -154,10 +155,11 @@ static bool sweep_is_due(const struct queue *q, const struct queue_state *state,
         return false;
     if (leftover && q->drain)
         return true;
-    if (clock_left(state->earliest_sweep) > 0)
-        return false;
-    return state->owes_sweep ||
-           (leftover && clock_ms() - state->swept_at >= state->swept_at - state->worked_at);
+    if (state->owes_sweep)
+        return clock_left(state->earliest_sweep) == 0;
+    return leftover &&
+           clock_ms() >= state->earliest_sweep + backoff_ms(SWEEP_BACKOFF_MS, UPKEEP_SECONDS * 1000,
+                                                            state->idle_sweeps);
 }
 
 static enum status queue_sweep(const struct queue *q, struct queue_state *state, bool *again)
@@ -170,10 +172,9 @@ static enum status queue_sweep(const struct queue *q, struct queue_state *state,
         return status;
     state->owes_sweep = false;
     status = q->kind->sweep(q, &dead_lettered, &state->owes_sweep);
-    state->swept_at = clock_ms();
-    state->earliest_sweep = state->owes_sweep ? 0
-                                              : state->swept_at + SWEEP_PAUSE_MS +
-                                                    (state->swept_at - began) * SWEEP_PART;
+    state->idle_sweeps++;
+    state->earliest_sweep =
+        state->owes_sweep ? 0 : clock_ms() + SWEEP_PAUSE_MS + (clock_ms() - began) * SWEEP_PART;
     *again |= state->owes_sweep;
     if (dead_lettered > 0)
         log_say("%d %s reached the attempt limit and were dead-lettered: see hookonce review",
@@ -242,8 +243,10 @@ enum status queue_step(const struct queue *q, struct queue_state *state, bool lo
     *worked = count > 0;
     if (status == ST_OK && sweep_is_due(q, state, look && count == 0) && !queue_must_end(q))
         status = queue_sweep(q, state, worked);
-    if (*worked)
+    if (*worked) {
         state->worked_at = clock_ms();
+        state->idle_sweeps = 0;
+    }
     if (status != ST_OK) { /* whoever claims next must probe first */
         state->upkeep_backend = 0;
         upkeep_forget(q);

@@ -38,6 +38,7 @@ static bool queue_wait(const struct queue *q, int wake_fd, int ms)
 /* What a process knows while it waits. Times are clock_ms. */
 struct idler {
     struct queue_state state;
+    int64_t started_at;
     int64_t alert_since; /* the last sign that work may follow */
     int64_t awake_since; /* the end of the last work or sleep */
     struct wake_pace pace;
@@ -87,7 +88,8 @@ static int limit_pause(const struct queue *q, const struct idler *idler, int64_t
  * time so far, until idle_poll_ms limits it. Returns false if work is due too soon. */
 static bool queue_sleep(const struct queue *q, struct idler *idler)
 {
-    int ms = limit_pause(q, idler, 4 * (clock_ms() - idler->state.worked_at));
+    int64_t idle_since = idler->state.worked_at != 0 ? idler->state.worked_at : idler->started_at;
+    int ms = limit_pause(q, idler, 4 * (clock_ms() - idle_since));
 
     if (clock_until_multiple(q->idle_poll_ms) < ms)
         ms = clock_until_multiple(q->idle_poll_ms);
@@ -168,7 +170,7 @@ static enum status queue_poll(const struct queue *q)
     int64_t failures = 0;
     bool worked = false;
 
-    idler.state.worked_at = idler.alert_since = idler.awake_since = clock_ms();
+    idler.started_at = idler.alert_since = idler.awake_since = clock_ms();
     wait_to_connect(q, &idler);
     while (!queue_must_end(q)) {
         enum status status = poll_once(q, &idler, &worked);

@@ -9,13 +9,14 @@
 struct queue_state {
     struct queue_outlook outlook; /* of the last step; without a look, work may be due at once */
     struct rescan looks;          /* each reads the queue from its beginning */
-    int64_t worked_at;
+    int64_t worked_at;            /* 0: it has had no work */
 
     int upkeep_backend; /* the session of this loop's last upkeep; 0: it has done none */
     int64_t earliest_upkeep;
 
     bool owes_sweep;
-    int64_t swept_at, earliest_sweep;
+    int64_t earliest_sweep;
+    int idle_sweeps; /* since the last work */
 };
 
 /* Claims and works one batch; with look, only if a look finds that work is due. Also does the

@@ -45,6 +45,8 @@ MUTANTS = {
          ["sites/test_pool.py::Connections::test_schemas_pass_a_connection_on"]),
         ("an idle worker sleeps through a retry", [("src/postgres/queue_poll.c", "next_due < q->until_ms ? next_due", "next_due < 0 ? next_due")],
          ["worker/test_idle.py::Idle::test_no_sleep_lasts_beyond_a_retry"]),
+        ("a drain skips checks that have never passed", [("src/postgres/upkeep.c", "settings_hash(q))\n        return true;", "settings_hash(q))\n        return false;")],
+         ["worker/test_upkeep.py::Drains::test_a_role_that_cannot_record_never_claims"]),
         ("a standby outage uses up attempts", [("src/postgres/queue.c", "status = queue_probe(q);", "status = true ? ST_OK : queue_probe(q);")], ["database/test_timeouts.py::StandbyDown::test_queues_use_up_no_attempts"]),
     ),
     9: (
