@@ -324,13 +324,13 @@ $(B)/replay_%: tests/fuzz/%.c tests/fuzz/input.c tests/tools/replay.c tests/fuzz
 
 # Compares throughput with pgbench and an empty responder: BENCH="--reps 1 --grow 0" is quick.
 # BASELINE names the build directory of another version to compare with.
-bench: test-deps ## run the benchmarks (30 minutes)
+bench: test-deps ## run the benchmarks (40 minutes)
 	@tests/packages.sh gnuplot-nox
 	@+$(SUBMAKE) all $(B)/load $(B)/delay $(B)/empty.fcgi $(B)/connect
 	@B=$(B) python3 tests/bench/bench.py $(BENCH)
-	@$(if $(BENCH),,B=$(B) python3 tests/bench/workloads.py $(BASELINE:%=--baseline %))
 	@$(if $(BENCH),,B=$(B) python3 tests/bench/outbox.py)
-	@$(if $(BENCH),,B=$(B) python3 tests/bench/application.py $(BASELINE:%=--baseline %))
+	@$(if $(BENCH),,for name in workloads application apache cgi_forward idle backlog; do \
+		B=$(B) python3 tests/bench/$$name.py $(BASELINE:%=--baseline %) || exit; done)
 
 $(B)/load: tests/bench/load.c $(call OBJ,$(addprefix common/,digest encode buf clock random))
 	$(CC) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(CRYPTO_LIBS)

@@ -1,5 +1,6 @@
 // The application of application.py: verifies a Stripe event and commits one row for it, exactly once.
 // Set DATABASE_URL and STRIPE_WEBHOOK_SECRET, then: node application.mjs ROUTE PORT
+// The route hookonce also reads HOOKONCE_PACKAGE, the path of the package's index.mjs, and HOOKONCE_SECRET.
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import { createServer } from "node:http";
 import pg from "pg";
@@ -19,6 +20,16 @@ function verified(body, header = "") {
     .split(",")
     .map((given) => Buffer.from(given))
     .some((given) => given.length === expected.length && timingSafeEqual(given, expected));
+}
+
+// Writes the effect and the package's mark in one transaction, and confirms them in the response.
+async function withPackage() {
+  const { once } = await import(process.env.HOOKONCE_PACKAGE);
+  const pool = new pg.Pool({ connectionString });
+  return async (event, request, response) => {
+    const headers = await once(request, pool, (tx) => tx.query(INSERT_EFFECT, effectOf(event)));
+    for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
+  };
 }
 
 // Writes the effect before responding, if the statement `guard` returns true in the same transaction.
@@ -72,16 +83,17 @@ async function withDbos() {
 }
 
 const accept = await {
-  hookonce: () => inTransaction("SELECT hookonce_once('app', $1) AS first"),
+  hookonce: withPackage,
+  hookonce_once: () => inTransaction("SELECT hookonce_once('app', $1) AS first"),
   "no-queue": () => inTransaction("INSERT INTO seen VALUES ($1) ON CONFLICT DO NOTHING RETURNING true AS first"),
   "pg-boss": withPgBoss,
   dbos: withDbos,
 }[route]();
 
-async function statusFor(body, signature) {
-  if (!verified(body, signature)) return 400;
+async function statusFor(request, response) {
+  if (!verified(request.body, request.headers["stripe-signature"])) return 400;
   try {
-    await accept(JSON.parse(body));
+    await accept(JSON.parse(request.body), request, response);
     return 200;
   } catch (error) {
     console.error(error);
@@ -93,7 +105,8 @@ createServer((request, response) => {
   const chunks = [];
   request.on("data", (chunk) => chunks.push(chunk));
   request.on("end", async () => {
-    response.statusCode = await statusFor(Buffer.concat(chunks), request.headers["stripe-signature"]);
+    request.body = Buffer.concat(chunks);
+    response.statusCode = await statusFor(request, response);
     response.end();
   });
 }).listen(port, "127.0.0.1");

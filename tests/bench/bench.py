@@ -70,15 +70,16 @@ class Cluster:
 
 
 def cpu(pids):
-    """Seconds of processor time, those of children that ended included."""
+    """Seconds of processor time, those of children that ended included. Only the children's sum is rounded to clock ticks."""
     total = 0
     for pid in pids:
         try:
             with open("/proc/%d/stat" % pid) as f:
-                total += sum(map(int, f.read().rsplit(")", 1)[1].split()[11:15]))
+                total += sum(map(int, f.read().rsplit(")", 1)[1].split()[13:15])) / TICK
+            total += time.clock_gettime(~pid << 3 | 2)  # the clock of clock_getcpuclockid(3), which Python lacks
         except OSError:
             pass
-    return total / TICK
+    return total
 
 
 def pss_mb(pid):

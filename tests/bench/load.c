@@ -264,11 +264,24 @@ static void send_next(struct connection *c, int epoll, int *next)
     send_request(c, epoll);
 }
 
+/* Apache sends a script's response in chunks, without Content-Length. */
+static bool is_complete(const char *response)
+{
+    const char *end = strstr(response, "\r\n\r\n");
+    const char *length = strcasestr(response, "content-length:");
+
+    if (end == NULL)
+        return false;
+    if (length == NULL)
+        return strstr(end, "\r\n0\r\n\r\n") != NULL;
+    return strlen(end + 4) >= strtoul(length + 15, NULL, 10);
+}
+
 /* The status code when the answer is whole; 0: not yet. */
 static int read_answer(struct connection *c, int epoll)
 {
     ssize_t got = recv(c->fd, c->answer + c->got, ANSWER - 1 - c->got, 0);
-    char *end, *length;
+    char *end;
 
     if (got < 0)
         die("recv");
@@ -290,11 +303,7 @@ static int read_answer(struct connection *c, int epoll)
     }
     if (got == 0)
         die("the server hung up");
-    end = strstr(c->answer, "\r\n\r\n");
-    length = strcasestr(c->answer, "content-length:");
-    if (end == NULL || length == NULL || strlen(end + 4) < strtoul(length + 15, NULL, 10))
-        return 0;
-    return atoi(c->answer + 9);
+    return is_complete(c->answer) ? atoi(c->answer + 9) : 0;
 }
 
 static int compare(const void *a, const void *b)

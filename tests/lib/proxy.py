@@ -22,6 +22,7 @@ class Proxy:
         self.from_client = from_client or (lambda kind, n: True)
         self.from_server = from_server or (lambda kind, n: True)
         self.sockets = []
+        self.traffic, self.lock = [0, 0], threading.Lock()
         self.listener = socket.socket(socket.AF_INET if address else socket.AF_UNIX)
         self.listener.bind(address or os.path.join(self.dir, ".s.PGSQL.5432"))
         self.listener.listen(64)
@@ -45,7 +46,7 @@ class Proxy:
             threading.Thread(target=self._pump, args=(server, client, self.from_server, False), daemon=True).start()
 
     def _pump(self, source, sink, see, starts):
-        data, number = b"", 0
+        data, number, direction = b"", 0, 0 if starts else 1
         try:
             while True:
                 head = 4 if starts else 5
@@ -55,6 +56,8 @@ class Proxy:
                         sink.shutdown(socket.SHUT_RDWR)
                         return
                     data += got
+                    with self.lock:
+                        self.traffic[direction] += len(got)
                 size = head - 4 + struct.unpack("!I", data[head - 4:head])[0]
                 kind = b"" if starts else data[:1]
                 if not see(kind, number):
@@ -63,6 +66,12 @@ class Proxy:
                 data, number, starts = data[size:], number + 1, False
         except OSError:
             pass
+
+    def take_traffic(self):
+        """The bytes from clients and from the server since the last call."""
+        with self.lock:
+            taken, self.traffic = self.traffic, [0, 0]
+        return taken
 
     def cut(self):
         """Ends all connections, as a network or a host that goes away does."""

@@ -1,0 +1,123 @@
+"""New payments through each Apache configuration of httpd-conf, and through a hand-written receiver under PHP-FPM.
+Prints medians of alternating runs. Needs root, because the configurations name their users.
+    [B=BUILD] python3 tests/bench/apache.py [--rounds N] [--events N] [--only RECEIVER...] [--baseline BUILD]
+"""
+import collections
+import glob
+import os
+import shutil
+import statistics
+import subprocess
+import sys
+
+import deployment
+import hook
+import servers
+from bench import HERE, pss_mb
+
+PACKAGES = "apache2", "libapache2-mod-fcgid", "spawn-fcgi", "multiwatch", "php-fpm", "php-pgsql"
+SHIPPED, PHP = ("proxy-fcgi", "fcgid", "cgid"), ("php-persistent", "php")
+CONNECT_PER_REQUEST = "cgid", "php"
+# As many processes as spawn-fcgi.sh starts and apache-fcgid.conf allows.
+FPM_CONF = """[global]
+error_log = {dir}/var/log/apache2/fpm.log
+[receiver]
+user = www-data
+listen = {dir}/run/fpm.sock
+listen.owner = www-data
+pm = static
+pm.max_children = 8
+env[DATABASE] = "{database}"
+env[STRIPE_WEBHOOK_SECRET] = {secret}
+env[PERSISTENT] = {persistent:d}
+"""
+PHP_ROUTE = """Alias /webhooks/stripe /var/www/html/receiver.php
+<Files receiver.php>
+    SetHandler proxy:unix:/run/fpm.sock|fcgi://php
+</Files>
+"""
+
+Result = collections.namedtuple("Result", "rate p50_ms p99_ms postgres_ms pss_mb")
+
+
+def configure_hookonce(stack, name, db, build):
+    """Returns Apache, and a function that lists the resident responders."""
+    spawned = name == "proxy-fcgi"
+    web = servers.Instance("apache", "apache-%s.conf" % name, servers.SPAWN_USER[1] if spawned else "www-data", spawned)
+    stack.callback(web.stop)
+    shutil.copy(build + "/hookonce.fcgi", web.path("/usr/local/lib/hookonce"))
+    web.configure(db)
+    return web, lambda: [] if name == "cgid" else web.responders()
+
+
+def configure_php(stack, name, db):
+    """The same for PHP-FPM, which it starts."""
+    web = servers.Instance("apache", "apache-proxy-fcgi.conf", edit=lambda text: text.partition("# --- hookonce")[0] + PHP_ROUTE)
+    stack.callback(web.stop)
+    with open(HERE + "/receiver.php") as f:
+        web.write("/var/www/html/receiver.php", f.read())
+    conf = web.write("/etc/fpm.conf", FPM_CONF.format(dir=web.dir, database=db.url, secret=hook.SECRET, persistent=name not in CONNECT_PER_REQUEST))
+    fpm = deployment.start(stack, [max(glob.glob("/usr/sbin/php-fpm*")), "--nodaemonize", "--fpm-config", conf])
+    hook.wait_for(lambda: os.path.exists(web.path("/run/fpm.sock")), what="PHP-FPM")
+    return web, lambda: deployment.with_descendants([fpm.pid]) - {fpm.pid}
+
+
+class Site:
+    """One receiver behind an Apache of its own, with a new database."""
+
+    def __init__(self, stack, server, name, build):
+        self.server, self.name, self.db, self.sent = server, name, server.database(build), 0
+        self.web, self.responders = configure_php(stack, name, self.db) if name in PHP else configure_hookonce(stack, name, self.db, build)
+        self.web.start()
+
+    def measure(self, connections, events):
+        """Slow cases get fewer events, so that all runs take a similar time."""
+        count = max(connections, events // (4 if connections == 1 else 1) // (20 if self.name in CONNECT_PER_REQUEST else 1))
+        before = self.server.cpu_seconds()
+        load = deployment.send_load(self.web.port, count, connections)
+        postgres_ms = 1000 * (self.server.cpu_seconds() - before) / count
+        self.sent += count
+        rows = self.db.counts("webhook_inbox", "ledger_entries", "outbox")
+        assert rows == [self.sent] * 3, "%d events were acknowledged, but the receipts, payments and messages number %s" % (self.sent, rows)
+        return Result(count / load["seconds"], load["p50_ms"], load["p99_ms"], postgres_ms,
+                      statistics.mean([pss_mb(pid) for pid in self.responders()] or [0]))
+
+
+def print_row(label, connections, result, file=sys.stdout):
+    memory = "%.1f" % result.pss_mb if result.pss_mb else "-"
+    print("%-22s %11d %9.0f %10.1f %8.1f %17.2f %13s" % (label, connections, *result[:-1], memory), file=file, flush=True)
+
+
+def report(runs):
+    print("\nMedians. No event was lost or applied twice.")
+    print("receiver               connections  events/s  median ms   p99 ms  PostgreSQL's CPU  PSS, MB, per\n%82s %13s" % ("ms/event", "responder"))
+    for case, results in runs.items():
+        print_row(*case, Result(*map(statistics.median, zip(*results[1:]))))  # the first round warms up
+
+
+def main():
+    parser = deployment.argument_parser(__doc__)
+    parser.add_argument("--rounds", type=deployment.at_least(1), default=3)
+    parser.add_argument("--events", type=deployment.at_least(1), default=1600, help="in each run of a fast receiver with 16 connections")
+    parser.add_argument("--only", choices=SHIPPED + PHP, nargs="+", default=SHIPPED + PHP)
+    args = parser.parse_args()
+    if os.getuid() != 0:
+        print("apache.py is skipped: only root can start the shipped configurations", file=sys.stderr)
+        return
+    subprocess.run([hook.TESTS + "/packages.sh", *PACKAGES], check=True)
+    with deployment.cleanup_stack() as stack:
+        server, sites = deployment.Server(stack, "autovacuum = off"), {}
+        for name in args.only:
+            sites[name] = Site(stack, server, name, hook.BUILD)
+            if args.baseline and name in SHIPPED:
+                sites[name + ", baseline"] = Site(stack, server, name, args.baseline)
+        runs = {(label, connections): [] for connections in (1, 16) for label in sites}
+        for _ in range(1 + args.rounds):
+            for (label, connections), results in runs.items():
+                results.append(sites[label].measure(connections, args.events))
+                print_row(label, connections, results[-1], sys.stderr)
+    report(runs)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,77 @@
+"""What one forward costs PostgreSQL on shared hosting: plain CGI with the archive's configuration, whose drain sends it.
+    [B=BUILD] python3 tests/bench/cgi_forward.py [--forwards N] [--pause SECONDS] [--verbose] [--baseline BUILD]
+
+Each build has two sites, each on a server of its own: one logs its statements, and the other is timed.
+"""
+import statistics
+import time
+
+import deployment
+import hook
+from bench import PATH
+from sink_receiver import Receiver
+
+ARCHIVE_CONF = hook.ROOT + "/httpd-conf/packaging/tarball/home.conf"
+WARM_UP = 2  # forwards that register the sink and fill the server's caches
+
+
+class Site:
+    def __init__(self, stack, build, *settings):
+        self.server = deployment.Server(stack, "autovacuum = off", *settings)
+        self.build, self.db, self.receiver, self.sent = build, self.server.database(build), Receiver(), []
+        with open(ARCHIVE_CONF) as f:
+            conf = f.read().replace("\ndatabase =", "\ndatabase = " + self.db.url).replace("\nsecret =", "\nsecret = " + hook.SECRET)
+        self.env = self.server.site(conf + deployment.forward_to(self.receiver))
+        self.resident = self.server.processes()
+
+    def forward(self):
+        """Delivers an event, and waits until its drain has disconnected. Asking the server would add to its work."""
+        self.sent.append("evt_%d" % len(self.sent))
+        body = deployment.sample_event(id=self.sent[-1])
+        response = hook.cgi(self.env, hook.signed(body, path=PATH), body, program=self.build + "/hookonce.fcgi")
+        assert response.status == 200, response
+        hook.wait_for(lambda: len(self.receiver.deliveries) >= len(self.sent), what="the forward")
+        hook.wait_for(lambda: self.server.processes() <= self.resident, 30, "the end of the drain")
+
+
+class Measurement:
+    def __init__(self, stack, build):
+        self.timed, self.logged = self.sites = Site(stack, build), Site(stack, build, "log_statement = all")
+        for site in self.sites * WARM_UP:
+            site.forward()
+        self.logged.server.take_counts()
+        self.counts, self.cpu_before = [], self.timed.server.cpu_seconds()
+
+    def forward(self, verbose):
+        for site in self.sites:
+            site.forward()
+        self.counts.append(self.logged.server.take_counts(verbose))
+
+    def figures(self):
+        cpu_ms = 1000 * (self.timed.server.cpu_seconds() - self.cpu_before)
+        for site in self.sites:
+            deployment.check_forwards(site.db, site.receiver, site.sent)
+        statements, transactions = zip(*self.counts)
+        return {"Statements, median": statistics.median(statements), "Statements, maximum": max(statements),
+                "Transactions, median": statistics.median(transactions), "PostgreSQL's CPU in ms, mean": cpu_ms / len(self.counts)}
+
+
+def main():
+    parser = deployment.argument_parser(__doc__)
+    parser.add_argument("--forwards", type=deployment.at_least(1), default=15)
+    parser.add_argument("--pause", type=deployment.at_least(0), default=6, help="seconds between a site's deliveries")
+    parser.add_argument("--verbose", action="store_true", help="print the statements of each forward")
+    args = parser.parse_args()
+    with deployment.cleanup_stack() as stack:
+        runs = {name: Measurement(stack, build) for name, build in deployment.builds(args).items()}
+        for _ in range(args.forwards):
+            for run in runs.values():
+                time.sleep(args.pause / len(runs))
+                run.forward(args.verbose)
+        results = {name: run.figures() for name, run in runs.items()}
+    print("Per forward, of %d that were %d s apart. Each arrived exactly once." % (args.forwards, args.pause))
+    deployment.print_comparison(results)
+
+
+if __name__ == "__main__":
+    main()
