@@ -127,11 +127,11 @@ def without_timeouts(one):
 
 
 @contextlib.contextmanager
-def under_callgrind(directory, server):
+def under_callgrind(directory, server, dump="--dump-before=pg_sleep"):
     postgres = hook.psql(server, "SELECT setting FROM pg_config WHERE name = 'BINDIR'")[0][0] + "/postgres"
     hook.cluster("stop", directory)
     user = {"user": "postgres", "group": "postgres"} if os.getuid() == 0 else {}
-    with subprocess.Popen(["valgrind", "-q", "--tool=callgrind", "--dump-before=pg_sleep", "--callgrind-out-file=%s/counts.%%p" % directory,
+    with subprocess.Popen(["valgrind", "-q", "--tool=callgrind", dump, "--callgrind-out-file=%s/counts.%%p" % directory,
                            postgres, "-D", directory + "/data", "-c", "log_min_messages=panic"], cwd="/", **user) as process:
         try:
             hook.wait_for(lambda: subprocess.run(["pg_isready", "-q", "-d", server]).returncode == 0, 120)
@@ -140,34 +140,53 @@ def under_callgrind(directory, server):
             process.terminate()
 
 
-def replay(directory, startup, steps):
-    """Returns the instructions per event in each cell."""
-    def exchange(data, trips):
-        session.sendall(data)
+class Replay:
+    """A session with the server under callgrind."""
+
+    def __init__(self, directory, startup):
+        self.directory, self.socket = directory, socket.socket(socket.AF_UNIX)
+        self.socket.connect(directory + "/sock" + SOCKET)
+        self.stream = self.socket.makefile("rb")
+        self.exchange(startup, 1)
+
+    def exchange(self, data, trips):
+        self.socket.sendall(data)
         while trips > 0:
-            one = message(stream)
+            one = message(self.stream)
             assert one[:1] not in (b"", b"E"), one
             trips -= one[:1] == b"Z"
 
-    def mark():
-        exchange(b"Q" + struct.pack("!I", 4 + len(MARK)) + MARK, 1)
-        newest = max(glob.glob(directory + "/counts.*.*"), key=lambda path: int(path.rsplit(".", 1)[1]))
-        with open(newest) as f:
-            return int(re.search(r"^summary: (\d+)", f.read(), re.M)[1])
+    def send(self, messages):
+        """Returns the counts that callgrind has written meanwhile."""
+        self.exchange(b"".join(map(without_timeouts, messages)), round_trips(messages))
+        counts = []
+        for path in sorted(glob.glob(self.directory + "/counts.*.*"), key=lambda path: int(path.rsplit(".", 1)[1])):
+            with open(path) as f:
+                counts.append(int(re.search(r"^summary: (\d+)", f.read(), re.M)[1]))
+            os.remove(path)
+        return counts
 
+    def mark(self):
+        """Returns the instructions since the previous mark."""
+        return self.send([b"Q" + struct.pack("!I", 4 + len(MARK)) + MARK])[-1]
+
+    def close(self):
+        self.stream.close()
+        self.socket.close()
+
+
+def replay(directory, startup, steps):
+    """Returns the instructions per event in each cell."""
     totals = dict.fromkeys(CELLS, 0)
-    with socket.socket(socket.AF_UNIX) as session:
-        session.connect(directory + "/sock" + SOCKET)
-        stream = session.makefile("rb")
-        exchange(startup, 1)
+    with contextlib.closing(Replay(directory, startup)) as session:
         for cell, group in itertools.groupby(steps, lambda step: step[1]):
             if cell is not None:
-                mark()
+                session.mark()
             for messages, _ in group:
-                exchange(b"".join(map(without_timeouts, messages)), round_trips(messages))
+                session.send(messages)
             if cell is not None:
-                with_mark = mark()
-                totals[cell] += with_mark - mark()
+                with_mark = session.mark()
+                totals[cell] += with_mark - session.mark()
     return {cell: total / EVENTS for cell, total in totals.items()}
 
 
