@@ -4,8 +4,8 @@
 -- the spool, reconcile, a worker or a preview. PostgreSQL pays for a statement's size at every
 -- execution, so statement.c joins only the parts that an event needs, in the order of this file:
 --
---   1. The events: one, a batch or a list.
---   2. The function that is bound to each, and the state that its receipt gets.
+--   1. The events (one, a batch or a list), and the state that each receipt gets.
+--   2. The function that is bound to each, on which that state depends.
 --   3. The receipt, "written": an INSERT, or an UPDATE if it was stored earlier.
 --   4. The effect of a handler in C, or the review of a parked event.
 --   5. The forwards, if the endpoint has any.
@@ -17,8 +17,14 @@
 -- Rare cases stay out of the statement: it leaves such an event alone and returns no row for it.
 -- receive.c then runs receive_redelivery, at the end of this file.
 --
--- The parts are written for one event. One rule derives the form for a batch: the parameters
--- become arrays and get the subscript [n], and the lines marked --batch supply n.
+-- The parts are written for one event. The forms for several events are derived from them:
+--
+--   Batch: $2 is an array, and becomes $2[n]. The lines marked --batch supply n.
+--   List:  $2 becomes the column "$2" of receive_given_list.
+--
+-- Each part reads the parameters itself, because passing them through subqueries makes planning
+-- much more expensive. PostgreSQL plans the statement for every delivery under plain CGI, and
+-- whenever a pooled session changes to another site's schema (tests/bench/planning.py).
 --
 -- A user's handler in C adds its own WITH queries. It may use any name but bound, written, receipt
 -- and those that begin with hookonce_.
@@ -27,51 +33,57 @@
 --   $1 provider, $10 rules for redeliveries and forwards (these two are never arrays)
 --   $2 endpoint, $3 event id, $4 type, $5 payload, $6 exact bytes, $7 account, $8 livemode,
 --   $9 request context
---   $11 to $24 belong to the handler in C
---   $25 to $31 are named in the first part; $32 is described at receive_update
+--   $11 to $24 belong to the handler in C; $25 whether the event has one
+--   $26 to $28 the receipt's state: without a bound function, with one, with one that may share
+--   a transaction
+--   $29 reason for last_error, $30 microseconds until a worker may claim the receipt
+--   $31 the event's id in an earlier release; $32 is described at receive_update
 
 
--- 1. The events ----------------------------------------------------------------------------------
+-- 1. The events and their states -----------------------------------------------------------------
+
+-- name: receive_state
+-- The caller says which state the receipt gets for each kind of binding (the table in statement.c):
+-- processed, ignored, waiting, failing or parked. An event whose state is null is left out.
+WITH hookonce_event AS MATERIALIZED (
+    SELECT *, CASE WHEN handler IS NULL THEN $26 WHEN shared_transaction THEN $28 ELSE $27 END AS state
 
 -- name: receive_given
-WITH hookonce_given AS NOT MATERIALIZED (
-    SELECT $1 AS provider, $2 AS endpoint, $3 AS event_id, $4 AS event_type, $5 AS payload,
-           $6 AS raw_body, $7 AS account, $8 AS livemode, $9 AS request,
-           $25 AS has_c_handler, $26 AS if_unbound, $27 AS if_bound, $28 AS if_shared,
-           $29 AS reason, $30 AS delay_us, $31 AS older_id
-      -- Without the subquery, PostgreSQL would plan the statement again for each length.
-      --batch FROM unnest((SELECT $3)) WITH ORDINALITY AS ids (id, n)
-)
+      FROM (SELECT $1 AS provider, $4 AS event_type, $25 AS has_c_handler
+            -- Without the subquery, PostgreSQL would plan the statement again for each length.
+            --batch , n FROM unnest((SELECT $3)) WITH ORDINALITY AS ids (id, n)
+           ) AS given
 
 -- name: receive_given_list
 -- A list may have thousands of elements, for which subscripts would take quadratic time. Its
--- receipts are locked in key order, which prevents deadlocks; delay_us keeps the order of the list
+-- receipts are locked in key order, which prevents deadlocks; $30 keeps the order of the list
 -- for workers. Two kinds of elements are left to receive_redelivery: those that repeat an id, and
 -- those whose receipt a running handler may have locked.
--- The elements share the request context, so here $9 is not an array.
-WITH hookonce_given AS (
-    SELECT $1 AS provider, $9 AS request, * FROM (
-        SELECT DISTINCT ON (event_id COLLATE "C") *
-          FROM unnest((SELECT $2), (SELECT $3), (SELECT $4), (SELECT $5), (SELECT $6), (SELECT $7),
-                      (SELECT $8), (SELECT $25), (SELECT $26), (SELECT $27), (SELECT $28),
-                      (SELECT $29), (SELECT $30), (SELECT $31))
-               AS e (endpoint, event_id, event_type, payload, raw_body, account, livemode,
-                     has_c_handler, if_unbound, if_bound, if_shared, reason, delay_us, older_id)
-         WHERE (SELECT processed_at IS NULL FROM webhook_inbox AS w
-                 WHERE (w.provider, w.endpoint, w.event_id) = ($1, e.endpoint, e.event_id)) IS NOT TRUE
-         ORDER BY event_id COLLATE "C", delay_us) AS elements
-)
+-- The elements share the request context, so here $9 is not an array and stays a parameter.
+      FROM (SELECT DISTINCT ON ("$3" COLLATE "C")
+                   $1 AS provider, "$4" AS event_type, "$25" AS has_c_handler, *
+              FROM unnest((SELECT $2), (SELECT $3), (SELECT $4), (SELECT $5), (SELECT $6),
+                          (SELECT $7), (SELECT $8), (SELECT $25), (SELECT $26), (SELECT $27),
+                          (SELECT $28), (SELECT $29), (SELECT $30), (SELECT $31))
+                   AS e ("$2", "$3", "$4", "$5", "$6", "$7", "$8",
+                         "$25", "$26", "$27", "$28", "$29", "$30", "$31")
+             WHERE (SELECT processed_at IS NULL FROM webhook_inbox
+                     WHERE (provider, endpoint, event_id) = ($1, "$2", "$3")) IS NOT TRUE
+             ORDER BY "$3" COLLATE "C", "$30") AS given
+
+-- name: receive_bound
+-- Replaces step 1 in statements that need only the choice of binding (statement_with_binding).
+, bound AS (
+    SELECT * FROM hookonce_given AS given
 
 
--- 2. The handler and the state -------------------------------------------------------------------
+-- 2. The bound function --------------------------------------------------------------------------
 
 -- name: receive_binding
 -- Finds the SQL function that is bound to each event's type; handler is null if there is none. The
 -- most specific binding wins, and only an exact one replaces a handler in C. Because the statement
 -- makes this choice itself, a new binding applies from its COMMIT on.
-, bound AS (
-    SELECT given.*, handler, shared_transaction
-      FROM hookonce_given AS given LEFT JOIN LATERAL (
+      LEFT JOIN LATERAL (
            SELECT handler, shared_transaction FROM webhook_handlers AS b
             WHERE b.provider = given.provider
               AND (b.event_type = given.event_type
@@ -87,17 +99,7 @@ WITH hookonce_given AS (
 
 -- name: receive_any_binding
 -- Saves that look-up where the state is the same for every binding, as in mode async.
-, bound AS (SELECT *, NULL AS handler, false AS shared_transaction FROM hookonce_given)
-
--- name: receive_state
--- The caller says which state the receipt gets for each kind of binding (the table in statement.c):
--- processed, ignored, waiting, failing or parked. An event whose state is null is left out.
-, hookonce_event AS (
-    SELECT * FROM bound, LATERAL (
-           SELECT CASE WHEN handler IS NULL THEN if_unbound
-                       WHEN shared_transaction THEN if_shared
-                       ELSE if_bound END AS state
-           OFFSET 0) AS once -- without OFFSET, PostgreSQL would repeat the CASE at each use
+      CROSS JOIN (SELECT NULL AS handler, false AS shared_transaction) AS binding
 )
 
 
@@ -108,19 +110,19 @@ WITH hookonce_given AS (
     INSERT INTO webhook_inbox AS w (provider, endpoint, event_id, event_type, payload, raw_body,
                                     account, livemode, request,
                                     outcome, processed_at, available_at, attempts, last_error)
-    SELECT provider, endpoint, event_id, event_type, payload, raw_body, account, livemode, request,
-           CASE WHEN state IN ('processed', 'ignored') THEN state END,
-           CASE WHEN state IN ('processed', 'ignored') THEN now() END,
+    SELECT $1, $2, $3, $4, $5, $6, $7, $8, $9,
+           CASE WHEN state = ANY ('{processed,ignored}') THEN state END,
+           CASE WHEN state = ANY ('{processed,ignored}') THEN now() END,
            CASE WHEN state = 'parked' THEN 'infinity'
-                ELSE now() + delay_us::float8 * interval '1 microsecond' END,
+                ELSE now() + $30::float8 * interval '1 microsecond' END,
            CASE WHEN state = 'failing' THEN 1 ELSE 0 END,
            -- The reason is void if a function takes the place of the handler in C that gave it.
-           CASE WHEN state = if_unbound THEN reason END
+           CASE WHEN state = $26 THEN $29 END
       FROM hookonce_event
      WHERE state IS NOT NULL
 -- name: receive_unless_older
        -- Optional: an earlier release may have stored this event under another id.
-       AND (older_id IS NULL OR NOT hookonce_has_receipt(provider, endpoint, older_id))
+       AND ($31 IS NULL OR NOT hookonce_has_receipt($1, $2, $31))
 -- name: receive_on_conflict
         -- A concurrent delivery of the same event waits here until the first one has ended. After
         -- a COMMIT it finds the receipt and only counts itself; after a ROLLBACK it inserts its own.
@@ -153,14 +155,14 @@ WITH hookonce_given AS (
 -- $32 is the attempt that the caller has claimed: 0 if it holds no claim, null for a preview.
 , written AS (
     UPDATE webhook_inbox AS w
-       SET outcome = CASE WHEN state IN ('processed', 'ignored') THEN state END,
-           processed_at = CASE WHEN state IN ('processed', 'ignored') THEN now() END,
+       SET outcome = CASE WHEN state = ANY ('{processed,ignored}') THEN state END,
+           processed_at = CASE WHEN state = ANY ('{processed,ignored}') THEN now() END,
            available_at = CASE state WHEN 'parked' THEN 'infinity'
                                      WHEN 'failing'
-                                     THEN now() + delay_us::float8 * interval '1 microsecond'
+                                     THEN now() + $30::float8 * interval '1 microsecond'
                                      ELSE w.available_at END,
            attempts = w.attempts + (state = 'failing')::integer,
-           last_error = CASE WHEN state = if_unbound THEN reason END
+           last_error = CASE WHEN state = $26 THEN $29 END
       FROM hookonce_event
      WHERE (w.provider, w.endpoint, w.event_id) = ($1, $2, $3) AND state IS NOT NULL
        -- Inside CASE, "processed_at IS NULL" cannot lead the planner to the index of the backlog.
@@ -219,12 +221,11 @@ UNION ALL
 -- name: receive_forward
 -- Queues the forwards of new receipts in the outbox, in the order of a list, and returns a row for
 -- each. An ordered forward takes its place in the queue here, before any handler runs.
-SELECT hookonce_forward($1, endpoint, array_agg(event_id ORDER BY delay_us), $10 -> 'forward'),
-       'forwarded'
-  FROM hookonce_given
+SELECT hookonce_forward($1, $2, array_agg($3 ORDER BY $30), $10 -> 'forward'), 'forwarded'
+  FROM hookonce_event
  -- With IS TRUE, PostgreSQL uses a hash table. A join might take quadratic time for a long list.
- WHERE (event_id IN (SELECT event_id FROM written WHERE outcome <> 'duplicate')) IS TRUE
- GROUP BY endpoint
+ WHERE ($3 IN (SELECT event_id FROM written WHERE outcome <> 'duplicate')) IS TRUE
+ GROUP BY $2
 UNION ALL
 
 

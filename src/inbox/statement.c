@@ -8,13 +8,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-extern const char receive_given_sql[], receive_given_list_sql[], receive_binding_sql[],
-    receive_most_specific_sql[], receive_binding_end_sql[], receive_any_binding_sql[],
-    receive_state_sql[], receive_insert_sql[], receive_unless_older_sql[],
-    receive_on_conflict_sql[], receive_row_for_effect_sql[], receive_insert_end_sql[],
-    receive_update_sql[], receive_receipt_sql[], receive_receipt_unless_bound_sql[],
-    receive_park_sql[], receive_result_sql[], receive_lock_order_sql[], receive_call_sql[],
-    receive_forward_sql[];
+extern const char receive_given_sql[], receive_given_list_sql[], receive_bound_sql[],
+    receive_binding_sql[], receive_most_specific_sql[], receive_binding_end_sql[],
+    receive_any_binding_sql[], receive_state_sql[], receive_insert_sql[],
+    receive_unless_older_sql[], receive_on_conflict_sql[], receive_row_for_effect_sql[],
+    receive_insert_end_sql[], receive_update_sql[], receive_receipt_sql[],
+    receive_receipt_unless_bound_sql[], receive_park_sql[], receive_result_sql[],
+    receive_lock_order_sql[], receive_call_sql[], receive_forward_sql[];
 
 /* The columns of the result. */
 enum { EVENT_ID, OUTCOME };
@@ -43,7 +43,7 @@ enum { PARTS_MAX = 16 };
 struct form {
     const char *parts[PARTS_MAX];
     int count;
-    bool batch;
+    enum statement_input input;
 };
 
 static void add_part(struct form *form, const char *part)
@@ -51,26 +51,36 @@ static void add_part(struct form *form, const char *part)
     form->parts[form->count++] = part;
 }
 
-/* The rule for batches: activates the lines marked --batch, and in all other lines gives the
- * parameters that differ between events the subscript [n]. */
-static void add_for_batch(struct buf *sql, const char *at)
+static void add_parameter(struct buf *sql, long param, enum statement_input input)
+{
+    if (param == PARAM_PROVIDER || param == PARAM_RULES ||
+        (param == PARAM_REQUEST && input == INPUT_LIST))
+        buf_format(sql, "$%ld", param);
+    else if (input == INPUT_LIST)
+        buf_format(sql, "\"$%ld\"", param);
+    else
+        buf_format(sql, "$%ld[n]", param);
+}
+
+/* Derives a part's form for a batch or a list: replaces the parameters that differ between events.
+ * A batch also gets the lines marked --batch, as they are. */
+static void add_for_several(struct buf *sql, const char *at, enum statement_input input)
 {
     static const char mark[] = "--batch";
 
     while (*at != '\0') {
         size_t len = 1 + strcspn(at + 1, "$-");
-        long param = 0;
 
-        if (strncmp(at, mark, strlen(mark)) == 0) {
+        if (input == INPUT_BATCH && strncmp(at, mark, strlen(mark)) == 0) {
             at += strlen(mark);
             len = strcspn(at, "\n");
+            buf_add(sql, at, len);
         } else if (at[0] == '$' && isdigit((unsigned char)at[1])) {
             len = 1 + strspn(at + 1, "0123456789");
-            param = strtol(at + 1, NULL, 10);
+            add_parameter(sql, strtol(at + 1, NULL, 10), input);
+        } else {
+            buf_add(sql, at, len);
         }
-        buf_add(sql, at, len);
-        if (param > PARAM_PROVIDER && param != PARAM_RULES)
-            buf_text(sql, "[n]");
         at += len;
     }
 }
@@ -81,10 +91,11 @@ static char *join_parts(const struct form *form)
 
     buf_init(&sql, INT_MAX);
     for (int i = 0; i < form->count; i++) {
-        if (form->batch)
-            add_for_batch(&sql, form->parts[i]);
+        if (form->input == INPUT_EVENT || form->parts[i] == receive_given_list_sql)
+            buf_text(&sql, form->parts[i]);
         else
-            buf_format(&sql, "%s\n", form->parts[i]);
+            add_for_several(&sql, form->parts[i], form->input);
+        buf_text(&sql, "\n");
     }
     if (buf_failed(&sql))
         buf_release(&sql);
@@ -104,7 +115,7 @@ static const char *text_of(const struct form *form)
     struct known *known;
 
     for (known = all; known != NULL; known = known->next) {
-        if (known->form.batch == form->batch &&
+        if (known->form.input == form->input &&
             memcmp(known->form.parts, form->parts, sizeof(form->parts)) == 0)
             return known->text;
     }
@@ -142,15 +153,15 @@ static void add_insert(struct form *form, const struct statement_needs *needs)
 /* Takes the six steps of receive.sql. */
 const char *statement_text(enum statement_input input, const struct statement_needs *needs)
 {
-    struct form form = {.batch = input == INPUT_BATCH};
+    struct form form = {.input = input};
 
+    add_part(&form, receive_state_sql);
     add_part(&form, input == INPUT_LIST ? receive_given_list_sql : receive_given_sql);
 
     if (needs->binding)
         add_binding(&form, needs->most_specific);
     else
         add_part(&form, receive_any_binding_sql);
-    add_part(&form, receive_state_sql);
 
     if (needs->update)
         add_part(&form, receive_update_sql);
@@ -161,7 +172,7 @@ const char *statement_text(enum statement_input input, const struct statement_ne
         add_part(&form, needs->call ? receive_receipt_unless_bound_sql : receive_receipt_sql);
     if (needs->effect != NULL)
         add_part(&form, needs->effect);
-    if (form.batch && needs->effect == invoice_effect_sql)
+    if (input == INPUT_BATCH && needs->effect == invoice_effect_sql)
         add_part(&form, receive_lock_order_sql);
 
     if (needs->forward)
@@ -173,9 +184,10 @@ const char *statement_text(enum statement_input input, const struct statement_ne
 
 const char *statement_with_binding(const char *before, const char *after)
 {
-    struct form form = {0};
+    struct form form = {.input = INPUT_EVENT};
 
     add_part(&form, before);
+    add_part(&form, receive_bound_sql);
     add_binding(&form, true);
     add_part(&form, after);
     return text_of(&form);

@@ -44,9 +44,9 @@ MUTANTS = {
          ["receive/test_event_keys.py::Recurring::test_replay_after_the_window"]),
         ("an old signature brings another event", [("src/inbox/signature_reuse.c", "status = ST_SIG_REUSED;", "status = ST_OK;")],
          ["receive/test_retry_defaults.py::SignatureReuse::test_token"]),
-        ("a batch overlooks an older id", [("src/inbox/receive.sql", "older_id IS NULL OR NOT", "handler IS NULL OR older_id IS NULL OR NOT")],
+        ("a batch overlooks an older id", [("src/inbox/receive.sql", "$31 IS NULL OR NOT", "handler IS NULL OR $31 IS NULL OR NOT")],
          ["receive/test_batches.py::Batches::test_older_ids"]),
-        ("a batched function overlooks an older id", [("src/inbox/receive.sql", "older_id IS NULL OR NOT", "handler IS NOT NULL OR older_id IS NULL OR NOT")],
+        ("a batched function overlooks an older id", [("src/inbox/receive.sql", "$31 IS NULL OR NOT", "handler IS NOT NULL OR $31 IS NULL OR NOT")],
          ["receive/test_batches.py::Batches::test_older_ids"]),
         ("a function shares a transaction after opting out", [("src/inbox/statement.c", "expected == BINDING_NONE || expected == BINDING_SHARED", "expected == BINDING_NONE")],
          ["receive/test_batches.py::Batches::test_functions_share_a_round_trip"]),
@@ -62,7 +62,7 @@ MUTANTS = {
     4: (
         ("the last status told stays", [("src/inbox/handler_invoice.sql", "WHEN i.status IN ('paid', 'void') THEN i.status", "WHEN true THEN excluded.status")],
          ["handler_invoice/any_order_of_a_paid_invoice", "handler_invoice/any_order_of_a_void_invoice"]),
-        ("a list's forwards are out of order", [("src/inbox/receive.sql", "event_id ORDER BY delay_us", "event_id")],
+        ("a list's forwards are out of order", [("src/inbox/receive.sql", "$3 ORDER BY $30", "$3")],
          ["receive/test_lists.py::Lists::test_forwards_keep_the_order"]),
     ),
     5: (
