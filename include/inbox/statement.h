@@ -39,7 +39,7 @@ struct item_states {
 /* The optional parts of a statement. */
 struct statement_needs {
     bool binding;       /* look for a bound function */
-    bool most_specific; /* choose among several bindings that match */
+    bool exact_only;    /* no pattern applies, because the event has a handler in C */
     bool update;        /* the receipt is stored already */
     bool older_id;      /* look for a receipt under the event's older id */
     const char *effect; /* of a handler in C, or for a parked event; NULL: none */

@@ -17,8 +17,8 @@
       --batch WHERE $11[n] IS NOT NULL
         -- The update has no WHERE, so that the invoice is always locked and returned.
         ON CONFLICT (id) DO UPDATE SET
-           status = CASE WHEN i.status IN ('paid', 'void') THEN i.status
-                         WHEN excluded.status IN ('paid', 'void') THEN excluded.status
+           status = CASE WHEN i.status = ANY ('{paid,void}') THEN i.status
+                         WHEN excluded.status = ANY ('{paid,void}') THEN excluded.status
                          WHEN 'uncollectible' IN (i.status, excluded.status) THEN 'uncollectible'
                          WHEN 'open' IN (i.status, excluded.status) THEN 'open'
                          ELSE 'draft' END,

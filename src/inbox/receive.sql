@@ -87,8 +87,12 @@ WITH hookonce_event AS MATERIALIZED (
            SELECT handler, shared_transaction FROM webhook_handlers AS b
             WHERE b.provider = given.provider
               AND (b.event_type = given.event_type
+-- name: receive_patterns
+                   -- Optional: a single event with a handler in C goes without it.
                    OR NOT has_c_handler AND right(b.event_type, 1) = '*'
-                      AND starts_with(given.event_type, left(b.event_type, -1)))
+                      AND starts_with(given.event_type, left(b.event_type, -1))
+-- name: receive_matches_end
+                  )
 -- name: receive_most_specific
             -- Optional: needed only if patterns can match and the function is called. The exact
             -- binding becomes null and comes first, and then the longest pattern.

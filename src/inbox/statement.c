@@ -9,12 +9,13 @@
 #include <string.h>
 
 extern const char receive_given_sql[], receive_given_list_sql[], receive_bound_sql[],
-    receive_binding_sql[], receive_most_specific_sql[], receive_binding_end_sql[],
-    receive_any_binding_sql[], receive_state_sql[], receive_insert_sql[],
-    receive_unless_older_sql[], receive_on_conflict_sql[], receive_row_for_effect_sql[],
-    receive_insert_end_sql[], receive_update_sql[], receive_receipt_sql[],
-    receive_receipt_unless_bound_sql[], receive_park_sql[], receive_result_sql[],
-    receive_lock_order_sql[], receive_call_sql[], receive_forward_sql[];
+    receive_binding_sql[], receive_patterns_sql[], receive_matches_end_sql[],
+    receive_most_specific_sql[], receive_binding_end_sql[], receive_any_binding_sql[],
+    receive_state_sql[], receive_insert_sql[], receive_unless_older_sql[],
+    receive_on_conflict_sql[], receive_row_for_effect_sql[], receive_insert_end_sql[],
+    receive_update_sql[], receive_receipt_sql[], receive_receipt_unless_bound_sql[],
+    receive_park_sql[], receive_result_sql[], receive_lock_order_sql[], receive_call_sql[],
+    receive_forward_sql[];
 
 /* The columns of the result. */
 enum { EVENT_ID, OUTCOME };
@@ -37,7 +38,7 @@ static const struct item_states action_states[] = {
 
 /* The text */
 
-enum { PARTS_MAX = 16 };
+enum { PARTS_MAX = 18 };
 
 /* The parts of a statement, in their order. */
 struct form {
@@ -131,10 +132,13 @@ static const char *text_of(const struct form *form)
     return known->text;
 }
 
-static void add_binding(struct form *form, bool most_specific)
+static void add_binding(struct form *form, bool exact_only, bool most_specific)
 {
     add_part(form, receive_binding_sql);
-    if (most_specific)
+    if (!exact_only)
+        add_part(form, receive_patterns_sql);
+    add_part(form, receive_matches_end_sql);
+    if (!exact_only && most_specific)
         add_part(form, receive_most_specific_sql);
     add_part(form, receive_binding_end_sql);
 }
@@ -159,7 +163,7 @@ const char *statement_text(enum statement_input input, const struct statement_ne
     add_part(&form, input == INPUT_LIST ? receive_given_list_sql : receive_given_sql);
 
     if (needs->binding)
-        add_binding(&form, needs->most_specific);
+        add_binding(&form, needs->exact_only, needs->call);
     else
         add_part(&form, receive_any_binding_sql);
 
@@ -188,7 +192,7 @@ const char *statement_with_binding(const char *before, const char *after)
 
     add_part(&form, before);
     add_part(&form, receive_bound_sql);
-    add_binding(&form, true);
+    add_binding(&form, false, true);
     add_part(&form, after);
     return text_of(&form);
 }
@@ -366,7 +370,7 @@ enum status item_prepare(struct receive_item *item)
     bind_states(item);
     item->needs.binding = needs_binding(item);
     item->needs.call = needs_call(item);
-    item->needs.most_specific = item->needs.call && receipt->handler == NULL;
+    item->needs.exact_only = receipt->handler != NULL;
     item->sql = statement_text(INPUT_EVENT, &item->needs);
     return item->sql == NULL ? ST_NOMEM : status;
 }

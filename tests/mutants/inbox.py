@@ -60,7 +60,7 @@ MUTANTS = {
          ["inbox/older_id"]),
     ),
     4: (
-        ("the last status told stays", [("src/inbox/handler_invoice.sql", "WHEN i.status IN ('paid', 'void') THEN i.status", "WHEN true THEN excluded.status")],
+        ("the last status told stays", [("src/inbox/handler_invoice.sql", "WHEN i.status = ANY ('{paid,void}') THEN i.status", "WHEN true THEN excluded.status")],
          ["handler_invoice/any_order_of_a_paid_invoice", "handler_invoice/any_order_of_a_void_invoice"]),
         ("a list's forwards are out of order", [("src/inbox/receive.sql", "$3 ORDER BY $30", "$3")],
          ["receive/test_lists.py::Lists::test_forwards_keep_the_order"]),
