@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-extern const char schema_objects_sql[], repair_plan_sql[], repair_has_table_sql[],
-    repair_prepare_sql[];
+extern const char schema_objects_sql[], repair_catalogue_sql[], repair_intact_sql[],
+    repair_plan_sql[], repair_has_table_sql[], repair_prepare_sql[];
 
 /* The first round drops and records, the second creates, and the third finds nothing to do. */
 enum { ROUNDS = 3, JSON_MAX = 1 << 21 };
@@ -89,13 +89,14 @@ enum status repair_query(struct db *db, const char *sql, const struct db_params 
     return status;
 }
 
-/* Plans the next round. filled: the array of tables that have rows; NULL: not known yet. */
-static enum status query_plan(struct db *db, const struct repair *repair, const char *filled,
-                              struct db_rows **plan)
+/* Runs repair_catalogue_sql with an ending. filled: the array of tables that have rows; NULL: not
+ * known yet. */
+static enum status compare(struct db *db, const char *ending, const struct repair *repair,
+                           const char *filled, struct db_rows **plan)
 {
     struct db_params params = {0};
     struct db_rows *versions = NULL, *origins = NULL;
-    struct buf json;
+    struct buf json, sql;
     enum status status = read_table(db, "hookonce_versions", false, versions_sql, &versions);
 
     *plan = NULL;
@@ -111,8 +112,12 @@ static enum status query_plan(struct db *db, const struct repair *repair, const 
     db_text(&params, filled);
     db_bool(&params, repair->recreate);
     db_text(&params, origins != NULL ? db_value(origins, 0, 0) : NULL);
+    buf_init(&sql, JSON_MAX);
+    buf_format(&sql, "%s%s", repair_catalogue_sql, ending);
     if (status == ST_OK)
-        status = buf_failed(&json) ? ST_NOMEM : repair_query(db, repair_plan_sql, &params, plan);
+        status = buf_failed(&json) || buf_failed(&sql) ? ST_NOMEM
+                                                       : repair_query(db, sql.data, &params, plan);
+    buf_release(&sql);
     buf_release(&json);
     db_rows_free(origins);
     db_rows_free(versions);
@@ -130,7 +135,7 @@ static enum status plan_with_rows(struct db *db, const struct repair *repair, st
     if (status != ST_OK)
         return status;
     db_rows_free(*plan);
-    status = query_plan(db, repair, db_value(filled, 0, 0), plan);
+    status = compare(db, repair_plan_sql, repair, db_value(filled, 0, 0), plan);
     db_rows_free(filled);
     return status;
 }
@@ -154,8 +159,13 @@ static bool is_empty(const struct db_rows *plan)
 enum status repair_check(struct db *db, struct repair *repair)
 {
     struct db_rows *plan;
-    enum status status = query_plan(db, repair, NULL, &plan);
+    enum status status = compare(db, repair_intact_sql, repair, NULL, &plan);
+    bool done = status != ST_OK || db_true(plan, 0, 0);
 
+    db_rows_free(plan);
+    if (done)
+        return status;
+    status = compare(db, repair_plan_sql, repair, NULL, &plan);
     if (status != ST_OK)
         return status;
     take_findings(repair, plan);
@@ -184,7 +194,7 @@ enum status repair_run(struct db *db, struct repair *repair)
     for (int round = 0; status == ST_OK && !done && round < ROUNDS; round++) {
         struct db_rows *plan;
 
-        status = query_plan(db, repair, NULL, &plan);
+        status = compare(db, repair_plan_sql, repair, NULL, &plan);
         done = status == ST_OK && is_empty(plan);
         if (status == ST_OK && !done)
             status = plan_with_rows(db, repair, &plan);

@@ -12,15 +12,12 @@ SELECT count(*) FROM pg_class
 SET LOCAL row_security = off;
 SET LOCAL check_function_bodies = off
 
--- name: repair_plan
--- Follows schema_objects.sql, and compares the catalogue with that list. An object that is missing or differs is
--- restored by running its statements again.
+-- name: repair_catalogue
+-- Follows schema_objects.sql, and finds the objects of that list in the catalogue. Either repair_intact or repair_plan
+-- completes the statement.
 -- $1: the migrations, as [[version, file, [statement, ...]], ...]. $2: the recorded versions.
 -- $3: the tables that have rows; null if not known yet. $4: lost tables may be created empty.
 -- $5: the number of rows in hookonce_origin; null if the role may not read it.
--- Returns the obstacle (repair.h), the objects concerned, the script that repairs them or removes the
--- obstacle, the query that yields $3, whether the script creates an object that needs grants, the schema,
--- and the lines that report the repair.
 , here AS MATERIALIZED (
   SELECT to_regnamespace(quote_ident(current_schema()))::oid AS schema, $2::integer[] AS recorded,
          coalesce($3::text[], '{}') AS filled,
@@ -66,9 +63,36 @@ SET LOCAL check_function_bodies = off
          LATERAL (SELECT strpos(sql, '$$' || replace(prosrc, E'\r', '') || '$$') > 0) AS compared (same_body)
    WHERE kind = 'function' AND proname = split_part(f.name, '(', 1)::name AND pronamespace = schema
      AND f.name = format('%s(%s)', proname, oidvectortypes(proargtypes))
+)
+
+-- name: repair_intact
+-- Whether all migrations are recorded, and every current object is as they left it. repair_plan would then find nothing,
+-- and merely planning that statement takes longer than all of this one.
+SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $5::integer IS DISTINCT FROM 0 AND (
+  SELECT bool_and(CASE o.kind
+           WHEN 'function' THEN n IN (SELECT n FROM found_functions WHERE same)
+           WHEN 'columns' THEN details <@ columns
+           WHEN 'keys' THEN details <@ keys
+           WHEN 'trigger' THEN (SELECT tgenabled IN ('O', 'A') FROM pg_trigger WHERE tgrelid = r.oid AND tgname = o.name::name)
+           WHEN 'view' THEN same_kind AND (starts_with(o.name, 'hookonce_') OR (
+             SELECT true FROM pg_depend
+              WHERE classid = 'pg_rewrite'::regclass AND objid = (SELECT min(w.oid) FROM pg_rewrite AS w WHERE ev_class = r.oid)
+                AND refobjid = ANY (ARRAY(SELECT oid FROM found_relations WHERE kind = 'table')) LIMIT 1))
+           ELSE same_kind AND (o.name <> 'hookonce_origin'
+                               OR (SELECT atthasdef FROM pg_attribute WHERE attrelid = r.oid AND attname = 'known_as'))
+         END IS TRUE)
+    FROM listed AS o LEFT JOIN found_relations AS r ON r.name = CASE o.kind WHEN 'trigger' THEN details[1] ELSE o.name END
+   WHERE until IS NULL)
+  FROM here
+
+-- name: repair_plan
+-- An object that is missing or differs is restored by running its statements again.
+-- Returns the obstacle (repair.h), the objects concerned, the script that repairs them or removes the
+-- obstacle, the query that yields $3, whether the script creates an object that needs grants, the schema,
+-- and the lines that report the repair.
 
 -- A name such as outbox or invoices proves nothing: the table is hookonce's only if its columns or triggers are.
-), own_tables AS MATERIALIZED (
+, own_tables AS MATERIALIZED (
   SELECT r.*, certain
     FROM here, found_relations AS r,
          LATERAL (SELECT count(*) FILTER (WHERE name <> ALL (columns)), count(*)
