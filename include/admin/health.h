@@ -77,6 +77,7 @@ struct health {
     const struct conf *conf; /* NULL: all endpoints that the database knows, and no sinks */
     struct thresholds thresholds;
     enum status failure; /* unless ST_OK, only the findings and the local spool are valid */
+    bool slow;           /* the failure is that the check ran out of time, after it had connected */
     struct findings findings;
 
     int64_t now; /* seconds since 1970 */

@@ -290,6 +290,8 @@ static enum status print_table(struct db *db, const struct health *health)
     } else {
         print_spools(&health->spools);
         print_outdated_schema(health);
+        if (health->slow)
+            health_report_findings(health, NULL);
     }
     db_rows_free(states);
     db_rows_free(types);

@@ -16,6 +16,7 @@ static const struct {
     [FINDING_CONFIG_SECTION] = {"A section has an error: @", "Misconfigured"},
     [FINDING_SECRET_FILE] = {"A secret of @ cannot be read", "Misconfigured"},
     [FINDING_DATABASE_UNAVAILABLE] = {"The database is unavailable", NULL},
+    [FINDING_CHECK_SLOW] = {"The health check took too long", NULL},
     [FINDING_SCHEMA_UNUSABLE] = {"Tables are missing or not fully usable", NULL},
     [FINDING_SCHEMA_OUTDATED] = {"The database needs a migration", NULL},
     [FINDING_STANDBY_UNSAFE] = {"A failover could lose events", NULL},

@@ -183,7 +183,7 @@ enum status overview_page(struct page *p)
 
     p->code = page_health(p, &health);
     status = overview_render(p, &health);
-    if (health.failure != ST_OK)
+    if (health.failure != ST_OK && !health.slow)
         setup_checklist(p, &health);
     health_release(&health);
     return status;

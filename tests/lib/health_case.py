@@ -17,7 +17,7 @@ import receiver
 
 LEVELS = ["ok", "warning", "critical"]
 NOWHERE = "host=%s dbname=none" % hook.NOWHERE
-UNMEASURED = {"config_unusable", "database_unavailable", "schema_unusable"}  # the check says UNKNOWN
+UNMEASURED = {"config_unusable", "database_unavailable", "check_slow", "schema_unusable"}  # the check says UNKNOWN
 
 
 class Stalled(AssertionError):

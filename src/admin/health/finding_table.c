@@ -14,6 +14,11 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_DATABASE_UNAVAILABLE] =
         {"database_unavailable", "unavailable", "database", REMEDY_DOCTOR,
          "check that PostgreSQL is running and the database setting is correct"},
+    [FINDING_CHECK_SLOW] =
+        {"check_slow", "slow", "database", REMEDY_DOCTOR,
+         "look for locks and long queries in pg_stat_activity; with a large backlog, allow more time: hookonce status --timeout 300",
+         .browser_advice =
+             "have the database checked for locks and long queries, then reload this page"},
     [FINDING_SCHEMA_UNUSABLE] =
         {"schema_unusable", "unusable", "database", REMEDY_MIGRATE,
          "create the tables, and grant the role its privileges with db/roles.sql",

@@ -176,7 +176,11 @@ static void explain_failure(struct health *h, struct db *db, enum status failure
     char error[DB_ERROR_MAX];
 
     snprintf(error, sizeof(error), "%s", db_error(db));
+    /* A step that ignores its own timeout leaves the next one without a connection. */
+    if (failure == ST_DB_LOST && clock_left(db_deadline(db)) <= 0)
+        failure = ST_DB_TIMEOUT;
     begin_failure(h, h->conf, failure);
+    h->slow = failure == ST_DB_TIMEOUT;
     db_require_schema(db, false);
     if (failure == ST_DB_SCHEMA || failure == ST_DB_SQL || failure == ST_DB_SCHEMA_OLD)
         (void)!evaluate_obstacles(h, db);

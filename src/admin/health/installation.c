@@ -85,6 +85,11 @@ void evaluate_failure(struct health *h, const char *error)
         add_outdated_schema(h, SEVERITY_CRITICAL);
         return;
     }
+    if (h->slow) {
+        add_critical(h, FINDING_CHECK_SLOW, "database",
+                     "the database accepted the connection, but the check did not finish in time");
+        return;
+    }
     f.code = h->failure == ST_DB_SCHEMA ? FINDING_SCHEMA_UNUSABLE : FINDING_DATABASE_UNAVAILABLE;
     f.advice = connection_advice(h->failure, error);
     error += strspn(error, "- "); /* the placeholder for a missing SQLSTATE */

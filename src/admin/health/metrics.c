@@ -330,7 +330,7 @@ static void add_state(struct buf *out, const struct health *health)
 {
     if (health->failure == ST_DB_SCHEMA_OLD)
         add_versions(out, health);
-    add_spools(out, &health->spools, health->failure == ST_OK);
+    add_spools(out, &health->spools, health->failure == ST_OK || health->slow);
     add_verdict(out, &health->findings);
 }
 
@@ -340,6 +340,7 @@ enum status metrics_add(struct db *db, const struct health *health, struct buf *
     struct health failed;
 
     health_init(&failed);
+    failed.slow = status == ST_DB_TIMEOUT;
     if (status != ST_OK)
         health_fail(&failed, health->conf, status, db_error(db));
     add_state(out, status == ST_OK ? health : &failed);

@@ -109,6 +109,17 @@ def database_unavailable(t):
 
 
 @scenario
+def check_slow(t):
+    """The views wait for up to a minute, so one of their queries cancels itself, as statement_timeout would."""
+    replace = "CREATE OR REPLACE VIEW webhook_worker_status AS "
+    view = t.db.one("SELECT rtrim(pg_get_viewdef('webhook_worker_status'), ';')")
+    t.db.sql(replace + view + " WHERE (SELECT pg_sleep(60) WHERE pg_cancel_backend(pg_backend_pid())) IS NOT NULL")
+    t.assertIn("[check_slow]: look for locks", t.run_("status").stdout)
+    yield "critical"
+    yield t.db.sql(replace + view)
+
+
+@scenario
 def schema_unusable(t):
     t.configure(database=t.empty_database().url)
     yield "critical"
