@@ -51,7 +51,7 @@ struct thresholds {
 };
 
 #define HEALTH_REJECTED_MIN 3 /* fewer rejections are never reported */
-#define HEALTH_RESULTS_MAX  (46 + CONF_SINKS_MAX)
+#define HEALTH_RESULTS_MAX  (47 + CONF_SINKS_MAX)
 
 struct queue_stats {
     int64_t unprocessed;      /* events, including dead letters */
@@ -87,6 +87,7 @@ struct health {
     int64_t hour_failed, hour_rejected; /* 5xx and 4xx responses of the configured endpoints */
     struct sink_backlog sinks[CONF_SINKS_MAX];
     int sink_count;
+    const char *backlog_forwards; /* the JSON behind :backlog_forwards (admin/backlog.sql) */
     struct sink_holds holds;
     struct spool_health spools;
     struct db_rows *endpoints;        /* a row for each endpoint; NULL after a failure */
@@ -134,9 +135,11 @@ void health_findings_json(const struct health *health, const char *subject, stru
 enum status health_event_types(struct db *db, struct db_rows **rows) MUST_CHECK;
 
 /* Counts the unfinished events by state, in one row. Unlike queue_stats, this includes those that
- * only wait for a forward. */
+ * only wait for a forward. Like health_traffic, it needs a health that has loaded without failure.
+ */
 enum { STATES_PENDING, STATES_OLDEST_SECONDS, STATES_RETRYING, STATES_PAUSED, STATES_DEAD };
-enum status health_event_states(struct db *db, struct db_rows **rows) MUST_CHECK;
+enum status health_event_states(struct db *db, const struct health *health,
+                                struct db_rows **rows) MUST_CHECK;
 
 /* Columns of health_traffic. */
 enum {
@@ -150,6 +153,7 @@ enum {
 };
 /* Lists each endpoint's last 48 hours. Tenants are added up under their section, except the one
  * that endpoint names; it may be NULL. The caller frees the rows. */
-enum status health_traffic(struct db *db, const char *endpoint, struct db_rows **rows) MUST_CHECK;
+enum status health_traffic(struct db *db, const struct health *health, const char *endpoint,
+                           struct db_rows **rows) MUST_CHECK;
 
 #endif

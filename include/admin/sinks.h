@@ -23,7 +23,11 @@ struct sink_backlog {
     int64_t resting;        /* dead-lettered */
     int64_t oldest_seconds; /* of the oldest message that is neither dead-lettered nor blocked */
 };
-/* Fills in one entry for each configured sink. */
+/* Totals the queue in one pass, and fills in one entry for each configured sink; conf may be NULL.
+ * Needs an open transaction, whose later statements can use the parts of admin/backlog.sql. */
+enum status sinks_measure(struct db *db, const struct conf *conf,
+                          struct sink_backlog *sinks) MUST_CHECK;
+/* The same in a transaction of its own. */
 enum status sinks_backlog(struct db *db, const struct conf *conf,
                           struct sink_backlog *sinks) MUST_CHECK;
 

@@ -7,7 +7,8 @@
 #include <stdio.h>
 #include <time.h>
 
-extern const char events_subject_sql[];
+extern const char events_subject_sql[], events_page_sql[], events_unfinished_sql[],
+    events_by_view_sql[], events_near_sql[], events_queued_sql[];
 
 #define HOUR     (3600 * EVENTS_SECOND)
 #define FURTHEST (HOUR * 24 * 1000) /* older events are scanned in one period */
@@ -121,8 +122,8 @@ static enum status count_events(struct db *db, const struct events_filter *filte
                      count);
 }
 
-/* Returns the length of the next period. Without a time budget, periods always grow: every query
- * also reads all unsent forwards, so few long periods cost less than many short ones. */
+/* Returns the length of the next period. Without a time budget, periods always grow: a query by
+ * state also reads all unsent forwards, so few long periods cost less than many short ones. */
 static int64_t next_length(const struct events_scan *scan, int64_t length, int64_t took_ms)
 {
     if (took_ms < QUICK_MS)
@@ -150,8 +151,8 @@ static enum status check_budget(struct db *db, struct events_scan *scan, int64_t
     return status;
 }
 
-/* Sorting all matching events would be slow, and the index on received_at cannot provide their
- * order. So this counts backwards until the page is full, and raises filter->since to that time. */
+/* Counts backwards until the page is full, and raises filter->since to that time. Unlike a single
+ * query, this can report its progress, and stop when the time budget is spent. */
 static enum status narrow_period(struct db *db, struct events_filter *filter,
                                  struct events_scan *scan)
 {
@@ -184,7 +185,6 @@ static enum status narrow_period(struct db *db, struct events_filter *filter,
     return db_end(db, status);
 }
 
-/* Such a filter needs no narrowing: unprocessed events are few, and have an index of their own. */
 static bool only_unprocessed(const struct events_filter *filter)
 {
     return filter->cause != NULL ||
@@ -192,22 +192,82 @@ static bool only_unprocessed(const struct events_filter *filter)
             !text_has_word(filter->state, "ignored"));
 }
 
+static enum status ask_within(struct db *db, const char *sql, const struct events_filter *filter,
+                              int64_t wanted, int64_t reach, int64_t *result)
+{
+    struct events_params bound = {0};
+
+    events_bind(&bound, filter);
+    db_int(&bound.params, wanted);
+    db_int(&bound.params, reach);
+    return sql_count(db, sql, &bound.params, result);
+}
+
+/* Sets *since if the newest receipts fill the page. It looks further back only while that costs
+ * less than looking up the receipt of every matching delivery in the queue. */
+static enum status look_near(struct db *db, const struct events_filter *filter, int64_t wanted,
+                             int64_t *since)
+{
+    enum { FIRST_PAGES = 8, GROWTH = 4 };
+    enum status status = view_begin(db);
+
+    for (int64_t reach = FIRST_PAGES * (wanted + 1); status == ST_OK; reach *= GROWTH) {
+        int64_t queued = 0, enough = reach * GROWTH * GROWTH;
+
+        status = ask_within(db, events_near_sql, filter, wanted, reach, since);
+        if (status == ST_OK && *since == 0 && only_unprocessed(filter))
+            status = ask_within(db, events_queued_sql, filter, wanted, enough, &queued);
+        if (queued < enough)
+            break;
+    }
+    return db_end(db, status);
+}
+
+/* The ways to find a page, as definitions of :events_page. */
+static const struct sql_part from_inbox[] = {
+    {"events_page", events_page_sql}, {"candidates", "webhook_inbox"}, {0}};
+static const struct sql_part from_queue[] = {
+    {"events_page", events_page_sql}, {"candidates", events_unfinished_sql}, {0}};
+static const struct sql_part from_view[] = {{"events_page", events_by_view_sql}, {0}};
+
+/* Chooses the cheapest way, and narrows the filter's period for it. */
+static enum status plan_page(struct db *db, struct events_filter *filter, struct events_scan *scan,
+                             const struct sql_part **way)
+{
+    int64_t since = 0;
+    enum status status = look_near(db, filter, (int64_t)scan->offset + scan->limit, &since);
+
+    *way = from_inbox;
+    if (status != ST_OK || since != 0) {
+        filter->since = since;
+        return status;
+    }
+    if (only_unprocessed(filter)) {
+        *way = from_queue;
+        return ST_OK;
+    }
+    if (filter->state != NULL)
+        *way = from_view;
+    return narrow_period(db, filter, scan);
+}
+
 enum status events_list(struct db *db, const struct events_filter *filter, struct events_scan *scan,
                         struct db_rows **rows)
 {
     struct events_filter narrowed = *filter;
     struct events_params bound = {0};
+    struct view view = *scan->view;
     enum status status;
 
     *rows = NULL;
     scan->reached = 0;
-    status = only_unprocessed(filter) ? ST_OK : narrow_period(db, &narrowed, scan);
+    status = plan_page(db, &narrowed, scan, &view.parts);
     if (status != ST_OK)
         return status;
     events_bind(&bound, &narrowed);
     db_int(&bound.params, scan->limit);
     db_int(&bound.params, scan->offset);
-    return view_select(db, scan->view, &bound.params, rows);
+    return view_select(db, &view, &bound.params, rows);
 }
 
 static const char others_sql[] =

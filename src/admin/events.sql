@@ -6,13 +6,66 @@
    FROM webhook_inbox
   WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id))
 
+-- name: events_matching
+-- A part: the event e matches the filters for state and cause. Unlike :event_filter, it looks up only that event.
+(($3::text IS NULL OR e.state = ANY (string_to_array($3, ' ')))
+ AND ($6::text IS NULL OR e.processed_at IS NULL AND (
+        SELECT true FROM webhook_inbox
+         WHERE (provider, endpoint, event_id) = (e.provider, e.endpoint, e.event_id)
+           AND CASE WHEN processed_at IS NULL THEN :receipt_cause_filter END
+        UNION ALL
+        SELECT true FROM hookonce_forwards
+         WHERE (provider, endpoint, event_id) = (e.provider, e.endpoint, e.event_id)
+           AND CASE WHEN finished_at IS NULL THEN :message_cause_filter END
+        LIMIT 1) IS TRUE))
+
 -- name: events_page
--- A part: a relation of the events that match the filters, among them the newest $8 after the offset $9. Unless the
--- filters need each event's state, the page is chosen first, so that only its own forwards are looked up in the queue.
-(SELECT * FROM hookonce_receipts WHERE ($3::text IS NOT NULL OR $6::text IS NOT NULL) AND :event_filter
- UNION ALL
- SELECT event.*
-   FROM (SELECT provider, endpoint, event_id FROM webhook_inbox WHERE $3 IS NULL AND $6 IS NULL AND :event_scope
-          ORDER BY received_at DESC FETCH FIRST ($8::bigint + $9::bigint) ROWS WITH TIES) AS page,
-        LATERAL (SELECT * FROM hookonce_receipts
-                  WHERE (provider, endpoint, event_id) = (page.provider, page.endpoint, page.event_id) LIMIT 1) AS event)
+-- A relation of the newest $8 + $9 events that match the filters. The part :candidates has at least their receipts. These
+-- are sorted first, so that the look-ups end when the page is full.
+(SELECT e.*
+   FROM (SELECT :receipt_columns FROM :candidates AS receipts WHERE :event_scope ORDER BY received_at DESC OFFSET 0) AS w,
+        LATERAL :event_of_receipt AS e
+  WHERE :events_matching
+  ORDER BY w.received_at DESC FETCH FIRST ($8::bigint + $9::bigint) ROWS WITH TIES)
+
+-- name: events_unfinished
+-- Candidates for a cause, or for states of unfinished events, from one pass over the queue. Each error is compared with
+-- the cause only once.
+(WITH work AS (
+   SELECT * FROM :unfinished_work AS work
+    WHERE :endpoint_filter AND CASE WHEN $6::text IS NULL THEN state = ANY (string_to_array($3, ' '))
+                                    ELSE state <> 'waiting' OR last_error IS NOT NULL END
+ ), errors AS MATERIALIZED (
+   SELECT endpoint, last_error, array_agg(provider) AS providers, array_agg(event_id) AS ids FROM work GROUP BY 1, 2
+ )
+ SELECT receipt.*
+   FROM (SELECT DISTINCT unnest(providers) AS provider, endpoint, unnest(ids) AS event_id FROM errors
+          WHERE $6 IS NULL OR :receipt_cause_filter OR :message_cause_filter) AS found,
+        LATERAL (SELECT :receipt_columns FROM webhook_inbox
+                  WHERE (provider, endpoint, event_id) = (found.provider, found.endpoint, found.event_id) OFFSET 0) AS receipt)
+
+-- name: events_by_view
+-- In place of events_page, for states of finished events, which no index finds. The view tells them from the others
+-- without a look-up for each.
+(SELECT * FROM hookonce_receipts WHERE :event_filter)
+
+-- name: events_near
+-- Looks for $8 matching events among the newest $9 receipts. Returns the time of the oldest in microseconds, or 0 if
+-- there are fewer. The subquery hides the limit from PostgreSQL, which would sort the whole period if it expected that
+-- to have fewer receipts.
+SELECT CASE WHEN count(*) = $8 AND min(received_at) BETWEEN 'epoch' AND '9999-01-01'
+            THEN (extract(epoch FROM min(received_at)) * 1000000)::bigint ELSE 0 END
+  FROM (SELECT w.received_at
+          FROM (SELECT * FROM (SELECT :receipt_columns FROM webhook_inbox WHERE :period_filter
+                                ORDER BY received_at DESC LIMIT (SELECT $9)) AS newest
+                 WHERE :event_scope) AS w,
+               LATERAL :event_of_receipt AS e
+         WHERE :events_matching ORDER BY w.received_at DESC LIMIT $8) AS found
+
+-- name: events_queued
+-- Counts up to $9 deliveries that match the filters for state and cause. For a cause it only samples the first failures.
+SELECT count(*)
+  FROM (SELECT last_error FROM :queued_deliveries AS d
+         WHERE ($3::text IS NULL OR :forward_state = ANY (string_to_array($3, ' ')))
+           AND ($6::text IS NULL OR last_error IS NOT NULL) LIMIT $9) AS first
+ WHERE $6 IS NULL OR :message_cause_filter

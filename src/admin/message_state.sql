@@ -36,15 +36,18 @@ CASE WHEN available_at = 'infinity' THEN CASE WHEN attempts > 0 THEN 'resting' E
         CASE WHEN blocked AND NOT :lease_is_valid THEN 0 ELSE attempts END AS attempts
    FROM hookonce_queue)
 
+-- name: deliveries_summary
+-- Aggregates over a message's deliveries. The first that is being sent, dead-lettered, scheduled or blocked stands for
+-- the message. The error is that of the worst one.
+bool_or(sending) AS sending, max(attempts) AS attempts,
+coalesce(max(available_at) FILTER (WHERE sending),
+         max(available_at) FILTER (WHERE available_at = 'infinity' AND attempts > 0), min(available_at)) AS available_at,
+coalesce(min(last_error) FILTER (WHERE available_at = 'infinity' AND attempts > 0),
+         min(last_error) FILTER (WHERE attempts > 0), min(last_error)) AS last_error
+
 -- name: queued_messages
--- The same with one row for each message. Of several deliveries, the first that is being sent, dead-lettered,
--- scheduled or blocked stands for the message. The error is that of the worst one.
-(SELECT message_id, bool_or(sending) AS sending, max(attempts) AS attempts, min(first_sent_at) AS first_sent_at,
-        coalesce(max(available_at) FILTER (WHERE sending),
-                 max(available_at) FILTER (WHERE available_at = 'infinity' AND attempts > 0), min(available_at)) AS available_at,
-        coalesce(min(last_error) FILTER (WHERE available_at = 'infinity' AND attempts > 0),
-                 min(last_error) FILTER (WHERE attempts > 0), min(last_error)) AS last_error
-   FROM :queued_deliveries AS d GROUP BY message_id)
+-- Like :queued_deliveries, with one row for each message.
+(SELECT message_id, min(first_sent_at) AS first_sent_at, :deliveries_summary FROM :queued_deliveries AS d GROUP BY message_id)
 
 -- name: message_progress
 -- Columns of a message o and its row q of the queue, if it has one.
@@ -62,20 +65,11 @@ CASE WHEN q.message_id IS NULL THEN o.last_error ELSE q.last_error END AS last_e
    FROM outbox WHERE published_at IS NULL)
 
 -- name: unfinished_messages
--- A relation of all unfinished messages, for the health check.
+-- A relation of all unfinished messages. For their totals, see backlog.sql.
 (SELECT *, :delivery_state AS state
    FROM (SELECT id, sink, event_type, created_at, test, sending, :message_progress
            FROM :unfinished_outbox AS o FULL JOIN :queued_messages AS q ON message_id = id OFFSET 0) AS joined
   WHERE id IS NOT NULL)
-
--- name: unfinished_deliveries
--- A relation of all unfinished deliveries, for the health check. A message that is not routed yet has one row, which
--- may lack the sink.
-(SELECT *, :delivery_state AS state
-   FROM (SELECT coalesce(q.sink, o.sink) AS sink, message_id IS NOT NULL AS queued, routing, aggregate_type, event_type,
-                created_at, delivered_to || skipped_sinks AS finished_sinks, replay_sinks, sending, :message_progress
-           FROM :unfinished_outbox AS o FULL JOIN :queued_deliveries AS q ON message_id = id OFFSET 0) AS joined
-  WHERE queued OR routing IS NULL)
 
 
 -- Lists. maybe_unsent repeats the condition of the index hookonce_outbox_unsent, which finds ignored and skipped messages.
@@ -88,12 +82,34 @@ published_at IS NOT NULL AND (delivered_to IS NULL OR o.last_error IS NOT NULL O
 coalesce(sending, o.lease_token IS NOT NULL AND o.available_at > now()) AS sending,
 CASE WHEN q.message_id IS NULL THEN o.first_sent_at ELSE q.first_sent_at END AS first_sent_at, :message_progress
 
+-- name: message_rows
+-- The messages that a list considers. messages.c replaces this with one of the next two.
+outbox
+
+-- name: messages_first
+-- The first unfinished messages, enough for eight times the limit $7 and the offset $8. No index of outbox has them in
+-- order, but each is either queued or waits for routing.
+(SELECT o.*
+   FROM ((SELECT DISTINCT ON (message_id) message_id FROM hookonce_queue ORDER BY 1 LIMIT (SELECT 8 * ($7 + $8)))
+         UNION
+         (SELECT id FROM outbox WHERE published_at IS NULL AND coalesce(routing, 0) = 0 ORDER BY 1 LIMIT (SELECT 8 * ($7 + $8)))
+         ORDER BY 1 LIMIT 8 * ($7 + $8)) AS first,
+        LATERAL (SELECT * FROM outbox WHERE id = message_id OFFSET 0) AS o)
+
+-- name: messages_plausible
+-- Leaves out the forwards whose delivery fails :messages_filter by its state or cause, in one pass over the queue.
+(SELECT * FROM outbox
+  WHERE sink IS NULL OR id NOT IN (SELECT unnest(ARRAY(
+          SELECT message_id FROM :queued_deliveries AS d
+           WHERE :delivery_state <> ALL (string_to_array(coalesce($3, $5), ' '))
+              OR $6 IS NOT NULL AND :message_cause_filter IS NOT TRUE))))
+
 -- name: messages_with_state
 -- A relation of all messages, for a page or for some ids: it looks each message up in the queue. The messages are
 -- sorted first, so that a LIMIT ends the look-ups.
 (SELECT *, CASE WHEN published_at IS NULL THEN :delivery_state ELSE :finished_state END AS state
    FROM (SELECT :message_columns
-           FROM (SELECT * FROM outbox ORDER BY id) AS o LEFT JOIN LATERAL (
+           FROM (SELECT * FROM :message_rows AS o ORDER BY id) AS o LEFT JOIN LATERAL (
                 SELECT * FROM :queued_messages AS m WHERE message_id = o.id AND o.published_at IS NULL OFFSET 0) AS q ON true) AS m)
 
 -- name: unfinished_with_state
@@ -114,7 +130,7 @@ WITH messages AS NOT MATERIALIZED (
          :message_redacted AS redacted, true AS maybe_unsent,
          published_at, coalesce(d.attempts, 0) AS attempts, CASE WHEN outcome IS NULL THEN d.last_error END AS last_error,
          coalesce(outcome, d.state, 'waiting') AS state
-    FROM outbox AS o
+    FROM (SELECT * FROM :message_rows AS o WHERE coalesce(sink = $11, true) ORDER BY id) AS o
          CROSS JOIN LATERAL (
            SELECT CASE WHEN $11 = ANY (delivered_to) THEN 'published'
                        WHEN $11 = ANY (skipped_sinks) THEN 'skipped'

@@ -11,7 +11,8 @@
 #include <string.h>
 
 extern const char messages_for_sink_sql[], messages_deliveries_sql[], messages_attempts_sql[],
-    messages_excluded_sql[], messages_remember_sql[];
+    messages_first_sql[], messages_plausible_sql[], messages_excluded_sql[],
+    messages_remember_sql[];
 
 static const char unsent_states[] = "waiting sending failing resting behind";
 
@@ -49,9 +50,11 @@ bool messages_resends(const struct message_filter *filter)
             text_has_word(filter->states, "skipped") || text_has_word(filter->states, "ignored"));
 }
 
+/* The parameters are those of messages_filter. A forward names its sink itself. */
 static const char kinds_sql[] =
-    "SELECT DISTINCT aggregate_type, event_type FROM outbox\n"
-    " WHERE published_at IS NULL OR string_to_array($1, ' ') && '{published,ignored,skipped}'";
+    "SELECT DISTINCT aggregate_type, event_type FROM :message_rows AS o\n"
+    " WHERE sink IS NULL\n"
+    "   AND (published_at IS NULL OR string_to_array($3, ' ') && '{published,ignored,skipped}')";
 
 static void write_kinds(const struct conf_sink *sink, const struct db_rows *rows, struct buf *kinds)
 {
@@ -71,23 +74,30 @@ static void write_kinds(const struct conf_sink *sink, const struct db_rows *rows
 /* Only the configuration knows which messages a sink takes. So this writes the stored pairs of
  * aggregate type and event type that the filter's sink takes, as JSON for messages_for_sink_sql; or
  * nothing if the sink is not configured. buf_release must follow in any case. */
-static enum status find_kinds(struct db *db, const struct message_filter *filter, struct buf *kinds)
+static enum status find_kinds(struct db *db, const struct message_filter *filter,
+                              const struct sql_part *parts, const struct db_params *params,
+                              struct buf *kinds)
 {
     const struct conf_sink *sink = messages_sink(filter);
-    struct db_params params = {0};
     struct db_rows *rows = NULL;
+    struct buf sql;
     enum status status;
 
     buf_init(kinds, INT32_MAX);
     if (sink == NULL)
         return ST_OK;
-    db_text(&params, filter->states);
-    status = db_query(db, kinds_sql, &params, &rows);
+    buf_init(&sql, SQL_TEXT_MAX);
+    sql_expand(&sql, kinds_sql, parts);
+    status = buf_failed(&sql) ? ST_NOMEM : db_query(db, sql.data, params, &rows);
+    buf_release(&sql);
     if (status == ST_OK)
         write_kinds(sink, rows, kinds);
     db_rows_free(rows);
     return buf_failed(kinds) ? ST_NOMEM : status;
 }
+
+static const struct sql_part first_messages[] = {{"message_rows", messages_first_sql}, {0}};
+static const struct sql_part plausible_messages[] = {{"message_rows", messages_plausible_sql}, {0}};
 
 /* A filter, ready to run. */
 struct query {
@@ -106,13 +116,10 @@ static const char *sink_name(const struct message_filter *filter, char out[CONF_
     return out;
 }
 
-/* Returns the definition of the relation "messages". A search by state or cause may have to pass
- * over all unfinished messages, so it joins the queue instead of looking each one up. */
-static const char *choose_relation(const struct message_filter *filter, const struct action *action)
+/* Returns the definition of the relation "messages". A search among all unfinished messages joins
+ * the queue, instead of looking each one up. */
+static const char *choose_relation(const struct message_filter *filter, bool is_page)
 {
-    bool is_page =
-        action == NULL && filter->limit > 0 && filter->states == NULL && filter->cause == NULL;
-
     if (filter->sink != NULL)
         return messages_for_sink_sql;
     if (filter->ids != NULL || is_page || messages_resends(filter))
@@ -120,17 +127,16 @@ static const char *choose_relation(const struct message_filter *filter, const st
     return "WITH messages AS NOT MATERIALIZED :unfinished_with_state\n";
 }
 
-/* action: NULL for a list. keys: those of a selection, or NULL. buf_release(&query->kinds) must
- * follow. */
+/* action: NULL for a list. keys: those of a selection, or NULL. parts: one of those above, or NULL
+ * for all. buf_release(&query->kinds) must follow. */
 static enum status query_init(struct query *query, struct db *db,
                               const struct message_filter *filter, const struct action *action,
-                              const char *keys)
+                              const char *keys, const struct sql_part *parts)
 {
     struct db_params *params = &query->params;
     enum status status;
 
-    *query = (struct query){.with = choose_relation(filter, action)};
-    status = find_kinds(db, filter, &query->kinds);
+    *query = (struct query){.with = choose_relation(filter, parts == first_messages)};
     db_text(params, filter->ids);
     db_text(params, filter->type);
     db_text(params, filter->states);
@@ -139,6 +145,7 @@ static enum status query_init(struct query *query, struct db *db,
     db_text(params, filter->cause);
     db_int(params, filter->limit);
     db_int(params, filter->offset);
+    status = find_kinds(db, filter, parts, params, &query->kinds);
     db_text(params, keys);
     db_text(params, filter->period);
     db_text(params, sink_name(filter, query->sink));
@@ -173,18 +180,33 @@ const struct view messages_view = {
     .spare = "|created|delivered to|",
 };
 
-enum status messages_list(struct db *db, const struct message_filter *filter, struct db_rows **rows)
+static enum status list_among(struct db *db, const struct message_filter *filter,
+                              const struct sql_part *parts, struct db_rows **rows)
 {
     struct view view = messages_view;
     struct query query;
-    enum status status = query_init(&query, db, filter, NULL, NULL);
+    enum status status = query_init(&query, db, filter, NULL, NULL, parts);
 
     view.with = query.with;
+    view.parts = parts;
     *rows = NULL;
     if (status == ST_OK)
         status = view_select(db, &view, &query.params, rows);
     buf_release(&query.kinds);
     return status;
+}
+
+/* Searches all unfinished messages only if the first ones do not fill the page. */
+enum status messages_list(struct db *db, const struct message_filter *filter, struct db_rows **rows)
+{
+    if (filter->limit > 0 && !messages_resends(filter)) {
+        enum status status = list_among(db, filter, first_messages, rows);
+
+        if (status != ST_OK || db_rows_count(*rows) == filter->limit)
+            return status;
+        db_rows_free(*rows);
+    }
+    return list_among(db, filter, filter->sink != NULL ? plausible_messages : NULL, rows);
 }
 
 static const struct view_column delivery_columns[] = {
@@ -223,7 +245,7 @@ static enum status load(struct db *db, const struct action *action,
 {
     struct query query;
     struct buf sql;
-    enum status status = query_init(&query, db, filter, action, keys);
+    enum status status = query_init(&query, db, filter, action, keys, NULL);
 
     *selection = (struct selection){0};
     buf_init(&sql, SQL_TEXT_MAX);
@@ -258,7 +280,7 @@ enum status messages_count_excluded(struct db *db, const struct message_filter *
         snprintf(states, sizeof(states), "sending %s", filter->states);
         with_sending.states = states;
     }
-    status = query_init(&query, db, &with_sending, &actions[MESSAGES_RETRY], NULL);
+    status = query_init(&query, db, &with_sending, &actions[MESSAGES_RETRY], NULL, NULL);
     buf_init(&sql, SQL_TEXT_MAX);
     buf_format(&sql, "%s%s", query.with, messages_excluded_sql);
     if (status == ST_OK)

@@ -13,6 +13,7 @@
  AND :type_filter
  AND state = ANY (string_to_array(coalesce($3, $5), ' '))
  AND (published_at IS NULL OR string_to_array($3, ' ') && '{published,ignored,skipped}')
+ AND (published_at IS NOT NULL OR $11 IS NOT NULL OR $3 IS NULL OR NOT string_to_array($3, ' ') <@ '{published,ignored,skipped}')
  AND (maybe_unsent OR coalesce($3, '') NOT IN ('ignored', 'skipped'))
  AND ($4 = 0 OR created_at < now() - make_interval(secs => $4))
  AND ($10 IS NULL

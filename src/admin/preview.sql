@@ -2,8 +2,7 @@
 -- The receipts of the event $4 at the endpoint $1, or at any if $1 is null. The parameters are those of events_bind.
 SELECT provider, endpoint, event_id, event_type, payload, processed_at IS NULL AS unprocessed,
        request -> 'builtin_handlers' IS NULL AS built_in,
-       (SELECT state = 'ignored' FROM hookonce_receipts
-         WHERE (provider, endpoint, event_id) = (w.provider, w.endpoint, w.event_id) LIMIT 1) AS ignored
+       (SELECT state = 'ignored' FROM :event_of_receipt AS e) AS ignored
   FROM webhook_inbox AS w
  WHERE :event_scope AND event_id = $4
 

@@ -111,8 +111,8 @@ WITH RECURSIVE search AS NOT MATERIALIZED (
            coalesce(state, outcome) AS state, CASE WHEN state IS NULL THEN last_error ELSE error END AS last_error,
            ARRAY(SELECT invoice_id FROM booked WHERE booked.event_id = page.event_id) AS booked_for
       FROM page LEFT JOIN LATERAL (
-           SELECT state, last_error AS error FROM hookonce_receipts
-            WHERE (provider, endpoint, event_id) = (page.provider, page.endpoint, page.event_id) LIMIT 1) AS event ON true
+           SELECT e.state, e.last_error AS error FROM webhook_inbox AS w, LATERAL :event_of_receipt AS e
+            WHERE (w.provider, w.endpoint, w.event_id) = (page.provider, page.endpoint, page.event_id) LIMIT 1) AS event ON true
   ) AS i
  ORDER BY received_at DESC, event_id
 

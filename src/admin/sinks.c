@@ -1,11 +1,13 @@
 #include "admin/sinks.h"
 
 #include "admin/sql.h"
+#include "admin/view.h"
 #include "outbox/queue_actions.h"
 
 #include <string.h>
 
-extern const char sinks_backlog_sql[], sinks_libraries_sql[];
+extern const char backlog_measure_sql[], backlog_outbox_sql[], backlog_monitored_outbox_sql[],
+    sinks_backlog_sql[], sinks_libraries_sql[];
 
 enum status sinks_pause(struct db *db, const char *name, struct actor *actor, int64_t *changed)
 {
@@ -66,18 +68,45 @@ static void sum_up(const struct conf_sink *sink, const struct db_rows *rows,
     }
 }
 
-enum status sinks_backlog(struct db *db, const struct conf *conf, struct sink_backlog *sinks)
+static const char reads_outbox_sql[] = "SELECT has_table_privilege('outbox', 'SELECT')::integer";
+
+static enum status measure_backlog(struct db *db)
+{
+    int64_t reads_outbox = 0;
+    enum status status = db_count(db, reads_outbox_sql, NULL, &reads_outbox);
+    const struct sql_part parts[] = {
+        {"sourced_outbox", reads_outbox != 0 ? backlog_outbox_sql : backlog_monitored_outbox_sql},
+        {0}};
+    struct buf sql;
+
+    if (status != ST_OK)
+        return status;
+    buf_init(&sql, SQL_TEXT_MAX);
+    sql_expand(&sql, backlog_measure_sql, parts);
+    status = buf_failed(&sql) ? ST_NOMEM : sql_execute(db, sql.data, NULL);
+    buf_release(&sql);
+    return status;
+}
+
+enum status sinks_measure(struct db *db, const struct conf *conf, struct sink_backlog *sinks)
 {
     struct db_rows *rows = NULL;
-    enum status status;
+    enum status status = measure_backlog(db);
 
-    if (conf->sink_count == 0)
-        return ST_OK;
+    if (status != ST_OK || conf == NULL || conf->sink_count == 0)
+        return status;
     status = sql_query(db, sinks_backlog_sql, NULL, &rows);
     for (int i = 0; status == ST_OK && i < conf->sink_count; i++)
         sum_up(&conf->sinks[i], rows, &sinks[i]);
     db_rows_free(rows);
     return status;
+}
+
+enum status sinks_backlog(struct db *db, const struct conf *conf, struct sink_backlog *sinks)
+{
+    enum status status = view_begin_totals(db);
+
+    return db_end(db, status == ST_OK ? sinks_measure(db, conf, sinks) : status);
 }
 
 enum status sinks_libraries(struct db *db, struct db_rows **rows)

@@ -1,18 +1,8 @@
 -- name: sinks_backlog
--- Counts unsent messages, grouped by the columns that decide which sinks they are for. Queued messages name their
--- sink. For most of those that are not routed yet, only the configuration can tell.
-SELECT aggregate_type, event_type, finished_sinks, count(*),
-       count(*) FILTER (WHERE last_error IS NOT NULL AND available_at < 'infinity') AS failing,
-       count(*) FILTER (WHERE state = 'resting') AS dead_lettered,
-       greatest(extract(epoch FROM max(now() - created_at) FILTER (WHERE available_at < 'infinity')), 0)::bigint,
-       sink
-  FROM (SELECT CASE WHEN queued THEN '' ELSE aggregate_type END AS aggregate_type,
-               CASE WHEN queued THEN '' ELSE event_type END AS event_type,
-               coalesce(CASE WHEN NOT queued THEN array_to_string(finished_sinks, ' ') END, '') AS finished_sinks,
-               unnest(coalesce(CASE WHEN NOT queued THEN replay_sinks END, ARRAY[sink])) AS sink,
-               created_at, available_at, last_error, state
-          FROM :unfinished_deliveries AS d) AS unsent
- GROUP BY 1, 2, 3, sink
+-- Follows backlog_measure.
+SELECT aggregate_type, event_type, coalesce(finished_sinks, ''), count, failing, dead,
+       greatest(extract(epoch FROM now() - since), 0)::bigint, sink
+  FROM :backlog_sinks AS totals
 
 -- name: sinks_libraries
 -- The sinks' libraries, with the LIBRARY_ columns of sinks.h. Needs schema version 31.

@@ -7,6 +7,7 @@
 #define PARTS(X)                                                                                   \
     /* sql_parts.sql */                                                                            \
     X(iso_time_format)                                                                             \
+    X(planner_settings)                                                                            \
     X(event_key)                                                                                   \
     X(key_fingerprint)                                                                             \
     X(stored_endpoints)                                                                            \
@@ -40,11 +41,26 @@
     X(event_scope)                                                                                 \
     X(finished_filter)                                                                             \
     X(event_filter)                                                                                \
+    /* backlog.sql */                                                                              \
+    X(backlog_messages)                                                                            \
+    X(backlog_failures)                                                                            \
+    X(backlog_sinks)                                                                               \
+    X(backlog_forwards)                                                                            \
+    X(backlog_blocks_real)                                                                         \
     /* erase.sql */                                                                                \
     X(erase_redacted)                                                                              \
     X(erase_failure_open)                                                                          \
+    /* event_state.sql */                                                                          \
+    X(states_worst_first)                                                                          \
+    X(receipt_columns)                                                                             \
+    X(event_of_receipt)                                                                            \
+    X(forward_state)                                                                               \
+    X(unsent_forwards)                                                                             \
+    X(unfinished_work)                                                                             \
+    X(event_hash)                                                                                  \
+    X(unfinished_totals)                                                                           \
     /* events.sql */                                                                               \
-    X(events_page)                                                                                 \
+    X(events_matching)                                                                             \
     /* events_change.sql */                                                                        \
     X(receipt_qualifies)                                                                           \
     X(receipt_origin)                                                                              \
@@ -68,13 +84,14 @@
     X(delivery_state)                                                                              \
     X(lease_is_valid)                                                                              \
     X(queued_deliveries)                                                                           \
+    X(deliveries_summary)                                                                          \
     X(queued_messages)                                                                             \
     X(message_progress)                                                                            \
     X(unfinished_outbox)                                                                           \
     X(unfinished_messages)                                                                         \
-    X(unfinished_deliveries)                                                                       \
     X(message_columns)                                                                             \
     X(unfinished_with_state)                                                                       \
+    X(message_rows)                                                                                \
     X(messages_with_state)                                                                         \
     /* outbox/forward/forward.sql */                                                               \
     X(forward_superseded)                                                                          \

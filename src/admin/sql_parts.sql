@@ -5,6 +5,12 @@
 -- The format in which to_char writes a UTC time for JSON: 2026-12-16T17:07:51Z.
 'YYYY-MM-DD"T"HH24:MI:SS"Z"'
 
+-- name: planner_settings
+-- Columns that prepare a transaction for reports. With large row estimates, JIT compiling takes longer than the queries
+-- themselves. The default work_mem would make a pass over 100,000 forwards spill to disk.
+set_config('jit', 'off', true), set_config('max_parallel_workers_per_gather', '0', true),
+CASE WHEN pg_size_bytes(current_setting('work_mem')) < pg_size_bytes('32MB') THEN set_config('work_mem', '32MB', true) END
+
 -- name: event_key
 -- An event's primary key as one text, as a selection (admin/selection.h) holds it. A message's is its id.
 (provider || ' ' || endpoint || ' ' || event_id)

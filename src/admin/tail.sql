@@ -18,10 +18,13 @@ SELECT concat_ws(' ', snapshot, pg_last_wal_replay_lsn(), pg_postmaster_start_ti
 -- Computes a checksum for each second that has watched events. $1 to $7: the filters of sql_parts.sql, $8: the horizon,
 -- $9: the previous checksums. Returns the new checksums, and the seconds in which they differ.
 WITH watched (second, key) AS (
-  SELECT floor(date_part('epoch', received_at)), concat(:event_key, state, attempts, last_error)
-    FROM hookonce_receipts WHERE processed_at IS NULL AND :event_scope
+  SELECT floor(date_part('epoch', received_at)), concat(:event_key, state, attempts, last_error, ' ', deliveries)
+    FROM (SELECT provider, endpoint, event_id, state, attempts, last_error FROM :unfinished_work AS work) AS work,
+         LATERAL (SELECT received_at, event_type, deliveries FROM webhook_inbox
+                   WHERE (provider, endpoint, event_id) = (work.provider, work.endpoint, work.event_id) OFFSET 0) AS receipt
+   WHERE :event_scope
   UNION ALL
-  SELECT floor(date_part('epoch', received_at)), :event_key
+  SELECT floor(date_part('epoch', received_at)), concat(:event_key, ' ', deliveries)
     FROM webhook_inbox WHERE received_at >= (SELECT $8::timestamptz) AND :event_scope
 ), sums (entry) AS (
   SELECT second || ':' || :key_fingerprint FROM watched GROUP BY second
@@ -33,14 +36,11 @@ SELECT ARRAY(TABLE sums), array_agg(DISTINCT split_part(entry, ':', 1))
 -- name: tail_changed_events
 -- Follows the columns of an export, and reads the events of the seconds $8. An event in another state than the
 -- requested ones must be tracked too, so the whole filter is a column, not a condition.
-     , :event_filter AS matches
-  FROM (SELECT * FROM hookonce_receipts
-         WHERE processed_at IS NULL
-           AND (floor(date_part('epoch', received_at))::text IN (SELECT unnest((SELECT $8::text[])))) IS TRUE
-        UNION ALL
-        SELECT finished.* FROM unnest($8::float8[]) AS second, LATERAL (
-          SELECT * FROM hookonce_receipts
-           WHERE processed_at IS NOT NULL AND received_at >= to_timestamp(second)
-             AND received_at < to_timestamp(second + 1) OFFSET 0) AS finished) AS events
+     , :events_matching AS matches
+  FROM (SELECT e.* FROM unnest($8::float8[]) AS second,
+               LATERAL (SELECT :receipt_columns FROM webhook_inbox
+                         WHERE received_at BETWEEN to_timestamp(second) AND to_timestamp(second + 1) - interval '1 microsecond'
+                        OFFSET 0) AS w,
+               LATERAL :event_of_receipt AS e) AS e
  WHERE :event_scope
  ORDER BY received_at, event_id, endpoint

@@ -5,8 +5,8 @@
 -- The receipts i, each with the state e of its event and the time of its next attempt. OFFSET 0 plans the search for
 -- receipts separately: beside the estimated cost of timeline_steps, even a scan of the whole inbox would look cheap.
   FROM (SELECT * FROM webhook_inbox WHERE :event_scope OFFSET 0) AS i,
-       LATERAL (SELECT state, attempts, processed_at, last_error FROM hookonce_receipts
-                 WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id) LIMIT 1) AS e,
+       LATERAL (SELECT event.state, event.attempts, event.processed_at, event.last_error
+                  FROM (SELECT i.*) AS w, LATERAL :event_of_receipt AS event OFFSET 0) AS e,
        LATERAL (SELECT least(CASE WHEN i.processed_at IS NULL AND e.state <> 'paused' THEN i.available_at END,
                              min(available_at))
                   FROM hookonce_forwards

@@ -20,12 +20,11 @@ int view_count(const struct view *view)
     return count;
 }
 
-static enum status begin(struct db *db, bool snapshot)
+static const char by_index_sql[] =
+    "SELECT :planner_settings, set_config('enable_seqscan', 'off', true)";
+
+static enum status begin(struct db *db, bool snapshot, const char *planner_sql)
 {
-    static const char planner_sql[] =
-        "SELECT set_config('jit', 'off', true),\n"
-        "       set_config('max_parallel_workers_per_gather', '0', true),\n"
-        "       set_config('enable_seqscan', 'off', true)";
     const struct db_limits limits = {.trial = snapshot};
     enum status status = db_begin(db, &limits);
 
@@ -38,12 +37,17 @@ static enum status begin(struct db *db, bool snapshot)
 
 enum status view_begin(struct db *db)
 {
-    return begin(db, false);
+    return begin(db, false, by_index_sql);
+}
+
+enum status view_begin_totals(struct db *db)
+{
+    return begin(db, false, "SELECT :planner_settings");
 }
 
 enum status view_begin_snapshot(struct db *db)
 {
-    return begin(db, true);
+    return begin(db, true, by_index_sql);
 }
 
 enum status view_query(struct db *db, const char *sql, const struct db_params *params,

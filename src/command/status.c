@@ -281,7 +281,7 @@ static enum status print_table(struct db *db, const struct health *health)
         health->failure == ST_OK ? health_event_types(db, &types) : health->failure;
 
     if (status == ST_OK)
-        status = health_event_states(db, &states);
+        status = health_event_states(db, health, &states);
     if (status == ST_OK) {
         print_states(states);
         print_figures(health, types);

@@ -82,7 +82,7 @@ enum status endpoint_page(struct page *p)
     enum status status;
 
     page_health(p, &health);
-    status = health.failure == ST_OK ? health_traffic(p->db, name, &rows) : health.failure;
+    status = health.failure == ST_OK ? health_traffic(p->db, &health, name, &rows) : health.failure;
     if (status == ST_OK && name != NULL)
         traffic_read(&health, rows, name, &traffic);
     if (traffic.known)

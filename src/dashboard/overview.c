@@ -139,7 +139,7 @@ static enum status add_traffic(struct page *p, const struct health *health)
 {
     struct traffic total;
     struct db_rows *rows;
-    enum status status = health_traffic(p->db, NULL, &rows);
+    enum status status = health_traffic(p->db, health, NULL, &rows);
 
     if (status != ST_OK)
         return status;

@@ -19,18 +19,16 @@ WITH errors AS MATERIALIZED (
 )
 
 -- name: causes_messages
--- Messages that are dead-lettered, or wait for a retry; not those that an operator has retried and that
--- are due. Test messages count as real while a real message is blocked, as in health_real_messages.
+-- Messages that are dead-lettered, or wait for a retry.
 -- unconfirmed is true if the newest message of a group got a success response without a confirmation.
 WITH errors AS MATERIALIZED (
-  SELECT 'outbox' AS subject, sink, event_type, last_error, count(*), min(created_at) AS since, max(created_at) AS latest,
-         bool_or(state = 'resting') AS dead, false AS thin,
-         (SELECT bool_or(unconfirmed_at <> '{}') FROM hookonce_queue WHERE message_id = max(id)) AS unconfirmed,
+  SELECT 'outbox' AS subject, sink, event_type, last_error, sum(count) AS count, min(since) AS since, max(latest) AS latest,
+         bool_or(dead) AS dead, false AS thin,
+         (SELECT bool_or(unconfirmed_at <> '{}') FROM hookonce_queue WHERE message_id = max(newest)) AS unconfirmed,
          :sink_never_confirmed AS never_confirmed,
-         :message_cause AS narrow, :message_broad_cause AS broad, :key_fingerprint AS fingerprint,
-         test AND NOT EXISTS (SELECT FROM :unfinished_messages AS m WHERE state = 'behind' AND NOT test) AS of_test
-    FROM :unfinished_messages AS m, LATERAL (SELECT id) AS k (key)
-   WHERE state = 'resting' OR last_error IS NOT NULL AND (attempts > 0 OR available_at > now())
+         :message_cause AS narrow, :message_broad_cause AS broad, sum(fingerprint) AS fingerprint,
+         test AND NOT :backlog_blocks_real AS of_test
+    FROM :backlog_failures AS failures
    GROUP BY sink, event_type, last_error, of_test
 )
 

@@ -60,6 +60,20 @@ static enum status load_numbers(struct health *h, struct db *db, const char *sql
     return status;
 }
 
+static const char keep_backlog_sql[] = "SELECT current_setting('hookonce.backlog_forwards')";
+
+static enum status load_backlog(struct health *h, struct db *db)
+{
+    struct db_rows *rows;
+    enum status status = sinks_measure(db, h->conf, h->sinks);
+
+    if (status == ST_OK)
+        status = health_query(h, db, keep_backlog_sql, NULL, &rows);
+    if (status == ST_OK)
+        h->backlog_forwards = db_value(rows, 0, 0);
+    return status;
+}
+
 static enum status load_queues(struct health *h, struct db *db)
 {
     struct queue_stats *q = &h->queues;
@@ -101,7 +115,6 @@ static enum status load_sinks(struct health *h, struct db *db)
         status = pauses_list(db, &h->pauses);
     if (status != ST_OK || h->conf == NULL)
         return status;
-    status = sinks_backlog(db, h->conf, h->sinks);
     h->sink_count = h->conf->sink_count;
     /* With a configuration, a message is late only if it waits for a sink that no pause holds up.
      */
@@ -139,10 +152,22 @@ static enum status load_responses(struct health *h, struct db *db)
 static enum status run_steps(struct health *h, struct db *db)
 {
     static enum status (*const steps[])(struct health *, struct db *) = {
-        load_session,          load_queues,         load_sinks,         load_responses,
-        evaluate_installation, evaluate_deliveries, evaluate_causes,    evaluate_queues,
-        evaluate_corrections,  evaluate_filters,    evaluate_lapses,    evaluate_response_times,
-        evaluate_daemons,      evaluate_standby,    evaluate_libraries,
+        load_session,
+        load_backlog,
+        load_queues,
+        load_sinks,
+        load_responses,
+        evaluate_installation,
+        evaluate_deliveries,
+        evaluate_causes,
+        evaluate_queues,
+        evaluate_corrections,
+        evaluate_filters,
+        evaluate_lapses,
+        evaluate_response_times,
+        evaluate_daemons,
+        evaluate_standby,
+        evaluate_libraries,
     };
     static const struct db_limits limits = {.statement_ms = 60000, .trial = true};
     enum status status = db_begin(db, &limits);
@@ -230,7 +255,7 @@ void health_release(struct health *health)
     db_rows_free(health->libraries);
     health->endpoints = health->response_times = health->pauses = health->unexpected_roles = NULL;
     health->libraries = NULL;
-    health->database = NULL;
+    health->database = health->backlog_forwards = NULL;
     sink_holds_release(&health->holds);
     spool_health_release(&health->spools);
     findings_release(&health->findings);
@@ -241,16 +266,32 @@ enum status health_event_types(struct db *db, struct db_rows **rows)
     return view_query(db, health_event_types_sql, NULL, rows);
 }
 
-enum status health_event_states(struct db *db, struct db_rows **rows)
+static const char restore_backlog_sql[] =
+    "SELECT num_nulls(set_config('hookonce.backlog_forwards', $1, true))";
+
+/* Runs a query that uses the totals of the forwards, as health_load has measured them. */
+static enum status query_with_backlog(struct db *db, const struct health *health, const char *sql,
+                                      const struct db_params *params, struct db_rows **rows)
 {
-    return view_query(db, health_event_states_sql, NULL, rows);
+    struct db_params backlog = {0};
+    enum status status = view_begin_totals(db);
+
+    db_text(&backlog, health->backlog_forwards);
+    if (status == ST_OK)
+        status = sql_execute(db, restore_backlog_sql, &backlog);
+    return db_end(db, status == ST_OK ? sql_query(db, sql, params, rows) : status);
 }
 
-enum status health_traffic(struct db *db, const char *endpoint, struct db_rows **rows)
+enum status health_event_states(struct db *db, const struct health *health, struct db_rows **rows)
+{
+    return query_with_backlog(db, health, health_event_states_sql, NULL, rows);
+}
+
+enum status health_traffic(struct db *db, const struct health *health, const char *endpoint,
+                           struct db_rows **rows)
 {
     struct db_params params = {0};
-    enum status status = view_begin(db);
 
     db_text(&params, endpoint);
-    return db_end(db, status == ST_OK ? db_query(db, health_traffic_sql, &params, rows) : status);
+    return query_with_backlog(db, health, health_traffic_sql, &params, rows);
 }

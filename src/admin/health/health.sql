@@ -7,7 +7,6 @@
 
 -- name: health_session
 -- The database's clock and name, whether this is a standby, and the three members of health.readable.
--- Also turns JIT off: with large row estimates, compiling takes longer than the queries themselves.
 SELECT extract(epoch FROM now())::bigint,
        current_database(),
        pg_is_in_recovery(),
@@ -19,7 +18,7 @@ SELECT extract(epoch FROM now())::bigint,
          AND has_function_privilege(to_regprocedure('hookonce_matches(text, jsonb)'), 'EXECUTE'),
        has_table_privilege(to_regclass('hookonce_filtering'), 'SELECT')
          AND has_table_privilege(to_regclass('hookonce_former_bindings'), 'SELECT'),
-       set_config('jit', 'off', true)
+       :planner_settings
 
 -- name: health_queues
 -- One row with the sizes and ages of the queues, in the order of load_queues in health.c.
@@ -47,13 +46,13 @@ SELECT inbox.*, hour.*,
 
        -- A site need not run a dispatcher, so messages count as late only once one has taken a lease.
        -- Newer servers return null to a role that may not read the sequence.
-       (SELECT count(*) AS waiting,
-               count(*) FILTER (WHERE state = 'resting') AS dead,
-               extract(epoch FROM now() - min(least(created_at, now())) FILTER (
-                 WHERE available_at < 'infinity'
+       (SELECT sum(count) AS waiting,
+               sum(count) FILTER (WHERE state = 'resting') AS dead,
+               extract(epoch FROM now() - min(least(since, now())) FILTER (
+                 WHERE sendable
                    AND (SELECT pg_sequence_last_value('outbox_lease_tokens') > 0
                                OR NOT has_sequence_privilege('outbox_lease_tokens', 'SELECT, USAGE'))))::bigint AS seconds
-          FROM :unfinished_messages AS m) AS unsent,
+          FROM :backlog_messages AS m) AS unsent,
 
        (SELECT count(*), extract(epoch FROM now() - min(least(created_at, now())))::bigint AS seconds
           FROM outbox WHERE published_at = 'infinity') AS unrouted,
@@ -64,13 +63,11 @@ SELECT inbox.*, hour.*,
 
 -- name: health_real_messages
 -- The outbox without test traffic, which must not raise findings: the dead letters, the age of the
--- oldest message that can be sent, and the messages that match no sink. Test messages do count while
--- a real message is blocked, because one of them may be what blocks it.
+-- oldest message that can be sent, and the messages that match no sink.
 SELECT *
-  FROM (SELECT count(*) FILTER (WHERE state = 'resting') AS dead,
-               extract(epoch FROM now() - min(least(created_at, now())) FILTER (WHERE available_at < 'infinity'))::bigint AS seconds
-          FROM :unfinished_messages AS m
-         WHERE NOT test OR EXISTS (SELECT FROM :unfinished_messages AS m WHERE state = 'behind' AND NOT test)) AS unsent,
+  FROM (SELECT sum(count) FILTER (WHERE state = 'resting') AS dead,
+               extract(epoch FROM now() - min(least(since, now())) FILTER (WHERE sendable))::bigint AS seconds
+          FROM :backlog_messages AS m WHERE NOT test OR :backlog_blocks_real) AS unsent,
        (SELECT count(*) FROM outbox WHERE published_at = 'infinity' AND NOT test) AS unrouted
 
 -- name: health_api_versions
@@ -107,25 +104,50 @@ SELECT event_type, count(*), sum(deliveries - 1)
  GROUP BY event_type ORDER BY 2 DESC, 1 LIMIT 20
 
 -- name: health_event_states
--- One row with the columns STATES_* of health.h. The view gives an event the state of its unsent forwards, as list does.
-SELECT count(*) FILTER (WHERE state NOT IN ('resting', 'paused')),
-       extract(epoch FROM now() - min(least(received_at, now())) FILTER (WHERE state NOT IN ('resting', 'paused')))::bigint,
-       count(*) FILTER (WHERE state = 'failing'),
-       count(*) FILTER (WHERE state = 'paused'),
-       count(*) FILTER (WHERE state = 'resting')
-  FROM hookonce_receipts WHERE processed_at IS NULL
+-- One row with the columns STATES_* of health.h. An event has the state of its unsent forwards, as in list.
+-- The oldest pending event is usually that of the first forward, but a backfill or a spool may have queued an older one
+-- later. One range of the inbox shows which events are newer, so that only the others are looked up.
+WITH states AS MATERIALIZED (
+  SELECT *, state NOT IN ('resting', 'paused') AS pending FROM :unfinished_totals AS totals
+), first AS MATERIALIZED (
+  SELECT id, (SELECT received_at FROM webhook_inbox WHERE (provider, endpoint, event_id) = (f.provider, f.endpoint, f.event_id))
+    FROM hookonce_forwards AS f WHERE id = (SELECT min(first) FROM states WHERE pending)
+), newer AS (
+  SELECT :event_hash FROM webhook_inbox WHERE received_at >= (SELECT received_at FROM first)
+   ORDER BY received_at LIMIT (SELECT 4 * sum(count) FROM states)
+), older AS (
+  SELECT w.*
+    FROM (SELECT provider, endpoint, event_id FROM hookonce_forwards
+           WHERE finished_at IS NULL AND (id > (SELECT id FROM first)) IS TRUE
+             AND :event_hash NOT IN (SELECT unnest(ARRAY(TABLE newer)))) AS f,
+         LATERAL (SELECT :receipt_columns FROM webhook_inbox
+                   WHERE (provider, endpoint, event_id) = (f.provider, f.endpoint, f.event_id) OFFSET 0) AS w
+   WHERE EXISTS (TABLE first) AND received_at < (SELECT received_at FROM first) ORDER BY received_at
+)
+SELECT coalesce(sum(count) FILTER (WHERE pending), 0),
+       extract(epoch FROM now() - least(now(), min(received_at) FILTER (WHERE pending), (SELECT received_at FROM first),
+         (SELECT w.received_at FROM older AS w, LATERAL :event_of_receipt AS e
+           WHERE state NOT IN ('resting', 'paused') ORDER BY 1 LIMIT 1)))::bigint,
+       coalesce(sum(count) FILTER (WHERE state = 'failing'), 0),
+       coalesce(sum(count) FILTER (WHERE state = 'paused'), 0),
+       coalesce(sum(count) FILTER (WHERE state = 'resting'), 0)
+  FROM states
 
 -- name: health_traffic
 -- A row for each endpoint that has a receipt from the last 48 hours, or an unprocessed one. The
 -- columns are TRAFFIC_* of health.h. Tenants are added up under their section.
+-- An event with an unsent forward counts as unprocessed.
 -- $1: a tenant that gets a row of its own, or NULL.
 WITH hours AS (
   SELECT CASE WHEN endpoint = $1 THEN endpoint ELSE split_part(endpoint, '/', 1) END AS endpoint,
-         provider, ago, count(*) AS events, sum(deliveries - 1) AS repeats,
-         count(*) FILTER (WHERE processed_at IS NULL) AS unprocessed
-    FROM generate_series(0, 47) AS ago
-         JOIN webhook_inbox ON received_at > now() - (ago + 1) * interval '1 hour'
-                           AND received_at <= now() - ago * interval '1 hour'
+         provider, ago, sum(events) AS events, sum(repeats) AS repeats, sum(unprocessed) AS unprocessed
+    FROM generate_series(0, 47) AS ago, LATERAL (
+         SELECT endpoint, provider, count(*) AS events, sum(deliveries - 1) AS repeats,
+                count(*) FILTER (WHERE processed_at IS NULL OR :event_hash IN (SELECT unnest(ARRAY(
+                  SELECT :event_hash FROM hookonce_forwards WHERE finished_at IS NULL)))) AS unprocessed
+           FROM webhook_inbox
+          WHERE received_at > now() - (ago + 1) * interval '1 hour' AND received_at <= now() - ago * interval '1 hour'
+          GROUP BY 1, 2) AS hour
    GROUP BY 1, 2, 3
 ), days AS (
   SELECT endpoint, provider, sum(events) FILTER (WHERE ago < 24) AS events,
@@ -134,9 +156,9 @@ WITH hours AS (
     FROM hours GROUP BY 1, 2
 ), backlog AS (
   SELECT CASE WHEN endpoint = $1 THEN endpoint ELSE split_part(endpoint, '/', 1) END AS endpoint,
-         provider, count(*) FILTER (WHERE state <> 'resting') AS waiting,
-         count(*) FILTER (WHERE state = 'resting') AS dead
-    FROM hookonce_receipts WHERE processed_at IS NULL GROUP BY 1, 2
+         provider, coalesce(sum(count) FILTER (WHERE state <> 'resting'), 0) AS waiting,
+         coalesce(sum(count) FILTER (WHERE state = 'resting'), 0) AS dead
+    FROM :unfinished_totals AS totals GROUP BY 1, 2
 )
 SELECT endpoint, provider, events, repeats, waiting, dead, bars
   FROM days FULL JOIN backlog USING (endpoint, provider)

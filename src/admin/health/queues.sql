@@ -2,26 +2,23 @@
 
 -- name: queues_unsent_forwards
 -- The unsent forwards, by sink and endpoint.
-SELECT sink, extract(epoch FROM min(created_at))::bigint, extract(epoch FROM max(created_at))::bigint, count(*),
-       endpoint
-  FROM hookonce_forwards
- WHERE finished_at IS NULL AND NOT test
+SELECT sink, extract(epoch FROM min(since))::bigint, extract(epoch FROM max(latest))::bigint, sum(count), endpoint
+  FROM :backlog_forwards AS f
+ WHERE NOT test
  GROUP BY sink, endpoint
 
 -- name: queues_unqueued
 -- Unsent messages that are marked as routed but are in no queue, as after a trigger was disabled.
-SELECT 'outbox', extract(epoch FROM min(created_at))::bigint, extract(epoch FROM max(created_at))::bigint, count(*)
-  FROM outbox
- WHERE published_at IS NULL AND routing <> 0 AND NOT EXISTS (SELECT FROM hookonce_queue WHERE message_id = id)
+SELECT 'outbox', extract(epoch FROM min(since))::bigint, extract(epoch FROM max(latest))::bigint, sum(count)
+  FROM :backlog_messages AS m WHERE lost
 HAVING count(*) > 0
 
 -- name: queues_tenants
 -- For each tenant of a sink, as SINK/TENANT: its unsent forwards, and the age in seconds of the oldest one
 -- that can be sent.
-SELECT name, count(*), extract(epoch FROM now() - min(created_at) FILTER (WHERE id IN (SELECT unnest(ARRAY(
-         SELECT id FROM :unfinished_messages AS m WHERE available_at < 'infinity')))))::bigint
-  FROM hookonce_forwards, concat(sink, '/', split_part(endpoint, '/', 2)) AS name
- WHERE finished_at IS NULL AND strpos(endpoint, '/') > 0
+SELECT name, sum(count), extract(epoch FROM now() - min(sendable_since))::bigint
+  FROM :backlog_forwards AS f, concat(sink, '/', split_part(endpoint, '/', 2)) AS name
+ WHERE strpos(endpoint, '/') > 0
  GROUP BY name
 
 -- name: queues_missing_forward
@@ -46,14 +43,11 @@ HAVING bool_and(outcome = 'ignored')
 -- name: queues_unpaused_age
 -- The age in seconds of the oldest message that can be sent, not counting the forwards that a pause
 -- holds. The sink of a paused tenant still serves the other tenants, so their forwards do count.
-WITH held AS (
-  SELECT id FROM hookonce_forwards
-   WHERE finished_at IS NULL AND (endpoint IN (SELECT endpoint FROM hookonce_pauses)
-                                  OR split_part(endpoint, '/', 1) IN (SELECT endpoint FROM hookonce_pauses))
-)
-SELECT extract(epoch FROM now() - min(created_at))::bigint
-  FROM :unfinished_messages AS m
- WHERE available_at < 'infinity' AND id NOT IN (SELECT unnest(ARRAY(SELECT id FROM held)))
+SELECT extract(epoch FROM now() - least(min(sendable_since),
+                                        (SELECT min(since) FROM :backlog_messages AS m WHERE sendable AND NOT forward)))::bigint
+  FROM :backlog_forwards AS f
+ WHERE (endpoint IN (SELECT endpoint FROM hookonce_pauses)
+        OR split_part(endpoint, '/', 1) IN (SELECT endpoint FROM hookonce_pauses)) IS NOT TRUE
 
 -- name: queues_unrouted_types
 -- The first five types of the messages that no sink takes.
@@ -69,7 +63,7 @@ SELECT endpoint, extract(epoch FROM since)::bigint, extract(epoch FROM latest)::
                min(created_at) AS since, max(created_at) AS latest, count(*)
           FROM webhook_reviews WHERE resolved_at IS NULL AND provider <> 'sink' GROUP BY 1, 2, 3) AS r
  WHERE CASE WHEN of_message AND reason <> 'applied_with_error'
-            THEN NOT EXISTS (SELECT FROM :unfinished_messages AS m WHERE state = 'resting')
+            THEN NOT EXISTS (SELECT FROM :backlog_messages AS m WHERE state = 'resting')
             WHEN reason IN ('parked', 'attempts_exhausted')
             THEN endpoint NOT IN (SELECT DISTINCT endpoint FROM webhook_inbox
                                    WHERE processed_at IS NULL AND available_at = 'infinity')

@@ -1,0 +1,91 @@
+-- The totals of the unfinished messages. backlog_measure reads the queue once, and keeps its results in settings that
+-- last until the transaction ends. The statements that follow read them through the parts at the end of this file.
+-- A temporary table would need a privilege, and could not be created on a standby.
+
+-- name: backlog_outbox
+-- The part :sourced_outbox: the unfinished messages, with the provider and endpoint of those that are forwards.
+(SELECT *, source_provider AS provider, source_endpoint AS endpoint FROM outbox WHERE published_at IS NULL)
+
+-- name: backlog_monitored_outbox
+-- The same for the monitor role, which sees these two columns only in the view.
+(SELECT * FROM :unfinished_outbox AS o
+               FULL JOIN (SELECT id, provider, endpoint FROM hookonce_forwards WHERE finished_at IS NULL) AS f USING (id))
+
+-- name: backlog_measure
+WITH deliveries AS MATERIALIZED (
+  -- A row stands for all deliveries that no total tells apart, and takes its message_id from the newest. A message that
+  -- may have several deliveries is "shared", and stays apart, because they decide its state together.
+  SELECT max(id) AS message_id, min(id) AS first, count(*), min(created_at) AS since, max(created_at) AS latest,
+         sum(hashtextextended(id::text, 0)) FILTER (WHERE attempts > 0 OR last_error IS NOT NULL OR shared IS NOT NULL) AS fingerprint,
+         max(available_at) AS available_at, max(attempts) AS attempts, sending, last_error, sink, shared, provider, endpoint,
+         event_type, test, unqueued IS NULL AS queued, unqueued[1]::bigint AS routing, unqueued[2] AS aggregate_type,
+         unqueued[3] AS finished_sinks, unqueued[4]::text[] AS replay_sinks
+    FROM (SELECT id, coalesce(q.sink, o.sink) AS sink, provider, endpoint, event_type, test, created_at, sending, :message_progress,
+                 CASE WHEN o.sink IS NULL THEN message_id END AS shared,
+                 CASE WHEN message_id IS NULL
+                      THEN ARRAY[routing::text, aggregate_type, array_to_string(delivered_to || skipped_sinks, ' '),
+                                 replay_sinks::text] END AS unqueued
+            FROM :sourced_outbox AS o FULL JOIN :queued_deliveries AS q ON message_id = id) AS joined
+   GROUP BY sink, shared, provider, endpoint, event_type, test, unqueued, last_error, sending, attempts > 0,
+            CASE WHEN available_at = 'infinity' THEN 2 WHEN available_at > now() THEN 1 END
+), messages AS MATERIALIZED (
+  SELECT *, :delivery_state AS state
+    FROM (SELECT message_id, min(count) AS count, min(since) AS since, min(latest) AS latest, min(fingerprint) AS fingerprint,
+                 min(sink) FILTER (WHERE shared IS NULL) AS sink, min(event_type) AS event_type, bool_or(test) AS test,
+                 bool_or(routing <> 0) AS lost, :deliveries_summary
+            FROM deliveries WHERE message_id IS NOT NULL GROUP BY message_id) AS summaries
+), by_state AS (
+  SELECT state, test, lost, sink IS NOT NULL AS forward, sum(count) AS count, min(since) AS since, max(latest) AS latest
+    FROM messages GROUP BY 1, 2, 3, 4
+), by_error AS (
+  SELECT sink, event_type, last_error, test, bool_or(state = 'resting') AS dead, sum(count) AS count, min(since) AS since,
+         max(latest) AS latest, max(message_id) AS newest, sum(fingerprint) AS fingerprint
+    FROM messages WHERE state = 'resting' OR last_error IS NOT NULL AND (attempts > 0 OR available_at > now())
+   GROUP BY 1, 2, 3, 4
+), by_sink AS (
+  SELECT unnest(coalesce(replay_sinks, ARRAY[sink])) AS sink, aggregate_type, finished_sinks,
+         CASE WHEN NOT queued THEN event_type END AS event_type, sum(count) AS count,
+         sum(count) FILTER (WHERE last_error IS NOT NULL AND available_at < 'infinity') AS failing,
+         sum(count) FILTER (WHERE :delivery_state = 'resting') AS dead,
+         min(since) FILTER (WHERE available_at < 'infinity') AS since
+    FROM deliveries WHERE routing IS NULL GROUP BY deliveries.sink, replay_sinks, 2, 3, 4
+), by_endpoint AS (
+  SELECT provider, endpoint, sink, test, :forward_state AS state, sum(count) AS count, min(first) AS first, min(since) AS since,
+         max(latest) AS latest, min(since) FILTER (WHERE available_at < 'infinity') AS sendable_since
+    FROM deliveries WHERE sink IS NOT NULL AND shared IS NULL GROUP BY 1, 2, 3, 4, 5
+)
+SELECT num_nulls(set_config('hookonce.backlog_messages', (SELECT coalesce(json_agg(t), '[]') FROM by_state AS t)::text, true),
+                 set_config('hookonce.backlog_failures', (SELECT coalesce(json_agg(t), '[]') FROM by_error AS t)::text, true),
+                 set_config('hookonce.backlog_sinks', (SELECT coalesce(json_agg(t), '[]') FROM by_sink AS t)::text, true),
+                 set_config('hookonce.backlog_forwards', (SELECT coalesce(json_agg(t), '[]') FROM by_endpoint AS t)::text, true))
+
+-- name: backlog_messages
+-- A part: the number of messages in each state, with the creation times of the first and the last. lost: they are
+-- marked as routed, but are in no queue.
+(SELECT *, state NOT IN ('resting', 'behind') AS sendable
+   FROM json_to_recordset(current_setting('hookonce.backlog_messages')::json)
+        AS totals (state text, test boolean, lost boolean, forward boolean, count bigint, since timestamptz, latest timestamptz))
+
+-- name: backlog_failures
+-- A part: the messages that are dead-lettered or wait for a retry, by error; not those that an operator has retried and
+-- that are due. newest is the highest id, and fingerprint the :key_fingerprint of all ids. Only forwards have a sink.
+(SELECT * FROM json_to_recordset(current_setting('hookonce.backlog_failures')::json)
+               AS totals (sink text, event_type text, last_error text, test boolean, dead boolean, count bigint,
+                          since timestamptz, latest timestamptz, newest bigint, fingerprint numeric))
+
+-- name: backlog_sinks
+-- A part: the deliveries by sink. since is the creation of the oldest that can be sent. For most messages that are not
+-- routed yet, only the configuration can tell the sink, from the three columns after it.
+(SELECT * FROM json_to_recordset(current_setting('hookonce.backlog_sinks')::json)
+               AS totals (sink text, aggregate_type text, event_type text, finished_sinks text, count bigint, failing bigint,
+                          dead bigint, since timestamptz))
+
+-- name: backlog_forwards
+-- A part: the forwards by endpoint, sink and :forward_state. first is the lowest id.
+(SELECT * FROM json_to_recordset(current_setting('hookonce.backlog_forwards')::json)
+               AS totals (provider text, endpoint text, sink text, test boolean, state text, count bigint, first bigint,
+                          since timestamptz, latest timestamptz, sendable_since timestamptz))
+
+-- name: backlog_blocks_real
+-- A part: a real message is blocked. Test messages then count as real, because one of them may be what blocks it.
+EXISTS (SELECT FROM :backlog_messages AS blocked WHERE state = 'behind' AND NOT test)

@@ -1,0 +1,78 @@
+-- The state of an event, as parts (admin/sql.h). While its receipt or any of its forwards is unfinished, an event has the
+-- worst of their states. The view hookonce_receipts follows the same rules, but reads all unsent forwards even for one
+-- event; test_backlog.py compares the two.
+
+-- name: states_worst_first
+('{resting,paused,failing,working,waiting}'::text[])
+
+-- name: receipt_columns
+-- The columns of webhook_inbox that :event_of_receipt needs. The monitor role may read them.
+provider, endpoint, event_id, event_type, received_at, available_at, processed_at, outcome, attempts, deliveries, last_error
+
+-- name: event_of_receipt
+-- A lateral relation with the columns of hookonce_receipts for the receipt w. It looks up only that event's forwards.
+(SELECT w.received_at, w.provider, w.endpoint, w.event_id, w.event_type,
+        CASE WHEN overrides THEN unsent[1] WHEN own.state = 'ignored' AND delivered THEN 'processed' ELSE own.state END AS state,
+        w.deliveries,
+        CASE WHEN overrides THEN unsent[2]::integer WHEN finished THEN greatest(w.attempts, f.attempts) ELSE w.attempts END AS attempts,
+        CASE WHEN finished THEN w.processed_at END AS processed_at,
+        CASE WHEN overrides THEN unsent[3] WHEN finished THEN coalesce(w.last_error, f.last_error) ELSE w.last_error END AS last_error
+   FROM (SELECT :receipt_state FROM (SELECT w.processed_at, w.outcome, w.available_at, w.last_error, w.attempts) AS receipt) AS own (state),
+        (SELECT (array_agg(ARRAY[state, attempts::text, last_error]::text ORDER BY array_position(:states_worst_first, state), id)
+                   FILTER (WHERE finished_at IS NULL))[1]::text[] AS unsent,
+                bool_or(state = 'processed') AS delivered, max(attempts) AS attempts, min(last_error) AS last_error
+           FROM hookonce_forwards WHERE (provider, endpoint, event_id) = (w.provider, w.endpoint, w.event_id)) AS f,
+        LATERAL (SELECT unsent IS NULL AND w.processed_at IS NOT NULL,
+                        array_position(:states_worst_first, unsent[1]) < coalesce(array_position(:states_worst_first, own.state), 9)
+                ) AS forwards (finished, overrides))
+
+-- name: forward_state
+-- The state of an unsent forward, as in hookonce_forwards, from the columns of :queued_deliveries.
+CASE WHEN available_at = 'infinity' THEN CASE WHEN attempts > 0 THEN 'resting' ELSE 'waiting' END
+     WHEN attempts > 0 THEN CASE WHEN last_error IS NULL THEN 'working' ELSE 'failing' END
+     WHEN last_error IS NOT NULL AND available_at > now() THEN 'failing' ELSE 'waiting' END
+
+-- name: unsent_forwards
+-- A relation of all unsent forwards, in one pass over the queue; message_state.sql explains the FULL JOIN. The view
+-- looks a forward up in the queue only if its state is selected, here for the rare forward that is in no queue.
+(SELECT id, provider, endpoint, event_id, coalesce(state, (SELECT state FROM hookonce_forwards WHERE id = joined.id)) AS state,
+        coalesce(attempts, (SELECT attempts FROM outbox WHERE id = joined.id)) AS attempts,
+        CASE WHEN state IS NULL THEN (SELECT last_error FROM outbox WHERE id = joined.id) ELSE last_error END AS last_error
+   FROM (SELECT * FROM (SELECT id, provider, endpoint, event_id FROM hookonce_forwards WHERE finished_at IS NULL) AS f
+                       FULL JOIN (SELECT message_id, attempts, last_error, :forward_state AS state
+                                    FROM :queued_deliveries AS d OFFSET 0) AS q ON message_id = id OFFSET 0) AS joined
+  WHERE id IS NOT NULL)
+
+-- name: unfinished_work
+-- A relation with a row for each unprocessed receipt, which has received_at, and each unsent forward, which has an id.
+(SELECT NULL::bigint AS id, provider, endpoint, event_id, received_at, :receipt_state AS state, attempts, last_error
+   FROM webhook_inbox WHERE processed_at IS NULL
+ UNION ALL
+ SELECT id, provider, endpoint, event_id, NULL, state, attempts, last_error FROM :unsent_forwards AS f)
+
+-- name: event_hash
+-- An event's primary key as 64 bits, for large sets of events: a number takes less time and memory than :event_key.
+hashtextextended(event_id, hashtextextended(endpoint, hashtext(provider)))
+
+-- name: unfinished_totals
+-- A relation that counts the unfinished events by endpoint and state, in one or more rows. first is the lowest id of their
+-- forwards, and received_at the earliest time of their unprocessed receipts. Needs :backlog_forwards.
+-- An event can be in two totals only if its endpoint waits for several sinks, or for a sink and a worker. Only then
+-- are the events themselves read.
+(WITH totals AS MATERIALIZED (
+   SELECT provider, endpoint, sink, state, count, first, NULL::timestamptz AS received_at
+     FROM :backlog_forwards AS f WHERE endpoint IS NOT NULL
+   UNION ALL
+   SELECT provider, endpoint, '', :receipt_state, count(*), NULL, min(received_at)
+     FROM webhook_inbox WHERE processed_at IS NULL GROUP BY 1, 2, 4
+ ), overlapping AS MATERIALIZED (
+   SELECT endpoint FROM totals GROUP BY endpoint HAVING min(sink) <> max(sink)
+ )
+ SELECT provider, endpoint, state, count, first, received_at FROM totals WHERE endpoint NOT IN (TABLE overlapping)
+ UNION ALL
+ SELECT provider, endpoint, :states_worst_first[worst], count(*), min(first), min(received_at)
+   FROM (SELECT provider, endpoint, min(array_position(:states_worst_first, state)) AS worst, min(id) AS first,
+                min(received_at) AS received_at
+           FROM :unfinished_work AS work WHERE EXISTS (TABLE overlapping) AND (endpoint IN (TABLE overlapping)) IS TRUE
+          GROUP BY :event_hash, provider, endpoint) AS events
+  GROUP BY provider, endpoint, worst)

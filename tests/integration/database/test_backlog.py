@@ -1,0 +1,142 @@
+"""Reading a page costs a page, and totals cost one pass over the queue, however many forwards are unsent."""
+import collections
+import json
+import re
+import tempfile
+
+import hook
+import servers
+from backlog_site import BUFFERS, STATES, BacklogSite
+
+PAGES = ["list -n 5", "list -n 5 --page 2", "list -n 5 --endpoint billing --type order.*", "list -n 5 --cause 422",
+         *("list -n 5 --state " + state for state in ("pending", "retrying", "dead-lettered")),
+         "show evt_77", "find evt_0", "outbox -n 5", "outbox -n 5 --sink app", "outbox -n 5 --cause 500",
+         *("outbox -n 5 --state " + state for state in STATES), "/events", "/events?state=resting", "/event?id=evt_77"]
+QUEUE_ROWS = ("SELECT seq_tup_read + (SELECT sum(idx_tup_read) FROM pg_stat_user_indexes WHERE relid = t.relid)"
+              " FROM pg_stat_user_tables AS t WHERE relname = 'hookonce_queue'")
+LOOKUPS = "SELECT sum(idx_scan) FROM pg_stat_user_tables"
+NUMBER = "substr(event_id, 5)::integer"
+# Gives the events every combination of a receipt's state with those of one or two forwards.
+MIX = """
+INSERT INTO outbox (sink, aggregate_type, aggregate_id, event_type, payload, source_provider, source_endpoint, source_event_id, routing)
+SELECT 'crm', 'forward:crm', id, event_type, payload, source_provider, source_endpoint, source_event_id, 1 FROM outbox WHERE id % 3 > 0;
+INSERT INTO hookonce_queue (message_id, sink, order_key, available_at, attempts, last_error)
+SELECT id, sink, id, CASE id % 7 WHEN 1 THEN 'infinity' ELSE now() END, id % 7 / 3, CASE id % 7 WHEN 6 THEN 'a "b", {{c}}' END
+  FROM outbox WHERE sink = 'crm' AND id % 7 > 0;
+UPDATE outbox SET published_at = now(), delivered_to = CASE WHEN id % 2 = 0 THEN ARRAY[sink] END WHERE id % 11 < 4;
+UPDATE webhook_inbox SET processed_at = NULL, outcome = NULL, attempts = {n} % 13 / 2,
+       last_error = CASE WHEN {n} % 13 > 2 THEN 'P0001 no' END,
+       available_at = CASE {n} % 13 WHEN 4 THEN 'infinity' WHEN 1 THEN '9030-01-01' ELSE now() END
+ WHERE {n} % 13 < 5""".format(n=NUMBER)
+
+
+class Backlog(hook.Case):
+    def setUp(self):
+        super().setUp()
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        self.site = BacklogSite(self.db, directory.name)
+
+    def output(self, what):
+        ok, output = self.site.run(what)
+        self.assertTrue(ok, (what, output))
+        return output
+
+    def cost(self, what, counter=BUFFERS):
+        before = self.site.counter(counter)
+        self.output(what)
+        return self.site.counter(counter) - before
+
+    def assertFlat(self, pages, small, prepare="SELECT"):
+        costs = []
+        for size in small, 10 * small:
+            self.site.grow(size)
+            self.output("find nothing")  # updates the search index
+            self.db.sql(prepare)
+            costs.append([self.cost(page) for page in pages])
+        self.assertEqual([(page, few, many) for page, few, many in zip(pages, *costs) if not 0 < many <= 1.5 * few], [])
+
+    def test_a_page_costs_a_page(self):
+        self.assertFlat(["list -n 5", "show evt_77", "outbox -n 5"], 500)
+
+    @hook.slow
+    def test_every_page_without_statistics(self):
+        self.assertFlat(PAGES, 1000)
+
+    @hook.slow
+    def test_every_page_with_statistics(self):
+        self.assertFlat(PAGES, 1000, "VACUUM ANALYZE")
+
+    def test_totals_read_the_queue_once(self):
+        self.site.grow(500)
+        for what in "status", "status --check", "status --prometheus", "causes", "/":
+            self.assertEqual(self.cost(what, QUEUE_ROWS) // 500, 1, what)
+
+    @hook.slow
+    def test_nothing_looks_up_every_forward(self):
+        """The check samples 5000 events, so both backlogs are larger than that."""
+        commands = "status", "/", "list --state running", "list --cause none", "outbox --state sending", "outbox --sink app --state sending"
+        lookups = []
+        for size in 5500, 11000:
+            self.site.grow(size)
+            lookups.append([self.cost(what, LOOKUPS) for what in commands])
+        self.assertEqual([(what, few, many) for what, few, many in zip(commands, *lookups) if many > few + 100], [])
+
+    def listed(self, options):
+        return [(row["event_id"], row["state"], str(row["attempts"]), row["last_error"] or "")
+                for row in json.loads(self.output("list --json " + options))]
+
+    def assertTotals(self):
+        count = collections.Counter(state for state, in self.db.sql("SELECT state FROM hookonce_receipts"))
+        pending = count["waiting"] + count["working"] + count["failing"]
+        totals = re.search(r"^pending +(\d+) .*, (\d+) retrying\n(?:paused +(\d+) .*\n)?dead-lettered +(\d+)", self.output("status"), re.M)
+        self.assertEqual([int(n) for n in totals.groups(0)], [pending, count["failing"], count["paused"], count["resting"]])
+
+    def test_lists_and_totals_agree_with_the_view(self):
+        self.site.grow(400)
+        self.assertTotals()
+        self.db.sql(MIX)
+        self.assertTotals()
+        view = self.db.sql("SELECT event_id, state, attempts, last_error FROM hookonce_receipts ORDER BY received_at DESC")
+        self.assertEqual(self.listed("-n 500"), view)
+        for state in "waiting", "working", "failing", "resting", "paused", "processed", "ignored":
+            expected = [row for row in view if row[1] == state]
+            self.assertGreater(len(expected), 4, state)
+            self.assertEqual(self.listed("-n 500 --state " + state), expected)
+            self.assertEqual(self.listed("-n 2 --page 2 --state " + state), expected[2:4])
+
+    def test_old_dead_letters_below_newer_events(self):
+        self.site.grow(2000, ["dead-lettered"])
+        self.site.grow(2040, ["pending"])
+        self.assertEqual([row[0] for row in self.listed("-n 2 --state dead-lettered")], ["evt_1999", "evt_1998"])
+        self.assertLess(self.cost("list -n 2 --state dead-lettered", LOOKUPS), 500)
+
+    def test_the_oldest_event_was_queued_late(self):
+        """evt_9 is retrying, and evt_10 dead-lettered."""
+        self.site.grow(20)
+        self.assertIn("oldest 14h", self.output("status"))
+        self.db.sql("UPDATE webhook_inbox SET received_at = now() - %s * interval '24 hours' WHERE %s IN (9, 10)" % (NUMBER, NUMBER))
+        self.assertIn("oldest 9d", self.output("status"))
+
+    @hook.slow
+    def test_a_check_that_runs_out_of_time(self):
+        """A timeout on the version is ignored, and shows only in the next step."""
+        for table in "hookonce_queue", "hookonce_versions":
+            with servers.Lock(self.db, "LOCK " + table):
+                # On a stalled machine, even the connection may take longer than the timeout.
+                hook.wait_for(lambda: re.match(r"HOOKONCE UNKNOWN - .* \[check_slow\], inbox not checked\n",
+                                               self.site.run("status --check --timeout 1")[1]))
+
+    @hook.needs_copy
+    def test_an_intact_schema_needs_no_repair_plan(self):
+        def plans():
+            start = hook.log_size()
+            self.output("status --check")
+            with open(hook.SERVER + "/server.log") as log:
+                log.seek(start)
+                return log.read().count("), first_round (")
+
+        self.db.sql("ALTER DATABASE %s SET log_statement = 'all'" % self.db.name)
+        self.assertEqual(plans(), 0)
+        self.db.sql("ALTER TABLE outbox DISABLE TRIGGER hookonce_enqueue")
+        self.assertEqual(plans(), 1)
