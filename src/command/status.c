@@ -281,7 +281,7 @@ static enum status print_table(struct db *db, const struct health *health)
         health->failure == ST_OK ? health_event_types(db, &types) : health->failure;
 
     if (status == ST_OK)
-        status = health_event_states(db, &states);
+        status = health_event_states(db, health, &states);
     if (status == ST_OK) {
         print_states(states);
         print_figures(health, types);
@@ -290,6 +290,8 @@ static enum status print_table(struct db *db, const struct health *health)
     } else {
         print_spools(&health->spools);
         print_outdated_schema(health);
+        if (health->slow)
+            health_report_findings(health, NULL);
     }
     db_rows_free(states);
     db_rows_free(types);

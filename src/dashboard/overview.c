@@ -139,7 +139,7 @@ static enum status add_traffic(struct page *p, const struct health *health)
 {
     struct traffic total;
     struct db_rows *rows;
-    enum status status = health_traffic(p->db, NULL, &rows);
+    enum status status = health_traffic(p->db, health, NULL, &rows);
 
     if (status != ST_OK)
         return status;
@@ -183,7 +183,7 @@ enum status overview_page(struct page *p)
 
     p->code = page_health(p, &health);
     status = overview_render(p, &health);
-    if (health.failure != ST_OK)
+    if (health.failure != ST_OK && !health.slow)
         setup_checklist(p, &health);
     health_release(&health);
     return status;
