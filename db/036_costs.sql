@@ -4,10 +4,10 @@
 -- On a large table hookonce migrate builds the index afterwards, without blocking deliveries.
 DO $$ BEGIN
     IF pg_relation_size('outbox') < 67108864 THEN
-        CREATE INDEX hookonce_outbox_routed ON outbox (routing) WHERE published_at IS NULL AND sink IS NULL AND routing <> 0;
+        CREATE INDEX IF NOT EXISTS hookonce_outbox_routed ON outbox (routing) WHERE published_at IS NULL AND sink IS NULL AND routing <> 0;
     END IF;
 END $$;
 
-CREATE INDEX hookonce_queue_blocked ON hookonce_queue (order_key) WHERE blocked::integer = 1;
+CREATE INDEX IF NOT EXISTS hookonce_queue_blocked ON hookonce_queue (order_key) WHERE blocked::integer = 1;
 
 INSERT INTO hookonce_versions (version, name) VALUES (36, 'costs');
