@@ -1,5 +1,7 @@
 #include "outbox/restore.h"
 
+#include "sink_queue.h"
+
 extern const char routing_requeue_sql[];
 
 static const char may_adopt_sql[] =
@@ -19,6 +21,18 @@ static const char may_requeue_sql[] =
     "SELECT (has_column_privilege('outbox', 'routing', 'UPDATE') AND NOT pg_is_in_recovery()\n"
     "        AND has_table_privilege('hookonce_queue', 'SELECT'))::integer";
 
+/* Unlike db_count, this prepares the query: an idle dispatcher repeats it every minute. */
+static enum status read_count(struct db *db, const char *sql, int64_t *count)
+{
+    struct db_rows *rows;
+    enum status status = sink_queue_read(db, sql, NULL, &rows);
+
+    if (status == ST_OK)
+        *count = db_number(rows, 0, 0);
+    db_rows_free(rows);
+    return status;
+}
+
 enum status restore_adopt(struct db *db, bool *advanced)
 {
     int64_t adopted = 0;
@@ -31,11 +45,11 @@ enum status restore_adopt(struct db *db, bool *advanced)
 enum status restore_detect(struct db *db, bool *advanced)
 {
     int64_t may = 0, is_copy = 0;
-    enum status status = db_count(db, may_adopt_sql, NULL, &may);
+    enum status status = read_count(db, may_adopt_sql, &may);
 
     *advanced = false;
     if (may > 0)
-        status = db_count(db, is_copy_sql, NULL, &is_copy);
+        status = read_count(db, is_copy_sql, &is_copy);
     return is_copy > 0 ? restore_adopt(db, advanced) : status;
 }
 
