@@ -1,0 +1,52 @@
+"""A drain that has nothing to send costs the same whatever the backlog, counted in buffers."""
+import tempfile
+
+import hook
+from backlog_site import BacklogSite
+
+DUE = "UPDATE hookonce_queue SET available_at = now() - interval '1 hour' WHERE available_at > now();"
+
+
+@hook.slow
+class IdleDrain(hook.Case):
+    def setUp(self):
+        super().setUp()
+        self.site = BacklogSite(self.db, self.enterContext(tempfile.TemporaryDirectory()))
+
+    def drain(self):
+        before = self.site.counter()
+        self.assertEqual(self.site.run("worker --drain"), (True, ""))
+        return self.site.counter() - before
+
+    def assertFlat(self, grow, settling_drains=0):
+        costs = []
+        for size in 500, 5000:
+            grow(size)
+            for _ in range(settling_drains):
+                self.drain()
+            self.db.sql("VACUUM hookonce_queue, outbox")
+            costs.append(self.drain())
+        self.assertGreater(costs[0], 0)
+        self.assertLessEqual(costs[1], 1.5 * costs[0], costs)
+
+    def grow_due(self, size):
+        self.site.grow(size, ["pending"])
+        self.db.sql(DUE)
+
+    def test_every_state(self):
+        self.assertFlat(self.site.grow)
+
+    def test_paused_sink(self):
+        """Each drain notes the pause in a thousand more deliveries."""
+        self.db.sql("INSERT INTO hookonce_sinks (name, paused_at) VALUES ('app', now())")
+        self.assertFlat(self.grow_due, settling_drains=5)
+
+    def test_removed_sink(self):
+        self.assertFlat(lambda size: (self.grow_due(size), self.db.sql("UPDATE hookonce_queue SET sink = 'former'")))
+
+    def test_messages_of_handlers(self):
+        with open(self.site.env["HOOKONCE_CONF"], "a") as conf:
+            conf.write("[sink out]\ntype = stdout\n")
+        self.assertFlat(lambda size: self.db.sql("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload, available_at)"
+                                                 " SELECT 'A', n / 2, 'T', '{}', now() + interval '1 day' FROM generate_series(1, %d) AS n" % size),
+                        settling_drains=1)
