@@ -9,5 +9,7 @@ DO $$ BEGIN
 END $$;
 
 CREATE INDEX IF NOT EXISTS hookonce_queue_blocked ON hookonce_queue (order_key) WHERE blocked::integer = 1;
+CREATE INDEX IF NOT EXISTS hookonce_queue_retried ON hookonce_queue ((attempts + 0))
+    WHERE attempts + 0 > 1 AND available_at < 'infinity';
 
 INSERT INTO hookonce_versions (version, name) VALUES (36, 'costs');

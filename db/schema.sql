@@ -1186,6 +1186,10 @@ CREATE INDEX hookonce_queue_heads ON hookonce_queue ((~order_key)) WHERE blocked
 -- Finds the aggregates that have a blocked row. The cast reserves the index for that look-up.
 CREATE INDEX hookonce_queue_blocked ON hookonce_queue (order_key) WHERE blocked::integer = 1;
 
+-- Finds the rows that have used up their attempts. A first attempt does not write to it.
+CREATE INDEX hookonce_queue_retried ON hookonce_queue ((attempts + 0))
+    WHERE attempts + 0 > 1 AND available_at < 'infinity';
+
 -- Finds the next ordered forward of an aggregate. "# 1" reserves the index for that look-up.
 CREATE INDEX hookonce_queue_arrival ON hookonce_queue ((order_key # 1), arrived_at, (message_id * 1))
     WHERE blocked AND arrived_at IS NOT NULL;
@@ -1245,7 +1249,7 @@ BEGIN
 END $$;
 
 -- Unblocks the next row of each order key after its predecessor was deleted. Waits for no lock: the dispatcher's
--- sweep finds the rows that are missed.
+-- upkeep finds the rows that are missed.
 CREATE FUNCTION hookonce_queue_advance(order_keys bigint[], after_ids bigint[])
 RETURNS void LANGUAGE plpgsql SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE

@@ -17,6 +17,7 @@ struct outbox_policy {
     int grace_ms;       /* at shutdown, how long to retry recording a result */
     int timeout_max_ms; /* sinks with a longer timeout are left to other dispatchers; 0: none */
     int patience_ms;    /* a drain waits out a sink's pacing if each pause is at most this long */
+    int poll_ms;        /* while attempts are running, the pause between two polls for more work */
 };
 extern const struct outbox_policy outbox_policy_default;
 

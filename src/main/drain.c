@@ -65,6 +65,7 @@ static enum status send_messages(struct site *site, int64_t until)
     enum status status;
 
     policy.patience_ms = PATIENCE_MS;
+    policy.poll_ms = QUEUE_POLL_MAX_MS; /* a later delivery starts a drain of its own */
     if (site->persistent) {
         policy.timeout_max_ms = TIMEOUT_MAX_MS;
         policy.grace_ms = CONNECT_MS;

@@ -25,7 +25,13 @@ enum {
 
 /* 100 attempts take about three days. */
 const struct outbox_policy outbox_policy_default = {
-    .max_attempts = 100, .lease_seconds = 250, .batch = 64, .grace_ms = 5000, .patience_ms = 5000};
+    .max_attempts = 100,
+    .lease_seconds = 250,
+    .batch = 64,
+    .grace_ms = 5000,
+    .patience_ms = 5000,
+    .poll_ms = QUEUE_POLL_MS,
+};
 
 struct dispatcher {
     struct active_attempts active;
@@ -105,7 +111,7 @@ static enum status route(struct dispatcher *d, bool *again)
     status = routing_next(active->db, active->conf, &d->routing, &count);
     d->more_to_route = count == ROUTING_BATCH;
     d->earliest_route = began + (clock_ms() - began) * ROUTING_SHARE;
-    d->next_route = d->more_to_route ? d->earliest_route : began + QUEUE_POLL_MS;
+    d->next_route = d->more_to_route ? d->earliest_route : began + active->policy->poll_ms;
     for (int i = 0; count > 0 && i < active->conf->sink_count; i++)
         sink_scheduler_notify(&active->schedulers[i]);
     *again = count > 0;
@@ -131,7 +137,7 @@ static enum status dispatch_look(const struct queue *q, struct queue_outlook *ou
         return explain_denial(d, status);
     d->more_to_route = db_true(rows, 0, UNROUTED);
     db_rows_free(rows);
-    d->next_route = d->more_to_route ? 0 : clock_ms() + QUEUE_POLL_MS;
+    d->next_route = d->more_to_route ? 0 : clock_ms() + d->active.policy->poll_ms;
     outlook->due |= d->more_to_route || d->active.list != NULL;
     d->looked = outlook->due;
     rewind_cursors(d);
@@ -159,6 +165,7 @@ static enum status dispatch_claim(const struct queue *q, int batch, int *count)
         status = active_attempts_claim(active, batch, &starved, &again);
     if (starved && d->more_to_route)
         d->next_route = 0;
+    /* while attempts ran, a pause may have kept routing or a sink from polling */
     again |= !was_idle && (d->routes || d->more_to_route || active->may_have_successors);
     *count = again || active->list != NULL || any_sink_resumes(d, q);
     d->looked = active->may_have_successors = false;
@@ -231,13 +238,6 @@ static enum status check_restore(struct db *db)
     return status;
 }
 
-/* Returns how many rows a sweep or the upkeep examines, so that their cost has a limit whatever the
- * backlog. A drain's time is short. */
-static int rows_to_examine(const struct queue *q)
-{
-    return q->drain ? 32 : 2000;
-}
-
 /* Handles the due deliveries that no claim takes: dead-letters those without attempts left, drops
  * those of removed sinks, and notes in those of held sinks why they wait. Results are recorded
  * first, so that a last attempt that succeeded is not dead-lettered. */
@@ -251,7 +251,7 @@ static enum status dispatch_sweep(const struct queue *q, int *dead, bool *again)
 
     db_until(active->db, deadline);
     if (status == ST_OK)
-        status = sink_queue_sweep(active->db, active->policy, rows_to_examine(q), dead);
+        status = sink_queue_sweep(active->db, active->policy, dead);
     if (status == ST_OK && d->refreshed && !conf_changed(active->conf))
         status = routing_drop_orphans(active->db, active->conf, clock_ms() - d->started, &dropped);
     if (dropped > 0)
@@ -262,33 +262,39 @@ static enum status dispatch_sweep(const struct queue *q, int *dead, bool *again)
     return status;
 }
 
-/* A role that could claim a message but not record the result would send it again and again, so
- * the privileges are checked. The routing is refreshed only once, or dispatchers with different
- * configurations would keep undoing each other's. */
-static enum status begin_dispatching(struct dispatcher *d)
+/* The routing is refreshed only once, or dispatchers with different configurations would keep
+ * undoing each other's. */
+static enum status repair(struct dispatcher *d, bool thorough)
 {
-    enum status status = explain_denial(d, sink_queue_check_privileges(d->active.db));
+    struct active_attempts *active = &d->active;
+    enum status status = check_restore(active->db);
 
-    if (status == ST_OK)
-        status = routing_refresh(d->active.db, d->active.conf);
-    d->refreshed = status == ST_OK;
-    return status;
+    if (status == ST_OK && !d->refreshed) {
+        status = routing_refresh(active->db, active->conf);
+        d->refreshed = status == ST_OK;
+    }
+    if (status == ST_OK && d->routes)
+        status = routing_adopt(active->db, active->conf);
+    if (status != ST_OK)
+        return status;
+    outage_sweep(&active->outages, active->db);
+    return sink_queue_unblock(active->db, thorough);
 }
 
-static enum status dispatch_upkeep(const struct queue *q)
+/* A role that could claim a message but not record the result would send it again and again, so the
+ * check of the privileges must pass. A slow repair must not stop the work. */
+static enum status dispatch_upkeep(const struct queue *q, bool thorough)
 {
     struct dispatcher *d = q->self;
-    enum status status = check_restore(q->db);
+    enum status status = d->refreshed ? ST_OK : sink_queue_check_privileges(q->db);
 
-    if (status == ST_OK && !d->refreshed)
-        status = begin_dispatching(d);
-    if (status == ST_OK)
-        status = sink_queue_unblock(q->db, rows_to_examine(q));
-    if (status == ST_OK && d->routes)
-        status = routing_adopt(q->db, d->active.conf);
-    if (status == ST_OK)
-        outage_sweep(&d->active.outages, q->db);
-    return status;
+    if (status != ST_OK)
+        return explain_denial(d, status);
+    status = repair(d, thorough);
+    if (status != ST_DB_TIMEOUT)
+        return status;
+    log_say("timed out checking the queues (%s)", db_error(q->db));
+    return ST_OK;
 }
 
 static const struct queue_kind messages = {
@@ -314,8 +320,7 @@ struct dispatcher *dispatch_new(const struct outbox_policy *policy, const struct
     d->active = (struct active_attempts){.conf = conf, .policy = policy, .pool = pool, .db = db};
     for (int i = 0; i < conf->sink_count; i++) {
         d->routes |= conf->sinks[i].forwarded == NULL;
-        sink_scheduler_init(&d->active.schedulers[i], &conf->sinks[i], policy->batch,
-                            conf->sink_count);
+        sink_scheduler_init(&d->active.schedulers[i], &conf->sinks[i], policy, conf->sink_count);
     }
     d->started = clock_ms();
     return d;

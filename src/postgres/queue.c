@@ -137,18 +137,10 @@ static enum status ready_for_chore(const struct queue *q)
     return ready(q, clock_left(q->until_ms) < CLAIM_MS ? CLAIM_MS : SWEEP_MS);
 }
 
-/* A sweep or an upkeep that takes too long must not stop the work. */
-static enum status excuse_timeout(const struct queue *q, enum status status, const char *purpose)
-{
-    if (status != ST_DB_TIMEOUT)
-        return status;
-    log_say("timed out checking for %s to %s (%s)", q->kind->name, purpose, db_error(q->db));
-    return ST_OK;
-}
-
 /* leftover: rows are due, but the claim has found none. Rows may stay so for days, as when a sink
  * is paused, so a daemon's sweeps back off while it has no work. A process that is too busy to have
- * leftovers sweeps once after each upkeep. */
+ * leftovers sweeps once after each upkeep. A loop that has left the upkeep to others leaves them
+ * the sweeps too. */
 static bool sweep_is_due(const struct queue *q, const struct queue_state *state, bool leftover)
 {
     if (state->upkeep_backend == 0 || !state->outlook.due)
@@ -179,7 +171,10 @@ static enum status queue_sweep(const struct queue *q, struct queue_state *state,
     if (dead_lettered > 0)
         log_say("%d %s reached the attempt limit and were dead-lettered: see hookonce review",
                 dead_lettered, q->kind->name);
-    return excuse_timeout(q, status, "dead-letter");
+    if (status != ST_DB_TIMEOUT)
+        return status;
+    log_say("timed out checking for %s to dead-letter (%s)", q->kind->name, db_error(q->db));
+    return ST_OK; /* a slow sweep must not stop the work */
 }
 
 /* Checks that commits are confirmed. While the synchronous standby is down, each claim would be
@@ -212,13 +207,13 @@ static enum status queue_upkeep(const struct queue *q, struct queue_state *state
 
     if (status == ST_OK)
         status = ready_for_chore(q);
+    if (status == ST_OK && q->kind->upkeep != NULL)
+        status = q->kind->upkeep(q, !q->drain || upkeep_take_thorough(q));
+    if (status == ST_OK) /* a timeout may have ended the session */
+        status = ready(q, CLAIM_MS);
     if (status != ST_OK)
         return status;
     state->upkeep_backend = db_backend_pid(q->db);
-    if (q->kind->upkeep != NULL)
-        status = excuse_timeout(q, q->kind->upkeep(q), "repair");
-    if (status != ST_OK)
-        return status;
     if (heartbeat_awaits_upkeep(q))
         queue_leave(q);
     upkeep_done(q);

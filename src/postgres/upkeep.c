@@ -7,12 +7,13 @@
 
 #include <stdatomic.h>
 
+enum { THOROUGH_SECONDS = 300 };
 enum { SLOTS = 4096, CANDIDATES = 8 /* the slots that a queue may use */ };
 
 /* A race between two writers costs at most one upkeep too many or too few. */
 struct slot {
-    _Atomic uint32_t queue, settings; /* hashes */
-    _Atomic int64_t done_at;          /* clock_wall, because the memory outlives a reboot */
+    _Atomic uint32_t queue, settings;     /* hashes */
+    _Atomic int64_t done_at, thorough_at; /* clock_wall, because the memory outlives a reboot */
 };
 
 static uint64_t mix(uint64_t hash, uint64_t value)
@@ -58,22 +59,35 @@ static struct slot *slot_of(const struct queue *q)
             oldest = slot;
     }
     oldest->settings = 0;
+    oldest->thorough_at = clock_wall();
     oldest->queue = queue;
     return oldest;
+}
+
+/* Renews a time once so many seconds have passed or the clock was set back. Returns whether this
+ * process has done so. */
+static bool renew(_Atomic int64_t *time, int seconds)
+{
+    int64_t then = *time, now = clock_wall();
+
+    return (now < then || now >= then + seconds) &&
+           atomic_compare_exchange_strong(time, &then, now);
 }
 
 bool upkeep_take(const struct queue *q)
 {
     struct slot *slot = slot_of(q);
-    int64_t done_at, now;
 
     if (slot == NULL || slot->settings != settings_hash(q))
         return true;
-    done_at = slot->done_at;
-    now = clock_wall();
-    if (done_at <= now && now < done_at + UPKEEP_SECONDS) /* the clock may have been set back */
-        return false;
-    return atomic_compare_exchange_strong(&slot->done_at, &done_at, now);
+    return renew(&slot->done_at, UPKEEP_SECONDS);
+}
+
+bool upkeep_take_thorough(const struct queue *q)
+{
+    struct slot *slot = slot_of(q);
+
+    return slot != NULL && renew(&slot->thorough_at, THOROUGH_SECONDS);
 }
 
 void upkeep_done(const struct queue *q)

@@ -25,20 +25,27 @@ enum status sink_queue_explain_holds(struct db *db)
     return status;
 }
 
-enum status sink_queue_sweep(struct db *db, const struct outbox_policy *policy, int most, int *dead)
+/* Not prepared: the planner must know the limit to see that hookonce_queue_retried covers it. */
+enum status sink_queue_sweep(struct db *db, const struct outbox_policy *policy, int *dead)
 {
+    static const struct db_limits limits = {
+        .statement_ms = 25000, .lock_ms = 2000, .by_index = true};
     struct db_params params = {0};
+    int64_t count = 0;
+    enum status status = db_begin(db, &limits);
 
     db_int(&params, policy->max_attempts);
-    db_int(&params, most);
-    return sink_queue_count(db, sink_queue_sweep_sql, &params, dead);
+    if (status == ST_OK)
+        status = db_end(db, db_count(db, sink_queue_sweep_sql, &params, &count));
+    *dead = status == ST_OK ? (int)count : 0;
+    return status;
 }
 
-enum status sink_queue_unblock(struct db *db, int most)
+enum status sink_queue_unblock(struct db *db, bool thorough)
 {
     struct db_params params = {0};
 
     db_int(&params, (int64_t)random_bits());
-    db_int(&params, most);
+    db_int(&params, thorough ? 100000 : 32);
     return sink_queue_query(db, sink_queue_unblock_sql, &params, NULL);
 }

@@ -8,13 +8,12 @@
 /* Writes the reason for the hold into the due deliveries of paused and gone sinks. */
 enum status sink_queue_explain_holds(struct db *db) MUST_CHECK;
 
-/* Dead-letters the deliveries whose process died during their last attempt, and adds their number
- * to *dead. Examines the first most deliveries of each sink. */
-enum status sink_queue_sweep(struct db *db, const struct outbox_policy *policy, int most,
+/* Dead-letters the deliveries whose process died during their last attempt; *dead counts them. */
+enum status sink_queue_sweep(struct db *db, const struct outbox_policy *policy,
                              int *dead) MUST_CHECK;
 
-/* Unblocks deliveries whose predecessor is gone. Examines up to most aggregates, chosen at random.
- */
-enum status sink_queue_unblock(struct db *db, int most) MUST_CHECK;
+/* Unblocks deliveries whose predecessor is gone. Among many aggregates with blocked deliveries, it
+ * examines only a random sample, unless thorough is set. */
+enum status sink_queue_unblock(struct db *db, bool thorough) MUST_CHECK;
 
 #endif

@@ -24,21 +24,13 @@ SELECT count(*), hookonce_queue_summarize(array_agg(message_id)) FROM noted
 
 -- name: sink_queue_sweep
 -- A process that dies during a delivery's last attempt records no result. Dead-letters such deliveries, and returns
--- their number. They end up at the front of their sink's queue, because claims take the others.
+-- their number.
 --   $1 the attempt limit
---   $2 how many deliveries of each sink to examine
-WITH RECURSIVE queued (name) AS (
-  SELECT ''
-  UNION ALL
-  SELECT (SELECT min(sink) FROM hookonce_queue WHERE NOT blocked AND isfinite(available_at) AND sink > name)
-    FROM queued WHERE name IS NOT NULL
-), locked AS MATERIALIZED (
+WITH locked AS MATERIALIZED (
   SELECT id FROM outbox
-   WHERE id = ANY (ARRAY(SELECT message_id FROM queued, LATERAL (
-                           SELECT message_id, attempts FROM hookonce_queue
-                            WHERE sink = name AND NOT blocked AND isfinite(available_at) AND available_at <= now()
-                            ORDER BY available_at LIMIT $2) AS front
-                          WHERE attempts >= $1))
+   WHERE id = ANY (ARRAY(SELECT message_id FROM hookonce_queue
+                          WHERE attempts + 0 >= $1 AND available_at < 'infinity' AND available_at <= now() AND NOT blocked
+                          ORDER BY attempts + 0 LIMIT 10000))
      FOR UPDATE SKIP LOCKED
 ), exhausted AS MATERIALIZED (
   SELECT message_id, sink FROM hookonce_queue

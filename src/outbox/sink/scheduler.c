@@ -51,13 +51,13 @@ static int64_t greater(int64_t a, int64_t b)
 }
 
 /* A concurrency that the user has set is a strict limit, and so is that of commands. */
-void sink_scheduler_init(struct sink_scheduler *scheduler, const struct conf_sink *sink, int batch,
-                         int sinks)
+void sink_scheduler_init(struct sink_scheduler *scheduler, const struct conf_sink *sink,
+                         const struct outbox_policy *policy, int sinks)
 {
     struct rlimit files;
 
     *scheduler = (struct sink_scheduler){
-        .sink = sink, .batch = batch, .retries_turn = clock_ms() + QUEUE_POLL_MS};
+        .sink = sink, .policy = policy, .retries_turn = clock_ms() + QUEUE_POLL_MS};
     if (sink->type == SINK_HTTP && !sink->concurrency_given &&
         getrlimit(RLIMIT_NOFILE, &files) == 0) {
         int64_t spare = (files.rlim_cur < INT32_MAX ? (int64_t)files.rlim_cur : INT32_MAX) / sinks;
@@ -182,7 +182,8 @@ static bool claims_in_advance(const struct sink_scheduler *scheduler, int64_t no
 /* A fast sink claims again while half a batch is left, which keeps its receiver busy meanwhile. */
 static bool has_enough(const struct sink_scheduler *scheduler, int64_t now)
 {
-    return scheduler->claimed > (claims_in_advance(scheduler, now) ? scheduler->batch / 2 : 0);
+    return scheduler->claimed >
+           (claims_in_advance(scheduler, now) ? scheduler->policy->batch / 2 : 0);
 }
 
 static int claim_size(struct sink_scheduler *scheduler, int limit, int64_t now)
@@ -227,7 +228,7 @@ void sink_scheduler_claimed(struct sink_scheduler *scheduler, const struct sink_
     if (demand->order[0] == TIER_RETRIES && demand->of_tier[TIER_RETRIES] > 0)
         scheduler->retries_turn = clock_ms() + QUEUE_POLL_MS;
     if (exhausted) {
-        scheduler->next_poll = clock_ms() + QUEUE_POLL_MS;
+        scheduler->next_poll = clock_ms() + scheduler->policy->poll_ms;
         scheduler->rate_backlog = false;
     }
 }

@@ -10,6 +10,7 @@
 #define HOOKONCE_OUTBOX_SINK_SCHEDULER_H
 
 #include "outbox/attempt.h"
+#include "outbox/dispatch.h"
 
 /* The two kinds of delivery that a claim tells apart. */
 enum tier { TIER_UNTRIED, TIER_RETRIES, TIERS };
@@ -34,7 +35,7 @@ struct tier_state {
 /* Times are clock_ms. */
 struct sink_scheduler {
     const struct conf_sink *sink;
-    int batch;   /* the most messages in one claim */
+    const struct outbox_policy *policy;
     int claimed; /* attempts that wait for a slot */
     int retries; /* that are claimed or running */
 
@@ -62,8 +63,8 @@ struct sink_scheduler {
 };
 
 /* sinks: how many sinks share the process's file descriptors. */
-void sink_scheduler_init(struct sink_scheduler *scheduler, const struct conf_sink *sink, int batch,
-                         int sinks);
+void sink_scheduler_init(struct sink_scheduler *scheduler, const struct conf_sink *sink,
+                         const struct outbox_policy *policy, int sinks);
 
 /* Returns what to claim now, at most limit messages. */
 struct sink_demand sink_scheduler_wants(struct sink_scheduler *scheduler, int limit);

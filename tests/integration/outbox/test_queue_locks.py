@@ -28,7 +28,7 @@ def record(leases):
 
 
 def sweep(max_attempts=100):
-    return statement("sink_queue_sweep", "bigint, bigint", max_attempts, 32) + ";" + statement("sink_queue_unblock", "bigint, bigint", 0, 32)
+    return statement("sink_queue_sweep", "bigint", max_attempts) + ";" + statement("sink_queue_unblock", "bigint, bigint", 0, 32)
 
 
 class QueueLocks(hook.Case):

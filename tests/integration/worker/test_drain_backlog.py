@@ -1,8 +1,9 @@
-"""A drain that has nothing to send costs the same whatever the backlog, counted in buffers."""
+"""A drain that has nothing to send costs the same whatever the backlog, counted in buffers. No backlog hides a delivery from it."""
 import tempfile
 
 import hook
 from backlog_site import BacklogSite
+from simulated_time import Clock
 
 DUE = "UPDATE hookonce_queue SET available_at = now() - interval '1 hour' WHERE available_at > now();"
 
@@ -11,7 +12,9 @@ DUE = "UPDATE hookonce_queue SET available_at = now() - interval '1 hour' WHERE 
 class IdleDrain(hook.Case):
     def setUp(self):
         super().setUp()
-        self.site = BacklogSite(self.db, self.enterContext(tempfile.TemporaryDirectory()))
+        directory = self.enterContext(tempfile.TemporaryDirectory())
+        self.site, self.clock = BacklogSite(self.db, directory), Clock(directory)
+        self.site.env.update(self.clock.env)
 
     def drain(self):
         before = self.site.counter()
@@ -50,3 +53,17 @@ class IdleDrain(hook.Case):
         self.assertFlat(lambda size: self.db.sql("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload, available_at)"
                                                  " SELECT 'A', n / 2, 'T', '{}', now() + interval '1 day' FROM generate_series(1, %d) AS n" % size),
                         settling_drains=1)
+
+    def test_abandoned_last_attempt_behind_held_deliveries(self):
+        self.grow_due(500)
+        self.db.sql("INSERT INTO hookonce_sinks (name, paused_at) VALUES ('app', now())")
+        self.db.set_deliveries("attempts = 100, available_at = now()", "id = 500")
+        self.assertIn("1 messages reached the attempt limit", self.site.run("worker --drain")[1])
+
+    def test_missed_successor_among_many_aggregates(self):
+        self.site.grow(4000)
+        self.drain()
+        self.db.sql("DELETE FROM hookonce_queue WHERE message_id IN (401, 402, 403)")
+        self.clock.advance(300)
+        self.site.run("worker --drain")
+        self.assertEqual(self.db.sql("SELECT blocked, attempts > 0 FROM hookonce_queue WHERE message_id = 404"), [("f", "t")])

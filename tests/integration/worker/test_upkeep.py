@@ -52,6 +52,14 @@ class Drains(Logged):
         self.deliver(event("evt_2"), "duplicate")
         self.assertEqual([self.statements(pattern) for pattern in (*LOOKS, CLAIMS)], [1, 1, 0])
 
+    def test_a_slow_application_causes_no_polling(self):
+        self.send("evt_1")
+        self.app.answer = lambda request: time.sleep(1.2) or 200
+        self.log_from_here()
+        self.send("evt_2")
+        self.assertEqual(self.forwards("published_at IS NOT NULL"), ["evt_1", "evt_2"])
+        self.assertIn(self.statements(), range(20, 61))
+
     def test_one_of_many_does_the_upkeep_after_a_minute(self):
         self.send("evt_0")
         self.clock.advance(60)
