@@ -1,14 +1,16 @@
 """What one forward costs PostgreSQL on shared hosting: plain CGI with the archive's configuration, whose drain sends it.
     [B=BUILD] python3 tests/bench/cgi_forward.py [--forwards N] [--pause SECONDS] [--verbose] [--baseline BUILD]
 
-Each build has two sites, each on a server of its own: one logs its statements, and the other is timed.
+Each build has three sites, each on a server of its own: one logs its statements, one is timed, and one is timed
+without its drain, which shows the cost of the delivery alone.
 """
+import re
 import statistics
 import time
 
 import deployment
 import hook
-from bench import PATH
+from bench import PATH, sh
 from sink_receiver import Receiver
 
 ARCHIVE_CONF = hook.ROOT + "/httpd-conf/packaging/tarball/home.conf"
@@ -16,13 +18,15 @@ WARM_UP = 2  # forwards that register the sink and fill the server's caches
 
 
 class Site:
-    def __init__(self, stack, build, *settings):
+    def __init__(self, stack, build, *settings, drains=True):
         self.server = deployment.Server(stack, "autovacuum = off", *settings)
         self.build, self.db, self.receiver, self.sent = build, self.server.database(build), Receiver(), []
         with open(ARCHIVE_CONF) as f:
             conf = f.read().replace("\ndatabase =", "\ndatabase = " + self.db.url).replace("\nsecret =", "\nsecret = " + hook.SECRET)
+        if not drains:
+            conf = re.sub(r"(?m)^drain = .*", "", conf)
         self.env = self.server.site(conf + deployment.forward_to(self.receiver))
-        self.resident = self.server.processes()
+        self.drains, self.resident = drains, self.server.processes()
 
     def forward(self):
         """Delivers an event, and waits until its drain has disconnected. Asking the server would add to its work."""
@@ -30,17 +34,19 @@ class Site:
         body = deployment.sample_event(id=self.sent[-1])
         response = hook.cgi(self.env, hook.signed(body, path=PATH), body, program=self.build + "/hookonce.fcgi")
         assert response.status == 200, response
-        hook.wait_for(lambda: len(self.receiver.deliveries) >= len(self.sent), what="the forward")
+        if self.drains:
+            hook.wait_for(lambda: len(self.receiver.deliveries) >= len(self.sent), what="the forward")
         hook.wait_for(lambda: self.server.processes() <= self.resident, 30, "the end of the drain")
 
 
 class Measurement:
     def __init__(self, stack, build):
-        self.timed, self.logged = self.sites = Site(stack, build), Site(stack, build, "log_statement = all")
+        self.sites = Site(stack, build, "log_statement = all"), Site(stack, build), Site(stack, build, drains=False)
+        self.logged, self.timed, self.undrained = self.sites
         for site in self.sites * WARM_UP:
             site.forward()
         self.logged.server.take_counts()
-        self.counts, self.cpu_before = [], self.timed.server.cpu_seconds()
+        self.counts, self.cpu_before = [], {site: site.server.cpu_seconds() for site in self.sites}
 
     def forward(self, verbose):
         for site in self.sites:
@@ -48,12 +54,14 @@ class Measurement:
         self.counts.append(self.logged.server.take_counts(verbose))
 
     def figures(self):
-        cpu_ms = 1000 * (self.timed.server.cpu_seconds() - self.cpu_before)
+        cpu_ms = {site: 1000 * (site.server.cpu_seconds() - before) / len(self.counts) for site, before in self.cpu_before.items()}
+        sh(self.undrained.build + "/hookonce", "dispatch", "--drain", env=self.undrained.env)
         for site in self.sites:
             deployment.check_forwards(site.db, site.receiver, site.sent)
         statements, transactions = zip(*self.counts)
         return {"Statements, median": statistics.median(statements), "Statements, maximum": max(statements),
-                "Transactions, median": statistics.median(transactions), "PostgreSQL's CPU in ms, mean": cpu_ms / len(self.counts)}
+                "Transactions, median": statistics.median(transactions), "PostgreSQL's CPU in ms, mean": cpu_ms[self.timed],
+                "The same without the drain": cpu_ms[self.undrained]}
 
 
 def main():
