@@ -12,6 +12,7 @@
                FULL JOIN (SELECT id, provider, endpoint FROM hookonce_forwards WHERE finished_at IS NULL) AS f USING (id))
 
 -- name: backlog_measure
+-- ago is a message's age in whole hours, up to 48.
 WITH deliveries AS MATERIALIZED (
   -- A row stands for all deliveries that no total tells apart, and takes its message_id from the newest. A message that
   -- may have several deliveries is "shared", and stays apart, because they decide its state together.
@@ -19,14 +20,16 @@ WITH deliveries AS MATERIALIZED (
          sum(hashtextextended(id::text, 0)) FILTER (WHERE attempts > 0 OR last_error IS NOT NULL OR shared IS NOT NULL) AS fingerprint,
          max(available_at) AS available_at, max(attempts) AS attempts, sending, last_error, sink, shared, provider, endpoint,
          event_type, test, unqueued IS NULL AS queued, unqueued[1]::bigint AS routing, unqueued[2] AS aggregate_type,
-         unqueued[3] AS finished_sinks, unqueued[4]::text[] AS replay_sinks
+         unqueued[3] AS finished_sinks, unqueued[4]::text[] AS replay_sinks, ago
     FROM (SELECT id, coalesce(q.sink, o.sink) AS sink, provider, endpoint, event_type, test, created_at, sending, :message_progress,
                  CASE WHEN o.sink IS NULL THEN message_id END AS shared,
+                 48 - width_bucket(created_at, ARRAY(SELECT generate_series(now() - interval '48 hours',
+                                                                            now() - interval '1 hour', '1 hour'))) AS ago,
                  CASE WHEN message_id IS NULL
                       THEN ARRAY[routing::text, aggregate_type, array_to_string(delivered_to || skipped_sinks, ' '),
                                  replay_sinks::text] END AS unqueued
             FROM :sourced_outbox AS o FULL JOIN :queued_deliveries AS q ON message_id = id) AS joined
-   GROUP BY sink, shared, provider, endpoint, event_type, test, unqueued, last_error, sending, attempts > 0,
+   GROUP BY ago, sink, shared, provider, endpoint, event_type, test, unqueued, last_error, sending, attempts > 0,
             CASE WHEN available_at = 'infinity' THEN 2 WHEN available_at > now() THEN 1 END
 ), messages AS MATERIALIZED (
   SELECT *, :delivery_state AS state
@@ -51,7 +54,8 @@ WITH deliveries AS MATERIALIZED (
     FROM deliveries WHERE routing IS NULL GROUP BY deliveries.sink, replay_sinks, 2, 3, 4
 ), by_endpoint AS (
   SELECT provider, endpoint, sink, test, :forward_state AS state, sum(count) AS count, min(first) AS first, min(since) AS since,
-         max(latest) AS latest, min(since) FILTER (WHERE available_at < 'infinity') AS sendable_since
+         max(latest) AS latest, min(since) FILTER (WHERE available_at < 'infinity') AS sendable_since,
+         array_agg(ARRAY[ago, count]) AS hours
     FROM deliveries WHERE sink IS NOT NULL AND shared IS NULL GROUP BY 1, 2, 3, 4, 5
 )
 SELECT num_nulls(set_config('hookonce.backlog_messages', (SELECT coalesce(json_agg(t), '[]') FROM by_state AS t)::text, true),
@@ -81,10 +85,11 @@ SELECT num_nulls(set_config('hookonce.backlog_messages', (SELECT coalesce(json_a
                           dead bigint, since timestamptz))
 
 -- name: backlog_forwards
--- A part: the forwards by endpoint, sink and :forward_state. first is the lowest id.
+-- A part: the forwards by endpoint, sink and :forward_state. first is the lowest id. hours has pairs of an age in hours,
+-- up to 48, and a number of forwards.
 (SELECT * FROM json_to_recordset(current_setting('hookonce.backlog_forwards')::json)
                AS totals (provider text, endpoint text, sink text, test boolean, state text, count bigint, first bigint,
-                          since timestamptz, latest timestamptz, sendable_since timestamptz))
+                          since timestamptz, latest timestamptz, sendable_since timestamptz, hours bigint[]))
 
 -- name: backlog_blocks_real
 -- A part: a real message is blocked. Test messages then count as real, because one of them may be what blocks it.

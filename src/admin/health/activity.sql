@@ -65,7 +65,8 @@ WITH RECURSIVE began AS (
   SELECT split_part(endpoint, '/', 1), date_trunc('hour', received_at, 'UTC'), count(*), (SELECT part FROM inbox),
          max(received_at)
     FROM webhook_inbox TABLESAMPLE SYSTEM ((
-           SELECT CASE WHEN at > now() - interval '36 days' THEN 100 * part ELSE 0 END
+           SELECT CASE WHEN at > now() - interval '36 days' AND (SELECT min(received_at) FROM webhook_inbox) < at
+                       THEN 100 * part ELSE 0 END
              FROM inbox, began))
    WHERE received_at < (SELECT at FROM began) AND NOT test AND event_type <> 'hookonce.selftest'
    GROUP BY 1, 2

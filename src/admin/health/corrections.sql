@@ -65,6 +65,7 @@ SELECT sink, floor(extract(epoch FROM min(since)))::bigint, extract(epoch FROM m
 SELECT section, floor(extract(epoch FROM since))::bigint, extract(epoch FROM latest)::bigint, count, event_type,
        b.provider, pattern, removed_at < 'infinity', b.provider = missed.provider
   FROM missed JOIN bindings AS b ON matched = '{}' AND removed_at >= first
+ WHERE EXISTS (SELECT FROM webhook_handlers)
  ORDER BY since, section, event_type, removed_at
 
 -- name: corrections_filtered

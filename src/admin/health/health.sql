@@ -136,19 +136,27 @@ SELECT coalesce(sum(count) FILTER (WHERE pending), 0),
 -- name: health_traffic
 -- A row for each endpoint that has a receipt from the last 48 hours, or an unprocessed one. The
 -- columns are TRAFFIC_* of health.h. Tenants are added up under their section.
--- An event with an unsent forward counts as unprocessed.
+-- In the bars, the unsent forwards of the sink that lacks the most count as unprocessed events. They are counted in the
+-- hour in which they were queued, which is that of their event except after a backfill or a spool's replay.
 -- $1: a tenant that gets a row of its own, or NULL.
-WITH hours AS (
-  SELECT CASE WHEN endpoint = $1 THEN endpoint ELSE split_part(endpoint, '/', 1) END AS endpoint,
-         provider, ago, sum(events) AS events, sum(repeats) AS repeats, sum(unprocessed) AS unprocessed
-    FROM generate_series(0, 47) AS ago, LATERAL (
-         SELECT endpoint, provider, count(*) AS events, sum(deliveries - 1) AS repeats,
-                count(*) FILTER (WHERE processed_at IS NULL OR :event_hash IN (SELECT unnest(ARRAY(
-                  SELECT :event_hash FROM hookonce_forwards WHERE finished_at IS NULL)))) AS unprocessed
+WITH receipts AS (
+  SELECT ago, hour.* FROM generate_series(0, 47) AS ago, LATERAL (
+         SELECT endpoint, provider, count(*) AS events, sum(deliveries) - count(*) AS repeats,
+                count(*) - count(processed_at) AS unprocessed
            FROM webhook_inbox
           WHERE received_at > now() - (ago + 1) * interval '1 hour' AND received_at <= now() - ago * interval '1 hour'
           GROUP BY 1, 2) AS hour
+), forwards AS (
+  SELECT ago, endpoint, provider, max(unsent) AS unsent
+    FROM (SELECT hours[n][1] AS ago, endpoint, provider, sum(hours[n][2]) AS unsent
+            FROM :backlog_forwards AS f, generate_subscripts(hours, 1) AS n GROUP BY 1, 2, 3, sink) AS sinks
    GROUP BY 1, 2, 3
+), hours AS (
+  SELECT CASE WHEN endpoint = $1 THEN endpoint ELSE split_part(endpoint, '/', 1) END AS endpoint,
+         provider, ago, sum(events) AS events, sum(repeats) AS repeats,
+         sum(least(coalesce(events, 0), greatest(unprocessed, unsent))) AS unprocessed
+    FROM receipts FULL JOIN forwards USING (ago, endpoint, provider)
+   GROUP BY 1, 2, 3 HAVING count(events) > 0
 ), days AS (
   SELECT endpoint, provider, sum(events) FILTER (WHERE ago < 24) AS events,
          sum(repeats) FILTER (WHERE ago < 24) AS repeats,

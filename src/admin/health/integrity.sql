@@ -10,7 +10,7 @@ WITH home AS MATERIALIZED (
   HAVING count(*) FILTER (WHERE starts_with(relname, 'hookonce_')) > 0
 ), tables AS MATERIALIZED (
   SELECT oid, relname, relkind, relrowsecurity, format('%s.%I', schema::regnamespace, relname) AS full_name
-    FROM home, pg_class WHERE relname = ANY ($1::name[]) AND relnamespace = schema
+    FROM home, pg_class WHERE relname = ANY ((SELECT $1::name[])::name[]) AND relnamespace = schema
 ), function_grants AS MATERIALIZED (
   SELECT proname, grantee FROM home, pg_proc, aclexplode(proacl)
    WHERE proname IN ('webhook_keep_variant', 'hookonce_queue_advance', 'hookonce_hold') AND pronamespace = schema

@@ -17,7 +17,7 @@ WITH recent AS MATERIALIZED (
 SELECT section, floor(extract(epoch FROM min(received_at)))::bigint, extract(epoch FROM max(received_at))::bigint,
        count(*), event_type, section
   FROM (SELECT *, min(processed_at) FILTER (WHERE outcome = 'processed') OVER (PARTITION BY section, event_type) AS handled_since
-          FROM recent) AS e
+          FROM recent WHERE EXISTS (SELECT FROM recent WHERE outcome = 'processed')) AS e
  WHERE outcome = 'ignored' AND last_error IS NULL AND has_payload AND processed_at > handled_since
    AND (SELECT true FROM hookonce_forwards AS f
          WHERE (f.provider, f.endpoint, f.event_id) = (e.provider, e.endpoint, e.event_id) LIMIT 1) IS NULL

@@ -10,7 +10,7 @@ from backlog_site import BUFFERS, STATES, BacklogSite
 
 PAGES = ["list -n 5", "list -n 5 --page 2", "list -n 5 --endpoint billing --type order.*", "list -n 5 --cause 422",
          *("list -n 5 --state " + state for state in ("pending", "retrying", "dead-lettered")),
-         "show evt_77", "find evt_0", "outbox -n 5", "outbox -n 5 --sink app", "outbox -n 5 --cause 500",
+         "show evt_77", "find cus_7", "outbox -n 5", "outbox -n 5 --sink app", "outbox -n 5 --cause 500",
          *("outbox -n 5 --state " + state for state in STATES), "/events", "/events?state=resting", "/event?id=evt_77"]
 QUEUE_ROWS = ("SELECT seq_tup_read + (SELECT sum(idx_tup_read) FROM pg_stat_user_indexes WHERE relid = t.relid)"
               " FROM pg_stat_user_tables AS t WHERE relname = 'hookonce_queue'")
@@ -51,7 +51,8 @@ class Backlog(hook.Case):
         costs = []
         for size in small, 10 * small:
             self.site.grow(size)
-            self.output("find nothing")  # updates the search index
+            self.db.sql("UPDATE webhook_inbox SET payload = jsonb_build_object('customer', 'cus_7') WHERE event_id = 'evt_77'")
+            self.assertIn("evt_77", self.output("find cus_7"))  # also updates the search index
             self.db.sql(prepare)
             costs.append([self.cost(page) for page in pages])
         self.assertEqual([(page, few, many) for page, few, many in zip(pages, *costs) if not 0 < many <= 1.5 * few], [])
@@ -117,6 +118,12 @@ class Backlog(hook.Case):
         self.assertIn("oldest 14h", self.output("status"))
         self.db.sql("UPDATE webhook_inbox SET received_at = now() - %s * interval '24 hours' WHERE %s IN (9, 10)" % (NUMBER, NUMBER))
         self.assertIn("oldest 9d", self.output("status"))
+
+    def test_the_overview_marks_hours_with_unsent_forwards(self):
+        self.site.grow(1)
+        self.assertIn("1 of 48 hours have unprocessed events", self.output("/"))
+        self.db.sql("UPDATE outbox SET published_at = now()")
+        self.assertIn("0 of 48 hours have unprocessed events", self.output("/"))
 
     @hook.slow
     def test_a_check_that_runs_out_of_time(self):
