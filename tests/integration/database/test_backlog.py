@@ -51,7 +51,7 @@ class Backlog(hook.Case):
         costs = []
         for size in small, 10 * small:
             self.site.grow(size)
-            self.db.sql("UPDATE webhook_inbox SET payload = jsonb_build_object('customer', 'cus_7') WHERE event_id = 'evt_77'")
+            self.db.sql("UPDATE webhook_inbox SET payload = jsonb_build_object('customer_id', 'cus_7') WHERE event_id = 'evt_77'")
             self.assertIn("evt_77", self.output("find cus_7"))  # also updates the search index
             self.db.sql(prepare)
             costs.append([self.cost(page) for page in pages])

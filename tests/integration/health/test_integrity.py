@@ -122,9 +122,10 @@ class RowLevelSecurity(Roles):
         self.db.sql("ALTER TABLE webhook_inbox FORCE ROW LEVEL SECURITY")
         self.assertEqual(self.seen_by(owner), (True, ["schema_unusable"]))
         self.assertAllSee("schema_unusable")
-        self.assertIn("hides rows of hookonce_receipts", self.run_("list").stderr)
+        self.assertIn("hides rows of hookonce_receipts", self.run_("export").stderr)
+        self.assertIn("evt_1", self.ok("list"))  # it reads the table, as a role that sees every row
         self.follow_advice(owner)
-        self.assertIn("evt_1", self.ok("list"))
+        self.assertIn("evt_1", self.ok("export"))
 
     @hook.slow
     def test_roles_that_are_meant_to_be_kept_out(self):
