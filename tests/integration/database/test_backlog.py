@@ -43,6 +43,8 @@ class Backlog(hook.Case):
         return output
 
     def cost(self, what, counter=BUFFERS):
+        if int(self.db.one("SHOW server_version_num")) < 150000:
+            self.skipTest("before PostgreSQL 15, statistics arrive with a delay")
         before = self.site.counter(counter)
         self.output(what)
         return self.site.counter(counter) - before
