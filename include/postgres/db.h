@@ -186,6 +186,9 @@ bool db_denied_root(const struct db *db);
 /* Returns whether the last attempt to connect got no byte from any host. A pooler responds even if
  * the server behind it does not. */
 bool db_server_is_silent(const struct db *db);
+/* Counts the statements that have succeeded. Unlike a connection, one shows that the server runs.
+ */
+uint64_t db_statements_completed(const struct db *db);
 /* Returns whether an error of db_error has the SQLSTATE of a full disk, whose status is ST_DB_DOWN.
  */
 bool db_disk_full(const char *error) MUST_CHECK;

@@ -88,7 +88,8 @@ outbox
 
 -- name: messages_first
 -- The first unfinished messages, enough for eight times the limit $7 and the offset $8. No index of outbox has them in
--- order, but each is either queued or waits for routing.
+-- order, so they are taken from the queue and from those that wait for routing. One that a disabled trigger has left
+-- in neither is missing here until migrate queues it, as the health check advises.
 (SELECT o.*
    FROM ((SELECT DISTINCT ON (message_id) message_id FROM hookonce_queue ORDER BY 1 LIMIT (SELECT 8 * ($7 + $8)))
          UNION

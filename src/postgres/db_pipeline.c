@@ -128,6 +128,7 @@ static enum status classify_result(struct db *db, const PGresult *result, const 
             db->standby = db->resend = true;
         return status;
     }
+    db->completed++;
     said = db->pq->PQcmdStatus((PGresult *)result);
     if (db->unreplicated && strcmp(said, "COMMIT") == 0) {
         snprintf(db->error, sizeof(db->error),

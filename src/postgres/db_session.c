@@ -195,6 +195,11 @@ bool db_server_is_silent(const struct db *db)
     return db->silent;
 }
 
+uint64_t db_statements_completed(const struct db *db)
+{
+    return db->completed;
+}
+
 bool db_names_path(const struct db *db)
 {
     return db->path[0] != '\0';

@@ -71,6 +71,7 @@ struct db {
     bool silent;        /* see db_server_is_silent */
     bool as_root;       /* the last rejected login was for the role root */
     bool warm;          /* the session has run a statement of the list below */
+    uint64_t completed; /* see db_statements_completed */
     int prepared_count; /* statements so far, also of sessions that were closed idle */
     struct prepared prepared[SESSION_STATEMENTS];
     char path[DB_PATH_MAX];     /* the search_path that the connection string gives, or "" */

@@ -196,7 +196,7 @@ static void begin_failure(struct health *health, const struct conf *conf, enum s
 
 /* Records a failed query. If the catalogue shows its cause, that is reported in place of the
  * error. */
-static void explain_failure(struct health *h, struct db *db, enum status failure)
+static void explain_failure(struct health *h, struct db *db, enum status failure, bool server_runs)
 {
     char error[DB_ERROR_MAX];
 
@@ -205,7 +205,7 @@ static void explain_failure(struct health *h, struct db *db, enum status failure
     if (failure == ST_DB_LOST && clock_left(db_deadline(db)) <= 0)
         failure = ST_DB_TIMEOUT;
     begin_failure(h, h->conf, failure);
-    h->slow = failure == ST_DB_TIMEOUT;
+    h->slow = failure == ST_DB_TIMEOUT && server_runs;
     db_require_schema(db, false);
     if (failure == ST_DB_SCHEMA || failure == ST_DB_SQL || failure == ST_DB_SCHEMA_OLD)
         (void)!evaluate_obstacles(h, db);
@@ -220,6 +220,7 @@ static void explain_failure(struct health *h, struct db *db, enum status failure
 
 enum status health_load(struct health *health, struct db *db, const struct conf *conf)
 {
+    uint64_t completed = db_statements_completed(db);
     enum status status;
 
     health->conf = conf;
@@ -234,7 +235,7 @@ enum status health_load(struct health *health, struct db *db, const struct conf 
     if (status == ST_OK)
         status = schema_unexpected_roles(db, &health->unexpected_roles);
     if (status != ST_OK)
-        explain_failure(health, db, status);
+        explain_failure(health, db, status, db_statements_completed(db) != completed);
     return status;
 }
 

@@ -2,9 +2,11 @@
 import collections
 import json
 import re
+import subprocess
 import tempfile
 
 import hook
+import pooler
 import servers
 from backlog_site import BUFFERS, STATES, BacklogSite
 
@@ -135,6 +137,16 @@ class Backlog(hook.Case):
                 # On a stalled machine, even the connection may take longer than the timeout.
                 hook.wait_for(lambda: re.match(r"HOOKONCE UNKNOWN - .* \[check_slow\], inbox not checked\n",
                                                self.site.run("status --check --timeout 1")[1]))
+
+    @hook.slow
+    def test_a_pooler_without_its_server_is_not_a_slow_check(self):
+        pool = pooler.Pooler(self.db.one("SHOW unix_socket_directories"))
+        self.addCleanup(pool.close)
+        hook.psql(pool.url(self.db.name), "SELECT")  # from now on, PgBouncer accepts logins by itself
+        pool.command("PAUSE " + self.db.name)
+        check = subprocess.run([hook.OPERATOR, "status", "--check", "--timeout", "1", "--database", pool.url(self.db.name)],
+                               env=self.site.env, capture_output=True, text=True, timeout=hook.PATIENCE)
+        self.assertIn("[database_unavailable]", check.stdout)
 
     @hook.needs_copy
     def test_an_intact_schema_needs_no_repair_plan(self):
