@@ -1978,9 +1978,9 @@ CREATE TABLE webhook_responders (
 
 -- Heartbeats of workers and dispatchers, written every 15 seconds.
 CREATE TABLE webhook_workers (
-    -- receipts for a worker, messages for a dispatcher.
+    -- receipts for a worker, messages for a dispatcher; outdated for the finding config_outdated.
     queue       text        NOT NULL,
-    -- Host and process id. The drains of a host share one row.
+    -- Host and process id. The drains of a host share one row. For outdated: program, host and error.
     process     text        NOT NULL,
     -- False for --drain, --max-time and a responder's drain.
     daemon      boolean     NOT NULL,

@@ -51,7 +51,7 @@ struct thresholds {
 };
 
 #define HEALTH_REJECTED_MIN 3 /* fewer rejections are never reported */
-#define HEALTH_RESULTS_MAX  (47 + CONF_SINKS_MAX)
+#define HEALTH_RESULTS_MAX  (50 + CONF_SINKS_MAX)
 
 struct queue_stats {
     int64_t unprocessed;      /* events, including dead letters */

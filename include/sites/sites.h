@@ -15,6 +15,7 @@
 #include "inbox/store_state.h"
 #include "postgres/db.h"
 #include "spool/spool_replay.h"
+#include "stats/outdated.h"
 #include "stats/response_counts.h"
 
 #define SITES_MAX 4096
@@ -33,6 +34,8 @@ struct site {
     bool quiet;                 /* successes are not logged, unless the configuration names a log */
     bool own;                   /* the process is supervised, and its environment names this site */
     struct response_counts counts;
+    struct conf *rejected; /* the changed configuration that could not replace conf; or NULL */
+    struct outdated outdated;
 
     /* The work after a response (main/drain.h). */
     bool drain_requested;  /* by any request but a rejected delivery */

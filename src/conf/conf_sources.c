@@ -3,6 +3,7 @@
 #include "common/digest.h"
 #include "conf_keys.h"
 
+#include <errno.h>
 #include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
@@ -31,19 +32,28 @@ bool conf_absolute_path(const char *path, char out[CONF_PATH_MAX])
 
 struct conf_file {
     struct conf_file *next;
-    struct stat was; /* all zero: the file could not be opened */
+    struct stat was; /* all zero: the file could not be examined */
     char path[];
 };
 
+/* A file that this user may not read stays so until it changes. After any other failure to open it,
+ * an existing file counts as changed, so that it is tried again. */
+static bool examine(const char *path, FILE *file, int open_error, struct stat *st)
+{
+    return file != NULL ? fstat(fileno(file), st) == 0
+                        : open_error == EACCES && stat(path, st) == 0;
+}
+
 void conf_track_file(struct conf *conf, const char *path, FILE *file)
 {
+    int open_error = errno;
     size_t room = strlen(path) + 1;
     struct conf_file *tracked = calloc(1, sizeof(*tracked) + room);
 
     if (tracked == NULL)
         return; /* changes will go unnoticed, which is no reason to reject the file */
     memcpy(tracked->path, path, room);
-    if (file == NULL || fstat(fileno(file), &tracked->was) != 0)
+    if (!examine(path, file, open_error, &tracked->was))
         memset(&tracked->was, 0, sizeof(tracked->was));
     tracked->next = conf->files;
     conf->files = tracked;

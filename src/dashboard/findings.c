@@ -14,6 +14,7 @@ static const struct {
 } words[FINDING_CODES] = {
     [FINDING_CONFIG_UNUSABLE] = {"The configuration cannot be loaded", NULL},
     [FINDING_CONFIG_SECTION] = {"A section has an error: @", "Misconfigured"},
+    [FINDING_CONFIG_OUTDATED] = {"A process runs on an outdated configuration", NULL},
     [FINDING_SECRET_FILE] = {"A secret of @ cannot be read", "Misconfigured"},
     [FINDING_DATABASE_UNAVAILABLE] = {"The database is unavailable", NULL},
     [FINDING_CHECK_SLOW] = {"The health check took too long", NULL},

@@ -33,10 +33,32 @@ bool site_write_counts(struct site *site, enum counts_owner owner)
     return true;
 }
 
+bool site_write_outdated(struct site *site)
+{
+    struct breaker b;
+
+    if (outdated_due_ms(&site->outdated) > 0)
+        return true;
+    if (!breaker_enter(&b, site, BREAKER_BACKGROUND, NULL))
+        return false;
+    breaker_leave(&b, outdated_write(&site->outdated, site->db), "");
+    return true;
+}
+
+void site_forget_rejected(struct site *site)
+{
+    conf_free(site->rejected);
+    site->rejected = NULL;
+    outdated_clear(&site->outdated);
+}
+
 /* Plain CGI always uses the counts file. A FastCGI process uses it only if the database did not
  * take its failed events, which must outlive the process. */
 void site_flush(const struct sites *sites, struct site *site, bool use_database)
 {
+    outdated_clear(&site->outdated);
+    if (site->db != NULL && use_database)
+        (void)!site_write_outdated(site);
     if (site->db != NULL && sites->persistent && use_database &&
         (site->own || site->counts.responses.count > 0))
         use_database = site_write_counts(site, site->own ? COUNTS_EXITING : COUNTS_ON_DEMAND);
@@ -50,6 +72,8 @@ void site_close(struct site *site)
     response_counts_release(&site->counts);
     db_free(site->db);
     conf_free(site->conf);
+    site_forget_rejected(site);
+    site->outdated = (struct outdated){0};
     site->db = NULL;
     site->conf = NULL;
     site->wary_until = 0;
@@ -121,7 +145,11 @@ static enum status use_conf(struct sites *sites, struct site *site, struct conf 
     site->conf = conf;
     site->replay = (struct spool_replay){0};
     site->persistent = sites->persistent;
+    site_forget_rejected(site);
     update_sandbox(sites, conf);
+    if (runs_programs(conf) && is_confined())
+        outdated_set(&site->outdated, "responder",
+                     "it is sandboxed, and needs a restart to run commands");
     if (db != NULL)
         site_reserve_connection(site);
     if (site->db != NULL)
@@ -264,7 +292,7 @@ void site_refresh(struct sites *sites, const struct conf_lookup *lookup, struct 
     if (clock_left(slot->next_file_check) > 0)
         return;
     slot->next_file_check = clock_ms() + FILE_CHECK_MS;
-    if (!conf_changed(site->conf))
+    if (site->rejected == NULL && !conf_changed(site->conf))
         return;
     status = read_conf(lookup, &conf, error);
     if (status == ST_PATH) {
@@ -282,8 +310,10 @@ void site_refresh(struct sites *sites, const struct conf_lookup *lookup, struct 
         status = try_login(slot, conf, &db, error);
     if (status != ST_OK) {
         log_once(site, error, " (the previous configuration stays in effect)");
+        outdated_set(&site->outdated, "responder", error);
         db_free(db);
-        conf_free(conf);
+        conf_free(site->rejected);
+        site->rejected = conf;
         return;
     }
     site->error[0] = '\0';

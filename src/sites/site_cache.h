@@ -49,6 +49,10 @@ void site_refresh(struct sites *sites, const struct conf_lookup *lookup, struct 
 void site_close(struct site *site);
 /* Writes a site's response counts. Returns false if its circuit breaker denies that for now. */
 bool site_write_counts(struct site *site, enum counts_owner owner) MUST_CHECK;
+/* The same for the report of an outdated configuration, if it is due. */
+bool site_write_outdated(struct site *site) MUST_CHECK;
+/* Forgets that a changed configuration could not be used. */
+void site_forget_rejected(struct site *site);
 /* Saves and releases a site's response counts, before the site is closed. Without use_database,
  * they can only go to the counts file. */
 void site_flush(const struct sites *sites, struct site *site, bool use_database);

@@ -10,6 +10,7 @@
 
 enum {
     SPOOL_POLL_MS = 1000,
+    REJECTED_POLL_MS = 1000,
     SPOOL_SHARE_MS = 10,    /* per cached site: bounds the cost of polling many empty spools */
     RELOAD_DELAY_MS = 2000, /* a reload is left to requests this long: they have more variables */
     UNUSED_MS = 3000,       /* with idle_poll, until an unused session is closed */
@@ -81,16 +82,29 @@ static const char *name_source(void *conf, const char *name)
     return strcmp(name, "HOOKONCE_CONF") == 0 ? ((const struct conf *)conf)->source : NULL;
 }
 
-/* A corrected password must not wait for a request while deliveries are spooled, so the
- * configuration is reloaded if it needs no request variables. */
-static void reload_for_replay(struct sites *sites, struct slot *slot)
+/* A corrected password must not wait for a request while deliveries are spooled, nor may the
+ * report of a rejected login be renewed unchecked. So the configuration is reloaded if it needs no
+ * request variables. */
+static void reload_while_idle(struct sites *sites, struct slot *slot)
 {
     const struct conf_lookup lookup = {name_source, slot->site.conf, CONF_ALL_SECRETS};
+    bool renews = slot->site.rejected != NULL && outdated_due_ms(&slot->site.outdated) == 0;
 
-    if (slot->site.replay.failures > 0 &&
+    if ((slot->site.replay.failures > 0 || renews) &&
         clock_left(slot->next_file_check + RELOAD_DELAY_MS) == 0 &&
         conf_variables_match(slot->site.conf, &lookup))
         site_refresh(sites, &lookup, slot);
+}
+
+/* Reports a configuration that a request could not put into effect, until its files change again:
+ * the next request then decides anew. Returns the milliseconds until the next check. */
+static int report_outdated(struct site *site)
+{
+    if (site->rejected != NULL && conf_changed(site->rejected))
+        site_forget_rejected(site);
+    if (!site_write_outdated(site))
+        return DENIED_MS;
+    return site->rejected != NULL ? REJECTED_POLL_MS : outdated_due_ms(&site->outdated);
 }
 
 static int replay_step(struct site *site)
@@ -130,12 +144,13 @@ static int work_site(struct sites *sites, struct slot *slot)
 
     if (site->conf != NULL) {
         site_open_log(site);
-        reload_for_replay(sites, slot);
+        reload_while_idle(sites, slot);
     }
     if (site->conf == NULL)
         return INT_MAX;
     left = replay_spool(sites, site);
     left = smaller(left, write_due_counts(site));
+    left = smaller(left, report_outdated(site));
     return site->conf->idle_poll_ms > 0 ? smaller(left, db_close_idle(site->db, UNUSED_MS)) : left;
 }
 

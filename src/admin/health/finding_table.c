@@ -6,6 +6,9 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
                                  "correct the configuration"},
     [FINDING_CONFIG_SECTION] = {"config_section", "unusable", NULL, REMEDY_CONFIG,
                                 "correct this section of the configuration"},
+    [FINDING_CONFIG_OUTDATED] =
+        {"config_outdated", "outdated", "configuration", REMEDY_CONFIG,
+         "correct the error; if the process lacks a variable or an option, restart it with that"},
     [FINDING_SECRET_FILE] = {"secret_file", "unusable", NULL, REMEDY_CONFIG,
                              "restore the file with mode 600 or 640, or correct its path"},
     [FINDING_SECRET_PLACEHOLDER] =
@@ -90,11 +93,9 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
                                "fix the receiver, then retry the dead letters",
                                .label = "dead-lettered", .check_label = "unsent"},
     [FINDING_MESSAGES_UNROUTED] = {"messages_unrouted", "unrouted", "outbox",
-                                   REMEDY_OUTBOX_UNROUTED,
-                                   "add a sink for their type, and restart the dispatcher"},
-    [FINDING_FORWARD_MISSING] =
-        {"forward_missing", "ignored", NULL, REMEDY_FORWARD,
-         "add the forward key, restart the dispatcher, then backfill the sink"},
+                                   REMEDY_OUTBOX_UNROUTED, "add a sink for their type"},
+    [FINDING_FORWARD_MISSING] = {"forward_missing", "ignored", NULL, REMEDY_FORWARD,
+                                 "add the forward key, then backfill the sink"},
     [FINDING_FILTER_UNMATCHED] = {"filter_unmatched", "unmatched", NULL, REMEDY_FORWARD,
                                   "correct the sink's filter, then backfill the sink"},
     [FINDING_HANDLER_UNMATCHED] = {"handler_unmatched", "unmatched", NULL, REMEDY_RETRY_IGNORED,

@@ -16,7 +16,8 @@ enum {
     ALERTS_STALE_SECONDS = 4500, /* some hosts run cron jobs only hourly */
 };
 
-extern const char installation_missing_handlers_sql[], installation_daemons_sql[];
+extern const char installation_missing_handlers_sql[], installation_daemons_sql[],
+    installation_outdated_sql[];
 
 /* Returns advice for a failed connection, by SQLSTATE or by status; NULL if there is none. */
 static const char *connection_advice(enum status failure, const char *error)
@@ -297,11 +298,21 @@ static void classify_daemon(struct health *h, struct finding *f, const struct db
                         : "no dispatcher is running, so messages and forwards wait");
 }
 
+static void classify_outdated(struct health *h, struct finding *f, const struct db_rows *rows,
+                              int row)
+{
+    f->code = FINDING_CONFIG_OUTDATED;
+    findings_add(&h->findings, f, "a change has not taken effect in %s",
+                 db_value(rows, row, RULE_DETAIL));
+}
+
 /* Reports a stopped worker or dispatcher before any work is overdue, but only for a site with
  * [alerts]. Other sites rely on status --check being OK while they are idle and run no worker. */
 enum status evaluate_daemons(struct health *h, struct db *db)
 {
-    if (h->conf == NULL || h->conf->alerts.line == 0)
-        return ST_OK;
+    enum status status = rule_run(h, db, installation_outdated_sql, NULL, classify_outdated);
+
+    if (status != ST_OK || h->conf == NULL || h->conf->alerts.line == 0)
+        return status;
     return rule_run(h, db, installation_daemons_sql, NULL, classify_daemon);
 }

@@ -25,3 +25,10 @@ SELECT queue,
        0
   FROM (SELECT DISTINCT ON (queue) * FROM webhook_workers ORDER BY queue, seen_at DESC) AS last
  WHERE daemon
+
+-- name: installation_outdated
+-- The current reports of processes that cannot use their changed configuration (stats/outdated.sql).
+SELECT 'configuration', extract(epoch FROM seen_at)::bigint, 0, 0, process
+  FROM webhook_workers
+ WHERE queue = 'outdated' AND alive_until > now()
+ ORDER BY process LIMIT 200

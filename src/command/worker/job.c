@@ -117,7 +117,8 @@ static enum status run_queue(const struct job *job, struct queue queue, int64_t 
     enum status status;
 
     queue.heartbeat = &heartbeat;
-    queue.turn_fd = own_lock(job->lock_fd);
+    /* With an idle poll interval, each process must wake up for the retries that it knows of. */
+    queue.turn_fd = job_idle_poll(job) == 0 ? own_lock(job->lock_fd) : -1;
     queue.wake_fd = job->wake_fd;
     queue.processes = job->processes;
     queue.drain = job->drain;

@@ -152,7 +152,7 @@ void forward_build(struct attempt *a, const struct db_rows *rows, int row)
     if (endpoint == NULL || source == NULL || !tenant_same_section(source, endpoint->name) ||
         (endpoint->wrong == NULL && endpoint->has_tenants != (tenant_of(source) != NULL)))
         attempt_fail(a, "the event's endpoint does not forward to this sink",
-                     "add the forward key and restart the dispatcher, or skip the event");
+                     "add the forward key, or skip the event");
     else if (endpoint->wrong != NULL)
         attempt_fail(a, "cannot sign the forward", endpoint->wrong);
     else if (endpoint->has_tenants)

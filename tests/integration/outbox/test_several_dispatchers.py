@@ -60,7 +60,7 @@ class StaleDispatcher(Dispatch):
 
     def test_its_file_has_changed(self):
         p = self.start_stale()
-        self.configure(mail=self.http(self.receiver()), crm=self.http(self.receiver()))
+        self.configure(mail=self.http(self.receiver()), crm=self.http(self.receiver(), "header = X-Token: env:NOT_SET"))
         os.set_blocking(p.stderr.fileno(), False)
-        hook.wait_for(lambda: b"restart the dispatcher" in (p.stderr.buffer.read() or b""), hook.PATIENCE)
+        hook.wait_for(lambda: b"keeping the previous configuration" in (p.stderr.buffer.read() or b""), hook.PATIENCE)
         self.assert_kept("now() - interval '1 day'")
