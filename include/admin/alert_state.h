@@ -26,9 +26,11 @@ enum alert_event {
 /* All findings with one code and subject. */
 struct alert {
     char code[ALERT_CODE_MAX], subject[ALERT_SUBJECT_MAX];
-    char causes[1024]; /* digests of those seen so far, separated by spaces */
-    int64_t severity;  /* the highest so far: an enum severity */
-    int64_t event;     /* the latest: an enum alert_event */
+    char names[ALERT_SUBJECT_MAX]; /* finding_name of those seen so far, separated by spaces */
+    int64_t of_forwards;           /* 1 if all of them were about forwards, else 0 */
+    char causes[1024];             /* digests of those seen so far, separated by spaces */
+    int64_t severity;              /* the highest so far: an enum severity */
+    int64_t event;                 /* the latest: an enum alert_event */
     int64_t opened_at, absent_since, resolved_at;
     int64_t flapping, snoozed;     /* 0 or 1 */
     int64_t pending;               /* a bit for each channel that has yet to get the latest event */
@@ -70,8 +72,14 @@ void alert_state_release(struct alert_state *state);
 /* Appends the document of alerts --json. */
 void alert_state_json(const struct conf *conf, const struct alert_state *state, struct buf *out);
 
-/* Writes "inbox: events overdue" for an alert or a snooze. Returns out. */
+/* Writes "inbox: events overdue" for a snooze. Returns out. */
 const char *alert_headline(const char *code, const char *subject, char out[ALERT_HEADLINE_MAX]);
+/* The same for an alert. One about forwards names their endpoints: "shop: forwards retrying". */
+const char *alert_title(const struct alert *alert, char out[ALERT_HEADLINE_MAX]);
+/* Returns the subject to show and to snooze: the alert's name if it has only one. */
+const char *alert_name(const struct alert *alert);
+/* Returns whether snoozes cover the alert's subject, or each of its names. */
+bool alert_is_snoozed(const struct alert_state *state, const struct alert *alert) MUST_CHECK;
 
 struct alert *alert_at(const struct alert_state *state, int i);
 struct snooze *snooze_at(const struct alert_state *state, int i);

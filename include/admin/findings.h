@@ -6,6 +6,7 @@
 
 #include "common/buf.h"
 #include "common/text.h"
+#include "conf/conf.h"
 
 #define FINDINGS_SHOWN     20  /* at most, in output for people */
 #define FINDINGS_PER_RULE  200 /* the LIMIT of the queries for causes and reasons */
@@ -83,6 +84,7 @@ enum remedy {
     REMEDY_DISPATCH,
     REMEDY_RECONCILE,
     REMEDY_RETRY,
+    REMEDY_RETRY_FORWARDS,
     REMEDY_RETRY_IGNORED,
     REMEDY_SKIP,
     REMEDY_SKIP_IGNORED,
@@ -123,6 +125,11 @@ struct finding {
     char detail[FINDING_DETAIL_MAX];
     const char *event_type; /* NULL: none, or several */
 
+    /* For a finding about forwards. Scripts match the subject, so that stays "outbox" or the sink.
+     */
+    const char *sink;                     /* else NULL */
+    char endpoint[CONF_ENDPOINT_MAX + 1]; /* whose forwards they are; else, or if unknown, "" */
+
     const char *advice;             /* what to do before the remedy; only findings_add reads it */
     bool lacks_api_key;             /* reconcile is advised, but api_key is not set */
     bool needs_resend;              /* the remedy does not recover the events */
@@ -153,11 +160,14 @@ const struct finding *findings_find(const struct findings *list, enum finding_co
  * has one. */
 bool findings_cover(const struct findings *list, const struct finding *finding) MUST_CHECK;
 /* Returns whether a filter on a subject selects the finding; NULL selects all. A section selects
- * its tenants' findings, and a tenant those of its whole section, which may be about its events. */
+ * its tenants' findings, and a tenant those of its whole section, which may be about its events. An
+ * endpoint also selects the findings about its forwards. */
 bool finding_concerns(const struct finding *finding, const char *subject) MUST_CHECK;
 void findings_release(struct findings *list);
 
 const char *severity_name(enum severity severity);
+/* Returns what people are told that the finding is about: for forwards, never the outbox. */
+const char *finding_name(const struct finding *finding);
 /* Writes "billing: 3 failed (detail)", safe for a terminal. Returns out. */
 const char *finding_summary(const struct finding *finding, char out[FINDING_LINE_MAX]);
 /* The same for the line of status --check, whose words monitoring systems match. */

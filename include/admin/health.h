@@ -100,6 +100,7 @@ struct health {
 
     struct db_rows *response_times; /* for response_times.h; may be NULL */
     struct db_rows *libraries;      /* for sinks_library; may be NULL */
+    struct db_rows *confirming;     /* the sinks that have confirmed a forward; NULL: unknown */
 
     /* What the role may read. The monitoring role may read only the last. */
     struct {

@@ -61,7 +61,7 @@ struct conf_forwards {
     int count;
     struct conf_secret written[CONF_SINKS_MAX];    /* a sink's name, or a URL */
     const struct conf_sink *sinks[CONF_SINKS_MAX]; /* all set, unless the endpoint has an error */
-    bool once; /* the key "once": the default of these sinks */
+    bool once;                                     /* the key "once": the default of these sinks */
 };
 
 struct conf_endpoint {
@@ -366,6 +366,8 @@ const char *conf_channel_error(const struct conf_alerts *alerts,
 bool conf_alerts_run_programs(const struct conf_alerts *alerts) MUST_CHECK;
 
 bool conf_has_sink(const struct conf *conf, enum conf_sink_type type);
+/* Returns whether a configuration, which may be NULL, has sinks and all of them take forwards. */
+bool conf_only_forwards(const struct conf *conf) MUST_CHECK;
 /* Returns whether a usable endpoint forwards events of a type. Ignores the key "when". */
 bool conf_forwards_type(const struct conf_endpoint *endpoint, const char *event_type) MUST_CHECK;
 /* Returns whether a sink's filters accept a message of these types, and the sink has not received

@@ -87,4 +87,9 @@ void sink_pool_watch(struct sink_pool *pool, int fd);
  * ignored. */
 void sink_pool_renew(struct sink_pool *pool, const void *tag, int64_t lease_until);
 
+/* Writes an HTTP sink's URL without credentials, query or tokens; leaves out unchanged if the URL
+ * is malformed. tenant may be NULL. */
+void sink_http_destination(const struct conf_sink *sink, const char *tenant,
+                           char out[SINK_DESTINATION_MAX]);
+
 #endif

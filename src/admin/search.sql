@@ -144,14 +144,15 @@ SELECT (extract(epoch FROM (TABLE indexed)) * 1000000)::bigint, (extract(epoch F
 
 -- name: search_messages
 -- A FROM clause: the newest $2 messages of the events whose ids are the lines of $1. A message is found by its
--- source event, or by a key that begins with "webhook:" and the event's id.
+-- source event, or by a key that begins with "webhook:" and the event's id. Forwards are left out, because their
+-- events show their state.
   FROM :messages_with_state AS o
  WHERE id = ANY (ARRAY(
-         SELECT id FROM outbox WHERE source_event_id = ANY (string_to_array($1, E'\n'))
+         SELECT id FROM outbox WHERE source_event_id = ANY (string_to_array($1, E'\n')) AND sink IS NULL
          UNION
          SELECT id FROM unnest(string_to_array($1, E'\n')) AS event,
-                LATERAL (SELECT id, idempotency_key FROM outbox WHERE idempotency_key >= 'webhook:' || event || ':'
+                LATERAL (SELECT id, sink, idempotency_key FROM outbox WHERE idempotency_key >= 'webhook:' || event || ':'
                           ORDER BY idempotency_key LIMIT 5) AS near
-          WHERE starts_with(idempotency_key, 'webhook:' || event || ':')
+          WHERE starts_with(idempotency_key, 'webhook:' || event || ':') AND sink IS NULL
           ORDER BY id DESC LIMIT $2))
  ORDER BY o.id DESC

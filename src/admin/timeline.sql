@@ -49,7 +49,7 @@
 -- name: timeline_steps
 -- A column: all that happened to the receipt i, in order of time, as JSON. In JSON output ($8) a step has no code, so
 -- scripts match its wording, which therefore must not change. Otherwise a step has a kind: a word of its own, or the
--- state of its receipt, message or forward.
+-- state of its receipt, message or forward; and a repeated error is shown once.
 -- The current state of an unsent message (step 7) comes last. It has no time, except in JSON output, where every step
 -- has one: that of its last failure, or else when it was queued. The same goes for a note on omitted attempts (4.1).
 (WITH history AS (
@@ -69,6 +69,22 @@
               || ' to ' || a.sink AS subject,
          concat_ws(', ', destination, 'status ' || status, duration_ms || ' ms') AS detail
     FROM messages AS m, LATERAL :attempts_of_message AS a
+), failures AS (
+  -- A series is a run of consecutive attempts with one error, apart from the time that the error says they took.
+  SELECT *, count(*) FILTER (WHERE begins) OVER (PARTITION BY message_id, subject ORDER BY position, at, attempt) AS series
+    FROM (SELECT *, $8 OR (attempt - 1, gist) IS DISTINCT FROM (lag(attempt) OVER earlier, lag(gist) OVER earlier) AS begins
+            FROM (SELECT message_id, subject, lease_token AS position, at, attempt, error, detail,
+                         concat(destination, regexp_replace(error, 'after [0-9]+ (ms|milliseconds)', '')) AS gist
+                    FROM attempts
+                  UNION ALL
+                  SELECT NULL, NULL, NULL, at, attempt, what, NULL, what FROM history WHERE attempt IS NOT NULL) AS failed
+          WINDOW earlier AS (PARTITION BY message_id, subject ORDER BY position, at, attempt)) AS marked
+), folded AS (
+  -- The last attempt of each series stands for it. subject is null for the handler's attempts.
+  SELECT DISTINCT ON (message_id, subject, series) subject, at, error, detail,
+         coalesce('attempts ' || nullif(min(attempt) OVER (PARTITION BY message_id, subject, series), attempt) || ' to ',
+                  'attempt ') || attempt || ' failed' AS what
+    FROM failures ORDER BY message_id, subject, series, attempt DESC
 ), last_failed AS (
   -- When each unsent message last failed, as far as that is known. The review of a dead letter tells it too.
   SELECT id, greatest(
@@ -85,9 +101,9 @@ SELECT json_agg(CASE WHEN $8 THEN json_build_object('at', utc, 'what', concat(wh
   FROM (SELECT *, NULL AS error, NULL AS detail FROM (
         SELECT i.received_at AS at, 0 AS step, 'received' AS kind, 'received' AS what
         UNION ALL
-        SELECT at, 1, CASE WHEN attempt IS NOT NULL THEN 'attempt' END,
-               CASE WHEN attempt IS NULL THEN what ELSE format('attempt %s failed: %s', attempt, what) END
-          FROM history
+        SELECT at, 1, 'attempt', format('%s: %s', what, error) FROM folded WHERE subject IS NULL
+        UNION ALL
+        SELECT at, 1.1, NULL, what FROM history WHERE attempt IS NULL
         UNION ALL
         SELECT i.processed_at, 2, i.outcome, coalesce(i.outcome, 'processed') WHERE i.processed_at IS NOT NULL
            AND (i.outcome = 'ignored' AND i.last_error IS NULL AND EXISTS (TABLE forwards)) IS NOT TRUE
@@ -105,7 +121,7 @@ SELECT json_agg(CASE WHEN $8 THEN json_build_object('at', utc, 'what', concat(wh
                  WHEN 'published' THEN format(CASE WHEN $8 THEN '%s has %s'
                                                    ELSE '%s received %s' END, array_to_string(delivered_to, ', '), event_type)
                  WHEN 'ignored' THEN format(CASE WHEN $8 THEN 'no sink takes %s'
-                                                 ELSE 'no sink matches %s' END, event_type)
+                                                 ELSE 'message %s has no destination' END, event_type)
                  ELSE format('%s is not sent yet%s', event_type, ': ' || last_error) END
           FROM messages LEFT JOIN last_failed USING (id) WHERE id NOT IN (SELECT id FROM forwards)
         UNION ALL
@@ -131,7 +147,9 @@ SELECT json_agg(CASE WHEN $8 THEN json_build_object('at', utc, 'what', concat(wh
                                  WHEN 'failing' THEN CASE WHEN $8 THEN ' is failing' ELSE ' is retrying' END
                                  ELSE CASE WHEN isfinite(available_at) IS NOT TRUE THEN ' is blocked by an earlier event'
                                            WHEN $8 THEN ' is waiting' ELSE ' is pending' END END,
-                      ', attempt ' || nullif(attempts, 0), ': ' || nullif(last_error, 'skipped'))
+                      ', attempt ' || nullif(attempts, 0),
+                      CASE WHEN $8 OR NOT EXISTS (SELECT FROM attempts WHERE message_id = id AND error = last_error)
+                           THEN ': ' || nullif(last_error, 'skipped') END)
           FROM forwards LEFT JOIN last_failed USING (id)
         UNION ALL
         SELECT i.last_delivery_at, 6, 'duplicate',
@@ -141,7 +159,7 @@ SELECT json_agg(CASE WHEN $8 THEN json_build_object('at', utc, 'what', concat(wh
         UNION ALL
         SELECT at, 4.1, NULL, format('%s: %s', subject, :attempts_omitted), NULL, NULL FROM attempts AS a WHERE omitted > 0
         UNION ALL
-        SELECT at, 4.2, 'attempt', format('%s: attempt %s failed', subject, attempt), error, detail FROM attempts) AS steps,
+        SELECT at, 4.2, 'attempt', format('%s: %s', subject, what), error, detail FROM folded WHERE subject IS NOT NULL) AS steps,
        to_char(at AT TIME ZONE 'UTC', :iso_time_format) AS utc)
 
 -- name: timeline_subjects

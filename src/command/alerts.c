@@ -177,8 +177,8 @@ static void print_state(const struct conf_alerts *conf, const struct alert_state
         if (a->event != ALERT_RESOLVED)
             printf("%-10s %s %s, since %s%s\n",
                    a->absent_since != 0 ? "recovering" : severity_name((enum severity)a->severity),
-                   a->code, a->subject, local_time(a->opened_at, time),
-                   a->flapping ? ", flapping" : "");
+                   a->code, a->names[0] != '\0' ? a->names : a->subject,
+                   local_time(a->opened_at, time), a->flapping ? ", flapping" : "");
     }
     for (int i = 0; i < state->snoozes.count; i++) {
         const struct snooze *s = snooze_at(state, i);

@@ -5,7 +5,7 @@
 
 enum { ENDPOINT };
 static const struct cmd_option options[] = {
-    [ENDPOINT] = {"endpoint", "NAME", "only this endpoint, or outbox for messages"},
+    [ENDPOINT] = {"endpoint", "NAME", "only this endpoint and its forwards; or outbox"},
     {0},
 };
 

@@ -1,3 +1,4 @@
+#include "admin/forward_status.h"
 #include "admin/metrics.h"
 #include "admin/response_times.h"
 #include "admin/schema.h"
@@ -69,15 +70,56 @@ static void print_spools(const struct spool_health *spools)
                spool_state_summary(&state, summary));
 }
 
-static void print_sinks(const struct sink_backlog *sinks, int count)
+static void print_backlog(const char *name, const struct sink_backlog *backlog)
 {
     char age[TEXT_AGE_MAX];
 
-    for (int i = 0; i < count; i++)
-        printf("  %-10s%8" PRId64 "   unsent, oldest pending %s, %" PRId64 " retrying, %" PRId64
-               " dead-lettered\n",
-               sinks[i].name, sinks[i].waiting, text_age(sinks[i].oldest_seconds, age),
-               sinks[i].failing, sinks[i].resting);
+    printf("  %-10s%8" PRId64 "   unsent, oldest pending %s, %" PRId64 " retrying, %" PRId64
+           " dead-lettered\n",
+           name, backlog->waiting, text_age(backlog->oldest_seconds, age), backlog->failing,
+           backlog->resting);
+}
+
+static void print_outbox(const struct health *health)
+{
+    if (conf_only_forwards(health->conf))
+        return;
+    printf("outbox      %8" PRId64 "   unsent\n", health_other_messages(health).waiting);
+    for (int i = 0; i < health->sink_count; i++) {
+        if (health->conf->sinks[i].forwarded == NULL)
+            print_backlog(health->sinks[i].name, &health->sinks[i]);
+    }
+    if (health->queues.outbox_ignored > 0)
+        printf("  (none)    %8" PRId64 "   no matching sink: hookonce outbox --state ignored\n",
+               health->queues.outbox_ignored);
+}
+
+static void print_forward(const char *endpoint, const struct forward_status *forward)
+{
+    print_backlog(endpoint, &forward->backlog);
+    printf("    to %s", forward->destination);
+    if (forward->name != NULL)
+        printf(" (%s)", forward->name);
+    if (forward->state != SINK_ACTIVE)
+        printf(", %s", sink_state_name(forward->state));
+    printf("\n    %s\n", forward->confirmation);
+}
+
+/* Forwards have no total, because their events count as pending or dead-lettered. */
+static void print_forwards(const struct health *health)
+{
+    struct forward_status forward;
+    int count = 0;
+
+    for (int i = 0; health->conf != NULL && i < health->conf->count; i++) {
+        const struct conf_endpoint *e = &health->conf->endpoints[i];
+
+        for (int n = 0; forward_status_at(health, e, n, &forward); n++) {
+            if (count++ == 0)
+                puts("forwards");
+            print_forward(e->name, &forward);
+        }
+    }
 }
 
 static const char *type_cell(const void *rows, int row, int column)
@@ -209,11 +251,8 @@ static void print_figures(const struct health *health, const struct db_rows *typ
         puts("last poll unknown: requires pg_read_all_stats");
     else
         printf("last seen %s ago\n", text_age(s->poll_seconds, age));
-    printf("outbox      %8" PRId64 "   unsent\n", s->outbox_waiting);
-    print_sinks(health->sinks, health->sink_count);
-    if (s->outbox_ignored > 0)
-        printf("  (none)    %8" PRId64 "   no matching sink: hookonce outbox --state ignored\n",
-               s->outbox_ignored);
+    print_outbox(health);
+    print_forwards(health);
     printf("last hour   %8" PRId64 "   events, %" PRId64 " duplicates (%.1f %% of deliveries)\n",
            s->hour_events, s->hour_duplicates, rate);
     if (s->other_versions > 0)

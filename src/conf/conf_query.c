@@ -209,6 +209,15 @@ bool conf_same_session(const struct conf *a, const struct conf *b)
            strcmp(one, b->schema == NULL ? "" : b->schema) == 0;
 }
 
+bool conf_only_forwards(const struct conf *conf)
+{
+    for (int i = 0; conf != NULL && i < conf->sink_count; i++) {
+        if (conf->sinks[i].forwarded == NULL)
+            return false;
+    }
+    return conf != NULL && conf->sink_count > 0;
+}
+
 bool conf_has_sink(const struct conf *conf, enum conf_sink_type type)
 {
     for (int i = 0; i < conf->sink_count; i++) {

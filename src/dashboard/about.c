@@ -93,7 +93,8 @@ static enum status add_all(struct page *p, const char *word, const struct search
         collect(&receipts, events, "event_id", &ids);
         collect(&search_invoices_view, booked, "event_id", &ids);
         add_rows(p, "Events", &receipts, events, ROWS);
-        status = add_view(p, "Outbox messages", &search_messages_view, &ids, ROWS, &sent);
+        if (!conf_only_forwards(p->conf))
+            status = add_view(p, "Outbox messages", &search_messages_view, &ids, ROWS, &sent);
     }
     if (status == ST_OK && db_rows_count(events) == 0 && is_partial(window))
         ui_empty_card(&p->html, "No matches among the events searched.");

@@ -57,7 +57,7 @@ void action_confirmation_end(struct page *p, const struct selection *selection)
 static void add_confirmation(struct page *p, const struct selection *selection)
 {
     static const char *const kept[] = {"endpoint", "type",      "state",   "cause", "since",
-                                       "before",   "before_id", "ignored", "note"};
+                                       "before",   "before_id", "ignored", "note",  "sink"};
     char count[HTML_NUMBER_MAX];
 
     ui_card(&p->html, "Selection");
@@ -280,15 +280,16 @@ enum status action_messages(struct page *p, const struct action *action, const c
         filter.states =
             states_canonical(MESSAGE_STATES, action_option(p, "state", "state", &actor), p->states);
         filter.cause = action_option(p, "cause", "cause", &actor);
+        filter.sink = action_option(p, "sink", "sink", &actor);
     }
     status = messages_select(p->db, what, &filter, &selection);
     if (status == ST_OK && what == MESSAGES_RETRY)
         status = resend_describe(p->db, &filter, &selection, &notes);
     if (status == ST_OK &&
-        (ids != NULL || action_confirmed(p, &selection, "message", "be sent again")))
+        (ids != NULL || action_confirmed(p, &selection, page_terms(p)->message, "be sent again")))
         status = change_messages(p, what, &filter, &selection, &actor);
     else if (status == ST_OK && selection.count == 0)
-        action_report(p, true, "no matching messages");
+        action_report(p, true, "no matching %ss", page_terms(p)->message);
     for (int i = 0; i < notes.count; i++)
         ui_notice(&p->html, notes.of[i].warns ? TONE_WARN : TONE_INFO, notes.of[i].text);
     selection_release(&selection);
@@ -305,8 +306,8 @@ enum status action_sink(struct page *p, const struct action *action, const char 
     action_actor(p, action, name, &actor);
     status = (pauses ? sinks_pause : sinks_resume)(p->db, name, &actor, &changed);
     if (status == ST_OK)
-        action_report(p, true, "sink %s is %s%s", name, pauses ? "paused" : "active",
-                      changed > 0 ? "" : " already");
+        action_report(p, true, "%s %s is %s%s", page_terms(p)->sink, name,
+                      pauses ? "paused" : "active", changed > 0 ? "" : " already");
     action_check_logged(p, &actor);
     return status;
 }

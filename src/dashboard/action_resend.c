@@ -64,7 +64,7 @@ static void add_confirmation(struct page *p, const struct resend *r,
     ui_card(&p->html, "Selection");
     buf_text(&p->html, "<dl>");
     ui_fact(&p->html, "matches", html_grouped(selection->count, count));
-    ui_fact(&p->html, "sink", r->sink);
+    ui_fact(&p->html, page_terms(p)->sink, r->sink);
     ui_fact(&p->html, "since", text_time(r->since, time));
     ui_fact(&p->html, "before", text_time(r->until, time));
     buf_text(&p->html, "</dl>");
@@ -82,7 +82,7 @@ static enum status describe(struct page *p, const struct resend *r,
     enum status status = resend_describe(p->db, &r->filter, selection, &notes);
 
     if (selection->count == 0)
-        action_report(p, true, "no matching messages");
+        action_report(p, true, "no matching %ss", page_terms(p)->message);
     for (int i = 0; i < notes.count; i++)
         ui_notice(&p->html, notes.of[i].warns ? TONE_WARN : TONE_INFO, notes.of[i].text);
     if (selection->count > 0)
@@ -108,7 +108,7 @@ enum status action_resend(struct page *p, const struct action *action UNUSED,
     }
     status = messages_select(p->db, MESSAGES_RETRY, &r.filter, &selection);
     if (status == ST_OK)
-        status = action_is_confirmed(p, &selection, "message", "be sent again")
+        status = action_is_confirmed(p, &selection, page_terms(p)->message, "be sent again")
                      ? action_run_replay(p, r.sink, r.since, r.until)
                      : describe(p, &r, &selection);
     selection_release(&selection);

@@ -21,7 +21,7 @@ static void add_alert(struct page *p, const struct alert_state *state, const str
 {
     char title[ALERT_HEADLINE_MAX];
 
-    alert_headline(a->code, a->subject, title);
+    alert_title(a, title);
     if (a->absent_since != 0)
         ui_row(&p->html, TONE_INFO, "Recovering", title);
     else
@@ -32,10 +32,10 @@ static void add_alert(struct page *p, const struct alert_state *state, const str
         add_age(&p->html, "The problem ended", a->absent_since,
                 "; the alert resolves unless it returns");
     ui_row_actions(&p->html);
-    if (snooze_find(state, a->code, a->subject) != NULL)
+    if (alert_is_snoozed(state, a))
         ui_badge(&p->html, TONE_PLAIN, "Snoozed");
     else
-        snooze_form(p, "Snooze", a->code, a->subject);
+        snooze_form(p, "Snooze", a->code, alert_name(a));
     ui_row_end(&p->html);
 }
 

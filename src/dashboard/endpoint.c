@@ -1,6 +1,7 @@
-/* /endpoint?name=NAME: one endpoint's problems, traffic and recent events. */
+/* /endpoint?name=NAME: one endpoint's problems, forwards, traffic and recent events. */
 #include "routes.h"
 
+#include "admin/forward_status.h"
 #include "conf/tenant.h"
 #include "endpoints.h"
 #include "events.h"
@@ -8,6 +9,51 @@
 #include "html.h"
 #include "reconcile/reconcile.h"
 #include "rejected.h"
+
+static void add_backlog(struct buf *out, const struct sink_backlog *backlog, bool of_tenants)
+{
+    char unsent[HTML_NUMBER_MAX], retrying[HTML_NUMBER_MAX], dead[HTML_NUMBER_MAX],
+        age[TEXT_AGE_MAX];
+
+    if (backlog->waiting == 0)
+        return;
+    buf_format(out, "<small>%s unsent%s: %s retrying, %s dead-lettered",
+               html_grouped(backlog->waiting, unsent), of_tenants ? " for all tenants" : "",
+               html_grouped(backlog->failing, retrying), html_grouped(backlog->resting, dead));
+    if (backlog->oldest_seconds > 0)
+        buf_format(out, " · oldest pending %s", text_age(backlog->oldest_seconds, age));
+    buf_text(out, "</small>");
+}
+
+static void add_forward(struct page *p, const struct forward_status *forward)
+{
+    struct buf *out = &p->html;
+
+    buf_text(out, "<div class=\"row\">");
+    sink_badge(out, &forward->backlog, forward->state);
+    buf_text(out, "<div class=\"text\">");
+    html_element(out, "b", forward->destination);
+    html_element(out, "small", forward->name);
+    buf_text(out, "<small class=\"sentence\">");
+    html_text(out, forward->confirmation);
+    buf_text(out, "</small>");
+    add_backlog(out, &forward->backlog, forward->sink->forwarded->has_tenants);
+    ui_row_end(out);
+}
+
+static void add_forwards(struct page *p, const struct health *health, const char *name)
+{
+    struct forward_status forward;
+    int n = 0;
+
+    for (; forward_status_at(health, conf_endpoint(p->conf, name), n, &forward); n++) {
+        if (n == 0)
+            ui_card(&p->html, "Forwards to");
+        add_forward(p, &forward);
+    }
+    if (n > 0)
+        ui_card_end(&p->html);
+}
 
 static enum status add_reconcile(struct page *p, const char *name)
 {
@@ -61,6 +107,7 @@ static enum status show_endpoint(struct page *p, const struct health *health, co
 
     add_heading(p, health, name, traffic);
     findings_card(p, health, name);
+    add_forwards(p, health, name);
     buf_text(&p->html, "<div class=\"stats\">");
     traffic_stats(&p->html, health, traffic);
     buf_text(&p->html, "</div>\n");

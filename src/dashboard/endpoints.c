@@ -74,8 +74,11 @@ void traffic_stats(struct buf *out, const struct health *health, const struct tr
 
     ui_stat_count(out, "Events, 24 h", traffic->events,
                   html_phrase("# duplicate{|s} suppressed", traffic->duplicates, NULL, note));
-    ui_stat_count(out, "Pending events", traffic->pending,
-                  html_phrase("# worker{|s} running", health->queues.workers, NULL, note));
+    ui_stat_count(
+        out, "Pending events", traffic->pending,
+        conf_only_forwards(health->conf)
+            ? html_phrase("# dispatcher{|s} running", health->queues.dispatchers, NULL, note)
+            : html_phrase("# worker{|s} running", health->queues.workers, NULL, note));
     ui_stat_count(out, "Dead-lettered events", traffic->dead,
                   traffic->dead > 0 ? "waiting for a retry or a skip" : "nothing to retry");
     ui_stat_count(out, "Rejected, 24 h", traffic->rejected,
@@ -220,6 +223,16 @@ void endpoint_badge(struct page *p, const struct health *health, const char *nam
         ui_badge(&p->html, TONE_GOOD, "Receiving");
     else
         ui_badge(&p->html, TONE_PLAIN, "Idle");
+}
+
+void sink_badge(struct buf *out, const struct sink_backlog *sink, enum sink_state state)
+{
+    if (state != SINK_ACTIVE)
+        ui_badge(out, state == SINK_GONE ? TONE_BAD : TONE_WARN, sink_state_name(state));
+    else if (sink->failing + sink->resting > 0)
+        ui_badge(out, TONE_BAD, "Failing");
+    else
+        ui_badge(out, sink->waiting > 0 ? TONE_INFO : TONE_GOOD, sink_state_name(state));
 }
 
 void pause_form(struct page *p, const struct health *health, const char *endpoint)

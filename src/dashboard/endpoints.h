@@ -34,6 +34,8 @@ void latency_histogram(struct page *p, const struct health *health, const char *
 /* Adds the status that the endpoint's most severe finding gives it. */
 void endpoint_badge(struct page *p, const struct health *health, const char *name,
                     const struct traffic *traffic);
+/* Adds the status of a forward, or of another sink. */
+void sink_badge(struct buf *out, const struct sink_backlog *sink, enum sink_state state);
 /* Adds the Pause or Resume form, if the user and the database role may use it. */
 void pause_form(struct page *p, const struct health *health, const char *endpoint);
 

@@ -44,11 +44,20 @@ static struct kind find_kind(const char *name)
     return (struct kind){0};
 }
 
+struct step_list {
+    struct buf *out;
+    const char *last_error; /* of the event; NULL once a step has shown it */
+};
+
 static void add_step(void *to, const struct timeline_step *step)
 {
     const struct kind kind = find_kind(step->kind);
-    struct buf *out = to;
+    struct step_list *list = to;
+    struct buf *out = list->out;
 
+    if (step->error != NULL && list->last_error != NULL &&
+        strcmp(step->error, list->last_error) == 0)
+        list->last_error = NULL;
     buf_text(out, "<li class=\"row\">");
     html_element(out, "time", step->at);
     buf_format(out, "<div class=\"text\"><b%s>",
@@ -67,14 +76,6 @@ static void add_step(void *to, const struct timeline_step *step)
     else
         ui_state(out, step->kind);
     buf_text(out, "</li>\n");
-}
-
-/* Adds the event's steps as a list. steps: the column TIMELINE_STEPS. */
-static void add_steps(struct buf *out, const char *steps)
-{
-    buf_text(out, "<ol>");
-    timeline_steps(steps, add_step, out);
-    buf_text(out, "</ol>\n");
 }
 
 /* One endpoint's receipt of the event. Another endpoint may have one too. */
@@ -125,7 +126,7 @@ static void add_actions(struct page *p, const struct shown *e)
 }
 
 /* Ends the timeline of an event that was not applied with the reason and the possible actions. */
-static void add_outlook(struct page *p, const struct shown *e)
+static void add_outlook(struct page *p, const struct shown *e, const char *error)
 {
     const char *title = has_state(e, "resting")   ? "No further attempt is scheduled"
                         : has_state(e, "paused")  ? "It is held until its endpoint is resumed"
@@ -134,7 +135,7 @@ static void add_outlook(struct page *p, const struct shown *e)
 
     ui_row(&p->html, TONE_PLAIN, NULL, title);
     buf_text(&p->html, "<small>");
-    html_element(&p->html, "code", view_label(column(e, TIMELINE_ERROR)));
+    html_element(&p->html, "code", view_label(error));
     buf_text(&p->html, "</small>");
     ui_row_actions(&p->html);
     if (p->changes)
@@ -144,10 +145,14 @@ static void add_outlook(struct page *p, const struct shown *e)
 
 static void add_timeline(struct page *p, const struct shown *e)
 {
+    struct step_list list = {&p->html, column(e, TIMELINE_ERROR)};
+
     ui_card(&p->html, "Timeline");
-    add_steps(&p->html, column(e, TIMELINE_STEPS));
+    buf_text(&p->html, "<ol>");
+    timeline_steps(column(e, TIMELINE_STEPS), add_step, &list);
+    buf_text(&p->html, "</ol>\n");
     if (has_outlook(e))
-        add_outlook(p, e);
+        add_outlook(p, e, list.last_error);
     ui_card_end(&p->html);
 }
 

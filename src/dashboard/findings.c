@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-static const struct {
+static const struct finding_words {
     const char *headline; /* for html_phrase */
     const char *status;   /* NULL: the finding's label */
 } words[FINDING_CODES] = {
@@ -61,18 +61,33 @@ static const struct {
     [FINDING_ALERTS_STALE] = {"Alerts are no longer being sent", NULL},
 };
 
+/* Replaces the above for a finding about forwards. */
+static const struct finding_words forward_words[FINDING_CODES] = {
+    [FINDING_MESSAGES_OVERDUE] = {"# forward{|s} of @ {is|are} overdue", "Not forwarding"},
+    [FINDING_MESSAGES_RETRYING] = {"# forward{|s} of @ {is|are} being retried", "Forward failing"},
+    [FINDING_MESSAGES_DEAD] = {"# forward{|s} of @ {is|are} dead-lettered", "Forward failing"},
+    [FINDING_SINK_PAUSED] = {"Forward @ is paused, with # event{|s} pending", "Forward paused"},
+    [FINDING_SINK_GONE] = {"Forward @ is stopped, with # event{|s} pending", "Forward stopped"},
+};
+
+static const struct finding_words *words_of(const struct finding *f)
+{
+    return f->sink != NULL && forward_words[f->code].headline != NULL ? &forward_words[f->code]
+                                                                      : &words[f->code];
+}
+
 /* Writes a sentence such as "3 events on shop are dead-lettered". Returns out. */
 static const char *finding_headline(const struct finding *f, char out[HTML_PHRASE_MAX])
 {
-    const char *headline = words[f->code].headline;
+    const char *headline = words_of(f)->headline;
 
-    return html_phrase(headline != NULL ? headline : "@ needs attention", f->count, f->subject,
+    return html_phrase(headline != NULL ? headline : "@ needs attention", f->count, finding_name(f),
                        out);
 }
 
 const char *finding_status(const struct finding *f)
 {
-    return words[f->code].status != NULL ? words[f->code].status : finding_label(f);
+    return words_of(f)->status != NULL ? words_of(f)->status : finding_label(f);
 }
 
 enum tone finding_tone(const struct finding *f)
@@ -85,10 +100,10 @@ enum tone finding_tone(const struct finding *f)
 
 /* The comments name the members of struct remedy_button that select the rows. */
 enum button_action {
-    BUTTON_RETRY,         /* failed events: cause */
+    BUTTON_RETRY,         /* failed events: cause; endpoint for forwards */
     BUTTON_RETRY_IGNORED, /* ignored events: endpoint, since */
     BUTTON_SKIP,          /* as BUTTON_RETRY; asks for a note */
-    BUTTON_OUTBOX_RETRY,  /* failed messages: cause */
+    BUTTON_OUTBOX_RETRY,  /* failed messages: cause; sink for forwards */
     BUTTON_RESUME,        /* sink */
     BUTTON_RECONCILE,     /* endpoint, since */
     BUTTON_UNPAUSE,       /* endpoint */
@@ -160,6 +175,7 @@ static const struct {
     [REMEDY_MIGRATE] = {.is_button = true, .action = BUTTON_MIGRATE},
     [REMEDY_RECONCILE] = {.is_button = true, .action = BUTTON_RECONCILE},
     [REMEDY_RETRY] = {.is_button = true, .action = BUTTON_RETRY},
+    [REMEDY_RETRY_FORWARDS] = {.is_button = true, .action = BUTTON_RETRY},
     [REMEDY_RETRY_IGNORED] = {.is_button = true, .action = BUTTON_RETRY_IGNORED},
     [REMEDY_SKIP] = {.is_button = true, .action = BUTTON_SKIP},
     [REMEDY_OUTBOX_RETRY] = {.is_button = true, .action = BUTTON_OUTBOX_RETRY},
@@ -199,7 +215,11 @@ static void add_button(struct page *p, const struct finding *f, enum button_acti
                action == BUTTON_UNPAUSE) {
         button.endpoint = f->subject;
         button.since = finding_time(f->remedy_since, since);
+    } else if (f->remedy == REMEDY_RETRY_FORWARDS) { /* the fingerprint is not that of events */
+        button.endpoint = f->endpoint;
+        button.cause = f->cause;
     } else {
+        button.sink = f->sink;
         button.cause = f->cause;
         button.fingerprint = f->fingerprint;
     }
@@ -242,22 +262,30 @@ static void add_details(struct page *p, const struct finding *f, int64_t now)
         buf_format(&p->html, "began %s ago · ", text_age(now - f->since, age));
     html_element(&p->html, f->cause != NULL ? "code" : "span", f->detail);
     buf_text(&p->html, "</small><small class=\"sentence\">");
-    html_text(&p->html, f->steps);
+    html_lines(&p->html, f->steps);
     buf_text(&p->html, strrchr(f->steps, '\0')[-1] == ';' ? "</small>" : ".</small>"); /* SQL */
+}
+
+/* Returns the page that lists what has failed, for page_link. An endpoint's name needs no escaping.
+ */
+static const char *list_of(const struct finding *f, char out[HTML_PHRASE_MAX])
+{
+    if (f->remedy == REMEDY_RETRY_FORWARDS)
+        return html_phrase("events?endpoint=@&amp;cause", 0, f->endpoint, out);
+    return f->remedy == REMEDY_OUTBOX_RETRY ? "outbox?cause" : "events?cause";
 }
 
 static void add_finding(struct page *p, const struct alert_state *alerts, const struct finding *f,
                         int64_t now)
 {
     const char *severity = severity_name(f->severity);
-    char headline[HTML_PHRASE_MAX];
+    char headline[HTML_PHRASE_MAX], list[HTML_PHRASE_MAX];
 
     buf_format(&p->html, "<div class=\"row\" data-code=\"%s\" data-severity=\"%s\">",
                finding_kinds[f->code].code, severity);
     ui_badge(&p->html, finding_tone(f), f->severity == SEVERITY_OK ? "notice" : severity);
     buf_text(&p->html, "<div class=\"text\"><b>");
-    page_link(p, f->remedy == REMEDY_OUTBOX_RETRY ? "outbox?cause" : "events?cause", f->cause,
-              finding_headline(f, headline));
+    page_link(p, list_of(f, list), f->cause, finding_headline(f, headline));
     buf_text(&p->html, "</b>");
     add_details(p, f, now);
     add_actions(p, alerts, f);

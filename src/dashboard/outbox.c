@@ -4,6 +4,7 @@
 #include "admin/messages.h"
 #include "admin/sinks.h"
 #include "common/text.h"
+#include "endpoints.h"
 #include "html.h"
 #include "outbox/sink_state.h"
 #include "page.h"
@@ -11,17 +12,6 @@
 #include "ui.h"
 
 #include <stdio.h>
-
-static void add_state(struct buf *out, const struct sink_backlog *sink, enum sink_state state)
-{
-    html_cell(out, "state", "state");
-    if (state != SINK_ACTIVE)
-        ui_badge(out, state == SINK_GONE ? TONE_BAD : TONE_WARN, sink_state_name(state));
-    else if (sink->failing + sink->resting > 0)
-        ui_badge(out, TONE_BAD, "Failing");
-    else
-        ui_badge(out, TONE_GOOD, sink_state_name(state));
-}
 
 /* Lists the first few tenants of a sink that are held separately. */
 static void add_held_tenants(struct buf *out, const char *sink, const struct sink_holds *holds)
@@ -66,16 +56,20 @@ static void add_sink(struct page *p, const struct conf_sink *configured,
     char age[TEXT_AGE_MAX];
 
     buf_text(out, "<tr>");
-    html_cell(out, "sink", "lead");
-    html_element(out, "b", sink->name);
+    html_cell(out, "name", "lead");
+    buf_text(out, "<b>");
+    page_link(p, "endpoint?name",
+              configured->forwarded != NULL ? configured->forwarded->name : NULL, sink->name);
+    buf_text(out, "</b>");
     add_library(out, configured, libraries);
     if (!active)
         buf_format(out, "<small>%s for %s</small>", sink_state_name(hold.state),
                    text_age(hold.age, age));
     html_element(out, "small", hold.detail);
     add_held_tenants(out, sink->name, holds);
-    add_state(out, sink, hold.state);
-    ui_count_cell(out, "pending", sink->waiting, false);
+    html_cell(out, "state", "state");
+    sink_badge(out, sink, hold.state);
+    ui_count_cell(out, "unsent", sink->waiting, false);
     ui_count_cell(out, "retrying", sink->failing, true);
     ui_count_cell(out, "dead-lettered", sink->resting, true);
     html_cell(out, "oldest", "n");
@@ -103,8 +97,9 @@ static enum status add_sinks(struct page *p)
         status = sink_holds_load(p->db, &holds);
     if (status != ST_OK)
         goto out;
-    ui_card(&p->html, "Sinks");
-    html_table(&p->html, "Sinks", "sink|state|#pending|#retrying|#dead-lettered|#oldest|_actions");
+    ui_card(&p->html, page_terms(p)->sinks);
+    html_table(&p->html, page_terms(p)->sinks,
+               "name|state|#unsent|#retrying|#dead-lettered|#oldest|_actions");
     for (int i = 0; i < p->conf->sink_count; i++)
         add_sink(p, &p->conf->sinks[i], &sinks[i], &holds, libraries);
     html_table_end(&p->html);
@@ -126,17 +121,20 @@ static bool has_tenants(const struct conf *conf)
 
 static void add_resend(struct page *p)
 {
+    const struct page_terms *terms = page_terms(p);
     struct buf *out = &p->html;
+    char label[HTML_PHRASE_MAX];
 
     if (!p->changes || p->conf == NULL || p->conf->sink_count == 0)
         return;
     ui_card(out, "Resend after a restore");
-    html_element(out, "p",
-                 "If you restore a sink's receiver from a backup, it loses what it has received "
-                 "since. Pause the sink, restore the receiver, resend, and resume the sink. Give a "
-                 "time a few minutes before the backup began.");
+    buf_format(out,
+               "<p>If you restore the %s from a backup, it loses what it has received "
+               "since. Pause the %s, restore the %s, resend, and resume. Give a "
+               "time a few minutes before the backup began.</p>",
+               terms->receiver, terms->sink, terms->receiver);
     page_form(p, "");
-    buf_text(out, "<label>sink <select name=\"sink\">");
+    buf_format(out, "<label>%s <select name=\"sink\">", terms->sink);
     for (int i = 0; i < p->conf->sink_count; i++)
         html_element(out, "option", p->conf->sinks[i].name);
     buf_text(out, "</select></label>");
@@ -145,7 +143,7 @@ static void add_resend(struct page *p)
                  "<label>tenant<input name=\"tenant\" size=\"10\" placeholder=\"all\"></label>");
     buf_text(out, "<label>time of the backup<input name=\"since\" required size=\"16\" "
                   "placeholder=\"2026-12-31 03:00\"></label>");
-    page_button(p, "resend", "Count messages", false);
+    page_button(p, "resend", html_phrase("Count @s", 0, terms->message, label), false);
     buf_text(out, "</form>\n");
     ui_card_end(out);
 }
@@ -153,7 +151,7 @@ static void add_resend(struct page *p)
 static void add_form(struct page *p, const struct db_rows *rows)
 {
     page_form(p, "all");
-    table_list(p, "Messages", &messages_view, rows, "id");
+    table_list(p, page_terms(p)->messages, &messages_view, rows, "id");
     page_hidden(p, "type", page_value(p, "type"));
     page_hidden(p, "state", page_value(p, "state"));
     page_hidden(p, "cause", page_value(p, "cause"));
@@ -162,7 +160,7 @@ static void add_form(struct page *p, const struct db_rows *rows)
     page_button(p, "send-all",
                 page_value(p, "state") != NULL ? "Retry all in this state" : "Retry all failed",
                 true);
-    page_noted_button(p, "drop", "Skip", "A skipped message is not sent.", "Skip selected");
+    page_noted_button(p, "drop", "Skip", "What you skip is not sent.", "Skip selected");
     buf_text(&p->html, "</div></form>\n");
 }
 
@@ -171,12 +169,12 @@ static void add_messages(struct page *p, const struct db_rows *rows)
     static const char *const tabs[][2] = {{"", "Unsent"}, {"failing"}, {"resting"},
                                           {"published"},  {"ignored"}, {"skipped"}};
 
-    ui_card(&p->html, "Messages");
+    ui_card(&p->html, page_terms(p)->messages);
     table_tabs(p, "state", tabs, ARRAY_LEN(tabs));
     if (p->changes && db_rows_count(rows) > 0)
         add_form(p, rows);
     else
-        table_list(p, "Messages", &messages_view, rows, NULL);
+        table_list(p, page_terms(p)->messages, &messages_view, rows, NULL);
     ui_card_end(&p->html);
     table_next(p, rows, TABLE_PAGE_ROWS);
 }
@@ -194,8 +192,8 @@ enum status outbox_page(struct page *p)
 
     if (status != ST_OK)
         return status;
-    page_begin(p, NULL, "Outbox", 0);
-    page_subtitle(p, "Messages and forwards on their way to your services.");
+    page_begin(p, NULL, page_terms(p)->outbox, 0);
+    page_subtitle(p, page_terms(p)->subtitle);
     status = add_sinks(p);
     if (status == ST_OK) {
         add_messages(p, rows);

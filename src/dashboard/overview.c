@@ -1,5 +1,6 @@
 #include "overview.h"
 
+#include "admin/forward_status.h"
 #include "endpoints.h"
 #include "events.h"
 #include "failures.h"
@@ -124,15 +125,15 @@ static void add_endpoints(struct page *p, const struct health *health, const str
     ui_card_end(&p->html);
 }
 
-/* The other figures count events, and an event is processed as soon as its forward is queued. */
+/* Leaves out forwards, whose events the other figures count. */
 static void add_outbox_stat(struct buf *out, const struct health *health)
 {
-    const struct queue_stats *queues = &health->queues;
+    const struct sink_backlog messages = health_other_messages(health);
     char note[HTML_PHRASE_MAX];
 
-    if (health->sink_count > 0)
-        ui_stat_count(out, "Waiting in the outbox", queues->outbox_waiting - queues->outbox_dead,
-                      html_phrase("and # dead-lettered", queues->outbox_dead, NULL, note));
+    if (health->sink_count > 0 && !conf_only_forwards(health->conf))
+        ui_stat_count(out, "Waiting in the outbox", messages.waiting - messages.resting,
+                      html_phrase("and # dead-lettered", messages.resting, NULL, note));
 }
 
 static enum status add_traffic(struct page *p, const struct health *health)

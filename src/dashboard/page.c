@@ -9,11 +9,33 @@
 #include <time.h>
 
 static const struct {
-    const char *name, *title;
+    const char *name, *title; /* title NULL: that of page_terms */
 } pages[] = {
-    {"", "Overview"},       {"events", "Events"}, {"rejected", "Rejected"}, {"outbox", "Outbox"},
+    {"", "Overview"},       {"events", "Events"}, {"rejected", "Rejected"}, {"outbox", NULL},
     {"reviews", "Reviews"}, {"alerts", "Alerts"}, {"log", "Audit log"},     {"setup", "Setup"},
 };
+
+const struct page_terms *page_terms(const struct page *p)
+{
+    static const struct page_terms general = {
+        .outbox = "Outbox",
+        .subtitle = "Messages and forwards on their way to your services.",
+        .sinks = "Sinks",
+        .messages = "Messages",
+        .sink = "sink",
+        .message = "message",
+        .receiver = "receiver"};
+    static const struct page_terms forwards = {.outbox = "Forwards",
+                                               .subtitle =
+                                                   "Events on their way to your applications.",
+                                               .sinks = "Destinations",
+                                               .messages = "Events",
+                                               .sink = "forward",
+                                               .message = "event",
+                                               .receiver = "application"};
+
+    return conf_only_forwards(p->conf) ? &forwards : &general;
+}
 
 const char *page_value(const struct page *p, const char *name)
 {
@@ -29,7 +51,7 @@ static void add_navigation(struct page *p)
     for (size_t i = 0; i < ARRAY_LEN(pages); i++)
         buf_format(&p->html, "<a href=\"./%s\"%s>%s</a>\n", pages[i].name,
                    strcmp(pages[i].name, current) == 0 ? " aria-current=\"page\"" : "",
-                   pages[i].title);
+                   pages[i].title != NULL ? pages[i].title : page_terms(p)->outbox);
     buf_text(&p->html, "</nav>\n");
 }
 

@@ -44,6 +44,13 @@ struct page {
     const char *wrong;  /* why there is no configuration, or no database */
 };
 
+/* The words for what is sent. A site that only forwards is not told of sinks and the outbox. */
+struct page_terms {
+    const char *outbox, *subtitle, *sinks, *messages; /* headings */
+    const char *sink, *message, *receiver;            /* nouns */
+};
+const struct page_terms *page_terms(const struct page *p);
+
 /* Returns a value of the URL's query; NULL if it is absent or empty. */
 const char *page_value(const struct page *p, const char *name);
 

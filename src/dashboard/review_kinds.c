@@ -15,7 +15,7 @@ static const struct review_kind kinds[] = {
      "The event is stored, but cannot be applied as it is, and no automatic retry would help. Fix "
      "the cause and retry the event, or skip it if it is not wanted.",
      CHOICES_EVENT},
-    {REVIEW_UNDELIVERED, "Message not delivered",
+    {REVIEW_UNDELIVERED, "Not delivered",
      "The receiver did not accept the message or forward, and no attempts are left. Fix the "
      "receiver and retry it, or skip it if it is no longer wanted.",
      CHOICES_MESSAGE},
@@ -54,12 +54,12 @@ static const struct review_kind kinds[] = {
      "that and fetch again on the endpoint's page, which closes the review. If you have compared "
      "the period with the provider by hand, resolve it.",
      CHOICES_RESOLVE},
-    {"sink_paused", "Sink paused",
-     "An operator paused this sink. Its messages and forwards wait until it is resumed.",
+    {"sink_paused", "Sending paused",
+     "An operator paused this destination. Its messages and forwards wait until it is resumed.",
      CHOICES_RESUME},
-    {"sink_stopped", "Sink stopped",
-     "The receiver responded with 410 Gone, so nothing more is sent to it. Correct the sink's URL "
-     "or the receiver, then resume the sink.",
+    {"sink_stopped", "Sending stopped",
+     "The receiver responded with 410 Gone, so nothing more is sent to it. Correct the URL "
+     "or the receiver, then resume.",
      CHOICES_RESUME},
 };
 

@@ -36,11 +36,13 @@ void snooze_control(struct page *p, const struct alert_state *state, const struc
     if (!page_has_alerts(p) || p->who == NULL || finding->severity == SEVERITY_OK)
         return;
     snooze = state != NULL ? snooze_find(state, code, finding->subject) : NULL;
+    if (state != NULL && snooze == NULL)
+        snooze = snooze_find(state, code, finding_name(finding));
     if (snooze != NULL)
         buf_format(&p->html, "<a class=\"button\" href=\"./alerts\">Snoozed for %s</a>",
                    text_age(snooze->until - clock_wall(), age));
     else
-        snooze_form(p, "Snooze", code, finding->subject);
+        snooze_form(p, "Snooze", code, finding_name(finding));
 }
 
 /* Returns seconds, or -1 for invalid input. */

@@ -55,6 +55,35 @@ const char *alert_headline(const char *code, const char *subject, char out[ALERT
     return out;
 }
 
+static const struct {
+    enum finding_code code;
+    const char *words;
+} forward_titles[] = {
+    {FINDING_MESSAGES_OVERDUE, "forwards overdue"},
+    {FINDING_MESSAGES_RETRYING, "forwards retrying"},
+    {FINDING_MESSAGES_DEAD, "forwards dead-lettered"},
+    {FINDING_SINK_PAUSED, "forward paused"},
+    {FINDING_SINK_GONE, "forward stopped"},
+};
+
+const char *alert_title(const struct alert *alert, char out[ALERT_HEADLINE_MAX])
+{
+    const char *words = alert->code;
+    char names[ALERT_SUBJECT_MAX] = "";
+    size_t len = 0;
+
+    for (size_t i = 0; alert->of_forwards && i < ARRAY_LEN(forward_titles); i++) {
+        if (strcmp(finding_kinds[forward_titles[i].code].code, alert->code) == 0)
+            words = forward_titles[i].words;
+    }
+    for (const char *c = alert->names; *c != '\0' && len + 2 < sizeof(names); c++) {
+        if (*c == ' ')
+            names[len++] = ',';
+        names[len++] = *c;
+    }
+    return alert_headline(words, len > 0 ? names : alert->subject, out);
+}
+
 static const char *message_title(const struct alert_message *m, char out[MESSAGE_TITLE_MAX])
 {
     char title[2 * FINDING_LINE_MAX], line[FINDING_LINE_MAX], more[32] = "";
@@ -68,7 +97,7 @@ static const char *message_title(const struct alert_message *m, char out[MESSAGE
 
         if (alert_is_due(a, m->channel)) {
             snprintf(title, sizeof(title), "[hookonce %s] %s %s%s", m->conf->name, level(a),
-                     alert_headline(a->code, a->subject, line), more);
+                     alert_title(a, line), more);
             break;
         }
     }
@@ -82,7 +111,7 @@ static const char *message_summary(const struct alert_message *m, const struct a
     char line[FINDING_LINE_MAX];
 
     if (a->finding == NULL || !m->conf->details)
-        return alert_headline(a->code, a->subject, out);
+        return alert_title(a, out);
     text_clean(out, FINDING_LINE_MAX, finding_summary(a->finding, line), SUMMARY_COLUMNS, 0);
     return out;
 }

@@ -35,7 +35,7 @@ static bool read_field(struct json_object *item, const struct record_field *fiel
     int64_t number;
 
     if (!json_object_is_type(value, field->size > 0 ? json_type_string : json_type_int))
-        return false;
+        return value == NULL && field->optional;
     if (field->size > 0) {
         text_clean(record + field->offset, field->size, json_object_get_string(value), field->size,
                    0);

@@ -10,12 +10,13 @@ struct record_field {
     size_t offset;
     size_t size; /* of a char array; 0: the field is an int64_t from 0 to max */
     int64_t max;
+    bool optional; /* the files of an earlier release lack it */
 };
 
 /* clang-format off */
 #define RECORD_TEXT(type, field)                                                                   \
-    #field, offsetof(struct type, field), sizeof(((struct type *)0)->field), 0
-#define RECORD_NUMBER(type, field, max) #field, offsetof(struct type, field), 0, max
+    #field, offsetof(struct type, field), sizeof(((struct type *)0)->field), .max = 0
+#define RECORD_NUMBER(type, field, top) #field, offsetof(struct type, field), 0, .max = (top)
 #define RECORD_TIME(type, field)        RECORD_NUMBER(type, field, INT64_C(1) << 37)
 /* clang-format on */
 

@@ -12,6 +12,8 @@ static const char file[] = "alerts.json";
 static const struct record_field alert_fields[] = {
     {RECORD_TEXT(alert, code)},
     {RECORD_TEXT(alert, subject)},
+    {RECORD_TEXT(alert, names), .optional = true},
+    {RECORD_NUMBER(alert, of_forwards, 1), .optional = true},
     {RECORD_TEXT(alert, causes)},
     {RECORD_NUMBER(alert, severity, SEVERITY_CRITICAL)},
     {RECORD_NUMBER(alert, event, ALERT_EVENTS - 1)},
@@ -143,4 +145,21 @@ const struct snooze *snooze_find(const struct alert_state *state, const char *co
             longest = s;
     }
     return longest;
+}
+
+const char *alert_name(const struct alert *alert)
+{
+    return alert->names[0] != '\0' && strchr(alert->names, ' ') == NULL ? alert->names
+                                                                        : alert->subject;
+}
+
+bool alert_is_snoozed(const struct alert_state *state, const struct alert *alert)
+{
+    char names[ALERT_SUBJECT_MAX], *rest = names;
+    bool all = true;
+
+    memcpy(names, alert->names, sizeof(names));
+    while (all && rest != NULL)
+        all = snooze_find(state, alert->code, strsep(&rest, " ")) != NULL;
+    return all || snooze_find(state, alert->code, alert->subject) != NULL;
 }

@@ -57,10 +57,28 @@ static bool add_cause(struct alert *a, const struct finding *f)
     return true;
 }
 
+/* The forwards of all endpoints share an alert, because receivers tell alerts apart by code and
+ * subject. Returns whether the finding adds a further endpoint to it. */
+static bool add_name(struct alert *a, const struct finding *f)
+{
+    size_t len = strlen(a->names);
+    char name[ALERT_SUBJECT_MAX];
+
+    text_clean(name, sizeof(name), finding_name(f), sizeof(name), 0);
+    a->of_forwards = f->sink != NULL && (len == 0 || a->of_forwards);
+    if (strchr(name, ' ') != NULL || text_has_word(a->names, name) ||
+        len + strlen(name) + 2 > sizeof(a->names))
+        return false;
+    if (len > 0)
+        a->names[len++] = ' ';
+    memcpy(a->names + len, name, strlen(name) + 1);
+    return len > 0;
+}
+
 /* Severity only rises, so a figure that hovers around a threshold escalates once. */
 static void update_alert(struct alert *a, const struct finding *f)
 {
-    bool new_cause = add_cause(a, f);
+    bool new_name = add_name(a, f), new_cause = add_cause(a, f) || new_name;
 
     if (a->findings++ == 0 || (new_cause && a->notified != 0))
         a->finding = f;
@@ -181,7 +199,7 @@ static void track_absence(const struct conf_alerts *conf, const struct health *h
 /* The reminder after a snooze waits until the finding is seen again. */
 static void track_snooze(const struct alert_state *state, struct alert *a)
 {
-    if (snooze_find(state, a->code, a->subject) != NULL) {
+    if (alert_is_snoozed(state, a)) {
         a->snoozed = true;
     } else if (a->snoozed && a->finding != NULL) {
         a->snoozed = false;

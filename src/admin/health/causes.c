@@ -8,6 +8,8 @@
 
 #include <stdio.h>
 
+enum { PHRASE_MAX = 256 };
+
 /* The further columns of causes_group. */
 enum {
     GROUP_CAUSE = RULE_COLUMNS,
@@ -79,40 +81,69 @@ static bool only_stopped_sinks_fail(const struct health *h)
     return any_stopped;
 }
 
+/* The application may have applied these, so a retry is the last step. */
+static void advise_unconfirmed(const struct finding *f, bool never_confirmed,
+                               const char *application, char out[FINDING_DETAIL_MAX])
+{
+    bool as_events = f->remedy == REMEDY_RETRY_FORWARDS;
+    char list[PHRASE_MAX] = "", skip[PHRASE_MAX] = "skip it";
+
+    if (audience_get() == AUDIENCE_TERMINAL && as_events) {
+        snprintf(list, sizeof(list), " that hookonce list --endpoint %s --cause %s lists",
+                 f->endpoint, f->cause);
+        snprintf(skip, sizeof(skip), "run hookonce skip ID --endpoint %s --cause %s --note TEXT",
+                 f->endpoint, f->cause);
+    } else if (audience_get() == AUDIENCE_TERMINAL) {
+        snprintf(list, sizeof(list), " that hookonce outbox --cause %s lists", f->cause);
+        snprintf(skip, sizeof(skip), "run hookonce outbox skip ID");
+    }
+    if (never_confirmed)
+        snprintf(
+            out, FINDING_DETAIL_MAX,
+            "once = on is set, but %s has never confirmed a forward: its route has no library or does not call it, or a proxy strips Hookonce-Applied. "
+            "The application has probably applied these, so a retry would repeat their effect. Install the library, or set once = off. "
+            "Then look for the effect of each one%s. If it is there, %s. Retry only the rest",
+            application, list, skip);
+    else
+        snprintf(out, FINDING_DETAIL_MAX,
+                 "%s may have applied these, even more than once. Look for the effect of "
+                 "each one%s. If it is there, remove its duplicates and %s. Fix the application "
+                 "before you retry the rest",
+                 application, list, skip);
+}
+
+/* An endpoint's only forward is handled through its events. Of several, the sink names one. */
+static void advise_forwards(const struct health *h, struct finding *f, const struct db_rows *rows,
+                            int row, char out[FINDING_DETAIL_MAX])
+{
+    const struct conf_endpoint *endpoint = rule_set_forward(h, f, f->sink);
+    bool dead = f->code == FINDING_MESSAGES_DEAD;
+    char application[PHRASE_MAX] = "the application";
+
+    if (endpoint != NULL && endpoint->forwards.count == 1)
+        f->remedy = REMEDY_RETRY_FORWARDS;
+    else
+        snprintf(application, sizeof(application), "the application behind the sink %s", f->sink);
+    if (db_true(rows, row, GROUP_UNCONFIRMED))
+        advise_unconfirmed(f, dead && db_true(rows, row, GROUP_NEVER_CONFIRMED), application, out);
+    else
+        snprintf(out, FINDING_DETAIL_MAX, "fix %s%s", application,
+                 dead ? ", then retry" : "; hookonce retries by itself, or you can retry now");
+}
+
 static void classify_messages(struct health *h, struct finding *f, const struct db_rows *rows,
                               int row)
 {
-    const char *sink = db_value(rows, row, GROUP_SINK);
     bool dead = db_true(rows, row, GROUP_DEAD);
     char advice[FINDING_DETAIL_MAX];
 
-    if (!dead && only_stopped_sinks_fail(h))
+    f->sink = db_value(rows, row, GROUP_SINK);
+    if (!dead && (only_stopped_sinks_fail(h) || (f->sink != NULL && sink_is_stopped(h, f->sink))))
         return; /* the stopped sink has a finding of its own */
     f->code = dead ? FINDING_MESSAGES_DEAD : FINDING_MESSAGES_RETRYING;
-    if (dead && sink != NULL && db_true(rows, row, GROUP_UNCONFIRMED) &&
-        db_true(rows, row, GROUP_NEVER_CONFIRMED)) {
-        snprintf(
-            advice, sizeof(advice),
-            "the sink %s has once = on, but has never confirmed a forward: its route has no library or does not call it, or a proxy strips Hookonce-Applied. "
-            "The application has probably applied these, so a retry would repeat their effect. Install the library, or set once = off. "
-            "Then look for the effect of each one that %s%s lists. If it is there, %s. Retry only the rest",
-            sink, ADVICE("hookonce outbox --cause ", "the page Outbox"),
-            ADVICE(db_value(rows, row, GROUP_CAUSE), ""),
-            ADVICE("run hookonce outbox skip ID", "skip the message"));
-        f->advice = advice;
-    } else if (db_true(rows, row, GROUP_UNCONFIRMED)) {
-        snprintf(
-            advice, sizeof(advice),
-            "the receiver may have applied these, even more than once. Look for the effect of "
-            "each one that %s%s lists. If it is there, remove its duplicates and %s. Fix the receiver "
-            "before you retry the rest",
-            ADVICE("hookonce outbox --cause ", "the page Outbox"),
-            ADVICE(db_value(rows, row, GROUP_CAUSE), ""),
-            ADVICE("run hookonce outbox skip ID", "skip the message"));
-        f->advice = advice;
-    } else if (sink != NULL) {
-        snprintf(advice, sizeof(advice), "fix the application behind the sink %s%s", sink,
-                 dead ? ", then retry" : "; hookonce retries by itself, or you can retry now");
+    f->cause = db_value(rows, row, GROUP_CAUSE);
+    if (f->sink != NULL) {
+        advise_forwards(h, f, rows, row, advice);
         f->advice = advice;
     }
     f->severity = dead ? severity_of_reviews(h) : severity_of_age(h, h->now - f->since);
@@ -121,7 +152,6 @@ static void classify_messages(struct health *h, struct finding *f, const struct 
 
 static enum status evaluate_messages(struct health *h, struct db *db)
 {
-    enum { CONFIRMED_SINCE = 34 }; /* the schema version of hookonce_sinks.confirmed */
     const struct sql_part parts[] = {
         {"sink_never_confirmed",
          db_schema_version(db) >= CONFIRMED_SINCE ? causes_never_confirmed_sql : "false"},

@@ -39,15 +39,16 @@ NOT EXISTS (SELECT FROM hookonce_sinks WHERE split_part(name, '/', 1) = sink AND
 -- name: causes_group
 -- A row for each cause, and another for its test events. Real dead letters come first. The columns are RULE_* of
 -- rules.h, then GROUP_* of causes.c.
+-- Forwards have rows of their own for each sink.
 -- More than three narrow keys under one broad key suggest that the error's text contains event data.
 -- They are then reported as one cause, under the broad key.
 SELECT subject, extract(epoch FROM min(since))::bigint, extract(epoch FROM max(latest))::bigint, sum(count),
        (array_agg(last_error ORDER BY latest DESC))[1], cause,
        CASE WHEN min(event_type) = max(event_type) THEN min(event_type) END,
        bool_or(dead), bool_or(thin), sum(fingerprint::numeric), of_test, min(last_error) = max(last_error),
-       CASE WHEN count(sink) = count(*) AND min(sink) = max(sink) THEN min(sink) END, bool_or(unconfirmed),
+       sink, bool_or(unconfirmed),
        bool_and(never_confirmed)
   FROM (SELECT *, CASE WHEN max(rank) OVER (PARTITION BY of_test, broad) > 3 THEN broad ELSE narrow END AS cause
           FROM (SELECT *, dense_rank() OVER (PARTITION BY of_test, broad ORDER BY narrow) AS rank FROM errors) AS ranked) AS keyed
- GROUP BY subject, cause, of_test
+ GROUP BY subject, sink, cause, of_test
  ORDER BY of_test, bool_or(dead) DESC, min(since) LIMIT 200

@@ -141,7 +141,7 @@ static void evaluate_backfill(struct health *h, const struct forward *fw)
                               .since = all.since,
                               .latest = all.latest,
                               .remedy_since = all.since,
-                              .advice = "backfill the sink if it needs them"};
+                              .advice = "forward them if the application needs them"};
 
     if (fw->values != NULL && !has_forwards(fw) &&
         tally_of(fw->values, "unforwarded", NULL).real > 0 &&

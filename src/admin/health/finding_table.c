@@ -95,7 +95,7 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_MESSAGES_UNROUTED] = {"messages_unrouted", "unrouted", "outbox",
                                    REMEDY_OUTBOX_UNROUTED, "add a sink for their type"},
     [FINDING_FORWARD_MISSING] = {"forward_missing", "ignored", NULL, REMEDY_FORWARD,
-                                 "add the forward key, then backfill the sink"},
+                                 "add the forward key, then forward the missed events"},
     [FINDING_FILTER_UNMATCHED] = {"filter_unmatched", "unmatched", NULL, REMEDY_FORWARD,
                                   "correct the sink's filter, then backfill the sink"},
     [FINDING_HANDLER_UNMATCHED] = {"handler_unmatched", "unmatched", NULL, REMEDY_RETRY_IGNORED,

@@ -87,10 +87,30 @@ bool findings_cover(const struct findings *list, const struct finding *finding)
     return false;
 }
 
+static bool is_about_outbox(const struct finding *f)
+{
+    return strcmp(f->subject, "outbox") == 0;
+}
+
+static bool overlaps(const char *filter, const char *name)
+{
+    return name != NULL && name[0] != '\0' &&
+           (tenant_selects(filter, name) || tenant_selects(name, filter));
+}
+
 bool finding_concerns(const struct finding *f, const char *subject)
 {
-    return subject == NULL || tenant_selects(subject, f->subject) ||
-           tenant_selects(f->subject, subject);
+    return subject == NULL || overlaps(subject, f->subject) || overlaps(subject, f->endpoint) ||
+           (is_about_outbox(f) && overlaps(subject, f->sink));
+}
+
+const char *finding_name(const struct finding *f)
+{
+    if (f->code == FINDING_DISPATCHER_DOWN)
+        return "dispatcher";
+    if (f->sink == NULL || !is_about_outbox(f))
+        return f->subject;
+    return f->endpoint[0] != '\0' ? f->endpoint : f->sink;
 }
 
 void findings_release(struct findings *list)
@@ -101,7 +121,7 @@ void findings_release(struct findings *list)
 
 enum { ARGUMENT_MAX = 1024 };
 
-enum argument { NO_ARGUMENT, SUBJECT, CAUSE, REASON };
+enum argument { NO_ARGUMENT, SUBJECT, ENDPOINT, CAUSE, REASON };
 
 /* The command line of each remedy, without the program's name. */
 static const struct {
@@ -120,6 +140,7 @@ static const struct {
     [REMEDY_DISPATCH] = {"dispatch --drain", NO_ARGUMENT, ""},
     [REMEDY_RECONCILE] = {"reconcile ", SUBJECT, ""},
     [REMEDY_RETRY] = {"retry --cause ", CAUSE, ""},
+    [REMEDY_RETRY_FORWARDS] = {"retry --endpoint ", ENDPOINT, ""},
     [REMEDY_RETRY_IGNORED] = {"retry --ignored --endpoint ", SUBJECT, ""},
     [REMEDY_SKIP] = {"skip --cause ", CAUSE, " --note TEXT"},
     [REMEDY_SKIP_IGNORED] = {"skip --state ignored --endpoint ", SUBJECT, " --note TEXT"},
@@ -162,16 +183,16 @@ const char *finding_label(const struct finding *finding)
     return kind->label != NULL ? kind->label : kind->state;
 }
 
-static const char *summarize(const struct finding *finding, const char *label,
+static const char *summarize(const struct finding *finding, const char *name, const char *label,
                              char out[FINDING_LINE_MAX])
 {
     const char *type = finding->event_type;
     char line[FINDING_LINE_MAX];
 
     if (finding->count == 0)
-        snprintf(line, sizeof(line), "%.200s: %s", finding->subject, finding->detail);
+        snprintf(line, sizeof(line), "%.200s: %s", name, finding->detail);
     else
-        snprintf(line, sizeof(line), "%.200s%s%.200s: %" PRId64 " %s (%s)", finding->subject,
+        snprintf(line, sizeof(line), "%.200s%s%.200s: %" PRId64 " %s (%s)", name,
                  type != NULL ? " " : "", type != NULL ? type : "", finding->count, label,
                  finding->detail);
     text_clean(out, FINDING_LINE_MAX, line, FINDING_LINE_MAX, 0);
@@ -180,14 +201,15 @@ static const char *summarize(const struct finding *finding, const char *label,
 
 const char *finding_summary(const struct finding *finding, char out[FINDING_LINE_MAX])
 {
-    return summarize(finding, finding_label(finding), out);
+    return summarize(finding, finding_name(finding), finding_label(finding), out);
 }
 
 const char *finding_check_summary(const struct finding *finding, char out[FINDING_LINE_MAX])
 {
     const char *label = finding_kinds[finding->code].check_label;
 
-    return summarize(finding, label != NULL ? label : finding_label(finding), out);
+    return summarize(finding, finding->subject, label != NULL ? label : finding_label(finding),
+                     out);
 }
 
 /* Handlers choose the reasons of reviews, so an argument may contain anything. */
@@ -209,11 +231,20 @@ static const char *shell_quote(const char *text, char out[ARGUMENT_MAX])
     return out;
 }
 
+static void add_option(char line[FINDING_LINE_MAX], const char *name, const char *value)
+{
+    char quoted[ARGUMENT_MAX];
+    size_t len = strlen(line);
+
+    snprintf(line + len, FINDING_LINE_MAX - len, " --%s %s", name, shell_quote(value, quoted));
+}
+
 const char *finding_command(const struct finding *finding, enum remedy remedy,
                             char out[FINDING_LINE_MAX])
 {
     const char *const arguments[] = {[NO_ARGUMENT] = "",
                                      [SUBJECT] = finding->subject,
+                                     [ENDPOINT] = finding->endpoint,
                                      [CAUSE] = finding->cause,
                                      [REASON] = finding->reason};
     char quoted[ARGUMENT_MAX], type[ARGUMENT_MAX], from[TEXT_TIME_MAX], to[TEXT_TIME_MAX];
@@ -230,5 +261,9 @@ const char *finding_command(const struct finding *finding, enum remedy remedy,
              shell_quote(arguments[commands[remedy].argument], quoted), typed ? " --type " : "",
              typed ? shell_quote(finding->event_type, type) : "", since ? " --since " : "",
              since ? from : "", until ? " --until " : "", until ? to : "", commands[remedy].suffix);
+    if (remedy == REMEDY_RETRY_FORWARDS)
+        add_option(out, "cause", finding->cause);
+    if (remedy == REMEDY_OUTBOX_RETRY && finding->sink != NULL)
+        add_option(out, "sink", finding->sink);
     return out;
 }

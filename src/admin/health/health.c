@@ -168,6 +168,7 @@ static enum status run_steps(struct health *h, struct db *db)
         evaluate_daemons,
         evaluate_standby,
         evaluate_libraries,
+        evaluate_forward_status,
     };
     static const struct db_limits limits = {.statement_ms = 60000, .trial = true};
     enum status status = db_begin(db, &limits);
@@ -255,7 +256,7 @@ void health_release(struct health *health)
     db_rows_free(health->pauses);
     db_rows_free(health->libraries);
     health->endpoints = health->response_times = health->pauses = health->unexpected_roles = NULL;
-    health->libraries = NULL;
+    health->libraries = health->confirming = NULL;
     health->database = health->backlog_forwards = NULL;
     sink_holds_release(&health->holds);
     spool_health_release(&health->spools);

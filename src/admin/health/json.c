@@ -19,6 +19,7 @@ static void add_finding(struct jsonbuild list, const struct finding *f, int64_t 
     jsonbuild_number(item, "since_seconds", now > since ? now - since : 0);
     jsonbuild_text(item, "since", finding_time(since, time));
     jsonbuild_text(item, "endpoint", f->subject);
+    jsonbuild_text(item, "forward_endpoint", f->endpoint[0] != '\0' ? f->endpoint : NULL);
     jsonbuild_text(item, "event_type", f->event_type);
     jsonbuild_text(item, "error", f->detail);
     jsonbuild_number(item, "count", f->count);

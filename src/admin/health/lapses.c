@@ -50,7 +50,7 @@ static void classify_unforwarded(struct health *h, struct finding *f, const stru
     f->severity = severity_of(f->count, h->thresholds.warn_ignored, INT64_MAX);
     f->remedy_since = f->since;
     if (sink->forwarded != NULL)
-        f->advice = "backfill the sink";
+        f->advice = "forward the missed events";
     findings_add(&h->findings, f,
                  "events of endpoint %s were not forwarded, although earlier ones were", e->name);
 }

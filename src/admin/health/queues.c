@@ -2,6 +2,7 @@
  * for a sink, and reviews for an operator. */
 #include "rules.h"
 
+#include "admin/forward_status.h"
 #include "admin/sql.h"
 #include "common/audience.h"
 #include "outbox/review_reasons.h"
@@ -39,6 +40,8 @@ static void classify_unsent(struct health *h, struct finding *f, const struct db
         f->code = FINDING_FORWARDS_ORPHANED;
         f->severity = severity_of(h->now - f->since, INT64_MIN, h->thresholds.crit_age);
         f->alternative = REMEDY_SINK_SKIP;
+        f->sink = f->subject;
+        snprintf(f->endpoint, sizeof(f->endpoint), "%s", endpoint);
         findings_add(&h->findings, f, "endpoint %s no longer forwards to this sink", endpoint);
     }
 }
@@ -180,17 +183,6 @@ static void evaluate_due_events(struct health *h)
                      q->workers == 0 ? "and no worker is running" : "although a worker is running");
 }
 
-/* Tells whether all sinks take only forwards. As on a site without sinks, the messages that
- * handlers write are then expected to match no sink. */
-static bool only_forwards(const struct health *h)
-{
-    for (int i = 0; i < h->sink_count; i++) {
-        if (h->conf->sinks[i].forwarded == NULL)
-            return false;
-    }
-    return h->sink_count > 0;
-}
-
 /* The columns of queues_tenants. */
 enum { TENANT_NAME, TENANT_WAITING, TENANT_SECONDS };
 
@@ -232,8 +224,13 @@ static void evaluate_hold(struct health *h, const struct sink_hold *hold,
     f.severity = severity_of_backlog(h, backlog.oldest_seconds);
     if (f.severity == SEVERITY_OK) /* a stopped sink counts as one review */
         f.severity = severity_of_reviews(h);
-    findings_add(&h->findings, &f, "the sink is %s%s%s", sink_state_name(hold->state),
-                 hold->detail != NULL ? ": " : "", hold->detail != NULL ? hold->detail : "");
+    if (rule_set_forward(h, &f, hold->name) != NULL)
+        f.advice = hold->state == SINK_PAUSED
+                       ? "resume the forward when the application is ready"
+                       : "correct the URL or the application, then resume the forward";
+    findings_add(&h->findings, &f, "the %s is %s%s%s", f.sink != NULL ? "forward" : "sink",
+                 sink_state_name(hold->state), hold->detail != NULL ? ": " : "",
+                 hold->detail != NULL ? hold->detail : "");
 }
 
 static enum status evaluate_holds(struct health *h, struct db *db)
@@ -274,18 +271,56 @@ static bool delay_is_explained(const struct health *h, enum severity severity)
     return false;
 }
 
-static void evaluate_outbox(struct health *h)
+/* Returns whether a finding already says why these very forwards wait. */
+static bool has_own_cause(const struct health *h, const struct finding *late)
+{
+    for (int i = 0; i < h->findings.count; i++) {
+        const struct finding *f = &h->findings.of[i];
+
+        if (f->code == FINDING_ENDPOINT_PAUSED
+                ? finding_concerns(f, late->endpoint)
+                : f->sink == late->sink && f->code != FINDING_MESSAGES_DEAD)
+            return true;
+    }
+    return false;
+}
+
+/* sink: one that takes forwards; NULL for all other messages. */
+static void evaluate_delay(struct health *h, const char *sink, struct sink_backlog backlog)
 {
     const struct queue_stats *q = &h->queues;
-    const struct finding late = {.code = FINDING_MESSAGES_OVERDUE,
-                                 .subject = "outbox",
-                                 .count = q->outbox_waiting - q->outbox_dead,
-                                 .severity = severity_of_backlog(h, q->unsent_seconds),
-                                 .since = h->now - q->unsent_seconds};
+    int64_t seconds =
+        backlog.oldest_seconds < q->unsent_seconds ? backlog.oldest_seconds : q->unsent_seconds;
+    struct finding late = {.code = FINDING_MESSAGES_OVERDUE,
+                           .subject = "outbox",
+                           .count = backlog.waiting - backlog.resting,
+                           .severity = severity_of_backlog(h, seconds),
+                           .since = h->now - seconds};
 
-    if (late.count > 0 && late.severity != SEVERITY_OK && !delay_is_explained(h, late.severity))
-        findings_add(&h->findings, &late, "messages are unsent%s",
-                     q->dispatchers == 0 ? " and no dispatcher is running" : "");
+    rule_set_forward(h, &late, sink);
+    if (late.count <= 0 || late.severity == SEVERITY_OK ||
+        (delay_is_explained(h, late.severity) && (sink == NULL || has_own_cause(h, &late))))
+        return;
+    findings_add(&h->findings, &late, "%s are unsent%s", sink != NULL ? "forwards" : "messages",
+                 q->dispatchers == 0 ? " and no dispatcher is running" : "");
+}
+
+static void evaluate_outbox(struct health *h)
+{
+    struct sink_backlog others = health_other_messages(h);
+
+    if (h->conf == NULL)
+        others.oldest_seconds = h->queues.unsent_seconds;
+    for (int i = 0; h->conf != NULL && i < h->sink_count; i++) {
+        const struct conf_endpoint *source = h->conf->sinks[i].forwarded;
+
+        if (source != NULL && pauses_find(h->pauses, source->name) < 0)
+            evaluate_delay(h, h->sinks[i].name, h->sinks[i]);
+        else if (source == NULL && h->sinks[i].oldest_seconds > others.oldest_seconds)
+            others.oldest_seconds = h->sinks[i].oldest_seconds;
+    }
+    if (!conf_only_forwards(h->conf))
+        evaluate_delay(h, NULL, others);
 }
 
 static void classify_unrouted(struct health *h, struct finding *f, const struct db_rows *rows,
@@ -311,7 +346,8 @@ enum status evaluate_queues(struct health *h, struct db *db)
         return status;
     evaluate_due_events(h);
     evaluate_outbox(h);
-    if (h->queues.real.unrouted > 0 && !only_forwards(h))
+    /* On a site that only forwards, handlers' messages are expected to match no sink. */
+    if (h->queues.real.unrouted > 0 && !conf_only_forwards(h->conf))
         status = rule_run(h, db, queues_unrouted_types_sql, NULL, classify_unrouted);
     return status == ST_OK ? rule_run(h, db, queues_open_reviews_sql, NULL, classify_reviews)
                            : status;

@@ -7,6 +7,8 @@
 
 #include "admin/health.h"
 
+enum { CONFIRMED_SINCE = 34 }; /* the schema version of hookonce_sinks.confirmed */
+
 /* Runs a query, which may refer to the parts of admin/sql.h. Findings point into its rows, so h
  * keeps them until health_release. */
 enum status health_query(struct health *h, struct db *db, const char *sql,
@@ -27,6 +29,11 @@ enum status rule_run(struct health *h, struct db *db, const char *sql,
 /* The same for a query that consists of two named parts. */
 enum status rule_run_parts(struct health *h, struct db *db, const char *first, const char *second,
                            const struct db_params *params, rule_classify *classify) MUST_CHECK;
+
+/* Assigns a finding to the endpoint that forwards to a sink, which may be SINK/TENANT or NULL.
+ * Returns that endpoint; NULL if there is none. */
+const struct conf_endpoint *rule_set_forward(const struct health *h, struct finding *f,
+                                             const char *sink);
 
 /* Returns a configured endpoint; NULL if there is none, or if its section has an error. */
 const struct conf_endpoint *health_endpoint(const struct health *h, const char *name);
@@ -65,5 +72,7 @@ enum status evaluate_corrections(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_response_times(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_standby(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_daemons(struct health *h, struct db *db) MUST_CHECK;
+/* Assigns the findings about sinks to their endpoints, so it comes last. */
+enum status evaluate_forward_status(struct health *h, struct db *db) MUST_CHECK;
 
 #endif

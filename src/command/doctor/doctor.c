@@ -63,11 +63,12 @@ static void report_finding(struct doctor *d, const struct finding *f)
                       "this role lacks the privileges to read the findings");
         return;
     }
-    doctor_report(d, f->severity == SEVERITY_OK ? DOCTOR_NOTE : DOCTOR_FAILED,
-                  kind->check != NULL ? kind->check : f->subject, "%.900s; %s [%s]: %s%s%s",
-                  finding_summary(f, summary), severity_name(f->severity), kind->code, f->steps,
-                  has_command ? " - hookonce " : "",
-                  has_command ? finding_command(f, f->remedy, command) : "");
+    doctor_report(
+        d, f->severity == SEVERITY_OK ? DOCTOR_NOTE : DOCTOR_FAILED,
+        kind->check != NULL && finding_name(f) == f->subject ? kind->check : finding_name(f),
+        "%.900s; %s [%s]: %s%s%s", finding_summary(f, summary), severity_name(f->severity),
+        kind->code, f->steps, has_command ? " - hookonce " : "",
+        has_command ? finding_command(f, f->remedy, command) : "");
 }
 
 void doctor_findings(struct doctor *d)

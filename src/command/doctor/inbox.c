@@ -47,8 +47,8 @@ static void report_programs(struct doctor *d, const struct conf *conf, const str
         doctor_report(
             d, DOCTOR_NOTE, "dispatchers",
             ADVICE(
-                "none running, but the sinks need one: run hookonce dispatch from systemd or cron",
-                "none running, but the sinks need one"));
+                "none running, but nothing is sent without one: run hookonce dispatch from systemd or cron",
+                "none running, but nothing is sent without one"));
     else if (s->dispatchers > 0)
         doctor_report(d, DOCTOR_OK, "dispatchers", "%" PRId64 " running", s->dispatchers);
 }

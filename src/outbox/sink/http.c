@@ -144,8 +144,8 @@ static void write_ascii(const char *url, char out[SINK_DESTINATION_MAX])
 
 /* Writes a message's URL without credentials, query and tokens. None of the path is shown if the
  * URL comes from a file or a variable, because it was put there to keep it secret. */
-static void write_destination(const struct conf_sink *sink, const char *tenant,
-                              char out[SINK_DESTINATION_MAX])
+void sink_http_destination(const struct conf_sink *sink, const char *tenant,
+                           char out[SINK_DESTINATION_MAX])
 {
     const char *url = sink->policy.url, *authority = strstr(url, "://") + 3;
     const char *path = authority + strcspn(authority, "/?#");
@@ -307,7 +307,7 @@ static const char *http_start(struct sink_attempt *a, const struct sink_message 
                                   .response_max = RESPONSE_MAX,
                                   .ca_file = a->sink->ca_file};
 
-    write_destination(a->sink, message->tenant, a->result.destination);
+    sink_http_destination(a->sink, message->tenant, a->result.destination);
     if (status != ST_OK)
         return status_text(status);
     http->forward = message->event_id != NULL;

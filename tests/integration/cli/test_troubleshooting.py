@@ -106,7 +106,7 @@ class Story(HandsCase):
         self.assertEqual(len(story), len(want), story)
         for said, pattern in zip(story, want):
             self.assertRegex(said, pattern)
-        self.assertRegex(self.ok("show", "evt_1"), r"\n  \d{4}-\d\d-\d\d \d\d:\d\d:\d\d  attempt 2 failed: ")
+        self.assertRegex(self.ok("show", "evt_1"), r"\n  \d{4}-\d\d-\d\d \d\d:\d\d:\d\d  attempts 1 to 2 failed: ")
         self.assertIn("redelivered, 2 deliveries in total", self.ok("show", "evt_1"))
         self.assertRegex(self.ok("show", "evt_1"), r"  requeued by \w+: the trigger is gone\n")
         self.db.sql("UPDATE webhook_inbox SET payload = '{}'")  # as purge does: the books stay

@@ -119,7 +119,7 @@ class Decisions(ActionCase):
 
     def test_an_event_shows_and_decides_its_reviews(self):
         for event, title, label, reason in (("evt_void", "Void for a paid invoice", "Resolve", "void_for_paid_invoice"), ("evt_parked", "Could not be applied", "Skip", "parked"),
-                                            (ODD, "Out of attempts", "Retry", "attempts_exhausted"), ("evt_refused", "Message not delivered", "Retry", "message_undelivered"),
+                                            (ODD, "Out of attempts", "Retry", "attempts_exhausted"), ("evt_refused", "Not delivered", "Retry", "message_undelivered"),
                                             ("evt_unsure", "May have had its effect", "Skip", "message_may_be_there"), ("evt_marked", "Applied with an error", "Replay", "applied_with_error")):
             page = "event?id=" + urllib.parse.quote(event, safe="")
             owner = "app" if reason.startswith(("message", "applied")) else "shop"

@@ -60,7 +60,7 @@ class Actions(Case):
         self.attempt()
         self.assertState("resting")
         finding, = self.rows("causes")
-        self.assertIn("Look for the effect of each one that hookonce outbox --cause %s lists" % finding["cause"], finding["advice"])
+        self.assertIn("Look for the effect of each one that hookonce list --endpoint billing --cause %s lists" % finding["cause"], finding["advice"])
         self.assertTrue(finding["advice"].endswith("retry the rest"))
         self.assertEqual(len(self.rows("outbox", "--cause", finding["cause"])), 1)
         for cause in finding["command"].split()[-1], "hookonce_once":
@@ -80,7 +80,7 @@ class Actions(Case):
         self.forward()
         self.deliver(event("evt_1"))
         self.attempt("/app")
-        self.assertEqual(self.rows("causes")[0]["advice"], "fix the application behind the sink app, then retry")
+        self.assertEqual(self.rows("causes")[0]["advice"], "fix the application, then retry")
         self.assertNotRegex(self.says("show", "evt_1"), r"(?m)^processed")
         self.age(1)
         self.cli("outbox", "retry", "--yes")

@@ -181,7 +181,7 @@ class TestEvents(health_case.Case):
         self.hold_retries()
         self.trigger()
         self.run_("dispatch", "--drain", "--max-time", "1s")
-        self.assertIn("ok [messages_retrying]: fix the application behind the sink billing; hookonce retries", self.ok("causes"))
+        self.assertIn("ok [messages_retrying]: fix the application; hookonce retries", self.ok("causes"))
         self.assertRegex(self.ask("", env=self.env).body.decode(), r"Waiting in the outbox(<[^>]+>)+1<")
 
     @hook.slow

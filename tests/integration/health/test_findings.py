@@ -6,6 +6,7 @@ import glob
 import json
 import os
 import re
+import subprocess
 import time
 
 import alert_case
@@ -62,6 +63,21 @@ def config_section(t):
     t.configure("mode = sometimes")
     yield "critical"
     yield t.configure()
+
+
+@scenario
+def config_outdated(t):
+    t.configure(t.sink)
+    dispatcher = subprocess.Popen([hook.OPERATOR, "dispatch"], env=t.env, stderr=subprocess.DEVNULL)
+    t.addCleanup(dispatcher.wait)
+    t.addCleanup(dispatcher.terminate)
+    hook.wait_for(lambda: t.db.count("webhook_workers"), hook.PATIENCE)
+    t.configure(t.sink + "header = X-Token: env:NOT_SET")
+    t.env["NOT_SET"] = "only the dispatcher lacks it"
+    hook.wait_for(t.codes, hook.PATIENCE)
+    yield "warning"
+    t.configure(t.sink)
+    yield hook.wait_for(lambda: not t.codes(), hook.PATIENCE)
 
 
 @scenario

@@ -74,7 +74,7 @@ class Shown(Case):
         dead, ignored = self.shown()["story"][-2:]
         self.assertRegex(dead["what"], "^forward to app is dead-lettered")
         self.assertEqual((ignored["what"], [(dead["at"],), (ignored["at"],)]), ("no sink takes Paid", times))
-        self.assertRegex(self.cli("show", "evt_1"), r"\n {23}no sink matches Paid\n")
+        self.assertRegex(self.cli("show", "evt_1"), r"\n {23}message Paid has no destination\n")
 
     @hook.slow
     def test_dashboard(self):

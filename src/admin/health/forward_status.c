@@ -1,0 +1,140 @@
+/* A forward belongs to its endpoint: its status, and the findings that concern it. */
+#include "admin/forward_status.h"
+
+#include "conf/tenant.h"
+#include "rules.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* Secrets are not read, so a URL in a variable or a file is shown as it is written. */
+static void describe_destination(const struct conf_sink *sink, char out[SINK_DESTINATION_MAX])
+{
+    struct conf_sink literal = *sink;
+
+    literal.policy.url = sink->url.text;
+    out[0] = '\0';
+    if (sink->type != SINK_HTTP)
+        snprintf(out, SINK_DESTINATION_MAX, "%s",
+                 sink->type == SINK_EXEC ? "a command" : "standard output");
+    else if (sink->url.text != NULL && conf_is_reference(sink->url.text))
+        text_clean(out, SINK_DESTINATION_MAX, sink->url.text, SINK_DESTINATION_MAX, 0);
+    else if (sink->url.text != NULL && conf_is_url(sink->url.text))
+        sink_http_destination(&literal, NULL, out);
+    if (out[0] == '\0')
+        snprintf(out, SINK_DESTINATION_MAX, "an invalid URL");
+}
+
+static bool has_confirmed(const struct db_rows *confirming, const char *sink)
+{
+    for (int row = 0; row < db_rows_count(confirming); row++) {
+        if (strcmp(db_value(confirming, row, 0), sink) == 0)
+            return true;
+    }
+    return false;
+}
+
+static void describe_confirmation(const struct health *h, const struct conf_sink *sink, char *out,
+                                  size_t room)
+{
+    const char *once = sink->once ? "once = on" : "once = off";
+    char library[SDK_REPORT_MAX];
+    struct sdk_report report;
+
+    if (sinks_library(h->libraries, sink, &report))
+        snprintf(out, room, "confirmed with %s (%s)", sdk_report_describe(&report, library), once);
+    else
+        snprintf(out, room, "%s (%s)",
+                 !sink->once                                ? "no confirmation is required"
+                 : h->confirming == NULL                    ? "a confirmation is required"
+                 : has_confirmed(h->confirming, sink->name) ? "confirmed by the application"
+                                                            : "not confirmed yet",
+                 once);
+}
+
+bool forward_status_at(const struct health *h, const struct conf_endpoint *endpoint, int n,
+                       struct forward_status *out)
+{
+    const struct conf_sink *sink;
+
+    if (endpoint == NULL || endpoint->wrong != NULL || n >= endpoint->forwards.count)
+        return false;
+    sink = endpoint->forwards.sinks[n];
+    *out =
+        (struct forward_status){.sink = sink,
+                                .name = strcmp(sink->name, endpoint->name) != 0 ? sink->name : NULL,
+                                .backlog = h->sinks[sink - h->conf->sinks],
+                                .state = sink_holds_find(&h->holds, sink->name).state};
+    describe_destination(sink, out->destination);
+    describe_confirmation(h, sink, out->confirmation, sizeof(out->confirmation));
+    return true;
+}
+
+struct sink_backlog health_other_messages(const struct health *h)
+{
+    struct sink_backlog rest = {.waiting = h->queues.outbox_waiting,
+                                .resting = h->queues.outbox_dead};
+
+    for (int i = 0; i < h->sink_count; i++) {
+        if (h->conf->sinks[i].forwarded != NULL) {
+            rest.waiting -= h->sinks[i].waiting;
+            rest.resting -= h->sinks[i].resting;
+        }
+    }
+    return rest;
+}
+
+const struct conf_endpoint *rule_set_forward(const struct health *h, struct finding *f,
+                                             const char *sink)
+{
+    for (int i = 0; sink != NULL && h->conf != NULL && i < h->conf->sink_count; i++) {
+        const struct conf_sink *s = &h->conf->sinks[i];
+
+        if (s->forwarded == NULL || !tenant_same_section(s->name, sink))
+            continue;
+        f->sink = s->name;
+        snprintf(f->endpoint, sizeof(f->endpoint), "%s%s", s->forwarded->name,
+                 sink + strlen(s->name));
+        return s->forwarded;
+    }
+    return NULL;
+}
+
+/* Returns whether the subject is a sink. For the other codes that may have one, such as
+ * config_section, an endpoint of the same name takes precedence. */
+static bool is_about_sink(const struct health *h, const struct finding *f)
+{
+    switch (f->code) {
+    case FINDING_FORWARD_MISSING:
+    case FINDING_FILTER_UNMATCHED:
+    case FINDING_LIBRARY_OUTDATED:
+    case FINDING_MIDDLEWARE_UNSIGNED:
+    case FINDING_NO_ROLLBACK:
+        return true;
+    case FINDING_CONFIG_SECTION:
+    case FINDING_SECRET_FILE:
+    case FINDING_SECRET_PLACEHOLDER:
+    case FINDING_REVIEWS_OPEN:
+        return conf_endpoint(h->conf, f->subject) == NULL;
+    default:
+        return false;
+    }
+}
+
+static const char confirming_sql[] =
+    "SELECT DISTINCT split_part(name, '/', 1) FROM hookonce_sinks WHERE confirmed";
+
+enum status evaluate_forward_status(struct health *h, struct db *db)
+{
+    if (h->sink_count == 0)
+        return ST_OK;
+    for (int i = 0; i < h->findings.count; i++) {
+        struct finding *f = &h->findings.of[i];
+
+        if (is_about_sink(h, f))
+            rule_set_forward(h, f, f->subject);
+    }
+    return db_schema_version(db) < CONFIRMED_SINCE
+               ? ST_OK
+               : health_query(h, db, confirming_sql, NULL, &h->confirming);
+}
