@@ -19,6 +19,9 @@ struct forward_status {
 bool forward_status_at(const struct health *h, const struct conf_endpoint *endpoint, int n,
                        struct forward_status *out) MUST_CHECK;
 
+/* Writes the destination alone. */
+void forward_destination(const struct conf_sink *sink, char out[SINK_DESTINATION_MAX]);
+
 /* Returns the totals of the outbox without the configured forwards, which count as events. Sets
  * only waiting and resting. */
 struct sink_backlog health_other_messages(const struct health *h);

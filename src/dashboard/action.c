@@ -209,7 +209,7 @@ static enum status select_and_apply(struct page *p, struct events_change *change
     enum status status = events_select(p->db, p->conf, change);
 
     if (status == ST_OK &&
-        (change->filter.ids != NULL || action_confirmed(p, &change->selection, "receipt", effect)))
+        (change->filter.ids != NULL || action_confirmed(p, &change->selection, "event", effect)))
         status = change_receipts(p, change, actor);
     else if (status == ST_OK && change->selection.count == 0)
         action_report(p, true, "nothing to %s", events_wording(change->action)->verb);

@@ -97,8 +97,8 @@ void traffic_chart(struct buf *out, const struct traffic *traffic, bool with_axi
         unprocessed += traffic->hours[i].bad;
     }
     snprintf(summary, sizeof(summary),
-             "Peak: %" PRId64 " events per hour; %d of 48 hours have unprocessed events.", peak,
-             unprocessed);
+             "Peak: %" PRId64 " event%s per hour; %d of 48 hours have unprocessed events.", peak,
+             peak == 1 ? "" : "s", unprocessed);
     ui_chart(out,
              &(struct ui_chart){traffic->hours, TRAFFIC_HOURS, summary, with_axis ? axis : NULL});
     html_element(out, "small", with_axis ? summary : NULL);
@@ -204,22 +204,35 @@ void latency_histogram(struct page *p, const struct health *health, const char *
     }
 }
 
+/* Returns an endpoint's most severe finding, or NULL. A failure that is still below its threshold
+ * goes before other notices. */
+static const struct finding *worst_finding(const struct findings *list, const char *name)
+{
+    const struct finding *notice = NULL;
+
+    for (int i = 0; i < list->count; i++) {
+        const struct finding *f = &list->of[i];
+
+        if (f->test || !finding_concerns(f, name))
+            continue;
+        if (f->severity != SEVERITY_OK || f->cause != NULL)
+            return f;
+        if (notice == NULL)
+            notice = f;
+    }
+    return notice;
+}
+
 void endpoint_badge(struct page *p, const struct health *health, const char *name,
                     const struct traffic *traffic)
 {
-    if (pauses_find(health->pauses, name) >= 0) {
-        ui_badge(&p->html, TONE_WARN, "Paused");
-        return;
-    }
-    for (int i = 0; i < health->findings.count; i++) {
-        const struct finding *f = &health->findings.of[i];
+    const struct finding *f = worst_finding(&health->findings, name);
 
-        if (!f->test && finding_concerns(f, name)) {
-            ui_badge(&p->html, finding_tone(f), finding_status(f));
-            return;
-        }
-    }
-    if (traffic->events > 0)
+    if (pauses_find(health->pauses, name) >= 0)
+        ui_badge(&p->html, TONE_WARN, "Paused");
+    else if (f != NULL)
+        ui_badge(&p->html, finding_tone(f), finding_status(f));
+    else if (traffic->events > 0)
         ui_badge(&p->html, TONE_GOOD, "Receiving");
     else
         ui_badge(&p->html, TONE_PLAIN, "Idle");

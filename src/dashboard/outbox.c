@@ -1,6 +1,7 @@
 /* /outbox: sinks and unsent messages. */
 #include "routes.h"
 
+#include "admin/forward_status.h"
 #include "admin/messages.h"
 #include "admin/sinks.h"
 #include "common/text.h"
@@ -46,6 +47,21 @@ static void add_library(struct buf *out, const struct conf_sink *sink,
     buf_text(out, "</small>");
 }
 
+static void add_name(struct page *p, const struct conf_sink *sink)
+{
+    char destination[SINK_DESTINATION_MAX];
+
+    if (sink->forwarded == NULL) {
+        html_element(&p->html, "b", sink->name);
+        return;
+    }
+    buf_text(&p->html, "<b>");
+    page_link(p, "endpoint?name", sink->forwarded->name, sink->name);
+    buf_text(&p->html, "</b>");
+    forward_destination(sink, destination);
+    html_element(&p->html, "small", destination);
+}
+
 static void add_sink(struct page *p, const struct conf_sink *configured,
                      const struct sink_backlog *sink, const struct sink_holds *holds,
                      const struct db_rows *libraries)
@@ -57,10 +73,7 @@ static void add_sink(struct page *p, const struct conf_sink *configured,
 
     buf_text(out, "<tr>");
     html_cell(out, "name", "lead");
-    buf_text(out, "<b>");
-    page_link(p, "endpoint?name",
-              configured->forwarded != NULL ? configured->forwarded->name : NULL, sink->name);
-    buf_text(out, "</b>");
+    add_name(p, configured);
     add_library(out, configured, libraries);
     if (!active)
         buf_format(out, "<small>%s for %s</small>", sink_state_name(hold.state),

@@ -15,6 +15,7 @@ static const struct style {
     const char *title; /* NULL: the view's */
     const char *class; /* NULL: by the value */
     const char *link;  /* the page that a value leads to */
+    const char *ditto; /* replaces a line of the lead that the row above has too */
     bool badge, omitted;
     bool by_source; /* leads to the source event instead, if the view has that column */
     bool in_lead;   /* shown below the event type, if the view has one */
@@ -22,7 +23,7 @@ static const struct style {
     {"event_type", .class = "lead"},
     {"event_id", .class = "id", .link = "event?id", .by_source = true, .in_lead = true},
     {"id", .class = "id", .by_source = true, .in_lead = true},
-    {"last_error", .class = "id bad", .in_lead = true},
+    {"last_error", .class = "id bad", .in_lead = true, .ditto = "same error as above"},
     {"state", .class = "state", .badge = true},
     {"status", .class = "state", .badge = true},
     {"about", .class = "minor", .link = "about?id"},
@@ -128,6 +129,13 @@ static void add_content(struct page *p, const struct view *view, const struct db
         html_text(&p->html, value);
 }
 
+static bool repeats_above(const struct db_rows *rows, int row, int i)
+{
+    const char *above = row > 0 ? db_value(rows, row - 1, i) : NULL;
+
+    return above != NULL && strcmp(above, db_value(rows, row, i)) == 0;
+}
+
 static void add_lead_lines(struct page *p, const struct view *view, const struct db_rows *rows,
                            int row)
 {
@@ -136,6 +144,10 @@ static void add_lead_lines(struct page *p, const struct view *view, const struct
 
         if (!style.in_lead || db_value(rows, row, i) == NULL)
             continue;
+        if (style.ditto != NULL && row_is_open(view, rows, row) && repeats_above(rows, row, i)) {
+            html_element(&p->html, "small", style.ditto);
+            continue;
+        }
         buf_format(&p->html, "<small class=\"%s\">",
                    row_is_open(view, rows, row) ? style.class : "id");
         add_content(p, view, rows, row, i);

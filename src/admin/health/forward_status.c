@@ -8,7 +8,7 @@
 #include <string.h>
 
 /* Secrets are not read, so a URL in a variable or a file is shown as it is written. */
-static void describe_destination(const struct conf_sink *sink, char out[SINK_DESTINATION_MAX])
+void forward_destination(const struct conf_sink *sink, char out[SINK_DESTINATION_MAX])
 {
     struct conf_sink literal = *sink;
 
@@ -65,7 +65,7 @@ bool forward_status_at(const struct health *h, const struct conf_endpoint *endpo
                                 .name = strcmp(sink->name, endpoint->name) != 0 ? sink->name : NULL,
                                 .backlog = h->sinks[sink - h->conf->sinks],
                                 .state = sink_holds_find(&h->holds, sink->name).state};
-    describe_destination(sink, out->destination);
+    forward_destination(sink, out->destination);
     describe_confirmation(h, sink, out->confirmation, sizeof(out->confirmation));
     return true;
 }

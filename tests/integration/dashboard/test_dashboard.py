@@ -242,7 +242,7 @@ class Deeds(Program):
         self.receipts(3, "orders/paid", "42P01 relation missing")
         self.receipts(1, "orders/new", "42P01 relation missing")
         page = self.do(deed="retry-all", type="orders/paid")
-        self.assertIn("3 receipts will be requeued.", page.texts)
+        self.assertIn("3 events will be requeued.", page.texts)
         self.assertEqual(self.db.count("webhook_inbox", "attempts = 10"), 4)
         again = {attrs["name"]: attrs["value"] for tag, attrs in page.seen if tag == "input" and attrs.get("type") == "hidden"}
         self.do(deed="retry-all", **{k: v for k, v in again.items() if k != "token"})

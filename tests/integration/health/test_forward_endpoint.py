@@ -109,6 +109,14 @@ class ForwardOnly(alert_case.Case):
             self.assertEqual(re.findall(r"attempts? .* failed|HTTP \d+", text),
                              ["attempts 1 to 2 failed", "HTTP 500", "attempt 3 failed", "HTTP 404", "attempts 4 to 5 failed", "HTTP 500"])
 
+    def test_a_list_shows_an_event_and_its_error_once(self):
+        self.pay()
+        self.fail_on()
+        self.assertEqual(re.findall("HTTP 500|same error as above", self.text("events")), ["HTTP 500", "same error as above"])
+        self.configure("forward = %s\n%s" % (self.url, self.sink))
+        self.assertEqual(self.text("about?id=evt_1").count("HTTP 500"), 1)
+        self.assertRegex(self.ok("status"), r"(?s)pending +2 .*\noutbox +0 ")
+
     def test_a_url_is_shown_as_text_without_its_secrets(self):
         self.configure("forward = http://anna:hunter2@127.0.0.1:9/<i>?key=hunter2\n%sforward = env:SHOP_URL" % SHOP)
         self.assertEqual(re.findall("(?m)^    to (.*)", self.ok("status")), ["http://127.0.0.1:9/<i>", "env:SHOP_URL"])
