@@ -91,9 +91,9 @@ class Reload(Forward):
 
     def test_a_responder_reports_until_the_file_is_corrected(self):
         responder, body = self.start(STRIPE), event("evt_1")
-        self.assertEqual(responder.request(hook.variables(body), body).status, 200)
+        self.assertEqual(responder.request(hook.signed(body), body).status, 200)
         self.configure(STRIPE.replace(hook.SECRET, "env:NOT_SET"))
-        (error,) = self.wait(lambda: responder.request(hook.variables(body), body).status == 200 and self.outdated())
+        (error,) = self.wait(lambda: responder.request(hook.signed(body), body).status == 200 and self.outdated())
         self.assertRegex(error, "the responder on .*NOT_SET")
         self.configure(STRIPE)
         self.wait(lambda: not self.outdated())

@@ -171,18 +171,18 @@ class TestEvents(health_case.Case):
         self.sink_status = 403
         self.assertIn("hookonce show evt_1", self.trigger().stderr)
         self.run_("dispatch", "--drain", "--max-attempts", "1")
-        self.assertRegex(self.ask("", env=self.env).body.decode(), r"Waiting in the outbox(<[^>]+>)+0(<[^>]+>)+and 1 dead-lettered")
+        self.assertRegex(self.ask("", env=self.env).body.decode(), r"(?s)Pending events(<[^>]+>)+0<.*Dead-lettered events(<[^>]+>)+1<")
         self.assertExplained("HTTP 403", "messages_dead")
 
     @hook.slow
-    def test_retrying_forward_names_its_sink_and_is_counted(self):
+    def test_retrying_forward_is_explained_and_counted(self):
         self.configure("forward = %s/sink\n[sink billing]\nonce = on" % self.server.url)
         self.sink_status = 500
         self.hold_retries()
         self.trigger()
         self.run_("dispatch", "--drain", "--max-time", "1s")
         self.assertIn("ok [messages_retrying]: fix the application; hookonce retries", self.ok("causes"))
-        self.assertRegex(self.ask("", env=self.env).body.decode(), r"Waiting in the outbox(<[^>]+>)+1<")
+        self.assertRegex(self.ask("", env=self.env).body.decode(), r"Pending events(<[^>]+>)+1<")
 
     @hook.slow
     def test_suggested_commands_repeat_sudo(self):

@@ -49,7 +49,7 @@ class Shown(Case):
         self.assertIn(last, attempts)
         self.assertEqual(json.loads(self.cli("outbox", "show", "paid", "--json"))[0]["failed_attempts"][1], last)
         self.assertRegex(self.cli("show", "evt_1"), r"\n +forward to app: attempts 2 to 4 are not kept\n +[-\d]+ [:\d]+  "
-                         r"forward to app: attempt 5 failed\n +HTTP 503: <b>busy</b>\n +%s, status 503, 12 ms\n" % URL)
+                         r"forward to app: attempts 5 to 6 failed\n +HTTP 503: <b>busy</b>\n +%s, status 503, 12 ms\n" % URL)
         self.assertRegex(self.cli("outbox", "show", "paid"), r"(?s)attempt 2 is not kept.*crm +3 .* 503 +12 +%s.*busy" % URL)
 
     @hook.slow
