@@ -23,7 +23,7 @@ bool forward_status_at(const struct health *h, const struct conf_endpoint *endpo
 void forward_destination(const struct conf_sink *sink, char out[SINK_DESTINATION_MAX]);
 
 /* Returns the totals of the outbox without the configured forwards, which count as events. Sets
- * only waiting and resting. */
+ * only the numbers of unsent and of dead-lettered messages. */
 struct sink_backlog health_other_messages(const struct health *h);
 
 #endif
