@@ -66,7 +66,7 @@ class Reader:
         notice = re.search(r'(?s)Notices.*<a href="./([^"]*)">1 outbox message is being retried</a>.*no such table: orders', overview)
         assert notice, overview
         assert 'href="./event?id=evt_3"' in self.browse(html.unescape(notice[1]))
-        assert "attempt 1 failed" in self.browse("event?id=evt_3")
+        assert re.search(r"attempts? 1( to \d+)? failed", self.browse("event?id=evt_3"))
         self.follow(step)
         self.click(overview, "Retry 1 message")
         assert re.search(r"admin.* retry", self.host.run("sudo hookonce log"))
