@@ -413,7 +413,7 @@ check-paths:
 
 # What is installed, as MODE:FILE:PLACE. Programs are copied; texts, which name /usr/local, get the folders' real names.
 # httpd-conf is installed flat, without packaging/; REAL_NAMES adjusts the paths in the guides.
-UNITS = $(wildcard $(addprefix httpd-conf/systemd/*.,service socket timer))
+UNITS = $(wildcard $(addprefix httpd-conf/systemd/*.,service socket timer target))
 CONF_FILES = $(wildcard httpd-conf/*.* httpd-conf/systemd/* httpd-conf/monitoring/*)
 EXAMPLES = $(sort $(shell find src/doc/examples -type f ! -name '*.pyc'))
 sdk_files = $(sort $(shell find $(B)/sdk/$(1) -type f 2>/dev/null))
