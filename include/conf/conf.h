@@ -61,7 +61,7 @@ struct conf_forwards {
     int count;
     struct conf_secret written[CONF_SINKS_MAX];    /* a sink's name, or a URL */
     const struct conf_sink *sinks[CONF_SINKS_MAX]; /* all set, unless the endpoint has an error */
-    bool once; /* the key "once": the default of these sinks */
+    bool once;                                     /* the key "once": the default of these sinks */
 };
 
 struct conf_endpoint {
@@ -313,6 +313,9 @@ const char *conf_sink_error(const struct conf *conf) MUST_CHECK;
  * nothing matches but an endpoint lacks its key "path", returns that unusable endpoint, because the
  * request may be meant for it. */
 const struct conf_endpoint *conf_route(const struct conf *conf, const char *path);
+/* Returns whether a path matches an endpoint's pattern, in which a placeholder matches any one
+ * segment. If tenant is not NULL, points *tenant at the segment that matched {tenant}. */
+bool conf_path_matches(const char *pattern, const char *path, const char **tenant) MUST_CHECK;
 /* Returns whether an endpoint has a specific path: false for NULL, for a missing path and for
  * "*". */
 bool conf_has_path(const struct conf_endpoint *endpoint);

@@ -50,6 +50,9 @@ struct web_response {
 
 /* Returns NULL without memory. Loads nothing yet. */
 struct web *web_new(void) MUST_CHECK;
+/* Likewise, but connects to an address of this machine, whatever host a URL names, and so without a
+ * proxy or a check of the certificate. address: as in a URL; "": like web_new. */
+struct web *web_new_local(const char *address) MUST_CHECK;
 void web_free(struct web *web);
 
 /* Sends a request. ST_OK: a response arrived, whatever its code. ST_REFUSED: none did, and its

@@ -68,10 +68,10 @@ struct conf_key {
     bool prints_alias;         /* scripts read the key under its alias from hookonce config */
     bool repeats;              /* may be given more than once */
     bool of_spool;             /* applies only if there is a spool */
-    bool of_forward;           /* only for an endpoint that forwards, or a sink that it forwards to */
-    bool raw;                  /* quotes around the value are part of it */
-    bool hashes;               /* " #" is part of the value and does not start a comment */
-    enum conf_scope of;        /* for a key of an endpoint */
+    bool of_forward;    /* only for an endpoint that forwards, or a sink that it forwards to */
+    bool raw;           /* quotes around the value are part of it */
+    bool hashes;        /* " #" is part of the value and does not start a comment */
+    enum conf_scope of; /* for a key of an endpoint */
     const struct conf_word *words;
     /* CONF_TEXT: returns NULL, or what is wrong with a value. */
     const char *(*check)(const char *value);
@@ -179,9 +179,6 @@ size_t conf_secret_offset(const char *path) MUST_CHECK;
 const char *conf_check_placeholders(const char *path);
 /* Compares two paths, ignoring a final slash. */
 bool conf_same_path(const char *a, const char *b) MUST_CHECK;
-/* Returns whether a path matches an endpoint's pattern, in which a placeholder matches any one
- * segment. If tenant is not NULL, points *tenant at the segment that matched {tenant}. */
-bool conf_path_matches(const char *pattern, const char *path, const char **tenant) MUST_CHECK;
 
 /* Returns whether a key's value has {tenant}. */
 bool conf_is_per_tenant(const struct conf_secrets *written) MUST_CHECK;

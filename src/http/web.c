@@ -22,6 +22,17 @@ struct web *web_new(void)
     return calloc(1, sizeof(struct web));
 }
 
+struct web *web_new_local(const char *address)
+{
+    struct web *web = web_new();
+
+    if (web != NULL && address[0] != '\0') {
+        snprintf(web->local, sizeof(web->local), "::%s:", address);
+        web->connect_to.data = web->local;
+    }
+    return web;
+}
+
 void web_free(struct web *web)
 {
     if (web != NULL && web->curl != NULL)
@@ -213,6 +224,12 @@ static void set_options(const struct web *web, const struct web_call *call,
     set(curl, CURLOPT_PROTOCOLS_STR, "http,https");
     if (state->loopback) /* a proxy would see the request, and take the address for its own */
         set(curl, CURLOPT_PROXY, "");
+    if (web->connect_to.data != NULL) {
+        set(curl, CURLOPT_CONNECT_TO, &web->connect_to);
+        set(curl, CURLOPT_PROXY, "");
+        set(curl, CURLOPT_SSL_VERIFYPEER, 0L);
+        set(curl, CURLOPT_SSL_VERIFYHOST, 0L);
+    }
     set_authorities(web, call->ca_file);
     set(curl, CURLOPT_USERAGENT, "hookonce/" HOOKONCE_VERSION);
     if (call->body != NULL) {

@@ -4,6 +4,7 @@
 #define HOOKONCE_DOCTOR_H
 
 #include "admin/health.h"
+#include "command/setup/vhosts.h"
 #include "common/compiler.h"
 #include "conf/conf.h"
 #include "postgres/db.h"
@@ -21,6 +22,8 @@ struct doctor {
     struct conf *plain_conf; /* without secrets, for health */
     struct health health;    /* loaded by doctor_db */
     bool responder_only;     /* the role is a responder's, which may not load health */
+    struct vhosts hosts;     /* from doctor_find_hosts; the caller releases them */
+    bool uses_socket;        /* their server is connected as setup does it */
 };
 
 /* Prints one check's result. Removes control characters, because the text may be untrusted. */
@@ -50,6 +53,12 @@ void doctor_inbox(struct doctor *d, struct db *db, const struct conf *conf);
  * without systemd, or for a configuration outside /etc. Call it before dropping root: only root can
  * query a systemd that has no D-Bus. */
 void doctor_services(struct doctor *d, const char *path);
+
+/* Lists the virtual hosts of the configuration's web server. Call it before dropping root. */
+void doctor_find_hosts(struct doctor *d, const char *path);
+/* Checks that each endpoint is passed on to the responder: at base_url, or by one of those hosts.
+ */
+void doctor_routes(struct doctor *d, const struct conf *conf);
 
 /* Checks where the spool is placed. */
 void doctor_spool(struct doctor *d, const struct conf *conf);

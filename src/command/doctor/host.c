@@ -20,15 +20,17 @@
 /* A unit must be enabled if the one in its second column is running. */
 static const struct {
     const char *name, *running;
+    bool in_target; /* hookonce.target starts it */
 } units[] = {
-    {"postgresql", SERVICE_CLUSTERS},
-    {"hookonce-fcgi.socket", "hookonce-fcgi.socket"},
-    {"hookonce-page.socket", "hookonce-page.socket"},
-    {"hookonce-worker", "hookonce-worker"},
-    {"hookonce-dispatch", "hookonce-dispatch"},
-    {"hookonce-drain.timer", "hookonce-drain.timer"},
-    {"hookonce-purge.timer", "hookonce-purge.timer"},
-    {"hookonce-check.timer", "hookonce-check.timer"},
+    {"postgresql", SERVICE_CLUSTERS, false},
+    {"hookonce.target", "hookonce.target", false},
+    {"hookonce-fcgi.socket", "hookonce-fcgi.socket", true},
+    {"hookonce-page.socket", "hookonce-page.socket", false},
+    {"hookonce-worker", "hookonce-worker", true},
+    {"hookonce-dispatch", "hookonce-dispatch", true},
+    {"hookonce-drain.timer", "hookonce-drain.timer", false},
+    {"hookonce-purge.timer", "hookonce-purge.timer", true},
+    {"hookonce-check.timer", "hookonce-check.timer", true},
 };
 
 static void fail_stopped(struct doctor *d, const struct web_server *server)
@@ -43,19 +45,6 @@ static void fail_disabled(struct doctor *d, const char *check, const char *unit)
     doctor_report(d, DOCTOR_FAILED, check,
                   "%s is disabled and will not start after a reboot: sudo systemctl enable %s",
                   unit, unit);
-}
-
-/* Of the servers that are configured for hookonce, prefers one that runs. */
-static const struct web_server *configured_server(void)
-{
-    const struct web_server *server, *found = NULL;
-
-    for (size_t i = 0; (server = web_server_at(i)) != NULL; i++) {
-        if (web_server_is_installed(server) && web_server_has_hookonce(server) &&
-            (found == NULL || service_is_running(server->unit)))
-            found = server;
-    }
-    return found;
 }
 
 static void check_socket(struct doctor *d, const struct web_server *server,
@@ -83,9 +72,10 @@ static void check_web_server(struct doctor *d, const struct web_server *configur
     else if (service_is_disabled(server->unit))
         fail_disabled(d, "web server", server->unit);
     else if (configured == NULL)
-        doctor_report(d, DOCTOR_NOTE, "web server",
-                      "the configuration of %s does not mention hookonce: %s, then reload it",
-                      server->unit, server->responder.enable);
+        doctor_report(
+            d, DOCTOR_NOTE, "web server",
+            "the configuration of %s does not mention hookonce: sudo hookonce setup --start",
+            server->unit);
     else if (service_is_running(server->unit))
         doctor_report(d, DOCTOR_OK, "web server", "%s is running and enabled", server->unit);
     else
@@ -95,18 +85,21 @@ static void check_web_server(struct doctor *d, const struct web_server *configur
 void doctor_services(struct doctor *d, const char *path)
 {
     const struct web_server *server;
+    bool has_target;
 
     if (!service_has_systemd() || strncmp(path, "/etc/", strlen("/etc/")) != 0)
         return;
-    server = configured_server();
+    server = web_server_configured();
     check_web_server(d, server);
     if (server != NULL) {
-        check_socket(d, server, &server->responder, "/run/hookonce/hookonce.sock",
-                     "hookonce-fcgi.socket");
+        check_socket(d, server, &server->responder, WEB_RESPONDER_SOCKET, "hookonce-fcgi.socket");
         check_socket(d, server, &server->dashboard, "/run/hookonce/page.sock",
                      "hookonce-page.socket");
     }
+    has_target = service_is_running("hookonce.target");
     for (size_t i = 0; i < ARRAY_LEN(units); i++) {
+        if (has_target && units[i].in_target)
+            continue;
         if (service_is_running(units[i].running) && service_is_disabled(units[i].name))
             fail_disabled(d, "services", units[i].name);
     }

@@ -49,10 +49,16 @@ static enum status run_checks(struct command *c)
         path = found;
     }
     doctor_services(&d, path);
-    if (switch_user(&d, c, path) != ST_OK)
+    doctor_find_hosts(&d, path);
+    if (switch_user(&d, c, path) != ST_OK) {
+        vhosts_release(&d.hosts);
         return ST_USAGE;
+    }
     health_init(&d.health);
     conf = doctor_conf(&d, path);
+    if (conf != NULL)
+        doctor_routes(&d, conf);
+    vhosts_release(&d.hosts);
     doctor_clock(&d);
     if (conf != NULL)
         db = doctor_db(&d, conf);

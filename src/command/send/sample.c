@@ -146,13 +146,22 @@ const struct sample *sample_at(const char *provider, size_t n)
 }
 
 /* Returns whether a type matches one of types, separated by "|". */
-static bool is_among(const char *type, const char *types)
+static bool is_among(const char *type, const char *types, bool wildcards)
 {
     for (size_t len; *types != '\0'; types += len + (types[len] != '\0')) {
         len = strcspn(types, "|");
-        if (len > 0 && types[len - 1] == '*'
+        if (wildcards && len > 0 && types[len - 1] == '*'
                 ? strncmp(type, types, len - 1) == 0
                 : strlen(type) == len && strncmp(type, types, len) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool sample_exists(const char *provider, const char *type)
+{
+    for (const struct sample *s = find_file(provider)->samples; s->types != NULL; s++) {
+        if (is_among(type, s->types, false))
             return true;
     }
     return false;
@@ -162,7 +171,7 @@ static bool is_among(const char *type, const char *types)
 static const char *find_body(const char *provider, const char *type)
 {
     for (const struct sample *s = find_file(provider)->samples; s->types != NULL; s++) {
-        if (is_among(type, s->types))
+        if (is_among(type, s->types, true))
             return s->body;
     }
     return "{}";

@@ -33,6 +33,9 @@ const struct sample_file *sample_file_at(size_t n);
 /* Returns the provider's sample number n; NULL after the last. */
 const struct sample *sample_at(const char *provider, size_t n);
 
+/* Returns whether the type has a sample of its own. A * also matches types that do not exist. */
+bool sample_exists(const char *provider, const char *type) MUST_CHECK;
+
 /* Appends a time, given in seconds, in the format in which the provider signs it. */
 void sample_timestamp(const char *provider, int64_t time, struct buf *out);
 

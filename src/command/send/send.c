@@ -53,7 +53,7 @@ static enum status send_stored(struct command *c, const struct stored_options *o
 
 enum { URL, SECRET, PROVIDER, ENDPOINT, ID, TYPE, FORM, FORGED, EVENT, SINK, KEY };
 static const struct cmd_option options[] = {
-    [URL] = {"url", "URL", "target (default: the endpoint on http://127.0.0.1)"},
+    [URL] = {"url", "URL", "target (default: the endpoint's URL)"},
     [SECRET] = {"secret", "SECRET", "value, env:NAME or file:PATH (default: the endpoint's)"},
     [PROVIDER] = {"provider", "NAME", "signature scheme for --secret (default: stripe)"},
     [ENDPOINT] = {"endpoint", "NAME", "endpoint to send to (default: the first)"},
@@ -90,11 +90,11 @@ static enum status send_file(struct sender *s, const char *path)
 }
 
 /* Sends all files, and returns the first failure. */
-static enum status send_files(const struct command *c, struct sender *s)
+static enum status send_files(const struct command *c, struct sender *s, const struct vhost *host)
 {
     enum status status = ST_OK, sent;
 
-    s->web = web_new();
+    s->web = web_new_local(host->address);
     if (s->web == NULL)
         return cmd_fail(ST_NOMEM, "out of memory");
     for (int i = 0; i < c->count; i++) {
@@ -159,7 +159,7 @@ static enum status run_files(const struct command *c)
     if (status == ST_OK) {
         trial.secrets = signer_key_secrets(&signer, s.url);
         signer_warn_unused(&signer, c);
-        status = send_files(c, &s);
+        status = send_files(c, &s, &signer.host);
     }
     signer_release(&signer);
     buf_release(&url);

@@ -322,9 +322,33 @@ static enum status adopt_signed_url(struct signer *signer, const char *url)
     return buf_failed(&signer->route_url) || buf_failed(&signer->route_headers) ? ST_NOMEM : ST_OK;
 }
 
-static void write_endpoint_url(const struct signer *signer, struct buf *url)
+/* Returns the URL of a virtual host that passes the endpoint on, or else of port 80. */
+static const char *find_local_url(struct signer *signer)
 {
-    const char *base = signer->conf->base_url != NULL ? signer->conf->base_url : "http://127.0.0.1";
+    const struct vhost *host;
+    struct vhosts hosts;
+
+    vhosts_init(&hosts, web_server_of(signer->conf->source));
+    host = vhosts_passing(&hosts, signer->path);
+    if (host != NULL)
+        signer->host = *host;
+    vhosts_release(&hosts);
+    return signer->host.url[0] != '\0' ? signer->host.url : "http://127.0.0.1";
+}
+
+static const char *find_base_url(struct signer *signer)
+{
+    const char *served =
+        getenv("HOOKONCE_SERVE_URL"); /* set for the configuration of hookonce serve */
+
+    if (served != NULL && served[0] != '\0')
+        return served;
+    return signer->conf->base_url != NULL ? signer->conf->base_url : find_local_url(signer);
+}
+
+static void write_endpoint_url(struct signer *signer, struct buf *url)
+{
+    const char *base = find_base_url(signer);
     size_t len = strlen(base);
 
     buf_add(url, base, len - (base[len - 1] == '/'));
@@ -441,6 +465,10 @@ enum status signer_send(struct web *web, const char *url, const struct scheme_si
 
     if (status != ST_OK) {
         (void)cmd_fail(status, "%s: %s", url, response.error);
+        if (trial == NULL)
+            (void)cmd_fail(
+                status,
+                "if hookonce is at another URL, set base_url in the configuration, or use --url");
     } else if (server_error_program(&response)) {
         status = cmd_fail(ST_REFUSED,
                           "%s: the web server serves the program as a file, so events are lost: "

@@ -3,6 +3,7 @@
 #define HOOKONCE_SIGNER_H
 
 #include "cli/cmd.h"
+#include "command/setup/vhosts.h"
 #include "common/buf.h"
 #include "common/compiler.h"
 #include "conf/conf.h"
@@ -20,6 +21,7 @@ struct signer {
     /* If the target is the route of a sink with sign_url = sink: the URL that the route sees, and
      * the header lines that make it so. */
     struct buf route_url, route_headers;
+    struct vhost host; /* the target, if it was found on this machine; else zeroed */
 };
 /* Reads the secret, or for NULL the configuration. Reports failures on stderr. The caller calls
  * signer_release in any case. */
@@ -38,8 +40,9 @@ enum status signer_shape(struct signer *signer, const char *provider) MUST_CHECK
 /* Warns about --id, --type and --time if the provider has no use for them. */
 void signer_warn_unused(const struct signer *signer, const struct command *c);
 void signer_release(struct signer *signer);
-/* Writes the target to url: given, or else the endpoint's path on this host. url must live as long
- * as the signer, because some providers sign the URL. Reports on stderr if there is neither. */
+/* Writes the target to url: given, or else the endpoint's URL, at base_url or on this machine. url
+ * must live as long as the signer, because some providers sign the URL. Reports on stderr if there
+ * is neither. */
 enum status signer_target_url(struct signer *signer, const char *given, struct buf *url) MUST_CHECK;
 
 /* Returns the secrets that sign the key for a route, as they would in a forward. With --secret

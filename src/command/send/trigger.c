@@ -10,7 +10,7 @@
 
 enum { URL, SECRET, ENDPOINT, ID, PRINT };
 static const struct cmd_option options[] = {
-    [URL] = {"url", "URL", "target (default: the endpoint on http://127.0.0.1)"},
+    [URL] = {"url", "URL", "target (default: the endpoint's URL)"},
     [SECRET] = {"secret", "SECRET", "value, env:NAME or file:PATH (default: the endpoint's)"},
     [ENDPOINT] = {"endpoint", "NAME", "endpoint to send to (default: the provider's first)"},
     [ID] = {"id", "ID", "event id; reuse one to send a duplicate (default: new)"},
@@ -69,7 +69,7 @@ static enum status send(const struct trigger *t, const struct buf *body, bool fo
                                            .test = true};
     struct trial_key trial = {
         .name = "", .subject = t->id, .secrets = signer_key_secrets(&t->signer, url)};
-    struct web *web = web_new();
+    struct web *web = web_new_local(t->signer.host.address);
     enum status status;
 
     if (web == NULL)
@@ -77,6 +77,18 @@ static enum status send(const struct trigger *t, const struct buf *body, bool fo
     status = signer_send(web, url, &signing, t->to_route ? &trial : NULL, t->type);
     web_free(web);
     return status;
+}
+
+static void warn_minimal(const struct trigger *t)
+{
+    (void)cmd_fail(
+        ST_OK,
+        "warning: there is no sample of %s for %s, so this event lacks the data of a real one",
+        t->type, t->provider);
+    if (sample_at(t->provider, 0) != NULL)
+        (void)cmd_fail(ST_OK,
+                       "hookonce trigger %s lists the samples, and hookonce send posts a file",
+                       t->provider);
 }
 
 /* Builds an event and sends it as the provider would or, with --print, prints it as a handler would
@@ -88,6 +100,8 @@ static enum status trigger(const struct command *c, struct trigger *t)
     struct buf body, url;
     enum status status;
 
+    if (!sample_exists(t->provider, t->type))
+        warn_minimal(t);
     if (print)
         scheme.each = NULL; /* handlers get no list around the event */
     status = sample_write(t->provider, &scheme, t->type, t->id, clock_wall(), print, &body, &form);

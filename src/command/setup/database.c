@@ -220,12 +220,18 @@ static const char *database_url(const struct setup *s, const struct conf *conf)
     return conf != NULL ? conf->database : s->database;
 }
 
-bool setup_database_is_local(const struct setup *s, const struct conf *conf)
+static bool is_local(const struct setup *s, const struct conf *conf)
 {
     struct db_place place;
 
     return read_place(s, database_url(s, conf), &place) && place.host[0] == '\0' &&
            getenv("PGHOST") == NULL;
+}
+
+bool setup_database_is_disabled(const struct setup *s, const struct conf *conf)
+{
+    return is_local(s, conf) && service_is_running(SERVICE_CLUSTERS) &&
+           service_is_disabled("postgresql");
 }
 
 static bool is_socket(const struct db_place *place)
@@ -237,10 +243,10 @@ static bool is_socket(const struct db_place *place)
  * it. */
 static bool start_server(const struct setup *s, const struct conf *conf)
 {
-    if (!s->root || s->dry || conf != NULL || !setup_database_is_local(s, conf) ||
+    if (!s->root || s->dry || conf != NULL || !is_local(s, conf) ||
         !service_is_disabled("postgresql") || !service_enable("postgresql"))
         return false;
-    printf("%-14s%s\n", "started", "PostgreSQL, and enabled it at boot");
+    setup_report("started", "PostgreSQL, and enabled it at boot");
     return true;
 }
 

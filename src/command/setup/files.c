@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -206,6 +207,8 @@ static void write_section(const struct setup *s, const char *secret, const char 
                s->provider->yours == NULL ? "" : s->provider->yours);
     if (s->forward != NULL)
         buf_format(text, "forward = %s\n", s->forward);
+    if (s->once)
+        buf_text(text, "once = on\n");
 }
 
 /* Checks that the configuration has the endpoint as it was requested. */
@@ -338,50 +341,115 @@ static size_t lines_length(const char *text, int lines)
     return (size_t)(at - text);
 }
 
-/* Adds the forward below the heading of an existing endpoint. */
-static enum status add_forward(const struct setup *s, const struct conf_endpoint *e,
-                               const struct buf *old)
+/* Returns the line that sets a key in the section whose heading is on the given line, or NULL. */
+static const char *find_key(const struct buf *text, int heading, const char *key)
 {
-    size_t head = lines_length(old->data, e->line);
-    struct buf text;
-    enum status status;
+    for (const char *line = text->data + lines_length(text->data, heading); *line != '\0';
+         line += lines_length(line, 1)) {
+        const char *word = line + strspn(line, " \t");
 
-    buf_init_secret(&text, TEXT_MAX);
-    buf_add(&text, old->data, head);
-    buf_format(&text, "forward = %s\n%s", s->forward, old->data + head);
-    status = buf_status(&text, ST_NOMEM);
-    if (status == ST_OK && !s->dry)
-        status = write_conf(s, &text);
-    if (status == ST_OK)
-        setup_created(s, "the forward of the endpoint %s; restart running services", e->name);
-    buf_wipe(&text);
-    return status;
-}
-
-static enum status ensure_forward(const struct setup *s, const struct conf_endpoint *e,
-                                  const struct buf *text)
-{
-    if (e->forwards.count == 0)
-        return add_forward(s, e, text);
-    for (int i = 0; i < e->forwards.count; i++) {
-        const char *url = e->forwards.sinks[i]->url.text;
-
-        if (url != NULL && strcmp(url, s->forward) == 0) {
-            setup_kept(s, "the forward of the endpoint %s", e->name);
-            return ST_OK;
-        }
+        if (*word == '[')
+            break;
+        if (strcspn(word, " \t=:") == strlen(key) && strncasecmp(word, key, strlen(key)) == 0)
+            return line;
     }
-    return cmd_fail(ST_USAGE, "the endpoint %s already forwards elsewhere: edit %s", e->name,
-                    s->conf);
+    return NULL;
 }
 
-static enum status extend_endpoint(const struct setup *s, const struct buf *text)
+/* Replaces the key's line in a section, or else adds one below the heading. */
+static enum status set_key(struct buf *text, int heading, const char *key, const char *value)
+{
+    const char *old = find_key(text, heading, key);
+    const char *at = old != NULL ? old : text->data + lines_length(text->data, heading);
+    struct buf edited;
+
+    buf_init_secret(&edited, TEXT_MAX);
+    buf_add(&edited, text->data, (size_t)(at - text->data));
+    buf_format(&edited, "%s = %s\n%s", key, value, at + lines_length(at, old != NULL));
+    buf_wipe(text);
+    *text = edited;
+    return buf_status(text, ST_NOMEM);
+}
+
+static bool forwards_to(const struct conf_endpoint *e, const char *url)
+{
+    for (int i = 0; i < e->forwards.count; i++) {
+        const char *own = e->forwards.sinks[i]->url.text;
+
+        if (own != NULL && strcmp(own, url) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The forward keeps its name, so its queued events go to the new URL. */
+static enum status set_forward(const struct setup *s, struct buf *text)
+{
+    const struct conf_endpoint *e = s->existing;
+    const struct conf_sink *sink = e->forwards.count > 0 ? e->forwards.sinks[0] : NULL;
+
+    if (e->forwards.count > 1 || (sink != NULL && sink->type != SINK_HTTP))
+        return cmd_fail(ST_USAGE,
+                        "the endpoint %s has no single URL to replace: edit its forwards in %s",
+                        e->name, s->conf);
+    return sink != NULL && sink->url_given ? set_key(text, sink->line, "url", s->forward)
+                                           : set_key(text, e->line, "forward", s->forward);
+}
+
+static bool has_once(const struct conf_endpoint *e)
+{
+    for (int i = 0; i < e->forwards.count; i++) {
+        if (!e->forwards.sinks[i]->once)
+            return false;
+    }
+    return e->forwards.count > 0;
+}
+
+/* A sink's own once = off would contradict the endpoint's line. */
+static enum status set_once(const struct conf_endpoint *e, struct buf *text)
+{
+    enum status status = ST_OK;
+
+    for (int i = 0; status == ST_OK && i < e->forwards.count; i++) {
+        const struct conf_sink *sink = e->forwards.sinks[i];
+
+        if (!sink->implicit && find_key(text, sink->line, "once") != NULL)
+            status = set_key(text, sink->line, "once", "on");
+    }
+    return status == ST_OK ? set_key(text, e->line, "once", "on") : status;
+}
+
+static enum status update_forward(const struct setup *s, struct buf *text)
+{
+    const struct conf_endpoint *e = s->existing;
+    const bool new_url = s->forward != NULL && !forwards_to(e, s->forward);
+    const bool new_once = s->once && !has_once(e);
+    enum status status = new_url ? set_forward(s, text) : ST_OK;
+
+    if (status == ST_OK && new_once)
+        status = set_once(e, text);
+    if (status == ST_OK && (new_url || new_once) && !s->dry)
+        status = write_conf(s, text);
+    if (status != ST_OK)
+        return status;
+    if (e->forwards.count == 0)
+        setup_created(s, "the forward of the endpoint %s", e->name);
+    else if (new_url)
+        setup_changed(s, "the URL that the endpoint %s forwards to", e->name);
+    else
+        setup_kept(s, "the forward of the endpoint %s", e->name);
+    if (new_once)
+        setup_created(s, "once = on for the endpoint %s", e->name);
+    return ST_OK;
+}
+
+static enum status extend_endpoint(const struct setup *s, struct buf *text)
 {
     enum status status;
 
     setup_kept(s, "the endpoint %s on %s in %s", s->name, s->path, s->conf);
     status = renew_secret(s, s->existing);
-    return status == ST_OK && s->forward != NULL ? ensure_forward(s, s->existing, text) : status;
+    return status == ST_OK && (s->forward != NULL || s->once) ? update_forward(s, text) : status;
 }
 
 enum status setup_files(const struct setup *s)

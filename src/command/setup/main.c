@@ -15,7 +15,21 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { PROVIDER, PATH, SECRET, SERVER, DATABASE, SCHEMA, ENDPOINT, USER, FORWARD, LOGIN, DRY_RUN };
+enum {
+    PROVIDER,
+    PATH,
+    SECRET,
+    SERVER,
+    DATABASE,
+    SCHEMA,
+    ENDPOINT,
+    USER,
+    FORWARD,
+    ONCE,
+    LOGIN,
+    START,
+    DRY_RUN
+};
 static const struct cmd_option options[] = {
     [PROVIDER] = {"provider", "NAME", "webhook provider (default: stripe)"},
     [PATH] = {"path", "PATH", "URL path of the endpoint (default: /webhooks/PROVIDER)"},
@@ -26,7 +40,9 @@ static const struct cmd_option options[] = {
     [ENDPOINT] = {"endpoint", "NAME", "endpoint name (default: the provider's name)"},
     [USER] = {"user", "NAME", "system user for the services (default: hookonce)"},
     [FORWARD] = {"forward", "URL", "forward events to this route of your application"},
+    [ONCE] = {"once", NULL, "the route confirms each event, as the libraries do"},
     [LOGIN] = {"login", "NAME", "dashboard login to create, or none (default: admin)"},
+    [START] = {"start", NULL, "start the services, reload the web server, run doctor"},
     [DRY_RUN] = {"dry-run", NULL, "show what would be created, and change nothing"},
     {0},
 };
@@ -73,15 +89,19 @@ static bool omits_endpoint(const struct command *c)
     return !describes_endpoint(c) && c->value[ENDPOINT] == NULL && c->value[SECRET] == NULL;
 }
 
-/* Returns the existing endpoint that --endpoint names or, for --forward, the only one. */
+static bool changes_forward(const struct command *c)
+{
+    return c->value[FORWARD] != NULL || c->value[ONCE] != NULL;
+}
+
+/* Returns the existing endpoint that --endpoint names or, for a forward's options, the only one. */
 static const struct conf_endpoint *meant_endpoint(const struct command *c, const struct conf *conf)
 {
     if (conf == NULL)
         return NULL;
     if (c->value[ENDPOINT] != NULL)
         return conf_endpoint(conf, c->value[ENDPOINT]);
-    return conf->count == 1 && c->value[FORWARD] != NULL && omits_endpoint(c) ? conf->endpoints
-                                                                              : NULL;
+    return conf->count == 1 && changes_forward(c) && omits_endpoint(c) ? conf->endpoints : NULL;
 }
 
 /* Returns whether a provider and a path can describe the endpoint. */
@@ -187,7 +207,8 @@ static enum status take_path(const struct command *c, struct setup *s, struct in
     else
         snprintf(fallback, sizeof(fallback), "/webhooks/%s", s->provider->name);
     s->path = memcpy(in->path, fallback, sizeof(fallback));
-    if (!c->yes && c->value[PATH] == NULL && c->value[FORWARD] == NULL)
+    if (!c->yes && c->value[PATH] == NULL && c->value[FORWARD] == NULL &&
+        (meant == NULL || !s->once))
         status = prompt_for_forward(c, s, in);
     else
         status = take_input(c, PATH, "URL path", fallback, in->path);
@@ -212,7 +233,8 @@ static enum status take_endpoint(const struct command *c, struct setup *s, struc
     const bool adds_login = c->value[LOGIN] != NULL && strcmp(c->value[LOGIN], "none") != 0;
     enum status status;
 
-    if (conf != NULL && adds_login && omits_endpoint(c) && s->forward == NULL)
+    if (conf != NULL && (adds_login || s->start) && omits_endpoint(c) && s->forward == NULL &&
+        !s->once)
         return ST_OK;
     if (meant != NULL && !is_plain(meant) && !describes_endpoint(c))
         return setup_use_endpoint(s, meant);
@@ -220,6 +242,20 @@ static enum status take_endpoint(const struct command *c, struct setup *s, struc
     if (status != ST_OK || conf == NULL)
         return status;
     return setup_match_endpoint(s, conf, c->value[ENDPOINT] != NULL);
+}
+
+/* Among several endpoints, the default provider must not decide whose events go elsewhere. */
+static enum status check_forward(const struct command *c, const struct setup *s,
+                                 const struct conf *conf)
+{
+    const bool forwards = s->existing != NULL && s->existing->forwards.count > 0;
+
+    if (forwards && conf != NULL && conf->count > 1 && c->yes && changes_forward(c) &&
+        omits_endpoint(c))
+        return cmd_fail(ST_USAGE, "%s has several endpoints: choose one with --endpoint", s->conf);
+    return !s->once || s->forward != NULL || forwards
+               ? ST_OK
+               : cmd_fail(ST_USAGE, "--once needs a forward: add --forward URL");
 }
 
 static enum status take_server(const struct command *c, struct setup *s, struct inputs *in)
@@ -238,39 +274,17 @@ static enum status take_server(const struct command *c, struct setup *s, struct 
                           in->server);
 }
 
-/* Returns a path that the dashboard's snippet would put behind its login, or NULL. */
-static const char *shadowed_path(const struct setup *s, const struct conf *conf)
-{
-    static const char dashboard[] = "/hooks";
-
-    if (s->path != NULL && strncmp(s->path, dashboard, strlen(dashboard)) == 0)
-        return s->path;
-    for (int i = 0; conf != NULL && i < conf->count; i++) {
-        const char *path = conf->endpoints[i].path;
-
-        if (path != NULL && strncmp(path, dashboard, strlen(dashboard)) == 0)
-            return path;
-    }
-    return NULL;
-}
-
 /* The shipped units and snippets serve /etc/hookonce.conf. An existing installation gets a
  * dashboard only on request. */
 static enum status take_login(const struct command *c, struct setup *s, const struct conf *conf)
 {
     static const char allowed[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@";
-    const char *login = c->value[LOGIN], *shadowed = shadowed_path(s, conf);
+    const char *login = c->value[LOGIN];
     bool possible = s->root && !s->named && s->server != NULL;
 
     if (login == NULL)
-        login = possible && shadowed == NULL && conf == NULL ? "admin" : "none";
-    if (possible && shadowed != NULL &&
-        (strcmp(login, "none") != 0 || access(s->server->dashboard.file, F_OK) == 0))
-        (void)cmd_fail(ST_OK,
-                       "warning: the dashboard's login will cover the path %s: change one "
-                       "of them",
-                       shadowed);
+        login = possible && conf == NULL ? "admin" : "none";
     if (strcmp(login, "none") == 0)
         return ST_OK;
     if (login[0] == '\0' || login[strspn(login, allowed)] != '\0' || strlen(login) > LOGIN_MAX)
@@ -481,8 +495,53 @@ static enum status make_all(struct setup *s, struct inputs *in, const struct con
         status = setup_operator(s);
     if (status == ST_OK && s->login != NULL)
         status = setup_login(s);
+    return status;
+}
+
+static bool agrees_to_start(const struct command *c, const struct setup *s)
+{
+    char reply[PROMPT_MAX];
+
+    return !c->yes && !s->dry && setup_start_obstacle(s) == NULL &&
+           prompt_text(s->server != NULL ? "Start hookonce and reload the web server now (yes, no)"
+                                         : "Start hookonce now (yes, no)",
+                       "yes", reply) &&
+           is_one_of("yes y", reply);
+}
+
+/* The provider's URL and the dashboard's are printed even if a check fails. */
+static enum status finish(const struct command *c, struct setup *s, const struct conf *conf)
+{
+    enum status status;
+
+    s->start = s->start || agrees_to_start(c, s);
+    status = s->start ? setup_start(s) : ST_OK;
+    setup_print_next_steps(s, conf);
+    return status;
+}
+
+/* Gathers and checks the input, before any file is written. */
+static enum status take_all(const struct command *c, struct setup *s, struct inputs *in,
+                            const struct conf *conf)
+{
+    enum status status = c->value[FORWARD] != NULL ? take_forward(c, s, in) : ST_OK;
+
     if (status == ST_OK)
-        setup_print_next_steps(s, conf);
+        status = take_endpoint(c, s, in, conf);
+    if (status == ST_OK)
+        status = check_forward(c, s, conf);
+    if (status == ST_OK)
+        status = take_server(c, s, in);
+    if (status == ST_OK)
+        status = take_login(c, s, conf);
+    if (status == ST_OK)
+        status = setup_claim_urls(s, conf);
+    if (status == ST_OK)
+        status = take_database(c, s, in);
+    if (status == ST_OK)
+        status = setup_reach_database(s, conf);
+    if (status == ST_OK)
+        status = take_secret(c, s);
     return status;
 }
 
@@ -499,28 +558,25 @@ static enum status setup_run(struct command *c)
     buf_init(&setup.secret, SCHEME_SECRET_MAX + 1);
     setup.root = geteuid() == 0;
     setup.dry = c->value[DRY_RUN] != NULL;
+    setup.once = c->value[ONCE] != NULL;
+    setup.start = c->value[START] != NULL;
     take_conf(c, &setup, &inputs);
+    if (setup.start && setup_start_obstacle(&setup) != NULL)
+        return cmd_fail(ST_USAGE, "--start needs %s: omit it, and setup prints what to start",
+                        setup_start_obstacle(&setup));
     status = take_user(c, &setup, &inputs);
     if (status == ST_OK)
         status = setup_load_conf(&setup, &conf);
-    if (status == ST_OK && c->value[FORWARD] != NULL)
-        status = take_forward(c, &setup, &inputs);
     if (status == ST_OK)
-        status = take_endpoint(c, &setup, &inputs, conf);
-    if (status == ST_OK)
-        status = take_server(c, &setup, &inputs);
-    if (status == ST_OK)
-        status = take_login(c, &setup, conf);
-    if (status == ST_OK)
-        status = take_database(c, &setup, &inputs);
-    if (status == ST_OK)
-        status = setup_reach_database(&setup, conf);
-    if (status == ST_OK)
-        status = take_secret(c, &setup);
+        status = take_all(c, &setup, &inputs, conf);
     setup.drains = status == ST_OK && needs_drain(&setup, conf);
     if (status == ST_OK)
         status = make_all(&setup, &inputs, conf);
+    if (status == ST_OK)
+        status = finish(c, &setup, conf);
     conf_free(conf);
+    buf_release(&setup.responder.text);
+    buf_release(&setup.dashboard.text);
     buf_wipe(&setup.secret);
     explicit_bzero(&inputs, sizeof(inputs));
     return status;
@@ -533,7 +589,8 @@ const struct cmd cmd_setup = {
             "private configuration files and a dashboard login; otherwise, only the\n"
             "configuration files and tables.\n"
             "Existing objects are kept, so it is safe to run again. --yes accepts the\n"
-            "defaults, and --config names the file to create or extend.",
+            "defaults, and --config names the file to create or extend. Stops before it\n"
+            "would take a URL that a site on this web server uses.",
     .options = options,
     .needs = CMD_CONFIG | CMD_YES,
     .run = setup_run,

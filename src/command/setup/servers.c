@@ -11,39 +11,62 @@ static const struct web_server servers[] = {
     {.name = "lighttpd",
      .program = "/usr/sbin/lighttpd",
      .unit = "lighttpd",
-     .reload = "reload-or-restart",
+     .test = "lighttpd -tt -f /etc/lighttpd/lighttpd.conf",
+     .dump = "lighttpd -p -f /etc/lighttpd/lighttpd.conf",
      .tail = "",
      .active = {"/etc/lighttpd/lighttpd.conf", "/etc/lighttpd/conf-enabled/*.conf"},
-     .responder = {"/etc/lighttpd/conf-available/50-hookonce.conf", "lighttpd-spawn.conf",
-                   "sudo lighty-enable-mod hookonce"},
-     .dashboard = {"/etc/lighttpd/conf-available/40-hookonce-page.conf",
-                   "page-lighttpd-socket.conf", "sudo lighty-enable-mod hookonce hookonce-page"}},
+     .responder = {.file = "/etc/lighttpd/conf-available/50-hookonce.conf",
+                   .source = "lighttpd-spawn.conf",
+                   .enable = "lighty-enable-mod hookonce",
+                   .link = "/etc/lighttpd/conf-enabled/50-hookonce.conf",
+                   .edits = {{"\"^/webhooks(/|$)\"", WEB_PATTERN},
+                             {"\"/webhooks\" =>", "\"\" =>"}}},
+     .dashboard = {.file = "/etc/lighttpd/conf-available/40-hookonce-page.conf",
+                   .source = "page-lighttpd-socket.conf",
+                   .enable = "lighty-enable-mod hookonce-page",
+                   .link = "/etc/lighttpd/conf-enabled/40-hookonce-page.conf",
+                   .edits = {{"\"^/hooks(/|$)\"", WEB_PATTERN}, {"\"/hooks\" =>", "\"\" =>"}}}},
     {.name = "apache",
      .program = "/usr/sbin/apache2",
      .unit = "apache2",
-     .reload = "restart",
+     .test = "apache2ctl configtest",
+     .dump =
+         "apache2ctl -t -D DUMP_INCLUDES | sed -n 's/^ *([0-9*]*) //p' | xargs -r -d '\\n' grep -h ''",
+     .modules = "a2enmod proxy_fcgi buffer",
      .tail = "",
      .active = {"/etc/apache2/apache2.conf", "/etc/apache2/*-enabled/*.conf"},
-     .responder = {"/etc/apache2/conf-available/hookonce.conf", "apache-proxy-fcgi.conf",
-                   "sudo a2enmod proxy_fcgi buffer; sudo a2enconf hookonce"},
-     .dashboard = {"/etc/apache2/conf-available/hookonce-page.conf", "page-apache-socket.conf",
-                   "sudo a2enmod proxy_fcgi buffer; sudo a2enconf hookonce hookonce-page"}},
+     .responder = {.file = "/etc/apache2/conf-available/hookonce.conf",
+                   .source = "apache-proxy-fcgi.conf",
+                   .enable = "a2enconf hookonce",
+                   .link = "/etc/apache2/conf-enabled/hookonce.conf",
+                   .edits = {{"<Location /webhooks>", "<LocationMatch " WEB_PATTERN ">"},
+                             {"</Location>", "</LocationMatch>"},
+                             {"ProxyPass /webhooks", "ProxyPassMatch " WEB_PATTERN},
+                             {"413 /webhooks", "413 /"},
+                             {"//hookonce/webhooks", "//hookonce"}}},
+     .dashboard = {.file = "/etc/apache2/conf-available/hookonce-page.conf",
+                   .source = "page-apache-socket.conf",
+                   .enable = "a2enconf hookonce-page",
+                   .link = "/etc/apache2/conf-enabled/hookonce-page.conf",
+                   .edits = {{"<Location /hooks>", "<LocationMatch " WEB_PATTERN ">"},
+                             {"</Location>", "</LocationMatch>"},
+                             {"ProxyPass /hooks", "ProxyPassMatch " WEB_PATTERN},
+                             {"//hookonce-page/hooks", "//hookonce-page"}}}},
     {.name = "nginx",
      .program = "/usr/sbin/nginx",
      .unit = "nginx",
-     .reload = "reload-or-restart",
+     .test = "nginx -t",
+     .dump = "nginx -T",
+     .by_hand = "add \"include snippets/hookonce*.conf;\" to your server { }",
      .tail = "    }\n}\n",
      .active = {"/etc/nginx/nginx.conf", "/etc/nginx/sites-enabled/*", "/etc/nginx/conf.d/*.conf"},
-     .responder = {"/etc/nginx/snippets/hookonce.conf", "nginx.conf",
-                   "add \"include snippets/hookonce.conf;\" to your server { }"},
-     .dashboard = {"/etc/nginx/snippets/hookonce-page.conf", "page-nginx.conf",
-                   "add \"include snippets/hookonce*.conf;\" to your server { }"}},
+     .responder = {.file = "/etc/nginx/snippets/hookonce.conf",
+                   .source = "nginx.conf",
+                   .edits = {{"^/webhooks(/|$)", WEB_PATTERN}}},
+     .dashboard = {.file = "/etc/nginx/snippets/hookonce-page.conf",
+                   .source = "page-nginx.conf",
+                   .edits = {{"^/hooks(/|$)", WEB_PATTERN}}}},
 };
-
-const struct web_server *web_server_at(size_t index)
-{
-    return index < ARRAY_LEN(servers) ? &servers[index] : NULL;
-}
 
 const struct web_server *web_server_named(const char *name)
 {
@@ -54,14 +77,14 @@ const struct web_server *web_server_named(const char *name)
     return NULL;
 }
 
-bool web_server_is_installed(const struct web_server *server)
+static bool is_installed(const struct web_server *server)
 {
     return access(server->program, X_OK) == 0;
 }
 
 static int rank(const struct web_server *server)
 {
-    if (!web_server_is_installed(server))
+    if (!is_installed(server))
         return 0;
     return service_is_running(server->unit) ? 3 : service_is_disabled(server->unit) ? 1 : 2;
 }
@@ -117,6 +140,23 @@ static bool server_mentions(const struct web_server *server, const char *text)
 bool web_server_has_hookonce(const struct web_server *server)
 {
     return server_mentions(server, "hookonce");
+}
+
+const struct web_server *web_server_configured(void)
+{
+    const struct web_server *found = NULL;
+
+    for (const struct web_server *s = servers; s < servers + ARRAY_LEN(servers); s++) {
+        if (is_installed(s) && web_server_has_hookonce(s) &&
+            (found == NULL || service_is_running(s->unit)))
+            found = s;
+    }
+    return found;
+}
+
+const struct web_server *web_server_of(const char *conf_path)
+{
+    return strcmp(conf_path, "/etc/hookonce.conf") == 0 ? web_server_configured() : NULL;
 }
 
 bool web_server_uses(const struct web_server *server, const struct web_snippet *snippet,

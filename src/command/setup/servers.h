@@ -6,29 +6,40 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#define WEB_RESPONDER_SOCKET "/run/hookonce/hookonce.sock"
+#define WEB_PATTERN          "@PATTERN@" /* in an edit: the quoted regular expression of the URLs */
+
+struct web_edit {
+    const char *from, *to;
+};
+
 /* The configuration that passes requests to one of hookonce's sockets. */
 struct web_snippet {
-    const char *file;   /* where setup writes it */
-    const char *source; /* the shipped file that has it, below a mark */
-    const char *enable; /* how to enable it; the dashboard's also enables the responder's */
+    const char *file;          /* where setup writes it */
+    const char *source;        /* the shipped file that has it, below a mark */
+    const char *enable, *link; /* the command that enables it, and what that creates; or NULL */
+    struct web_edit edits[5];  /* replace the shipped file's prefix with a pattern */
 };
 
 struct web_server {
     const char *name, *program, *unit;
-    const char *reload;    /* the systemctl verb that applies a snippet and starts the server */
-    const char *tail;      /* what follows the snippet in a shipped file */
-    const char *active[3]; /* patterns of the configuration files in use */
+    const char *test, *dump; /* shell commands that check and print its whole configuration */
+    const char *modules;     /* the command that enables what the snippets need; or NULL */
+    const char *by_hand;     /* how to enable the snippets, if no command can */
+    const char *tail;        /* what follows the snippet in a shipped file */
+    const char *active[3];   /* patterns of the configuration files in use */
     struct web_snippet responder, dashboard;
 };
 
-/* Returns NULL after the last server. */
-const struct web_server *web_server_at(size_t index) MUST_CHECK;
 /* Returns NULL for an unknown name. */
 const struct web_server *web_server_named(const char *name) MUST_CHECK;
 /* Returns a running server, else an enabled one, else an installed one, else NULL. */
 const struct web_server *web_server_detect(void) MUST_CHECK;
+/* Returns a server that is configured for hookonce, preferably a running one; else NULL. */
+const struct web_server *web_server_configured(void) MUST_CHECK;
+/* Likewise, but NULL for any other file than /etc/hookonce.conf, which the snippets serve. */
+const struct web_server *web_server_of(const char *conf_path) MUST_CHECK;
 
-bool web_server_is_installed(const struct web_server *server) MUST_CHECK;
 /* Returns whether a configuration file in use mentions hookonce outside a comment. */
 bool web_server_has_hookonce(const struct web_server *server) MUST_CHECK;
 /* Returns whether such a file names the socket, or includes a snippet that does. */

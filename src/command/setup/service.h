@@ -3,6 +3,7 @@
 #ifndef HOOKONCE_SETUP_SERVICE_H
 #define HOOKONCE_SETUP_SERVICE_H
 
+#include "common/buf.h"
 #include "common/compiler.h"
 #include <stdbool.h>
 
@@ -19,5 +20,9 @@ bool service_is_disabled(const char *unit) MUST_CHECK;
 
 /* Enables and starts the unit, and waits for it. */
 bool service_enable(const char *unit) MUST_CHECK;
+
+/* Runs a shell command, which must contain no user input, and returns whether it succeeded. It
+ * needs no systemd. output gets its standard output and error; the caller releases it. */
+bool service_shell(const char *command, struct buf *output) MUST_CHECK;
 
 #endif

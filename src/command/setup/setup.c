@@ -1,6 +1,7 @@
 #include "setup.h"
 
 #include "cli/cmd.h"
+#include "service.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -23,12 +24,30 @@ static void print_marked(const char *mark, const char *format, va_list args)
     fflush(stdout);
 }
 
+void setup_report(const char *mark, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    print_marked(mark, format, args);
+    va_end(args);
+}
+
 void setup_created(const struct setup *s, const char *format, ...)
 {
     va_list args;
 
     va_start(args, format);
     print_marked(s->dry ? "would create" : "created", format, args);
+    va_end(args);
+}
+
+void setup_changed(const struct setup *s, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    print_marked(s->dry ? "would change" : "changed", format, args);
     va_end(args);
 }
 
@@ -41,8 +60,16 @@ void setup_kept(const struct setup *s UNUSED, const char *format, ...)
     va_end(args);
 }
 
-/* Runs a program of the system, without a shell. */
-static enum status run_program(const char *const *argv)
+const char *setup_start_obstacle(const struct setup *s)
+{
+    if (!s->root)
+        return "root";
+    if (s->named)
+        return "the configuration /etc/hookonce.conf";
+    return service_has_systemd() ? NULL : "systemd";
+}
+
+enum status setup_run_program(const char *const *argv)
 {
     pid_t pid = fork();
     int code;
@@ -74,7 +101,7 @@ enum status setup_user(const struct setup *s)
         setup_kept(s, "the user %s", s->user);
         return ST_OK;
     }
-    if (!s->dry && run_program(argv) != ST_OK)
+    if (!s->dry && setup_run_program(argv) != ST_OK)
         return cmd_fail(ST_REFUSED, "could not create the user %s: run useradd --system %s",
                         s->user, s->user);
     setup_created(s, "the user %s", s->user);

@@ -10,7 +10,7 @@
 #include "conf/conf.h"
 #include "conf/preset.h"
 #include "postgres/db.h"
-#include "servers.h"
+#include "snippet.h"
 #include <stdbool.h>
 #include <sys/types.h>
 
@@ -18,8 +18,14 @@
 #define SETUP_USERS      "/etc/hookonce.users" /* the dashboard's logins */
 #define SETUP_SCHEMA_MAX 64
 
+#define SETUP_DROP_INS      "/etc/systemd/system/hookonce-.service.d"
+#define SETUP_ENABLE_TARGET "systemctl enable --now hookonce.target"
+#define SETUP_ADD_DASHBOARD                                                                        \
+    "systemctl add-wants hookonce.target hookonce-page.socket hookonce-page@1 hookonce-page@2"
+
 struct setup {
     bool dry;
+    bool start;       /* also start the services */
     bool root;        /* for the whole host: also creates a user, a role and a database */
     const char *user; /* the user that the programs run as */
     const char *conf; /* the configuration's path */
@@ -27,19 +33,27 @@ struct setup {
     const char *name; /* the endpoint's name; NULL: no endpoint is set up */
     const char *path;
     const char *forward;                  /* the application's URL; NULL: none */
+    bool once;                            /* the application confirms forwards */
     bool drains;                          /* drain is to be added to the configuration */
     const struct preset *provider;        /* NULL: none was asked for */
     const struct conf_endpoint *existing; /* to extend; NULL: the endpoint is new */
     const char *database; /* a connection string; NULL: as in the existing configuration */
     const char *schema;   /* NULL: the same, or none */
-    const struct web_server *server; /* NULL: none */
-    const char *login;               /* for the dashboard; NULL: no dashboard */
-    struct buf secret;               /* wiped by the caller; empty: keep the existing file */
+    const struct web_server *server;     /* NULL: none */
+    const char *login;                   /* for the dashboard; NULL: no dashboard */
+    struct buf secret;                   /* wiped by the caller; empty: keep the existing file */
+    struct snippet responder, dashboard; /* the caller releases their texts */
 };
 
-/* Print what was created (in a dry run: what would be), and what already existed. */
+/* Print what was created or changed (in a dry run: what would be), and what already existed. */
 void setup_created(const struct setup *s, const char *format, ...) PRINTF_LIKE(2, 3);
+void setup_changed(const struct setup *s, const char *format, ...) PRINTF_LIKE(2, 3);
 void setup_kept(const struct setup *s, const char *format, ...) PRINTF_LIKE(2, 3);
+/* Prints a line in the same layout, with another first word. */
+void setup_report(const char *mark, const char *format, ...) PRINTF_LIKE(2, 3);
+
+/* Runs a program, without a shell. ST_REFUSED: it failed. */
+enum status setup_run_program(const char *const *argv) MUST_CHECK;
 
 /* Creates the system user that the programs run as, unless it exists. */
 enum status setup_user(const struct setup *s) MUST_CHECK;
@@ -74,8 +88,8 @@ void setup_print_schema(const struct setup *s, const char *schema);
 enum status setup_database(const struct setup *s, const struct conf *conf,
                            char chosen[SETUP_SCHEMA_MAX]) MUST_CHECK;
 
-/* Returns whether the database is on libpq's default socket. */
-bool setup_database_is_local(const struct setup *s, const struct conf *conf) MUST_CHECK;
+/* Returns whether the database is on a local server that runs, but does not start at boot. */
+bool setup_database_is_disabled(const struct setup *s, const struct conf *conf) MUST_CHECK;
 /* Returns whether a dispatcher runs as a daemon for the existing configuration. */
 bool setup_has_dispatcher(const struct setup *s, const struct conf *conf) MUST_CHECK;
 /* Checks that the database server responds, so that no secret is typed in vain. Root starts a local
@@ -87,8 +101,22 @@ enum status setup_login(const struct setup *s) MUST_CHECK;
 /* Makes s->login the dashboard's operator, unless the configuration names operators. */
 enum status setup_operator(const struct setup *s) MUST_CHECK;
 
+/* Prepares the web server's snippets with the URLs of all endpoints, and writes nothing. Fails if
+ * hookonce would shadow a site's route, or forward to itself. */
+enum status setup_claim_urls(struct setup *s, const struct conf *conf) MUST_CHECK;
+/* Returns whether the snippet passes the path to the responder. */
+bool setup_routes(const struct setup *s, const char *path) MUST_CHECK;
+const char *setup_dashboard_path(const struct setup *s) MUST_CHECK;
 /* Writes the web server's snippets, if it has a directory for them. */
 enum status setup_web(const struct setup *s) MUST_CHECK;
+
+/* Returns what setup_start needs and lacks, such as "systemd"; NULL: nothing. */
+const char *setup_start_obstacle(const struct setup *s) MUST_CHECK;
+/* Starts hookonce.target, tests and reloads the web server, and runs doctor. */
+enum status setup_start(const struct setup *s) MUST_CHECK;
+
+/* Prints how to enable the web server's snippets. */
+void setup_print_enabling(const struct setup *s);
 /* Prints the remaining steps. conf: from setup_load_conf. */
 void setup_print_next_steps(const struct setup *s, const struct conf *conf);
 

@@ -1,6 +1,7 @@
 """hookonce setup: from nothing to a delivery that is booked, as often as one likes; and what people type stays text."""
 import grp
 import os
+import pathlib
 import pty
 import pwd
 import re
@@ -108,7 +109,7 @@ class Setup(hook.Case):
         return {n: (st.st_ino, st.st_mode, st.st_uid, st.st_gid, st.st_mtime_ns) for n, st in found.items()}
 
     def test_forward(self):
-        """--forward extends an existing endpoint once, and the printed dispatcher command delivers."""
+        """--forward extends an existing endpoint once, and the printed dispatcher command delivers to the latest URL."""
         app = Receiver()
         self.addCleanup(app.close)
         self.setup("--secret", "env:SECRET")
@@ -119,10 +120,28 @@ class Setup(hook.Case):
         self.assertEqual(self.files(), before)
         command = re.search("hookonce (dispatch .*), as www-data", self.setup("--forward", app.url))[1]
         self.assertRegex(self.setup("--forward", app.url), "exists +the forward")
-        self.assertIn("already forwards elsewhere", self.setup("--forward", app.url + "/other", code=2))
         self.assertAnswer(self.deliver(), 200)
+        self.assertRegex(self.setup("--forward", app.url + "/other"), "changed +the URL")
         subprocess.run([self.operator, *command.split(), "--drain"], env=self.env, user="www-data", group="www-data", check=True)
-        self.assertEqual([request.body for request in app.requests], [hook.paid("evt_1")])
+        self.assertEqual([(request.path, request.body) for request in app.requests], [("/other", hook.paid("evt_1"))])
+
+    def test_once_and_a_new_url(self):
+        """Each is changed where it is written, and nothing else is."""
+        self.assertIn("--once needs a forward", self.setup("--secret", "env:SECRET", "--once", code=2))
+        self.setup("--secret", "env:SECRET", "--forward", "http://127.0.0.1:1/", "--once")
+        conf = pathlib.Path(self.conf)
+        self.assertTrue(conf.read_text().endswith("forward = http://127.0.0.1:1/\nonce = on\n"))
+        text = conf.read_text() + ("[endpoint code]\n%spath = /code\nprovider = github\nsecret = x\nforward = app\n"
+                                   "[sink app]\ntype = http\n# url = old\nurl = http://127.0.0.1:1/%s\nonce = %s\n")
+        conf.write_text(text % ("", "a", "off"))
+        self.assertIn("choose one with --endpoint", self.setup("--forward", "http://127.0.0.1:1/b", code=2))
+        for _ in range(2):
+            self.setup("--endpoint", "code", "--forward", "http://127.0.0.1:1/b", "--once")
+            self.assertEqual(conf.read_text(), text % ("once = on\n", "b", "on"))
+
+    def test_start_is_checked_first(self):
+        self.assertIn("--start needs the configuration /etc/hookonce.conf", self.setup("--secret", "env:SECRET", "--start", code=2))
+        self.assertEqual(os.listdir(self.dir), [])
 
     def test_forward_question(self):
         keyboard, terminal = pty.openpty()

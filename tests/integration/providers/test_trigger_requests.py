@@ -2,6 +2,7 @@
 import hashlib
 import json
 import pathlib
+import tempfile
 import time
 import unittest
 
@@ -33,6 +34,23 @@ class Requests(unittest.TestCase):
         self.assertEqual(request.headers["X-HubSpot-Signature-v3"], b64(mac("k", b"POST%s/route%s%s" % (self.app.url.encode(), request.body, stamp.encode()))))
         self.assertEqual(request.headers["X-HubSpot-Signature"], hashlib.sha256(b"k" + request.body).hexdigest())
         self.assertEqual([event["subscriptionType"] for event in json.loads(request.body)], ["deal.creation"])
+
+    def test_missing_sample_is_reported(self):
+        self.assertEqual(presets.run("trigger", "--print", "stripe", "invoice.paid")[2], "")
+        for provider, kind in ("stripe", "invoice.payed"), ("paddle", "subscription.typo"):
+            code, out, err = presets.run("trigger", "--print", provider, kind)
+            self.assertEqual((code, kind in out), (0, True))
+            self.assertIn("no sample of %s for %s" % (kind, provider), err)
+
+    def test_base_url(self):
+        app = Receiver()
+        self.addCleanup(app.close)
+        for base, expected in (app.url + "/cgi-bin/hookonce.fcgi/", 0), ("https://", 3), (app.url + "/?a", 3):
+            with tempfile.NamedTemporaryFile("w", buffering=1) as conf:
+                conf.write("database = dbname=unused\nbase_url = %s\n[endpoint code]\npath = /code\nprovider = github\nsecret = k\n" % base)
+                code, _, err = presets.run("trigger", "--config", conf.name, "github", "push")
+            self.assertEqual(code, expected, err)
+        self.assertEqual([request.path for request in app.requests], ["/cgi-bin/hookonce.fcgi/code"])
 
     def test_patterns_match_but_are_not_listed(self):
         self.assertNotIn("*", presets.run("trigger", "paddle")[1])

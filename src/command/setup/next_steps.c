@@ -1,0 +1,151 @@
+/* Prints the steps that are left to the user. */
+#include "setup.h"
+
+#include "cli/installed.h"
+#include "service.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static void print_enabling(const struct setup *s, const struct snippet *snippet)
+{
+    const char *source = snippet->kind->source;
+    char path[CONF_PATH_MAX];
+
+    if (snippet->state == SNIPPET_ABSENT)
+        printf("   copy the part below \"--- hookonce\" of %s into the configuration of %s\n",
+               installed_file(SNIPPET_EXAMPLES, source, path) ? path : source, s->server->name);
+    else if (snippet->kind->enable != NULL)
+        printf("   sudo %s\n", snippet->kind->enable);
+}
+
+void setup_print_enabling(const struct setup *s)
+{
+    if (s->server->modules != NULL)
+        printf("   sudo %s\n", s->server->modules);
+    print_enabling(s, &s->responder);
+    if (s->login != NULL)
+        print_enabling(s, &s->dashboard);
+    if (s->server->by_hand != NULL && s->responder.state != SNIPPET_ABSENT)
+        printf("   %s\n", s->server->by_hand);
+}
+
+static void print_web_steps(const struct setup *s)
+{
+    setup_print_enabling(s);
+    printf("   sudo systemctl enable %s; sudo systemctl reload-or-restart %s\n", s->server->unit,
+           s->server->unit);
+}
+
+static void print_unit_steps(const struct setup *s, const struct conf *conf)
+{
+    if (strcmp(s->user, "hookonce") != 0)
+        printf("   printf '[Service]\\nUser=%s\\nGroup=\\n' |\n"
+               "       sudo install -D -m 644 /dev/stdin " SETUP_DROP_INS "/user.conf\n",
+               s->user);
+    if (setup_database_is_disabled(s, conf))
+        puts("   sudo systemctl enable postgresql");
+    if (s->login != NULL)
+        puts("   sudo " SETUP_ADD_DASHBOARD);
+    puts("   sudo " SETUP_ENABLE_TARGET);
+}
+
+/* Says how to start the programs on the host. The shipped files start them as hookonce, with
+ * /etc/hookonce.conf. */
+static void print_start_steps(const struct setup *s, const struct conf *conf)
+{
+    bool other = strcmp(s->user, "hookonce") != 0;
+    char path[CONF_PATH_MAX];
+
+    if (!s->root)
+        printf("   configure the web server for hookonce.fcgi, and cron for the worker: see %s\n",
+               installed_guide("install.md", path));
+    else if (service_has_systemd())
+        print_unit_steps(s, conf);
+    else
+        printf("   sudo %s%s%s%s, and hookonce worker, from your init system\n",
+               other ? "HOOKONCE_USER=" : "", other ? s->user : "", other ? " " : "",
+               installed_file("lib/hookonce", "spawn-fcgi.sh", path) ? path : "spawn-fcgi.sh");
+    if (s->login != NULL && !service_has_systemd())
+        puts("   start the dashboard from your init system, as httpd-conf/page-nginx.conf shows");
+    if (s->named)
+        printf("   (non-default configuration file: in the web server, set HOOKONCE_CONF to\n"
+               "   %s for this site, and run hookonce worker --config %s)\n",
+               s->conf, s->conf);
+    if (s->root && s->server != NULL)
+        print_web_steps(s);
+}
+
+static void print_dispatcher_steps(const struct setup *s)
+{
+    const char *option = s->named ? " --config " : "", *file = s->named ? s->conf : "";
+
+    if (s->drains)
+        puts("   The responder sends each forward after its response. Under FastCGI it accepts no\n"
+             "   delivery meanwhile, so if you can run hookonce dispatch, set drain = off.\n"
+             "   Retries need this cron job:");
+    else
+        puts("   Forwarding needs a dispatcher:");
+    if (!s->root)
+        printf("   * * * * * hookonce worker --drain --max-time 50s%s%s 2>>hookonce-worker.log\n",
+               option, file);
+    else
+        printf("   hookonce dispatch%s%s, as %s, from your init system\n", option, file, s->user);
+}
+
+/* Returns the next step's number. */
+static int print_endpoint_steps(const struct setup *s, int number)
+{
+    const char *path = s->path;
+
+    if (s->server != NULL && s->root && !setup_routes(s, path))
+        printf("   (%s routes only /webhooks: add %s there)\n", s->server->responder.file, path);
+    if (s->provider->yours != NULL)
+        printf("   Complete these lines in %s first:\n%s", s->conf, s->provider->yours);
+    printf("%d. At %s: %s.\n   The URL is https://YOUR.SITE%s\n", number++, s->provider->title,
+           s->provider->setup, path);
+    printf("%d. Check the installation: %shookonce doctor %s%s%shttps://YOUR.SITE%s\n", number++,
+           s->root ? "sudo " : "", s->named ? "--config " : "", s->named ? s->conf : "",
+           s->named ? " " : "", path);
+    printf("   Then send a test event from %s: nothing else proves that the secret is right.\n",
+           s->provider->title);
+    return number;
+}
+
+static void print_once_step(const struct setup *s, int number)
+{
+    char path[CONF_PATH_MAX];
+
+    for (int i = 0; s->existing != NULL && i < s->existing->forwards.count; i++) {
+        if (s->existing->forwards.sinks[i]->once)
+            return;
+    }
+    printf("%d. A forward that is retried can reach your route twice. To apply each event once,\n"
+           "   add the library to the route, and then run setup with --endpoint %s --once.\n"
+           "   The steps are in %s\n",
+           number, s->name, installed_guide("exactly-once.md", path));
+}
+
+void setup_print_next_steps(const struct setup *s, const struct conf *conf)
+{
+    const bool has_target = setup_start_obstacle(s) == NULL;
+    int number = 1;
+
+    if (s->start && s->provider == NULL && s->login == NULL && s->forward == NULL)
+        return;
+    printf("\nNext steps:\n");
+    if (!s->start) {
+        printf("%d. Start the services%s:\n", number++,
+               has_target ? " with sudo hookonce setup --start, or by hand" : "");
+        print_start_steps(s, conf);
+    }
+    if (s->forward != NULL && !has_target)
+        print_dispatcher_steps(s);
+    if (s->provider != NULL)
+        number = print_endpoint_steps(s, number);
+    if (s->login != NULL)
+        printf("%d. Log in to the dashboard as %s: https://YOUR.SITE%s\n", number++, s->login,
+               setup_dashboard_path(s));
+    if (s->forward != NULL && !s->once)
+        print_once_step(s, number);
+}

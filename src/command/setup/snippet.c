@@ -1,0 +1,169 @@
+#include "snippet.h"
+
+#include "cli/cmd.h"
+#include "cli/installed.h"
+
+#include <ctype.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { TEXT_MAX = 1 << 20 };
+
+/* Replaces every occurrence, and returns whether there was one. */
+static bool replace(struct buf *text, const char *from, const char *to)
+{
+    const char *rest = text->len > 0 && !buf_failed(text) ? text->data : "";
+    const char *at = strstr(rest, from);
+    struct buf result;
+
+    if (at == NULL)
+        return false;
+    buf_init(&result, TEXT_MAX);
+    for (; at != NULL; at = strstr(rest, from)) {
+        buf_format(&result, "%.*s%s", (int)(at - rest), rest, to);
+        rest = at + strlen(from);
+    }
+    buf_text(&result, rest);
+    buf_release(text);
+    *text = result;
+    return true;
+}
+
+static enum status fail_modified(const char *path)
+{
+    return cmd_fail(ST_CONF, "%s has been modified: reinstall hookonce", path);
+}
+
+/* Copies a shipped file's snippet: the text between the line "# --- hookonce" and the server's
+ * tail. */
+static enum status cut_example(const struct web_server *server, const char *path, struct buf *part)
+{
+    static const char mark[] = "# --- hookonce\n";
+    const char *at, *end;
+    struct buf text;
+    enum status status = cmd_read(path, &text);
+
+    buf_init(part, text.len + 1);
+    at = status == ST_OK && text.len > 0 ? strstr(text.data, mark) : NULL;
+    end = at != NULL ? text.data + text.len - strlen(server->tail) : NULL;
+    if (at != NULL && at + strlen(mark) < end && strcmp(end, server->tail) == 0)
+        buf_add(part, at + strlen(mark), (size_t)(end - at) - strlen(mark));
+    else if (status == ST_OK)
+        status = fail_modified(path);
+    buf_release(&text);
+    return status == ST_OK ? buf_status(part, ST_NOMEM) : status;
+}
+
+static bool has_directory(const struct web_snippet *snippet)
+{
+    char path[CONF_PATH_MAX];
+
+    snprintf(path, sizeof(path), "%s", snippet->file);
+    return access(dirname(path), W_OK) == 0;
+}
+
+/* Replaces the example's prefix with a pattern that has no further paths yet. */
+static enum status make_exact(struct snippet *snippet, const char *path)
+{
+    const struct web_edit *edits = snippet->kind->edits;
+    char pattern[CONF_PATH_MAX];
+
+    for (size_t i = 0; i < ARRAY_LEN(snippet->kind->edits) && edits[i].from != NULL; i++) {
+        if (!replace(&snippet->text, edits[i].from, edits[i].to))
+            return fail_modified(path);
+    }
+    snprintf(pattern, sizeof(pattern), "\"%s)/?$\"", snippet->start);
+    replace(&snippet->text, WEB_PATTERN, pattern);
+    snippet->state = SNIPPET_NEW;
+    snippet->changed = true;
+    return buf_status(&snippet->text, ST_NOMEM);
+}
+
+static enum status load_example(struct snippet *snippet, const struct web_server *server)
+{
+    char path[CONF_PATH_MAX];
+    struct buf example;
+    enum status status;
+
+    if (!has_directory(snippet->kind) ||
+        !installed_file(SNIPPET_EXAMPLES, snippet->kind->source, path))
+        return ST_OK;
+    status = cut_example(server, path, &example);
+    if (status != ST_OK ||
+        (snippet->text.len > 0 && strcmp(snippet->text.data, example.data) != 0)) {
+        buf_release(&example);
+        return status;
+    }
+    buf_release(&snippet->text);
+    snippet->text = example;
+    return make_exact(snippet, path);
+}
+
+enum status snippet_load(struct snippet *snippet, const struct web_server *server,
+                         const struct web_snippet *kind, const char *start, bool in_use)
+{
+    enum status status;
+
+    *snippet = (struct snippet){.kind = kind, .start = start};
+    if (access(kind->file, F_OK) != 0)
+        return load_example(snippet, server);
+    status = cmd_read(kind->file, &snippet->text);
+    if (status != ST_OK)
+        return status;
+    snippet->state = snippet->text.len > 0 && strstr(snippet->text.data, start) != NULL
+                         ? SNIPPET_EXACT
+                         : SNIPPET_OTHER;
+    return snippet->state == SNIPPET_EXACT || in_use ? ST_OK : load_example(snippet, server);
+}
+
+/* Appends a path as an alternative of the pattern. Punctuation is written as \xHH, which has no
+ * meaning in any server's configuration syntax. */
+static void write_alternative(const char *path, struct buf *out)
+{
+    buf_text(out, "|");
+    for (; *path != '\0' && strcmp(path, "/") != 0; path++) {
+        const char *end = *path == '{' ? strchr(path, '}') : NULL;
+        const unsigned char c = (unsigned char)*path;
+
+        if (end != NULL) {
+            buf_text(out, "[^/]+");
+            path = end;
+        } else {
+            buf_format(out, isalnum(c) || c > 127 || strchr("/-_", c) != NULL ? "%c" : "\\x%02x",
+                       c);
+        }
+    }
+}
+
+bool snippet_lacks(const struct snippet *snippet, const char *path)
+{
+    const char *at = snippet->text.len > 0 ? snippet->text.data : "";
+    struct buf wanted;
+    bool found = false;
+
+    if (snippet->state != SNIPPET_NEW && snippet->state != SNIPPET_EXACT)
+        return false;
+    buf_init(&wanted, TEXT_MAX);
+    write_alternative(path, &wanted);
+    while (!found && !buf_failed(&wanted) && (at = strstr(at, wanted.data)) != NULL) {
+        at += wanted.len;
+        found = *at == '|' || *at == ')';
+    }
+    buf_release(&wanted);
+    return !found;
+}
+
+void snippet_add(struct snippet *snippet, const char *path)
+{
+    struct buf longer;
+
+    buf_init(&longer, TEXT_MAX);
+    buf_text(&longer, snippet->start);
+    write_alternative(path, &longer);
+    if (buf_failed(&longer) || !replace(&snippet->text, snippet->start, longer.data))
+        buf_starve(&snippet->text);
+    snippet->changed = true;
+    buf_release(&longer);
+}

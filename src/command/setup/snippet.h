@@ -1,0 +1,39 @@
+/* snippet.h: the files that make a web server pass requests to hookonce. The shipped examples take
+ * a whole prefix. setup replaces it with a pattern, a regular expression that lists exact URLs, and
+ * later adds to that list in place, so that other edits of the file survive. */
+#ifndef HOOKONCE_SETUP_SNIPPET_H
+#define HOOKONCE_SETUP_SNIPPET_H
+
+#include "common/buf.h"
+#include "servers.h"
+
+#define SNIPPET_EXAMPLES "share/doc/hookonce/httpd-conf"
+
+enum snippet_state {
+    SNIPPET_ABSENT, /* and setup cannot write it */
+    SNIPPET_NEW,
+    SNIPPET_EXACT, /* exists, with a pattern */
+    SNIPPET_OTHER  /* from an earlier release, or the user's own: never changed */
+};
+
+struct snippet {
+    const struct web_snippet *kind;
+    enum snippet_state state;
+    const char *start; /* how its pattern begins */
+    struct buf text;
+    bool changed;
+};
+
+/* Reads the file, or derives a new text from the shipped example. start: the beginning of the
+ * pattern, with one open group. The Debian package installs a copy of the example, which counts as
+ * new unless in_use. Reports failures. The caller releases snippet->text in any case. */
+enum status snippet_load(struct snippet *snippet, const struct web_server *server,
+                         const struct web_snippet *kind, const char *start, bool in_use) MUST_CHECK;
+
+/* Returns whether the snippet has a pattern that lacks the path. */
+bool snippet_lacks(const struct snippet *snippet, const char *path) MUST_CHECK;
+/* Adds a path to the pattern, with and without a final slash. A placeholder matches one segment.
+ * A failure shows in snippet->text. */
+void snippet_add(struct snippet *snippet, const char *path);
+
+#endif

@@ -1,0 +1,164 @@
+/* setup --start: starts hookonce.target, connects the web server, and runs doctor. */
+#include "setup.h"
+
+#include "cli/cmd.h"
+#include "common/clock.h"
+#include "service.h"
+#include "vhosts.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { RELOAD_MS = 15000, POLL_MS = 200, COMMAND_MAX = 256 };
+
+/* Shows a command's output only if it fails. */
+static enum status run(const char *command)
+{
+    struct buf output;
+    bool succeeded = service_shell(command, &output);
+
+    if (!succeeded && output.len > 0)
+        fputs(output.data, stderr);
+    buf_release(&output);
+    return succeeded ? ST_OK : cmd_fail(ST_REFUSED, "this command failed: %s", command);
+}
+
+static enum status set_user(const struct setup *s)
+{
+    struct buf text;
+    enum status status;
+
+    mkdir(SETUP_DROP_INS, 0755); /* setup_write reports a failure */
+    buf_init(&text, CONF_PATH_MAX);
+    buf_format(&text, "[Service]\nUser=%s\nGroup=\n", s->user);
+    status =
+        buf_failed(&text) ? ST_NOMEM : setup_write(s, SETUP_DROP_INS "/user.conf", &text, 0644);
+    buf_release(&text);
+    return status;
+}
+
+/* Also true if an earlier run has created the dashboard without starting it. */
+static bool has_dashboard(const struct setup *s)
+{
+    return s->login != NULL || s->dashboard.state == SNIPPET_EXACT;
+}
+
+static enum status start_units(const struct setup *s, const struct conf *conf)
+{
+    enum status status = strcmp(s->user, "hookonce") != 0 ? set_user(s) : ST_OK;
+
+    if (status == ST_OK && setup_database_is_disabled(s, conf))
+        status = run("systemctl enable postgresql");
+    if (status == ST_OK && has_dashboard(s))
+        status = run(SETUP_ADD_DASHBOARD);
+    if (status == ST_OK)
+        status = run(SETUP_ENABLE_TARGET);
+    if (status == ST_OK)
+        setup_report("started", "hookonce.target, and enabled it at boot");
+    return status;
+}
+
+/* A snippet that fails the server's test is disabled again, or the next restart would fail. */
+static enum status enable_snippet(const struct web_server *server, const struct snippet *snippet)
+{
+    const struct web_snippet *kind = snippet->kind;
+    enum status status;
+
+    if (snippet->state == SNIPPET_ABSENT || kind->enable == NULL || access(kind->link, F_OK) == 0)
+        return ST_OK;
+    status = run(kind->enable);
+    if (status == ST_OK)
+        status = run(server->test);
+    if (status != ST_OK && unlink(kind->link) == 0)
+        (void)cmd_fail(status, "%s is disabled again", kind->file);
+    return status;
+}
+
+static enum status reload_server(const struct setup *s)
+{
+    const struct web_server *server = s->server;
+    char reload[COMMAND_MAX];
+    enum status status = run(server->test);
+
+    if (status == ST_OK && server->modules != NULL)
+        status = run(server->modules);
+    if (status == ST_OK)
+        status = enable_snippet(server, &s->responder);
+    if (status == ST_OK && has_dashboard(s))
+        status = enable_snippet(server, &s->dashboard);
+    if (status != ST_OK)
+        return cmd_fail(status,
+                        "%s was not reloaded: correct its configuration, then run sudo hookonce "
+                        "setup --start",
+                        server->unit);
+    snprintf(reload, sizeof(reload), "systemctl reload-or-restart %s && systemctl enable %s",
+             server->unit, server->unit);
+    status = run(reload);
+    if (status == ST_OK)
+        setup_report("reloaded", "%s, after testing its configuration", server->unit);
+    return status;
+}
+
+static bool passes_all(const struct web_server *server, const struct conf *conf)
+{
+    struct vhosts hosts;
+    bool passes = true;
+
+    vhosts_init(&hosts, server);
+    for (int i = 0; passes && i < conf->count; i++)
+        passes = !conf_has_path(&conf->endpoints[i]) ||
+                 vhosts_passing(&hosts, conf->endpoints[i].path) != NULL;
+    vhosts_release(&hosts);
+    return passes;
+}
+
+/* systemctl returns before the server uses its new configuration. doctor reports if it never does.
+ */
+static void await_reload(const struct web_server *server, const struct conf *conf)
+{
+    const int64_t deadline = clock_ms() + RELOAD_MS;
+
+    while (!passes_all(server, conf) && clock_left(deadline) > 0)
+        clock_jitter(POLL_MS, 2 * POLL_MS, deadline);
+}
+
+static enum status connect_server(const struct setup *s, const struct conf *conf)
+{
+    enum status status = reload_server(s);
+
+    if (status == ST_OK && !web_server_has_hookonce(s->server)) {
+        printf("\nOne step is left, after which sudo hookonce setup --start finishes:\n");
+        setup_print_enabling(s);
+        fflush(stdout);
+        return cmd_fail(ST_REFUSED, "%s passes no requests to hookonce yet", s->server->unit);
+    }
+    if (status == ST_OK)
+        await_reload(s->server, conf);
+    return status;
+}
+
+enum status setup_start(const struct setup *s)
+{
+    const char *const doctor[] = {"/proc/self/exe", "doctor", "--config", s->conf, NULL};
+    struct conf *conf = NULL;
+    enum status status;
+
+    if (s->dry) {
+        setup_report("would start", "hookonce.target%s",
+                     s->server != NULL ? ", and reload the web server" : "");
+        return ST_OK;
+    }
+    status = setup_load_conf(s, &conf);
+    if (status == ST_OK)
+        status = start_units(s, conf);
+    if (status == ST_OK && s->server != NULL && conf != NULL)
+        status = connect_server(s, conf);
+    conf_free(conf);
+    if (status != ST_OK)
+        return status;
+    putchar('\n');
+    fflush(stdout);
+    return setup_run_program(doctor);
+}

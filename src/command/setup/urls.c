@@ -1,0 +1,262 @@
+/* Decides which URLs hookonce takes from the web server: all of /hookonce/, and elsewhere only
+ * exact paths that no site uses. */
+#include "setup.h"
+
+#include "cli/cmd.h"
+#include "vhosts.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define OWN_PREFIX       "/hookonce"
+#define DASHBOARD_PREFIX OWN_PREFIX "/dashboard"
+#define HEALTH_PATH      "/webhooks/healthz"
+
+#define RESPONDER_START "^(?:" OWN_PREFIX "/(?!dashboard(?:/|$)).*"
+#define DASHBOARD_START "^(?:" DASHBOARD_PREFIX "(?:/.*)?"
+
+/* The URLs of dashboard/router.c, at the dashboard's short address. */
+static const char *const pages[] = {
+    "/hooks/",       "/hooks/about",    "/hooks/alerts",  "/hooks/do",    "/hooks/endpoint",
+    "/hooks/event",  "/hooks/events",   "/hooks/export",  "/hooks/log",   "/hooks/metrics",
+    "/hooks/outbox", "/hooks/rejected", "/hooks/reviews", "/hooks/setup", "/hooks/status.json"};
+
+static bool is_below(const char *path, const char *prefix)
+{
+    size_t len = strlen(prefix);
+
+    return strncmp(path, prefix, len) == 0 && (path[len] == '/' || path[len] == '\0');
+}
+
+static bool is_own(const char *path)
+{
+    return strncmp(path, OWN_PREFIX "/", strlen(OWN_PREFIX "/")) == 0;
+}
+
+/* Returns whether the endpoint that is being set up has the path, or an existing one. */
+static bool is_endpoint(const struct setup *s, const struct conf *conf, const char *path)
+{
+    return (s->path != NULL && s->path[0] == '/' && conf_path_matches(s->path, path, NULL)) ||
+           (conf != NULL && conf_has_path(conf_route(conf, path)));
+}
+
+/* A snippet without a pattern is assumed to take the prefix of the shipped examples. */
+bool setup_routes(const struct setup *s, const char *path)
+{
+    if (s->responder.state == SNIPPET_ABSENT || s->responder.state == SNIPPET_OTHER)
+        return is_below(path, "/webhooks");
+    return is_own(path) || !snippet_lacks(&s->responder, path);
+}
+
+const char *setup_dashboard_path(const struct setup *s)
+{
+    return snippet_lacks(&s->dashboard, pages[0]) ? DASHBOARD_PREFIX "/" : pages[0];
+}
+
+static bool is_dashboard(const struct setup *s, const char *path)
+{
+    if (s->dashboard.state == SNIPPET_OTHER)
+        return is_below(path, "/hooks") && s->dashboard.text.len > 0 &&
+               strstr(s->dashboard.text.data, "/hooks") != NULL;
+    return is_below(path, DASHBOARD_PREFIX) ||
+           (s->dashboard.state == SNIPPET_EXACT && !snippet_lacks(&s->dashboard, path));
+}
+
+/* Stops setup, and suggests a free path for the endpoint. */
+static enum status suggest_path(const struct setup *s, const struct conf *conf, const char *name)
+{
+    const char *prefix = s->responder.state == SNIPPET_OTHER ? "/webhooks/hookonce" : OWN_PREFIX;
+
+    if (conf != NULL && conf_endpoint(conf, name) != NULL)
+        return cmd_fail(
+            ST_USAGE, "nothing was changed. Give the endpoint %s another path in %s, such as %s/%s",
+            name, s->conf, prefix, name);
+    return cmd_fail(ST_USAGE, "nothing was changed. Choose another path, such as --path %s/%s",
+                    prefix, name);
+}
+
+static bool leads_here(const struct conf *conf, const struct vhosts *hosts, const char *url)
+{
+    return (conf != NULL && conf->base_url != NULL && is_below(url, conf->base_url)) ||
+           vhosts_receive(hosts, url);
+}
+
+static enum status check_forward(const struct setup *s, const struct conf *conf,
+                                 const struct vhosts *hosts)
+{
+    const char *start = s->forward + strcspn(s->forward, ":") + strlen("://");
+    char path[CONF_PATH_MAX];
+    bool taken;
+
+    start += strcspn(start, "/?#");
+    snprintf(path, sizeof(path), "%.*s", (int)strcspn(start, "?#"), start);
+    taken = s->responder.state == SNIPPET_OTHER ? vhosts_passing(hosts, path) != NULL
+                                                : is_own(path) || is_dashboard(s, path);
+    if (!(taken || is_endpoint(s, conf, path)) || !leads_here(conf, hosts, s->forward))
+        return ST_OK;
+    (void)cmd_fail(ST_USAGE, "hookonce would forward to itself: it takes %s on this web server",
+                   path);
+    if (!taken && s->existing == NULL && is_endpoint(s, NULL, path))
+        return suggest_path(s, conf, s->name);
+    return cmd_fail(ST_USAGE,
+                    "nothing was changed. Forward to another path or to the application's own "
+                    "port, or see \"Which URLs hookonce takes\" in the installation guide");
+}
+
+/* Tries the path with and without a final slash. */
+static const struct vhost *find_route(struct vhosts *hosts, const char *path,
+                                      enum vhost_method method)
+{
+    const struct vhost *host = vhosts_serving(hosts, path, method);
+    const int len = (int)strlen(path), slash = path[len - 1] == '/';
+    char other[CONF_PATH_MAX + 2];
+
+    snprintf(other, sizeof(other), "%.*s%s", len - slash, path, slash ? "" : "/");
+    return host != NULL || len == 1 ? host : vhosts_serving(hosts, other, method);
+}
+
+/* Many webhook routes accept only a POST. */
+static const struct vhost *find_webhook(struct vhosts *hosts, const char *path)
+{
+    const struct vhost *host = find_route(hosts, path, VHOST_GET);
+
+    return host != NULL ? host : find_route(hosts, path, VHOST_POST);
+}
+
+static enum status claim_endpoint(struct setup *s, const struct conf *conf, struct vhosts *hosts,
+                                  const char *name, const char *path)
+{
+    const struct vhost *host;
+
+    if (is_own(path) || !snippet_lacks(&s->responder, path))
+        return ST_OK;
+    host = find_webhook(hosts, path);
+    if (host == NULL) {
+        snippet_add(&s->responder, path);
+        return ST_OK;
+    }
+    (void)cmd_fail(ST_USAGE, "%s%s is a route of an existing site, which hookonce would shadow",
+                   host->url, path);
+    return suggest_path(s, conf, name);
+}
+
+static enum status claim_endpoints(struct setup *s, const struct conf *conf, struct vhosts *hosts)
+{
+    enum status status = ST_OK;
+
+    if (s->name != NULL && s->existing == NULL) {
+        if (is_dashboard(s, s->path)) {
+            (void)cmd_fail(ST_USAGE, "the path %s belongs to the dashboard", s->path);
+            return suggest_path(s, conf, s->name);
+        }
+        status = claim_endpoint(s, conf, hosts, s->name, s->path);
+    }
+    for (int i = 0; status == ST_OK && conf != NULL && i < conf->count; i++) {
+        const struct conf_endpoint *e = &conf->endpoints[i];
+
+        if (conf_has_path(e) && e->path[0] == '/')
+            status = claim_endpoint(s, conf, hosts, e->name, e->path);
+    }
+    return status;
+}
+
+/* The health check is also served below the prefix, so a site may keep its usual path. */
+static enum status claim_prefix(struct setup *s, struct vhosts *hosts)
+{
+    const struct vhost *host = vhosts_serving(hosts, OWN_PREFIX "/", VHOST_GET);
+
+    if (host != NULL)
+        return cmd_fail(ST_USAGE,
+                        "%s" OWN_PREFIX "/ is a route of an existing site, which hookonce would "
+                        "shadow. Nothing was changed. Move that route, or use --server none and "
+                        "connect the web server yourself",
+                        host->url);
+    if (find_route(hosts, HEALTH_PATH, VHOST_GET) == NULL)
+        snippet_add(&s->responder, HEALTH_PATH);
+    return ST_OK;
+}
+
+/* The pages link to each other, so the short address needs all of them. */
+static void claim_pages(struct setup *s, const struct conf *conf, struct vhosts *hosts)
+{
+    for (size_t i = 0; i < ARRAY_LEN(pages); i++) {
+        if (is_endpoint(s, conf, pages[i]) || find_webhook(hosts, pages[i]) != NULL)
+            return;
+    }
+    for (size_t i = ARRAY_LEN(pages); i > 0; i--)
+        snippet_add(&s->dashboard, pages[i - 1]);
+}
+
+static void report_unchecked(const struct setup *s, const struct vhosts *hosts)
+{
+    bool listens = false;
+
+    for (size_t i = 0; i < hosts->count; i++) {
+        listens = listens || !hosts->of[i].closed;
+        if (hosts->of[i].failing)
+            setup_report("warning", "%s is unavailable, so its routes were not checked",
+                         hosts->of[i].url);
+    }
+    if (!listens)
+        setup_report("note", "%s does not respond, so its routes were not checked",
+                     s->server->unit);
+}
+
+static enum status load_snippets(struct setup *s, const struct conf *conf)
+{
+    const struct web_server *server = s->server;
+    const bool in_use = access(WEB_RESPONDER_SOCKET, F_OK) == 0 ||
+                        ((conf != NULL || s->named) && web_server_has_hookonce(server));
+    enum status status =
+        snippet_load(&s->responder, server, &server->responder, RESPONDER_START, in_use);
+
+    if (status != ST_OK || (s->login == NULL && access(server->dashboard.file, F_OK) != 0))
+        return status;
+    return snippet_load(&s->dashboard, server, &server->dashboard, DASHBOARD_START, true);
+}
+
+enum status setup_claim_urls(struct setup *s, const struct conf *conf)
+{
+    const bool has_server = s->server != NULL && s->root;
+    enum status status = has_server ? load_snippets(s, conf) : ST_OK;
+    struct vhosts hosts;
+
+    vhosts_init(&hosts, s->server);
+    if (status == ST_OK && s->forward != NULL)
+        status = check_forward(s, conf, &hosts);
+    if (status == ST_OK && s->responder.state == SNIPPET_NEW)
+        status = claim_prefix(s, &hosts);
+    if (status == ST_OK && has_server)
+        status = claim_endpoints(s, conf, &hosts);
+    if (status == ST_OK && s->dashboard.state == SNIPPET_NEW)
+        claim_pages(s, conf, &hosts);
+    if (status == ST_OK && has_server && (s->responder.changed || s->dashboard.changed))
+        report_unchecked(s, &hosts);
+    vhosts_release(&hosts);
+    return status;
+}
+
+static enum status write_snippet(const struct setup *s, const struct snippet *snippet)
+{
+    enum status status = buf_status(&snippet->text, ST_NOMEM);
+
+    if (status == ST_OK && snippet->changed && !s->dry)
+        status = setup_write(s, snippet->kind->file, &snippet->text, 0644);
+    if (status != ST_OK || snippet->state == SNIPPET_ABSENT)
+        return status;
+    if (snippet->state == SNIPPET_NEW)
+        setup_created(s, "%s", snippet->kind->file);
+    else if (snippet->changed)
+        setup_changed(s, "the list of URLs in %s", snippet->kind->file);
+    else
+        setup_kept(s, "%s", snippet->kind->file);
+    return ST_OK;
+}
+
+enum status setup_web(const struct setup *s)
+{
+    enum status status = write_snippet(s, &s->responder);
+
+    return status == ST_OK ? write_snippet(s, &s->dashboard) : status;
+}

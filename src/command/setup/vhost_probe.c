@@ -1,0 +1,149 @@
+/* Asks virtual hosts how they respond to a path. */
+#include "vhosts.h"
+
+#include "common/digest.h"
+#include "http/web.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+enum { TIMEOUT_MS = 10000, BODY_MAX = 1 << 16 };
+
+struct reply {
+    int code; /* 0: no response */
+    bool connected, from_responder;
+    uint64_t digest; /* of the body */
+};
+
+/* A placeholder such as {tenant} loses its braces, and so becomes a value. */
+static void write_url(const struct vhost *host, const char *path, struct buf *url)
+{
+    size_t len = strlen(host->url);
+
+    buf_add(url, host->url, len - (host->url[len - 1] == '/'));
+    for (; *path != '\0'; path++) {
+        if (isalnum((unsigned char)*path) || strchr("/-._~", *path) != NULL)
+            buf_add(url, path, 1);
+        else if (strchr("{}", *path) == NULL)
+            buf_format(url, "%%%02X", (unsigned char)*path);
+    }
+}
+
+static bool is_error(const char *body, enum status status)
+{
+    char start[64];
+    int len = snprintf(start, sizeof(start), "{\"error\":\"%s\"", status_word(status));
+
+    return strncmp(body, start, (size_t)len) == 0;
+}
+
+static struct reply request(const struct vhost *host, const char *path, enum vhost_method method)
+{
+    struct web_call call = {.body = method == VHOST_POST ? "" : NULL,
+                            .timeout_ms = TIMEOUT_MS,
+                            .response_max = BODY_MAX};
+    struct web_response response = {0};
+    struct web *web = web_new_local(host->address);
+    struct reply reply = {0};
+    struct buf url;
+
+    buf_init(&url, 8 * CONF_PATH_MAX);
+    write_url(host, path, &url);
+    call.url = url.data;
+    if (web != NULL && !buf_failed(&url) && web_call(web, &call, &response) == ST_OK) {
+        const char *body = response.body.len > 0 ? response.body.data : "";
+
+        reply.code = response.code;
+        reply.digest = digest_quick(body);
+        reply.from_responder =
+            response.outcome[0] != '\0' || is_error(body, ST_METHOD) || is_error(body, ST_PATH);
+    }
+    reply.connected = response.sent;
+    buf_release(&response.body);
+    buf_release(&url);
+    web_free(web);
+    return reply;
+}
+
+/* On a TLS port, Apache and nginx respond to plain HTTP with 400, and lighttpd disconnects. A plain
+ * port can do the same for an unknown name, so a request with TLS decides. */
+enum vhost_port vhost_test_port(const struct vhost *plain, const struct vhost *tls)
+{
+    const struct reply reply = request(plain, "/hookonce-probe", VHOST_GET);
+
+    if (!reply.connected)
+        return VHOST_CLOSED;
+    if (tls->port == 443)
+        return VHOST_TLS;
+    return (reply.code == 0 || reply.code == 400) &&
+                   request(tls, "/hookonce-probe", VHOST_GET).connected
+               ? VHOST_TLS
+               : VHOST_PLAIN;
+}
+
+bool vhost_passes(const struct vhost *host, const char *path, int *code)
+{
+    struct reply reply = {0};
+
+    if (!host->closed)
+        reply = request(host, path, VHOST_GET);
+    *code = reply.code;
+    return reply.from_responder;
+}
+
+const struct vhost *vhosts_passing(const struct vhosts *hosts, const char *path)
+{
+    int code;
+
+    for (size_t i = 0; i < hosts->count; i++) {
+        if (vhost_passes(&hosts->of[i], path, &code))
+            return &hosts->of[i];
+    }
+    return NULL;
+}
+
+/* Requests the path with another first segment, which no site has. */
+static struct reply request_made_up(const struct vhost *host, const char *path,
+                                    enum vhost_method method, int variant)
+{
+    char other[2 * CONF_PATH_MAX];
+
+    snprintf(other, sizeof(other), "/hookonce-probe%d%s", variant,
+             path + 1 + strcspn(path + 1, "/"));
+    return request(host, other, method);
+}
+
+/* Some sites have one status for every path. Then the body decides, unless it always varies. */
+static bool serves(struct vhost *host, const char *path, enum vhost_method method)
+{
+    const struct reply real = request(host, path, method);
+    struct reply made_up;
+
+    if (real.code == 404 || real.code == 410 || real.from_responder)
+        return false;
+    made_up = request_made_up(host, path, method, 1);
+    if (real.code == 429 || made_up.code == 429 ||
+        (real.code == made_up.code && (real.code == 0 || real.code > 501))) {
+        host->failing = true;
+        return false;
+    }
+    return real.code != made_up.code ||
+           (real.digest != made_up.digest &&
+            made_up.digest == request_made_up(host, path, method, 2).digest);
+}
+
+/* The responder never gets a POST, which it would count as a rejected delivery. */
+const struct vhost *vhosts_serving(struct vhosts *hosts, const char *path, enum vhost_method method)
+{
+    int code;
+
+    for (size_t i = 0; i < hosts->count; i++) {
+        struct vhost *host = &hosts->of[i];
+
+        if (!host->closed && !host->failing &&
+            (method == VHOST_GET || !vhost_passes(host, path, &code)) && serves(host, path, method))
+            return host;
+    }
+    return NULL;
+}

@@ -1,0 +1,167 @@
+"""No harm: on a real Apache, lighttpd and nginx, hookonce takes only its own URLs. test_boot.py adds systemd."""
+import os
+import pathlib
+import re
+import shlex
+import subprocess
+import urllib.parse
+
+import hook
+from debian_server import DebianServer
+
+# As in Express and Rails, its route does not show in the response to a GET.
+APPLICATION = "<?php http_response_code($_SERVER['REQUEST_METHOD'] . $_SERVER['REQUEST_URI'] === 'POST/webhooks/shopify' ? 401 : 404);"
+FILES = "/webhooks/mailgun", "/webhooks/stripe-old", "/hookonce.html"
+NEIGHBOURS = *FILES, "/webhooks/shopify", "/webhooks/", "/webhooks/stripe/more", "/a/webhooks/stripe", "/hooks/deploy", "/hooks/statusXjson"
+
+
+class OwnUrls:
+    """shop.test serves files, and app.test is a proxy for an application."""
+
+    def setUp(self):
+        if os.geteuid() != 0 or hook.SANITIZED or subprocess.run(["unshare", "-mnpf", "true"], capture_output=True).returncode:
+            self.skipTest("needs the right to mount, and a build without sanitizers")
+        super().setUp()
+        self.addCleanup(self.db.sql, 'DROP OWNED BY "www-data"; DROP ROLE "www-data"')
+        self.web = DebianServer(self.server)
+        self.addCleanup(self.web.close)
+        for path in FILES:
+            self.web.write("shop" + path, path)
+        self.web.write("app.php", APPLICATION)
+        self.web.spawn("exec php -q -S 127.0.0.1:3000 app.php")
+        self.web.write(self.sites_file, self.sites.replace("DIR", str(self.web.dir)))
+        self.web.run(self.preparation)
+        self.web.restart()
+        hook.wait_for(lambda: self.web.request("/webhooks/shopify", "-d", "", host="app.test")[0] == 401, what="the application")
+
+    def set_up(self, *args, code=0):
+        return self.web.run(shlex.join(["hookonce", "setup", "--yes", "--server", self.server, "--user", "www-data", "--secret", "env:SECRET",
+                                        "--database", self.db.url.replace("user=postgres", ""), *args]), code)
+
+    def start(self, said):
+        """Follows setup's steps, and returns the dashboard's credentials."""
+        self.web.run("\n".join(re.findall(r"(?m)^   sudo ((?:a2en|lighty).*)", said)))
+        for socket, program in ("hookonce", "hookonce.fcgi"), ("page", "hookonce-page.cgi"):
+            self.web.run("spawn-fcgi -s /run/hookonce/%s.sock -u www-data -- $PWD/bin/%s" % (socket, program))
+        self.web.restart()
+        return "admin:" + re.search(r"with the password (\w+)", said)[1]
+
+    def responses(self):
+        return {(host, path): self.web.request(path, *args, host=host)
+                for host, args in (("shop.test", ()), ("app.test", ("-d", "{}"))) for path in NEIGHBOURS}
+
+    def assertPassed(self, *paths):
+        for path in paths:
+            self.assertEqual(self.web.request(path), (405, '{"error":"method_not_allowed"}\n'), path)
+
+    def check_refusals(self):
+        for args, message in ((("--provider", "mailgun"), "/webhooks/mailgun is a route of an existing site"),
+                              (("--provider", "shopify"), "http://app.test:8080/webhooks/shopify is a route"),
+                              (("--path", "/hookonce/dashboard/x"), "belongs to the dashboard"),
+                              (("--forward", "http://SHOP.test:8080/webhooks/stripe/?a"), "forward to itself"),
+                              (("--forward", "http://me:pw@localhost:8080/webhooks/stripe"), "forward to itself")):
+            self.assertRegex(self.set_up(*args, code=2), "(?s)%s.*--path /hookonce/" % message)
+        self.assertEqual(self.web.run("find /etc -name '*hookonce*'"), "")
+
+    def check_dashboard(self, login):
+        pages = re.findall(r'\{"([\w.]*)", \w+_page,', pathlib.Path(hook.ROOT, "src/dashboard/router.c").read_text())
+        self.assertIn("events", pages)
+        for prefix in "/hooks", "/hookonce/dashboard":
+            self.assertEqual({self.web.request(prefix + "/" + page)[0] for page in (*pages, "do")}, {401})
+            self.assertEqual(self.web.request(prefix, "-u", login)[0], 303)
+            self.assertIn("invoice.paid", self.web.request(prefix + "/event?id=evt_1", "-u", login)[1])
+
+    def check_added_endpoints(self):
+        odd = "/a.b$c$1'\"\\(|);<ü>"
+        self.web.run("echo '# my edit' >>%s; cat >>/etc/hookonce.conf" % self.snippet,
+                     text="[endpoint code]\npath = /code\nprovider = github\nsecret = x\n"
+                          "[endpoint shops]\npath = /shops/{tenant}/in\nprovider = github\nsecret = file:%s/state/{tenant}\n" % self.web.dir)
+        self.assertRegex(self.web.run("hookonce doctor", 1), "FAILED +route +the web server does not pass /code on")
+        self.assertRegex(self.set_up("--endpoint", "odd", "--path", odd), "changed +the list of URLs")
+        self.assertRegex(self.set_up("--provider", "shopify", "--path", "/hookonce/shopify"), "exists +" + self.snippet)
+        self.web.restart()
+        self.assertEqual(re.findall(r"(?m)^(\w+) +route ", self.web.run("hookonce doctor", None)), ["ok"] * 5)
+        self.assertIn("200 ", self.web.run("hookonce trigger shopify orders/paid"))
+        self.assertEqual(self.web.request(urllib.parse.quote(odd.replace(".", "X")))[0], 404)
+        self.assertIn("# my edit", self.web.run("cat " + self.snippet))
+
+    def test_new_installation(self):
+        before = self.responses()
+        self.check_refusals()
+        login = self.start(self.set_up("--forward", "http://127.0.0.1:3000/webhooks/stripe"))
+        self.assertPassed("/webhooks/stripe", "/webhooks/stripe/", "/webhooks/healthz", "/hookonce/anything")
+        self.assertIn('200 {"outcome":"accepted"}', self.web.run("hookonce trigger --id evt_1 stripe invoice.paid"))
+        self.assertEqual(self.web.request("/webhooks/stripe", "-d", "x", "-H", "Content-Length: 26214401")[0], 413)
+        self.assertIn("no_such_endpoint", self.web.request("/hookonce/webhooks/stripe", "-d", "{}")[1])  # no way around a rule for /webhooks
+        self.check_dashboard(login)
+        self.check_added_endpoints()
+        self.assertEqual(self.responses(), before)
+
+
+@hook.slow
+class Apache(OwnUrls, hook.Case):
+    server, snippet, sites_file = "apache", "/etc/apache2/conf-available/hookonce.conf", "/etc/apache2/sites-enabled/sites.conf"
+    preparation = "echo 'Listen 127.0.0.1:8080' >/etc/apache2/ports.conf; a2enmod proxy_http"
+    sites = """ServerName localhost
+        <VirtualHost *:8080>
+            ServerName shop.test
+            DocumentRoot DIR/shop
+            <Directory DIR/shop>
+                Require all granted
+            </Directory>
+        </VirtualHost>
+        <VirtualHost *:8080>
+            ServerName app.test
+            ProxyPass / http://127.0.0.1:3000/ retry=0
+        </VirtualHost>
+    """
+
+    def test_existing_installation(self):
+        """The snippet of release 1.1.0 keeps its whole prefix."""
+        said = self.set_up()
+        released = pathlib.Path(hook.ROOT, "httpd-conf/apache-proxy-fcgi.conf").read_text().split("# --- hookonce\n")[1]
+        self.web.write(self.snippet, released)
+        self.start(said)
+        self.assertIn("routes only /webhooks: add /code", self.set_up("--provider", "github", "--path", "/code"))
+        self.assertIn("forward to itself", self.set_up("--forward", "http://shop.test:8080/webhooks/mine", code=2))
+        self.assertEqual(self.web.run("cat " + self.snippet), released)
+        self.assertPassed("/webhooks/any")
+
+
+@hook.slow
+class Lighttpd(OwnUrls, hook.Case):
+    server, snippet, sites_file = "lighttpd", "/etc/lighttpd/conf-available/50-hookonce.conf", "/etc/lighttpd/conf-enabled/10-sites.conf"
+    preparation = "sed -i -e 's/^server.port .*/server.port = 8080/' -e /use-ipv6/d /etc/lighttpd/lighttpd.conf"
+    sites = r"""server.modules += ( "mod_proxy" )
+        $HTTP["host"] == "shop.test" { server.document-root = "DIR/shop" }
+        $HTTP["host"] =~ "^(www\.)?app\.test" { proxy.server = ( "" => (( "host" => "127.0.0.1", "port" => 3000 )) ) }
+    """
+
+    def test_dashboard_gives_way(self):
+        self.web.write("shop/hooks/log", "the site's log")
+        said = self.set_up()
+        self.assertIn("https://YOUR.SITE/hookonce/dashboard/", said)
+        self.assertEqual(self.web.request("/hookonce/dashboard/log", "-u", self.start(said))[0], 200)
+        self.assertEqual(self.web.request("/hooks/log"), (200, "the site's log"))
+
+
+@hook.slow
+class Nginx(OwnUrls, hook.Case):
+    server, snippet, sites_file = "nginx", "/etc/nginx/snippets/hookonce.conf", "/etc/nginx/sites-enabled/sites"
+    preparation = "sed -i 's/^worker_processes .*/worker_processes 1;/' /etc/nginx/nginx.conf"
+    sites = """server { listen 8080 default_server; server_name _; return 444; }
+        server { listen 8080; server_name shop.test; root DIR/shop; include snippets/hookonce*.conf; }
+        server { listen 8080; server_name app.test; location / { proxy_pass http://127.0.0.1:3000; } include snippets/hookonce*.conf; }
+    """
+
+    def test_behind_a_redirect_to_https(self):
+        self.web.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=shop.test -keyout key -out certificate")
+        self.web.write(self.sites_file, """server { listen 8080; return 301 https://shop.test:8443$request_uri; }
+            ssl_certificate DIR/certificate; ssl_certificate_key DIR/key;
+            server { listen 8443 ssl default_server; return 404; }
+            server { listen 8443 ssl; server_name shop.test; root DIR/shop; include snippets/hookonce*.conf; }
+        """.replace("DIR", str(self.web.dir)))
+        self.web.restart()
+        self.assertIn("https://shop.test:8443/webhooks/mailgun is a route", self.set_up("--provider", "mailgun", code=2))
+        self.start(self.set_up())
+        self.assertIn('200 {"outcome":"processed"}', self.web.run("hookonce trigger stripe invoice.paid"))
