@@ -38,6 +38,7 @@ put 600 httpd-conf/packaging/tarball/home.conf .hookonce.conf
 put 600 /dev/null hookonce.log
 put 644 httpd-conf/packaging/tarball/README.txt hookonce/README.txt
 put 644 httpd-conf/htaccess.example hookonce/htaccess.example
+put 644 httpd-conf/page-htaccess.example hookonce/page-htaccess.example
 put 644 httpd-conf/hookonce.php hookonce/hookonce.php
 put 644 LICENSE hookonce/licences/hookonce
 for file in db/0*.sql "$dir"/inside/licences/*; do
