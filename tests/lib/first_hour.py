@@ -1,4 +1,4 @@
-"""A new user's first hour in a booted Container: the tutorial, Going to production and Forwarding, with only their commands.
+"""A new user's first hour in a booted Container: Installation, Going to production and Forwarding, with only their commands.
 The test adds what a reader brings: an editor, a browser and a mail relay. The host name is localhost, as the guide suggests for a rehearsal."""
 import html
 import re
@@ -9,13 +9,14 @@ import hook
 import walkthrough
 
 HANDLER = "Use a handler instead"
+ENDPOINT = "Start an application", "Run setup", "Send an event"
 SHARED_DATABASE = "Use hookonce_once in a shared database"
 OUR_SECTIONS = ("[sink billing]\n", "[alerts]\n")
 
 
 class Reader:
-    def __init__(self, host):
-        self.host = host
+    def __init__(self, host, prefix="/usr/local"):
+        self.host, self.prefix = host, prefix
         self.terminal = walkthrough.Terminal(host.command("cd hookonce; exec bash"))
         self.login = None
 
@@ -24,7 +25,7 @@ class Reader:
 
     def follow(self, step):
         """Examples of application code, and sections for other endpoints, are only read."""
-        step = step._replace(code=re.sub(r"(mail\.)?example\.org", "localhost", step.code))
+        step = step._replace(code=re.sub(r"(mail\.)?example\.org", "localhost", step.code).replace("/usr/local", self.prefix))
         if step.language == "ini" and step.code.startswith(OUR_SECTIONS):
             self.edit(step.code)
         elif step.language == "sh":
@@ -53,32 +54,28 @@ class Reader:
         return page
 
     def click(self, page, label):
-        """Submits the form that has the button."""
-        form, = (form for form in re.findall(r"(?s)<form .*?</form>", page) if ">%s</button>" % label in form)
+        """Submits the form whose button begins with the label."""
+        form, = (form for form in re.findall(r"(?s)<form .*?</form>", page) if re.search(">%s[^<]*</button>" % label, form))
         fields = re.findall(r'name="(\w+)" value="([^"]*)"', form)
         return self.browse("do", "-H", "Origin: http://127.0.0.1",
                            *(arg for name, value in fields for arg in ("--data-urlencode", "%s=%s" % (name, html.unescape(value)))))
 
-    def repair(self, step):
-        """The dispatcher is stopped meanwhile, so that no automatic retry comes before the button."""
-        self.host.run("sudo systemctl stop hookonce-dispatch")
-        overview = self.browse("")
-        notice = re.search(r'(?s)Notices.*<a href="./([^"]*)">1 outbox message is being retried</a>.*no such table: orders', overview)
-        assert notice, overview
-        assert 'href="./event?id=evt_3"' in self.browse(html.unescape(notice[1]))
-        assert "attempt 1 failed" in self.browse("event?id=evt_3")
-        self.follow(step)
-        self.click(overview, "Retry 1 message")
+    def install(self, *headings):
+        for heading in headings:
+            self.section("install", heading)
+
+    def repair(self):
+        """An operator's button works behind the web server. The dispatcher is stopped meanwhile, so that no automatic retry comes first."""
+        self.follow(walkthrough.Step("an outage", "sh", "sqlite3 shop.sqlite 'ALTER TABLE orders RENAME TO purchases'\n"
+                                     "sudo hookonce trigger --id evt_3 stripe checkout.session.completed\n"))
+        hook.wait_for(lambda: "no such table: orders" in self.browse(""), 120, "the failed forward")
+        self.host.run("sudo systemctl stop hookonce-dispatch; sqlite3 shop/shop.sqlite 'ALTER TABLE purchases RENAME TO orders'")
+        page = self.click(self.browse(""), "Retry 1 ")
+        if ">Confirm</button>" in page:
+            self.click(page, "Confirm")
         assert re.search(r"admin.* retry", self.host.run("sudo hookonce log"))
         self.host.run("sudo systemctl start hookonce-dispatch")
-
-    def tutorial(self):
-        """From step 2 on."""
-        for step in walkthrough.steps("quickstart"):
-            if "purchases RENAME" in step.code:
-                self.repair(step)
-            elif re.match(r"[2-9]\. ", step.heading):
-                self.follow(step)
+        hook.wait_for(lambda: "cs_evt_3" in self.host.run("sqlite3 shop/shop.sqlite 'SELECT * FROM orders'", code=None), 120, "the order")
 
     def production(self):
         relay = subprocess.Popen(["nsenter", "--target", self.host.init, "--net", sys.executable, "-um", "aiosmtpd", "-n", "-l", "127.0.0.1:25"],

@@ -1,10 +1,12 @@
 """make test-boot: on a clean Debian 13, the guides work in sequence and print what they show,
-and the commands that setup prints give a system that survives a reboot."""
+and setup gives a system that survives a reboot and leaves the other sites alone."""
 import contextlib
+import glob
 import hashlib
 import hmac
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import tempfile
@@ -18,6 +20,25 @@ from container import Container
 
 GUIDE_PACKAGES = "php-cli php-sqlite3 sqlite3 caddy ca-certificates"
 ANSWERS = (("Provider", ""), ("URL path", ""), ("Web server", ""), ("Database", ""), ("secret", hook.SECRET))
+PACKAGE_NEEDS = "--install-recommends postgresql libcurl4 libfcgi0ldbl libjson-c5 "
+# blog.test serves files, and app.test is a proxy for an application. Both have webhook routes.
+TWO_SITES = r"""
+mkdir -p /var/www/blog/webhooks /var/www/app
+for file in index.html webhooks/mailgun webhooks/stripe-old; do echo "blog $file" >/var/www/blog/$file; done
+cat >/var/www/app/index.php <<'END'
+<?php
+$route = $_SERVER['REQUEST_METHOD'] . ' ' . $_SERVER['REQUEST_URI'];
+http_response_code(in_array($route, ['GET /', 'POST /webhooks/shopify', 'POST /hooks/deploy']) ? 200 : 404);
+echo "app $route";
+END
+site() { printf '<VirtualHost *:80>\nServerName %s.test\n%s\n</VirtualHost>\n' "$@" >/etc/apache2/sites-available/$1.conf; a2ensite $1; }
+site blog 'DocumentRoot /var/www/blog'
+site app 'ProxyPass / http://127.0.0.1:4000/ retry=0'
+printf '[Service]\nExecStart=php -S 127.0.0.1:4000 /var/www/app/index.php\n[Install]\nWantedBy=multi-user.target\n' >/etc/systemd/system/app.service
+a2enmod proxy_http; systemctl enable --now app; systemctl restart apache2
+"""
+THEIR_PATHS = "/", "/webhooks", "/webhooks/mailgun", "/webhooks/shopify", "/webhooks/stripe-old", "/webhooks/stripe/x", "/hooks/deploy"
+OUR_PATHS = "/webhooks/stripe", "/hooks/", "/hookonce/dashboard/"
 
 
 @hook.slow
@@ -30,10 +51,12 @@ class Boot(unittest.TestCase):
         self.host.boot()
 
     def set_up(self, server):
-        """Accepts every default, and runs the printed commands. Returns the dashboard's credentials."""
-        said = self.host.converse(guides.blocks("install", "From a Debian package")[0].splitlines()[1], ANSWERS)
+        """Accepts every default; for nginx, runs the printed commands instead of the offered start. Returns the dashboard's credentials."""
+        said = self.host.converse(guides.blocks("install", "From a Debian package")[0].splitlines()[1],
+                                  (*ANSWERS, ("Start hookonce", "no" if server == "nginx" else "")))
         self.assertIn("none) [%s]" % server, said)
         for include in re.findall(r'add "(include .*)" to your server', said):
+            self.assertIn(include, self.host.run("sudo hookonce setup --yes --start", code=1))
             self.host.run(r"sudo sed -i 's|^\tserver_name .*|&\n%s|' /etc/nginx/sites-available/default" % include)
         self.host.run("\n".join(re.findall(r"(?m)^   (sudo .*)", said)))
         return "%s:%s" % re.search(r"login (\w+) with the password (\w+)", said).groups()
@@ -46,6 +69,11 @@ class Boot(unittest.TestCase):
         self.assertEqual(status, 200, response)
         return response
 
+    def healthy(self):
+        """Returns doctor's output. After a boot, the responders may need a while for their first heartbeat."""
+        hook.wait_for(lambda: "responder_down" not in self.host.run("sudo hookonce doctor", code=None), 180, "a heartbeat")
+        return self.host.run("sudo hookonce doctor")
+
     def check_after_reboot(self, login):
         self.host.reboot()
         self.assertIn("processed", self.pay("evt_1"))
@@ -55,8 +83,9 @@ class Boot(unittest.TestCase):
         self.assertIn("evt_1", self.host.curl("/hooks/events", "-u", login)[1])
         self.assertIn("with write access", self.host.curl("/hooks/setup", "-u", login)[1])
         self.assertEqual(self.host.run("stat -c '%a %U:%G' /etc/hookonce.users"), "640 root:www-data\n")
+        self.healthy()
         self.check_second_login()
-        self.host.run("sudo hookonce doctor; sudo hookonce selftest http://localhost/webhooks/stripe")
+        self.host.run("sudo hookonce selftest http://localhost/webhooks/stripe")
         self.host.run("sudo systemctl is-active hookonce-check.timer hookonce-worker; sudo systemctl start hookonce-check")
 
     def check_spool(self):
@@ -76,7 +105,7 @@ class Boot(unittest.TestCase):
         self.assertIn("/etc/hookonce/sites", self.host.run("sudo systemctl show -p Environment hookonce-worker; sudo systemctl start hookonce-purge"))
 
     def check_second_login(self):
-        said = self.host.run("sudo hookonce setup --login anna --yes")
+        said = self.host.run("sudo hookonce setup --login anna --yes --start")
         self.assertIn("evt_1", self.host.curl("/hooks/events", "-u", "anna:" + re.search(r"with the password (\w+)", said)[1])[1])
 
     def check_doctor(self, unit):
@@ -89,24 +118,24 @@ class Boot(unittest.TestCase):
 
     def read_the_guides(self):
         with contextlib.closing(first_hour.Reader(self.host)) as reader:
-            reader.section("quickstart", "1. Install hookonce")
+            reader.install("From source")
             self.assertEqual(self.host.run("sudo systemctl is-enabled postgresql lighttpd", code=1), "disabled\n" * 2)
             self.host.run("sudo systemctl is-active postgresql lighttpd 'postgresql@*'", code=3)
             self.host.run("cp /etc/lighttpd/lighttpd.conf .")
-            reader.tutorial()
+            reader.install(*first_hour.ENDPOINT)
             reader.production()
             reader.forwarding()
         self.host.run("sudo systemctl disable --now caddy; sudo cp lighttpd.conf /etc/lighttpd")  # frees port 80 for the next checks
 
     def start_over(self):
         with contextlib.closing(first_hour.Reader(self.host)) as reader:
-            reader.section("install", "Uninstall")
+            reader.install("Uninstall")
         self.assertEqual(self.host.run("sudo find /etc /usr/local /var/lib -name 'hookonce*' -not -path '/var/lib/systemd/*'"), "")
         self.host.run("cd hookonce; sudo make install")
 
     def choose_a_handler(self):
         with contextlib.closing(first_hour.Reader(self.host)) as reader:
-            reader.section("quickstart", first_hour.HANDLER)
+            reader.install(first_hour.HANDLER)
             self.host.run(guides.blocks("forwarding", "Forward to a route")[0])
             reader.section("forwarding", first_hour.SHARED_DATABASE)
         call = "SET ROLE shop; SELECT hooks.hookonce_once('billing', 'evt_1')"
@@ -130,15 +159,73 @@ class Boot(unittest.TestCase):
         package, = self.host.root.glob("home/me/hookonce/build/deb/hookonce_*.deb")
         return shutil.copy(package, directory)
 
-    def from_package(self, package, server, unit):
-        self.start("--install-recommends postgresql libcurl4 libfcgi0ldbl libjson-c5 " + unit)
+    def install_package(self, package):
         os.makedirs(self.host.root / "home/me/build/deb")
         shutil.copy(package, self.host.root / "home/me/build/deb")
-        self.host.run("sudo apt-get install -y " + unit)
         self.host.run(guides.blocks("install", "From a Debian package")[0].splitlines()[0] + " -y")
+
+    def from_package(self, package, server, unit):
+        self.start(PACKAGE_NEEDS + unit)
+        self.host.run("sudo apt-get install -y " + unit)
+        self.install_package(package)
         self.check_after_reboot(self.set_up(server))
         self.check_doctor(unit)
         self.host.run("sudo apt-get purge -y hookonce; sudo systemctl start " + unit)
+        self.assertEqual(self.host.run("sudo find /etc -name '*hookonce*'"), "")
+
+    def responses(self, paths):
+        hook.wait_for(lambda: self.host.curl("/", "-H", "Host: app.test") == (200, "app GET /"), 120, "the application")
+        return {(site, path, args): self.host.curl(path, "-H", "Host: " + site, *args)
+                for site in ("blog.test", "app.test") for path in paths for args in ((), ("-d", "{}"))}
+
+    def check_forward_after_reboot(self, reader):
+        """The shop is no service, so its reader starts it again."""
+        reader.terminal.type("cd ~/shop\n" + "".join(guides.blocks("install", "Start an application")[0].splitlines(True)[-2:]))
+        self.host.run("sudo hookonce trigger --id evt_2 stripe checkout.session.completed")
+        orders = "sqlite3 shop/shop.sqlite 'SELECT session_id FROM orders ORDER BY 1'"
+        hook.wait_for(lambda: self.host.run(orders, code=None).split() == ["cs_evt_1", "cs_evt_2", "cs_evt_3"], 120, "the order")
+        self.assertRegex(self.healthy(), r"ok +route .* http://app.test, http://blog.test\n")
+
+    def check_target(self):
+        def running():
+            return set(re.findall(r"hookonce-\S+", self.host.run("sudo systemctl list-units --full --state=active -t service,socket,timer 'hookonce-*'")))
+        units = running()
+        self.assertEqual(len(units), 11, units)
+        self.host.run("sudo systemctl stop hookonce.target")
+        hook.wait_for(lambda: not running(), 120, "the stop")
+        self.host.run("sudo systemctl start hookonce.target")
+        hook.wait_for(lambda: running() == units, 120, "the start")
+
+    def check_broken_snippet(self):
+        """Apache is not reloaded, and can still be restarted."""
+        snippet = "/etc/apache2/conf-available/hookonce.conf"
+        self.host.run("sudo a2disconf hookonce; echo Mistake | sudo tee -a " + snippet)
+        self.assertRegex(self.host.run("sudo hookonce setup --yes --start", code=1), "(?s)Mistake.*apache2 was not reloaded")
+        self.host.run("sudo systemctl restart apache2; sudo sed -i /Mistake/d %s; sudo hookonce setup --yes --start" % snippet)
+
+    def test_beside_two_sites(self):
+        """The package and one setup command forward an event. The sites respond as before, at every stage."""
+        subprocess.run(["make", "-s", "-C", hook.ROOT, "B=" + os.path.relpath(hook.BUILD, hook.ROOT), "deb"], check=True, env={**os.environ, "MAKEFLAGS": ""})
+        self.start(PACKAGE_NEEDS + "apache2 " + GUIDE_PACKAGES)
+        self.host.run("mkdir hookonce; sudo apt-get install -y apache2 php-cli; sudo sh -ec " + shlex.quote(TWO_SITES))
+        theirs, ours = self.responses(THEIR_PATHS), self.responses(OUR_PATHS)
+        self.assertEqual(theirs["blog.test", "/webhooks/mailgun", ()], (200, "blog webhooks/mailgun\n"))
+        self.install_package(*glob.glob(hook.BUILD + "/deb/hookonce_*.deb"))
+        with contextlib.closing(first_hour.Reader(self.host, "/usr")) as reader:
+            reader.install(*first_hour.ENDPOINT)
+            reader.repair()
+        self.assertIn("--path /hookonce/shopify", self.host.run("sudo hookonce setup --yes --start --provider shopify", code=2))
+        self.assertEqual(self.responses(THEIR_PATHS), theirs)
+        self.host.reboot()
+        with contextlib.closing(first_hour.Reader(self.host)) as reader:
+            self.check_forward_after_reboot(reader)
+        self.assertEqual(self.responses(THEIR_PATHS), theirs)
+        self.check_target()
+        self.check_broken_snippet()
+        for verb in "remove", "purge":
+            self.host.run("sudo apt-get %s -y hookonce" % verb)
+            hook.wait_for(lambda: self.responses(OUR_PATHS) == ours, 120, "Apache's reload")
+            self.assertEqual(self.responses(THEIR_PATHS), theirs)
         self.assertEqual(self.host.run("sudo find /etc -name '*hookonce*'"), "")
 
     def test_clone_and_package(self):

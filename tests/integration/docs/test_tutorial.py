@@ -1,4 +1,4 @@
-"""The parts of the tutorial that need no system of their own. deploy/test_boot.py follows all of it."""
+"""The parts of the installation guide that need no system of their own. deploy/test_boot.py follows all of it."""
 import contextlib
 import os
 import pathlib
@@ -15,7 +15,7 @@ TUTORIAL = walkthrough.steps("quickstart")
 
 
 def under(heading):
-    return [step for step in TUTORIAL if step.heading == heading]
+    return [step for step in walkthrough.steps("install") if step.heading == heading]
 
 
 class Output(unittest.TestCase):
@@ -62,9 +62,9 @@ class Steps(hook.Case):
         self.addCleanup(lambda: self.assertEqual(server.stop(), []))
         conf, url = server.path("/etc/hookonce.conf"), "http://127.0.0.1:%d/webhooks/stripe" % server.port
         self.open_terminal(HOOKONCE_CONF=conf)
-        setup, _, sql, send = under("Use a handler instead")
+        setup, sql, send = under("Use a handler instead")
         options = "--config %s --user www-data --server none --database '%s'" % (conf, self.db.url.replace("user=postgres", ""))
-        self.follow(setup._replace(code=setup.code[setup.code.index("echo"):]), ("--database shop --schema hooks", options))
+        self.follow(setup._replace(code=setup.code[setup.code.index("echo"):]), ("--database shop --schema hooks", options), (" --start", ""))
         self.addCleanup(self.db.sql, 'DROP OWNED BY "www-data"; DROP ROLE "www-data"')
         server.start()
         with self.durable():
@@ -81,10 +81,11 @@ class Steps(hook.Case):
         for source in guides.DIRECTORY, hook.BUILD + "/sdk":  # make install merges the two
             shutil.copytree(os.path.join(source, "examples"), self.home + "/guides/examples", dirs_exist_ok=True)
         places = (("sudo apt install", ": "), ("/usr/local/share/doc/hookonce", self.home), (":3000", ":%d" % port))
-        for step in under("2. Start the shop"):
+        for step in under("Start an application"):
             self.follow(step, *places)
         hook.wait_for(lambda: self.terminal.type("true 3<>/dev/tcp/127.0.0.1/%d\n" % port)[0], what="the shop")
-        twice = under("5. Send it twice")[1]
+        send = "hookonce trigger --id evt_2 --secret file:secret --url http://127.0.0.1:3000/stripe stripe checkout.session.completed\n"
+        twice = walkthrough.Step("twice", "sh", send * 2, "200  checkout.session.completed\nhookonce: confirmed: Hookonce-Applied has the key\n" * 2)
         self.follow(twice, *places)
         self.assertEqual(hook.http(port, hook.paid("evt_3"), path="/stripe", headers={"Stripe-Signature": "t=1,v1=0"}).status, 400)
         _, printed = self.terminal.type(twice.code.replace(":3000", ":%d" % port).replace("evt_2", "evt_3").replace("file:secret", "whsec_wrong"))
