@@ -224,6 +224,8 @@ struct conf {
     struct conf_secret written_database; /* only if written as env:NAME or file:PATH */
     bool holds_secret;  /* the file has a literal secret, so it must not be world-readable */
     const char *schema; /* of hookonce's tables; NULL: rely on the search_path */
+    /* What precedes an endpoint's path in its URL; NULL: not given. */
+    const char *base_url;
     struct conf_spool spool;
     struct conf_alerts alerts;
     bool healthz;
@@ -311,6 +313,9 @@ const char *conf_sink_error(const struct conf *conf) MUST_CHECK;
  * nothing matches but an endpoint lacks its key "path", returns that unusable endpoint, because the
  * request may be meant for it. */
 const struct conf_endpoint *conf_route(const struct conf *conf, const char *path);
+/* Returns whether a path matches an endpoint's pattern, in which a placeholder matches any one
+ * segment. If tenant is not NULL, points *tenant at the segment that matched {tenant}. */
+bool conf_path_matches(const char *pattern, const char *path, const char **tenant) MUST_CHECK;
 /* Returns whether an endpoint has a specific path: false for NULL, for a missing path and for
  * "*". */
 bool conf_has_path(const struct conf_endpoint *endpoint);

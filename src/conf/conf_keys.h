@@ -179,9 +179,6 @@ size_t conf_secret_offset(const char *path) MUST_CHECK;
 const char *conf_check_placeholders(const char *path);
 /* Compares two paths, ignoring a final slash. */
 bool conf_same_path(const char *a, const char *b) MUST_CHECK;
-/* Returns whether a path matches an endpoint's pattern, in which a placeholder matches any one
- * segment. If tenant is not NULL, points *tenant at the segment that matched {tenant}. */
-bool conf_path_matches(const char *pattern, const char *path, const char **tenant) MUST_CHECK;
 
 /* Returns whether a key's value has {tenant}. */
 bool conf_is_per_tenant(const struct conf_secrets *written) MUST_CHECK;
