@@ -54,7 +54,7 @@ SOURCES = $(call in_src,c)
 HEADERS = $(wildcard include/*/*.h) $(call in_src,h)
 MODULES = $(filter-out $(MAINS) postgres/fault,$(SOURCES:src/%.c=%))
 # These files become C strings. src/common/embed.awk says how the strings are named.
-EMBEDDED = $(patsubst src/%,%,$(call in_src,sql) $(call in_src,css))
+EMBEDDED = $(patsubst src/%,%,$(call in_src,sql) $(call in_src,css) src/command/serve/lighttpd.conf)
 C_STRING = sed 's/[\\"?]/\\&/g; s/^/     "/; s/$$/\\n"/'
 MAN = src/man/hookonce.1 src/man/hookonce.conf.5 src/man/hookonce.fcgi.8 src/man/hookonce-page.cgi.8 \
 	src/man/hookonce-cluster.8

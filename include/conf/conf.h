@@ -36,6 +36,8 @@
 #define CONF_ENDPOINT_MAX    (CONF_NAME_MAX + 1 + CONF_TENANT_MAX) /* SECTION/TENANT */
 
 #define CONF_TENANT_PART "{tenant}"
+/* The variable that has the URL of hookonce serve, in its parts and in the commands that use it. */
+#define CONF_SERVE_URL "HOOKONCE_SERVE_URL"
 
 /* A secret as it is written in the file: a literal, env:NAME or file:PATH. */
 struct conf_secret {

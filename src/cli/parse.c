@@ -3,6 +3,7 @@
  * verb, so the line is first read with the options of the command and all its subcommands. */
 #include "cli/as_user.h"
 #include "cli/names.h"
+#include "cli/serving.h"
 #include "common/text.h"
 #include "options.h"
 
@@ -103,6 +104,14 @@ static bool reads_default(const struct command *c)
             return false;
     }
     return has_config_option(c->cmd);
+}
+
+/* setup and serve create a configuration where there is none. */
+static bool may_use_serve(const struct command *c)
+{
+    return has_config_option(c->cmd) && !is_given(c, "database") &&
+           strncmp(c->cmd->name, "setup", strlen("setup")) != 0 &&
+           strcmp(c->cmd->name, "serve") != 0;
 }
 
 /* Sets c->directory if the command would read a configuration that is a directory. Fails if the
@@ -380,6 +389,8 @@ enum status cmd_parse(const struct cmd *cmd, int argc, char **argv, struct comma
     if (c->count > 0 && c->cmd->args == NULL)
         return reject_argument(c->cmd, c->args[0]);
     status = assign_values(&line, c);
+    if (status == ST_OK && may_use_serve(c))
+        serving_adopt(given_value(c, "config"));
     if (status == ST_OK)
         status = find_directory(c);
     if (status == ST_OK)

@@ -1,4 +1,4 @@
-# Turns a .sql or .css file into C strings: awk -f embed.awk FILE
+# Turns a .sql, .css or .conf file into C strings: awk -f embed.awk FILE
 #
 # In a .sql file, the line "-- name: NAME" begins the string NAME_sql, which runs to the next such
 # line. A file without these lines is one string that is named after the file: style.css becomes

@@ -20,16 +20,16 @@ static const struct cmd cmd_help_row, cmd_completion_row;
 
 /* In the order of the help and of the manual. */
 static const struct cmd *const commands[] = {
-    &cmd_setup,          &cmd_migrate,  &cmd_providers,   &cmd_config,
-    &cmd_doctor,         &cmd_worker,   &cmd_dispatch,    &cmd_status,
-    &cmd_causes,         &cmd_alerts,   &cmd_rejected,    &cmd_page,
-    &cmd_list,           &cmd_find,     &cmd_tail,        &cmd_export,
-    &cmd_show,           &cmd_preview,  &cmd_retry,       &cmd_skip,
-    &cmd_pause,          &cmd_resume,   &cmd_forward,     &cmd_review,
-    &cmd_variants,       &cmd_outbox,   &cmd_log,         &cmd_handlers,
-    &cmd_reconcile,      &cmd_purge,    &cmd_erase,       &cmd_sign,
-    &cmd_send,           &cmd_trigger,  &cmd_check_route, &cmd_selftest,
-    &cmd_completion_row, &cmd_help_row,
+    &cmd_serve,    &cmd_setup,          &cmd_migrate,  &cmd_providers,
+    &cmd_config,   &cmd_doctor,         &cmd_worker,   &cmd_dispatch,
+    &cmd_status,   &cmd_causes,         &cmd_alerts,   &cmd_rejected,
+    &cmd_page,     &cmd_list,           &cmd_find,     &cmd_tail,
+    &cmd_export,   &cmd_show,           &cmd_preview,  &cmd_retry,
+    &cmd_skip,     &cmd_pause,          &cmd_resume,   &cmd_forward,
+    &cmd_review,   &cmd_variants,       &cmd_outbox,   &cmd_log,
+    &cmd_handlers, &cmd_reconcile,      &cmd_purge,    &cmd_erase,
+    &cmd_sign,     &cmd_send,           &cmd_trigger,  &cmd_check_route,
+    &cmd_selftest, &cmd_completion_row, &cmd_help_row,
 };
 
 /* Each heading of the help, and the first command under it. */
@@ -37,7 +37,7 @@ static const struct {
     const struct cmd *first;
     const char *title;
 } groups[] = {
-    {&cmd_setup, "Installation"},       {&cmd_worker, "Processing"},  {&cmd_status, "Monitoring"},
+    {&cmd_serve, "Installation"},       {&cmd_worker, "Processing"},  {&cmd_status, "Monitoring"},
     {&cmd_list, "Events and messages"}, {&cmd_log, "Administration"}, {&cmd_sign, "Testing"},
     {&cmd_completion_row, "Help"},
 };
@@ -62,17 +62,17 @@ static void usage(FILE *to)
           "    hookonce list       list the latest events\n"
           "    hookonce show ID    see what happened to one event\n"
           "    hookonce retry      retry failed events after a fix\n\n"
-          "To get started, run hookonce setup. All commands follow.\n",
+          "To try it, run hookonce serve; to install it, hookonce setup. All commands:\n",
           to);
     for (size_t i = 0; i < ARRAY_LEN(commands); i++)
         list_command(to, commands[i]);
     fputs("\nSee hookonce COMMAND --help for options, and man hookonce for the reference.\n"
           "Exit codes: 0 success, 1 failure, 2 usage, 3 configuration, 4 database.\n\n"
           "Guides, in share/doc/hookonce/guides under /usr or your installation prefix:\n"
-          "    tutorial, production, concepts, install, container, shared-hosting, providers,\n"
-          "    forwarding, exactly-once, handlers, outbox, operations, dashboard, monitoring,\n"
-          "    database, troubleshooting, sites, responder-pool, tenants, scaling, security,\n"
-          "    upgrading\n",
+          "    quickstart, production, concepts, install, container, shared-hosting,\n"
+          "    providers, forwarding, exactly-once, handlers, outbox, operations,\n"
+          "    dashboard, monitoring, database, troubleshooting, sites, responder-pool,\n"
+          "    tenants, scaling, security, upgrading\n",
           to);
 }
 

@@ -1,0 +1,109 @@
+#include "endpoint.h"
+
+#include "web_server.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { FILE_MAX = 1 << 16, SECRET_BYTES = 16 };
+
+static enum status report_unknown(const char *provider)
+{
+    struct buf why;
+
+    buf_init(&why, CONF_ERROR_MAX);
+    preset_unknown(provider, &why);
+    (void)cmd_fail(ST_USAGE, "%s %s", provider, buf_failed(&why) ? "is unknown" : why.data);
+    buf_release(&why);
+    return ST_USAGE;
+}
+
+/* A space or a control character could add a comment or a line to the configuration. */
+static bool is_one_word(const char *text)
+{
+    while ((unsigned char)*text > ' ')
+        text++;
+    return *text == '\0';
+}
+
+enum status endpoint_check(const struct endpoint_options *options)
+{
+    if (preset_find(options->provider) == NULL)
+        return report_unknown(options->provider);
+    if (options->forward == NULL)
+        return options->once ? cmd_fail(ST_USAGE, "--once needs --forward URL") : ST_OK;
+    if (!conf_is_url(options->forward) || !is_one_word(options->forward))
+        return cmd_fail(ST_USAGE, "--forward must be a URL such as http://127.0.0.1:3000/webhook");
+    return ST_OK;
+}
+
+static enum status read_secret(const char *written, struct buf *secret)
+{
+    const char *variable = conf_env_of(written);
+    const char *value = variable != NULL ? getenv(variable) : written;
+
+    if (conf_file_of(written) != NULL)
+        return cmd_read(conf_file_of(written), secret);
+    if (value == NULL)
+        return cmd_fail(ST_CONF, "--secret: environment variable %s is not set", variable);
+    buf_init_secret(secret, FILE_MAX);
+    buf_text(secret, value);
+    return ST_OK;
+}
+
+/* The secret is kept, because the application is configured with it. Its digits are valid as text,
+ * as hex and as base64, whichever the provider's scheme expects. */
+static enum status generate_secret(const struct state *state, const char *provider,
+                                   struct buf *secret)
+{
+    char name[CONF_NAME_MAX + sizeof(".secret")];
+
+    snprintf(name, sizeof(name), "%s.secret", provider);
+    return state_secret(state, name, strcmp(provider, "stripe") == 0 ? "whsec_" : "", SECRET_BYTES,
+                        secret);
+}
+
+static void format_conf(const struct state *state, const struct endpoint_options *options,
+                        const struct preset *preset, struct buf *out)
+{
+    const char *name = preset->name;
+
+    buf_format(
+        out,
+        "# hookonce serve --provider rewrites this file at every start. For other settings,\n"
+        "# copy it and run hookonce serve --config COPY.\n"
+        "database = file:%s/database\nlog = stderr\nhealthz = on\n"
+        "dashboard_operators = " WEB_SERVER_LOGIN "\n\n"
+        "[endpoint %s]\npath = /webhooks/%s\nprovider = %s\nsecret = file:%s/secret\n",
+        state->directory, name, name, name, state->directory);
+    if (preset->yours != NULL && strstr(preset->yours, "url = ") != NULL)
+        buf_format(out, "url = %s/webhooks/%s\n", options->base_url, name);
+    if (options->forward != NULL)
+        buf_format(out, "forward = %s\n", options->forward);
+    if (options->once)
+        buf_format(out, "\n[sink %s]\nonce = on\n", name);
+}
+
+enum status endpoint_write(const struct state *state, const struct endpoint_options *options,
+                           struct buf *secret)
+{
+    const struct preset *preset = preset_find(options->provider);
+    struct buf database, conf;
+    enum status status = options->secret != NULL ? read_secret(options->secret, secret)
+                                                 : generate_secret(state, preset->name, secret);
+
+    buf_init_secret(&database, FILE_MAX);
+    buf_text(&database, options->database);
+    buf_init_secret(&conf, FILE_MAX);
+    format_conf(state, options, preset, &conf);
+    if (status == ST_OK)
+        status = state_write(state, "secret", secret);
+    if (status == ST_OK)
+        status = state_write(state, "database", &database);
+    if (status == ST_OK)
+        status = state_write(state, ENDPOINT_CONF, &conf);
+    buf_wipe(&database);
+    buf_wipe(&conf);
+    return status;
+}

@@ -1,0 +1,25 @@
+/* endpoint.h: turns the options of serve --provider into a configuration in the state directory.
+ * The file needs no environment variable, so commands in another terminal can read it. */
+#ifndef HOOKONCE_SERVE_ENDPOINT_H
+#define HOOKONCE_SERVE_ENDPOINT_H
+
+#include "state.h"
+
+#define ENDPOINT_CONF "hookonce.conf"
+
+struct endpoint_options {
+    const char *provider;
+    const char *forward, *secret; /* may be NULL */
+    const char *database;         /* a connection string */
+    const char *base_url;
+    bool once;
+};
+
+/* Validates provider, forward and once. Reports a mistake. */
+enum status endpoint_check(const struct endpoint_options *options) MUST_CHECK;
+/* Writes ENDPOINT_CONF, and the files that it names. *secret gets the given or the generated
+ * secret; the caller wipes it. Reports a failure. */
+enum status endpoint_write(const struct state *state, const struct endpoint_options *options,
+                           struct buf *secret) MUST_CHECK;
+
+#endif

@@ -1,0 +1,253 @@
+/* hookonce serve: its options, its preparation, and what it prints at the start. */
+#include "cli/installed.h"
+#include "endpoint.h"
+#include "serve.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { PROVIDER, FORWARD, ONCE, SECRET, DATABASE, PORT, LISTEN, LOGINS, PURGE, RAW_LOG };
+static const struct cmd_option options[] = {
+    [PROVIDER] = {"provider", "NAME", "receive its events, without a configuration file"},
+    [FORWARD] = {"forward", "URL", "forward events to this route of your application"},
+    [ONCE] = {"once", NULL, "require the route to confirm each forward"},
+    [SECRET] = {"secret", "SECRET", "value, env:NAME or file:PATH (default: generated)"},
+    [DATABASE] = {"database", "URL", "database to use (default: a private PostgreSQL)"},
+    [PORT] = {"port", "N", "port on 127.0.0.1; 0: any free one", CMD_NUMBER, "8080", 0, UINT16_MAX},
+    [LISTEN] = {"listen", "ADDRESSES", "also listen on these, such as 0.0.0.0"},
+    [LOGINS] = {"logins", "FILE", "htpasswd file for the dashboard (default: generated)"},
+    [PURGE] = {"purge", "OPTIONS", "run hookonce purge daily with these options"},
+    [RAW_LOG] = {"raw-log", NULL, "print the key=value log instead of readable lines"},
+    {0},
+};
+
+static struct endpoint_options endpoint_of(const struct command *c)
+{
+    return (struct endpoint_options){.provider = c->value[PROVIDER],
+                                     .forward = c->value[FORWARD],
+                                     .secret = c->value[SECRET],
+                                     .database = c->value[DATABASE],
+                                     .once = c->value[ONCE] != NULL};
+}
+
+static enum status serve_check(struct command *c)
+{
+    static const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
+    static char found[CONF_PATH_MAX];
+    const struct endpoint_options endpoint = endpoint_of(c);
+
+    if (endpoint.provider != NULL)
+        return c->config == NULL ? endpoint_check(&endpoint)
+                                 : cmd_fail(ST_USAGE, "use either --provider or --config");
+    for (int i = FORWARD; i <= DATABASE; i++) {
+        if (c->value[i] != NULL)
+            return cmd_fail(ST_USAGE, "--%s needs --provider NAME", options[i].name);
+    }
+    conf_find(&lookup, found);
+    if (c->config == NULL)
+        c->config = found;
+    if (c->config[0] == '\0')
+        return cmd_fail(ST_USAGE, "serve needs --config FILE or a provider, as in: hookonce serve "
+                                  "--provider stripe --forward http://127.0.0.1:3000/webhook");
+    return ST_OK;
+}
+
+/* Looks beside this program as in a build directory, then in an installation and in the archive. */
+static enum status find_program(const char *self, const char *name, char path[CONF_PATH_MAX])
+{
+    snprintf(path, CONF_PATH_MAX, "%.*s/%s", (int)(strrchr(self, '/') - self), self, name);
+    if (access(path, X_OK) == 0 || installed_file("lib/hookonce", name, path) ||
+        installed_file("public_html/cgi-bin", name, path) ||
+        installed_file("public_html/cgi-bin/hookonce", name, path) ||
+        process_find(name, getenv("PATH"), path))
+        return ST_OK;
+    return cmd_fail(ST_IO, "%s was not found: build it with make, or add its directory to PATH",
+                    name);
+}
+
+static enum status find_programs(struct serve *s)
+{
+    if (readlink("/proc/self/exe", s->hookonce, sizeof(s->hookonce) - 1) <= 0)
+        return cmd_fail(ST_IO, "cannot read /proc/self/exe (%s): mount /proc", strerror(errno));
+    if (find_program(s->hookonce, "hookonce.fcgi", s->responder) != ST_OK)
+        return ST_IO;
+    return find_program(s->hookonce, "hookonce-page.cgi", s->dashboard);
+}
+
+/* Links are not resolved, because a configuration may be replaced by changing one. */
+static enum status load_conf(struct serve *s, const char *path)
+{
+    char cwd[CONF_PATH_MAX] = "";
+    enum status status;
+
+    if ((path[0] != '/' && getcwd(cwd, sizeof(cwd)) == NULL) ||
+        snprintf(s->serving.conf, CONF_PATH_MAX, "%s%s%s", cwd, path[0] != '/' ? "/" : "", path) >=
+            CONF_PATH_MAX)
+        return cmd_fail(ST_CONF, "%s: use a shorter, absolute path", path);
+    status = cmd_conf(s->serving.conf, CONF_ALL_SECRETS, &s->conf);
+    return status == ST_OK && conf_section_error(s->conf, 0) != NULL ? ST_CONF : status;
+}
+
+static enum status generate_conf(const struct command *c, struct serve *s, struct buf *secret)
+{
+    struct endpoint_options endpoint = endpoint_of(c);
+    char path[STATE_PATH_MAX];
+    enum status status;
+
+    endpoint.base_url = s->serving.url;
+    if (endpoint.database == NULL)
+        endpoint.database = s->serving.private_database;
+    status = endpoint_write(&s->state, &endpoint, secret);
+    if (status != ST_OK)
+        return status;
+    status = load_conf(s, state_path(&s->state, ENDPOINT_CONF, path));
+    if (status != ST_CONF)
+        return status;
+    return cmd_fail(status,
+                    "that file is generated from the options: correct --secret or --forward, "
+                    "or complete a copy of it and run hookonce serve --config COPY");
+}
+
+/* The private database runs exactly if the configuration names it. */
+static enum status configure(const struct command *c, struct serve *s, struct buf *secret)
+{
+    char *private_url = s->serving.private_database;
+    enum status status;
+
+    snprintf(s->serving.url, sizeof(s->serving.url), "http://127.0.0.1:%d", s->web.port);
+    database_url(&s->state, private_url);
+    status = c->config != NULL ? load_conf(s, c->config) : generate_conf(c, s, secret);
+    if (status != ST_OK)
+        return status;
+    if (strcmp(s->conf->database, private_url) == 0)
+        return database_find(&s->state, &s->database);
+    private_url[0] = '\0';
+    return ST_OK;
+}
+
+/* Another database than the private one may have its own retention, so it is purged only on
+ * request. */
+static enum status plan_purge(struct serve *s, const char *given)
+{
+    char *rest = s->purge_options, *word;
+    int count = 2;
+
+    if (given == NULL && s->serving.private_database[0] == '\0')
+        return ST_OK;
+    s->purge = (struct process){.argv = {s->hookonce, "purge"}};
+    if (snprintf(rest, CONF_PATH_MAX, "%s", given != NULL ? given : "") >= CONF_PATH_MAX)
+        return cmd_fail(ST_USAGE, "--purge is too long");
+    while ((word = strsep(&rest, " \t\r\n")) != NULL) {
+        if (count == PROCESS_ARGS_MAX)
+            return cmd_fail(ST_USAGE, "--purge has too many words");
+        if (word[0] != '\0')
+            s->purge.argv[count++] = word;
+    }
+    return ST_OK;
+}
+
+static enum status prepare(const struct command *c, struct serve *s, struct buf *secret)
+{
+    enum status status = find_programs(s);
+
+    s->raw_log = c->value[RAW_LOG] != NULL;
+    if (status == ST_OK)
+        status = parts_open(&s->parts, &s->state);
+    if (status == ST_OK)
+        status = state_open(&s->state, c->config);
+    if (status == ST_OK)
+        status = web_server_bind(&s->web, (int)c->number[PORT], c->value[LISTEN]);
+    if (status == ST_OK)
+        status = configure(c, s, secret);
+    if (status == ST_OK)
+        status = plan_purge(s, c->value[PURGE]);
+    return status == ST_OK ? web_server_prepare(&s->state, &s->web, c->value[LOGINS]) : status;
+}
+
+/* A secret that the user gave is never printed. */
+static void print_urls(const struct command *c, const struct serve *s, const struct buf *secret)
+{
+    for (int i = 0; i < s->conf->count; i++) {
+        const struct conf_endpoint *e = &s->conf->endpoints[i];
+
+        printf("endpoint   %s%s\n", s->serving.url, conf_has_path(e) ? e->path : "/");
+    }
+    if (secret->len > 0 && c->value[SECRET] == NULL)
+        printf("secret     %s\n", secret->data);
+    if (c->value[FORWARD] != NULL)
+        printf("forward    %s\n", c->value[FORWARD]);
+    printf("dashboard  %s" WEB_SERVER_DASHBOARD "/\n", s->serving.url);
+    if (s->web.password.len > 0)
+        printf("login      " WEB_SERVER_LOGIN ", password %s\n", s->web.password.data);
+    if (s->serving.private_database[0] != '\0')
+        printf("database   %s\n", s->serving.private_database);
+    if (s->conf->log != NULL && strcmp(s->conf->log, "stderr") != 0)
+        printf("log        %s; set log = stderr to see events here\n", s->conf->log);
+}
+
+static enum status run_parts(const struct command *c, struct serve *s, const struct buf *secret)
+{
+    bool found_by_default = serving_applies(&s->serving, NULL);
+    enum status status;
+
+    serving_export(&s->serving);
+    if (!serving_publish(s->state.record_fd, &s->serving))
+        return cmd_fail(ST_IO, "cannot write in %s: %s", s->state.directory, strerror(errno));
+    status = serve_start(s);
+    if (status == ST_OK) {
+        print_urls(c, s, secret);
+        if (!found_by_default)
+            printf("\nOther commands have a configuration or DATABASE_URL of their own here.\n"
+                   "To reach this server, give them --config %s\n",
+                   s->serving.conf);
+        puts("\nWaiting for events. Ctrl-C stops everything.");
+        fflush(stdout);
+        serve_supervise(s);
+    }
+    parts_stop(&s->parts);
+    return s->parts.failed ? ST_IO : status;
+}
+
+/* Otherwise a socket or a lock would take the place of a closed standard stream. */
+static void open_standard_streams(void)
+{
+    int fd;
+
+    do
+        fd = open("/dev/null", O_RDWR);
+    while (fd >= 0 && fd <= STDERR_FILENO);
+    if (fd >= 0)
+        close(fd);
+}
+
+static enum status serve_run(struct command *c)
+{
+    static struct serve s;
+    struct buf secret = {0};
+    enum status status;
+
+    open_standard_streams();
+    status = prepare(c, &s, &secret);
+    if (status == ST_OK)
+        status = run_parts(c, &s, &secret);
+    buf_wipe(&secret);
+    buf_wipe(&s.web.password);
+    conf_free(s.conf);
+    return status == ST_REFUSED ? ST_OK : status; /* stopped while it was starting */
+}
+
+const struct cmd cmd_serve = {
+    .name = "serve",
+    .summary = "run everything in the foreground, and print each event",
+    .text = "Starts lighttpd, the responders, dashboard, worker and dispatcher, and with\n"
+            "--provider a private PostgreSQL in ~/.local/state/hookonce. Needs no root.\n"
+            "While it runs, commands without a configuration of their own use it.",
+    .options = options,
+    .needs = CMD_CONFIG,
+    .check = serve_check,
+    .run = serve_run,
+};
