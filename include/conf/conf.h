@@ -225,6 +225,8 @@ struct conf {
     struct conf_secret written_database; /* only if written as env:NAME or file:PATH */
     bool holds_secret;  /* the file has a literal secret, so it must not be world-readable */
     const char *schema; /* of hookonce's tables; NULL: rely on the search_path */
+    /* What precedes an endpoint's path in its URL; NULL: not given. */
+    const char *base_url;
     struct conf_spool spool;
     struct conf_alerts alerts;
     bool healthz;

@@ -245,6 +245,15 @@ const char *conf_mode_name(enum conf_mode mode)
 static const struct conf_word livemodes[] = {{"both", -1}, {"true", 1}, {"false", 0}, {"on", 1},
                                              {"off", 0},   {"yes", 1},  {"no", 0},    {NULL, 0}};
 
+static const char *check_base_url(const char *value)
+{
+    const char *host = conf_is_url(value) ? strstr(value, "://") + 3 : "";
+
+    return strcspn(host, ":/") > 0 && strpbrk(host, " \t?#@") == NULL
+               ? NULL
+               : "must be a URL such as https://example.org, without a login or a query";
+}
+
 const struct conf_key conf_main_keys[] = {
     {CONF_GLOBAL, "database", .set = set_database, .show = show_database, .repeats = true,
      .raw = true, .hashes = true, .help = "connection string, such as postgresql:///billing"},
@@ -268,6 +277,8 @@ const struct conf_key conf_main_keys[] = {
     {CONF_GLOBAL, "dashboard_operators", CONF_TEXT, IN_CONF(dashboard_operators),
      .alias = "page_operators", .prints_alias = true,
      .help = "users with write access to the dashboard, such as anna ben"},
+    {CONF_GLOBAL, "base_url", CONF_TEXT, IN_CONF(base_url), .check = check_base_url,
+     .help = "what precedes an endpoint's path in its URL, such as https://example.org"},
     {CONF_GLOBAL, "spool", CONF_TEXT, IN_CONF(spool.written),
      .help = "directory for deliveries during a database outage, or env:NAME"},
     {CONF_GLOBAL, "spool_max_size", CONF_SIZE, IN_CONF(spool.max_size), "256M", 1024, LONG_MAX,

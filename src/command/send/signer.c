@@ -322,12 +322,21 @@ static enum status adopt_signed_url(struct signer *signer, const char *url)
     return buf_failed(&signer->route_url) || buf_failed(&signer->route_headers) ? ST_NOMEM : ST_OK;
 }
 
+static void write_endpoint_url(const struct signer *signer, struct buf *url)
+{
+    const char *base = signer->conf->base_url != NULL ? signer->conf->base_url : "http://127.0.0.1";
+    size_t len = strlen(base);
+
+    buf_add(url, base, len - (base[len - 1] == '/'));
+    buf_text(url, signer->path);
+}
+
 enum status signer_target_url(struct signer *signer, const char *given, struct buf *url)
 {
     if (given != NULL)
         buf_text(url, given);
     else if (signer->path != NULL)
-        buf_format(url, "http://127.0.0.1%s", signer->path);
+        write_endpoint_url(signer, url);
     else
         return cmd_fail(ST_USAGE, "no target URL: use --url URL");
     if (signer->policy.url == NULL)
