@@ -217,6 +217,8 @@ static void link_sink(struct conf_reader *r, struct conf_endpoint *e, int n)
         sink->forwarded = e;
     if (sink->type == SINK_UNSET && sink->command == NULL)
         sink->type = SINK_HTTP;
+    if (sink->lines[conf_key_find(CONF_SINK, "once")] == 0)
+        sink->once = e->forwards.once;
     if (sink->wrong != NULL)
         conf_error(r, written->line, "cannot forward to sink \"%s\": %s", sink->name, sink->wrong);
 }
@@ -251,6 +253,9 @@ void conf_link_forwards(struct conf_reader *r)
         r->target = (struct conf_target){.conf = conf, .endpoint = e};
         for (int n = 0; n < e->forwards.count && !conf->starved; n++)
             link_sink(r, e, n);
+        if (e->forwards.once && e->forwards.count == 0)
+            conf_error(r, e->lines[conf_key_find(CONF_ENDPOINT, "once")],
+                       "once applies only to forwarded events: add forward = URL, or remove it");
     }
     for (int i = 0; i < conf->sink_count && !conf->starved; i++) {
         r->target = (struct conf_target){.conf = conf, .sink = &conf->sinks[i]};

@@ -476,6 +476,8 @@ static const struct conf_word signed_urls[] = {
 const struct conf_key conf_forward_keys[] = {
     {CONF_ENDPOINT, "forward", .repeats = true, .set = set_forward, .show = show_forward,
      .help = "URL or sink that receives the endpoint's events"},
+    {CONF_ENDPOINT, "once", CONF_SWITCH, IN_ENDPOINT(forwards.once), "off", .of_forward = true,
+     .wrong = "must be on or off", .help = "the application must confirm each forward"},
     {CONF_ENDPOINT, "builtin_handlers", CONF_SWITCH, IN_ENDPOINT(builtin_handlers), "on",
      .of = OF_STRIPE, .wrong = "must be on or off", .help = "run the built-in invoice handlers"},
     {CONF_SINK, "when", .of_forward = true, .repeats = true, .set = set_when, .show = show_when,

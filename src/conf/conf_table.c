@@ -82,11 +82,23 @@ int *conf_lines_of(const struct conf_target *t)
                                : t->conf->lines;
 }
 
+/* Returns whether one of an endpoint's forwards has no section that would show its settings. */
+static bool has_implicit_sink(const struct conf_endpoint *e)
+{
+    for (int i = 0; i < e->forwards.count; i++) {
+        if (e->forwards.sinks[i]->implicit)
+            return true;
+    }
+    return false;
+}
+
 /* Returns whether a key applies to the target. */
 static bool key_applies(const struct conf_key *key, const struct conf_target *t)
 {
     const struct scheme *scheme;
 
+    if (key->of_forward && t->endpoint != NULL)
+        return conf_given(t->endpoint, key->name) || has_implicit_sink(t->endpoint);
     if (key->of_forward)
         return t->sink != NULL && t->sink->forwarded != NULL;
     if (key->of_spool)

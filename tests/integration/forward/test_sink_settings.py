@@ -45,6 +45,15 @@ class UrlSection(Settings):
         self.to_url("timeout = 1m", "rate = 100/s", "header = Host: shop.example", "header = X-Forwarded-Proto: https")
         self.assertEqual([(r.headers["Host"], r.headers["X-Forwarded-Proto"]) for r in self.dispatch()], [("shop.example", "https")])
 
+    def test_once_of_an_endpoint_is_the_default_of_its_forwards(self):
+        self.configure("%sonce = on\nforward = %s\nforward = named\nforward = plain\n%s%s"
+                       % (STRIPE, self.app.url, self.sink("named"), self.sink("plain", "once = off")))
+        self.assertIn("once = on\n", self.cli("config").split("[sink")[0])
+        self.deliver(event("evt_1"))
+        self.dispatch()  # the application confirms nothing
+        self.assertEqual(self.db.one("SELECT string_agg(sink || ' ' || state, ', ' ORDER BY sink) FROM hookonce_forwards"),
+                         "billing resting, named resting, plain processed")
+
     def test_equivalent_forms_print_and_load(self):
         url, secret = self.app.url, self.files / "secret"
         secret.touch(0o600)
@@ -66,7 +75,8 @@ class UrlSection(Settings):
         forward = "forward = %s\n" % self.app.url
         for text, error in (
                 *((forward + line, "move this line to a section [sink billing]")
-                  for line in ("timeout = 1m", "header = Host: shop.example", "rate = 1/s", "ca_file = /ca.pem", "once = on")),
+                  for line in ("timeout = 1m", "header = Host: shop.example", "rate = 1/s", "ca_file = /ca.pem")),
+                ("once = on", "add forward = URL"), (forward + "once = twice", "once must be on or off"),
                 ("timeout = 1m\nforward = app\n" + self.sink("app"), "move this line to a section [sink app]"),
                 ("timeout = 1m", 'unknown key "timeout"'), ("header = Host: shop.example", "the name of a header"),
                 (forward + self.sink("billing"), "remove its type, url and command; or write forward = billing"),
