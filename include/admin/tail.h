@@ -1,6 +1,7 @@
-/* tail.h: reports new events, and the changes of unfinished ones, by polling. All state is in the
- * client, so a poll may follow a failed one, on any connection. Memory grows with the unfinished
- * events and those of the last minute. These functions set the session's deadline. */
+/* tail.h: reports new events, the changes of unfinished ones, duplicates and error responses, by
+ * polling. All state is in the client, so a poll may follow a failed one, on any connection. Memory
+ * grows with the unfinished events and those of the last minute. These functions set the session's
+ * deadline. */
 #ifndef HOOKONCE_ADMIN_TAIL_H
 #define HOOKONCE_ADMIN_TAIL_H
 
@@ -8,10 +9,22 @@
 
 struct tail;
 
-/* The visitor gets rows without payloads. db and the filter's texts must outlive the tail. Returns
- * NULL without memory. */
+/* The columns of a group of responses. */
+enum { TAIL_AT, TAIL_ENDPOINT, TAIL_STATUS, TAIL_REASON, TAIL_ADDED, TAIL_ERROR, TAIL_TOTALS };
+
+/* An event is a row of an export, without its payload. time is when it arrived, or else when the
+ * change was seen. The last two functions may be NULL. */
+struct tail_visitor {
+    enum status (*event)(const struct db_rows *rows, int row, const char *time);
+    enum status (*duplicates)(const struct db_rows *rows, int row, const char *time, int64_t count);
+    /* Rejections, failures, and duplicates of older events. They are known only from the counts
+     * that responders write about once a minute, so only the filter's endpoint can select them. */
+    enum status (*responses)(const struct db_rows *rows, int row, int64_t count);
+};
+
+/* db and the filter's texts must outlive the tail. Returns NULL without memory. */
 struct tail *tail_new(struct db *db, const struct events_filter *filter,
-                      const struct export_visitor *visitor) MUST_CHECK;
+                      const struct tail_visitor *visitor) MUST_CHECK;
 void tail_free(struct tail *tail);
 
 /* Records the state of the stored events, and reports them if the filter has a start time. */

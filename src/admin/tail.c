@@ -7,39 +7,48 @@
 
 #include "common/clock.h"
 #include "common/text.h"
+#include "conf/conf.h"
 
+#include <inttypes.h>
 #include <json-c/json_object.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 enum { POLL_LIMIT_MS = 60000 };
 
-extern const char tail_probe_sql[], tail_checksums_sql[], tail_changed_events_sql[];
+extern const char tail_probe_sql[], tail_checksums_sql[], tail_changed_events_sql[],
+    tail_responses_sql[];
 enum { PROBE_COMMITS, PROBE_OLDEST_XID, PROBE_NEXT_XID, PROBE_TIME };
 
 struct tail {
     struct db *db;
     struct events_filter filter;
-    struct export_visitor visitor;
-    struct json_object *known;         /* the watched events: key to last seen state */
-    struct db_rows *probe, *checksums; /* of the last successful poll; NULL before the first */
-    char horizon[TEXT_TIME_MAX];       /* in UTC and ISO 8601, so it sorts as text */
-    char next_horizon[TEXT_TIME_MAX];  /* valid once all transactions before next_xid have ended */
+    struct tail_visitor visitor;
+    struct json_object *known; /* the watched events: key to "DELIVERIES STATE", as last seen */
+    /* For each section, the duplicates that were reported but are not yet in the counts. */
+    struct json_object *uncounted;
+    struct db_rows *probe, *checksums, *responses; /* of the last successful poll, or NULL */
+    char horizon[TEXT_TIME_MAX];                   /* in UTC and ISO 8601, so it sorts as text */
+    char next_horizon[TEXT_TIME_MAX]; /* valid once all transactions before next_xid have ended */
     int64_t next_xid;
 };
 
 struct tail *tail_new(struct db *db, const struct events_filter *filter,
-                      const struct export_visitor *visitor)
+                      const struct tail_visitor *visitor)
 {
     struct tail *tail = malloc(sizeof(*tail));
 
     if (tail == NULL)
         return NULL;
-    *tail = (struct tail){
-        .db = db, .filter = *filter, .visitor = *visitor, .known = json_object_new_object()};
-    if (tail->known != NULL)
+    *tail = (struct tail){.db = db,
+                          .filter = *filter,
+                          .visitor = *visitor,
+                          .known = json_object_new_object(),
+                          .uncounted = json_object_new_object()};
+    if (tail->known != NULL && tail->uncounted != NULL)
         return tail;
-    free(tail);
+    tail_free(tail);
     return NULL;
 }
 
@@ -48,6 +57,8 @@ void tail_free(struct tail *tail)
     if (tail == NULL)
         return;
     json_object_put(tail->known);
+    json_object_put(tail->uncounted);
+    db_rows_free(tail->responses);
     db_rows_free(tail->probe);
     db_rows_free(tail->checksums);
     free(tail);
@@ -55,7 +66,6 @@ void tail_free(struct tail *tail)
 
 static void join_columns(const struct db_rows *rows, int row, const int columns[3], struct buf *out)
 {
-    buf_init(out, INT32_MAX);
     for (int i = 0; i < 3; i++) {
         const char *value = db_value(rows, row, columns[i]);
 
@@ -63,38 +73,88 @@ static void join_columns(const struct db_rows *rows, int row, const int columns[
     }
 }
 
-static enum status store_state(struct tail *tail, const char *key, const char *state)
+/* Takes ownership of the value, which is NULL if it could not be allocated. */
+static enum status store(struct json_object *map, const char *key, struct json_object *value)
 {
-    struct json_object *value = json_object_new_string(state);
-
-    if (value != NULL && json_object_object_add(tail->known, key, value) == 0)
+    if (value != NULL && json_object_object_add(map, key, value) == 0)
         return ST_OK;
     json_object_put(value);
     return ST_NOMEM;
 }
 
+struct change {
+    bool arrived; /* the event is new, and has had one attempt at most */
+    bool state;
+    int64_t duplicates;
+};
+
+static bool same_state(const char *a, const char *b)
+{
+    return strcmp(a + strcspn(a, " "), b + strcspn(b, " ")) == 0;
+}
+
 /* Compares an event with its last seen state. Forgets it once it is no longer watched. */
-static enum status track(struct tail *tail, const struct db_rows *rows, int row, bool *changed)
+static enum status track(struct tail *tail, const struct db_rows *rows, int row,
+                         struct change *change)
 {
     const char *received = db_value(rows, row, EXPORT_RECEIVED);
-    bool watched = db_value(rows, row, EXPORT_PROCESSED) == NULL ||
-                   (received != NULL && strcmp(received, tail->horizon) >= 0);
+    bool recent = received != NULL && strcmp(received, tail->horizon) >= 0;
+    bool watched = recent || db_value(rows, row, EXPORT_PROCESSED) == NULL;
+    int64_t deliveries = db_number(rows, row, EXPORT_DELIVERIES);
     struct buf key, state;
     enum status status = ST_NOMEM;
 
+    buf_init(&key, INT32_MAX);
+    buf_init(&state, INT32_MAX);
+    buf_format(&state, "%" PRId64 " ", deliveries);
     join_columns(rows, row, (const int[]){EXPORT_PROVIDER, EXPORT_ENDPOINT, EXPORT_EVENT}, &key);
     join_columns(rows, row, (const int[]){EXPORT_STATE, EXPORT_ATTEMPTS, EXPORT_ERROR}, &state);
     if (!buf_failed(&key) && !buf_failed(&state)) {
         const char *last = json_object_get_string(json_object_object_get(tail->known, key.data));
 
-        *changed = last == NULL ? watched : strcmp(last, state.data) != 0;
-        status = watched && *changed ? store_state(tail, key.data, state.data) : ST_OK;
+        change->arrived = last == NULL && recent && db_number(rows, row, EXPORT_ATTEMPTS) <= 1;
+        change->state = last == NULL ? watched : !same_state(last, state.data);
+        change->duplicates = recent ? deliveries - (last == NULL ? 1 : strtoll(last, NULL, 10)) : 0;
+        status = watched ? store(tail->known, key.data, json_object_new_string(state.data)) : ST_OK;
         if (!watched)
             json_object_object_del(tail->known, key.data);
     }
     buf_release(&key);
     buf_release(&state);
     return status;
+}
+
+/* Changes an endpoint's number of uncounted duplicates. *shortfall: how far it would go below 0. */
+static enum status adjust_uncounted(struct tail *tail, const char *endpoint, int64_t by,
+                                    int64_t *shortfall)
+{
+    char section[CONF_ENDPOINT_MAX + 1];
+    int64_t number;
+
+    snprintf(section, sizeof(section), "%.*s", (int)strcspn(endpoint, "/"), endpoint);
+    number = json_object_get_int64(json_object_object_get(tail->uncounted, section)) + by;
+    *shortfall = number < 0 ? -number : 0;
+    return store(tail->uncounted, section, json_object_new_int64(number + *shortfall));
+}
+
+static enum status report_event(struct tail *tail, const struct db_rows *rows, int row,
+                                const struct change *change)
+{
+    const time_t seconds = clock_wall();
+    char now[TEXT_TIME_MAX];
+    enum status status = ST_OK;
+    int64_t none;
+    struct tm utc;
+
+    strftime(now, sizeof(now), "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&seconds, &utc));
+    if (change->state)
+        status = tail->visitor.event(rows, row,
+                                     change->arrived ? db_value(rows, row, EXPORT_RECEIVED) : now);
+    if (status != ST_OK || change->duplicates <= 0 || tail->visitor.duplicates == NULL)
+        return status;
+    status =
+        adjust_uncounted(tail, db_value(rows, row, EXPORT_ENDPOINT), change->duplicates, &none);
+    return status == ST_OK ? tail->visitor.duplicates(rows, row, now, change->duplicates) : status;
 }
 
 /* The columns of tail_checksums_sql, and the one that tail_changed_events_sql adds to an export's.
@@ -147,20 +207,66 @@ static enum status keep_rows(enum status status, struct db_rows **kept, struct d
     return status;
 }
 
-static enum status report_changes(struct tail *tail)
+static enum status report_events(struct tail *tail)
 {
     struct db_rows *checksums = NULL, *events = NULL;
     enum status status = fetch_changes(tail, &checksums, &events);
 
     for (int row = 0; status == ST_OK && events != NULL && row < db_rows_count(events); row++) {
-        bool changed = false;
+        struct change change = {0};
 
-        status = track(tail, events, row, &changed);
-        if (status == ST_OK && changed && tail->probe != NULL && db_true(events, row, MATCHES))
-            status = tail->visitor.row(tail->visitor.self, events, row);
+        status = track(tail, events, row, &change);
+        if (status == ST_OK && tail->probe != NULL && db_true(events, row, MATCHES))
+            status = report_event(tail, events, row, &change);
     }
     db_rows_free(events);
     return keep_rows(status, &tail->checksums, checksums);
+}
+
+/* *rows stays NULL if responses are not reported, or if the role may not read their counts. */
+static enum status fetch_responses(struct tail *tail, struct db_rows **rows)
+{
+    const struct events_filter *f = &tail->filter;
+    struct db_params params = {0};
+    enum status status;
+
+    if (tail->visitor.responses == NULL || f->type != NULL || f->state != NULL || f->cause != NULL)
+        return ST_OK;
+    db_text(&params, f->endpoint);
+    db_text(&params, tail->responses == NULL ? NULL : db_value(tail->responses, 0, TAIL_TOTALS));
+    status = view_query(tail->db, tail_responses_sql, &params, rows);
+    if (status != ST_DB_SCHEMA)
+        return status;
+    tail->visitor.responses = NULL;
+    return ST_OK;
+}
+
+static enum status report_responses(struct tail *tail, const struct db_rows *rows)
+{
+    enum status status = ST_OK;
+
+    for (int row = 1; status == ST_OK && row < db_rows_count(rows); row++) {
+        int64_t count = db_number(rows, row, TAIL_ADDED);
+
+        if (db_number(rows, row, TAIL_STATUS) < 400)
+            status = adjust_uncounted(tail, db_value(rows, row, TAIL_ENDPOINT), -count, &count);
+        if (status == ST_OK && count > 0)
+            status = tail->visitor.responses(rows, row, count);
+    }
+    return status;
+}
+
+/* The counts are read first and reported last, so a duplicate is seen in its event before them. */
+static enum status report_changes(struct tail *tail)
+{
+    struct db_rows *responses = NULL;
+    enum status status = fetch_responses(tail, &responses);
+
+    if (status == ST_OK)
+        status = report_events(tail);
+    if (status == ST_OK && responses != NULL && tail->responses != NULL)
+        status = report_responses(tail, responses);
+    return keep_rows(status, &tail->responses, responses);
 }
 
 /* Moves the horizon forward once the transactions that might precede the next one have ended. Call
@@ -200,10 +306,11 @@ enum status tail_poll(struct tail *tail)
 static enum status report_stored(void *self, const struct db_rows *rows, int row)
 {
     struct tail *tail = self;
-    bool changed;
-    enum status status = track(tail, rows, row, &changed);
+    struct change change;
+    enum status status = track(tail, rows, row, &change);
 
-    return status == ST_OK ? tail->visitor.row(tail->visitor.self, rows, row) : status;
+    return status == ST_OK ? tail->visitor.event(rows, row, db_value(rows, row, EXPORT_RECEIVED))
+                           : status;
 }
 
 enum status tail_start(struct tail *tail)

@@ -44,3 +44,20 @@ SELECT ARRAY(TABLE sums), array_agg(DISTINCT split_part(entry, ':', 1))
                LATERAL :event_of_receipt AS e) AS e
  WHERE :event_scope
  ORDER BY received_at, event_id, endpoint
+
+-- name: tail_responses
+-- The rejections, failures and duplicates that responders have counted since the previous call. $1: an endpoint, or NULL;
+-- $2: the previous totals. The columns are TAIL_* of tail.h. The first row has only the new totals.
+WITH counted AS (
+  SELECT concat_ws(' ', date_part('epoch', hour), endpoint, status, reason) AS key, endpoint, status, reason,
+         sum(answers) AS total, max(last_at) AS last_at, (array_agg(last_error ORDER BY last_at DESC))[1] AS error
+    FROM webhook_answers
+   WHERE hour >= now() - interval '2 hours' AND (status >= 400 OR reason = 'duplicate') AND :endpoint_filter
+   GROUP BY hour, endpoint, status, reason
+)
+SELECT to_char(last_at AT TIME ZONE 'UTC', :iso_time_format), endpoint, status, reason, added, error, NULL AS totals
+  FROM counted, LATERAL (SELECT total - coalesce(($2::jsonb ->> key)::bigint, 0)) AS difference (added)
+ WHERE added > 0
+UNION ALL
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, jsonb_object_agg(key, total) FROM counted
+ ORDER BY 1 NULLS FIRST

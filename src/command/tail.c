@@ -1,17 +1,19 @@
 #include "admin/tail.h"
 #include "admin/states.h"
+#include "cli/activity.h"
 #include "common/clock.h"
-#include "common/text.h"
 #include "filter_options.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 /* A pause is at least PAUSE_FACTOR times as long as the poll before it, to limit the load. */
-enum { PAUSE_MIN_MS = 500, PAUSE_MAX_MS = 5000, PAUSE_FACTOR = 4, CELL_MAX = 4096 };
+enum { PAUSE_MIN_MS = 500, PAUSE_MAX_MS = 5000, PAUSE_FACTOR = 4 };
 
 enum { JSON = FILTER_OPTION_COUNT };
 static const struct cmd_option options[] = {
@@ -28,7 +30,7 @@ static enum status end_line(const char *rest)
     return errno == EPIPE ? ST_IO : cmd_fail(ST_IO, "standard output: %s", strerror(errno));
 }
 
-static enum status print_json(void *self UNUSED, const struct db_rows *rows, int row)
+static enum status print_json(const struct db_rows *rows, int row, const char *time UNUSED)
 {
     struct buf line;
     enum status status = ST_NOMEM;
@@ -41,31 +43,54 @@ static enum status print_json(void *self UNUSED, const struct db_rows *rows, int
     return status;
 }
 
-static void print_cell(const char *text, int width)
+static void begin_event(const struct db_rows *rows, int row, const char *time, const char *result)
 {
-    char clean[CELL_MAX];
-
-    text_clean(clean, sizeof(clean), text, sizeof(clean), 0);
-    printf("  %-*s", width, clean);
+    activity_event(time, result, db_value(rows, row, EXPORT_ENDPOINT),
+                   db_value(rows, row, EXPORT_TYPE), db_value(rows, row, EXPORT_EVENT));
 }
 
-static enum status print_line(void *self UNUSED, const struct db_rows *rows, int row)
+static enum status print_event(const struct db_rows *rows, int row, const char *time)
 {
-    const char *received = db_value(rows, row, EXPORT_RECEIVED);
     const char *error = db_value(rows, row, EXPORT_ERROR);
-    char time[TEXT_TIME_MAX];
 
-    fputs(received == NULL ? "-" : text_time(received, time), stdout);
-    print_cell(states_label(db_value(rows, row, EXPORT_STATE)), 13);
-    print_cell(db_value(rows, row, EXPORT_ENDPOINT), 10);
-    print_cell(db_value(rows, row, EXPORT_TYPE), 24);
-    print_cell(db_value(rows, row, EXPORT_EVENT), 0);
+    begin_event(rows, row, time, states_label(db_value(rows, row, EXPORT_STATE)));
     if (db_number(rows, row, EXPORT_ATTEMPTS) > 1)
-        printf("  attempt %s", db_value(rows, row, EXPORT_ATTEMPTS));
+        activity_detail("attempt ", db_value(rows, row, EXPORT_ATTEMPTS));
     if (error != NULL)
-        print_cell(view_label(error), 0);
+        activity_detail("", view_label(error));
     return end_line("\n");
 }
+
+static enum status end_with_count(int64_t count)
+{
+    if (count > 1)
+        printf("  %" PRId64 " times", count);
+    return end_line("\n");
+}
+
+static enum status print_duplicates(const struct db_rows *rows, int row, const char *time,
+                                    int64_t count)
+{
+    begin_event(rows, row, time, "duplicate");
+    return end_with_count(count);
+}
+
+static enum status print_responses(const struct db_rows *rows, int row, int64_t count)
+{
+    const char *time = db_value(rows, row, TAIL_AT), *endpoint = db_value(rows, row, TAIL_ENDPOINT);
+    int http = (int)db_number(rows, row, TAIL_STATUS);
+
+    if (http < 400)
+        activity_event(time, "duplicate", endpoint, NULL, "an earlier event");
+    else
+        activity_error(time, endpoint, http, db_value(rows, row, TAIL_REASON));
+    activity_detail("", db_value(rows, row, TAIL_ERROR));
+    return end_with_count(count);
+}
+
+/* Scripts take each line of JSON for a new state of an event. */
+static const struct tail_visitor as_json = {.event = print_json};
+static const struct tail_visitor as_text = {print_event, print_duplicates, print_responses};
 
 /* Waits until the next poll. Returns false as soon as standard output has no reader. */
 static bool pause_after(int64_t poll_ms)
@@ -112,8 +137,7 @@ static void on_stop(int sig UNUSED)
 static enum status tail_run(struct command *c)
 {
     const struct events_filter filter = filter_options_read(c);
-    const struct export_visitor printer = {.row = c->value[JSON] != NULL ? print_json : print_line};
-    struct tail *tail = tail_new(c->db, &filter, &printer);
+    struct tail *tail = tail_new(c->db, &filter, c->value[JSON] != NULL ? &as_json : &as_text);
     enum status status = tail == NULL ? ST_NOMEM : filter_options_check(c);
 
     signal(SIGINT, on_stop);
@@ -131,7 +155,7 @@ static enum status tail_run(struct command *c)
 
 const struct cmd cmd_tail = {
     .name = "tail",
-    .summary = "print events as they arrive and change state",
+    .summary = "print events, duplicates and rejections as they happen",
     .text = "--since prints the stored events first; --until exits at that time.",
     .options = options,
     .needs = CMD_URL | CMD_DB | CMD_PERIOD,

@@ -1,4 +1,5 @@
 """hookonce tail reports every event once, and each change of its state."""
+import datetime
 import itertools
 import json
 import select
@@ -73,6 +74,24 @@ class Tail(hook.Case):
         self.start("--json", "--since", "2h")
         self.db.sql("UPDATE outbox SET published_at = now(), delivered_to = '{app}'")
         self.assertEqual(self.printed(), [("evt_1", "waiting"), ("evt_1", "processed")])
+
+    @hook.slow
+    def test_rejections_duplicates_and_the_time_of_an_attempt(self):
+        count = "INSERT INTO webhook_answers (hour, endpoint, process, status, reason, answers, last_at) VALUES (now(), '%s', 'p', %d, '%s', %d, now())"
+        self.db.sql(insert(**QUEUED) + ";" + count % ("shop", 400, "before_the_start", 1))
+        began = datetime.datetime.now().replace(microsecond=0)
+        self.start()
+        self.db.sql("UPDATE webhook_inbox SET attempts = 2, last_error = 'boom'")
+        self.assertGreaterEqual(datetime.datetime.fromisoformat(self.line()[:19]), began)
+        self.assertAnswer(self.cgi(hook.paid("evt_new")), 200)
+        self.assertEqual(self.line().split()[2:], ["processed", "billing", "invoice.paid", "evt_new"])
+        self.assertAnswer(self.cgi(hook.paid("evt_new")), 200)
+        self.assertEqual(self.line().split()[2:], ["duplicate", "billing", "invoice.paid", "evt_new"])
+        self.assertAnswer(hook.cgi(hook.environment(self.db), hook.signed(b"{}", "whsec_wrong"), b"{}"), 400)
+        self.assertEqual(self.line().split()[2:], ["rejected", "billing", "400", "signature_mismatch"])
+        self.assertEqual(self.db.count("webhook_answers", "reason = 'duplicate'"), 1, "counted now, and not printed again")
+        self.db.sql(count % ("billing", 200, "duplicate", 3))
+        self.assertEqual(self.line().split()[2:], "duplicate billing - an earlier event 3 times".split())
 
     def test_text_cannot_drive_the_terminal(self):
         self.db.sql(insert(event_type=r"E'a\033[2J\nb'", attempts="2", last_error="'boom'", **QUEUED))
