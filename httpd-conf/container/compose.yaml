@@ -13,9 +13,11 @@ services:
       # The password is not part of the URL, where special characters would need escaping.
       DATABASE_URL: postgresql://hookonce@database/hookonce
       PGPASSWORD: ${POSTGRES_PASSWORD:?set it in .env}
+      # The volume below outlives the container, so deliveries may be acknowledged from it.
+      HOOKONCE_SPOOL: ${HOOKONCE_SPOOL:-on}
     ports:
       # Only this computer can connect. Providers reach it through a reverse proxy with TLS, or a tunnel.
-      - 127.0.0.1:8080:8080
+      - 127.0.0.1:8080:${PORT:-8080}
     volumes:
       - spool:/var/lib/hookonce
     # Reports identify the spool by its host, so a new container keeps the name.
@@ -37,6 +39,8 @@ services:
     restart: unless-stopped
     # Time for a slow handler or forward to finish.
     stop_grace_period: 60s
+    # Every request is logged, and Docker's default driver does not rotate.
+    logging: {driver: local}
     read_only: true
     tmpfs: [/tmp]
     cap_drop: [ALL]
@@ -56,6 +60,9 @@ services:
       start_period: 60s
     restart: unless-stopped
     stop_grace_period: 60s
+    logging: {driver: local}
+    # Parallel queries on large tables can exceed Docker's default of 64 MB.
+    shm_size: 256mb
 
 volumes:
   spool:

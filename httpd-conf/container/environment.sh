@@ -4,6 +4,7 @@
 
 runtime=/tmp/hookonce-container-$EUID
 spool=/var/lib/hookonce/spool
+export XDG_STATE_HOME=$runtime # for hookonce serve, and the commands that look for it
 
 # Exits with hookonce's status for an invalid configuration.
 fail() {
@@ -38,6 +39,18 @@ read_variable_files() {
     done
 }
 
+# libpq trusts no CA by default. Only verify-full gets the system's: with a CA file, sslmode=require
+# would begin to verify too, and verify-ca would accept anybody's certificate.
+trust_system_cas() {
+    [[ ${DATABASE_URL:-} == *sslmode=verify-full* || (${PGSSLMODE:-} == verify-full && ${DATABASE_URL:-} != *sslmode=*) ]] || return 0
+    [ -e ~/.postgresql/root.crt ] || export PGSSLROOTCERT=${PGSSLROOTCERT:-/etc/ssl/certs/ca-certificates.crt}
+}
+
+read_variables() {
+    read_variable_files
+    trust_system_cas
+}
+
 has_own_configuration() {
     [[ -n ${HOOKONCE_CONF:-} || -e /etc/hookonce.conf ]]
 }
@@ -48,7 +61,13 @@ require() {
 
 # check NAME PATTERN DESCRIPTION: for values that are written into a file, where they must not add syntax.
 check() {
-    [[ -z ${!1:-} || ${!1} =~ ^$2$ ]] || fail "$1 must be $3"
+    local value=${!1:-} shown hint=
+    [[ -n $value && ! $value =~ ^$2$ ]] || return 0
+    shown=", not [${value//[^[:print:]]/?}]"
+    [[ $value != *[/@]* ]] || shown= # a URL may have credentials
+    [[ $value != [\"\'[:space:]]* && $value != *[[:space:]] ]] ||
+        hint=": remove the quotes and spaces around every value, because docker run keeps them"
+    fail "$1 must be $3$shown$hint"
 }
 
 check_variables() {
@@ -57,17 +76,24 @@ check_variables() {
     require DATABASE_URL "a connection string, such as postgresql://hookonce@database/hookonce"
     check HOOKONCE_PROVIDER '[A-Za-z0-9_-]+' "one of the names that hookonce providers lists"
     check HOOKONCE_ENDPOINT '[A-Za-z0-9_-]{1,40}' "1 to 40 letters, digits, hyphens and underscores"
+    check HOOKONCE_SPOOL '(on|off)' "on or off"
     check HOOKONCE_URL 'https?://[^[:space:]]+' "a URL that begins with https:// or http:// and has no spaces"
     check HOOKONCE_FORWARD 'https?://[^[:space:]]+' "a URL that begins with https:// or http:// and has no spaces"
 }
 
+# Acknowledging from a disk that ends with the container loses events, so the operator must declare that
+# it lasts. A spool that an earlier container has left proves the same, and is replayed in any case.
 print_configuration() {
-    local provider=${HOOKONCE_PROVIDER,,}
-    printf '%s\n' "database = env:DATABASE_URL" "spool = $spool" "healthz = on" \
+    local provider=${HOOKONCE_PROVIDER,,} spools=off
+    if [[ ${HOOKONCE_SPOOL:-} == on || -d $spool ]]; then
+        echo "spool = $spool"
+        spools=${HOOKONCE_SPOOL:-on}
+    fi
+    printf '%s\n' "database = env:DATABASE_URL" "healthz = on" \
         "dashboard_operators = admin" "" "[endpoint ${HOOKONCE_ENDPOINT:-$provider}]" "path = /webhooks/$provider" \
         "provider = $provider" "secret = env:HOOKONCE_SECRET"
     # Supabase treats the response as a decision, which a spooled delivery cannot give.
-    [ "$provider" = supabase ] || echo "spool = on"
+    [ "$provider" = supabase ] || echo "spool = $spools"
     [ -z "${HOOKONCE_URL:-}" ] || echo "url = $HOOKONCE_URL"
     [ -z "${HOOKONCE_FORWARD:-}" ] || echo "forward = env:HOOKONCE_FORWARD"
     [ -z "${HOOKONCE_ALERT_WEBHOOK:-}" ] ||

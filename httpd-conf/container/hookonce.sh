@@ -4,7 +4,7 @@
 set -euo pipefail
 # shellcheck source=httpd-conf/container/environment.sh
 . /usr/local/lib/hookonce/container/environment.sh
-read_variable_files
+read_variables
 if ! has_own_configuration && [ -n "${HOOKONCE_PROVIDER:-}" ]; then
     use_generated_configuration
 fi

@@ -1,13 +1,19 @@
 #include "healthz.h"
 
 #include "common/clock.h"
+#include "common/digest.h"
 #include "postgres/db.h"
 #include "sites/breaker.h"
 #include "store_or_spool.h"
 
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 enum {
+    MARKER_MAX = CONF_PATH_MAX + 16,
     PING_MS = 5000,
     PING_WITH_SPOOL_MS = 1000, /* "spooling" must arrive before the load balancer times out */
 };
@@ -41,16 +47,51 @@ static enum status ping_database(struct site *site, int timeout_ms)
     return status;
 }
 
+/* Under hookonce serve, the spool counts as healthy only after the same connection settings have
+ * worked once. Otherwise a container with a wrong password would replace one that works. A file in
+ * the spool remembers that across restarts. Returns whether that file is required and missing. */
+static bool is_unproven(const struct conf *conf, char marker[MARKER_MAX])
+{
+    static const char *const variables[] = {"PGHOST", "PGPORT",     "PGDATABASE",
+                                            "PGUSER", "PGPASSWORD", "PGSSLMODE"};
+    uint64_t settings = digest_quick(conf->database);
+
+    if (getenv(CONF_SERVE_URL) == NULL)
+        return false;
+    for (size_t i = 0; i < ARRAY_LEN(variables); i++) {
+        const char *value = getenv(variables[i]);
+
+        settings = settings * 31 + digest_quick(value != NULL ? value : "");
+    }
+    /* Few bits, so that the name says little about the password. */
+    snprintf(marker, MARKER_MAX, "%s/.reached-%04x", conf->spool.path,
+             (unsigned)(settings % UINT16_MAX));
+    return access(marker, F_OK) != 0;
+}
+
+static void create_marker(const char *marker)
+{
+    int fd = open(marker, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+
+    if (fd >= 0)
+        close(fd);
+}
+
 enum status healthz_check(struct site *site, struct delivery *d)
 {
+    char marker[MARKER_MAX];
     enum status status;
-    bool spools;
+    bool spools, unproven;
 
     if (!site->conf->healthz)
         return ST_METHOD;
     site->alerts_requested = site->conf->alerts.via_healthz;
     spools = spool_accepts(site->conf, d->request);
+    unproven = spools && is_unproven(site->conf, marker);
+    spools = spools && !unproven;
     status = ping_database(site, spools ? PING_WITH_SPOOL_MS : PING_MS);
+    if (status == ST_OK && unproven)
+        create_marker(marker);
     d->db_error = db_error(site->db);
     d->reply->outcome = status == ST_OK ? "healthy" : "spooling";
     if (status == ST_OK || spools)

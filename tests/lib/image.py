@@ -143,7 +143,7 @@ class Instance:
         os.kill(next(pid for pid, _, line in self.processes() if line.startswith(part)), number)
 
     def terminate(self):
-        self.signal("/bin/bash /usr/local/bin/hookonce-serve", signal.SIGTERM)
+        self.signal("/usr/local/libexec/hookonce serve", signal.SIGTERM)
 
     def wait(self):
         return self.process.wait(hook.PATIENCE)

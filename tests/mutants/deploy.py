@@ -6,8 +6,8 @@ MUTANTS = {
          ["deploy/test_systemd_units.py::Units::test_responder"]),
         ("a woken leader trusts Patroni's cache", [("httpd-conf/cluster/patroni.yml", "patronictl: true", "patronictl: false")],
          ["cluster/test_stack.py::RunCluster::test_frozen_leader_wakes_while_the_others_are_down"]),
-        ("the container stops its responders before its web server",
-         [("httpd-conf/container/serve.sh", "signal TERM worker dispatcher", "signal TERM responder worker dispatcher")],
+        ("serve stops its responders before its web server",
+         [("src/command/serve/serve.c", ".stage = STOP_FASTCGI", ".stage = STOP_FIRST")],
          ["deploy/test_container.py::Container::test_stop_finishes_a_request_that_is_still_arriving"]),
     ),
     9: (

@@ -55,7 +55,7 @@ class Container(unittest.TestCase):
         hook.cluster("start", self.cluster)
         self.db = hook.Database(options="OWNER hookonce", server=self.server)
         self.variables = {"DATABASE_URL": "postgresql://hookonce@127.0.0.1/" + self.db.name, "PGPASSWORD": AWKWARD,
-                          "HOOKONCE_PROVIDER": "stripe", "HOOKONCE_SECRET": hook.SECRET}
+                          "HOOKONCE_PROVIDER": "stripe", "HOOKONCE_SECRET": hook.SECRET, "HOOKONCE_SPOOL": "on"}
 
     def instance(self, user=None, **more):
         instance = image.Instance(self.image, {name: value for name, value in {**self.variables, **more}.items() if value}, user)
@@ -129,17 +129,22 @@ class Container(unittest.TestCase):
         hook.cluster("stop", self.cluster)
         instance = self.start(self.instance(user="23456:34567"))
         self.assertEqual(self.deliver("evt_1"), (200, "spooled"))
-        self.assertEqual(self.succeeds(instance.check_health()).strip(), '{"outcome":"spooling"}')
+        self.assertEqual(instance.check_health().returncode, 1, "it has never reached its database")
         self.assertEqual({uid for _, uid, _ in instance.processes()}, {23456})
         self.stop(instance)
         self.assertNotEqual(instance.check_health().returncode, 0)
 
+        del instance.variables["HOOKONCE_SPOOL"]  # as with the volume and the variables of release 1.1.0
         self.start(instance)
         self.assertEqual(self.deliver("evt_2"), (200, "spooled"))
         hook.cluster("start", self.cluster)
         hook.wait_for(lambda: self.db.one("SELECT to_regclass('ledger_entries')") and self.db.count("ledger_entries") == 2, 70, "the replay")
+        hook.wait_for(lambda: get("/healthz").word == "healthy", 30, "the responders")
         hook.cluster("stop", self.cluster)
         self.assertEqual(self.deliver("evt_3"), (200, "spooled"))
+        self.stop(instance)
+        self.start(instance)
+        self.assertEqual(self.succeeds(instance.check_health()).strip(), '{"outcome":"spooling"}')
         hook.cluster("start", self.cluster)
         hook.wait_for(lambda: self.db.count("ledger_entries") == 3, 70, "the replay")
         self.stop(instance)
@@ -148,10 +153,29 @@ class Container(unittest.TestCase):
         self.assertIn("uid 10001 cannot use /var/lib/hookonce/spool", instance.exec("hookonce-serve").stdout)
 
     def test_wrong_password_stops_no_process(self):
-        instance = self.start(self.instance(PGPASSWORD="wrong", HOOKONCE_FORWARD="http://127.0.0.1:3000/"))
+        """It is not healthy, although an earlier deployment with the same volume was."""
+        instance = self.start_and_migrate(self.instance(HOOKONCE_FORWARD="http://127.0.0.1:3000/"))
+        self.stop(instance)
+        instance.variables["PGPASSWORD"] = "wrong"
+        self.start(instance)
+        self.assertEqual(get("/healthz").status, 503)
         hook.wait_for(lambda: len(re.findall("password authentication failed.*retrying", instance.log)) >= 2, what="worker and dispatcher")
         self.assertEqual(self.deliver("evt_1"), (200, "spooled"))
         self.stop(instance)
+
+    def test_no_spool_unless_the_disk_is_declared_lasting(self):
+        """Not even with a forward, whose mode spools by default."""
+        instance = self.start_and_migrate(self.instance(HOOKONCE_SPOOL=None, HOOKONCE_FORWARD="http://127.0.0.1:3000/"))
+        hook.cluster("stop", self.cluster)
+        self.assertEqual([self.deliver("evt_1")[0], get("/healthz").status], [503, 503])
+        self.assertIn("set HOOKONCE_SPOOL=on", instance.log)
+        self.assertEqual(list(instance.mounts["/var/lib/hookonce"].iterdir()), [])
+
+    def test_only_verify_full_trusts_the_system(self):
+        script = '. /usr/local/lib/hookonce/container/environment.sh; read_variables; grep -c BEGIN "${PGSSLROOTCERT:-/dev/null}"'
+        for mode, trusts in ("verify-full", True), ("require", False):
+            run = self.instance(DATABASE_URL="postgresql://database/hookonce?sslmode=" + mode).exec("bash", "-c", script)
+            self.assertEqual(int(run.stdout) > 0, trusts, mode)
 
     def test_stop_finishes_a_request_that_is_still_arriving(self):
         instance = self.start_and_migrate(self.instance())
@@ -203,7 +227,11 @@ class Container(unittest.TestCase):
         hook.wait_for(lambda: self.db.count("ledger_entries") == 1, 40, "the worker")
         self.assertEqual([get("/hooks/", each, 9000).status for each in (login("hers", "anna"), login(""))], [200, 401])
         self.assertEqual([hook.listens(80), hook.listens(PORT)], [False, False])
+        instance.variables["PGPASSWORD"] = "wrong"
+        self.assertEqual(instance.check_health().returncode, 1)
+        instance.variables["PGPASSWORD"] = AWKWARD
         self.succeeds(instance.check_health())
+        self.assertIn('200 {"outcome":"accepted"}', self.succeeds(instance.exec("hookonce", "trigger", "stripe", "invoice.paid")))
 
     def test_unhealthy_without_database_and_spool(self):
         instance = self.start_and_migrate(self.instance())
@@ -223,12 +251,8 @@ class Container(unittest.TestCase):
         self.start_and_migrate(instance)
         hook.wait_for(lambda: self.db.count("webhook_inbox", "payload ? 'name'") == 0, what="the purge")
         hook.cluster("stop", self.cluster)
-        alert = hook.wait_for(lambda: self.skip_sleep(instance) or channel.requests, 70, "the alert")[0]
+        alert = hook.wait_for(lambda: channel.requests, 150, "the alert")[0]
         self.assertIn("database", json.loads(alert.body)["text"])
-
-    def skip_sleep(self, instance):
-        with contextlib.suppress(StopIteration, ProcessLookupError):
-            instance.signal("sleep 60", signal.SIGTERM)
 
     def test_invalid_variables_are_named(self):
         cases = (({"HOOKONCE_PROVIDER": None}, "HOOKONCE_PROVIDER is not set"),
@@ -237,6 +261,8 @@ class Container(unittest.TestCase):
                  ({"HOOKONCE_PROVIDER": "strype"}, "did you mean stripe?"),
                  ({"HOOKONCE_PROVIDER": "square"}, "url comes from HOOKONCE_URL"),
                  ({"HOOKONCE_PROVIDER": "stripe\nmode = async"}, "HOOKONCE_PROVIDER must be"),
+                 ({"HOOKONCE_PROVIDER": "'stripe' "}, "not ['stripe' ]: remove the quotes and spaces"),
+                 ({"HOOKONCE_SPOOL": "yes"}, "HOOKONCE_SPOOL must be on or off"),
                  ({"HOOKONCE_ENDPOINT": "a]"}, "HOOKONCE_ENDPOINT must be"),
                  ({"HOOKONCE_URL": "https://example.org/\nmode = async"}, "HOOKONCE_URL must be"),
                  ({"HOOKONCE_FORWARD": "localhost:3000"}, "HOOKONCE_FORWARD must be"),
@@ -276,6 +302,13 @@ class Compose(unittest.TestCase):
         self.assertEqual([variables["HOOKONCE_PROVIDER"], variables["HOOKONCE_ENDPOINT"]], ["stripe", "billing"])
         self.assertEqual([(port["host_ip"], port["target"]) for port in services["hookonce"]["ports"]], [("127.0.0.1", PORT)])
         self.assertNotIn("ports", services["database"])
+
+    def test_port_spool_and_limits(self):
+        services = json.loads(self.config("POSTGRES_PASSWORD=x\nPORT=9000\n").stdout)["services"]
+        self.assertEqual([(port["published"], port["target"]) for port in services["hookonce"]["ports"]], [("8080", 9000)])
+        self.assertEqual(services["hookonce"]["environment"]["HOOKONCE_SPOOL"], "on")
+        self.assertEqual([service["logging"]["driver"] for service in services.values()], ["local", "local"])
+        self.assertEqual(int(services["database"]["shm_size"]), 256 << 20)
 
     def test_database_password_is_required(self):
         run = self.config((SOURCE / "env.example").read_text())
