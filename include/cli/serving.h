@@ -8,9 +8,8 @@
 #include <stdbool.h>
 
 struct serving {
-    char conf[CONF_PATH_MAX];             /* the absolute path of the configuration */
-    char url[32];                         /* without a path */
-    char private_database[CONF_PATH_MAX]; /* its connection string; "": there is none */
+    char conf[CONF_PATH_MAX]; /* the absolute path of the configuration */
+    char url[32];             /* without a path */
 };
 
 /* Writes the path of the user's state directory, which need not exist. Returns false if the

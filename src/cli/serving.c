@@ -10,8 +10,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-extern char **environ;
-
 bool serving_directory(char path[CONF_PATH_MAX])
 {
     const char *base = getenv("XDG_STATE_HOME"), *rest = "hookonce";
@@ -99,28 +97,10 @@ bool serving_applies(const struct serving *serving, const char *config)
            own.st_dev == served.st_dev && own.st_ino == served.st_ino;
 }
 
-/* Variables such as PGHOSTADDR and PGOPTIONS are meant for another server. */
-static void unset_libpq_variables(void)
-{
-    char name[64];
-
-    for (size_t i = 0; environ[i] != NULL;) {
-        size_t len = strspn(environ[i], "ABCDEFGHIJKLMNOPQRSTUVWXYZ");
-
-        snprintf(name, sizeof(name), "%.*s", (int)len, environ[i]);
-        if (strncmp(name, "PG", 2) == 0 && getenv(name) != NULL && unsetenv(name) == 0)
-            i = 0;
-        else
-            i++;
-    }
-}
-
 void serving_export(const struct serving *serving)
 {
     setenv("HOOKONCE_CONF", serving->conf, 1);
     setenv(CONF_SERVE_URL, serving->url, 1);
-    if (serving->private_database[0] != '\0')
-        unset_libpq_variables();
 }
 
 void serving_adopt(const char *config)

@@ -322,9 +322,18 @@ static enum status adopt_signed_url(struct signer *signer, const char *url)
     return buf_failed(&signer->route_url) || buf_failed(&signer->route_headers) ? ST_NOMEM : ST_OK;
 }
 
+static const char *find_base_url(const struct signer *signer)
+{
+    const char *served = getenv(CONF_SERVE_URL);
+
+    if (served != NULL && served[0] != '\0')
+        return served;
+    return signer->conf->base_url != NULL ? signer->conf->base_url : "http://127.0.0.1";
+}
+
 static void write_endpoint_url(const struct signer *signer, struct buf *url)
 {
-    const char *base = signer->conf->base_url != NULL ? signer->conf->base_url : "http://127.0.0.1";
+    const char *base = find_base_url(signer);
     size_t len = strlen(base);
 
     buf_add(url, base, len - (base[len - 1] == '/'));

@@ -13,6 +13,8 @@
 #define NEW_DATA "postgres/new"
 #define PID_FILE "postgres/data/postmaster.pid"
 
+extern char **environ;
+
 enum { OLDEST_MAJOR = 13, NEWEST_MAJOR = 99, TEXT_MAX = 1024 };
 
 void database_url(const struct state *state, char url[CONF_PATH_MAX])
@@ -20,8 +22,8 @@ void database_url(const struct state *state, char url[CONF_PATH_MAX])
     struct buf host;
 
     buf_init(&host, CONF_PATH_MAX);
-    encode_percent(state->directory, ENCODE_UNRESERVED "/", &host);
-    snprintf(url, CONF_PATH_MAX, "postgresql://hookonce@/postgres?host=%s/postgres",
+    encode_percent(state->directory, ENCODE_UNRESERVED "/+", &host);
+    snprintf(url, CONF_PATH_MAX, "postgresql://hookonce@:5432/postgres?host=%s/postgres",
              buf_failed(&host) ? state->directory : host.data);
     buf_release(&host);
 }
@@ -133,6 +135,22 @@ static enum status remove_stale_locks(const struct state *state, const struct da
     return process_run(state, &removal) ? ST_OK : ST_IO;
 }
 
+/* Variables such as PGHOSTADDR and PGOPTIONS are meant for another server. */
+static void unset_libpq_variables(void)
+{
+    char name[64];
+
+    for (size_t i = 0; environ[i] != NULL;) {
+        size_t len = strspn(environ[i], "ABCDEFGHIJKLMNOPQRSTUVWXYZ");
+
+        snprintf(name, sizeof(name), "%.*s", (int)len, environ[i]);
+        if (strncmp(name, "PG", 2) == 0 && getenv(name) != NULL && unsetenv(name) == 0)
+            i = 0;
+        else
+            i++;
+    }
+}
+
 enum status database_prepare(const struct state *state, struct database *database)
 {
     struct stat st;
@@ -148,6 +166,7 @@ enum status database_prepare(const struct state *state, struct database *databas
          "--listen_addresses=", "--log_min_messages=fatal", "--log_line_prefix=postgres: "},
         .server = true,
         .orphan_signal = SIGINT};
+    unset_libpq_variables();
     status = state_subdirectory(state, "postgres");
     if (status != ST_OK)
         return status;

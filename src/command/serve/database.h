@@ -14,7 +14,8 @@ struct database {
 void database_url(const struct state *state, char url[CONF_PATH_MAX]);
 /* Finds the server that can open the stored data, or else the newest. Reports a failure. */
 enum status database_find(const struct state *state, struct database *database) MUST_CHECK;
-/* Creates the cluster if there is none, and fills in database->server. Reports a failure. */
+/* Creates the cluster if there is none, fills in database->server, and removes libpq's variables
+ * from the environment. Reports a failure. */
 enum status database_prepare(const struct state *state, struct database *database) MUST_CHECK;
 /* Returns whether the server with this process id accepts connections. */
 bool database_is_ready(const struct state *state, pid_t server) MUST_CHECK;

@@ -1,5 +1,6 @@
 #include "endpoint.h"
 
+#include "database.h"
 #include "web_server.h"
 
 #include <stdio.h>
@@ -68,21 +69,26 @@ static void format_conf(const struct state *state, const struct endpoint_options
                         const struct preset *preset, struct buf *out)
 {
     const char *name = preset->name;
+    char private_url[CONF_PATH_MAX];
 
-    buf_format(
-        out,
-        "# hookonce serve --provider rewrites this file at every start. For other settings,\n"
-        "# copy it and run hookonce serve --config COPY.\n"
-        "database = file:%s/database\nlog = stderr\nhealthz = on\n"
-        "dashboard_operators = " WEB_SERVER_LOGIN "\n\n"
-        "[endpoint %s]\npath = /webhooks/%s\nprovider = %s\nsecret = file:%s/secret\n",
-        state->directory, name, name, name, state->directory);
+    database_url(state, private_url);
+    buf_text(out,
+             "# hookonce serve --provider rewrites this file at every start. For other settings,\n"
+             "# copy it and run hookonce serve --config COPY.\n");
+    if (options->database != NULL)
+        buf_format(out, "database = file:%s/database\n", state->directory);
+    else
+        buf_format(out, "database = %s\n", private_url);
+    buf_format(out,
+               "log = stderr\nhealthz = on\ndashboard_operators = " WEB_SERVER_LOGIN "\n\n"
+               "[endpoint %s]\npath = /webhooks/%s\nprovider = %s\nsecret = file:%s/secret\n",
+               name, name, name, state->directory);
     if (preset->yours != NULL && strstr(preset->yours, "url = ") != NULL)
         buf_format(out, "url = %s/webhooks/%s\n", options->base_url, name);
     if (options->forward != NULL)
         buf_format(out, "forward = %s\n", options->forward);
     if (options->once)
-        buf_format(out, "\n[sink %s]\nonce = on\n", name);
+        buf_text(out, "once = on\n");
 }
 
 enum status endpoint_write(const struct state *state, const struct endpoint_options *options,
@@ -94,13 +100,14 @@ enum status endpoint_write(const struct state *state, const struct endpoint_opti
                                                  : generate_secret(state, preset->name, secret);
 
     buf_init_secret(&database, FILE_MAX);
-    buf_text(&database, options->database);
     buf_init_secret(&conf, FILE_MAX);
     format_conf(state, options, preset, &conf);
     if (status == ST_OK)
         status = state_write(state, "secret", secret);
-    if (status == ST_OK)
+    if (status == ST_OK && options->database != NULL) {
+        buf_text(&database, options->database);
         status = state_write(state, "database", &database);
+    }
     if (status == ST_OK)
         status = state_write(state, ENDPOINT_CONF, &conf);
     buf_wipe(&database);

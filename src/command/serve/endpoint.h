@@ -10,7 +10,7 @@
 struct endpoint_options {
     const char *provider;
     const char *forward, *secret; /* may be NULL */
-    const char *database;         /* a connection string */
+    const char *database;         /* a connection string; NULL: the private database */
     const char *base_url;
     bool once;
 };

@@ -99,8 +99,6 @@ static enum status generate_conf(const struct command *c, struct serve *s, struc
     enum status status;
 
     endpoint.base_url = s->serving.url;
-    if (endpoint.database == NULL)
-        endpoint.database = s->serving.private_database;
     status = endpoint_write(&s->state, &endpoint, secret);
     if (status != ST_OK)
         return status;
@@ -112,21 +110,33 @@ static enum status generate_conf(const struct command *c, struct serve *s, struc
                     "or complete a copy of it and run hookonce serve --config COPY");
 }
 
+static bool lacks_database(const char *path)
+{
+    static const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
+    char error[CONF_ERROR_MAX];
+    struct conf *conf;
+    bool lacks = conf_load(path, &lookup, &conf, error) == ST_CONF && conf->count > 0 &&
+                 conf->database == NULL;
+
+    conf_free(conf);
+    return lacks;
+}
+
 /* The private database runs exactly if the configuration names it. */
 static enum status configure(const struct command *c, struct serve *s, struct buf *secret)
 {
-    char *private_url = s->serving.private_database;
+    char private_url[CONF_PATH_MAX];
     enum status status;
 
     snprintf(s->serving.url, sizeof(s->serving.url), "http://127.0.0.1:%d", s->web.port);
     database_url(&s->state, private_url);
     status = c->config != NULL ? load_conf(s, c->config) : generate_conf(c, s, secret);
+    if (status == ST_CONF && c->config != NULL && lacks_database(c->config))
+        (void)cmd_fail(ST_OK, "for the private PostgreSQL, write: database = %s", private_url);
     if (status != ST_OK)
         return status;
-    if (strcmp(s->conf->database, private_url) == 0)
-        return database_find(&s->state, &s->database);
-    private_url[0] = '\0';
-    return ST_OK;
+    s->is_private = strcmp(s->conf->database, private_url) == 0;
+    return s->is_private ? database_find(&s->state, &s->database) : ST_OK;
 }
 
 /* Another database than the private one may have its own retention, so it is purged only on
@@ -136,7 +146,7 @@ static enum status plan_purge(struct serve *s, const char *given)
     char *rest = s->purge_options, *word;
     int count = 2;
 
-    if (given == NULL && s->serving.private_database[0] == '\0')
+    if (given == NULL && !s->is_private)
         return ST_OK;
     s->purge = (struct process){.argv = {s->hookonce, "purge"}};
     if (snprintf(rest, CONF_PATH_MAX, "%s", given != NULL ? given : "") >= CONF_PATH_MAX)
@@ -183,8 +193,8 @@ static void print_urls(const struct command *c, const struct serve *s, const str
     printf("dashboard  %s" WEB_SERVER_DASHBOARD "/\n", s->serving.url);
     if (s->web.password.len > 0)
         printf("login      " WEB_SERVER_LOGIN ", password %s\n", s->web.password.data);
-    if (s->serving.private_database[0] != '\0')
-        printf("database   %s\n", s->serving.private_database);
+    if (s->is_private)
+        printf("database   %s\n", s->conf->database);
     if (s->conf->log != NULL && strcmp(s->conf->log, "stderr") != 0)
         printf("log        %s; set log = stderr to see events here\n", s->conf->log);
 }

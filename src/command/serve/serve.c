@@ -43,15 +43,15 @@ static enum status start_database(struct serve *s)
 }
 
 /* The wait for another server is short, because nothing can be spooled until the port is open. */
-static enum status migrate(struct serve *s, bool is_private)
+static enum status migrate(struct serve *s)
 {
-    int64_t deadline = is_private ? INT64_MAX : clock_ms() + MIGRATION_WAIT_MS;
+    int64_t deadline = s->is_private ? INT64_MAX : clock_ms() + MIGRATION_WAIT_MS;
 
     s->migration = add(
         s, (struct part){
                "migrate", {.argv = {s->hookonce, "migrate"}}, PART_TASK, .retry_ms = SECOND_MS});
     while (!s->migration->succeeded) {
-        if (is_private && s->migration->failures > 0)
+        if (s->is_private && s->migration->failures > 0)
             return cmd_fail(ST_DB_SCHEMA, "could not migrate the database in %s", s->database.data);
         if (clock_ms() > deadline)
             return cmd_fail(ST_OK,
@@ -90,11 +90,10 @@ static void add_wanted_parts(struct serve *s)
 
 enum status serve_start(struct serve *s)
 {
-    bool is_private = s->serving.private_database[0] != '\0';
-    enum status status = is_private ? start_database(s) : ST_OK;
+    enum status status = s->is_private ? start_database(s) : ST_OK;
 
     if (status == ST_OK)
-        status = migrate(s, is_private);
+        status = migrate(s);
     if (status == ST_OK)
         status = web_server_listen(&s->web);
     if (status != ST_OK)

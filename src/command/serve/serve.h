@@ -12,7 +12,8 @@ struct serve {
     struct state state;
     struct serving serving;
     struct web_server web;
-    struct database database; /* only with serving.private_database */
+    bool is_private; /* the database is, and so runs as a part */
+    struct database database;
     struct parts parts;
     struct conf *conf;
     char hookonce[CONF_PATH_MAX], responder[CONF_PATH_MAX], dashboard[CONF_PATH_MAX];

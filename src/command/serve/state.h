@@ -9,8 +9,9 @@
 
 #include <sys/types.h>
 
-#define STATE_DIRECTORY_MAX 85 /* leaves room for the sockets, whose paths have 107 bytes at most  \
-                                */
+#define STATE_DIRECTORY_MAX                                                                        \
+    85 /* leaves room for the sockets, whose paths have 107 bytes at most                          \
+        */
 #define STATE_PATH_MAX 160
 
 struct state {

@@ -1,0 +1,155 @@
+"""hookonce serve, with the real lighttpd and PostgreSQL. The container's and the demo's tests cover its other options."""
+import base64
+import os
+import pathlib
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import unittest
+
+import foreground
+import hook
+import process_tree
+import receiver
+
+HOOKONCE, PATH = "bin/hookonce", "/webhooks/stripe"
+STRIPE = ("--provider", "stripe")
+
+
+class Serve(hook.Case):
+    def setUp(self):
+        super().setUp()
+        self.log_in()
+        self.application = receiver.Receiver()
+        self.addCleanup(self.application.close)
+
+    def log_in(self, root=False):
+        self.user = foreground.User(self, root)
+        os.mkdir(self.user.home + "/bin")
+        for name in "hookonce", "hookonce.fcgi", "hookonce-page.cgi":
+            shutil.copy(os.path.join(hook.BUILD, name), self.user.home + "/bin")
+        self.user.take_ownership()
+
+    def start(self, *args, port=0, **variables):
+        self.serve = self.user.start(HOOKONCE, "serve", "--port", str(port), *args, **variables)
+        self.port = int(self.shown(r"(?s)^dashboard +http://127.0.0.1:(\d+)/.*Waiting for events")[1])
+
+    def shown(self, pattern):
+        return self.serve.expect(re.compile(pattern, re.M).search)
+
+    def says(self, code, text, *args, **variables):
+        run = self.user.run(HOOKONCE, *args, **variables)
+        self.assertEqual((run.returncode, text in run.stdout), (code, True), run.stdout)
+
+    def deliver(self, event, secret=hook.SECRET):
+        return hook.deliver(self.port, hook.event(event, "a.b", {}), secret, PATH).word
+
+    def part(self, text):
+        command = ["pgrep", "--oldest", "--parent", str(self.serve.process.pid), "--full", text]
+        return int(hook.wait_for(lambda: subprocess.run(command, capture_output=True).stdout, what=text))
+
+    def test_lines_other_commands_and_ctrl_c(self):
+        secret = "a\"b' #c ;d $e"
+        self.application.answer = lambda request: (500, {}, "kaputt ü".encode())
+        self.start(*STRIPE, "--database", self.db.url, "--forward", self.application.url, "--secret", "env:MINE", MINE=secret)
+        self.assertEqual([self.deliver("evt_1", secret), self.deliver("evt_1", secret), self.deliver("evt_2")], ["accepted", "duplicate", "signature_mismatch"])
+        hook.http(self.port, b"{}", path="/x%22%20outcome=%E2%80%AEy")
+        for line in ("accepted stripe a.b evt_1", "duplicate stripe a.b evt_1", "rejected stripe 400 signature_mismatch",
+                     "failed stripe a.b evt_1 attempt 1 HTTP 500: kaputt ü", r'rejected - 404 no_such_endpoint path /x" outcome=\?y'):
+            self.shown(r"^[-\d]+ [:\d]+ +%s$" % line.replace(" ", " +"))
+        self.says(0, "evt_1", "list")
+        self.says(0, "", "retry", "--yes")
+        self.application.answer = lambda request: 200
+        self.shown("delivered .* evt_1")
+        self.says(0, "accepted", "trigger", "stripe", "invoice.paid")
+        self.says(4, "", "list", DATABASE_URL="host=" + hook.NOWHERE)
+        self.says(3, hook.NOWHERE, "list", HOOKONCE_CONF=hook.NOWHERE)
+        self.says(1, "already running as process %d" % self.serve.process.pid, "serve", *STRIPE, "--port", "0")
+
+        login = {"Authorization": "Basic " + base64.b64encode(b"admin:" + self.shown(r"password (\w+)")[1].encode()).decode()}
+        self.assertEqual([hook.http(self.port, method="GET", path="/hooks/", headers=each).status for each in (None, login)], [401, 200])
+        listeners = re.findall(r"(\w+):%04X \S+ 0A " % self.port, "".join(table.read_text() for table in pathlib.Path("/proc/net").glob("tcp*")))
+        self.assertEqual(listeners, ["0100007F"])
+        parts = self.serve.descendants()
+        self.assertEqual(self.serve.interrupt(), 0)
+        self.assertEqual([pid for pid in parts if process_tree.status(pid)], [])
+        self.assertNotIn(secret, self.serve.output)
+        self.says(3, "no configuration", "list")
+
+    def test_mistakes_get_their_remedy(self):
+        busy = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        self.says(1, "is in use: choose another with --port", "serve", *STRIPE, "--port", str(busy.getsockname()[1]))
+        pathlib.Path(self.user.home, "own.conf").write_text("[endpoint a]\npath = /a\nprovider = stripe\nsecret = env:HOME\n")
+        for code, text, args, variables in (
+                (2, "needs --config FILE or a provider", (), {}),
+                (2, "did you mean stripe", ("--provider", "strype"), {}),
+                (2, "--forward needs --provider", ("--forward", self.application.url), {}),
+                (2, "--forward must be a URL", (*STRIPE, "--forward", self.application.url + "\nmode=async"), {}),
+                (2, "--once needs --forward", (*STRIPE, "--once"), {}),
+                (2, "is not an address", (*STRIPE, "--listen", "[::1"), {}),
+                (3, "MINE is not set", (*STRIPE, "--secret", "env:MINE"), {}),
+                (3, "correct --secret", ("--provider", "discord"), {}),
+                (3, "for the private PostgreSQL, write: database = ", ("--config", "own.conf"), {}),
+                (3, "too long for sockets", STRIPE, {"XDG_STATE_HOME": self.user.home + "/x" * 40}),
+                (1, "set XDG_STATE_HOME", STRIPE, {"HOME": hook.NOWHERE}),
+                (1, "apt install postgresql", STRIPE, {"PGBIN": hook.NOWHERE})):
+            with self.subTest(text):
+                self.says(code, text, "serve", "--port", "0", *args, **variables)
+        os.remove(self.user.home + "/bin/hookonce.fcgi")
+        self.says(1, "hookonce.fcgi was not found", "serve", *STRIPE, "--port", "0")
+
+    @hook.slow
+    def test_events_and_the_secret_survive_every_kind_of_end(self):
+        """The state directory's name needs quoting, and the variables are those of the user's own application."""
+        self.user.env.update(XDG_STATE_HOME=self.user.home + "/it's \"ü\" %41&", PGPORT="1")
+        self.start(*STRIPE, port=hook.free_port(), DATABASE_URL=self.db.url, PGOPTIONS="-c no_such_setting=1")
+        self.shown("give them --config")
+        secret = self.shown(r"^secret +(\S+)")[1]
+
+        def kill_everything():
+            pids = [self.serve.process.pid, *self.serve.descendants()]
+            process_tree.send(pids, signal.SIGSTOP)
+            process_tree.send(pids, signal.SIGKILL)
+        for n, end in enumerate((lambda: self.serve.interrupt(), lambda: self.serve.process.kill(), kill_everything)):
+            self.assertEqual(self.deliver("evt_%d" % n, secret), "ignored")
+            parts = self.serve.descendants()
+            end()
+            self.serve.process.wait(hook.PATIENCE)
+            self.says(3, "no configuration", "list")
+            self.start(*STRIPE, port=self.port)
+            self.assertEqual(self.deliver("evt_%d" % n, secret), "duplicate")
+            hook.wait_for(lambda: not any(map(process_tree.status, parts)), what="the end of the earlier parts")
+        self.says(0, "evt_0", "list")
+        self.assertEqual(self.db.count("webhook_inbox"), 0)
+
+    @hook.slow
+    def test_own_configuration_gains_a_forward_and_parts_die(self):
+        conf = pathlib.Path(self.user.home, "own.conf")
+        conf.write_text("database = %s\n[endpoint a]\npath = %s\nprovider = stripe\nsecret = env:MINE\n" % (self.db.url, PATH))
+        self.start("--config", "own.conf", MINE=hook.SECRET)
+        os.kill(self.part("hookonce.fcgi"), signal.SIGKILL)
+        self.shown("a responder exited with status 137: replacing it")
+        with conf.open("a") as file:
+            file.write("forward = %s\n" % self.application.url)
+        hook.wait_for(lambda: self.deliver("evt_" + os.urandom(8).hex()) == "accepted", what="the reload")
+        self.shown("delivered")
+        os.kill(self.part("lighttpd"), signal.SIGKILL)
+        self.assertEqual(self.serve.process.wait(hook.PATIENCE), 1)
+        self.shown("lighttpd exited with status 137: stopping")
+
+    @hook.slow
+    @unittest.skipIf(os.geteuid() != 0, "needs root")
+    def test_root_runs_no_part_as_root(self):
+        """The programs are in a directory that only root can enter."""
+        self.log_in(root=True)
+        self.user.env["XDG_STATE_HOME"] = self.user.home
+        self.says(1, "nobody, who cannot enter", "serve", *STRIPE, "--port", "0")
+        os.chmod(self.user.home, 0o755)
+        os.chmod(self.user.home + "/bin", 0o700)
+        self.start(*STRIPE, "--forward", self.application.url)
+        self.says(0, "accepted", "trigger", "stripe", "invoice.paid")
+        self.shown("delivered")
+        for name in "postgres -D", "lighttpd", "hookonce.fcgi", "worker", "dispatch":
+            self.assertIn("\nUid:" + "\t%d" % foreground.NOBODY * 4, pathlib.Path("/proc/%d/status" % self.part(name)).read_text(), name)
