@@ -1,5 +1,5 @@
 #!/bin/sh
-# make run: a private PostgreSQL and lighttpd under var/demo, three deliveries, a forward to demo_app.sh,
+# make run: hookonce serve with its state under var/demo, three deliveries, a forward to demo_app.sh,
 # and their results. Runs until Ctrl-C, then stops and removes all of it.
 #   ONCE=1        exit after the deliveries
 #   DATABASE_URL  use this database, start no PostgreSQL
@@ -16,76 +16,75 @@ events=tests/data/fixtures/2023-10-16
 paid=$events/05-invoice.paid.json
 voided=$events/12-invoice.voided.json
 without_prefix='s/.*FastCGI-stderr: *//' # which lighttpd adds to hookonce's log lines
+follower='' server='' application='' # process ids
+as_web=
+[ "$(id -u)" != 0 ] || as_web="--reuid www-data --regid www-data --clear-groups"
 
 fail() {
     echo "make run: $*" >&2
     exit 1
 }
 
-# The servers of a demo in this directory, a killed one's too: their process ids.
-# shellcheck disable=SC2062 # the folder comes from stdin, so that grep's own command line lacks it
-servers() {
-    printf '%s/\n' "$demo" | grep -lFf - /proc/[0-9]*/cmdline 2>/dev/null | cut -d / -f 3 |
-        while read -r pid; do
-            case $(cat "/proc/$pid/cmdline" 2>/dev/null | tr '\0' ' ') in
-            "$demo"/web/hookonce* | lighttpd\ -f\ * | */postgres\ -D\ * | */pg_ctl\ * | \
-                */initdb\ * | *cluster.sh\ start\ *) echo "$pid" ;;
-            esac
-        done
-}
-
-stop_servers() {
-    tries=0
-    while pids=$(servers) && [ -n "$pids" ]; do
-        signal=INT # PostgreSQL waits for no client then
-        [ $((tries += 1)) -le 100 ] || signal=KILL
-        kill -s $signal $pids 2>/dev/null || true
-        sleep 0.1
-    done
-}
-
 finish() {
     code=$?
     trap '' INT TERM HUP PIPE
     set +e
-    [ -z "${follower:-}" ] || kill "$follower"
-    stop_servers
+    kill $follower $server $application 2>/dev/null
+    wait
     case $code in
     0 | 130 | 141)
         rm -rf "$demo" "$link" && echo "Stopped, and removed var/demo."
         rmdir var 2>/dev/null
         ;;
     *)
-        rm -rf "$demo/pg/data" "$demo/pg/sock" "$conf"
+        rm -rf "$demo/hookonce" "$conf"
         echo "make run: failed; the servers are stopped, their logs are in var/demo." >&2
         ;;
     esac
     exit $code
 }
 
-as_web() {
-    if [ "$(id -u)" = 0 ]; then
-        setpriv --reuid www-data --regid www-data --clear-groups "$@"
-    else
-        "$@"
-    fi
+free_port() { # FIRST
+    candidate=$1
+    while grep -qs ":$(printf %04X "$candidate") [0:]* 0A " /proc/net/tcp /proc/net/tcp6; do
+        candidate=$((candidate + 1))
+    done
+    echo "$candidate"
+}
+
+await_start() { # PID LOG TEXT
+    until grep -qs "$3" "$2"; do
+        kill -0 "$1" 2>/dev/null || {
+            tail -n 5 "$2" >&2
+            fail "a server did not start."
+        }
+        sleep 0.05
+    done
 }
 
 write_configuration() {
+    (umask 077 && : >"$conf")
+    [ -z "$as_web" ] || { chown root:www-data "$conf" && chmod 640 "$conf"; }
     # A line of it is short: a connection string in words takes a line a word.
     printf '%s\n' "$database" | sed 's/  */\n/g' | sed 's/^/database = /' >"$conf"
     cat >>"$conf" <<CONF
-dashboard_operators = demo
+log = stderr
+dashboard_operators = admin
 
 [endpoint billing]
 path = /webhooks/stripe
 provider = stripe
 secret = whsec_demo
+CONF
+}
+
+add_forward() {
+    cat >>"$conf" <<CONF
 forward = app
 
 [sink app]
 type = http
-url = http://127.0.0.1:$port/orders
+url = http://127.0.0.1:$application_port/orders
 event_type = checkout.session.completed
 timeout = 5m
 once = on
@@ -93,44 +92,31 @@ CONF
 }
 
 # The application has a database of its own, which hookonce never opens.
-install_application() {
-    mkdir "$demo/app" "$demo/web/public"
+start_application() {
+    mkdir -p "$demo/app" "$demo/web/public"
     install -m 644 tests/tools/demo_app.sh "$demo/web/public/orders"
     sqlite3 -bail "$demo/app/shop.sqlite" '.read src/sdk/node/webhook_marks.sql' 'CREATE TABLE orders (session_id TEXT)'
     : >"$demo/app/attempts"
-    [ "$(id -u)" != 0 ] || chown -R www-data "$demo/app"
+    [ -z "$as_web" ] || chown -R www-data "$demo/app"
+    application_port=$(free_port 8180)
+    cat >"$demo/web/lighttpd.conf" <<CONF
+server.modules       = ( "mod_cgi" )
+server.bind          = "127.0.0.1"
+server.port          = $application_port
+server.document-root = "$demo/web/public"
+cgi.assign           = ( "/orders" => "/bin/sh" )
+CONF
+    setpriv $as_web --pdeathsig TERM lighttpd -D -f "$demo/web/lighttpd.conf" >"$demo/web/log" 2>&1 &
+    application=$!
+    await_start $application "$demo/web/log" 'server started'
 }
 
-start_lighttpd() {
-    write_configuration
-    cat >"$demo/web/lighttpd.conf" <<CONF
-server.modules       = ( "mod_auth", "mod_authn_file", "mod_cgi", "mod_fastcgi" )
-server.bind          = "127.0.0.1"
-server.port          = $port
-server.document-root = "$demo/web/public"
-server.upload-dirs   = ( "$demo/web" )
-server.errorlog      = "$log"
-server.breakagelog   = "$log"
-fastcgi.server = ( "/webhooks" => ((
-    "bin-path"    => "$demo/web/hookonce.fcgi",
-    "socket"      => "$demo/web/sock",
-    "check-local" => "disable",
-    "min-procs"   => 2,
-    "max-procs"   => 2
-)) )
-cgi.assign = ( "/orders" => "/bin/sh" )
-auth.backend = "plain"
-auth.backend.plain.userfile = "$demo/web/users"
-auth.require = ( "/hooks" => ( "method" => "basic", "realm" => "hookonce", "require" => "user=demo" ) )
-fastcgi.server += ( "/hooks" => ((
-    "bin-path"    => "$demo/web/hookonce-page.cgi",
-    "socket"      => "$demo/web/page-sock",
-    "check-local" => "disable",
-    "max-procs"   => 1
-)) )
-CONF
-    HOME=$demo/web HOOKONCE_CONF=$demo/hookonce.conf as_web lighttpd -f "$demo/web/lighttpd.conf" \
-        </dev/null >"$demo/web/start.log" 2>&1
+start_hookonce() {
+    port=$(free_port 8080)
+    XDG_STATE_HOME=$demo setpriv --pdeathsig TERM "$hookonce" serve --config "$demo/hookonce.conf" --port "$port" --raw-log \
+        >>"$log" 2>&1 &
+    server=$!
+    await_start $server "$log" '^Waiting for events'
 }
 
 # deliver WHAT FILE [--forged]: sends it and says what came back; leaves code and word.
@@ -192,13 +178,19 @@ is_delivered() {
     [ "$(query "SELECT count(*) FROM outbox WHERE sink = 'app' AND published_at IS NULL")" = 0 ]
 }
 
-# Sends the forward to demo_app.sh until the dispatcher counts it as delivered. "retry" skips the backoff.
-dispatch() {
+# A dispatcher with the demo's sinks would drop the messages of an installation's own sinks.
+outbox_is_in_use() {
+    [ -n "${DATABASE_URL:-}" ] &&
+        [ "$(query "SELECT EXISTS (SELECT FROM outbox WHERE coalesce(source_event_id, '') !~ '^evt_1FxTst')")" != f ]
+}
+
+# "retry" skips the backoff.
+await_forward() {
     tries=0
-    while "$hookonce" dispatch --drain --config "$conf" 2>>"$demo/dispatch.log" || fail "the dispatcher failed."
-        ! is_delivered; do
-        [ $((tries += 1)) -le 100 ] || fail "the forward was not applied."
-        "$hookonce" retry --yes --config "$conf" evt_1FxTstOrder >>"$demo/dispatch.log" 2>&1 || sleep 0.2
+    until is_delivered; do
+        [ $((tries += 1)) -le 600 ] || fail "the forward was not applied."
+        "$hookonce" retry --yes --config "$conf" evt_1FxTstOrder >>"$demo/retry.log" 2>&1 || true
+        sleep 0.1
     done
 }
 
@@ -207,8 +199,7 @@ count_in_application() { # TABLE
 }
 
 show_forward() {
-    # A dispatcher with the demo's sinks would drop the messages of an installation's own sinks.
-    if [ "$(query "SELECT EXISTS (SELECT FROM outbox WHERE coalesce(source_event_id, '') !~ '^evt_1FxTst')")" = t ]; then
+    if [ -z "$application" ]; then
         echo "The forward is not shown, because this database's outbox is in use."
         return
     fi
@@ -218,7 +209,7 @@ show_forward() {
     expect 200:accepted ${DATABASE_URL:+200:duplicate}
     if [ "$word" = duplicate ] && is_delivered; then
         echo "    An earlier run has forwarded it. The application's database is new, so it is replayed."
-        "$hookonce" retry --processed --yes --config "$conf" evt_1FxTstOrder >>"$demo/dispatch.log" 2>&1 ||
+        "$hookonce" retry --processed --yes --config "$conf" evt_1FxTstOrder >>"$demo/retry.log" 2>&1 ||
             fail "the order could not be replayed."
     fi
     cat <<TEXT
@@ -226,7 +217,7 @@ show_forward() {
     in the transaction that inserts the order. hookonce retries until the key is confirmed.
     To show this, the application crashes twice on purpose.
 TEXT
-    dispatch
+    await_forward
     cat "$demo/app/attempts"
     echo "    The forward is delivered, and applied $(count_in_application orders) x." \
         "Marks in SQLite: $(count_in_application webhook_marks)."
@@ -238,15 +229,14 @@ if [ "$(readlink "/proc/${owner:-none}/cwd")" = "$PWD" ] &&
     fail "the demo is already running; stop it with Ctrl-C, or: kill $owner"
 fi
 [ ! -e "$demo" ] || echo "Cleaning up after an earlier run."
-stop_servers
+[ ! -r "$demo/hookonce/servers.lock" ] || flock "$demo/hookonce/servers.lock" true # until its servers have stopped
 rm -rf "$demo" "$link" || fail "var/demo belongs to another user; remove it first."
 ended=130
 trap finish EXIT
 trap 'exit $ended' INT TERM HUP
 trap 'exit 141' PIPE
 demo=$(tests/tools/cluster.sh folder "$link")
-log=$demo/web/log
-mkdir "$demo/web"
+log=$demo/log
 echo $$ >"$demo/pid"
 
 echo "This demo starts hookonce, sends it four webhook requests as Stripe would, and shows the results."
@@ -255,34 +245,21 @@ if [ -n "${DATABASE_URL:-}" ]; then
     echo "PostgreSQL: using DATABASE_URL"
     database=$DATABASE_URL
     new=duplicate
+    write_configuration
+    printf 'Tables: '
+    "$hookonce" migrate --config "$conf" || fail "the tables could not be created."
 else
-    echo "PostgreSQL: a private cluster in var/demo/pg, on a Unix socket only"
-    unset $(env | sed -n 's/^\(PG[A-Z]*\)=.*/\1/p') # meant for another server
-    database=$(tests/tools/cluster.sh start "$demo/pg") || fail "PostgreSQL did not start."
+    echo "PostgreSQL: a private cluster in var/demo, on a Unix socket only"
+    unset $(env | sed -n '/^PGBIN=/d; s/^\(PG[A-Z]*\)=.*/\1/p') # meant for another server
+    database="postgresql://hookonce@:5432/postgres?host=$demo/hookonce/postgres" # serve starts this one
     new=processed
+    write_configuration
 fi
-(umask 077 && : >"$conf")
-port=8080
-write_configuration
-printf 'Tables: '
-"$hookonce" migrate --config "$conf" || fail "the tables could not be created."
-
-install -m 755 "${B:-build}/hookonce.fcgi" "${B:-build}/hookonce-page.cgi" "$demo/web/"
-password=$(od -An -N6 -tx1 /dev/urandom | tr -d ' ')
-(umask 077 && echo "demo:$password" >"$demo/web/users")
-if [ "$(id -u)" = 0 ]; then
-    chown www-data "$demo/web" "$demo/web/users"
-    chown root:www-data "$conf"
-    chmod 640 "$conf"
+if ! outbox_is_in_use; then
+    start_application
+    add_forward
 fi
-install_application
-until start_lighttpd; do
-    if [ $port = 8179 ] || ! grep -q 'Address already in use' "$demo/web/start.log"; then
-        tail -n 5 "$demo/web/start.log" "$log" >&2 || true
-        fail "lighttpd did not start."
-    fi
-    port=$((port + 1))
-done
+start_hookonce
 url=http://127.0.0.1:$port/webhooks/stripe
 echo "Web server: lighttpd, which passes $url to hookonce"
 echo
@@ -304,7 +281,7 @@ sed -n "${without_prefix}p" "$log" | tail -n 4
 cat <<TEXT
 
 Running: $url
-  dashboard   http://demo:$password@127.0.0.1:$port/hooks/
+  dashboard   http://admin:$(cat "$demo/hookonce/password")@127.0.0.1:$port/hooks/
   send more   $hookonce send --config $conf \\
                   --url $url $events/*.json
   status      $hookonce status --config $conf

@@ -40,16 +40,18 @@ class Demo(unittest.TestCase):
             self.places.add(os.path.realpath(self.link))
 
     def processes(self):
-        """Those whose command line names a place of the demo: pid to text."""
+        """Those whose command line or environment names a place of the demo: pid to command line."""
         self.look()
         found = {}
         for path in glob.glob("/proc/[0-9]*/cmdline"):
             try:
                 with open(path, "rb") as f:
                     text = f.read().replace(b"\0", b" ").decode("latin-1")
+                with open(path.replace("cmdline", "environ"), encoding="latin-1") as f:
+                    variables = f.read()
             except OSError:
                 continue
-            if any(place + "/" in text for place in self.places):
+            if any(place + "/" in text + variables for place in self.places):
                 found[int(path.split("/")[2])] = text
         return found
 
@@ -128,11 +130,12 @@ class Demo(unittest.TestCase):
         login = {"Authorization": "Basic " + base64.b64encode(("%s:%s" % (name, password)).encode()).decode()}
         self.assertIn(b"with write access", hook.http(int(port), method="GET", path=path + "setup", headers=login).body)
         self.assertEqual(hook.http(int(port), method="GET", path=path).status, 401)
-        url = "host=%s/pg/sock user=postgres dbname=postgres" % os.path.realpath(self.link)
+        url = "host=%s/hookonce/postgres user=hookonce dbname=postgres" % os.path.realpath(self.link)
         for name in ("fsync", "synchronous_commit", "full_page_writes"):
             self.assertEqual(hook.psql(url, "SHOW " + name), [("on",)], name)
-        servers = {p: t for p, t in self.processes().items() if not t.startswith("tail ")}
-        self.assertEqual(len(servers), 5, servers)  # PostgreSQL, lighttpd, two responders, the page
+        servers = {p: t for p, t in self.processes().items() if re.match(r"\S*(postgres -D|lighttpd|cgi|hookonce (worker|dispatch)) ", t)}
+        self.assertEqual({os.path.basename(text.split()[0]) for text in servers.values()},
+                         {"postgres", "lighttpd", "hookonce.fcgi", "hookonce-page.cgi", "hookonce"})
         for pid, text in servers.items():
             if os.getuid() == 0:
                 self.assertNotEqual(os.stat("/proc/%d" % pid).st_uid, 0, text)
@@ -146,21 +149,18 @@ class Demo(unittest.TestCase):
 
     @hook.slow
     def test_after_a_kill(self):
-        """All shells killed with -9, servers alive, and once more before PostgreSQL is made:
+        """Killed with -9, which ends the servers too, and once more before PostgreSQL is made:
         the next run, with a changed binary, works and clears all of it."""
         run, out = self.running()
+        servers = self.processes()
+        self.assertTrue(any("postgres -D" in text for text in servers.values()), servers)
         os.killpg(run.pid, signal.SIGKILL)
         run.communicate()
-        servers = self.processes()
-        self.assertEqual(len(servers), 5, servers)
         run = self.start()
         hook.wait_for(lambda: any("initdb" in t for t in self.processes().values()), what="initdb")
-        self.assertFalse(set(servers) & set(self.processes()), "the killed run's servers are still there")
-        for pid, text in self.processes().items():
-            if "cluster.sh" in text:
-                os.kill(pid, signal.SIGKILL)
         os.killpg(run.pid, signal.SIGKILL)
         run.communicate()
+        hook.wait_for(lambda: not set(servers) & set(self.processes()), what="the end of the first run's servers")
         for name in ("hookonce.fcgi", "hookonce"):  # a new file in its place, as a build makes it
             path = os.path.join(self.root, self.build, name)
             shutil.copy(path, path + ".new")
