@@ -183,6 +183,12 @@ run: ## install dependencies, build, and run a local demo
 	@+$(SUBMAKE) all
 	@tests/tools/demo.sh
 
+.PHONY: shop
+shop: ## install dependencies, build, and run the tutorial's shop
+	@tests/packages.sh $(PACKAGES) php-cli php-sqlite3
+	@+$(SUBMAKE) all sdk
+	@tests/tools/shop.sh
+
 # CLUSTER="--sites 200 move kill" adds a second cluster and a move; CLUSTER=--help lists the options.
 .PHONY: run-cluster
 run-cluster: deps ## run a Patroni cluster on loopback, kill its leader under load, and compare the events

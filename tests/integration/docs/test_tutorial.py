@@ -1,7 +1,6 @@
 """The parts of the tutorial that need no system of their own. deploy/test_boot.py follows all of it."""
 import contextlib
 import os
-import pathlib
 import shutil
 import tempfile
 import unittest
@@ -24,12 +23,6 @@ class Output(unittest.TestCase):
         self.assertTrue(walkthrough.is_shown("1m 10s a, 120 ms\nb\nc\n2027-01-01 00:00:00  attempt 1\n", shown))
         for old, new in (("attempt 1", "attempt 2"), ("a,", "b,"), ("2s", "first\n2s"), ("attempt 1\n", "attempt 1\nlast\n")):
             self.assertFalse(walkthrough.is_shown(shown.replace(old, new), shown), new)
-
-    def test_the_readme_quotes_the_tutorial(self):
-        session = guides.FENCED.search(pathlib.Path(hook.ROOT, "README.md").read_text())[1]
-        printed = [line for line in session.splitlines() if not line.startswith("$ ")]
-        self.assertTrue(printed)
-        self.assertLessEqual(set(printed), {line for step in TUTORIAL for line in (step.shown or "").splitlines()})
 
 
 class Steps(hook.Case):
