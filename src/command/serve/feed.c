@@ -144,7 +144,8 @@ static char *lighttpd_message(char *line)
 {
     int len = 0;
 
-    (void)!sscanf(line, "%*[-0-9:. ](%*[^)]) %n", &len);
+    line += strspn(line, "0123456789-:. ");
+    (void)!sscanf(line, "(%*[^)]) %n", &len);
     return len > 0 ? line + len : NULL;
 }
 
