@@ -32,6 +32,7 @@ struct tail {
     char horizon[TEXT_TIME_MAX];                   /* in UTC and ISO 8601, so it sorts as text */
     char next_horizon[TEXT_TIME_MAX]; /* valid once all transactions before next_xid have ended */
     int64_t next_xid;
+    bool counts_denied;
 };
 
 struct tail *tail_new(struct db *db, const struct events_filter *filter,
@@ -230,15 +231,14 @@ static enum status fetch_responses(struct tail *tail, struct db_rows **rows)
     struct db_params params = {0};
     enum status status;
 
-    if (tail->visitor.responses == NULL || f->type != NULL || f->state != NULL || f->cause != NULL)
+    if (tail->visitor.responses == NULL || tail->counts_denied || f->type != NULL ||
+        f->state != NULL || f->cause != NULL)
         return ST_OK;
     db_text(&params, f->endpoint);
     db_text(&params, tail->responses == NULL ? NULL : db_value(tail->responses, 0, TAIL_TOTALS));
     status = view_query(tail->db, tail_responses_sql, &params, rows);
-    if (status != ST_DB_SCHEMA)
-        return status;
-    tail->visitor.responses = NULL;
-    return ST_OK;
+    tail->counts_denied = status == ST_DB_SCHEMA;
+    return tail->counts_denied ? ST_OK : status;
 }
 
 static enum status report_responses(struct tail *tail, const struct db_rows *rows)
