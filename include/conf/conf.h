@@ -63,7 +63,7 @@ struct conf_forwards {
     int count;
     struct conf_secret written[CONF_SINKS_MAX];    /* a sink's name, or a URL */
     const struct conf_sink *sinks[CONF_SINKS_MAX]; /* all set, unless the endpoint has an error */
-    bool once; /* the key "once": the default of these sinks */
+    bool once;                                     /* the key "once": the default of these sinks */
 };
 
 struct conf_endpoint {

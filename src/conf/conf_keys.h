@@ -68,10 +68,10 @@ struct conf_key {
     bool prints_alias;         /* scripts read the key under its alias from hookonce config */
     bool repeats;              /* may be given more than once */
     bool of_spool;             /* applies only if there is a spool */
-    bool of_forward;           /* only for an endpoint that forwards, or a sink that it forwards to */
-    bool raw;                  /* quotes around the value are part of it */
-    bool hashes;               /* " #" is part of the value and does not start a comment */
-    enum conf_scope of;        /* for a key of an endpoint */
+    bool of_forward;    /* only for an endpoint that forwards, or a sink that it forwards to */
+    bool raw;           /* quotes around the value are part of it */
+    bool hashes;        /* " #" is part of the value and does not start a comment */
+    enum conf_scope of; /* for a key of an endpoint */
     const struct conf_word *words;
     /* CONF_TEXT: returns NULL, or what is wrong with a value. */
     const char *(*check)(const char *value);

@@ -10,6 +10,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+/* GCC's analyzer takes a descriptor that is left for the next program for a leak. */
+#if __GNUC__ >= 13
+#pragma GCC diagnostic ignored "-Wanalyzer-fd-leak"
+#endif
+
 extern char **environ;
 
 enum { FIRST_SOCKET_FD = 3, FIRST_SPARE_FD = FIRST_SOCKET_FD + PROCESS_SOCKETS_MAX };

@@ -13,6 +13,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+/* GCC's analyzer takes a socket that is kept in the caller's struct for a leak. */
+#if __GNUC__ >= 13
+#pragma GCC diagnostic ignored "-Wanalyzer-fd-leak"
+#endif
+
 extern const char lighttpd_conf[];
 
 enum { ADDRESS_MAX = 64, FILE_MAX = 8192, PASSWORD_BYTES = 16 };
