@@ -172,7 +172,7 @@ class Container(unittest.TestCase):
         self.assertEqual(list(instance.mounts["/var/lib/hookonce"].iterdir()), [])
 
     def test_only_verify_full_trusts_the_system(self):
-        script = '. /usr/local/lib/hookonce/container/environment.sh; read_variables; grep -c BEGIN "${PGSSLROOTCERT:-/dev/null}"'
+        script = '. /usr/local/lib/hookonce/container/environment.sh; read_variables; grep BEGIN "${PGSSLROOTCERT:-/dev/null}" | wc -l'
         for mode, trusts in ("verify-full", True), ("require", False):
             run = self.instance(DATABASE_URL="postgresql://database/hookonce?sslmode=" + mode).exec("bash", "-c", script)
             self.assertEqual(int(run.stdout) > 0, trusts, mode)
