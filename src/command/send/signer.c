@@ -338,8 +338,7 @@ static const char *find_local_url(struct signer *signer)
 
 static const char *find_base_url(struct signer *signer)
 {
-    const char *served =
-        getenv("HOOKONCE_SERVE_URL"); /* set for the configuration of hookonce serve */
+    const char *served = getenv(CONF_SERVE_URL);
 
     if (served != NULL && served[0] != '\0')
         return served;
