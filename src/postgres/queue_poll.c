@@ -42,7 +42,8 @@ struct idler {
     int64_t alert_since; /* the last sign that work may follow */
     int64_t awake_since; /* the end of the last work or sleep */
     struct wake_pace pace;
-    bool woken; /* the last wait ended with a wake-up */
+    bool looked; /* the last step began with a look */
+    bool woken;  /* the last wait ended with a wake-up */
 };
 
 /* Waits for ms, or until this process has taken a wake-up. The process whose turn it is gets a head
@@ -134,11 +135,13 @@ static void wait_for_poll(const struct queue *q, struct idler *idler)
     wait_for_work(q, idler, ms > QUEUE_POLL_MS ? ms : QUEUE_POLL_MS);
 }
 
+/* Just after work, a process leaves the turn to another, whose session is then ready if more comes.
+ */
 static void wait_while_idle(const struct queue *q, struct idler *idler)
 {
     bool sleepy = q->idle_poll_ms > 0 && clock_ms() - idler->awake_since >= AWAKE_MS;
 
-    if (!queue_take_turn(q))
+    if (!idler->looked || !queue_take_turn(q))
         wait_for_turn(q, idler);
     else if (!sleepy || !queue_sleep(q, idler))
         wait_for_poll(q, idler);
@@ -153,6 +156,7 @@ static enum status poll_once(const struct queue *q, struct idler *idler, bool *w
         (!rescan_due(&idler->state.looks, false) && clock_ms() - idler->state.worked_at < AWAKE_MS);
     enum status status = queue_step(q, &idler->state, !expects_work, worked);
 
+    idler->looked = !expects_work;
     (void)wake_listen(q->wake_fd, q->db, q->kind->name);
     if (idler->woken)
         wake_pace_count(&idler->pace, *worked);
