@@ -106,20 +106,16 @@ SELECT event_type, count(*), sum(deliveries - 1)
 -- name: health_event_states
 -- One row with the columns STATES_* of health.h. An event has the state of its unsent forwards, as in list.
 -- The oldest pending event is usually that of the first forward, but a backfill or a spool may have queued an older one
--- later. One range of the inbox shows which events are newer, so that only the others are looked up.
+-- later. That takes a look-up for each forward, so in a large backlog only a thousand are examined.
 WITH states AS MATERIALIZED (
   SELECT *, state NOT IN ('resting', 'paused') AS pending FROM :unfinished_totals AS totals
 ), first AS MATERIALIZED (
   SELECT id, (SELECT received_at FROM webhook_inbox WHERE (provider, endpoint, event_id) = (f.provider, f.endpoint, f.event_id))
     FROM hookonce_forwards AS f WHERE id = (SELECT min(first) FROM states WHERE pending)
-), newer AS (
-  SELECT :event_hash FROM webhook_inbox WHERE received_at >= (SELECT received_at FROM first)
-   ORDER BY received_at LIMIT (SELECT 4 * sum(count) FROM states)
 ), older AS (
   SELECT w.*
     FROM (SELECT provider, endpoint, event_id FROM hookonce_forwards
-           WHERE finished_at IS NULL AND (id > (SELECT id FROM first)) IS TRUE
-             AND :event_hash NOT IN (SELECT unnest(ARRAY(TABLE newer)))) AS f,
+           WHERE finished_at IS NULL LIMIT 1000) AS f,
          LATERAL (SELECT :receipt_columns FROM webhook_inbox
                    WHERE (provider, endpoint, event_id) = (f.provider, f.endpoint, f.event_id) OFFSET 0) AS w
    WHERE EXISTS (TABLE first) AND received_at < (SELECT received_at FROM first) ORDER BY received_at
