@@ -199,9 +199,10 @@ static void read_environment(struct conf_reader *r)
     if (conf_variable(r->lookup, "DATABASE_URL") == NULL ||
         (r->lookup->need == CONF_ALL_SECRETS &&
          conf_variable(r->lookup, "STRIPE_WEBHOOK_SECRET") == NULL)) {
-        conf_error(r, 0,
-                   "no configuration: create /etc/hookonce.conf or ~/.hookonce.conf, set "
-                   "HOOKONCE_CONF to a file, or set DATABASE_URL and STRIPE_WEBHOOK_SECRET");
+        conf_error(
+            r, 0,
+            "no configuration: start hookonce serve, create /etc/hookonce.conf or ~/.hookonce.conf, set "
+            "HOOKONCE_CONF to a file, or set DATABASE_URL and STRIPE_WEBHOOK_SECRET");
         return;
     }
     read_string(r, "database = env:DATABASE_URL\n[endpoint billing]\npath = *\n"

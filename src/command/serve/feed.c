@@ -49,7 +49,6 @@ static const struct {
     {"asked", "challenge "},
     {"elements", "events: "},
     {"duplicates", "duplicates: "},
-    {"body", "the body "},
     {"spooled", "spooled for "},
     {"unsaid", "rejections not shown: "},
 };

@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <pwd.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/random.h>
@@ -30,7 +31,8 @@ const char *state_path(const struct state *state, const char *name, char path[ST
     return path;
 }
 
-/* A configuration that only root can read leaves the parts with root. */
+/* A configuration that only root can read leaves the parts with root. So does the container's
+ * script, because there the user is the platform's choice. */
 static void choose_user(struct state *state, const char *config)
 {
     char name[USER_NAME_MAX] = "nobody";
@@ -38,7 +40,8 @@ static void choose_user(struct state *state, const char *config)
 
     state->uid = geteuid();
     state->gid = getegid();
-    if (state->uid != 0 || (config != NULL && !user_of_file(config, name)))
+    if (state->uid != 0 || getenv("HOOKONCE_SERVE_KEEP_USER") != NULL ||
+        (config != NULL && !user_of_file(config, name)))
         return;
     user = getpwnam(name);
     if (user == NULL)

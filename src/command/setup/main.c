@@ -6,6 +6,7 @@
 #include "conf/paste_error.h"
 #include "conf/placeholder.h"
 #include "provider/credential.h"
+#include "service.h"
 #include "setup.h"
 
 #include <ctype.h>
@@ -498,14 +499,28 @@ static enum status make_all(struct setup *s, struct inputs *in, const struct con
     return status;
 }
 
-static bool agrees_to_start(const struct command *c, const struct setup *s)
+/* An existing installation may keep its data on purpose, or purge it by other rules. Returns
+ * whether starting would begin to delete that data, and then says so. */
+static bool warn_of_purge(const struct conf *conf)
+{
+    bool begins = conf != NULL && service_is_disabled("hookonce-purge.timer") &&
+                  !service_is_running("hookonce-purge.timer");
+
+    if (begins)
+        setup_report(
+            "note",
+            "hookonce.target deletes expired data every night; to prevent that, run sudo systemctl mask --now hookonce-purge.timer");
+    return begins;
+}
+
+static bool agrees_to_start(const struct command *c, const struct setup *s, const struct conf *conf)
 {
     char reply[PROMPT_MAX];
 
     return !c->yes && !s->dry && setup_start_obstacle(s) == NULL &&
            prompt_text(s->server != NULL ? "Start hookonce and reload the web server now (yes, no)"
                                          : "Start hookonce now (yes, no)",
-                       "yes", reply) &&
+                       warn_of_purge(conf) ? "no" : "yes", reply) &&
            is_one_of("yes y", reply);
 }
 
@@ -514,7 +529,10 @@ static enum status finish(const struct command *c, struct setup *s, const struct
 {
     enum status status;
 
-    s->start = s->start || agrees_to_start(c, s);
+    if (s->start)
+        (void)warn_of_purge(conf);
+    else
+        s->start = agrees_to_start(c, s, conf);
     status = s->start ? setup_start(s) : ST_OK;
     setup_print_next_steps(s, conf);
     return status;

@@ -68,6 +68,11 @@ static enum status enable_snippet(const struct web_server *server, const struct 
 
     if (snippet->state == SNIPPET_ABSENT || kind->enable == NULL || access(kind->link, F_OK) == 0)
         return ST_OK;
+    if (snippet->state == SNIPPET_OTHER) {
+        setup_report("warning", "%s stays disabled, because it may take URLs from your sites",
+                     kind->file);
+        return ST_OK;
+    }
     status = run(kind->enable);
     if (status == ST_OK)
         status = run(server->test);
