@@ -19,15 +19,18 @@ static void to_hex(const unsigned char *bytes, size_t len, struct buf *out)
     buf_grew(out, 2 * len);
 }
 
+/* Uses a table, because the body of every forward passes here, and branches on its digits would be
+ * mispredicted. Each entry is the value plus one. */
 int encode_hex_digit(char c, bool either)
 {
+    /* clang-format off */
+    static const unsigned char lower[256] = {['0'] = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10,
+                                             ['a'] = 11, 12, 13, 14, 15, 16};
+    /* clang-format on */
+
     if (either && c >= 'A' && c <= 'F')
         return c - 'A' + 10;
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    return -1;
+    return lower[(unsigned char)c] - 1;
 }
 
 static bool from_hex(const char *text, size_t len, bool either, unsigned char *out, size_t room,

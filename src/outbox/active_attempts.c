@@ -379,7 +379,7 @@ static void recall(struct active_attempts *active)
 {
     struct db_rows *memory = NULL;
 
-    if (clock_left(active->next_recall) > 0)
+    if (clock_left(active->next_recall) > 0 && !active->outages.may_have_ended)
         return;
     if (db_schema_version(active->db) < SINK_QUEUE_MEMORY_VERSION)
         db_recheck_schema(active->db);

@@ -67,9 +67,15 @@ WITH held AS MATERIALIZED (
          lease_token = nextval('outbox_lease_tokens'), first_sent_at = coalesce(first_sent_at, now())
     FROM due WHERE ctid = row_version AND head
   RETURNING message_id, sink, lease_token, attempts, first_sent_at, due_at, failed_attempt, last_error, unconfirmed_at
+), leased AS MATERIALIZED (
+  SELECT * FROM claimed, LATERAL (SELECT coalesce(idempotency_key, 'outbox:' || id) AS key, event_type, aggregate_type,
+                                         aggregate_id, created_at, payload, sink IS NOT NULL AS forward, ordered
+                                    FROM outbox WHERE id = message_id OFFSET 0) AS o
 ), changed AS MATERIALIZED (
-  SELECT hookonce_queue_summarize(array_agg(message_id))
-    FROM (SELECT message_id FROM claimed UNION SELECT message_id FROM behind) AS ids HAVING count(*) > 0
+  -- The function would do nothing for the first lease of an unordered forward, after two look-ups to find that out.
+  SELECT hookonce_queue_summarize(array_agg(DISTINCT message_id) FILTER (WHERE copied))
+    FROM (SELECT message_id, NOT forward OR ordered OR attempts > 1 OR first_sent_at <> now() FROM leased
+          UNION ALL SELECT message_id, true FROM behind) AS ids (message_id, copied) HAVING count(*) > 0
 )
 SELECT key, lease_token, event_type, aggregate_type, aggregate_id,
        CASE WHEN forward THEN '' -- its body is in the receipt
@@ -82,7 +88,4 @@ SELECT key, lease_token, event_type, aggregate_type, aggregate_id,
        -- and resets first_sent_at.
        CASE WHEN failed_attempt IS NOT NULL AND attempts IN (1, failed_attempt + 1) THEN coalesce(last_error, 'failed') END,
        (SELECT count(*) FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at), ordered
-  FROM changed LEFT JOIN claimed ON true
-       LEFT JOIN LATERAL (SELECT coalesce(idempotency_key, 'outbox:' || id) AS key, event_type, aggregate_type,
-                                 aggregate_id, created_at, payload, sink IS NOT NULL AS forward, ordered
-                            FROM outbox WHERE id = message_id OFFSET 0) AS o ON true
+  FROM changed LEFT JOIN leased ON true

@@ -148,6 +148,7 @@ static bool *failing(struct outages *outages, const char *destination)
 
 void outage_take(struct outages *outages, const struct db_rows *memory)
 {
+    outages->may_have_ended = false;
     memset(outages->failing, 0, sizeof(outages->failing));
     for (int row = 0; row < db_rows_count(memory); row++)
         *failing(outages, db_value(memory, row, MEMORY_NAME)) |=
@@ -183,6 +184,7 @@ static void note_destination(struct outages *outages, struct db *db, int64_t *he
         results.highest_failed = 0;
     report(outages, db,
            store(db, &results, max_attempts, *failing(outages, results.destination), was_healthy));
+    outages->may_have_ended |= results.succeeded && *failing(outages, results.destination);
     *failing(outages, results.destination) |= results.highest_failed > 0;
     buf_release(&results.failures);
 }

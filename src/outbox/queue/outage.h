@@ -17,6 +17,7 @@
 struct outages {
     bool failing[1024];                 /* by a hash of the name: the destination may be failing */
     int64_t healthy_to[CONF_SINKS_MAX]; /* by sink: a clock_ms shortly after its latest success */
+    bool may_have_ended;                /* a failing destination has succeeded since outage_take */
     bool warned;                        /* the log has reported a failure */
 };
 
