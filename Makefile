@@ -330,7 +330,7 @@ $(B)/replay_%: tests/fuzz/%.c tests/fuzz/input.c tests/tools/replay.c tests/fuzz
 
 # Compares throughput with pgbench and an empty responder: BENCH="--reps 1 --grow 0" is quick.
 # BASELINE names the build directory of another version to compare with.
-bench: test-deps ## run the benchmarks (40 minutes)
+bench: test-deps ## run the benchmarks
 	@tests/packages.sh gnuplot-nox
 	@+$(SUBMAKE) all $(B)/load $(B)/delay $(B)/empty.fcgi $(B)/connect
 	@B=$(B) python3 tests/bench/bench.py $(BENCH)
