@@ -567,21 +567,24 @@ class FastCgi(Deployed):
     @hook.slow
     def test_crowd(self):
         """All processes are blocked and 50 more requests come: no more processes
-        than the limit, other pages are served, and nothing is lost when the block is gone."""
+        than the limit, other pages are served, and nothing is lost when the block is gone.
+        A process that has been blocked for a quarter of a second forks an assistant for the next request."""
         processes = self.web.keeps or PROCESSES
         events = [self.event(invoice="in_crowd") for _ in range(processes + 50)]
         with ThreadPoolExecutor(len(events)) as pool:
             with self.lock("in_crowd"):
                 answers = [pool.submit(self.send, body) for _, body in events]
-                hook.wait_for(lambda: self.waiting_for_locks() == processes, 10, "processes to wait")
+                hook.wait_for(lambda: self.waiting_for_locks() >= processes, 10, "processes to wait")
                 began = hook.idle_time()
                 page = self.send(b"", "GET", "/other-site")
                 took = hook.idle_time() - began
-                running = len(self.web.responders())
+                parents = {pid: found[2] for pid in self.web.responders() if (found := servers.stat(pid))}
             answers = [a.result() for a in answers]
         self.assertEqual(page.status, 404, page)
         self.assertLess(took, 1)
-        self.assertEqual(running, processes)
+        assisted = [parent for parent in parents.values() if parent in parents]
+        self.assertEqual(len(parents) - len(assisted), processes)
+        self.assertEqual(len(assisted), len(set(assisted)), "at most one assistant each")
         for (name, _), answer in zip(events, answers):
             self.assertIn(answer.status, (200, 503), answer)
             self.assertEqual(self.stored(name), int(answer.status == 200))
