@@ -91,7 +91,7 @@ class Options(ActionCase):
                              ("variants --force", "force"), ("outbox --dry-run", "dry-run"), ("outbox retry --json", "json"),
                              ("retry --ignored --processed", "ignored"),
                              ("sign --provider github -", "provider"), ("sign --secret x --endpoint shop -", "endpoint"),
-                             ("trigger stripe --id x", "id"), ("trigger stripe a.b --print --secret x", "secret"),
+                             ("trigger stripe --id x", "id"), ("trigger stripe invoice.paid --print --secret x", "secret"),
                              ("config mode --config x", "config"), ("list --config x --database env:DB", "config")):
             self.assertRegex(self.cli(*line.split(), stdin=b"{}", DB=self.db.url)[1], r"\Ahookonce: --%s is ignored .*\n\Z" % option)
         self.assertIn("--type is given more than once", self.cli("list", "--type", "a", "--type", "b")[1])
