@@ -134,7 +134,7 @@ class Latest(Case):
         # Counts the dispatcher's attempts to record the result.
         self.db.sql("CREATE SEQUENCE statements; CREATE FUNCTION count_statement() RETURNS trigger LANGUAGE plpgsql AS"
                     " $$ BEGIN PERFORM nextval('statements'); RETURN NULL; END $$;"
-                    "CREATE TRIGGER counted AFTER DELETE ON hookonce_queue EXECUTE FUNCTION count_statement()")
+                    "CREATE TRIGGER counted AFTER DELETE ON hookonce_attempts EXECUTE FUNCTION count_statement()")
         running = threading.Thread(target=self.dispatch)
         running.start()
         hook.wait_for(lambda: not running.is_alive() or int(self.db.one("SELECT last_value FROM statements")) > 10, 60)
