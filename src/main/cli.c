@@ -71,8 +71,8 @@ static void usage(FILE *to)
           "Guides, in share/doc/hookonce/guides under /usr or your installation prefix:\n"
           "    quickstart, production, concepts, install, container, shared-hosting,\n"
           "    providers, forwarding, exactly-once, handlers, outbox, operations,\n"
-          "    dashboard, monitoring, database, troubleshooting, sites, responder-pool,\n"
-          "    tenants, scaling, security, upgrading\n",
+          "    dashboard, monitoring, backup, database, troubleshooting, sites,\n"
+          "    responder-pool, tenants, scaling, security, upgrading\n",
           to);
 }
 

@@ -151,7 +151,7 @@ class Moves(releases.Old):
         self.configure(between.url("billing"))
         (commands,) = guides.blocks("database", "Move to another server or PostgreSQL version")
         for word, own in (("port=6432", "host=%s port=6999" % between.dir), ("/etc/pgbouncer/pgbouncer.ini", between.dir + "/ini"),
-                          ("db1", folder_of(self.server)), ("db2", folder_of(self.other))):
+                          ("db1", folder_of(self.server)), ("db2", folder_of(self.other)), ("hookonce migrate", hook.OPERATOR + " >/dev/null migrate")):
             commands = commands.replace(word, own)
         r = self.responder_of(releases.NEW, releases.NEW)
         answers = self.send_meanwhile(r, lambda: self.run_told(commands, self.server), again="database_timeout")  # after 5 s

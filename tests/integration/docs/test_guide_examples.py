@@ -182,9 +182,11 @@ class Tasks(GuideCase):
         self.write("hookonce.billing.new", "whsec_new")
         (both,) = guides.blocks("security", "Rotate a secret")
         self.configure(secrets=both)
-        self.assertIn("secret=1", self.cgi(hook.paid("evt_1"), "whsec_old").log)
-        self.assertIn("secret=2", self.cgi(hook.paid("evt_1"), "whsec_new").log)
-        self.configure(secrets=both.split("\n", 1)[1])
+        self.assertIn("secret=1", self.cgi(hook.paid("evt_1"), "whsec_new").log)
+        self.env["SERVER_SOFTWARE"] = "Apache/2.4"  # which gets no routine lines
+        self.assertEqual(self.cgi(hook.paid("evt_1"), "whsec_new").log, "")
+        self.assertIn("secret=2", self.cgi(hook.paid("evt_1"), "whsec_old").log)
+        self.configure(secrets=both.split("\n", 1)[0] + "\n")
         self.assertAnswer(self.cgi(hook.paid("evt_1"), "whsec_old"), 400, "signature_mismatch")
 
     def test_custom_provider(self):

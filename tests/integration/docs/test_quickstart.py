@@ -20,8 +20,8 @@ class Tutorial(unittest.TestCase):
         self.assertNotRegex("\n".join(COMMANDS), "&&|;|sudo")
 
     def test_the_readme_quotes_it(self):
-        commands, printed = (block[1].splitlines() for block in list(guides.FENCED.finditer(pathlib.Path(hook.ROOT, "README.md").read_text()))[:2])
-        self.assertEqual([line.split("#")[0].strip() for line in commands], COMMANDS[:3])
+        commands, printed = (block[1].splitlines() for block in list(guides.FENCED.finditer(pathlib.Path(hook.ROOT, "README.md").read_text()))[1:3])
+        self.assertEqual([line.split("#")[0].strip() for line in commands], COMMANDS[:4])
         self.assertLessEqual(set(printed), {line for step in STEPS if step.language == "text" for line in step.code.splitlines()})
 
     @hook.slow
