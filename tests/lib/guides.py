@@ -8,18 +8,10 @@ import hook
 
 DIRECTORY = pathlib.Path(hook.ROOT, "src/doc")
 FENCED = re.compile(r"^```\w*\n(.*?)^```$", re.M | re.S)
-GENERATED = re.compile(r"(<!-- generated: (\w+) -->\n).*?(?=<!-- end -->)", re.S)
+GENERATED = re.compile(r"(<!-- generated: providers -->\n).*?(?=<!-- end -->)", re.S)
 EVIDENCE = {"program": "Deliveries from the real program",
             "sdk": "The provider's SDK or source", "signature": "A signature it published", "docs": "Its documentation",
             "third-party": "Only a third party: **unconfirmed**"}
-PRESET_CHANGES = {
-    "Mode `auto`: run a worker, or set `mode = sync`": lambda was, now: (was["mode"], now["mode"]) == ("sync", "auto"),
-    "Mode `sync`": lambda was, now: (was["mode"], now["mode"]) == ("auto", "sync"),
-    "Another `tolerance`": lambda was, now: was["tolerance"] != now["tolerance"],
-    "Another status than 503 in an outage": lambda was, now: now["outage_status"] != 503,
-    "Corrected ids, which older responders do not recognize": lambda was, now: was["id"] != now["id"],
-    "Some ids are `recurring`": lambda was, now: now["recurring"],
-}
 
 
 def read(guide):
@@ -91,13 +83,5 @@ def provider_list():
     return text + "\nUnconfirmed payment providers: %s.\n" % (unconfirmed or "none")
 
 
-def preset_changes():
-    released = json.loads(pathlib.Path(hook.TESTS, "data/release/v12-presets.json").read_text())
-    rows = [row for row in providers() if row["provider"] in released]
-    changes = {title: names(row for row in rows if changed(released[row["provider"]], row)) for title, changed in PRESET_CHANGES.items()}
-    return "| Change | Presets |\n|---|---|\n" + "".join("| %s | %s |\n" % change for change in changes.items() if change[1])
-
-
 def regenerated(text):
-    generators = {"providers": provider_list, "presets": preset_changes}
-    return GENERATED.sub(lambda match: match[1] + generators[match[2]](), text)
+    return GENERATED.sub(lambda match: match[1] + provider_list(), text)

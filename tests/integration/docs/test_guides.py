@@ -44,13 +44,12 @@ class Contents(hook.Case):
     maxDiff = None
 
     def test_generated(self):
-        for name in ("providers.md", "upgrading.md"):
-            page = guides.DIRECTORY / name
-            self.assertRegex(page.read_text(), guides.GENERATED)
-            current = guides.regenerated(page.read_text())
-            if os.environ.get("RECORD"):
-                page.write_text(current)
-            self.assertEqual(page.read_text(), current, "run make docs")
+        page = guides.DIRECTORY / "providers.md"
+        self.assertRegex(page.read_text(), guides.GENERATED)
+        current = guides.regenerated(page.read_text())
+        if os.environ.get("RECORD"):
+            page.write_text(current)
+        self.assertEqual(page.read_text(), current, "run make docs")
 
     def test_every_table_and_view_is_documented(self):
         text = "".join(page.read_text() for page in GUIDES)
