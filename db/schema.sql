@@ -1,4 +1,4 @@
--- The hookonce schema, version 36
+-- The hookonce schema, version 37
 --
 -- This file is for reading: it shows the result of all migrations. To install or upgrade, run hookonce migrate,
 -- which also revokes a host's default grants. Privileges are in roles.sql.
@@ -1190,6 +1190,11 @@ CREATE INDEX hookonce_queue_blocked ON hookonce_queue (order_key) WHERE blocked:
 CREATE INDEX hookonce_queue_retried ON hookonce_queue ((attempts + 0))
     WHERE attempts + 0 > 1 AND available_at < 'infinity';
 
+-- Lets lists find the dead-lettered, running or retrying rows among many others.
+CREATE INDEX hookonce_queue_attempted
+    ON hookonce_queue ((CASE WHEN available_at = 'infinity' THEN 'resting' WHEN last_error IS NULL THEN 'working' ELSE 'failing' END))
+    WHERE attempts > 0 OR last_error IS NOT NULL;
+
 -- Finds the next ordered forward of an aggregate. "# 1" reserves the index for that look-up.
 CREATE INDEX hookonce_queue_arrival ON hookonce_queue ((order_key # 1), arrived_at, (message_id * 1))
     WHERE blocked AND arrived_at IS NOT NULL;
@@ -2328,7 +2333,7 @@ INSERT INTO hookonce_versions (version, name) VALUES
     (15, 'signals'), (16, 'sinks'), (17, 'search'), (18, 'queues'), (19, 'forwards'), (20, 'signatures'),
     (21, 'pauses'), (22, 'responses'), (23, 'storage'), (24, 'tenants'), (25, 'attempts'), (26, 'forward_queue'),
     (27, 'confirmations'), (28, 'when_lists'), (29, 'store_search'), (30, 'corrections'), (31, 'libraries'),
-    (32, 'retired'), (33, 'sites'), (34, 'queue_state'), (35, 'queue_views'), (36, 'costs');
+    (32, 'retired'), (33, 'sites'), (34, 'queue_state'), (35, 'queue_views'), (36, 'costs'), (37, 'attempted');
 
 -- Only the owner may call these functions, and the roles that roles.sql names.
 REVOKE ALL ON FUNCTION hookonce_advance_sequences, hookonce_binding_removed, hookonce_cascade_forwards,

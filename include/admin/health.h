@@ -87,7 +87,7 @@ struct health {
     int64_t hour_failed, hour_rejected; /* 5xx and 4xx responses of the configured endpoints */
     struct sink_backlog sinks[CONF_SINKS_MAX];
     int sink_count;
-    const char *backlog_forwards; /* the JSON behind :backlog_forwards (admin/backlog.sql) */
+    struct db_rows *backlog; /* the JSON of :backlog_forwards and :backlog_events (backlog.sql) */
     struct sink_holds holds;
     struct spool_health spools;
     struct db_rows *endpoints;        /* a row for each endpoint; NULL after a failure */

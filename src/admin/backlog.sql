@@ -3,13 +3,14 @@
 -- A temporary table would need a privilege, and could not be created on a standby.
 
 -- name: backlog_outbox
--- The part :sourced_outbox: the unfinished messages, with the provider and endpoint of those that are forwards.
-(SELECT *, source_provider AS provider, source_endpoint AS endpoint FROM outbox WHERE published_at IS NULL)
+-- The part :sourced_outbox: the unfinished messages, with the event's key for those that are forwards.
+(SELECT *, source_provider AS provider, source_endpoint AS endpoint, source_event_id AS event_id
+   FROM outbox WHERE published_at IS NULL)
 
 -- name: backlog_monitored_outbox
--- The same for the monitor role, which sees these two columns only in the view.
+-- The same for the monitor role, which sees these three columns only in the view.
 (SELECT * FROM :unfinished_outbox AS o
-               FULL JOIN (SELECT id, provider, endpoint FROM hookonce_forwards WHERE finished_at IS NULL) AS f USING (id))
+               FULL JOIN (SELECT id, provider, endpoint, event_id FROM hookonce_forwards WHERE finished_at IS NULL) AS f USING (id))
 
 -- name: backlog_measure
 -- ago is a message's age in whole hours, up to 48.
@@ -20,8 +21,10 @@ WITH deliveries AS MATERIALIZED (
          sum(hashtextextended(id::text, 0)) FILTER (WHERE attempts > 0 OR last_error IS NOT NULL OR shared IS NOT NULL) AS fingerprint,
          max(available_at) AS available_at, max(attempts) AS attempts, sending, last_error, sink, shared, provider, endpoint,
          event_type, test, unqueued IS NULL AS queued, unqueued[1]::bigint AS routing, unqueued[2] AS aggregate_type,
-         unqueued[3] AS finished_sinks, unqueued[4]::text[] AS replay_sinks, ago
-    FROM (SELECT id, coalesce(q.sink, o.sink) AS sink, provider, endpoint, event_type, test, created_at, sending, :message_progress,
+         unqueued[3] AS finished_sinks, unqueued[4]::text[] AS replay_sinks, ago,
+         array_agg(id) AS ids, array_agg(:event_hash) AS events
+    FROM (SELECT id, coalesce(q.sink, o.sink) AS sink, provider, endpoint, event_id, event_type, test, created_at, sending,
+                 :message_progress,
                  CASE WHEN o.sink IS NULL THEN message_id END AS shared,
                  48 - width_bucket(created_at, ARRAY(SELECT generate_series(now() - interval '48 hours',
                                                                             now() - interval '1 hour', '1 hour'))) AS ago,
@@ -57,11 +60,34 @@ WITH deliveries AS MATERIALIZED (
          max(latest) AS latest, min(since) FILTER (WHERE available_at < 'infinity') AS sendable_since,
          array_agg(ARRAY[ago, count]) AS hours
     FROM deliveries WHERE sink IS NOT NULL AND shared IS NULL GROUP BY 1, 2, 3, 4, 5
+), work AS MATERIALIZED (
+  SELECT provider, endpoint, sink, state, count, first, NULL::timestamptz AS received_at FROM by_endpoint WHERE endpoint IS NOT NULL
+  UNION ALL
+  SELECT provider, endpoint, '', :receipt_state, count(*), NULL, min(received_at)
+    FROM webhook_inbox WHERE processed_at IS NULL GROUP BY 1, 2, 4
+), overlapping AS MATERIALIZED (
+  -- An event can be in two totals only if its endpoint waits for several sinks, or for a sink and a worker.
+  SELECT endpoint FROM work GROUP BY endpoint HAVING min(sink) <> max(sink)
+), parts AS (
+  SELECT provider, endpoint, array_position(:states_worst_first, :forward_state) AS rank, unnest(events) AS event,
+         unnest(ids) AS id, NULL::timestamptz AS received_at
+    FROM deliveries WHERE sink IS NOT NULL AND shared IS NULL AND endpoint IN (TABLE overlapping)
+  UNION ALL
+  SELECT provider, endpoint, array_position(:states_worst_first, :receipt_state), :event_hash, NULL, received_at
+    FROM webhook_inbox WHERE processed_at IS NULL AND EXISTS (TABLE overlapping) AND (endpoint IN (TABLE overlapping)) IS TRUE
+), by_event AS (
+  SELECT provider, endpoint, state, count, first, received_at FROM work WHERE endpoint NOT IN (TABLE overlapping)
+  UNION ALL
+  SELECT provider, endpoint, :states_worst_first[worst], count(*), min(first), min(received_at)
+    FROM (SELECT provider, endpoint, min(rank) AS worst, min(id) AS first, min(received_at) AS received_at
+            FROM parts GROUP BY event, provider, endpoint) AS events
+   GROUP BY provider, endpoint, worst
 )
 SELECT num_nulls(set_config('hookonce.backlog_messages', (SELECT coalesce(json_agg(t), '[]') FROM by_state AS t)::text, true),
                  set_config('hookonce.backlog_failures', (SELECT coalesce(json_agg(t), '[]') FROM by_error AS t)::text, true),
                  set_config('hookonce.backlog_sinks', (SELECT coalesce(json_agg(t), '[]') FROM by_sink AS t)::text, true),
-                 set_config('hookonce.backlog_forwards', (SELECT coalesce(json_agg(t), '[]') FROM by_endpoint AS t)::text, true))
+                 set_config('hookonce.backlog_forwards', (SELECT coalesce(json_agg(t), '[]') FROM by_endpoint AS t)::text, true),
+                 set_config('hookonce.backlog_events', (SELECT coalesce(json_agg(t), '[]') FROM by_event AS t)::text, true))
 
 -- name: backlog_messages
 -- A part: the number of messages in each state, with the creation times of the first and the last. lost: they are
@@ -90,6 +116,12 @@ SELECT num_nulls(set_config('hookonce.backlog_messages', (SELECT coalesce(json_a
 (SELECT * FROM json_to_recordset(current_setting('hookonce.backlog_forwards')::json)
                AS totals (provider text, endpoint text, sink text, test boolean, state text, count bigint, first bigint,
                           since timestamptz, latest timestamptz, sendable_since timestamptz, hours bigint[]))
+
+-- name: backlog_events
+-- A part: the unfinished events by endpoint and state, in one or more rows. An event has the worst state of its receipt and
+-- its forwards. first is the lowest id of their forwards, and received_at the earliest time of their unprocessed receipts.
+(SELECT * FROM json_to_recordset(current_setting('hookonce.backlog_events')::json)
+               AS totals (provider text, endpoint text, state text, count bigint, first bigint, received_at timestamptz))
 
 -- name: backlog_blocks_real
 -- A part: a real message is blocked. Test messages then count as real, because one of them may be what blocks it.

@@ -35,44 +35,13 @@ CASE WHEN available_at = 'infinity' THEN CASE WHEN attempts > 0 THEN 'resting' E
 -- name: unsent_forwards
 -- A relation of all unsent forwards, in one pass over the queue; message_state.sql explains the FULL JOIN. The view
 -- looks a forward up in the queue only if its state is selected, here for the rare forward that is in no queue.
-(SELECT id, provider, endpoint, event_id, coalesce(state, (SELECT state FROM hookonce_forwards WHERE id = joined.id)) AS state,
-        coalesce(attempts, (SELECT attempts FROM outbox WHERE id = joined.id)) AS attempts,
+(SELECT provider, endpoint, event_id, coalesce(state, (SELECT state FROM hookonce_forwards WHERE id = joined.id)) AS state,
         CASE WHEN state IS NULL THEN (SELECT last_error FROM outbox WHERE id = joined.id) ELSE last_error END AS last_error
    FROM (SELECT * FROM (SELECT id, provider, endpoint, event_id FROM hookonce_forwards WHERE finished_at IS NULL) AS f
-                       FULL JOIN (SELECT message_id, attempts, last_error, :forward_state AS state
+                       FULL JOIN (SELECT message_id, last_error, :forward_state AS state
                                     FROM :queued_deliveries AS d OFFSET 0) AS q ON message_id = id OFFSET 0) AS joined
   WHERE id IS NOT NULL)
-
--- name: unfinished_work
--- A relation with a row for each unprocessed receipt, which has received_at, and each unsent forward, which has an id.
-(SELECT NULL::bigint AS id, provider, endpoint, event_id, received_at, :receipt_state AS state, attempts, last_error
-   FROM webhook_inbox WHERE processed_at IS NULL
- UNION ALL
- SELECT id, provider, endpoint, event_id, NULL, state, attempts, last_error FROM :unsent_forwards AS f)
 
 -- name: event_hash
 -- An event's primary key as 64 bits, for large sets of events: a number takes less time and memory than :event_key.
 hashtextextended(event_id, hashtextextended(endpoint, hashtext(provider)))
-
--- name: unfinished_totals
--- A relation that counts the unfinished events by endpoint and state, in one or more rows. first is the lowest id of their
--- forwards, and received_at the earliest time of their unprocessed receipts. Needs :backlog_forwards.
--- An event can be in two totals only if its endpoint waits for several sinks, or for a sink and a worker. Only then
--- are the events themselves read.
-(WITH totals AS MATERIALIZED (
-   SELECT provider, endpoint, sink, state, count, first, NULL::timestamptz AS received_at
-     FROM :backlog_forwards AS f WHERE endpoint IS NOT NULL
-   UNION ALL
-   SELECT provider, endpoint, '', :receipt_state, count(*), NULL, min(received_at)
-     FROM webhook_inbox WHERE processed_at IS NULL GROUP BY 1, 2, 4
- ), overlapping AS MATERIALIZED (
-   SELECT endpoint FROM totals GROUP BY endpoint HAVING min(sink) <> max(sink)
- )
- SELECT provider, endpoint, state, count, first, received_at FROM totals WHERE endpoint NOT IN (TABLE overlapping)
- UNION ALL
- SELECT provider, endpoint, :states_worst_first[worst], count(*), min(first), min(received_at)
-   FROM (SELECT provider, endpoint, min(array_position(:states_worst_first, state)) AS worst, min(id) AS first,
-                min(received_at) AS received_at
-           FROM :unfinished_work AS work WHERE EXISTS (TABLE overlapping) AND (endpoint IN (TABLE overlapping)) IS TRUE
-          GROUP BY :event_hash, provider, endpoint) AS events
-  GROUP BY provider, endpoint, worst)

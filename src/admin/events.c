@@ -8,7 +8,8 @@
 #include <time.h>
 
 extern const char events_subject_sql[], events_page_sql[], events_unfinished_sql[],
-    events_by_view_sql[], events_near_sql[], events_queued_sql[];
+    events_attempted_sql[], events_by_view_sql[], events_near_sql[], events_queued_sql[],
+    attempted_few_sql[];
 
 #define HOUR     (3600 * EVENTS_SECOND)
 #define FURTHEST (HOUR * 24 * 1000) /* older events are scanned in one period */
@@ -203,10 +204,11 @@ static enum status ask_within(struct db *db, const char *sql, const struct event
     return sql_count(db, sql, &bound.params, result);
 }
 
-/* Sets *since if the newest receipts fill the page. It looks further back only while that costs
- * less than looking up the receipt of every matching delivery in the queue. */
+/* Sets *since if the newest receipts fill the page, or else *few as attempted_few_sql does. It
+ * looks further back only while that costs less than looking up the receipt of every matching
+ * delivery in the queue. */
 static enum status look_near(struct db *db, const struct events_filter *filter, int64_t wanted,
-                             int64_t *since)
+                             int64_t *since, int64_t *few)
 {
     enum { FIRST_PAGES = 8, GROWTH = 4 };
     enum status status = view_begin(db);
@@ -215,7 +217,10 @@ static enum status look_near(struct db *db, const struct events_filter *filter, 
         int64_t queued = 0, enough = reach * GROWTH * GROWTH;
 
         status = ask_within(db, events_near_sql, filter, wanted, reach, since);
-        if (status == ST_OK && *since == 0 && only_unprocessed(filter))
+        if (status != ST_OK || *since != 0 || !only_unprocessed(filter))
+            break;
+        status = ask_within(db, attempted_few_sql, filter, wanted, reach, few);
+        if (status == ST_OK && *few == 0)
             status = ask_within(db, events_queued_sql, filter, wanted, enough, &queued);
         if (queued < enough)
             break;
@@ -228,14 +233,18 @@ static const struct sql_part from_inbox[] = {
     {"events_page", events_page_sql}, {"candidates", "webhook_inbox"}, {0}};
 static const struct sql_part from_queue[] = {
     {"events_page", events_page_sql}, {"candidates", events_unfinished_sql}, {0}};
+static const struct sql_part from_attempted[] = {{"events_page", events_page_sql},
+                                                 {"candidates", events_unfinished_sql},
+                                                 {"unsent_forwards", events_attempted_sql},
+                                                 {0}};
 static const struct sql_part from_view[] = {{"events_page", events_by_view_sql}, {0}};
 
 /* Chooses the cheapest way, and narrows the filter's period for it. */
 static enum status plan_page(struct db *db, struct events_filter *filter, struct events_scan *scan,
                              const struct sql_part **way)
 {
-    int64_t since = 0;
-    enum status status = look_near(db, filter, (int64_t)scan->offset + scan->limit, &since);
+    int64_t since = 0, few = 0;
+    enum status status = look_near(db, filter, (int64_t)scan->offset + scan->limit, &since, &few);
 
     *way = from_inbox;
     if (status != ST_OK || since != 0) {
@@ -243,7 +252,7 @@ static enum status plan_page(struct db *db, struct events_filter *filter, struct
         return status;
     }
     if (only_unprocessed(filter)) {
-        *way = from_queue;
+        *way = few != 0 ? from_attempted : from_queue;
         return ST_OK;
     }
     if (filter->state != NULL)

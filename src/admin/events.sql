@@ -32,7 +32,10 @@
 -- Candidates for a cause, or for states of unfinished events, from one pass over the queue. Each error is compared with
 -- the cause only once.
 (WITH work AS (
-   SELECT * FROM :unfinished_work AS work
+   SELECT * FROM (SELECT provider, endpoint, event_id, :receipt_state AS state, last_error FROM webhook_inbox
+                   WHERE processed_at IS NULL AND ($3 IS DISTINCT FROM 'resting' OR available_at = 'infinity')
+                  UNION ALL
+                  SELECT provider, endpoint, event_id, state, last_error FROM :unsent_forwards AS f) AS unfinished
     WHERE :endpoint_filter AND CASE WHEN $6::text IS NULL THEN state = ANY (string_to_array($3, ' '))
                                     ELSE state <> 'waiting' OR last_error IS NOT NULL END
  ), errors AS MATERIALIZED (
@@ -43,6 +46,11 @@
           WHERE $6 IS NULL OR :receipt_cause_filter OR :message_cause_filter) AS found,
         LATERAL (SELECT :receipt_columns FROM webhook_inbox
                   WHERE (provider, endpoint, event_id) = (found.provider, found.endpoint, found.event_id) OFFSET 0) AS receipt)
+
+-- name: events_attempted
+-- In place of :unsent_forwards in events_unfinished, if the filter matches only a few :attempted_deliveries.
+(SELECT f.* FROM :attempted_deliveries AS d,
+        LATERAL (SELECT provider, endpoint, event_id, state, last_error FROM hookonce_forwards WHERE id = message_id OFFSET 0) AS f)
 
 -- name: events_by_view
 -- In place of events_page, for states of finished events, which no index finds. The view tells them from the others

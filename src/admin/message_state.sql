@@ -82,8 +82,24 @@ published_at IS NOT NULL AND (delivered_to IS NULL OR o.last_error IS NOT NULL O
 coalesce(sending, o.lease_token IS NOT NULL AND o.available_at > now()) AS sending,
 CASE WHEN q.message_id IS NULL THEN o.first_sent_at ELSE q.first_sent_at END AS first_sent_at, :message_progress
 
+-- name: attempted_deliveries
+-- A relation of the deliveries that can match a filter for the states $3 or a cause, unless it asks for those that wait.
+-- The conditions repeat the index hookonce_queue_attempted.
+(SELECT message_id FROM hookonce_queue
+  WHERE (attempts > 0 OR last_error IS NOT NULL)
+    AND CASE WHEN available_at = 'infinity' THEN 'resting' WHEN last_error IS NULL THEN 'working' ELSE 'failing' END
+        = ANY (CASE WHEN $3 IN ('resting', 'working', 'paused') THEN ARRAY[$3::text]
+                    WHEN $3 IN ('failing', 'sending') THEN '{failing,working}' ELSE '{resting,failing,working}' END))
+
+-- name: attempted_few
+-- Returns 1 if the filter for the states $3 and the cause $6 matches only :attempted_deliveries, and those are so few
+-- that looking each up costs less than a pass over the queue.
+SELECT CASE WHEN $6::text IS NOT NULL OR string_to_array($3, ' ') <@ '{resting,failing,working,sending,paused}'
+            THEN (SELECT (count(*) < 1000)::integer FROM (SELECT FROM :attempted_deliveries AS d LIMIT 1000) AS first)
+            ELSE 0 END
+
 -- name: message_rows
--- The messages that a list considers. messages.c replaces this with one of the next two.
+-- The messages that a list considers. messages.c replaces this with one of the next three.
 outbox
 
 -- name: messages_first
@@ -95,6 +111,15 @@ outbox
          UNION
          (SELECT id FROM outbox WHERE published_at IS NULL AND coalesce(routing, 0) = 0 ORDER BY 1 LIMIT (SELECT 8 * ($7 + $8)))
          ORDER BY 1 LIMIT 8 * ($7 + $8)) AS first,
+        LATERAL (SELECT * FROM outbox WHERE id = message_id OFFSET 0) AS o)
+
+-- name: messages_attempted
+-- The messages of :attempted_deliveries, and those that have failed before they were routed.
+(SELECT o.*
+   FROM (SELECT message_id FROM :attempted_deliveries AS d
+         UNION
+         SELECT id FROM outbox WHERE published_at IS NULL AND coalesce(routing, 0) = 0 AND (attempts > 0 OR last_error IS NOT NULL)
+        ) AS attempted,
         LATERAL (SELECT * FROM outbox WHERE id = message_id OFFSET 0) AS o)
 
 -- name: messages_plausible

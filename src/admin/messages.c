@@ -11,8 +11,8 @@
 #include <string.h>
 
 extern const char messages_for_sink_sql[], messages_deliveries_sql[], messages_attempts_sql[],
-    messages_first_sql[], messages_plausible_sql[], messages_excluded_sql[],
-    messages_remember_sql[];
+    messages_first_sql[], messages_attempted_sql[], messages_plausible_sql[], attempted_few_sql[],
+    messages_excluded_sql[], messages_remember_sql[];
 
 static const char unsent_states[] = "waiting sending failing resting behind";
 
@@ -97,6 +97,7 @@ static enum status find_kinds(struct db *db, const struct message_filter *filter
 }
 
 static const struct sql_part first_messages[] = {{"message_rows", messages_first_sql}, {0}};
+static const struct sql_part attempted_messages[] = {{"message_rows", messages_attempted_sql}, {0}};
 static const struct sql_part plausible_messages[] = {{"message_rows", messages_plausible_sql}, {0}};
 
 /* A filter, ready to run. */
@@ -127,6 +128,20 @@ static const char *choose_relation(const struct message_filter *filter, bool is_
     return "WITH messages AS NOT MATERIALIZED :unfinished_with_state\n";
 }
 
+/* Binds $1 to $8 of messages_filter. */
+static void bind_filter(struct db_params *params, const struct message_filter *filter,
+                        const struct action *action)
+{
+    db_text(params, filter->ids);
+    db_text(params, filter->type);
+    db_text(params, filter->states);
+    db_int(params, filter->older);
+    db_text(params, action != NULL ? action->default_states : unsent_states);
+    db_text(params, filter->cause);
+    db_int(params, filter->limit);
+    db_int(params, filter->offset);
+}
+
 /* action: NULL for a list. keys: those of a selection, or NULL. parts: one of those above, or NULL
  * for all. buf_release(&query->kinds) must follow. */
 static enum status query_init(struct query *query, struct db *db,
@@ -136,15 +151,8 @@ static enum status query_init(struct query *query, struct db *db,
     struct db_params *params = &query->params;
     enum status status;
 
-    *query = (struct query){.with = choose_relation(filter, parts == first_messages)};
-    db_text(params, filter->ids);
-    db_text(params, filter->type);
-    db_text(params, filter->states);
-    db_int(params, filter->older);
-    db_text(params, action != NULL ? action->default_states : unsent_states);
-    db_text(params, filter->cause);
-    db_int(params, filter->limit);
-    db_int(params, filter->offset);
+    *query = (struct query){.with = choose_relation(filter, parts != NULL)};
+    bind_filter(params, filter, action);
     status = find_kinds(db, filter, parts, params, &query->kinds);
     db_text(params, keys);
     db_text(params, filter->period);
@@ -196,15 +204,23 @@ static enum status list_among(struct db *db, const struct message_filter *filter
     return status;
 }
 
-/* Searches all unfinished messages only if the first ones do not fill the page. */
+/* Searches all unfinished messages only if the first ones do not fill the page, and the index of
+ * attempted deliveries does not narrow the search. */
 enum status messages_list(struct db *db, const struct message_filter *filter, struct db_rows **rows)
 {
     if (filter->limit > 0 && !messages_resends(filter)) {
+        struct db_params params = {0};
+        int64_t few = 0;
         enum status status = list_among(db, filter, first_messages, rows);
 
         if (status != ST_OK || db_rows_count(*rows) == filter->limit)
             return status;
         db_rows_free(*rows);
+        *rows = NULL;
+        bind_filter(&params, filter, NULL);
+        status = sql_count(db, attempted_few_sql, &params, &few);
+        if (status != ST_OK || few != 0)
+            return status == ST_OK ? list_among(db, filter, attempted_messages, rows) : status;
     }
     return list_among(db, filter, filter->sink != NULL ? plausible_messages : NULL, rows);
 }

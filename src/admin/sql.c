@@ -46,6 +46,7 @@
     X(backlog_failures)                                                                            \
     X(backlog_sinks)                                                                               \
     X(backlog_forwards)                                                                            \
+    X(backlog_events)                                                                              \
     X(backlog_blocks_real)                                                                         \
     /* erase.sql */                                                                                \
     X(erase_redacted)                                                                              \
@@ -56,9 +57,7 @@
     X(event_of_receipt)                                                                            \
     X(forward_state)                                                                               \
     X(unsent_forwards)                                                                             \
-    X(unfinished_work)                                                                             \
     X(event_hash)                                                                                  \
-    X(unfinished_totals)                                                                           \
     /* events.sql */                                                                               \
     X(events_matching)                                                                             \
     /* events_change.sql */                                                                        \
@@ -91,6 +90,7 @@
     X(unfinished_messages)                                                                         \
     X(message_columns)                                                                             \
     X(unfinished_with_state)                                                                       \
+    X(attempted_deliveries)                                                                        \
     X(message_rows)                                                                                \
     X(messages_with_state)                                                                         \
     /* outbox/forward/forward.sql */                                                               \

@@ -1,7 +1,7 @@
 /* A tail cannot simply ask for the events after the last one it saw: received_at is the start of a
  * transaction, and transactions do not commit in that order. So it watches all unfinished events,
  * and all events since the horizon, a time before the start of every open transaction. The database
- * computes a checksum for each second of the watched events, and only the seconds whose checksum
+ * computes checksums for small groups of the watched events, and only the groups whose checksum
  * changed are fetched. */
 #include "admin/tail.h"
 

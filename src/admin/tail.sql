@@ -15,23 +15,34 @@ SELECT concat_ws(' ', snapshot, pg_last_wal_replay_lsn(), pg_postmaster_start_ti
   FROM pg_current_snapshot() AS snapshot
 
 -- name: tail_checksums
--- Computes a checksum for each second that has watched events. $1 to $7: the filters of sql_parts.sql, $8: the horizon,
--- $9: the previous checksums. Returns the new checksums, and the seconds in which they differ.
-WITH watched (second, key) AS (
-  SELECT floor(date_part('epoch', received_at)), concat(:event_key, state, attempts, last_error, ' ', deliveries)
-    FROM (SELECT provider, endpoint, event_id, state, attempts, last_error FROM :unfinished_work AS work) AS work,
-         LATERAL (SELECT received_at, event_type, deliveries FROM webhook_inbox
-                   WHERE (provider, endpoint, event_id) = (work.provider, work.endpoint, work.event_id) OFFSET 0) AS receipt
-   WHERE :event_scope
+-- Computes a checksum for each second that has watched receipts, and for each range of 32 message ids that has deliveries;
+-- a range is named by its negative number. $1 to $7: the filters of sql_parts.sql, $8: the horizon, $9: the previous
+-- checksums. Returns the new checksums, and the seconds of the events under those that differ.
+WITH watched (bucket, key) AS (
+  SELECT floor(date_part('epoch', received_at))::bigint, concat(:event_key, :receipt_state, attempts, last_error)
+    FROM webhook_inbox WHERE processed_at IS NULL AND :event_scope
   UNION ALL
-  SELECT floor(date_part('epoch', received_at)), concat(:event_key, ' ', deliveries)
+  SELECT floor(date_part('epoch', received_at))::bigint, concat(:event_key, ' ', deliveries)
     FROM webhook_inbox WHERE received_at >= (SELECT $8::timestamptz) AND :event_scope
+  UNION ALL
+  SELECT -1 - message_id / 32, concat(message_id, :forward_state, attempts, last_error) FROM :queued_deliveries AS d
 ), sums (entry) AS (
-  SELECT second || ':' || :key_fingerprint FROM watched GROUP BY second
+  SELECT bucket || ':' || :key_fingerprint FROM watched GROUP BY bucket
+), changed (bucket) AS MATERIALIZED (
+  SELECT DISTINCT split_part(entry, ':', 1)::bigint
+    FROM (SELECT entry FROM (TABLE sums UNION ALL SELECT unnest($9::text[])) AS old_and_new
+           GROUP BY entry HAVING count(*) = 1) AS entries
 )
-SELECT ARRAY(TABLE sums), array_agg(DISTINCT split_part(entry, ':', 1))
-  FROM (SELECT entry FROM (TABLE sums UNION ALL SELECT unnest($9::text[])) AS old_and_new
-         GROUP BY entry HAVING count(*) = 1) AS changed
+SELECT ARRAY(TABLE sums), array_agg(second)
+  FROM (SELECT bucket FROM changed WHERE bucket >= 0
+        UNION
+        SELECT floor(date_part('epoch', received_at))::bigint
+          FROM changed,
+               LATERAL (SELECT provider, endpoint, event_id FROM hookonce_forwards
+                         WHERE id BETWEEN (-1 - bucket) * 32 AND (-1 - bucket) * 32 + 31 OFFSET 0) AS f,
+               LATERAL (SELECT received_at FROM webhook_inbox
+                         WHERE (provider, endpoint, event_id) = (f.provider, f.endpoint, f.event_id) OFFSET 0) AS receipt
+         WHERE bucket < 0) AS seconds (second)
 
 -- name: tail_changed_events
 -- Follows the columns of an export, and reads the events of the seconds $8. An event in another state than the

@@ -60,18 +60,14 @@ static enum status load_numbers(struct health *h, struct db *db, const char *sql
     return status;
 }
 
-static const char keep_backlog_sql[] = "SELECT current_setting('hookonce.backlog_forwards')";
+static const char keep_backlog_sql[] = "SELECT current_setting('hookonce.backlog_forwards'),\n"
+                                       "       current_setting('hookonce.backlog_events')";
 
 static enum status load_backlog(struct health *h, struct db *db)
 {
-    struct db_rows *rows;
     enum status status = sinks_measure(db, h->conf, h->sinks);
 
-    if (status == ST_OK)
-        status = health_query(h, db, keep_backlog_sql, NULL, &rows);
-    if (status == ST_OK)
-        h->backlog_forwards = db_value(rows, 0, 0);
-    return status;
+    return status == ST_OK ? health_query(h, db, keep_backlog_sql, NULL, &h->backlog) : status;
 }
 
 static enum status load_queues(struct health *h, struct db *db)
@@ -256,8 +252,8 @@ void health_release(struct health *health)
     db_rows_free(health->pauses);
     db_rows_free(health->libraries);
     health->endpoints = health->response_times = health->pauses = health->unexpected_roles = NULL;
-    health->libraries = health->confirming = NULL;
-    health->database = health->backlog_forwards = NULL;
+    health->libraries = health->confirming = health->backlog = NULL;
+    health->database = NULL;
     sink_holds_release(&health->holds);
     spool_health_release(&health->spools);
     findings_release(&health->findings);
@@ -269,16 +265,18 @@ enum status health_event_types(struct db *db, struct db_rows **rows)
 }
 
 static const char restore_backlog_sql[] =
-    "SELECT num_nulls(set_config('hookonce.backlog_forwards', $1, true))";
+    "SELECT num_nulls(set_config('hookonce.backlog_forwards', $1, true),\n"
+    "                 set_config('hookonce.backlog_events', $2, true))";
 
-/* Runs a query that uses the totals of the forwards, as health_load has measured them. */
+/* Runs a query that uses the totals of forwards and events, as health_load has measured them. */
 static enum status query_with_backlog(struct db *db, const struct health *health, const char *sql,
                                       const struct db_params *params, struct db_rows **rows)
 {
     struct db_params backlog = {0};
     enum status status = view_begin_totals(db);
 
-    db_text(&backlog, health->backlog_forwards);
+    for (int i = 0; i < 2; i++)
+        db_text(&backlog, health->backlog != NULL ? db_value(health->backlog, 0, i) : NULL);
     if (status == ST_OK)
         status = sql_execute(db, restore_backlog_sql, &backlog);
     return db_end(db, status == ST_OK ? sql_query(db, sql, params, rows) : status);

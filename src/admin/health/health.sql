@@ -108,7 +108,7 @@ SELECT event_type, count(*), sum(deliveries - 1)
 -- The oldest pending event is usually that of the first forward, but a backfill or a spool may have queued an older one
 -- later. That takes a look-up for each forward, so in a large backlog only a thousand are examined.
 WITH states AS MATERIALIZED (
-  SELECT *, state NOT IN ('resting', 'paused') AS pending FROM :unfinished_totals AS totals
+  SELECT *, state NOT IN ('resting', 'paused') AS pending FROM :backlog_events AS totals
 ), first AS MATERIALIZED (
   SELECT id, (SELECT received_at FROM webhook_inbox WHERE (provider, endpoint, event_id) = (f.provider, f.endpoint, f.event_id))
     FROM hookonce_forwards AS f WHERE id = (SELECT min(first) FROM states WHERE pending)
@@ -162,7 +162,7 @@ WITH receipts AS (
   SELECT CASE WHEN endpoint = $1 THEN endpoint ELSE split_part(endpoint, '/', 1) END AS endpoint,
          provider, coalesce(sum(count) FILTER (WHERE state <> 'resting'), 0) AS waiting,
          coalesce(sum(count) FILTER (WHERE state = 'resting'), 0) AS dead
-    FROM :unfinished_totals AS totals GROUP BY 1, 2
+    FROM :backlog_events AS totals GROUP BY 1, 2
 )
 SELECT endpoint, provider, events, repeats, waiting, dead, bars
   FROM days FULL JOIN backlog USING (endpoint, provider)

@@ -77,6 +77,42 @@ class Backlog(hook.Case):
         for what in "status", "status --check", "status --prometheus", "causes", "/":
             self.assertEqual(self.cost(what, QUEUE_ROWS) // 500, 1, what)
 
+    def test_totals_of_two_sinks_read_the_queue_once(self):
+        self.site.grow(500)
+        self.db.sql(MIX)
+        for what in "status", "/":
+            self.assertEqual(self.cost(what, QUEUE_ROWS) // self.db.count("hookonce_queue"), 1, what)
+
+    @hook.slow
+    def test_a_few_failures_in_a_backlog(self):
+        self.site.grow(4, ["retrying", "dead-lettered"])
+        pages = ["list --state dead-lettered", "list --state retrying", "list --state running", "list --cause 422", "/events?state=resting",
+                 "outbox --state dead-lettered", "outbox --state retrying --sink app", "outbox --state sending", "outbox --cause 500"]
+        for prepare in "SELECT", "VACUUM ANALYZE":
+            costs = []
+            for size in 2 * self.site.size + 3000, 4 * self.site.size + 12000:
+                self.site.grow(size, ["pending", "blocked"])
+                self.db.sql(prepare)
+                costs.append([self.cost(page, QUEUE_ROWS) for page in pages])
+            self.assertEqual([(page, few, many) for page, few, many in zip(pages, *costs) if many > 1.5 * few], [], prepare)
+        self.assertEqual([row[0] for row in self.listed("--state dead-lettered")], ["evt_3", "evt_1"])
+        self.assertEqual([row["source_event_id"] for row in json.loads(self.output("outbox --json --cause 500"))], ["evt_2"])
+
+    @hook.slow
+    def test_tail_looks_up_only_what_has_changed(self):
+        self.site.grow(2000)
+        before = self.site.counter(LOOKUPS)
+        self.output("tail --until 1s")
+        start, before = self.site.counter(LOOKUPS) - before, self.site.counter(LOOKUPS)
+        with subprocess.Popen([hook.OPERATOR, "tail", "--json"], env=self.site.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as tail:
+            self.addCleanup(tail.kill)
+            tail.stderr.readline()
+            for n in 5, 1001, 1997:
+                self.db.set_deliveries("attempts = 3", "id = %d" % (n + 1))
+                self.assertEqual(json.loads(tail.stdout.readline())["event_id"], "evt_%d" % n)
+            tail.terminate()
+        self.assertLess(self.site.counter(LOOKUPS) - before, start + 2000)
+
     @hook.slow
     def test_nothing_looks_up_every_forward(self):
         """The check samples 5000 events, so both backlogs are larger than that."""
