@@ -9,9 +9,11 @@
 #include "common/compiler.h"
 #include "common/status.h"
 
-/* Returns the value at a path such as "items.0.id"; NULL if it is missing or null. A NULL path
- * names the whole text. "a\.b" is the member a.b. */
+/* Returns the value at a path (path.h) that passes each array by a PATH_INDEX, such as
+ * "items.0.id"; NULL if it is missing or null. A NULL path names the whole text. */
 const char *jsonpath_find(const char *text, const char *path) MUST_CHECK;
+/* The same for any path. One that selects several values has a value only if they are all equal. */
+const char *jsonpath_sole(const char *text, const char *path) MUST_CHECK;
 /* Returns the array index that len bytes of a path spell, or -1. */
 long jsonpath_index(const char *step, size_t len) MUST_CHECK;
 /* Returns the first element of an array, NULL if it is empty. */

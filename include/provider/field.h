@@ -6,6 +6,7 @@
 
 #include "common/compiler.h"
 #include "common/jsondoc.h"
+#include "common/path.h"
 #include <json-c/json_object.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -18,6 +19,8 @@ enum field {
 
 /* Returns the value at a path such as "event.type" or "items.0.id", NULL when there is none. */
 struct json_object *field_walk(struct json_object *object, const char *path);
+/* The same for one step. */
+struct json_object *field_step(struct json_object *value, const struct path_step *step);
 /* Returns an object's member; NULL if it is absent or null, or if object is not an object. */
 struct json_object *field_get(struct json_object *object, const char *name);
 /* Returns whether a text can be a name: 1 to max bytes of UTF-8 without control characters. */

@@ -3,6 +3,7 @@
 #include "common/jsonpath.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
+#include "common/path.h"
 
 #include <json-c/json_tokener.h>
 #include <limits.h>
@@ -82,17 +83,16 @@ const char *jsondoc_find(const struct jsondoc *doc, const char *path)
     first = doc->members;
     value = doc->text;
     for (uint32_t count = doc->index.count; count > 0 && path != NULL;) {
-        size_t len = strcspn(path, ".");
-        const struct jsonscan_member *m = find_entry(doc->text, first, count, path, len);
+        struct path_step step;
+        const struct jsonscan_member *m;
 
-        if (len > 0 && path[len - 1] == '\\') /* the name may go on */
-            break;
+        path = path_step(path, &step);
+        m = find_entry(doc->text, first, count, step.name, step.len);
         if (m == NULL)
             return NULL;
         value = doc->text + m->value;
         first = m + 1;
         count = m->inner;
-        path = path[len] == '.' ? path + len + 1 : NULL;
     }
     return jsonpath_find(value, path);
 }

@@ -1,11 +1,11 @@
 #include "common/jsonpath.h"
 
 #include "common/jsontext.h"
+#include "common/path.h"
 
-#include <stdlib.h>
 #include <string.h>
 
-enum { INDEX_DIGITS = 6, ESCAPE_MAX = 12 };
+enum { ESCAPE_MAX = 12 };
 
 const char *jsonpath_first(const char *array)
 {
@@ -41,13 +41,9 @@ static bool string_equals(const char *string, const char *name, size_t len)
     char bytes[4];
     size_t got;
 
-    if (len > 0 && string[1] != '\\' && *name != '\\' && string[1] != *name)
+    if (len > 0 && string[1] != '\\' && string[1] != *name)
         return false;
     for (string++; *string != '"'; name += got, len -= got) {
-        if (len > 1 && name[0] == '\\' && name[1] == '.') {
-            name++;
-            len--;
-        }
         got = decode_next(&string, bytes);
         if (got > len || memcmp(bytes, name, got) != 0)
             return false;
@@ -60,13 +56,13 @@ static const char *member_value(const char *name)
     return jsontext_begin(jsontext_begin(jsontext_skip(name)) + 1);
 }
 
-static const char *find_member(const char *object, const char *step, size_t len)
+static const char *find_member(const char *object, const struct path_step *step)
 {
     const char *found = NULL, *value;
 
     for (const char *name = jsonpath_first(object); name != NULL; name = jsonpath_next(value)) {
         value = member_value(name);
-        if (string_equals(name, step, len))
+        if (string_equals(name, step->name, step->len))
             found = value;
     }
     return found;
@@ -74,48 +70,95 @@ static const char *find_member(const char *object, const char *step, size_t len)
 
 long jsonpath_index(const char *step, size_t len)
 {
-    return len > 0 && len <= INDEX_DIGITS && strspn(step, "0123456789") == len
-               ? strtol(step, NULL, 10)
-               : -1;
+    struct path_step first;
+
+    path_step(step, &first);
+    return first.kind == PATH_INDEX && first.len == len ? first.index : -1;
 }
 
-static const char *find_element(const char *array, long index)
+/* Returns the position that a step selects in an array; negative if it lies before the first. */
+static long position_of(const char *array, const struct path_step *step)
 {
-    const char *element = *array == '[' && index >= 0 ? jsonpath_first(array) : NULL;
+    long position = step->index;
 
-    for (; element != NULL && index > 0; index--)
+    if (position < 0) {
+        for (const char *at = jsonpath_first(array); at != NULL; at = jsonpath_next(at))
+            position++;
+    }
+    return position;
+}
+
+static const char *find_element(const char *array, const struct path_step *step)
+{
+    long position = position_of(array, step);
+    const char *element = position < 0 ? NULL : jsonpath_first(array);
+
+    for (; element != NULL && position > 0; position--)
         element = jsonpath_next(element);
     return element;
-}
-
-/* Returns a path without its first step, NULL after the last. */
-static const char *next_step(const char *path)
-{
-    const char *dot = strchr(path, '.');
-
-    return dot == NULL ? NULL : dot + 1;
-}
-
-/* Returns the length of a path's first step. A full stop after a backslash is part of a name. */
-static size_t step_len(const char *path)
-{
-    size_t len = strcspn(path, ".");
-
-    while (len > 0 && path[len] == '.' && path[len - 1] == '\\')
-        len += 1 + strcspn(path + len + 1, ".");
-    return len;
 }
 
 const char *jsonpath_find(const char *text, const char *path)
 {
     const char *value = jsontext_begin(text);
+    struct path_step step;
 
-    for (size_t len; path != NULL && value != NULL; path = next_step(path + len)) {
-        len = step_len(path);
-        value = *value == '{' ? find_member(value, path, len)
-                              : find_element(value, jsonpath_index(path, len));
+    while (path != NULL && value != NULL) {
+        path = path_step(path, &step);
+        if (*value == '{')
+            value = find_member(value, &step);
+        else
+            value = *value == '[' && step.kind == PATH_INDEX ? find_element(value, &step) : NULL;
     }
     return value == NULL || *value == 'n' ? NULL : value;
+}
+
+/* The values that a path has selected so far. */
+struct selection {
+    const char *first;
+    size_t len;
+    bool differs; /* another one is not equal to the first */
+};
+
+static void add_selected(const char *value, size_t len, struct selection *s)
+{
+    if (s->first == NULL)
+        *s = (struct selection){.first = value, .len = len};
+    s->differs |= len != s->len || memcmp(value, s->first, len) != 0;
+}
+
+/* Adds what a path selects in a value. Returns the value's end, so that nested arrays are read only
+ * once. Recurses once for each level of the text. */
+static const char *select_values(const char *value, const char *path, struct selection *s)
+{
+    const char *rest, *child = NULL, *end = value + 1;
+    struct path_step step;
+
+    if (path == NULL) {
+        end = jsontext_skip(value);
+        if (*value != 'n')
+            add_selected(value, (size_t)(end - value), s);
+        return end;
+    }
+    rest = path_step(path, &step);
+    if (*value == '[' && step.kind == PATH_NAME) {
+        for (const char *at = jsonpath_first(value); at != NULL; at = jsonpath_after(end))
+            end = select_values(at, path, s);
+        return jsontext_begin(end) + 1;
+    }
+    if (*value == '{' || *value == '[')
+        child = *value == '{' ? find_member(value, &step) : find_element(value, &step);
+    if (child != NULL)
+        select_values(child, rest, s);
+    return jsontext_skip(value);
+}
+
+const char *jsonpath_sole(const char *text, const char *path)
+{
+    struct selection s = {.first = NULL};
+
+    select_values(jsontext_begin(text), path, &s);
+    return s.differs ? NULL : s.first;
 }
 
 void jsonpath_string(const char *string, struct buf *out)
@@ -148,27 +191,30 @@ static void copy_without(const char *value, const char *path, struct buf *out);
 
 static void copy_elements(const char *array, const char *path, struct buf *out)
 {
-    long index = jsonpath_index(path, strcspn(path, ".")), n = 0;
+    struct path_step step;
+    const char *rest = path_step(path, &step);
+    long position = position_of(array, &step), n = 0;
 
     buf_text(out, "[");
     for (const char *at = jsonpath_first(array); at != NULL; at = jsonpath_next(at), n++) {
         buf_text(out, n > 0 ? "," : "");
-        if (index < 0)
+        if (step.kind == PATH_NAME)
             copy_without(at, *at == '{' ? path : NULL, out);
         else
-            copy_without(at, n == index ? next_step(path) : NULL, out);
+            copy_without(at, n == position ? rest : NULL, out);
     }
     buf_text(out, "]");
 }
 
 static void copy_members(const char *object, const char *path, struct buf *out)
 {
-    const char *rest = next_step(path), *value;
+    struct path_step step;
+    const char *rest = path_step(path, &step), *value;
     size_t start = out->len + 1;
 
     buf_text(out, "{");
     for (const char *name = jsonpath_first(object); name != NULL; name = jsonpath_next(value)) {
-        bool named = string_equals(name, path, strcspn(path, "."));
+        bool named = string_equals(name, step.name, step.len);
         size_t before = out->len, value_at;
 
         value = member_value(name);

@@ -72,6 +72,8 @@ def seeds():
     for key in tokens.key("RS256"), tokens.key("ES256"):
         for text in tokens.make(key, claims), key.public, json.dumps({"keys": [{**key.jwk, "key_ops": ["verify"], "expired_at": None}]}):
             yield "token", text.encode()
+    for path in rb"a\.b", b"items.0.sku", b"items.-1.sku", b"items.sku", b"0..\\", b"items." + 30 * b"9", 250 * b"x":
+        yield "path", path + b'\n{"a.b": 1, "0": {"": {"\\\\": null}}, "items": [{"sku": "A"}, [[ ], {"sku": "A"}], 7, {"s\\u006bu": "A"}]}'
     yield "form", b"a=1&b=%C3%A9&a=2&payload=%7B%22x%22%3A1%7D"
     small = hook.paid("evt_1")
     yield "fcgi", hook.fcgi_begin() + hook.fcgi_params(hook.signed(small)) + hook.fcgi_stdin(small)

@@ -1,5 +1,7 @@
 #include "forgery.h"
 
+#include "common/path.h"
+
 #include <ctype.h>
 #include <string.h>
 #include <strings.h>
@@ -40,11 +42,14 @@ static void spoil_header(char *lines, const char *name)
     }
 }
 
-/* Spoils the text of each JSON member or form field with this name. */
-static void spoil_members(char *body, const char *name)
+/* Spoils the text of each JSON member or form field that is named like the end of a path. */
+static void spoil_members(char *body, const char *path)
 {
-    for (char *at = strstr(body, name); at != NULL; at = strstr(at, name)) {
-        at += strlen(name);
+    struct path_step last;
+
+    path_last(path, &last);
+    for (char *at = body; last.len > 0 && (at = strstr(at, last.name)) != NULL;) {
+        at += last.len;
         if (*at != '"' && *at != '=')
             continue;
         at += strspn(at, "\":= \t\r\n");
@@ -64,6 +69,5 @@ void forgery_spoil(const struct scheme *scheme, struct signed_request *request)
     if (strcmp(place, SCHEME_WHOLE_BODY) == 0)
         spoil(request->body.data, request->body.len);
     else if (strncmp(place, "body:", strlen("body:")) == 0)
-        spoil_members(request->body.data,
-                      strrchr(place, strchr(place, '.') != NULL ? '.' : ':') + 1);
+        spoil_members(request->body.data, place + strlen("body:"));
 }

@@ -23,31 +23,25 @@ static const char *first_place(const struct scheme_place *places, const char *ty
     return "";
 }
 
-/* Returns the object's member with this name, or the array's element with this index. */
-static struct json_object *sample_step(struct json_object *event, const char *name)
-{
-    return json_object_is_type(event, json_type_array)
-               ? json_object_array_get_idx(event, strtoul(name, NULL, 10))
-               : field_get(event, name);
-}
-
-/* Sets the member at a path such as event.type. Creates missing objects, but not missing arrays. */
+/* Sets the member at a path such as event.type. Creates missing objects, but not missing arrays. A
+ * name applies to every element of an array. */
 static void fill_member(struct json_object *event, const char *path, const char *value)
 {
-    struct json_object *inner;
-    char name[64];
+    struct path_step step;
+    const char *rest = path_step(path, &step);
+    const bool is_object = json_object_is_type(event, json_type_object);
 
-    for (; strchr(path, '.') != NULL; path = strchr(path, '.') + 1) {
-        snprintf(name, sizeof(name), "%.*s", (int)strcspn(path, "."), path);
-        inner = sample_step(event, name);
-        if (inner == NULL && json_object_is_type(event, json_type_object)) {
-            inner = json_object_new_object();
-            json_object_object_add(event, name, inner);
-        }
-        event = inner;
+    if (json_object_is_type(event, json_type_array) && step.kind == PATH_NAME) {
+        for (size_t i = 0; i < json_object_array_length(event); i++)
+            fill_member(json_object_array_get_idx(event, i), path, value);
+        return;
     }
-    if (json_object_is_type(event, json_type_object))
-        json_object_object_add(event, path, json_object_new_string(value));
+    if (is_object && (rest == NULL || field_step(event, &step) == NULL))
+        json_object_object_add(event, step.name,
+                               rest == NULL ? json_object_new_string(value)
+                                            : json_object_new_object());
+    if (rest != NULL)
+        fill_member(field_step(event, &step), rest, value);
 }
 
 void sample_fill(struct json_object *event, const struct scheme_place *places, const char *value)
@@ -99,11 +93,10 @@ enum status sample_add_secret(const struct scheme_signing *signing, struct buf *
 static struct json_object *nest(const char *path, struct json_object *event)
 {
     struct json_object *whole = json_object_new_object();
-    const char *dot = strchr(path, '.');
-    char name[64];
+    struct path_step step;
+    const char *rest = path_step(path, &step);
 
-    snprintf(name, sizeof(name), "%.*s", (int)strcspn(path, "."), path);
-    json_object_object_add(whole, name, dot == NULL ? event : nest(dot + 1, event));
+    json_object_object_add(whole, step.name, rest == NULL ? event : nest(rest, event));
     return whole;
 }
 

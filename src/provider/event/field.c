@@ -15,32 +15,20 @@ struct json_object *field_get(struct json_object *object, const char *name)
     return json_object_object_get_ex(object, name, &value) ? value : NULL;
 }
 
-/* Returns the member of an object by name, or the element of a list by number. */
-static struct json_object *field_step(struct json_object *value, const char *name)
+struct json_object *field_step(struct json_object *value, const struct path_step *step)
 {
-    size_t digits = strspn(name, "0123456789");
-
     if (!json_object_is_type(value, json_type_array))
-        return field_get(value, name);
-    return digits > 0 && digits < 7 && name[digits] == '\0'
-               ? json_object_array_get_idx(value, (size_t)strtoul(name, NULL, 10))
-               : NULL;
+        return field_get(value, step->name);
+    return step->kind == PATH_INDEX ? json_object_array_get_idx(value, (size_t)step->index) : NULL;
 }
 
 struct json_object *field_walk(struct json_object *object, const char *path)
 {
-    char name[64];
-    size_t len;
+    struct path_step step;
 
-    for (; object != NULL; path += len + 1) {
-        len = strcspn(path, ".");
-        if (len >= sizeof(name))
-            return NULL;
-        memcpy(name, path, len);
-        name[len] = '\0';
-        object = field_step(object, name);
-        if (path[len] == '\0')
-            break;
+    while (object != NULL && path != NULL) {
+        path = path_step(path, &step);
+        object = field_step(object, &step);
     }
     return object;
 }

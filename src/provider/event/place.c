@@ -7,7 +7,6 @@
 #include "form_body.h"
 #include "provider/scheme.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -81,6 +80,8 @@ static enum field add_number(const char *value, enum place_numbers numbers, stru
 
 const char *place_find(const struct place_body *body, const char *path)
 {
+    if (body->any_path)
+        return jsonpath_sole(body->json, path);
     if (body->doc != NULL)
         return jsondoc_find(body->doc, path);
     return body->json == NULL ? NULL : jsonpath_find(body->json, path);
@@ -99,16 +100,16 @@ static enum field add_value(const char *value, enum place_numbers numbers, struc
 /* Follows a path whose first step is a string that contains JSON. */
 static enum field add_embedded(const struct place_body *body, const char *path, struct buf *out)
 {
-    size_t len = strcspn(path, ".");
     enum field field = FIELD_NONE;
-    char member[SCHEME_PLACE_MAX];
+    struct path_step member;
+    const char *rest = path_step(path, &member);
     struct buf inner;
 
-    snprintf(member, sizeof(member), "%.*s", (int)len, path);
     buf_init(&inner, SIZE_MAX - 1);
-    if (path[len] == '.' && add_value(place_find(body, member), NUMBERS_NONE, &inner) == FIELD_OK &&
+    if (rest != NULL &&
+        add_value(place_find(body, member.name), NUMBERS_NONE, &inner) == FIELD_OK &&
         inner.len > 0 && jsonscan_check(inner.data, inner.len) == ST_OK)
-        field = add_value(jsonpath_find(inner.data, path + len + 1), NUMBERS_NONE, out);
+        field = add_value(jsonpath_find(inner.data, rest), NUMBERS_NONE, out);
     if (buf_failed(&inner))
         buf_starve(out);
     buf_release(&inner);
@@ -118,9 +119,11 @@ static enum field add_embedded(const struct place_body *body, const char *path, 
 /* Follows a path as in the form's JSON, where a repeated name is an array. */
 static enum field add_field(const struct form *form, const char *path, struct buf *out)
 {
-    const struct form_text name = {path, strcspn(path, ".")};
-    const char *step = path[name.len] == '.' ? path + name.len + 1 : NULL;
-    long index = step == NULL ? 0 : jsonpath_index(step, strlen(step)), count = 0;
+    struct path_step member, element = {.kind = PATH_INDEX};
+    const char *step = path_step(path, &member);
+    const struct form_text name = {member.name, member.len};
+    const bool ends = step == NULL || path_step(step, &element) == NULL;
+    long index = ends && element.kind == PATH_INDEX ? element.index : -1, count = 0;
     const struct form_field *found = NULL;
 
     for (const struct form_field *f = form->fields; f < form->fields + form->count; f++) {

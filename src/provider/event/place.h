@@ -1,7 +1,7 @@
 /* place.h: reads the value at a place, which is a location in a request: "header:NAME",
- * "query:NAME", "path" (the last segment of the URL's path) or "body:PATH" (a member of the JSON; a
- * number in the path is an array index, from 0). Built-in schemes also use "embedded:MEMBER.PATH",
- * for JSON inside a string. Nothing here checks that a place is covered by the signature. */
+ * "query:NAME", "path" (the last segment of the URL's path) or "body:PATH" (path.h). Built-in
+ * schemes also use "embedded:MEMBER.PATH", for JSON inside a string. Nothing here checks that a
+ * place is covered by the signature. */
 #ifndef HOOKONCE_PLACE_H
 #define HOOKONCE_PLACE_H
 
@@ -17,6 +17,7 @@ struct place_body {
     const char *json;          /* valid (jsonscan.h) */
     const struct form *form;   /* its values are taken as sent, without conversion */
     const struct jsondoc *doc; /* optional: reads json faster */
+    bool any_path;             /* follow paths as jsonpath_sole does */
 };
 
 /* Which JSON numbers count as text. */
@@ -32,7 +33,7 @@ enum field place_read(const char *where, const struct http_request *request,
                       const struct place_body *body, enum place_numbers numbers,
                       struct buf *out) MUST_CHECK;
 
-/* Returns the JSON value at a path, as jsonpath_find does. */
+/* Returns the JSON value at a path, as jsonpath_find does unless body->any_path. */
 const char *place_find(const struct place_body *body, const char *path) MUST_CHECK;
 
 /* Returns what follows the prefix kind, such as the NAME of "header:NAME". NULL if where is NULL or

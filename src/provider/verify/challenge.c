@@ -170,8 +170,12 @@ static enum status echo(const struct scheme *scheme, const struct buf *value,
         buf_format(&reply->body, "%s: %s\r\n", header, value->data);
         reply->header = reply->body.data;
     } else if (member != NULL) {
-        buf_format(&reply->body, "{\"%s\":\"",
-                   strrchr(member, '.') == NULL ? member : strrchr(member, '.') + 1);
+        struct path_step last;
+
+        path_last(member, &last);
+        buf_text(&reply->body, "{\"");
+        add_json(last.name, last.len, &reply->body);
+        buf_text(&reply->body, "\":\"");
         add_json(value->data, value->len, &reply->body);
         buf_text(&reply->body, "\"}\n");
     } else {
