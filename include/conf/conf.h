@@ -63,7 +63,6 @@ struct conf_forwards {
     int count;
     struct conf_secret written[CONF_SINKS_MAX];    /* a sink's name, or a URL */
     const struct conf_sink *sinks[CONF_SINKS_MAX]; /* all set, unless the endpoint has an error */
-    bool once;                                     /* the key "once": the default of these sinks */
 };
 
 struct conf_endpoint {
@@ -142,9 +141,10 @@ struct conf_rate {
     int period_ms;
 };
 
-/* Where outbox messages go. */
+/* Where outbox messages go, or an endpoint's forwards. */
 struct conf_sink {
     const char *name;
+    const char *kind;  /* the word in its section's header: "sink" or "forward" */
     const char *wrong; /* as in struct conf_endpoint */
     enum conf_sink_type type;
     struct scheme_policy policy; /* for http: the URL and the secrets, of which the first signs */
@@ -373,10 +373,20 @@ const char *conf_channel_error(const struct conf_alerts *alerts,
 bool conf_alerts_run_programs(const struct conf_alerts *alerts) MUST_CHECK;
 
 bool conf_has_sink(const struct conf *conf, enum conf_sink_type type);
+/* Returns whether a sink takes handlers' messages, which then need routing. */
+bool conf_routes_messages(const struct conf *conf) MUST_CHECK;
 /* Returns whether a configuration, which may be NULL, has sinks and all of them take forwards. */
 bool conf_only_forwards(const struct conf *conf) MUST_CHECK;
 /* Returns whether a usable endpoint forwards events of a type. Ignores the key "when". */
 bool conf_forwards_type(const struct conf_endpoint *endpoint, const char *event_type) MUST_CHECK;
+/* Returns the sink with a name, which may be SINK/TENANT; NULL if there is none, or for NULL. */
+const struct conf_sink *conf_sink(const struct conf *conf, const char *name);
+/* Returns what people are told that a sink is: "forward" if an endpoint forwards to it, else, and
+ * for NULL, "sink". */
+const char *conf_sink_noun(const struct conf_sink *sink);
+/* Returns the word in the header of the section that holds a sink's settings, which has the sink's
+ * name: "endpoint", "forward" or "sink". */
+const char *conf_sink_section(const struct conf_sink *sink);
 /* Returns whether a sink's filters accept a message of these types, and the sink has not received
  * it yet. had: the names of the sinks that have, separated by spaces. */
 bool conf_sink_takes(const struct conf_sink *sink, const char *aggregate_type,

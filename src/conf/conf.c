@@ -150,6 +150,7 @@ static void complete_and_check(struct conf_reader *r)
     conf_apply_presets(r);
     if (r->status == ST_OK)
         conf_link_forwards(r);
+    buf_release(&r->forward_settings);
     if (r->status == ST_OK)
         conf_check(r);
 }

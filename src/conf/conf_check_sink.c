@@ -11,6 +11,12 @@
 
 enum { HOUR = 3600, HTTP_WINDOW = 23 * HOUR, CONCURRENCY = 16 };
 
+/* Records an error about a whole section. problem follows the section's name. */
+static void reject(struct conf_reader *r, const struct conf_sink *sink, const char *problem)
+{
+    conf_error(r, sink->line, "%s \"%s\"%s", sink->kind, sink->name, problem);
+}
+
 /* Resolves the sink's URL, which may come from a variable or a file. */
 static void resolve_url(struct conf_reader *r, struct conf_sink *sink)
 {
@@ -61,12 +67,9 @@ static void resolve_header(struct conf_reader *r, struct conf_header *header)
 static void check_http_keys(struct conf_reader *r, struct conf_sink *sink)
 {
     if (sink->type != SINK_HTTP && (sink->header_count > 0 || sink->success_codes != NULL))
-        conf_error(r, sink->line,
-                   "sink \"%s\": header and success_codes require type = http: remove them",
-                   sink->name);
+        reject(r, sink, ": header and success_codes require type = http: remove them");
     if (sink->type != SINK_HTTP && sink->written_ca_file != NULL)
-        conf_error(r, sink->line, "sink \"%s\": ca_file requires type = http: remove it",
-                   sink->name);
+        reject(r, sink, ": ca_file requires type = http: remove it");
     conf_check_ca_file(r, sink);
     if (r->lookup->need == CONF_NO_SECRETS)
         return;
@@ -85,10 +88,9 @@ static void check_misnamed(struct conf_reader *r, const struct conf_sink *sink)
     for (int i = 0; i < conf->sink_count; i++) {
         if (conf->sinks[i].implicit)
             conf_error(r, sink->line,
-                       "sink \"%s\" has no type: add type = http, exec or stdout; or, if these are "
-                       "the settings of an endpoint's forward = URL, name the section after the "
-                       "endpoint, as in [sink %s]",
-                       sink->name, conf->sinks[i].name);
+                       "%s \"%s\" has no type: add type = http, exec or stdout; or, if these are "
+                       "the settings of an endpoint's forward = URL, move them to [endpoint %s]",
+                       sink->kind, sink->name, conf->sinks[i].name);
     }
 }
 
@@ -99,23 +101,19 @@ void conf_check_sink(struct conf_reader *r, struct conf_sink *sink)
     check_misnamed(r, sink);
     conf_note_types(r, sink);
     if (sink->type == SINK_UNSET)
-        conf_error(r, sink->line, "sink \"%s\" has no type: add type = http, exec or stdout",
-                   sink->name);
+        reject(r, sink, " has no type: add type = http, exec or stdout");
     if (http && sink->url.text == NULL)
-        conf_error(r, sink->line, "sink \"%s\" has no url: add url = https://...", sink->name);
+        reject(r, sink, " has no url: add url = https://...");
     if (http && sink->written.count == 0 && sink->forwarded == NULL)
-        conf_error(r, sink->line,
-                   "sink \"%s\" has no secret: add secret = file:/PATH; generate one with "
-                   "openssl rand -base64 32 and share it with the receiver",
-                   sink->name);
+        reject(r, sink,
+               " has no secret: add secret = file:/PATH; generate one with "
+               "openssl rand -base64 32 and share it with the receiver");
     if (sink->type == SINK_EXEC && sink->command == NULL)
-        conf_error(r, sink->line, "sink \"%s\" has no command: add command = /PATH", sink->name);
+        reject(r, sink, " has no command: add command = /PATH");
     if (!http && (sink->url.text != NULL || sink->written.count > 0))
-        conf_error(r, sink->line,
-                   "sink \"%s\": url and secret apply only to type http: remove them", sink->name);
+        reject(r, sink, ": url and secret apply only to type http: remove them");
     if (sink->type != SINK_EXEC && sink->command != NULL)
-        conf_error(r, sink->line, "sink \"%s\": command applies only to type exec: remove it",
-                   sink->name);
+        reject(r, sink, ": command applies only to type exec: remove it");
     if (sink->lines[conf_key_find(CONF_SINK, "idempotency_window")] == 0)
         sink->window = http && sink->forwarded == NULL ? HTTP_WINDOW : 0;
     if (sink->concurrency == 0)
@@ -126,10 +124,9 @@ void conf_check_sink(struct conf_reader *r, struct conf_sink *sink)
     if (conf_reader_ok(r) && http)
         resolve_url(r, sink);
     if (conf_reader_ok(r))
-        conf_read_secrets(r, "sink", sink->name, &sink->written, &sink->policy);
+        conf_read_secrets(r, sink->kind, sink->name, &sink->written, &sink->policy);
     if (conf_reader_ok(r) && http && !scheme_can_sign(&sink->policy))
-        conf_error(r, sink->line, "sink \"%s\": a public key cannot sign: use a shared secret",
-                   sink->name);
+        reject(r, sink, ": a public key cannot sign: use a shared secret");
 }
 
 static struct conf_sink *find_sink(struct conf *conf, const char *name)
@@ -149,7 +146,7 @@ static struct conf_sink *add_implicit_sink(struct conf_reader *r, int line)
     struct conf_sink *sink = NULL;
 
     r->target.line = line;
-    if (conf_begin_sink(r, outer.endpoint->name)) {
+    if (conf_begin_sink(r, "forward", outer.endpoint->name)) {
         sink = r->target.sink;
         sink->implicit = true;
     }
@@ -173,17 +170,17 @@ static struct conf_sink *url_sink(struct conf_reader *r, const struct conf_secre
 
     if (sink != NULL && sink->forwarded != NULL) {
         conf_error(r, url->line,
-                   "forward = URL creates the sink \"%s\", which already exists: put the URL in "
-                   "a [sink NAME] section and write forward = NAME",
+                   "forward = URL creates the forward \"%s\", which already exists: write "
+                   "forward = NAME, and put url = URL in a section [forward NAME]",
                    name);
         return NULL;
     }
     if (sink != NULL && sends_elsewhere(sink, url->text)) {
         conf_error(r, url->line,
-                   "forward = URL uses the section [sink %s], which already exists with another "
+                   "forward = URL uses the section [%s %s], which already exists with another "
                    "destination: remove its type, url and command; or write forward = %s to send "
                    "there; or rename the section if it is meant for other messages",
-                   name, name);
+                   sink->kind, name, name);
         return NULL;
     }
     if (sink == NULL)
@@ -191,6 +188,48 @@ static struct conf_sink *url_sink(struct conf_reader *r, const struct conf_secre
     if (sink != NULL && sink->url.text == NULL)
         sink->url = *url;
     return sink;
+}
+
+/* Gives a sink the settings in its endpoint's section, except for keys that its own section has. */
+static void inherit_settings(struct conf_reader *r, const struct conf_endpoint *e,
+                             struct conf_sink *sink)
+{
+    const struct conf_sink own = *sink;
+    struct conf_target target = {.conf = r->target.conf, .sink = sink};
+    struct conf_forward_setting setting;
+
+    for (size_t at = 0; at < r->forward_settings.len; at += sizeof(setting)) {
+        const struct conf_key *key;
+        const char *wrong;
+
+        memcpy(&setting, r->forward_settings.data + at, sizeof(setting));
+        if (setting.endpoint != e || own.lines[setting.key] > 0)
+            continue;
+        key = conf_key_at((size_t)setting.key);
+        target.line = sink->lines[setting.key] = setting.line;
+        wrong = conf_set(key, &target, setting.value);
+        if (wrong != NULL)
+            conf_error(r, setting.line, "%s %s", conf_key_name_in(key, CONF_ENDPOINT), wrong);
+    }
+}
+
+/* Rejects the settings of forwards in the section of an endpoint that has none. */
+static void reject_unused_settings(struct conf_reader *r, const struct conf_endpoint *e)
+{
+    const struct conf_key *key;
+
+    for (size_t n = 0; (key = conf_key_at(n)) != NULL; n++) {
+        if (key->section != CONF_SINK || e->lines[n] == 0)
+            continue;
+        if (strcmp(key->name, "header") == 0)
+            conf_error(r, e->lines[n],
+                       "header must be the name of a header, such as X-Signature; NAME: VALUE "
+                       "applies only to forwarded events");
+        else
+            conf_error(r, e->lines[n],
+                       "%s applies only to forwarded events: add forward = URL, or remove it",
+                       conf_key_name_in(key, CONF_ENDPOINT));
+    }
 }
 
 /* Links an endpoint to its n-th sink. A sink with a parse error makes the endpoint unusable,
@@ -205,28 +244,31 @@ static void link_sink(struct conf_reader *r, struct conf_endpoint *e, int n)
 
     e->forwards.sinks[n] = sink;
     if (sink == NULL) {
-        conf_error(r, written->line, "forward names an unknown sink: add a section [sink %s]",
+        conf_error(r, written->line,
+                   "forward names an unknown section: add [forward %s] with its url",
                    written->text);
         return;
     }
     if (sink->forwarded != NULL)
         conf_error(r, written->line,
-                   "endpoint \"%s\" already forwards to sink \"%s\": use a separate sink",
+                   "endpoint \"%s\" already forwards to \"%s\": use a separate section",
                    sink->forwarded->name, sink->name);
     else
         sink->forwarded = e;
     if (sink->type == SINK_UNSET && sink->command == NULL)
         sink->type = SINK_HTTP;
-    if (sink->lines[conf_key_find(CONF_SINK, "once")] == 0)
-        sink->once = e->forwards.once;
+    inherit_settings(r, e, sink);
     if (sink->wrong != NULL)
-        conf_error(r, written->line, "cannot forward to sink \"%s\": %s", sink->name, sink->wrong);
+        conf_error(r, written->line, "cannot forward to \"%s\": %s", sink->name, sink->wrong);
 }
 
 static void check_sink_keys(struct conf_reader *r, struct conf_sink *sink)
 {
     const struct conf_key *key;
 
+    if (sink->forwarded == NULL && strcmp(sink->kind, "forward") == 0)
+        conf_error(r, sink->line, "[forward %s] is not used: add forward = %s to an endpoint",
+                   sink->name, sink->name);
     for (size_t n = 0; (key = conf_key_at(n)) != NULL; n++) {
         if (key->of_forward && sink->lines[n] > 0 && sink->forwarded == NULL)
             conf_error(r, sink->lines[n],
@@ -235,12 +277,9 @@ static void check_sink_keys(struct conf_reader *r, struct conf_sink *sink)
     }
     if (sink->forwarded != NULL && sink->aggregate_types.count > 0 &&
         strcmp(sink->aggregate_types.of[0], "*") != 0)
-        conf_error(r, sink->line,
-                   "sink \"%s\": forwarded events have no aggregate_type: use event_type or when",
-                   sink->name);
+        reject(r, sink, ": forwarded events have no aggregate_type: use event_type or when");
     if (sink->sign_url == SIGN_URL_SINK && (sink->type != SINK_HTTP || sink->command != NULL))
-        conf_error(r, sink->line, "sink \"%s\": sign_url = sink needs a sink of type http",
-                   sink->name);
+        reject(r, sink, ": sign_url = forward requires type = http");
     if (sink->latest && sink->order == NULL)
         sink->order = CONF_ORDER_ALL;
 }
@@ -253,9 +292,8 @@ void conf_link_forwards(struct conf_reader *r)
         r->target = (struct conf_target){.conf = conf, .endpoint = e};
         for (int n = 0; n < e->forwards.count && !conf->starved; n++)
             link_sink(r, e, n);
-        if (e->forwards.once && e->forwards.count == 0)
-            conf_error(r, e->lines[conf_key_find(CONF_ENDPOINT, "once")],
-                       "once applies only to forwarded events: add forward = URL, or remove it");
+        if (e->forwards.count == 0)
+            reject_unused_settings(r, e);
     }
     for (int i = 0; i < conf->sink_count && !conf->starved; i++) {
         r->target = (struct conf_target){.conf = conf, .sink = &conf->sinks[i]};
@@ -272,7 +310,7 @@ static void note_unsigned(struct conf_reader *r, const struct conf_endpoint *e)
         return;
     snprintf(note, sizeof(note),
              "events from %s cannot be re-signed: forwards carry the original signature, which %s. "
-             "Set secret in a [sink] section and verify its Standard Webhooks signature instead%s",
+             "Set forward_secret and verify its Standard Webhooks signature instead%s",
              e->policy.scheme->provider,
              e->policy.scheme->each != NULL ? "does not match one event of a list"
              : e->policy.scheme->jwt.on     ? "is a token that expires"
@@ -295,9 +333,9 @@ static void note_signed_url(struct conf_reader *r, const struct conf_endpoint *e
             continue;
         snprintf(note, sizeof(note),
                  "%s signs the URL, and forwards are signed for the endpoint's url. If the route "
-                 "verifies its own URL, set sign_url = sink in [sink %s]; otherwise "
+                 "verifies its own URL, set sign_url = forward in [%s %s]; otherwise "
                  "sign_url = endpoint removes this note",
-                 e->policy.scheme->provider, sink->name);
+                 e->policy.scheme->provider, conf_sink_section(sink), sink->name);
         conf_note(r, e->forwards.written[i].line, note);
     }
 }
@@ -309,10 +347,11 @@ static void note_refused_context(struct conf_reader *r, const struct conf_endpoi
     int len;
 
     while ((place = request_context_refused(e->policy.scheme, &rest, &len)) != NULL) {
-        snprintf(note, sizeof(note),
-                 "context cannot keep %.*s: credentials, signatures and names over 72 bytes are "
-                 "never stored. A sink can send a fixed value, in its header or url",
-                 len, place);
+        snprintf(
+            note, sizeof(note),
+            "context cannot keep %.*s: credentials, signatures and names over 72 bytes are "
+            "never stored. A forward can send a fixed value: set header = NAME: VALUE, or add it to the URL",
+            len, place);
         conf_note(r, e->lines[conf_key_find(CONF_ENDPOINT, "context")], note);
     }
 }

@@ -68,10 +68,11 @@ struct conf_key {
     bool prints_alias;         /* scripts read the key under its alias from hookonce config */
     bool repeats;              /* may be given more than once */
     bool of_spool;             /* applies only if there is a spool */
-    bool of_forward;    /* only for an endpoint that forwards, or a sink that it forwards to */
-    bool raw;           /* quotes around the value are part of it */
-    bool hashes;        /* " #" is part of the value and does not start a comment */
-    enum conf_scope of; /* for a key of an endpoint */
+    bool of_forward;           /* only for a sink that an endpoint forwards to */
+    bool own_section;          /* of a sink: an endpoint's section cannot set it for its forwards */
+    bool raw;                  /* quotes around the value are part of it */
+    bool hashes;               /* " #" is part of the value and does not start a comment */
+    enum conf_scope of;        /* for a key of an endpoint */
     const struct conf_word *words;
     /* CONF_TEXT: returns NULL, or what is wrong with a value. */
     const char *(*check)(const char *value);
@@ -84,6 +85,14 @@ struct conf_key {
 #define IN_ENDPOINT(field) offsetof(struct conf_endpoint, field)
 #define IN_SINK(field)     offsetof(struct conf_sink, field)
 
+/* A line in an endpoint's section that sets a sink's key, for each of the endpoint's forwards. */
+struct conf_forward_setting {
+    const struct conf_endpoint *endpoint;
+    int key; /* for conf_key_at */
+    int line;
+    const char *value;
+};
+
 /* The state while a configuration is loaded. status and error describe the first fatal error, which
  * is one outside of any section. */
 struct conf_reader {
@@ -93,6 +102,7 @@ struct conf_reader {
     enum conf_section where;
     enum status status;
     char *error;
+    struct buf forward_settings; /* an array of struct conf_forward_setting */
 };
 
 /* Records an error in the current section, or as fatal if there is no current section. Only the
@@ -111,9 +121,9 @@ bool conf_reader_ok(const struct conf_reader *r) MUST_CHECK;
 
 /* Parses all lines of a configuration. Modifies the text. */
 void conf_read_lines(struct conf_reader *r, struct buf *text);
-/* Adds a sink with default values and makes it the current section. Returns false if memory runs
- * out or there are too many sinks. */
-bool conf_begin_sink(struct conf_reader *r, const char *name) MUST_CHECK;
+/* Adds a sink with default values and makes it the current section. kind: a constant, as in struct
+ * conf_sink. Returns false if memory runs out or there are too many sinks. */
+bool conf_begin_sink(struct conf_reader *r, const char *kind, const char *name) MUST_CHECK;
 /* Links endpoints to the sinks that they forward to. Must precede conf_check. */
 void conf_link_forwards(struct conf_reader *r);
 /* Warns about what a validated endpoint cannot store, and about forwards that a route may reject.
@@ -127,7 +137,7 @@ void conf_check_alerts(struct conf_reader *r);
 void conf_apply_presets(struct conf_reader *r);
 /* Validates all endpoints and sinks, applies their defaults and reads their secrets. */
 void conf_check(struct conf_reader *r);
-/* Resolves secrets and adds them to a policy. section_kind ("endpoint" or "sink") and name are for
+/* Resolves secrets and adds them to a policy. section_kind, such as "endpoint", and name are for
  * error messages. */
 void conf_read_secrets(struct conf_reader *r, const char *section_kind, const char *name,
                        const struct conf_secrets *written, struct scheme_policy *policy);
@@ -260,6 +270,11 @@ const struct conf_key *conf_key_at(size_t n);
 /* Returns the index of a key for conf_key_at, -1 if the section has no such key. Ignores case, and
  * accepts - for _. */
 int conf_key_find(enum conf_section section, const char *name) MUST_CHECK;
+/* Returns whether a section of this kind can have the key. An endpoint's section also takes the
+ * settings of its forwards. */
+bool conf_key_fits(const struct conf_key *key, enum conf_section section) MUST_CHECK;
+/* Returns the name of a key in such a section: its alias, where the name is that of another key. */
+const char *conf_key_name_in(const struct conf_key *key, enum conf_section section);
 /* Returns the key's name or its alias, whichever matches name; NULL: neither does. */
 const char *conf_key_spelling(const struct conf_key *key, const char *name) MUST_CHECK;
 /* Sets the defaults of a section's keys. Returns false when there is no memory. */

@@ -4,6 +4,7 @@
 #include "conf/preset.h"
 #include "conf_keys.h"
 
+#include <stdint.h>
 #include <string.h>
 #include <strings.h>
 
@@ -64,23 +65,24 @@ static bool begin_endpoint(struct conf_reader *r, const char *name)
     return e->name != NULL && conf_set_defaults(CONF_ENDPOINT, &r->target);
 }
 
-bool conf_begin_sink(struct conf_reader *r, const char *name)
+bool conf_begin_sink(struct conf_reader *r, const char *kind, const char *name)
 {
     struct conf *conf = r->target.conf;
     struct conf_sink *sink;
 
     if (conf->sink_count == CONF_SINKS_MAX) {
-        conf_error(r, r->target.line, "more than %d sinks", CONF_SINKS_MAX);
+        conf_error(r, r->target.line, "more than %d %ss", CONF_SINKS_MAX, kind);
         return false;
     }
     sink = &conf->sinks[conf->sink_count++];
     *sink = (struct conf_sink){.name = conf_keep(conf, name),
+                               .kind = kind,
                                .policy = {.scheme = scheme_find("standard-webhooks")},
                                .line = r->target.line};
     r->target.sink = sink;
     for (int i = 0; i + 1 < conf->sink_count; i++) {
         if (strcmp(conf->sinks[i].name, name) == 0)
-            conf_error(r, r->target.line, "duplicate section [sink %s]: names must be unique",
+            conf_error(r, r->target.line, "duplicate section [%s %s]: names must be unique", kind,
                        name);
     }
     return sink->name != NULL && conf_set_defaults(CONF_SINK, &r->target);
@@ -105,10 +107,11 @@ static bool begin_unknown(struct conf_reader *r, const char *line)
     bool begun = begin_endpoint(r, unknown);
 
     if (begun)
-        conf_error(r, r->target.line,
-                   "unknown section %.*s: write [endpoint NAME] or [sink NAME], with a name of "
-                   "at most %d letters, digits, - and _; or [alerts]",
-                   SHOWN_MAX, line, CONF_NAME_MAX);
+        conf_error(
+            r, r->target.line,
+            "unknown section %.*s: write [endpoint NAME], [forward NAME] or [sink NAME], with a name of "
+            "at most %d letters, digits, - and _; or [alerts]",
+            SHOWN_MAX, line, CONF_NAME_MAX);
     if (begun && r->target.conf->unknown == NULL)
         r->target.conf->unknown = r->target.endpoint->wrong;
     return begun;
@@ -145,6 +148,7 @@ static char *unquote(char *text)
 static void open_section(struct conf_reader *r, char *line)
 {
     char *end = strchr(line, ']'), *name, *sink, *plain;
+    const char *kind;
     char shown[SHOWN_MAX + 1];
     bool begun;
 
@@ -155,7 +159,8 @@ static void open_section(struct conf_reader *r, char *line)
     if (end != NULL)
         *end++ = '\0';
     line = trim_blanks(line + 1);
-    sink = after_word(line, "sink");
+    kind = after_word(line, "forward") != NULL ? "forward" : "sink";
+    sink = after_word(line, kind);
     name = sink != NULL ? sink : after_word(line, "endpoint");
     plain = name == NULL ? NULL : unquote(name);
     name = plain != NULL ? plain : name;
@@ -166,7 +171,7 @@ static void open_section(struct conf_reader *r, char *line)
         r->where = CONF_ENDPOINT;
         begun = begin_unknown(r, shown);
     } else {
-        begun = sink != NULL ? conf_begin_sink(r, name) : begin_endpoint(r, name);
+        begun = sink != NULL ? conf_begin_sink(r, kind, name) : begin_endpoint(r, name);
     }
     if (!begun && r->status == ST_OK)
         r->status = ST_NOMEM;
@@ -182,8 +187,11 @@ static const char *known_keys(enum conf_section section, char *out, size_t room)
 
     out[0] = '\0';
     for (size_t n = 0; (key = conf_key_at(n)) != NULL && len < room; n++) {
-        if (key->section == section)
-            len += (size_t)snprintf(out + len, room - len, "%s%s", len == 0 ? "" : ", ", key->name);
+        const char *name = conf_key_name_in(key, section);
+        bool is_listed = key->section != section && conf_key_find(section, name) >= 0;
+
+        if (conf_key_fits(key, section) && !is_listed)
+            len += (size_t)snprintf(out + len, room - len, "%s%s", len == 0 ? "" : ", ", name);
     }
     return out;
 }
@@ -232,13 +240,15 @@ static char *extract_value(struct conf_reader *r, const struct conf_key *key, ch
     return trim_blanks(text);
 }
 
-/* Returns where a key belongs that is on the wrong side of the first section's header, or "". */
+/* Returns where a key belongs that is in the wrong kind of section, or "". */
 static const char *proper_place(enum conf_section section, const char *name)
 {
     if (section != CONF_GLOBAL && conf_key_find(CONF_GLOBAL, name) >= 0)
         return "it belongs at the top of the file, above the first section; ";
     if (section == CONF_GLOBAL && conf_key_find(CONF_ENDPOINT, name) >= 0)
         return "it belongs in a section [endpoint NAME]; ";
+    if (section == CONF_ENDPOINT && conf_key_find(CONF_SINK, name) >= 0)
+        return "it belongs in a section [forward NAME] or [sink NAME]; ";
     return "";
 }
 
@@ -252,45 +262,17 @@ static void reject_unknown_key(struct conf_reader *r, const char *name, int line
                known_keys(r->where, known, sizeof(known)));
 }
 
-/* Returns whether a line in an endpoint's section is a sink's setting. Both have a key "header",
- * but only a sink's has a name and a value. */
-static bool is_sink_setting(const char *name, char *value)
+/* Returns whether a line in an endpoint's section is a setting of its forwards. The endpoint's own
+ * keys take precedence. Both have a key "header", but only a forward's has a name and a value. */
+static bool is_forward_setting(const char *name, char *value)
 {
     int n = conf_key_find(CONF_SINK, name);
     const char *comment = find_comment(value, "#;"), *colon = strchr(value, ':');
 
     if (n < 0 || conf_key_find(CONF_ENDPOINT, name) < 0)
-        return n >= 0;
+        return n >= 0 && conf_key_fits(conf_key_at((size_t)n), CONF_ENDPOINT);
     return n == conf_key_find(CONF_SINK, "header") && colon != NULL &&
            (comment == NULL || colon < comment);
-}
-
-/* Rejects a sink's key in an endpoint's section. This waits until the whole section is parsed,
- * because the remedy depends on the key "forward". */
-static void reject_sink_key(struct conf_reader *r, const char *name, int line)
-{
-    const struct conf_endpoint *e = r->target.endpoint;
-    const char *sink = e->forwards.written[0].text;
-
-    if (sink != NULL)
-        conf_error(r, line,
-                   "this %s is a setting of the forward's sink, not of the endpoint: keep the "
-                   "forward line, and move this line to a section [sink %s]",
-                   name, conf_plain_name(sink, CONF_NAME_MAX) ? sink : e->name);
-    else if (strcmp(name, "header") == 0)
-        conf_error(r, line, "header must be the name of a header, such as X-Signature");
-    else
-        reject_unknown_key(r, name, line);
-}
-
-static void reject_sink_keys(struct conf_reader *r)
-{
-    const struct conf_key *key;
-
-    for (size_t n = 0; r->target.endpoint != NULL && (key = conf_key_at(n)) != NULL; n++) {
-        if (key->section == CONF_SINK && r->target.endpoint->lines[n] > 0)
-            reject_sink_key(r, key->name, r->target.endpoint->lines[n]);
-    }
 }
 
 /* spelling: the key's name as the file has it. */
@@ -311,10 +293,28 @@ static void set_key(struct conf_reader *r, const struct conf_key *key, const cha
     }
 }
 
+/* The endpoint's sinks are not known before the whole file is parsed. So this only validates the
+ * value, on a sink that is discarded, and leaves the line to conf_link_forwards. */
+static void keep_forward_setting(struct conf_reader *r, int key, const char *spelling,
+                                 const char *value)
+{
+    const struct conf_forward_setting setting = {r->target.endpoint, key, r->target.line,
+                                                 conf_keep(r->target.conf, value)};
+    struct conf_sink discarded = {0};
+
+    r->target.sink = &discarded;
+    set_key(r, conf_key_at((size_t)key), spelling, value);
+    r->target.sink = NULL;
+    if (setting.value != NULL)
+        buf_add(&r->forward_settings, &setting, sizeof(setting));
+    r->target.conf->starved |= r->forward_settings.starved;
+}
+
 static void read_key(struct conf_reader *r, char *line)
 {
     char *value = line + strcspn(line, "=:");
     const struct conf_key *key;
+    bool of_forwards;
     int n, *at;
 
     if (*value == '\0') {
@@ -324,12 +324,8 @@ static void read_key(struct conf_reader *r, char *line)
     }
     *value++ = '\0';
     line = trim_blanks(line);
-    if (r->target.endpoint != NULL && is_sink_setting(line, value)) {
-        /* for reject_sink_keys */
-        r->target.endpoint->lines[conf_key_find(CONF_SINK, line)] = r->target.line;
-        return;
-    }
-    n = conf_key_find(r->where, line);
+    of_forwards = r->target.endpoint != NULL && is_forward_setting(line, value);
+    n = conf_key_find(of_forwards ? CONF_SINK : r->where, line);
     if (n < 0) {
         reject_unknown_key(r, line, r->target.line);
         return;
@@ -342,7 +338,10 @@ static void read_key(struct conf_reader *r, char *line)
         return;
     }
     *at = r->target.line;
-    set_key(r, key, conf_key_spelling(key, line), extract_value(r, key, value));
+    if (of_forwards)
+        keep_forward_setting(r, n, conf_key_spelling(key, line), extract_value(r, key, value));
+    else
+        set_key(r, key, conf_key_spelling(key, line), extract_value(r, key, value));
 }
 
 /* After a fatal error, the global keys and [alerts] are still parsed, because the log and the
@@ -357,6 +356,7 @@ void conf_read_lines(struct conf_reader *r, struct buf *text)
     char *at = text->data, *end = at + text->len, *line;
     size_t len;
 
+    buf_init(&r->forward_settings, INT32_MAX);
     while (at < end && (r->status == ST_OK || r->status == ST_CONF)) {
         r->target.line++;
         len = strcspn(at, "\r\n");
@@ -368,14 +368,11 @@ void conf_read_lines(struct conf_reader *r, struct buf *text)
         at += strncmp(at, "\r\n", 2) == 0 ? 2 : 1;
         line[len] = '\0';
         line = trim_blanks(line);
-        if (line[0] == '[') {
-            reject_sink_keys(r);
+        if (line[0] == '[')
             open_section(r, line);
-        } else if (strchr("#;", line[0]) == NULL && reads_keys(r)) {
+        else if (strchr("#;", line[0]) == NULL && reads_keys(r))
             read_key(r, line);
-        }
     }
-    reject_sink_keys(r);
     r->target.endpoint = NULL;
     r->target.sink = NULL;
     r->target.alerts = NULL;

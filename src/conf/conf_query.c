@@ -209,13 +209,37 @@ bool conf_same_session(const struct conf *a, const struct conf *b)
            strcmp(one, b->schema == NULL ? "" : b->schema) == 0;
 }
 
+bool conf_routes_messages(const struct conf *conf)
+{
+    for (int i = 0; i < conf->sink_count; i++) {
+        if (conf->sinks[i].forwarded == NULL)
+            return true;
+    }
+    return false;
+}
+
 bool conf_only_forwards(const struct conf *conf)
 {
-    for (int i = 0; conf != NULL && i < conf->sink_count; i++) {
-        if (conf->sinks[i].forwarded == NULL)
-            return false;
+    return conf != NULL && conf->sink_count > 0 && !conf_routes_messages(conf);
+}
+
+const struct conf_sink *conf_sink(const struct conf *conf, const char *name)
+{
+    for (int i = 0; conf != NULL && name != NULL && i < conf->sink_count; i++) {
+        if (tenant_same_section(conf->sinks[i].name, name))
+            return &conf->sinks[i];
     }
-    return conf != NULL && conf->sink_count > 0;
+    return NULL;
+}
+
+const char *conf_sink_noun(const struct conf_sink *sink)
+{
+    return sink != NULL && sink->forwarded != NULL ? "forward" : "sink";
+}
+
+const char *conf_sink_section(const struct conf_sink *sink)
+{
+    return sink->implicit ? "endpoint" : sink->kind;
 }
 
 bool conf_has_sink(const struct conf *conf, enum conf_sink_type type)

@@ -1,4 +1,4 @@
-/* The keys of [sink NAME] and of forwarding, and the filters that select what a sink receives. */
+/* The keys of sinks and of forwarding, and the filters that select what a sink receives. */
 #include "common/audience.h"
 #include "common/text.h"
 #include "conf/near_miss.h"
@@ -319,13 +319,13 @@ static void show_aggregate_type(const struct conf_target *t, struct buf *out)
 }
 
 const struct conf_key conf_sink_keys[] = {
-    {CONF_SINK, "type", CONF_WORD, IN_SINK(type), .words = types,
+    {CONF_SINK, "type", CONF_WORD, IN_SINK(type), .words = types, .own_section = true,
      .wrong = "must be http (POST to a URL), exec (run a command) or stdout (print a line)",
      .help = "http, exec or stdout"},
-    {CONF_SINK, "url", .set = set_url, .show = show_url,
+    {CONF_SINK, "url", .set = set_url, .show = show_url, .own_section = true,
      .help = "http: target URL, env:NAME or file:PATH"},
     {CONF_SINK, "secret", CONF_SECRETS, IN_SINK(written), .repeats = true, .hashes = true,
-     .help = "http: Standard Webhooks signing key"},
+     .alias = "forward_secret", .help = "http: Standard Webhooks signing key"},
     {CONF_SINK, "header", .repeats = true, .hashes = true, .set = add_header, .show = show_headers,
      .help = "http: custom request header, as NAME: VALUE"},
     {CONF_SINK, "success_codes", CONF_TEXT, IN_SINK(success_codes), .check = check_codes,
@@ -333,7 +333,7 @@ const struct conf_key conf_sink_keys[] = {
     {CONF_SINK, "ca_file", CONF_TEXT, IN_SINK(written_ca_file),
      .help = "http: PEM file with the CAs to trust instead of the system's"},
     {CONF_SINK, "command", CONF_TEXT, IN_SINK(command), .raw = true, .hashes = true,
-     .check = check_command, .help = "exec: run by /bin/sh"},
+     .own_section = true, .check = check_command, .help = "exec: run by /bin/sh"},
     {CONF_SINK, "timeout", CONF_TIME, IN_SINK(timeout_ms), "15s", 100, 3600000,
      .wrong = "must be a duration from 100ms to 1h", .help = "time limit for one attempt"},
     {CONF_SINK, "concurrency", .set = set_concurrency, .show = show_concurrency,
@@ -345,7 +345,7 @@ const struct conf_key conf_sink_keys[] = {
     {CONF_SINK, "event_type", .repeats = true, .set = set_event_type, .show = show_event_type,
      .help = "send only these event types"},
     {CONF_SINK, "aggregate_type", .repeats = true, .set = set_aggregate_type,
-     .show = show_aggregate_type, .help = "send only these aggregate types"},
+     .show = show_aggregate_type, .own_section = true, .help = "send only these aggregate types"},
 };
 const size_t conf_sink_count = ARRAY_LEN(conf_sink_keys);
 
@@ -388,7 +388,7 @@ static const char *set_forward(struct conf_target *t, const char *value)
     struct conf_forwards *all = &t->endpoint->forwards;
 
     if (!conf_is_url(value) && !conf_is_reference(value) && !conf_plain_name(value, CONF_NAME_MAX))
-        return "must be one URL that starts with http:// or https://, or the name of one sink";
+        return "must be one URL that starts with http:// or https://, or the name of one section [forward NAME]";
     if (all->count == CONF_SINKS_MAX)
         return "is given more than 16 times";
     t->conf->holds_secret |= has_credentials(value);
@@ -470,14 +470,14 @@ static void show_order(const struct conf_target *t, struct buf *out)
     buf_text(out, t->sink->order == NULL ? "" : t->sink->order);
 }
 
-static const struct conf_word signed_urls[] = {
-    {"endpoint", SIGN_URL_ENDPOINT}, {"sink", SIGN_URL_SINK}, {NULL, 0}};
+static const struct conf_word signed_urls[] = {{"endpoint", SIGN_URL_ENDPOINT},
+                                               {"sink", SIGN_URL_SINK},
+                                               {"forward", SIGN_URL_SINK},
+                                               {NULL, 0}};
 
 const struct conf_key conf_forward_keys[] = {
     {CONF_ENDPOINT, "forward", .repeats = true, .set = set_forward, .show = show_forward,
-     .help = "URL or sink that receives the endpoint's events"},
-    {CONF_ENDPOINT, "once", CONF_SWITCH, IN_ENDPOINT(forwards.once), "off", .of_forward = true,
-     .wrong = "must be on or off", .help = "the application must confirm each forward"},
+     .help = "where the events are sent: a URL, or the name of a section"},
     {CONF_ENDPOINT, "builtin_handlers", CONF_SWITCH, IN_ENDPOINT(builtin_handlers), "on",
      .of = OF_STRIPE, .wrong = "must be on or off", .help = "run the built-in invoice handlers"},
     {CONF_SINK, "when", .of_forward = true, .repeats = true, .set = set_when, .show = show_when,
@@ -486,11 +486,11 @@ const struct conf_key conf_forward_keys[] = {
      .help = "forward events that share this value one at a time"},
     {CONF_SINK, "sign_url", CONF_WORD, IN_SINK(sign_url), .of_forward = true, .words = signed_urls,
      .wrong =
-         "must be endpoint (the URL that the provider calls) or sink (the URL that the route sees)",
-     .help = "whose URL is signed, for providers that sign it: endpoint or sink"},
+         "must be endpoint (the URL that the provider calls) or forward (the URL that the route sees)",
+     .help = "whose URL is signed, for providers that sign it: endpoint or forward"},
     {CONF_SINK, "latest", CONF_SWITCH, IN_SINK(latest), "off", .of_forward = true,
      .wrong = "must be on or off", .help = "a newer event supersedes unsent forwards"},
     {CONF_SINK, "once", CONF_SWITCH, IN_SINK(once), "off", .of_forward = true,
-     .wrong = "must be on or off", .help = "require Hookonce-Applied or hookonce_once"},
+     .wrong = "must be on or off", .help = "the application must confirm each forward"},
 };
 const size_t conf_forward_count = ARRAY_LEN(conf_forward_keys);

@@ -52,6 +52,17 @@ int conf_key_find(enum conf_section section, const char *name)
     return -1;
 }
 
+bool conf_key_fits(const struct conf_key *key, enum conf_section section)
+{
+    return key->section == section ||
+           (section == CONF_ENDPOINT && key->section == CONF_SINK && !key->own_section);
+}
+
+const char *conf_key_name_in(const struct conf_key *key, enum conf_section section)
+{
+    return key->section != section && key->alias != NULL ? key->alias : key->name;
+}
+
 bool conf_given(const struct conf_endpoint *e, const char *key)
 {
     return e->lines[conf_key_find(CONF_ENDPOINT, key)] > 0;
@@ -82,25 +93,13 @@ int *conf_lines_of(const struct conf_target *t)
                                : t->conf->lines;
 }
 
-/* Returns whether one of an endpoint's forwards has no section that would show its settings. */
-static bool has_implicit_sink(const struct conf_endpoint *e)
-{
-    for (int i = 0; i < e->forwards.count; i++) {
-        if (e->forwards.sinks[i]->implicit)
-            return true;
-    }
-    return false;
-}
-
 /* Returns whether a key applies to the target. */
 static bool key_applies(const struct conf_key *key, const struct conf_target *t)
 {
     const struct scheme *scheme;
 
-    if (key->of_forward && t->endpoint != NULL)
-        return conf_given(t->endpoint, key->name) || has_implicit_sink(t->endpoint);
-    if (key->of_forward)
-        return t->sink != NULL && t->sink->forwarded != NULL;
+    if (key->section == CONF_SINK)
+        return t->sink != NULL && (!key->of_forward || t->sink->forwarded != NULL);
     if (key->of_spool)
         return t->conf->spool.path != NULL;
     if (key->of == OF_ALL || t->endpoint == NULL)
@@ -110,11 +109,18 @@ static bool key_applies(const struct conf_key *key, const struct conf_target *t)
            (key->of == OF_HMAC && scheme_takes(scheme, key->name));
 }
 
-static void print_setting(const struct conf_key *key, const char *value, struct buf *out)
+static void print_setting(const struct conf_key *key, enum conf_section section, const char *value,
+                          struct buf *out)
 {
     if (key->prints_alias)
         buf_format(out, "# %s, under its older name:\n", key->name);
-    buf_format(out, "%s = %s\n", key->prints_alias ? key->alias : key->name, value);
+    buf_format(out, "%s = %s\n", key->prints_alias ? key->alias : conf_key_name_in(key, section),
+               value);
+}
+
+static int line_of(const struct conf_target *t, const struct conf_key *key, size_t n)
+{
+    return key->section == CONF_SINK ? t->sink->lines[n] : conf_lines_of(t)[n];
 }
 
 /* Prints the keys of a section that are set (given), or those that have their default (!given). */
@@ -126,14 +132,14 @@ static void print_keys(const struct conf_target *target, enum conf_section secti
     bool any = false;
 
     for (size_t n = 0; (key = conf_key_at(n)) != NULL; n++) {
-        if (key->section != section || (conf_lines_of(target)[n] > 0) != given ||
-            !key_applies(key, target))
+        if (!conf_key_fits(key, section) || !key_applies(key, target) ||
+            (line_of(target, key, n) > 0) != given)
             continue;
         buf_init(&value, out->cap);
         conf_show(key, target, &value);
         if (!buf_failed(&value) && value.len > 0) {
             buf_text(out, any ? "" : title);
-            print_setting(key, value.data, out);
+            print_setting(key, section, value.data, out);
             any = true;
         }
         out->failed = out->failed || value.failed;
@@ -148,6 +154,16 @@ static void print_section(const struct conf_target *target, enum conf_section se
     print_keys(target, section, false, "# default:\n", out);
 }
 
+/* Returns the sink whose settings are printed with the endpoint, because it has no section. */
+static struct conf_sink *implicit_sink(struct conf *conf, const struct conf_endpoint *e)
+{
+    for (struct conf_sink *sink = conf->sinks; sink < conf->sinks + conf->sink_count; sink++) {
+        if (sink->implicit && sink->forwarded == e)
+            return sink;
+    }
+    return NULL;
+}
+
 void conf_print(struct conf *conf, struct buf *out)
 {
     struct conf_target target = {.conf = conf};
@@ -158,6 +174,7 @@ void conf_print(struct conf *conf, struct buf *out)
         target.endpoint = &conf->endpoints[i];
         if (target.endpoint->wrong != NULL)
             continue;
+        target.sink = implicit_sink(conf, target.endpoint);
         buf_format(out, "\n[endpoint %s]\n", target.endpoint->name);
         print_section(&target, CONF_ENDPOINT, out);
     }
@@ -166,7 +183,7 @@ void conf_print(struct conf *conf, struct buf *out)
         target.sink = &conf->sinks[i];
         if (target.sink->wrong != NULL || target.sink->implicit)
             continue;
-        buf_format(out, "\n[sink %s]\n", target.sink->name);
+        buf_format(out, "\n[%s %s]\n", target.sink->kind, target.sink->name);
         print_section(&target, CONF_SINK, out);
     }
     if (conf->alerts.line > 0) {
@@ -186,6 +203,9 @@ static const char *const section_names[] = {
 static void explain_key(const struct conf_key *key, struct buf *out)
 {
     buf_format(out, "%s, %s: %s\n", key->name, section_names[key->section], key->help);
+    if (key->section == CONF_SINK && conf_key_fits(key, CONF_ENDPOINT))
+        buf_format(out, "  %s in [endpoint NAME] sets it for each of the endpoint's forwards\n",
+                   conf_key_name_in(key, CONF_ENDPOINT));
     if (key->words != NULL) {
         buf_text(out, "  one of");
         for (const struct conf_word *word = key->words; word->word != NULL; word++)

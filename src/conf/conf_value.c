@@ -382,7 +382,8 @@ void conf_show(const struct conf_key *key, const struct conf_target *t, struct b
         show_text(key, *(const char *const *)at, out);
         break;
     case CONF_SECRETS:
-        show_secrets(at, key->name, out);
+        show_secrets(at, conf_key_name_in(key, t->endpoint != NULL ? CONF_ENDPOINT : key->section),
+                     out);
         break;
     default:
         key->show(t, out);

@@ -227,7 +227,7 @@ static const char *check_url(const char *value)
     static const char *const seconds[] = {",http", ";http", "|http", NULL};
 
     return conf_is_url(value) && (strpbrk(value, " \t") != NULL || has_any(value, seconds))
-               ? "takes one URL, without spaces: each destination needs a sink of its own"
+               ? "takes one URL, without spaces: each destination needs a section of its own"
                : NULL;
 }
 

@@ -98,7 +98,7 @@ static const char *check_header(const char *value)
 
 bool placeholder_in_sink(const struct conf_sink *sink, char out[CONF_ERROR_MAX])
 {
-    const struct owner owner = {"sink", sink->name, NULL};
+    const struct owner owner = {sink->kind, sink->name, NULL};
 
     for (int i = 0; i < sink->header_count; i++) {
         if (find(&owner, "header", &sink->headers[i].written, check_header, out))

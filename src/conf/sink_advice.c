@@ -35,8 +35,8 @@ void sink_advice_append(const struct conf_sink *sink, enum sink_problem problem,
         snprintf(advice, sizeof(advice), "; %s in %s", remedy(sink, problem),
                  problem == SINK_TIMED_OUT ? "[alerts]" : "the environment");
     else
-        snprintf(advice, sizeof(advice), "; %s in %s[sink %s]", remedy(sink, problem),
-                 sink->implicit ? "a new section " : "", sink->name);
+        snprintf(advice, sizeof(advice), "; %s in [%s %s]", remedy(sink, problem),
+                 conf_sink_section(sink), sink->name);
     if (len + strlen(advice) >= room)
         len = room - strlen(advice) - 1;
     snprintf(error + len, room - len, "%s", advice);

@@ -322,10 +322,9 @@ struct dispatcher *dispatch_new(const struct outbox_policy *policy, const struct
     if (d == NULL)
         return NULL;
     d->active = (struct active_attempts){.conf = conf, .policy = policy, .pool = pool, .db = db};
-    for (int i = 0; i < conf->sink_count; i++) {
-        d->routes |= conf->sinks[i].forwarded == NULL;
+    d->routes = conf_routes_messages(conf);
+    for (int i = 0; i < conf->sink_count; i++)
         sink_scheduler_init(&d->active.schedulers[i], &conf->sinks[i], policy, conf->sink_count);
-    }
     d->started = clock_ms();
     return d;
 }

@@ -11,7 +11,7 @@ import walkthrough
 HANDLER = "Use a handler instead"
 ENDPOINT = "Start an application", "Run setup", "Send an event"
 SHARED_DATABASE = "Use hookonce_once in a shared database"
-OUR_SECTIONS = ("[sink billing]\n", "[alerts]\n")
+FORWARD_SETTINGS = ("timeout = ", "order = ", "once = ")
 
 
 class Reader:
@@ -26,7 +26,9 @@ class Reader:
     def follow(self, step):
         """Examples of application code, and sections for other endpoints, are only read."""
         step = step._replace(code=re.sub(r"(mail\.)?example\.org", "localhost", step.code).replace("/usr/local", self.prefix))
-        if step.language == "ini" and step.code.startswith(OUR_SECTIONS):
+        if step.language == "ini" and step.code.startswith(FORWARD_SETTINGS):
+            self.edit("[endpoint billing]\n" + step.code)
+        elif step.language == "ini" and step.code.startswith("[alerts]\n"):
             self.edit(step.code)
         elif step.language == "sh":
             if login := re.search(r"login (\w+) with the password (\w+)", self.terminal.follow(step)):

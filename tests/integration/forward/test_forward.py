@@ -216,7 +216,7 @@ class Selection(Forward):
 class Configuration(Forward):
     def test_errors(self):
         named = "forward = app\n" + self.sink("app")
-        for text, error in (("forward = localhost:3000", "must be one URL"), ("forward = app", "unknown sink"),
+        for text, error in (("forward = localhost:3000", "must be one URL"), ("forward = app", "add [forward app]"),
                             ("forward = %s\n" % self.app.url * 2, "already exists"), ("forward = app\n" + named, "already forwards"),
                             (self.sink("app", "once = on"), "add forward = app"), (named + "when = ref main", "body:PATH"),
                             (named + "when = body:ref = main", "no operator"), (named + "order = id", "body:PATH"),

@@ -172,7 +172,7 @@ class Original(Forward):
 
         self.app.answer, url = route, "https://shop.example/in?a=1"
         self.endpoint("square", "url = " + url)
-        self.assertIn("set sign_url = sink in [sink app]", self.cli("config"))
+        self.assertIn("set sign_url = forward in [sink app]", self.cli("config"))
         for event_id, headers in ("evt_1", ()), ("evt_2", ("header = Host: app.example", "header = X-Forwarded-Proto: https")):
             self.endpoint("square", "url = " + url, sink=("sign_url = sink", *headers))
             self.assertNotIn("signs the URL", self.cli("config"))
@@ -186,7 +186,7 @@ class Original(Forward):
 
     @hook.slow
     def test_sink_url_with_a_form(self):
-        self.endpoint("twilio", "url = https://shop.example/in", sink=("sign_url = sink",))
+        self.endpoint("twilio", "url = https://shop.example/in", sink=("sign_url = forward",))
         self.post(b"To=1", {"X-Twilio-Signature": b64(mac(OLD, b"https://shop.example/in?a=1To1", "sha1"))}, CONTENT_TYPE=FORM, QUERY_STRING="a=1")
         request, = self.dispatch()
         self.assertEqual(request.headers["X-Twilio-Signature"], b64(mac(OLD, (self.app.url + "/app?a=1To1").encode(), "sha1")))

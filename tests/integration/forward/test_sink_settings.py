@@ -21,10 +21,9 @@ class Settings(Forward):
         self.addCleanup(directory.cleanup)
         self.files = pathlib.Path(directory.name)
 
-    def to_url(self, *sink_keys, url=None):
-        """Configures forward = URL, with a section for its sink if there are keys."""
-        section = "[sink billing]\n" + "\n".join(sink_keys) if sink_keys else ""
-        self.configure("%sforward = %s\n%s\n" % (STRIPE, url or self.app.url, section))
+    def to_url(self, *keys, url=None):
+        """Configures forward = URL, with its settings in the endpoint's section."""
+        self.configure("%sforward = %s\n%s\n" % (STRIPE, url or self.app.url, "\n".join(keys)))
 
     def receiver(self, *args, **more):
         r = Receiver(*args, **more)
@@ -40,10 +39,28 @@ class Settings(Forward):
 
 class UrlSection(Settings):
     def test_settings_keep_the_queue(self):
-        self.to_url()
-        self.deliver(event("evt_1"))
-        self.to_url("timeout = 1m", "rate = 100/s", "header = Host: shop.example", "header = X-Forwarded-Proto: https")
-        self.assertEqual([(r.headers["Host"], r.headers["X-Forwarded-Proto"]) for r in self.dispatch()], [("shop.example", "https")])
+        for n, section in enumerate(("", "[forward billing]", "[sink billing]")):
+            self.to_url()
+            self.deliver(event("evt_%d" % n))
+            self.to_url("timeout = 1m", section, "rate = 100/s", "header = Host: shop.example", "header = X-Forwarded-Proto: https")
+            self.assertEqual([(r.headers["Host"], r.headers["X-Forwarded-Proto"]) for r in self.dispatch()], [("shop.example", "https")])
+
+    def test_a_section_replaces_the_endpoints_lines(self):
+        self.to_url("header = X-A: 1", "event_type = a", "event_type = b", "forward = crm", "forward = audit",
+                    "[forward crm]", "url = %s/crm" % self.app.url, "event_type = c",
+                    "[forward audit]", "url = %s/audit" % self.app.url, "header = X-B: 2", "when = body:id evt_a")
+        for type in "abc":
+            self.deliver(event("evt_" + type, type))
+        self.assertEqual(sorted((r.path.strip("/"), r.headers["Hookonce-Event-Id"], r.headers.get("X-A"), r.headers.get("X-B")) for r in self.dispatch()),
+                         [("", "evt_a", "1", None), ("", "evt_b", "1", None), ("audit", "evt_a", None, "2"), ("crm", "evt_c", "1", None)])
+
+    def test_the_endpoints_own_keys_keep_their_meaning(self):
+        keys = ["header = X-Signature", "secret = env:OWN", "type = body:kind", "url = https://shop.example/in", "header = Host: shop.example",
+                "forward_secret = env:NEW", "forward_secret = env:OLD", "forward = " + self.app.url]
+        self.configure("[endpoint billing]\npath = /in\nprovider = hmac\nid = body:id\nsigned = {url}{body}\n%s\n" % "\n".join(keys))
+        printed = self.operator("config", env=hook.environment(OWN="9f8e7d6c5b4a39281706", NEW="whsec_" + "QUJD" * 8, OLD="whsec_" + "REVG" * 8))
+        self.assertEqual((printed.returncode, sorted(line for line in printed.stdout.splitlines() if line.split(" ")[0] in
+                                                     ("header", "secret", "type", "url", "forward_secret", "forward"))), (0, sorted(keys)), printed.stderr)
 
     def test_once_of_an_endpoint_is_the_default_of_its_forwards(self):
         self.configure("%sonce = on\nforward = %s\nforward = named\nforward = plain\n%s%s"
@@ -74,14 +91,16 @@ class UrlSection(Settings):
     def test_errors_say_what_to_write(self):
         forward = "forward = %s\n" % self.app.url
         for text, error in (
-                *((forward + line, "move this line to a section [sink billing]")
-                  for line in ("timeout = 1m", "header = Host: shop.example", "rate = 1/s", "ca_file = /ca.pem")),
+                (forward + "rate = fast", "rate must be off"), (forward + "timeout = 1m\ntimeout = 2m", 'duplicate key "timeout"'),
+                (forward + "header = A: 1\nheader = a: 2", "repeats a name"), (forward + "command = true", "belongs in a section [forward NAME]"),
+                (forward + "timout = 1m", ", timeout, "), (forward + forward, "put url = URL in a section [forward NAME]"),
+                ("[forward app]\nurl = http://127.0.0.1:9/", "add forward = app to an endpoint"),
                 ("once = on", "add forward = URL"), (forward + "once = twice", "once must be on or off"),
-                ("timeout = 1m\nforward = app\n" + self.sink("app"), "move this line to a section [sink app]"),
-                ("timeout = 1m", 'unknown key "timeout"'), ("header = Host: shop.example", "the name of a header"),
+                ("timeout = soon\nforward = app\n" + self.sink("app", "timeout = 1m"), "timeout must be a duration"),
+                ("timeout = 1m", "timeout applies only to forwarded events"), ("header = Host: shop.example", "the name of a header"),
                 (forward + self.sink("billing"), "remove its type, url and command; or write forward = billing"),
                 (forward + "[sink billing]\ntype = stdout", "another destination"),
-                (forward + "[sink app]\ntimeout = 1m", "name the section after the endpoint, as in [sink billing]"),
+                (forward + "[sink app]\ntimeout = 1m", "move them to [endpoint billing]"),
                 ("forward = billing\n[sink billing]\ntimeout = 1m", "add url = ")):
             with self.subTest(text):
                 self.assertIn(error, self.refused(STRIPE + text))
@@ -116,7 +135,7 @@ class Advice(Settings):
         self.to_url("timeout = 100ms")
         self.deliver(event("evt_1"))
         self.dispatch("--max-attempts", "1")
-        advice = "; to allow more time, set a longer timeout in [sink billing]"
+        advice = "; to allow more time, set a longer timeout in [endpoint billing]"
         self.assertRegex(self.error(), "^timed out after 100 ms while ")
         self.assertTrue(self.error().endswith(advice), self.error())
         self.assertIn(advice, self.doctor())
@@ -158,7 +177,7 @@ class PrivateCa(Settings):
         self.to_url()
         self.deliver(event("evt_1"))
         self.assertEqual(self.sent(), [])
-        self.assertRegex(self.error(), r"^SSL certificate problem: .*, set ca_file in a new section \[sink billing\]$")
+        self.assertRegex(self.error(), r"^SSL certificate problem: .*, set ca_file in \[endpoint billing\]$")
         self.to_url("ca_file = %s" % ca)
         self.again()
         self.assertEqual(self.sent(), ["evt_1"])
@@ -168,8 +187,8 @@ class PrivateCa(Settings):
         ca = self.authority("ours")
         self.serve(ca)
         for keys, url, finding in (
-                ([], None, "set ca_file in a new section [sink billing]"), (["ca_file = %s" % ca], None, "the sink is reachable"),
-                (["ca_file = %s" % self.authority("other")], None, "come from a CA of ca_file in [sink billing]"),
+                ([], None, "set ca_file in [endpoint billing]"), (["ca_file = %s" % ca], None, "the sink is reachable"),
+                (["ca_file = %s" % self.authority("other")], None, "come from a CA of ca_file in [endpoint billing]"),
                 (["ca_file = %s" % ca], self.app.url.replace("127.0.0.1", "localhost"), "name the URL's host")):
             self.to_url(*keys, url=url)
             report = self.doctor()

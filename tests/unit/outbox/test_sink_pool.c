@@ -36,13 +36,14 @@ static void set_up(void)
     setenv("no_proxy", "*", 1);
     close(mkstemp(file));
     http = (struct conf_sink){.name = "app",
+                              .kind = "sink",
                               .type = SINK_HTTP,
                               .timeout_ms = LONG_MS,
                               .concurrency = 2,
                               .url.text = url,
                               .policy = {.url = url, .scheme = scheme_find("standard-webhooks")}};
     exec = (struct conf_sink){
-        .name = "job", .type = SINK_EXEC, .timeout_ms = LONG_MS, .concurrency = 1};
+        .name = "job", .kind = "sink", .type = SINK_EXEC, .timeout_ms = LONG_MS, .concurrency = 1};
     message = (struct sink_message){.id = "m1",
                                     .token = "7",
                                     .aggregate_id = file,
