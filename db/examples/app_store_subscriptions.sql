@@ -25,8 +25,9 @@
 -- Limits:
 -- * No amounts are kept. One-time purchases and other notifications are processed without an effect.
 -- * A subscription from before the installation appears with its next notification.
--- * Apple: account_token is the appAccountToken that your app sets with a purchase, or null. Without
---   one, have the app report the originalTransactionId, which is the subscription_id.
+-- * Apple: account_token is the appAccountToken that your app sets with a purchase. A purchase outside
+--   the app, as with an offer code, has none, so the latest period with a token names the owner. If no
+--   period has one, have the app report the originalTransactionId, which is the subscription_id.
 -- * Apple: purchases in the sandbox are free, and App Review needs them to give access. To exclude
 --   them, add "AND environment = 'Production'" to the query above.
 -- * Google Play: the subscription_id is the purchase token, which your app must report. An upgrade or
@@ -157,7 +158,7 @@ CREATE OR REPLACE VIEW play_meanings (rank, event_type, status, auto_renew) AS V
 CREATE OR REPLACE VIEW store_subscriptions AS
 SELECT store, environment, app, subscription_id, account_token, product_id, status,
        status IN ('active', 'grace_period') AS has_access, access_until, auto_renew
-  FROM (SELECT 'apple' AS store, environment, app, subscription_id, account_token, product_id,
+  FROM (SELECT 'apple' AS store, environment, p.app, subscription_id, owner.account_token, p.product_id,
                CASE WHEN revoked_at IS NOT NULL THEN 'revoked'
                     WHEN expires_at > now() THEN 'active'
                     WHEN billing_retry AND grace_until > now() THEN 'grace_period'
@@ -165,10 +166,16 @@ SELECT store, environment, app, subscription_id, account_token, product_id, stat
                     ELSE 'expired' END AS status,
                least(revoked_at, greatest(expires_at, CASE WHEN billing_retry THEN grace_until END)) AS access_until,
                auto_renew
-          FROM apple_periods AS p LEFT JOIN apple_renewals USING (environment, subscription_id)
-         WHERE NOT EXISTS (SELECT FROM apple_periods AS later
-                            WHERE (later.subscription_id, later.environment) = (p.subscription_id, p.environment)
-                              AND (later.purchased_at, later.transaction_id) > (p.purchased_at, p.transaction_id))
+          -- owner: the latest period with a token, or else the latest of all. p: the latest period.
+          FROM (SELECT environment, subscription_id, account_token FROM apple_periods AS o
+                 WHERE NOT EXISTS (SELECT FROM apple_periods AS later
+                                    WHERE (later.subscription_id, later.environment) = (o.subscription_id, o.environment)
+                                      AND (later.account_token IS NOT NULL, later.purchased_at, later.transaction_id)
+                                          > (o.account_token IS NOT NULL, o.purchased_at, o.transaction_id))) AS owner
+               CROSS JOIN LATERAL (SELECT app, product_id, expires_at, revoked_at FROM apple_periods
+                                    WHERE (subscription_id, environment) = (owner.subscription_id, owner.environment)
+                                    ORDER BY purchased_at DESC, transaction_id DESC LIMIT 1) AS p
+               LEFT JOIN apple_renewals USING (environment, subscription_id)
         UNION ALL
         SELECT 'google-play', NULL, min(app), purchase_token, NULL,
                (array_agg(product_id ORDER BY changed_at DESC, event_type) FILTER (WHERE product_id IS NOT NULL))[1],

@@ -133,6 +133,24 @@ class AppStoreExample(app_stores.Case):
         self.play_orders(APPLE, ORDERS // 2)
 
     @hook.slow
+    def test_the_owner_outlasts_a_purchase_without_a_token(self):
+        for n, (tokens, owner) in enumerate([(("a", None, None), "a"), (("a", "b", None), "b"), ((None, None, "b"), "b"), ((None,) * 3, "")]):
+            events = [apple("SUBSCRIBED", start, start, start + 30) for start in (-200, -100, -1)]
+            for event, token in zip(events, tokens):
+                event["data"]["signedTransactionInfo"]["appAccountToken"] = token
+            for m, order in enumerate(itertools.permutations(events)):
+                for event in order:
+                    self.assertAnswer(self.notify(event, "%d-%d" % (n, m)), 200, "processed")
+            self.assertEqual(self.states("subscription_id LIKE '%d-%%' AND coalesce(account_token, '') = '%s'" % (n, owner)),
+                             ["active t 29 t monthly"] * 6)
+        self.assertEqual(self.db.count("store_subscriptions"), 24)
+        self.db.sql("INSERT INTO apple_periods SELECT 'Production', n, n / 5, 'app', 'p', n / 5, now(), now(), NULL, now(), n"
+                    "  FROM generate_series(1, 5000) AS n; ANALYZE apple_periods")
+        plan = str(self.db.sql("EXPLAIN SELECT bool_or(has_access) FROM store_subscriptions WHERE account_token = 'a'"))
+        self.assertIn("apple_periods_account", plan)
+        self.assertNotIn("Seq Scan on apple_periods", plan)
+
+    @hook.slow
     def test_google_play_in_any_order(self):
         self.play_orders(PLAY, ORDERS)
 
@@ -162,7 +180,7 @@ class AppStoreExample(app_stores.Case):
     @hook.slow
     def test_samples_reach_the_handlers_without_a_key(self):
         for provider, table in ("apple", "apple_periods"), ("google-play", "play_changes"):
-            kinds = [kind for kind in presets.run("trigger", provider)[1].split() if re.search("SUB|RENEW|EXP|RE[FV]", kind)]
+            kinds = [kind for kind in presets.run("trigger", provider)[1].split() if re.search("SUB|RENEW|EXP|^RE[FV]", kind)]
             self.assertGreater(len(kinds), 6)
             for kind in kinds:
                 run = self.operator("handlers", "test", "--endpoint", provider, kind, "-", input=presets.run("trigger", "--print", provider, kind)[1])
