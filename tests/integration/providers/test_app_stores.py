@@ -74,12 +74,30 @@ class GooglePlay(app_stores.Case):
                  (play_notification(14), "SUBSCRIPTION_14"), (play_notification(99), "SUBSCRIPTION_99"), (play_notification(-1), "SUBSCRIPTION"),
                  (other("oneTimeProductNotification", notificationType=2), "ONE_TIME_PRODUCT_CANCELED"),
                  (other("voidedPurchaseNotification", orderId="1"), "VOIDED_PURCHASE"), (other("testNotification"), "TEST"),
-                 (other("futureNotification"), "unknown")]
+                 (other("pendingRefundReviewNotification", orderId="1"), "PENDING_REFUND_REVIEW"),
+                 (other("futureKindNotification", notificationType=2), "FUTURE_KIND_2"),
+                 ({"isNotification": True, "oldNotification": None, **other("testNotification")}, "TEST"),
+                 (other("Notification"), "unknown"), (other("x" * 300 + "Notification"), "unknown"), (other("future"), "unknown")]
         for kind in presets.run("trigger", "google-play")[1].split():
             cases.append((json.loads(presets.run("trigger", "--print", "google-play", kind)[1])["message"]["data"], kind))
         for n, (data, _) in enumerate(cases):
             self.assertAnswer(self.post(responder, "google-play", pubsub_body("%02d" % n, data)), 200)
         self.assertEqual([row[1] for row in sorted(self.receipts())], [kind for _, kind in cases])
+
+    def test_a_kind_that_was_stored_as_unknown_stays_a_duplicate(self):
+        responder = self.start(presets.section("google-play"))
+        body = pubsub_body("1", play_notification(subscriptionNotification=None, pendingRefundReviewNotification={}))
+        self.assertAnswer(self.post(responder, "google-play", body), 200, "ignored")
+        self.db.sql("UPDATE webhook_inbox SET event_type = 'unknown' WHERE event_id = '1'")
+        self.assertAnswer(self.post(responder, "google-play", body), 200, "duplicate")
+        self.assertEqual(self.receipts(), [("1", "unknown", "2")])
+
+    def test_two_topics_may_use_one_id(self):
+        for name in "google-play", "google-pubsub":
+            responder = self.start(presets.section(name))
+            for token, word, reviews in ("a", "ignored", 0), ("a", "duplicate", 0), ("b", "duplicate", 1):
+                self.assertAnswer(self.post(responder, name, pubsub_body("1", play_notification(token=token))), 200, word)
+                self.assertEqual(self.db.count("webhook_reviews", "reason = 'variant' AND provider = '%s'" % name), reviews)
 
     def test_other_apps_are_rejected_and_other_messages_parked(self):
         responder = self.start(presets.section("google-play").replace(APP, APP + " com.second"))
