@@ -61,6 +61,9 @@ GRANT EXECUTE ON FUNCTION webhook_review(text, text, text, text, jsonb) TO :"res
 GRANT EXECUTE ON FUNCTION hookonce_forward(text, text, text[], jsonb) TO :"responder";
 GRANT EXECUTE ON FUNCTION hookonce_supersede TO :"responder";
 GRANT EXECUTE ON FUNCTION hookonce_place(text, jsonb, jsonb) TO :"responder";
+GRANT EXECUTE ON FUNCTION hookonce_steps(text) TO :"responder";
+GRANT EXECUTE ON FUNCTION hookonce_values(jsonb, text[]) TO :"responder";
+GRANT EXECUTE ON FUNCTION hookonce_sole_value(jsonb, text) TO :"responder";
 GRANT EXECUTE ON FUNCTION hookonce_matches(text, jsonb) TO :"responder";
 \endif
 
@@ -119,6 +122,9 @@ GRANT EXECUTE ON FUNCTION webhook_review(text, text, text, text, jsonb) TO :"rol
 GRANT EXECUTE ON FUNCTION hookonce_forward(text, text, text[], jsonb) TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_supersede TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_place(text, jsonb, jsonb) TO :"role";
+GRANT EXECUTE ON FUNCTION hookonce_steps(text) TO :"role";
+GRANT EXECUTE ON FUNCTION hookonce_values(jsonb, text[]) TO :"role";
+GRANT EXECUTE ON FUNCTION hookonce_sole_value(jsonb, text) TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_matches(text, jsonb) TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_words(jsonb) TO :"role";
 \endif
@@ -157,7 +163,7 @@ GRANT EXECUTE ON FUNCTION hookonce_words(jsonb) TO :"purge";
 
 \if :{?monitor}
 GRANT SELECT (provider, endpoint, event_id, event_type, received_at, available_at, attempts, last_error, processed_at, outcome, deliveries, last_delivery_at, test, livemode, erased_at, purged_digest) ON TABLE webhook_inbox TO :"monitor";
-GRANT SELECT (aggregate_type, event_type, created_at, published_at, available_at, attempts, last_error, delivered_to, test, id, sink, routing, replay_sinks, skipped_sinks) ON TABLE outbox TO :"monitor";
+GRANT SELECT (aggregate_type, event_type, created_at, published_at, available_at, attempts, last_error, delivered_to, test, id, sink, routing, replay_sinks, skipped_sinks, ordered) ON TABLE outbox TO :"monitor";
 GRANT SELECT ON TABLE hookonce_queue TO :"monitor";
 GRANT SELECT ON TABLE hookonce_sinks TO :"monitor";
 GRANT SELECT ON TABLE hookonce_pauses TO :"monitor";

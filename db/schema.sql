@@ -1,4 +1,4 @@
--- The hookonce schema, version 37
+-- The hookonce schema, version 38
 --
 -- This file is for reading: it shows the result of all migrations. To install or upgrade, run hookonce migrate,
 -- which also revokes a host's default grants. Privileges are in roles.sql.
@@ -516,19 +516,20 @@ BEGIN
 END $$;
 
 -- Removes the members at paths such as ["meta.attempt"]. In an array, a number selects one element and a name
--- applies to every element. A member that is left empty is removed too.
+-- applies to every element. A member that is left empty is removed too. A path may also be a list of its steps.
 CREATE FUNCTION webhook_without(body jsonb, paths jsonb) RETURNS jsonb LANGUAGE plpgsql IMMUTABLE AS $$
 DECLARE
     path text[];
     rest jsonb;
 BEGIN
-    FOR path IN SELECT string_to_array(p, '.') FROM jsonb_array_elements_text(paths) AS p LOOP
-        IF jsonb_typeof(body) = 'array' AND path[1] !~ '^\d+$' THEN
-            SELECT coalesce(jsonb_agg(webhook_without(e, jsonb_build_array(array_to_string(path, '.'))) ORDER BY n), '[]')
+    FOR path IN SELECT CASE jsonb_typeof(p) WHEN 'array' THEN ARRAY(SELECT jsonb_array_elements_text(p))
+                                            ELSE hookonce_steps(p #>> '{}') END
+                  FROM jsonb_array_elements(paths) AS p LOOP
+        IF jsonb_typeof(body) = 'array' AND path[1] !~ '^[-+]?[0-9]+$' THEN
+            SELECT coalesce(jsonb_agg(webhook_without(e, jsonb_build_array(path)) ORDER BY n), '[]')
               INTO body FROM jsonb_array_elements(body) WITH ORDINALITY AS elements (e, n);
         ELSIF body #> path[:1] IS NOT NULL THEN
-            rest := CASE WHEN cardinality(path) > 1
-                         THEN webhook_without(body #> path[:1], jsonb_build_array(array_to_string(path[2:], '.'))) END;
+            rest := CASE WHEN cardinality(path) > 1 THEN webhook_without(body #> path[:1], jsonb_build_array(path[2:])) END;
             body := CASE WHEN rest IS NULL OR rest = '{}' AND jsonb_typeof(body) = 'object' THEN body #- path[:1]
                          ELSE jsonb_set(body, path[:1], rest) END;
         END IF;
@@ -1458,7 +1459,7 @@ BEGIN
         target := rule ->> 'sink';
         selected := event_ids;
         IF rule ? 'when' THEN
-            -- A path that reaches a list continues in each element, unless its next step is an index.
+            -- Any of a path's values may match. Most paths have only the one that #>> finds, which costs less.
             selected := ARRAY(
                 SELECT event FROM unnest(event_ids) AS event, LATERAL (
                        SELECT payload, request FROM webhook_inbox
@@ -1467,20 +1468,11 @@ BEGIN
                        OFFSET 0) AS receipt
                  WHERE NOT EXISTS (
                        SELECT FROM jsonb_each(rule -> 'when') AS condition (place, patterns)
-                        WHERE NOT hookonce_matches(hookonce_place(place, payload, request), patterns)
-                          AND NOT EXISTS (
-                              WITH RECURSIVE walk (node, steps) AS (
-                                SELECT payload, string_to_array(substr(place, 6), '.') WHERE starts_with(place, 'body:')
-                                 UNION ALL
-                                SELECT child.*
-                                  FROM walk,
-                                       LATERAL (SELECT jsonb_typeof(node) = 'array'
-                                                       AND (steps[1] ~ '^[-+]?[0-9]+$') IS NOT TRUE) AS step (each_element),
-                                       LATERAL (SELECT jsonb_array_elements(node), steps WHERE each_element
-                                                 UNION ALL
-                                                SELECT node #> steps[1:1], steps[2:] WHERE NOT each_element AND steps <> '{}') AS child
-                                 WHERE node IS NOT NULL)
-                              SELECT FROM walk WHERE steps = '{}' AND hookonce_matches(node #>> '{}', patterns))));
+                        WHERE NOT CASE WHEN starts_with(place, 'body:')
+                                       THEN hookonce_matches(payload #>> hookonce_steps(substr(place, 6)), patterns)
+                                            OR EXISTS (SELECT FROM hookonce_values(payload, hookonce_steps(substr(place, 6))) AS value
+                                                        WHERE hookonce_matches(value, patterns))
+                                       ELSE hookonce_matches(hookonce_place(place, payload, request), patterns) END));
         END IF;
         SELECT array_agg(event) AS events, array_agg(event_type) AS types, array_agg(test) AS tests,
                array_agg(occurrence) AS occurrences,
@@ -1537,10 +1529,47 @@ BEGIN
     END LOOP;
 END $$;
 
+-- Splits a path into its steps, as include/common/path.h does: "a.b\.c" gives {a,b.c}. No path has a line break.
+CREATE FUNCTION hookonce_steps(path text) RETURNS text[] LANGUAGE sql IMMUTABLE AS $$
+    SELECT string_to_array(replace(replace(path, '.', E'\n'), E'\\\n', '.'), E'\n')
+$$;
+
+-- Returns the values that a path selects. In a list, a number selects one element and a name applies to each. A list
+-- at the end of the path yields its elements too.
+CREATE FUNCTION hookonce_values(body jsonb, path text[]) RETURNS SETOF text LANGUAGE sql IMMUTABLE AS $$
+    WITH RECURSIVE walk (node, steps) AS (
+      SELECT body, path
+       UNION ALL
+      SELECT child.*
+        FROM walk,
+             LATERAL (SELECT jsonb_typeof(node) = 'array' AND (steps[1] ~ '^[-+]?[0-9]+$') IS NOT TRUE) AS step (each_element),
+             LATERAL (SELECT jsonb_array_elements(node), steps WHERE each_element
+                       UNION ALL
+                      SELECT node #> steps[1:1], steps[2:] WHERE NOT each_element AND steps <> '{}') AS child
+       WHERE node IS NOT NULL)
+    SELECT node #>> '{}' FROM walk WHERE steps = '{}'
+$$;
+
+-- Returns the value that a path selects, or null if it selects different ones.
+CREATE FUNCTION hookonce_sole_value(body jsonb, path text) RETURNS text LANGUAGE plpgsql IMMUTABLE AS $$
+DECLARE
+    steps text[] := hookonce_steps(path);
+BEGIN
+    -- An event that merely lacks the member costs no query.
+    WHILE jsonb_typeof(body) = 'object' AND steps <> '{}' LOOP
+        body := body -> steps[1];
+        steps := steps[2:];
+    END LOOP;
+    IF jsonb_typeof(body) = 'array' THEN
+        RETURN (SELECT min(value) FROM hookonce_values(body, steps) AS value HAVING min(value) = max(value));
+    END IF;
+    RETURN body #>> steps;
+END $$;
+
 -- Returns the text at body:PATH, header:NAME or query:NAME of a receipt. The place "all" is a constant.
 CREATE FUNCTION hookonce_place(place text, payload jsonb, request jsonb) RETURNS text LANGUAGE sql IMMUTABLE AS $$
     SELECT CASE split_part(place, ':', 1)
-           WHEN 'body'   THEN payload #>> string_to_array(substr(place, 6), '.')
+           WHEN 'body'   THEN coalesce(payload #>> hookonce_steps(substr(place, 6)), hookonce_sole_value(payload, substr(place, 6)))
            WHEN 'header' THEN coalesce(request -> 'headers' ->> substr(place, 8),
                                        request #> '{original,headers}' ->> substr(place, 8))
            WHEN 'query'  THEN request -> 'query' ->> substr(place, 7)
@@ -2333,7 +2362,8 @@ INSERT INTO hookonce_versions (version, name) VALUES
     (15, 'signals'), (16, 'sinks'), (17, 'search'), (18, 'queues'), (19, 'forwards'), (20, 'signatures'),
     (21, 'pauses'), (22, 'responses'), (23, 'storage'), (24, 'tenants'), (25, 'attempts'), (26, 'forward_queue'),
     (27, 'confirmations'), (28, 'when_lists'), (29, 'store_search'), (30, 'corrections'), (31, 'libraries'),
-    (32, 'retired'), (33, 'sites'), (34, 'queue_state'), (35, 'queue_views'), (36, 'costs'), (37, 'attempted');
+    (32, 'retired'), (33, 'sites'), (34, 'queue_state'), (35, 'queue_views'), (36, 'costs'), (37, 'attempted'),
+    (38, 'paths');
 
 -- Only the owner may call these functions, and the roles that roles.sql names.
 REVOKE ALL ON FUNCTION hookonce_advance_sequences, hookonce_binding_removed, hookonce_cascade_forwards,

@@ -31,7 +31,7 @@ const struct privilege privileges[] = {
     {"TABLE", "outbox", "SELECT", ROLE_OPERATOR | ROLE_PURGE, NULL},
     {"TABLE", "outbox", "SELECT", ROLE_MONITOR,
      "aggregate_type, event_type, created_at, published_at, available_at, attempts, "
-     "last_error, delivered_to, test, id, sink, routing, replay_sinks, skipped_sinks"},
+     "last_error, delivered_to, test, id, sink, routing, replay_sinks, skipped_sinks, ordered"},
     {"TABLE", "outbox", "INSERT", ROLE_RESPONDER | ROLE_OPERATOR, NULL},
     {"TABLE", "outbox", "UPDATE", ROLE_OPERATOR,
      "published_at, available_at, attempts, last_error, lease_token, delivered_to, "
@@ -212,6 +212,10 @@ const struct privilege privileges[] = {
      ROLE_RESPONDER | ROLE_OPERATOR, NULL},
     {"FUNCTION", "hookonce_supersede", "EXECUTE", ROLE_RESPONDER | ROLE_OPERATOR, NULL},
     {"FUNCTION", "hookonce_place(text, jsonb, jsonb)", "EXECUTE", ROLE_RESPONDER | ROLE_OPERATOR,
+     NULL},
+    {"FUNCTION", "hookonce_steps(text)", "EXECUTE", ROLE_RESPONDER | ROLE_OPERATOR, NULL},
+    {"FUNCTION", "hookonce_values(jsonb, text[])", "EXECUTE", ROLE_RESPONDER | ROLE_OPERATOR, NULL},
+    {"FUNCTION", "hookonce_sole_value(jsonb, text)", "EXECUTE", ROLE_RESPONDER | ROLE_OPERATOR,
      NULL},
     {"FUNCTION", "hookonce_matches(text, jsonb)", "EXECUTE", ROLE_RESPONDER | ROLE_OPERATOR, NULL},
     {"FUNCTION", "hookonce_once(text, text)", "EXECUTE", ROLE_APP, NULL},

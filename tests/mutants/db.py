@@ -2,7 +2,7 @@
 
 MUTANTS = {
     1: (
-        ("when does not search a list", [("db/033_sites.sql", "jsonb_typeof(node) = 'array'", "false")],
+        ("when does not search a list", [("db/038_paths.sql", "jsonb_typeof(node) = 'array'", "false")],
          ["forward/test_when_lists.py::WhenLists::test_any_element_matches"]),
         ("a point-in-time recovery is not detected", [("db/025_attempts.sql", "server, timeline, relation", "server, relation")],
          ["database/test_restored_ids.py::Restored::test_physical_copy"]),
@@ -65,13 +65,13 @@ MUTANTS = {
          ["worker/test_example_handlers.py::Shop::test_newest_state_and_one_message"]),
     ),
     5: (
-        ("a tenant supersedes another's forward", [("db/033_sites.sql", "array_agg(tenant || CASE", "array_agg(CASE")],
+        ("a tenant supersedes another's forward", [("db/038_paths.sql", "array_agg(tenant || CASE", "array_agg(CASE")],
          ["sites/test_tenants.py::Forwards::test_latest_supersedes_only_within_a_tenant"]),
         ("a tenant takes another's mark", [("db/034_queue_state.sql", "'/', source_event_id) = $2", "'/', source_event_id) IS NOT NULL")],
          ["sites/test_tenants.py::Forwards::test_hookonce_once_needs_the_tenant"]),
     ),
     7: (
-        ("a forward finds another site's function", [("db/033_sites.sql", "NULL::hookonce_applied", "NULL")],
+        ("a forward finds another site's function", [("db/038_paths.sql", "NULL::hookonce_applied", "NULL")],
          ["sites/test_one_database.py::OneDatabase::test_same_version"]),
         ("a handler finds another site's function", [("src/postgres/db.sql", "CASE WHEN site IS NULL", "CASE WHEN true")],
          ["sites/test_one_database.py::OneDatabase::test_same_version"]),

@@ -67,10 +67,10 @@ WITH RECURSIVE sections AS (
    WHERE purged OR EXISTS (SELECT FROM hookonce_forward(provider, endpoint, ARRAY[event_id], jsonb_set($2, '{0,preview}', 'true')))
    LIMIT 1
 ), walk (place, since, received_at, test, node, steps) AS (
-  -- Follows each path as hookonce_forward does.
+  -- Follows each path as hookonce_values does, but also returns where it ends early.
   SELECT place, since, received_at, test,
          CASE WHEN in_body THEN payload ELSE to_jsonb(hookonce_place(place, payload, request)) END,
-         CASE WHEN in_body THEN string_to_array(substr(place, 6), '.') ELSE '{}' END
+         CASE WHEN in_body THEN :steps ELSE '{}' END
     FROM events, jsonb_object_keys($2 #> '{0,when}') AS place, starts_with(place, 'body:') AS in_body
    WHERE NOT forwarded AND NOT EXISTS (SELECT FROM matched WHERE NOT test)
    UNION ALL

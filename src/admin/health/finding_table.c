@@ -100,6 +100,9 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
                                   "correct the sink's filter, then backfill the sink"},
     [FINDING_HANDLER_UNMATCHED] = {"handler_unmatched", "unmatched", NULL, REMEDY_RETRY_IGNORED,
                                    "correct the row in webhook_handlers, then retry the events"},
+    [FINDING_PATH_UNMATCHED] = {"path_unmatched", "unmatched", NULL, REMEDY_CONFIG,
+                                "compare the path with a stored event, and correct it; "
+                                "a list of different values needs an index"},
     [FINDING_FORWARDS_ORPHANED] =
         {"forwards_orphaned", "unsent", NULL, REMEDY_DISPATCH,
          "restore the sink's name and the forward key until these are sent"},

@@ -7,6 +7,7 @@
 
 #include "admin/health.h"
 
+enum { PATHS_SINCE = 38 };     /* the schema version of hookonce_steps */
 enum { CONFIRMED_SINCE = 34 }; /* the schema version of hookonce_sinks.confirmed */
 
 /* Runs a query, which may refer to the parts of admin/sql.h. Findings point into its rows, so h
@@ -67,6 +68,7 @@ enum status evaluate_causes(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_queues(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_libraries(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_filters(struct health *h, struct db *db) MUST_CHECK;
+enum status evaluate_paths(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_lapses(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_corrections(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_response_times(struct health *h, struct db *db) MUST_CHECK;

@@ -436,6 +436,17 @@ def filter_unmatched(t):
 
 
 @scenario
+def path_unmatched(t):
+    forward = "forward = crm\n" + t.sink
+    t.configure(forward + "order = body:custmer")
+    for n in 1, 2, 3:
+        t.assertAnswer(t.cgi(b'{"id": "evt_%d", "type": "order.paid", "customer": "c"}' % n), 200, "accepted")
+    t.ok("dispatch", "--drain")
+    yield "warning"
+    yield t.configure(forward + "order = body:customer")
+
+
+@scenario
 def handler_unmatched(t):
     t.handler("NULL", "Order.Paid")
     t.assertAnswer(t.cgi(b'{"id": "evt_1", "type": "order.paid"}'), 200, "ignored")

@@ -1,0 +1,255 @@
+/* Findings about configured paths that have found no value, where nothing else would show it. The
+ * paths of "when" are judged with their values, in filters.c. */
+#include "filter.h"
+#include "recent.h"
+#include "rules.h"
+
+#include "admin/sql.h"
+#include "common/jsonbuild.h"
+
+#include <string.h>
+
+extern const char paths_order_sql[], paths_order_value_sql[], paths_endpoints_sql[];
+
+enum { REAL = RULE_COLUMNS, KEY, IS_SOLE };
+
+#define BODY "body:"
+
+/* Fewer real events than FILTER_EVENTS_MIN may lack a member by chance. */
+static void begin_finding(struct finding *f, const struct db_rows *rows, int row)
+{
+    f->code = FINDING_PATH_UNMATCHED;
+    f->severity = severity_of(db_number(rows, row, REAL), FILTER_EVENTS_MIN, INT64_MAX);
+}
+
+/* Sinks. */
+
+static void classify_order(struct health *h, struct finding *f, const struct db_rows *rows, int row)
+{
+    begin_finding(f, rows, row);
+    rule_set_forward(h, f, f->subject);
+    if (h->schema_version < PATHS_SINCE)
+        f->advice = "compare the path with a stored event, and correct it; a path that "
+                    "passes a list without an index needs the latest migration";
+    findings_add(&h->findings, f, "order = %s has found no value, so forwards are not ordered%s",
+                 db_value(rows, row, RULE_DETAIL),
+                 h->readable.conditions ? ""
+                                        : "; this role may not read payloads, so only the next "
+                                          "ordered forward shows it a corrected path");
+}
+
+/* Returns a place of the sink that has an escaped full stop, or NULL. */
+static const char *escaped_place(const struct conf_sink *sink)
+{
+    for (int i = 0; i <= sink->when.count; i++) {
+        const char *place = i < sink->when.count ? sink->when.of[i].place : sink->order;
+
+        if (place != NULL && strncmp(place, BODY, strlen(BODY)) == 0 &&
+            strstr(place, "\\.") != NULL)
+            return place;
+    }
+    return NULL;
+}
+
+/* Reports a sink with a path that the database's functions cannot follow, and returns whether it
+ * has one. */
+static bool report_old_schema(struct health *h, const struct db *db, const struct conf_sink *sink)
+{
+    const char *place = db_schema_version(db) < PATHS_SINCE ? escaped_place(sink) : NULL;
+    struct finding f = {.code = FINDING_PATH_UNMATCHED,
+                        .severity = SEVERITY_WARNING,
+                        .subject = sink->name,
+                        .remedy = REMEDY_MIGRATE,
+                        .advice = "migrate as the owner of the tables"};
+
+    if (place == NULL)
+        return false;
+    rule_set_forward(h, &f, sink->name);
+    findings_add(&h->findings, &f, "%s finds no value before schema version %d", place,
+                 PATHS_SINCE);
+    return true;
+}
+
+/* Writes $1 of paths_order, and returns whether it lists a sink. */
+static bool list_orders(struct health *h, const struct db *db, struct buf *out)
+{
+    struct jsonbuild list = {json_object_new_array(), out};
+    bool any = false;
+
+    for (const struct conf_sink *s = h->conf->sinks; s < h->conf->sinks + h->conf->sink_count;
+         s++) {
+        struct jsonbuild one;
+
+        if (s->wrong != NULL || s->forwarded == NULL || report_old_schema(h, db, s) ||
+            s->order == NULL || strcmp(s->order, CONF_ORDER_ALL) == 0)
+            continue;
+        one = jsonbuild_add(list, NULL, json_object_new_object());
+        jsonbuild_text(one, "sink", s->name);
+        jsonbuild_text(one, "place", s->order);
+        any = true;
+    }
+    jsonbuild_finish(list);
+    return any;
+}
+
+/* The monitoring role gets this privilege with the schema version PATHS_SINCE. */
+static const char readable_sql[] =
+    "SELECT has_column_privilege('outbox', 'ordered', 'SELECT')::integer";
+
+static enum status query_orders(struct health *h, struct db *db, const struct buf *sinks)
+{
+    const struct sql_part parts[] = {
+        {"has_value", h->readable.conditions ? paths_order_value_sql : "m.ordered"}, {0}};
+    struct db_params params = {0};
+    int64_t readable = 1;
+    enum status status =
+        h->readable.conditions ? ST_OK : db_count(db, readable_sql, NULL, &readable);
+    struct buf sql;
+
+    if (status != ST_OK || !readable)
+        return status;
+    buf_init(&sql, SQL_TEXT_MAX);
+    sql_expand(&sql, paths_order_sql, parts);
+    db_json(&params, sinks->data, sinks->len);
+    status = buf_failed(&sql) ? ST_NOMEM : rule_run(h, db, sql.data, &params, classify_order);
+    buf_release(&sql);
+    return status;
+}
+
+static enum status evaluate_sinks(struct health *h, struct db *db)
+{
+    enum status status = ST_OK;
+    struct buf sinks;
+
+    buf_init(&sinks, INT32_MAX);
+    if (list_orders(h, db, &sinks))
+        status = buf_failed(&sinks) ? ST_NOMEM : query_orders(h, db, &sinks);
+    buf_release(&sinks);
+    return status;
+}
+
+/* Endpoints. */
+
+/* A path of an endpoint's key. */
+struct use {
+    const struct conf_endpoint *endpoint;
+    const char *key;
+    const char *types; /* the events in which it is used; NULL: all */
+    bool by_index;     /* it passes a list only by an index */
+    bool is_sole;      /* no other line stands in for it, so a miss is not intended */
+};
+
+/* A preset's paths are right, even if the site gets only events that lack them. */
+static bool is_own(const struct use *use, const char *text)
+{
+    const struct preset *preset = use->endpoint->preset;
+
+    return conf_given(use->endpoint, use->key) &&
+           (preset == NULL || preset->keys == NULL || strstr(preset->keys, text) == NULL);
+}
+
+static void add_use(struct jsonbuild list, const struct use *use, const char *place)
+{
+    struct jsonbuild one = jsonbuild_add(list, NULL, json_object_new_object());
+
+    jsonbuild_text(one, "section", use->endpoint->name);
+    jsonbuild_text(one, "key", use->key);
+    jsonbuild_text(one, "place", place);
+    if (use->types != NULL)
+        jsonbuild_text(one, "types", use->types);
+    jsonbuild_add(one, "by_index", json_object_new_boolean(use->by_index));
+    jsonbuild_add(one, "is_sole", json_object_new_boolean(use->is_sole));
+}
+
+static void add_rules(struct jsonbuild list, struct use use, const struct scheme_place *rules)
+{
+    char room[SCHEME_PLACE_MAX];
+
+    use.is_sole = use.is_sole && rules[1].where == NULL;
+    for (int i = 0; i < SCHEME_PLACES && rules[i].where != NULL; i++) {
+        /* The types of a "type" line are those that it may yield, not those that it is used in. */
+        use.types = rules == use.endpoint->own.type ? NULL : rules[i].types;
+        for (const char *rest = rules[i].where; rest != NULL && is_own(&use, rules[i].where);) {
+            const char *place = scheme_take_place(&rest, room);
+
+            if (strncmp(place, BODY, strlen(BODY)) == 0)
+                add_use(list, &use, place);
+        }
+    }
+}
+
+static void add_decoded(struct jsonbuild list, const struct conf_endpoint *e)
+{
+    const struct use use = {e, "decode", .by_index = true, .is_sole = true};
+    const char *at = e->own.decode != NULL && is_own(&use, e->own.decode) ? e->own.decode : "";
+    char place[sizeof(BODY) + SCHEME_PLACE_MAX];
+
+    for (size_t len; (at = strchr(at, ':')) != NULL; at += len) {
+        len = strcspn(at, " \t");
+        snprintf(place, sizeof(place), BODY "%.*s", (int)len - 1, at + 1);
+        add_use(list, &use, place);
+    }
+}
+
+/* Writes $2 of paths_endpoints, and returns whether it lists a path. */
+static bool list_paths(const struct health *h, struct buf *out)
+{
+    struct jsonbuild list = {json_object_new_array(), out};
+    bool any;
+
+    for (int i = 0; i < h->conf->count; i++) {
+        const struct conf_endpoint *e = &h->conf->endpoints[i];
+
+        if (e->wrong != NULL)
+            continue;
+        if (findings_find(&h->findings, FINDING_EVENTS_UNIDENTIFIED, e->name) == NULL) {
+            add_rules(list, (struct use){e, "id", .is_sole = true}, e->own.id);
+            add_rules(list, (struct use){e, "type", .is_sole = true}, e->own.type);
+        }
+        add_rules(list, (struct use){e, "previous_id", .is_sole = false}, e->own.older_id);
+        add_decoded(list, e);
+    }
+    any = list.node == NULL || json_object_array_length(list.node) > 0;
+    jsonbuild_finish(list);
+    return any;
+}
+
+static void classify_path(struct health *h, struct finding *f, const struct db_rows *rows, int row)
+{
+    const char *key = db_value(rows, row, KEY);
+
+    begin_finding(f, rows, row);
+    if (f->severity == SEVERITY_OK)
+        return;
+    if (!db_true(rows, row, IS_SOLE))
+        f->severity = SEVERITY_OK;
+    if (strcmp(key, "id") == 0)
+        f->advice = "compare the path with a stored event, and correct it; keep what now "
+                    "gives the id as previous_id, so that redeliveries stay duplicates";
+    findings_add(&h->findings, f, "the path %s of the key %s has found no value",
+                 db_value(rows, row, RULE_DETAIL) + strlen(BODY), key);
+}
+
+static enum status evaluate_endpoints(struct health *h, struct db *db)
+{
+    enum status status = ST_OK;
+    struct db_rows *rows = NULL;
+    struct buf paths;
+
+    if (!h->readable.conditions || db_schema_version(db) < PATHS_SINCE)
+        return ST_OK;
+    buf_init(&paths, INT32_MAX);
+    if (list_paths(h, &paths))
+        status = recent_query(h, db, paths_endpoints_sql, NULL, &paths, &rows);
+    if (status == ST_OK && rows != NULL)
+        rule_classify_rows(h, rows, classify_path);
+    buf_release(&paths);
+    return status;
+}
+
+enum status evaluate_paths(struct health *h, struct db *db)
+{
+    enum status status = h->conf == NULL ? ST_OK : evaluate_sinks(h, db);
+
+    return h->conf == NULL || status != ST_OK ? status : evaluate_endpoints(h, db);
+}
