@@ -46,8 +46,8 @@ struct event {
 };
 
 /* Parses the event in a verified body. Zeroes the event first; call event_release afterwards,
- * whatever the status. ST_JSON, ST_JSON_DEPTH, ST_FORM, ST_NOMEM; for Stripe also ST_JSON_OBJECT
- * and ST_EVENT_ID. */
+ * whatever the status. ST_NOMEM. Only if the id or type needs a member of the body: ST_JSON,
+ * ST_JSON_DEPTH, ST_FORM; for Stripe also ST_JSON_OBJECT and ST_EVENT_ID. */
 enum status event_parse(const struct verified *verified, struct event *event) MUST_CHECK;
 /* Replaces a parsed event with the one in another JSON text, which is copied. Statuses as in
  * event_parse. */

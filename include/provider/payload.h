@@ -22,7 +22,7 @@ enum payload_format {
     PAYLOAD_JSON,
     PAYLOAD_URLENCODED,
     PAYLOAD_MULTIPART,
-    PAYLOAD_DATA /* the data of a CloudEvent in binary mode, of any media type */
+    PAYLOAD_DATA /* any bytes: from payload_read_data, or a CloudEvent in binary mode */
 };
 
 struct payload {
@@ -32,6 +32,7 @@ struct payload {
     const char *raw; /* the original bytes, with secrets masked, if text differs; or NULL */
     size_t raw_len;
     enum payload_format format;
+    bool is_opaque;         /* made by payload_read_data */
     const char *unreadable; /* why it must not reach a handler (static); or NULL */
     bool replaced;          /* U+FFFD in text may replace an invalid character */
 
@@ -51,6 +52,11 @@ struct payload {
 /* Reads a body; a scalar becomes {"value": scalar}. ST_JSON, ST_JSON_DEPTH, ST_FORM, ST_NOMEM.
  * payload_release must follow, whatever the status. */
 enum status payload_read(const struct verified *verified, struct payload *p) MUST_CHECK;
+/* Returns whether payload_read, which returned status, found neither a JSON object or array nor a
+ * form. */
+bool payload_is_unstructured(const struct payload *p, enum status status) MUST_CHECK;
+/* Replaces such a payload with one that holds the body as data (data.h). ST_NOMEM, ST_INTERNAL. */
+enum status payload_read_data(const struct verified *verified, struct payload *p) MUST_CHECK;
 /* Reads a value inside whole->exact as a payload of its own. ST_NOMEM. Release as above. */
 enum status payload_element(const struct verified *verified, const struct payload *whole,
                             const char *value, struct payload *p) MUST_CHECK;

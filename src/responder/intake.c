@@ -185,9 +185,10 @@ static enum status verify_and_parse(struct delivery *d, bool skips_signature)
         status =
             scheme_verify(policy, d->request, &d->body, clock_wall(), &d->signature, &d->verified);
     if (status == ST_OK)
-        status = request_context(policy, d->endpoint->context, d->request, &d->context);
-    if (status == ST_OK)
         status = event_parse(d->verified, &d->event);
+    if (status == ST_OK)
+        status = request_context(policy, d->endpoint->context, d->request,
+                                 d->event.payload.is_opaque, &d->context);
     return status;
 }
 

@@ -31,6 +31,8 @@ static void check_events(const struct verified *verified)
     enum status status = event_parse(verified, &whole);
 
     MUST(status == ST_OK || verified_token(verified) == NULL); /* else it was parsed before */
+    MUST(status == ST_OK || verified_scheme(verified)->id[1].where == NULL ||
+         strncmp(verified_body(verified), "hookonce:", strlen("hookonce:")) == 0);
     MUST(status == ST_OK || status == ST_JSON || status == ST_JSON_DEPTH || status == ST_FORM);
     if (status == ST_OK && verified_scheme(verified)->each == NULL)
         check_event(&whole);
@@ -61,6 +63,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     scheme.each = data[0] & 2 ? "body:a" : NULL;
     scheme.id[0].where = "body:id";
     scheme.type[0].where = "body:type";
+    if (data[0] & 4) { /* any body is an event */
+        scheme.id[1].where = "content";
+        scheme.type[1].where = "is:any";
+    }
     scheme.retry_changes = "b a.1.b";
     MUST(scheme_secret(&policy, BODY_SECRET) == NULL);
     input_open(&in, data + 1, size - 1);

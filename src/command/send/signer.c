@@ -4,11 +4,11 @@
 #include "common/audience.h"
 #include "common/charset.h"
 #include "common/jsonscan.h"
-#include "common/jsontext.h"
 #include "conf/route_url.h"
 #include "conf/tenant.h"
 #include "http/excerpt.h"
 #include "inbox/receipt.h"
+#include "provider/event/data.h"
 #include "provider/protocol.h"
 #include "provider/resign.h"
 #include "provider/test_mark.h"
@@ -231,11 +231,37 @@ enum status signer_sign(const struct scheme_signing *signing, struct buf *url, s
     return status;
 }
 
+/* Returns a file's first character after white space, a byte order mark and the NULs of UTF-16. */
+static char first_character(const char *text, size_t len)
+{
+    for (size_t i = 0; i < len; i++) {
+        if (text[i] != '\0' && strchr(" \t\r\n\xef\xbb\xbf\xfe\xff", text[i]) == NULL)
+            return text[i];
+    }
+    return '\0';
+}
+
+static bool is_meant_as_json(const char *text, size_t len)
+{
+    char first = first_character(text, len);
+
+    return first == '{' || first == '[';
+}
+
+static const char *data_type(const char *body, size_t len)
+{
+    if (first_character(body, len) == '<')
+        return "application/xml";
+    return data_is_text(body, len) ? "text/plain; charset=utf-8" : "application/octet-stream";
+}
+
 static const char *content_type(const struct scheme_signing *signing)
 {
     if (signing->form)
         return "application/x-www-form-urlencoded";
-    return signing->policy->scheme->protocol == PROTOCOL_CLOUDEVENTS && signing->len > 0
+    if (!is_meant_as_json(signing->body, signing->len))
+        return data_type(signing->body, signing->len);
+    return signing->policy->scheme->protocol == PROTOCOL_CLOUDEVENTS
                ? cloudevents_media_type(signing->body)
                : "application/json; charset=utf-8";
 }
@@ -438,11 +464,12 @@ void signer_warn_malformed(const char *path, const char *text, size_t len, bool 
 {
     const char *fault = charset_fault(text, len);
     struct jsonscan_position error = jsonscan_error(text, len);
-    char first = *jsontext_begin(text); /* other bodies, such as forms, are not meant as JSON */
 
+    if (!must_be_json && !is_meant_as_json(text, len))
+        return;
     if (fault != NULL)
         (void)cmd_fail(ST_OK, "%s %s, which receivers reject: save it as plain UTF-8", path, fault);
-    else if ((must_be_json || first == '{' || first == '[') && error.line > 0)
+    else if (error.line > 0)
         (void)cmd_fail(ST_OK, "%s is not valid JSON: line %zu, column %zu", path, error.line,
                        error.column);
 }

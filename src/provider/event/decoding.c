@@ -4,6 +4,7 @@
 #include "common/jsonquote.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
+#include "data.h"
 #include "place.h"
 #include "provider/unreadable.h"
 
@@ -54,45 +55,6 @@ static enum status decode_json(struct member *m)
     return ST_OK;
 }
 
-/* Returns the length of the character at an offset; 0 for NUL and for invalid UTF-8. */
-static size_t character_len(const struct buf *bytes, size_t at)
-{
-    if ((unsigned char)bytes->data[at] < 0x80)
-        return bytes->data[at] != '\0';
-    return jsontext_utf8(bytes->data + at, bytes->len - at);
-}
-
-static bool is_text(const struct buf *bytes)
-{
-    for (size_t at = 0, len; at < bytes->len; at += len) {
-        len = character_len(bytes, at);
-        if (len == 0)
-            return false;
-    }
-    return true;
-}
-
-/* Appends a string with the readable parts of binary data, so that search and erase find them. Each
- * run of other bytes becomes one U+FFFD. */
-static void add_readable(const struct buf *bytes, struct buf *out)
-{
-    struct buf readable;
-    bool in_run = false;
-
-    buf_init(&readable, INT_MAX);
-    for (size_t at = 0, len; at < bytes->len; at += len == 0 ? 1 : len) {
-        len = (unsigned char)bytes->data[at] < ' ' ? 0 : character_len(bytes, at);
-        buf_add(&readable, bytes->data + at, len);
-        buf_text(&readable, len == 0 && !in_run ? JSONTEXT_REPLACEMENT : "");
-        in_run = len == 0;
-    }
-    if (buf_failed(&readable))
-        buf_starve(out);
-    else
-        jsonquote(readable.data, readable.len, out);
-    buf_release(&readable);
-}
-
 /* Replaces binary data with its readable parts, and keeps the base64 beside it as NAME_base64. An
  * element of an array has no place for that, and stays encoded. */
 static void replace_binary(struct member *m)
@@ -102,7 +64,7 @@ static void replace_binary(struct member *m)
     if (m->name == NULL)
         return;
     snprintf(name, sizeof(name), "%s_base64", m->name);
-    add_readable(&m->content, &m->replacement);
+    data_add_readable(m->content.data, m->content.len, &m->replacement);
     buf_text(&m->replacement, ",");
     jsonquote(name, strlen(name), &m->replacement);
     buf_text(&m->replacement, ":");
@@ -135,7 +97,7 @@ static enum status decode_base64(struct member *m)
         return ST_OK;
     if (is_structure(m, &m->content))
         buf_add(&m->replacement, m->content.data, m->content.len);
-    else if (is_text(&m->content))
+    else if (data_is_text(m->content.data, m->content.len))
         jsonquote(m->content.data, m->content.len, &m->replacement);
     else
         replace_binary(m);

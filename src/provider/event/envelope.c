@@ -277,3 +277,46 @@ enum status envelope_read(const struct verified *verified, enum envelope_source 
         event->older_id = event->older_text.data;
     return event->older_text.starved ? ST_NOMEM : ST_OK;
 }
+
+static bool reads_member(const struct scheme_place *place)
+{
+    char room[SCHEME_PLACE_MAX];
+
+    for (const char *where = place->where; where != NULL;) {
+        const char *one = scheme_take_place(&where, room);
+
+        if (place_of(one, "body:") != NULL || place_of(one, "embedded:") != NULL ||
+            strcmp(one, PLACE_GOOGLE_PLAY) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether one of the places for a type reads no member. Its value may still be missing from
+ * the request, which is then treated as it is for JSON. */
+static bool has_place_without_member(const struct scheme_place *places, const char *type)
+{
+    for (int i = 0; i < SCHEME_PLACES && places[i].where != NULL; i++) {
+        if ((places[i].types == NULL || scheme_types_match(places[i].types, type)) &&
+            !reads_member(&places[i]))
+            return true;
+    }
+    return false;
+}
+
+enum status envelope_needs_member(const struct verified *verified, bool *needs)
+{
+    const struct event empty = {.payload.exact = "{}", .received = ""};
+    const struct reader r = reader_of(verified, ENVELOPE_BODY, &empty, "{}", NUMBERS_NONE);
+    const char *type;
+    struct buf text;
+    bool starved;
+
+    buf_init(&text, 4 * EVENT_NAME_MAX);
+    type = read_type(&r, &text) != NULL ? text.data : EVENT_TYPE_UNKNOWN;
+    *needs = !has_place_without_member(r.scheme->type, type) ||
+             !has_place_without_member(r.scheme->id, type);
+    starved = text.starved;
+    buf_release(&text);
+    return starved ? ST_NOMEM : ST_OK;
+}

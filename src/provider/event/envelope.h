@@ -17,4 +17,8 @@ enum envelope_source {
 enum status envelope_read(const struct verified *verified, enum envelope_source source,
                           struct event *event) MUST_CHECK;
 
+/* Sets *needs to whether a delivery can get its id or its type only from a member of the body.
+ * ST_NOMEM. */
+enum status envelope_needs_member(const struct verified *verified, bool *needs) MUST_CHECK;
+
 #endif

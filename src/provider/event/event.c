@@ -99,6 +99,30 @@ static void choose_digested(const struct verified *verified, struct event *event
     }
 }
 
+/* Hookonce-Signature is an HMAC of "hookonce:KEY:..." under the endpoint's secret. Whoever has seen
+ * one must not be able to deliver that text as the provider's. */
+static bool is_signed_by_hookonce(const char *body)
+{
+    const char *key = place_of(body, "hookonce:");
+
+    return key != NULL && strspn(key, "0123456789abcdef") == 2 * digest_len(DIGEST_SHA256);
+}
+
+/* Reads a body without structure as data, unless its id or type needs a member. Then the status of
+ * payload_read stands. */
+static enum status read_data(const struct verified *verified, enum status as_json,
+                             struct payload *p)
+{
+    bool needs_member = true;
+    enum status status = envelope_needs_member(verified, &needs_member);
+
+    if (status != ST_OK)
+        return status;
+    if (needs_member || is_signed_by_hookonce(verified_body(verified)))
+        return as_json;
+    return payload_read_data(verified, p);
+}
+
 static enum status read_body(const struct verified *verified, struct event *event)
 {
     struct payload *p = &event->payload;
@@ -106,6 +130,8 @@ static enum status read_body(const struct verified *verified, struct event *even
 
     event_prepare(event);
     status = payload_read(verified, p);
+    if (payload_is_unstructured(p, status))
+        status = read_data(verified, status, p);
     choose_digested(verified, event);
     return status;
 }

@@ -2,6 +2,7 @@
 
 #include "common/jsontext.h"
 #include "common/transcode.h"
+#include "data.h"
 #include "form_body.h"
 #include "provider/decoding.h"
 #include "provider/form.h"
@@ -77,6 +78,15 @@ static const char *match(const struct search *s, const char *at)
                                                                                           : NULL;
 }
 
+/* Skips the bytes at which a long secret cannot start, and which begin no escape. */
+static const char *skip_plain(const struct search *s, const char *at)
+{
+    while (s->len >= LONG_SECRET && at < s->end && *at != s->secret[0] && *at != '\\' &&
+           *at != '%' && *at != '+')
+        at++;
+    return at;
+}
+
 static void copy_masked(struct search *s, const char *at, const char *end)
 {
     const char *copied = at, *after;
@@ -84,7 +94,7 @@ static void copy_masked(struct search *s, const char *at, const char *end)
     char bytes[4];
 
     s->end = end;
-    while (at < end) {
+    while ((at = skip_plain(s, at)) < end) {
         after = may_start ? match(s, at) : NULL;
         if (after == NULL) {
             next_character(s, &at, bytes);
@@ -169,6 +179,13 @@ static void mask_secret(const char *secret, struct payload *p)
     p->raw_len = 0;
 }
 
+/* Data has no known syntax, so every escaping is tried. */
+static void mask_data(const char *secret, struct payload *p)
+{
+    for (int escaped = 0; escaped <= (ESCAPED_URL | ESCAPED_JSON); escaped++)
+        (void)mask_form(secret, escaped, p);
+}
+
 /* Returns whether a secret is worth the full search. A signing key is rarely in a body, so a plain
  * strstr rules out most bodies. Public keys are not secret. */
 static bool may_occur(const struct verified *v, const char *secret, const struct payload *p)
@@ -181,16 +198,18 @@ static bool may_occur(const struct verified *v, const char *secret, const struct
            (scheme_sends_secret(scheme) || p->raw != NULL || strstr(p->text, secret) != NULL);
 }
 
-/* Points text and raw to masked copies, if they hold a secret. ST_NOMEM. */
-static enum status mask_payload(const struct verified *verified, struct payload *p)
+/* Calls mask for each secret that may be in the payload. ST_NOMEM. */
+static enum status mask_payload(const struct verified *verified,
+                                void (*mask)(const char *secret, struct payload *p),
+                                struct payload *p)
 {
     const struct secrets *secrets = verified_secrets(verified);
 
     if (verified_token(verified) != NULL)
-        mask_secret(verified_token(verified), p);
+        mask(verified_token(verified), p);
     for (int i = 0; i < secrets->count; i++) {
         if (may_occur(verified, secrets->of[i].text, p))
-            mask_secret(secrets->of[i].text, p);
+            mask(secrets->of[i].text, p);
     }
     return buf_failed(&p->masked_text) || buf_failed(&p->masked_raw) ? ST_NOMEM : ST_OK;
 }
@@ -359,7 +378,7 @@ static enum status finish(const struct verified *verified, const char *source, s
         p->raw_len = len;
     }
     if (status == ST_OK)
-        status = mask_payload(verified, p);
+        status = mask_payload(verified, mask_secret, p);
     return status == ST_OK && p->text != p->unmasked ? scan_text(p, NULL) : status;
 }
 
@@ -380,6 +399,62 @@ enum status payload_read(const struct verified *verified, struct payload *p)
     if (status == ST_OK && scheme->each == NULL)
         status = decode_event(verified, p);
     return status == ST_OK ? finish(verified, body, verified_len(verified), p) : status;
+}
+
+bool payload_is_unstructured(const struct payload *p, enum status status)
+{
+    if (status == ST_OK)
+        return p->format == PAYLOAD_JSON && p->wrapped.len > 0;
+    return status == ST_JSON || status == ST_JSON_DEPTH || status == ST_FORM;
+}
+
+/* Writes the JSON from which the key of data is computed: a scalar itself, as in earlier releases,
+ * and else a string with the body's digest. It has no members for a place to find, and does not
+ * depend on Content-Type, which is not signed. */
+static enum status write_data_key(const struct payload *p, bool is_scalar, struct buf *key)
+{
+    unsigned char digest[DIGEST_MAX];
+
+    if (is_scalar) {
+        buf_add(key, p->raw, p->raw_len);
+    } else if (digest_plain(DIGEST_SHA256, p->raw, p->raw_len, digest) == ST_OK) {
+        buf_text(key, "\"");
+        encode(ENCODE_HEX, digest, digest_len(DIGEST_SHA256), key);
+        buf_text(key, "\"");
+    } else {
+        return ST_INTERNAL;
+    }
+    return buf_status(key, ST_NOMEM);
+}
+
+/* The bytes are masked first, because a secret could not be found in their base64. */
+static enum status write_data(const struct verified *verified, struct payload *p)
+{
+    enum status status = mask_payload(verified, mask_data, p);
+
+    data_payload(http_param(verified_request(verified), "CONTENT_TYPE"), p->raw, p->raw_len,
+                 &p->wrapped);
+    if (status == ST_OK)
+        status = use_text(p, &p->wrapped);
+    if (status == ST_OK)
+        status = mask_payload(verified, mask_secret, p);
+    return status == ST_OK ? scan_text(p, NULL) : status;
+}
+
+enum status payload_read_data(const struct verified *verified, struct payload *p)
+{
+    bool is_scalar = p->wrapped.len > 0;
+    enum status status;
+
+    payload_release(p);
+    payload_init(p, "", 0);
+    p->format = PAYLOAD_DATA;
+    p->is_opaque = true;
+    p->raw = verified_body(verified);
+    p->raw_len = verified_len(verified);
+    status = write_data_key(p, is_scalar, &p->unwrapped);
+    p->exact = p->unmasked = p->unwrapped.data;
+    return status == ST_OK ? write_data(verified, p) : status;
 }
 
 /* Returns whether an element's digest covers its text after invalid characters were replaced,

@@ -26,6 +26,7 @@ struct collector {
     const struct scheme_policy *policy;
     const char *selection;
     bool defaults;
+    bool is_data;
     size_t room; /* bytes left for the current part */
     size_t kept; /* fields of both parts */
 };
@@ -214,11 +215,13 @@ static void add_headers(struct collector *c, const struct http_request *request,
     char folded[NAME_BYTES + 1];
 
     c->room = PART_BYTES;
+    if (c->is_data)
+        add_header(c, "content-type", http_param_or_empty(request, "CONTENT_TYPE"), out);
     for (int count = 0; variable != NULL && *variable != NULL && count < FIELDS; variable++) {
         bool bare = place_of(*variable, "CONTENT_TYPE=") != NULL; /* CGI gives it no prefix */
         const char *name = bare ? *variable : place_of(*variable, "HTTP_");
 
-        if (name == NULL || !fold_name(name, strcspn(name, "="), folded) ||
+        if (name == NULL || (bare && c->is_data) || !fold_name(name, strcspn(name, "="), folded) ||
             !wants_name(c, HEADER, folded, own_header(c->policy->scheme, folded)))
             continue;
         add_header(c, folded,
@@ -286,11 +289,12 @@ static void add_query(struct collector *c, const char *query, struct buf *out)
 }
 
 enum status request_context(const struct scheme_policy *policy, const char *selection,
-                            const struct http_request *request, struct buf *out)
+                            const struct http_request *request, bool is_data, struct buf *out)
 {
     struct collector c = {.policy = policy,
                           .selection = selection,
-                          .defaults = request_context_has_defaults(selection)};
+                          .defaults = request_context_has_defaults(selection),
+                          .is_data = is_data};
 
     buf_init(out, JSON_BYTES);
     buf_text(out, "{\"headers\":{");

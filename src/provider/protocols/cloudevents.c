@@ -3,7 +3,7 @@
 #include "common/jsonquote.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
-#include "common/transcode.h"
+#include "provider/event/data.h"
 #include "provider/event/sensitive.h"
 #include "provider/protocol.h"
 
@@ -57,21 +57,6 @@ const char *cloudevents_media_type(const char *json)
                                         : MEDIA_TYPE "+json; charset=utf-8";
 }
 
-/* Returns whether bytes are UTF-8 without NUL. Reports a lack of memory in errors. */
-static bool is_text(const char *bytes, size_t len, struct buf *errors)
-{
-    struct buf repaired;
-    bool same;
-
-    buf_init(&repaired, INT_MAX);
-    transcode_repair(bytes, len, &repaired);
-    same = repaired.len == len && memchr(bytes, '\0', len) == NULL;
-    if (buf_failed(&repaired))
-        buf_starve(errors);
-    buf_release(&repaired);
-    return same;
-}
-
 /* Decodes percent escapes in place. Some senders do not escape a percent sign, so the text stays as
  * it is unless the result is valid UTF-8. */
 static void percent_decode(struct buf *text)
@@ -92,7 +77,7 @@ static void percent_decode(struct buf *text)
     }
     if (buf_failed(&decoded)) {
         buf_starve(text);
-    } else if (is_text(decoded.data, decoded.len, text)) {
+    } else if (data_is_text(decoded.data, decoded.len)) {
         text->len = 0;
         buf_add(text, decoded.data, decoded.len);
     }
@@ -118,7 +103,7 @@ static void unquote(const char *value, struct buf *out)
 /* Senders should escape such bytes themselves, but Node.js writes a header in ISO 8859-1. */
 void cloudevents_escape(const char *header, struct buf *out)
 {
-    bool utf8 = is_text(header, strlen(header), out);
+    bool utf8 = data_is_text(header, strlen(header));
 
     buf_text(out, "");
     if (field_plain(header, strlen(header), SIZE_MAX)) {
@@ -204,7 +189,7 @@ static void add_data(const char *type, const char *data, size_t len, struct buf 
 
     if (json && add_json_data(data, len, out))
         return;
-    if ((json || is_text_type(type)) && is_text(data, len, out)) {
+    if ((json || is_text_type(type)) && data_is_text(data, len)) {
         add_name("data", out);
         jsonquote(data, len, out);
     } else {

@@ -117,7 +117,8 @@ static void choose_type(const struct scheme *scheme, const char *type, struct re
     const char *text = body->bytes->data;
     bool json = *jsontext_begin(text) == '{' || *jsontext_begin(text) == '[';
 
-    if (json && type != NULL && format_of(scheme, type) != PAYLOAD_JSON) {
+    if (json && type != NULL && format_of(scheme, type) != PAYLOAD_JSON &&
+        (scheme->each != NULL || jsonscan_check(text, body->bytes->len) == ST_OK)) {
         type = scheme->form_field != NULL ? URLENCODED : NULL;
         if (type != NULL)
             put_in_field(scheme->form_field, body->bytes);

@@ -308,7 +308,7 @@ enum status scheme_sign(const struct scheme_signing *s, struct buf *url, struct 
     query = url->data == NULL ? NULL : strchr(url->data, '?');
     if (status == ST_OK)
         status = content_url(&content, s->policy, query == NULL ? NULL : query + 1);
-    if (status == ST_OK && s->form)
+    if (status == ST_OK && s->form && scheme_signs(s->policy->scheme, "{form}"))
         status = content_form(&content);
     if (status == ST_OK && s->form)
         status = content_field(&content, s->policy);

@@ -2,6 +2,8 @@
 what each server does in its own way pinned down (differs). The slow part: large bodies, crowds,
 and servers and responders that are killed, stopped or told to load their configuration again.
 """
+import hashlib
+import hmac
 import itertools
 import os
 import pathlib
@@ -208,6 +210,16 @@ class Served:
         answer = self.send(body, headers={"HOOKONCE-CONF": "/x", "HOOKONCE_CONF": "/x", "Proxy": "x",
                                           "DATABASE-URL": "x"})
         self.expect(answer, 200, "processed")
+
+    def test_empty_and_binary_bodies(self):
+        """They arrive exactly, with or without a Content-Type."""
+        for n, (body, kind) in enumerate(itertools.product((b"", bytes(range(256)) * 300), (None, "application/octet-stream"))):
+            name = "raw-%d" % n
+            signature = "sha256=" + hmac.new(hook.SECRET.encode(), body, "sha256").hexdigest()
+            headers = {"X-Hub-Signature-256": signature, "X-GitHub-Delivery": name, "X-GitHub-Event": "raw", **({"Content-Type": kind} if kind else {})}
+            self.expect(self.send(body, path=self.path.replace("stripe", "github"), headers=headers), 200, "ignored")
+            self.assertEqual(self.db.sql("SELECT md5(raw_body), request #>> '{headers,content-type}' FROM webhook_inbox WHERE event_id = '%s'" % name),
+                             [(hashlib.md5(body).hexdigest(), kind or "")])
 
     def test_bytes(self):
         """Bodies of any size and coding arrive byte for byte."""

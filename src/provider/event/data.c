@@ -1,0 +1,102 @@
+#include "data.h"
+
+#include "common/encode.h"
+#include "common/jsonquote.h"
+#include "common/jsontext.h"
+#include "common/transcode.h"
+#include "form_body.h"
+
+#include <limits.h>
+#include <string.h>
+
+/* Returns the length of the character at the start of len bytes; 0 for NUL and invalid UTF-8. */
+static size_t character_len(const char *at, size_t len)
+{
+    return (unsigned char)*at < 0x80 ? *at != '\0' : jsontext_utf8(at, len);
+}
+
+bool data_is_text(const char *bytes, size_t len)
+{
+    for (size_t at = 0, step; at < len; at += step) {
+        step = character_len(bytes + at, len - at);
+        if (step == 0)
+            return false;
+    }
+    return true;
+}
+
+void data_add_readable(const char *bytes, size_t len, struct buf *out)
+{
+    struct buf readable;
+    bool in_run = false;
+
+    buf_init(&readable, INT_MAX);
+    for (size_t at = 0, step; at < len; at += step == 0 ? 1 : step) {
+        step = (unsigned char)bytes[at] < ' ' ? 0 : character_len(bytes + at, len - at);
+        if (step > 0)
+            buf_add(&readable, bytes + at, step);
+        else if (!in_run)
+            buf_text(&readable, JSONTEXT_REPLACEMENT);
+        in_run = step == 0;
+    }
+    if (buf_failed(&readable))
+        buf_starve(out);
+    else
+        jsonquote(readable.data, readable.len, out);
+    buf_release(&readable);
+}
+
+static bool is_ascii_unit(char high, char low)
+{
+    return high == '\0' && low >= ' ' && low <= '~';
+}
+
+/* Returns a body's character set, NULL if it is not supported. UTF-16 is recognized by its byte
+ * order mark or by two ASCII characters, because senders often do not declare it. */
+static const char *charset_of(const char *type, const char *body, size_t len)
+{
+    if (len >= 2 && (memcmp(body, "\xff\xfe", 2) == 0 || memcmp(body, "\xfe\xff", 2) == 0))
+        return "UTF-16";
+    if (len >= 4 && is_ascii_unit(body[0], body[1]) && is_ascii_unit(body[2], body[3]))
+        return "UTF-16BE";
+    if (len >= 4 && is_ascii_unit(body[1], body[0]) && is_ascii_unit(body[3], body[2]))
+        return "UTF-16LE";
+    return type == NULL ? "UTF-8" : form_body_charset(type);
+}
+
+/* Appends the body as a string. Returns whether that has exactly the body's bytes. */
+static bool add_string(const char *type, const char *body, size_t len, struct buf *out)
+{
+    struct buf text;
+    bool exact = false;
+
+    buf_init(&text, INT_MAX);
+    (void)!transcode(charset_of(type, body, len), body, len, &text); /* or copies the bytes */
+    if (buf_failed(&text)) {
+        buf_starve(out);
+    } else if (data_is_text(text.data, text.len)) {
+        jsonquote(text.data, text.len, out);
+        exact = text.len == len && memcmp(text.data, body, len) == 0;
+    } else {
+        data_add_readable(body, len, out);
+    }
+    buf_release(&text);
+    return exact;
+}
+
+void data_payload(const char *type, const char *body, size_t len, struct buf *out)
+{
+    buf_text(out, "{");
+    if (type != NULL) {
+        buf_text(out, "\"datacontenttype\":");
+        jsonquote(type, strlen(type), out);
+        buf_text(out, ",");
+    }
+    buf_text(out, "\"data\":");
+    if (!add_string(type, body, len, out)) {
+        buf_text(out, ",\"data_base64\":\"");
+        encode(ENCODE_BASE64, body, len, out);
+        buf_text(out, "\"");
+    }
+    buf_text(out, "}");
+}
