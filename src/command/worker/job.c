@@ -52,12 +52,12 @@ static enum status replay_and_claim(const struct queue *q, int most, int *count)
 
 static enum status replay_and_look(const struct queue *q, struct queue_outlook *outlook)
 {
-    const struct worker_spool *w = q->self;
+    struct worker_spool *w = q->self;
     enum status status;
 
     replay(q);
     status = w->receipts->look(q, outlook);
-    if (w->replay.next < outlook->next_due && spool_replay_pending(w->conf))
+    if (w->replay.next < outlook->next_due && spool_replay_pending(current_conf(w)))
         outlook->next_due = w->replay.next;
     return status;
 }
