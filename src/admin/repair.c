@@ -34,7 +34,7 @@ static size_t token_length(const char *sql)
 
 /* Appends [version, file, [statement, ...]], without the comments outside function bodies. The
  * list of objects counts statements as this function does. */
-static void add_migration(const struct migration *m, struct buf *json)
+static void add_migration(const struct migration *m, bool statements, struct buf *json)
 {
     struct buf text;
     const char *comma = "";
@@ -42,7 +42,7 @@ static void add_migration(const struct migration *m, struct buf *json)
 
     buf_format(json, "%s[%d,\"%s\",[", json->len > 1 ? "," : "", m->version, m->name);
     buf_init(&text, JSON_MAX);
-    for (const char *at = m->sql; *at != '\0'; at += len) {
+    for (const char *at = statements ? m->sql : ""; *at != '\0'; at += len) {
         len = token_length(at);
         if (*at == ';') {
             buf_text(json, comma);
@@ -105,7 +105,7 @@ static enum status compare(struct db *db, const char *ending, const struct repai
     buf_init(&json, JSON_MAX);
     buf_text(&json, "[");
     for (size_t i = 0; i < migrations_count; i++)
-        add_migration(&migrations[i], &json);
+        add_migration(&migrations[i], ending == repair_plan_sql, &json);
     buf_text(&json, "]");
     db_text(&params, json.data);
     db_text(&params, versions != NULL ? db_value(versions, 0, 0) : "{}");

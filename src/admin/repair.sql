@@ -15,7 +15,8 @@ SET LOCAL check_function_bodies = off
 -- name: repair_catalogue
 -- Follows schema_objects.sql, and finds the objects of that list in the catalogue. Either repair_intact or repair_plan
 -- completes the statement.
--- $1: the migrations, as [[version, file, [statement, ...]], ...]. $2: the recorded versions.
+-- $1: the migrations, as [[version, file, [statement, ...]], ...]; only repair_plan needs the statements.
+-- $2: the recorded versions.
 -- $3: the tables that have rows; null if not known yet. $4: lost tables may be created empty.
 -- $5: the number of rows in hookonce_origin; null if the role may not read it.
 , here AS MATERIALIZED (
@@ -29,9 +30,6 @@ SET LOCAL check_function_bodies = off
 ), migrations AS MATERIALIZED (
   SELECT (item ->> 0)::integer AS version, substr(split_part(item ->> 1, '.', 1), 5) AS name, item -> 2 AS texts
     FROM jsonb_array_elements($1::jsonb) AS item
-), statements AS MATERIALIZED (
-  SELECT version || '.' || n AS id, version, n, sql
-    FROM migrations, jsonb_array_elements_text(texts) WITH ORDINALITY AS items (sql, n)
 ), listed AS MATERIALIZED (
   SELECT row_number() OVER () AS n, * FROM objects
 ), all_relations AS MATERIALIZED (
@@ -50,17 +48,16 @@ SET LOCAL check_function_bodies = off
          ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped) AS columns,
          ARRAY(SELECT 'primary key' FROM pg_index WHERE indrelid = c.oid AND indisprimary UNION ALL
                SELECT 'identity on column ' || attname FROM pg_attribute WHERE attrelid = c.oid AND attidentity <> '') AS keys,
-         ARRAY(SELECT tgname::text FROM pg_trigger WHERE tgrelid = c.oid AND NOT tgisinternal) AS triggers,
-         ARRAY(SELECT name FROM all_columns WHERE on_table = r.name) AS known_columns
+         ARRAY(SELECT tgname::text FROM pg_trigger WHERE tgrelid = c.oid AND NOT tgisinternal) AS triggers
     FROM here, all_relations AS r, pg_class AS c
    WHERE relname = r.name::name AND relnamespace = schema
 ), found_functions AS MATERIALIZED (
   SELECT f.n, since, until, f.name, p.oid, proacl, same_body,
          same_body AND prosecdef = ('definer' = ANY (details)) AND proisstrict = ('strict' = ANY (details))
            AND (provolatile <> 'v') = ('stable' = ANY (details))
-           AND details <@ ('{private,definer,strict,stable}' || proconfig) AS same
-    FROM here, listed AS f JOIN statements ON id = f.statements[1], pg_proc AS p,
-         LATERAL (SELECT strpos(sql, '$$' || replace(prosrc, E'\r', '') || '$$') > 0) AS compared (same_body)
+           AND details <@ ('{private,definer,strict,stable}' || proconfig || digest) AS same
+    FROM here, listed AS f, pg_proc AS p, concat('md5=', md5(replace(prosrc, E'\r', ''))) AS digest,
+         LATERAL (SELECT digest = ANY (details)) AS compared (same_body)
    WHERE kind = 'function' AND proname = split_part(f.name, '(', 1)::name AND pronamespace = schema
      AND f.name = format('%s(%s)', proname, oidvectortypes(proargtypes))
 )
@@ -80,9 +77,9 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $5::integer IS DIST
                 AND refobjid = ANY (ARRAY(SELECT oid FROM found_relations WHERE kind = 'table')) LIMIT 1))
            ELSE same_kind AND (o.name <> 'hookonce_origin'
                                OR (SELECT atthasdef FROM pg_attribute WHERE attrelid = r.oid AND attname = 'known_as'))
-         END IS TRUE)
-    FROM listed AS o LEFT JOIN found_relations AS r ON r.name = CASE o.kind WHEN 'trigger' THEN details[1] ELSE o.name END
-   WHERE until IS NULL)
+         END IS TRUE) FILTER (WHERE o.kind IS NOT NULL AND until IS NULL)
+    FROM listed AS o FULL JOIN found_relations AS r -- always a hash join
+         ON r.name = CASE o.kind WHEN 'trigger' THEN details[1] ELSE o.name END)
   FROM here
 
 -- name: repair_plan
@@ -93,8 +90,9 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $5::integer IS DIST
 
 -- A name such as outbox or invoices proves nothing: the table is hookonce's only if its columns or triggers are.
 , own_tables AS MATERIALIZED (
-  SELECT r.*, certain
+  SELECT r.*, known_columns, certain
     FROM here, found_relations AS r,
+         LATERAL (SELECT coalesce(array_agg(name), '{}') FROM all_columns WHERE on_table = r.name) AS known (known_columns),
          LATERAL (SELECT count(*) FILTER (WHERE name <> ALL (columns)), count(*)
                     FROM all_columns WHERE on_table = r.name AND since = r.version AND until IS NULL) AS originals (lost, total),
          LATERAL (SELECT starts_with(name, 'hookonce_')
@@ -109,7 +107,7 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $5::integer IS DIST
 ), own AS MATERIALIZED (
   SELECT * FROM own_tables
   UNION ALL
-  SELECT *, true FROM found_relations AS r
+  SELECT *, NULL, true FROM found_relations AS r
    WHERE kind <> 'table' AND same_kind
      AND (kind = 'sequence' OR starts_with(name, 'hookonce_')
           OR EXISTS (SELECT FROM pg_rewrite AS w JOIN pg_depend ON classid = 'pg_rewrite'::regclass AND objid = w.oid
@@ -168,6 +166,9 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $5::integer IS DIST
 -- What differs from the objects of the applied migrations.
 ), expected AS MATERIALIZED (
   SELECT * FROM listed WHERE since IN (TABLE applied) AND (until <= (SELECT max(version) FROM applied)) IS NOT TRUE
+), statements AS MATERIALIZED (
+  SELECT version || '.' || n AS id, version, n, sql
+    FROM migrations, jsonb_array_elements_text(texts) WITH ORDINALITY AS items (sql, n)
 ), scripts AS MATERIALIZED (
   SELECT e.n, string_agg(sql, E';\n' ORDER BY version, s.n) AS sql
     FROM expected AS e, unnest(e.statements) AS id JOIN statements AS s USING (id) WHERE version IN (TABLE applied) GROUP BY e.n

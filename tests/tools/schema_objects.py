@@ -17,7 +17,7 @@ HEAD = """\
 -- The objects of every schema version, in an order in which they can be created. A row holds from the version "since"
 -- until the version "until" replaces or drops it. "statements" create the object: 18.3 is the third statement of
 -- migration 18. "details" depend on the kind:
---   function  its attributes and settings; "private" means that PUBLIC may not call it
+--   function  its attributes, the digest of its body, and its settings; "private" means that PUBLIC may not call it
 --   trigger   its table
 --   columns   columns of the named table
 --   keys      the table's primary key and identity column
@@ -61,7 +61,7 @@ SELECT json_agg(objects) FROM (
          concat(prosecdef, proisstrict, provolatile, proparallel, proconfig, procost, prorows, pg_get_function_arguments(oid)),
          to_json(array_remove(ARRAY[CASE WHEN NOT has_function_privilege('public', oid, 'EXECUTE') THEN 'private' END,
                                     CASE WHEN prosecdef THEN 'definer' END, CASE WHEN proisstrict THEN 'strict' END,
-                                    CASE WHEN provolatile <> 'v' THEN 'stable' END], NULL) || proconfig)
+                                    CASE WHEN provolatile <> 'v' THEN 'stable' END, 'md5=' || md5(prosrc)], NULL) || proconfig)
     FROM pg_proc WHERE oid >= 16384 AND pronamespace = 'public'::regnamespace
   UNION ALL
   SELECT 'trigger', tgname, oid, oid::text, '', json_build_array(tgrelid::regclass) FROM pg_trigger WHERE NOT tgisinternal

@@ -79,7 +79,8 @@ class ObjectList(hook.Case):
             "ALTER TABLE t DROP b; DROP FUNCTION f CASCADE; CREATE VIEW w AS SELECT a FROM t; CREATE OR REPLACE VIEW v AS TABLE w;")
         self.assertEqual(re.findall(r"^\((.*)\),?$", text.replace("::text[]", "").replace("'", ""), re.M), [
             "table, t, 1, NULL, {1.1,1.2,2.1}, {}", "columns, t, 1, 2, {}, {b}", "columns, t, 1, NULL, {}, {a}", "parts, t, 1, 2, {}, {i}",
-            "function, f(), 1, 2, {1.4}, {}", "view, w, 2, NULL, {2.3}, {}", "view, v, 1, 2, {1.3}, {}", "view, v, 2, NULL, {2.4}, {}",
+            "function, f(), 1, 2, {1.4}, {md5=a4fdf9bee8bf0a191d8423c503e36a79}",
+            "view, w, 2, NULL, {2.3}, {}", "view, v, 1, 2, {1.3}, {}", "view, v, 2, NULL, {2.4}, {}",
             "trigger, g, 1, 2, {1.5}, {t}"])
 
     def test_what_could_not_be_restored_is_rejected(self):
