@@ -12,7 +12,7 @@ const char *path_check(const char *path, size_t len)
     if (len == 0)
         return "has an empty path: name a member, such as data.id";
     if (len > PATH_LEN_MAX)
-        return "has a path that is too long: the limit is 250 bytes";
+        return "must be shorter: a path has at most 250 bytes";
     for (size_t at = 0, bytes; at < len; at += bytes) {
         const unsigned char c = (unsigned char)path[at];
 

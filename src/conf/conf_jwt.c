@@ -1,11 +1,12 @@
 /* The keys for a provider whose signature is a JWT: algorithm, claim and public_keys. */
+#include "common/path.h"
 #include "common/text.h"
 #include "conf_keys.h"
 
 #include <string.h>
 #include <strings.h>
 
-enum { CLAIM_NAME_MAX = 80, CLAIM_VALUE_MAX = 400, LIFETIME_MIN = 600, SOURCE_MAX = 1024 };
+enum { CLAIM_VALUE_MAX = 400, LIFETIME_MIN = 600, SOURCE_MAX = 1024 };
 
 /* Adds "NAME" or "NAME VALUE". */
 static const char *set_claim(struct conf_target *t, const char *line)
@@ -14,12 +15,11 @@ static const char *set_claim(struct conf_target *t, const char *line)
     size_t len = strcspn(line, " \t");
     const char *value = line + len + strspn(line + len, " \t"), *wrong;
     struct scheme_claim claim;
-    char name[CLAIM_NAME_MAX + 1];
+    char name[PATH_LEN_MAX + 1];
     long seconds;
 
-    if (len == 0 || len > CLAIM_NAME_MAX || strlen(value) > CLAIM_VALUE_MAX ||
-        memchr(line, '=', len) != NULL || line[len - 1] == ':' || *value == '=' ||
-        conf_quote_len(value) > 0)
+    if (len == 0 || strlen(value) > CLAIM_VALUE_MAX || memchr(line, '=', len) != NULL ||
+        line[len - 1] == ':' || *value == '=' || conf_quote_len(value) > 0)
         return "must be a name, a space and a value without quotes, such as aud https://example.com";
     if (strchr(value, '{') != NULL &&
         !text_has_word(CLAIM_SECRET " " CLAIM_URL " " CLAIM_SHA256 " " CLAIM_COMPACT, value))

@@ -2,6 +2,7 @@
  * strings and secrets. Also records the errors and warnings of a configuration. */
 #include "common/audience.h"
 #include "conf_keys.h"
+#include "conf_paths.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -311,8 +312,10 @@ static bool parse_size(const struct conf_key *key, const char *value, size_t *ou
 const char *conf_set(const struct conf_key *key, struct conf_target *t, const char *value)
 {
     void *at = value_address(key, t);
-    const char *wrong;
+    const char *wrong = conf_check_paths(key, value);
 
+    if (wrong != NULL)
+        return wrong;
     switch (key->type) {
     case CONF_SWITCH:
         return parse_switch(value, at) ? NULL : key->wrong;

@@ -1,9 +1,10 @@
 /* Warns about values that are valid, but plainly written for another syntax: variables, list
- * separators, patterns, paths, operators and quotes. Such a value is used as it stands, and so
- * never matches. Secrets are checked in placeholder_find.c. */
+ * separators, patterns, operators and quotes. Such a value is used as it stands, and so
+ * never matches. Paths are checked in conf_paths.c, and secrets in placeholder_find.c. */
 #include "common/text.h"
 #include "conf/placeholder.h"
 #include "conf_keys.h"
+#include "conf_paths.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -87,48 +88,7 @@ static const char *check_type_words(const char *value)
     return warning != NULL ? warning : check_comma_list(value);
 }
 
-/* Paths. */
-
-/* A form's field may be named data[id], so a plain name in brackets is accepted. */
-static bool is_foreign_path(const char *path)
-{
-    static const char *const parts[] = {"->", "..", "?.", "[]", "[*", "['", "[\"",
-                                        "[?", "[-", ".*", "*.", ".#", NULL};
-    const char *bracket = strchr(path, '[');
-
-    return path[0] == '\0' || strchr("./", path[0]) != NULL || path[strlen(path) - 1] == '.' ||
-           (path[0] == '$' && strchr(".[", path[1]) != NULL) || has_any(path, parts) ||
-           (bracket != NULL && isdigit((unsigned char)bracket[1])) ||
-           (strchr(path, '/') != NULL && strchr(path, '.') == NULL);
-}
-
-#define FOREIGN_PATH                                                                               \
-    "has a path in another syntax: join names and list indexes with dots, as in "                  \
-    "commits.0.author.name"
-
-static const char *check_paths(const char *value)
-{
-    const char *warning = check_space_list(value);
-    char path[WORD_MAX];
-
-    while (warning == NULL && next_part(&value, " \t", path))
-        warning = is_foreign_path(path) ? FOREIGN_PATH : NULL;
-    return warning;
-}
-
-/* Checks every body:PATH in a value. */
-static const char *check_places(const char *value)
-{
-    char path[WORD_MAX];
-
-    while ((value = strstr(value, "body:")) != NULL) {
-        value += strlen("body:");
-        if (strchr(" \t", *value) != NULL || !next_part(&value, " \t}", path) ||
-            is_foreign_path(path))
-            return FOREIGN_PATH;
-    }
-    return NULL;
-}
+/* Places. */
 
 /* Checks "PLACE + PLACE", which may follow "for TYPES use". */
 static const char *check_rule(const char *value)
@@ -236,7 +196,7 @@ static const char *check_database(const char *value)
     return placeholder_in_credential(value) ? CONF_NOT_EXPANDED : NULL;
 }
 
-/* is_text: the value is a command or a template, in which variables and body: mean nothing. */
+/* is_text: the value is a command or a template, in which variables mean nothing. */
 static const struct {
     const char *keys;
     const char *(*check)(const char *value);
@@ -244,8 +204,7 @@ static const struct {
 } syntaxes[] = {
     {"event_type aggregate_type", check_comma_list, false},
     {"recurring", check_type_words, false},
-    {"context dashboard_operators", check_space_list, false},
-    {"retry_changes", check_paths, false},
+    {"context dashboard_operators retry_changes", check_space_list, false},
     {"id previous_id type", check_rule, false},
     {"when", check_condition, false},
     {"url forward", check_url, false},
@@ -264,7 +223,8 @@ const char *conf_warning(const struct conf_key *key, const char *value)
     while (i < ARRAY_LEN(syntaxes) && !text_has_word(syntaxes[i].keys, key->name))
         i++;
     if (i == ARRAY_LEN(syntaxes) || !syntaxes[i].is_text)
-        warning = placeholder_has_variable(value) ? CONF_NOT_EXPANDED : check_places(value);
+        warning =
+            placeholder_has_variable(value) ? CONF_NOT_EXPANDED : conf_path_warning(key, value);
     if (warning == NULL && i < ARRAY_LEN(syntaxes) && syntaxes[i].check != NULL)
         warning = syntaxes[i].check(value);
     return warning;
