@@ -1,5 +1,5 @@
-/* search.h: finds receipts by an event id or its prefix, by the id of a customer, invoice or order,
- * or by an e-mail address anywhere in them. Deliveries do not write the index; searches and purges
+/* search.h: finds receipts by an event id or its prefix, or by an identifier or an e-mail address
+ * anywhere in them. Deliveries do not write the index; searches and purges
  * do. A row of hookonce_index has the words of up to 100 receipts. The caller frees all rows. */
 #ifndef HOOKONCE_SEARCH_H
 #define HOOKONCE_SEARCH_H
@@ -39,8 +39,9 @@ enum status search_index_complete(struct db *db,
                                   void (*progress)(int percent, int64_t elapsed_ms)) MUST_CHECK;
 /* Adds missing receipts for about ms milliseconds. *left: the seconds of receipts still missing. */
 enum status search_index_extend(struct db *db, int ms, int64_t *left) MUST_CHECK;
-/* Deletes the rows of earlier releases whose receipts were indexed again. */
-enum status search_index_prune(struct db *db) MUST_CHECK;
+/* Replaces the rows of earlier releases, and removes the words of payloads that were purged after
+ * that many seconds. */
+enum status search_index_prune(struct db *db, int64_t payload_seconds) MUST_CHECK;
 /* Removes an erased word, by rebuilding the index rows that have it from their receipts. */
 enum status search_index_forget(struct db *db, const char *word) MUST_CHECK;
 

@@ -30,7 +30,8 @@ WITH RECURSIVE selected_keys AS (
 ), nodes AS (
   -- Descends into the JSON members and elements that may contain the word, and notes their paths.
   SELECT key, coalesce(endpoint, source) AS endpoint, unprocessed, has_content, name, treatment,
-         -- A short number may be a quantity or an amount, unless the search index knows it as an id.
+         -- A short number may be a quantity or an amount, unless it is in a member that is known to hold an id.
+         -- A search matches it anywhere, which would be too much for an erasure.
          CASE WHEN $1 !~ '^[0-9]{1,6}$' THEN true ELSE name = 'payload' AND $1 = ANY (hookonce_words(value)) END AS is_id,
          nullif(name, 'payload') AS field, value
     FROM candidates

@@ -266,12 +266,15 @@ enum status purge_preview(struct db *db, struct purge *purge)
     return status == ST_OK ? count_variants(db, purge, &purge->counts[PURGED_VARIANTS]) : status;
 }
 
-/* Indexes the new receipts, so that the next search does not have to. */
+/* Indexes the new receipts, so that the next search does not have to, and drops the words of
+ * the purged ones. */
 static enum status update_index(struct db *db, const struct purge *purge)
 {
     enum status status = search_index_complete(db, purge->index_progress);
 
-    return status == ST_OK && !stop_requested() ? search_index_prune(db) : status;
+    return status == ST_OK && !stop_requested()
+               ? search_index_prune(db, purge->seconds[PURGE_PAYLOADS])
+               : status;
 }
 
 static const char logged_sql[] =

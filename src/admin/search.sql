@@ -1,5 +1,42 @@
--- The statements of search.c. Index rows without has_addresses were written by releases that did not index e-mail
--- addresses. A search ignores them, and their receipts are indexed again (search_index.sql).
+-- The statements of search.c.
+--
+-- One rule decides whether a receipt contains a word: the word occurs in its content, and is not part of a longer
+-- identifier there. An e-mail address may also be encoded, and has its own patterns (admin/word_pattern.h).
+-- The index only narrows the search: it lists the terms of each period, and a match has all terms of the word.
+--
+-- Index rows without has_addresses were written by releases that did not index e-mail addresses. A search ignores
+-- them, and their receipts are indexed again (search_index.sql).
+
+-- name: search_content
+-- The searchable text of a receipt. A body that is not UTF-8 is in the payload only as base64, so its bytes are added.
+(payload::text || CASE WHEN raw_body IS NOT NULL AND payload ? 'data_base64' THEN encode(raw_body, 'escape') ELSE '' END)
+
+-- name: search_plain
+-- The column "string" in lower case, with a space for each escape: \n and %2F end in a letter, but are delimiters.
+lower(regexp_replace(string, '\\(u[0-9a-f]{4}|[0-7]{3}|.)|%[0-9a-fA-F]{2}', ' ', 'g'))
+
+-- name: search_letters
+-- The characters that continue an identifier, for a bracket expression. Writing systems without spaces are left out.
+'a-z0-9_\u00c0-\u0dff\u1e00-\u1fff\-'
+
+-- name: search_terms
+-- A FROM item: the terms of the column "string". A term is a run of those characters, or one character of another
+-- writing system.
+unnest(string_to_array(regexp_replace(:search_plain, '([' || :search_letters || ']+|[^\u0001-\u00bf])|[^'
+                                      || :search_letters || '\u00c0-\U0010ffff]+', '\1 ', 'g'), ' ')) AS term
+
+-- name: search_term_hash
+-- The column "term" as a 32-bit hash that is the same on every server.
+('x' || left(md5(term), 8))::bit(32)::integer
+
+-- name: search_word_hashes
+-- The hashes that an index row has if one of its receipts contains the column "word", which is not an e-mail address.
+ARRAY(SELECT DISTINCT :search_term_hash FROM (SELECT to_json(word)::text) AS s (string), :search_terms WHERE term <> '')
+
+-- name: search_row_lacks_terms
+-- The index row was written by release 1.1.0 or earlier, which indexed only a few members of a payload. Later rows
+-- begin with 0.
+(words[1] IS DISTINCT FROM 0)
 
 -- name: search_hits
 -- A part of a WITH list. It defines "hits": the keys of the receipts that contain a word, with a row for each period,
@@ -12,6 +49,17 @@
 --   whole_index          true if that range limits only the receipts that the index lacks
 slices AS NOT MATERIALIZED (
   SELECT since, until, words FROM hookonce_index WHERE has_addresses
+), spelling AS MATERIALIZED (
+  SELECT lower(string) AS exact, :search_plain AS plain,
+         CASE WHEN anywhere IS NULL THEN :search_word_hashes ELSE ARRAY[:search_term_hash] END AS hashes
+    FROM search, LATERAL (SELECT left(substr(to_json(word)::text, 2), -1), lower(word)) AS w (string, term)
+), boundaries AS MATERIALIZED (
+  -- A pattern for a text in which each occurrence of the word was replaced by \u0001. A number does not match a part
+  -- of a decimal.
+  SELECT CASE WHEN plain ~ '^[0-9]+$' THEN '(^|[^.' || letters || ']|[^0-9]\.)\u0001(?![' || letters || ']|\.[0-9])'
+              ELSE concat(CASE WHEN plain ~ ('^[' || letters || ']') THEN '(^|[^' || letters || '])' END, '\u0001',
+                          CASE WHEN plain ~ ('[' || letters || ']$') THEN '($|[^' || letters || '])' END) END
+    FROM spelling, (SELECT '\u0001' || :search_letters) AS l (letters)
 ), periods AS (
   SELECT greatest((SELECT max(until) FROM slices) + interval '1 microsecond', lower(times), '-infinity') AS since,
          coalesce(upper(times) - interval '1 microsecond', 'infinity') AS until
@@ -20,7 +68,7 @@ slices AS NOT MATERIALIZED (
   SELECT since, until FROM slices, search
    WHERE (whole_index OR until BETWEEN (SELECT coalesce(lower(times), '-infinity') FROM search)
             AND (SELECT coalesce(min(until), 'infinity') FROM slices WHERE until >= (SELECT upper(times) FROM search)))
-     AND words @> ARRAY[('x' || left(md5(lower(word)), 8))::bit(32)::integer]
+     AND (words @> (SELECT hashes FROM spelling) OR anywhere IS NULL AND :search_row_lacks_terms)
   ORDER BY since DESC, until DESC
 ), hits AS (
   -- The limit counts periods with a match: the index still lists the words of erased and purged receipts.
@@ -29,8 +77,9 @@ slices AS NOT MATERIALIZED (
       FROM webhook_inbox, search
      WHERE received_at BETWEEN since AND until
        AND CASE WHEN anywhere IS NOT NULL THEN concat(payload, request, encode(raw_body, 'escape')) ~* ALL (ARRAY[anywhere, delimited])
-                ELSE strpos(lower(payload::text), (SELECT lower(trim('"' FROM to_json(word)::text)) FROM search)) > 0 -- a quick filter
-                     AND lower(word) = ANY (hookonce_words(payload)) END) AS w
+                WHEN strpos(lower(:search_content), (SELECT exact FROM spelling)) > 0 -- a quick filter
+                THEN (SELECT replace(:search_plain, plain, chr(1)) ~ (TABLE boundaries)
+                        FROM spelling, (SELECT :search_content) AS c (string)) END) AS w
    WHERE ids IS NOT NULL
    ORDER BY since DESC, until DESC LIMIT (SELECT most FROM search)
 )

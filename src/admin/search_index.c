@@ -1,12 +1,15 @@
 /* Maintains hookonce_index, which tells a search in which periods a word occurs. */
 #include "admin/search.h"
+#include "admin/word_pattern.h"
 #include "common/clock.h"
 #include "common/stop.h"
 
-extern const char search_index_gap_sql[], search_index_add_sql[];
+extern const char search_index_gap_sql[], search_index_add_sql[], search_index_outdated_sql[],
+    search_index_with_word_sql[];
 
 enum { STEP_RECEIPTS = 1000, QUICK_STEP_RECEIPTS = 300, STEP_LIMIT_MS = 300000 };
 enum { SINCE, UNTIL, SECONDS_LEFT };
+enum { HAS_ADDRESSES = UNTIL + 1 }; /* of search_index_periods */
 
 /* Opens a transaction and waits for other writers of the index, which would add the same rows. */
 static enum status begin_writing(struct db *db)
@@ -40,7 +43,7 @@ static enum status add_step(struct db *db, int receipts, int64_t *left)
     *left = 0;
     db_int(&params, receipts);
     if (status == ST_OK)
-        status = db_query(db, search_index_gap_sql, &params, &gap);
+        status = sql_query(db, search_index_gap_sql, &params, &gap);
     if (status == ST_OK && db_rows_count(gap) > 0) {
         *left = db_number(gap, 0, SECONDS_LEFT);
         status = add_period(db, gap, 0, true);
@@ -91,25 +94,6 @@ enum status search_index_extend(struct db *db, int ms, int64_t *left)
     return status;
 }
 
-static const char prune_sql[] =
-    "DELETE FROM hookonce_index\n"
-    " WHERE NOT has_addresses AND until <= (SELECT max(until) FROM hookonce_index WHERE has_addresses)";
-
-enum status search_index_prune(struct db *db)
-{
-    enum status status = begin_writing(db);
-
-    return db_end(db, status == ST_OK ? db_script(db, prune_sql) : status);
-}
-
-/* The periods of the rows that have the word $1. */
-enum { HAS_ADDRESSES = UNTIL + 1 };
-static const char periods_sql[] =
-    "SELECT DISTINCT to_json(since) #>> '{}', to_json(until + interval '1 microsecond') #>> '{}',\n"
-    "       has_addresses\n"
-    "  FROM hookonce_index\n"
-    " WHERE words @> ARRAY[('x' || left(md5(lower($1)), 8))::bit(32)::integer]";
-
 static const char remove_period_sql[] =
     "DELETE FROM hookonce_index\n"
     " WHERE since >= $1::timestamptz AND until >= $1::timestamptz AND until < $2::timestamptz\n"
@@ -131,16 +115,41 @@ static enum status rebuild_period(struct db *db, const struct db_rows *periods, 
     return db_end(db, status == ST_OK ? add_period(db, periods, row, has_addresses) : status);
 }
 
+/* Rebuilds the periods that a query returns from their receipts. */
+static enum status rebuild(struct db *db, const char *periods_sql, const struct db_params *params,
+                           bool stoppable)
+{
+    struct db_rows *periods;
+    enum status status = sql_query(db, periods_sql, params, &periods);
+
+    for (int row = 0; status == ST_OK && row < db_rows_count(periods); row++) {
+        if (stoppable && stop_requested())
+            break;
+        status = rebuild_period(db, periods, row);
+    }
+    db_rows_free(periods);
+    return status;
+}
+
+static const char prune_sql[] =
+    "DELETE FROM hookonce_index\n"
+    " WHERE NOT has_addresses AND until <= (SELECT max(until) FROM hookonce_index WHERE has_addresses)";
+
+enum status search_index_prune(struct db *db, int64_t payload_seconds)
+{
+    struct db_params params = {0};
+    enum status status = begin_writing(db);
+
+    status = db_end(db, status == ST_OK ? db_script(db, prune_sql) : status);
+    db_int(&params, payload_seconds);
+    return status == ST_OK ? rebuild(db, search_index_outdated_sql, &params, true) : status;
+}
+
 enum status search_index_forget(struct db *db, const char *word)
 {
     struct db_params params = {0};
-    struct db_rows *periods;
-    enum status status;
 
     db_text(&params, word);
-    status = db_query(db, periods_sql, &params, &periods);
-    for (int row = 0; status == ST_OK && row < db_rows_count(periods); row++)
-        status = rebuild_period(db, periods, row);
-    db_rows_free(periods);
-    return status;
+    db_bool(&params, word_is_address(word));
+    return rebuild(db, search_index_with_word_sql, &params, false);
 }

@@ -1,5 +1,9 @@
+-- name: search_index_weight
+-- A receipt's share of the work of indexing: 1, or more for a large one.
+greatest(1, pg_column_size(payload) / 10000)
+
 -- name: search_index_gap
--- The next period that the index lacks, about $1 receipts long: its start, its end, and the seconds that are still
+-- The next period that the index lacks, about $1 receipts long by weight: its start, its end, and the seconds that are still
 -- missing after it. No row if the index is complete. The last 5 minutes are left out, because their receipts may not
 -- be committed yet. Periods end on whole seconds, which earlier releases rely on.
 WITH indexed AS (
@@ -8,21 +12,24 @@ WITH indexed AS (
 ), settled AS (
   SELECT date_trunc('second', now() - interval '5 minutes') AS until
 ), period AS (
-  SELECT min(received_at) AS since, date_trunc('second', max(received_at)) + interval '1 second' AS until, count(*) AS receipts
-    FROM (SELECT received_at FROM webhook_inbox
-           WHERE received_at >= (TABLE indexed) AND received_at < (TABLE settled) AND isfinite(received_at)
-           ORDER BY received_at LIMIT $1) AS next
+  SELECT min(received_at) AS since, date_trunc('second', max(received_at)) + interval '1 second' AS until, max(total) AS receipts
+    FROM (SELECT *, sum(weight) OVER (ORDER BY received_at ROWS UNBOUNDED PRECEDING) AS total
+            FROM (SELECT received_at, :search_index_weight AS weight FROM webhook_inbox
+                   WHERE received_at >= (TABLE indexed) AND received_at < (TABLE settled) AND isfinite(received_at)
+                   ORDER BY received_at LIMIT $1) AS next) AS weighed
+   WHERE total - weight < $1
 )
 SELECT to_json(since) #>> '{}', to_json(until) #>> '{}',
-       CASE WHEN receipts = $1 THEN extract(epoch FROM (TABLE settled) - until)::bigint ELSE 0 END
+       CASE WHEN receipts >= $1 THEN extract(epoch FROM (TABLE settled) - until)::bigint ELSE 0 END
   FROM period WHERE receipts > 0
 
 -- name: search_index_add
--- Indexes the receipts from the time $1 to before $2, with 100 receipts in each row. $3: the rows' has_addresses.
--- A receipt's words are the ids that hookonce_words finds, and every e-mail address in it, also percent-encoded or
--- escaped ones. Each word is stored as a 32-bit hash that is the same on every server.
+-- Indexes the receipts from the time $1 to before $2, with up to 100 receipts in each row. $3: the rows' has_addresses.
+-- A row has the terms of its receipts (search.sql), and every e-mail address in them, also percent-encoded or escaped
+-- ones. The values of hookonce_words are only for the searches of release 1.1.0.
 WITH receipts AS MATERIALIZED (
-  SELECT received_at, hookonce_words(payload) || ARRAY(
+  SELECT received_at, :search_index_weight AS weight, string_to_array(:search_content, '"') AS strings,
+         hookonce_words(payload) || ARRAY(
            SELECT lower(btrim(address, '.''-'))
              FROM unnest(string_to_array(concat(payload, request, encode(raw_body, 'escape')), '"')) AS string,
                   LATERAL (SELECT regexp_replace(string, '%(25)?40|\\+u0040|&#0?64;|&#x40;', '@', 'g') OFFSET 0) AS a (with_at),
@@ -36,10 +43,33 @@ WITH receipts AS MATERIALIZED (
             WHERE octet_length(string) > 2 AND string LIKE ANY ('{%@%,%40%,%64;%}') AND with_at LIKE '%@%' AND address LIKE '%_@_%') AS words
     FROM webhook_inbox
    WHERE received_at >= $1::timestamptz AND received_at < $2::timestamptz
-), slices AS (
-  SELECT *, (row_number() OVER (ORDER BY received_at) - 1) / 100 AS slice FROM receipts
+), slices AS MATERIALIZED (
+  SELECT *, (sum(weight) OVER (ORDER BY received_at ROWS UNBOUNDED PRECEDING) - 1) / 100 AS slice FROM receipts
+), terms AS (
+  -- Most strings of a payload recur in its neighbours, so they are split into terms once for each row.
+  SELECT slice, term FROM (SELECT DISTINCT slice, unnest(strings) AS string FROM slices) AS s, :search_terms
+  UNION
+  SELECT slice, unnest(array_remove(words, NULL)) FROM slices
 )
 INSERT INTO hookonce_index (since, until, words, has_addresses)
-SELECT min(received_at), max(received_at),
-       coalesce(array_agg(DISTINCT ('x' || left(md5(word), 8))::bit(32)::integer) FILTER (WHERE word <> ''), '{}'), $3
-  FROM slices, unnest(words || ''::text) AS word GROUP BY slice
+SELECT since, until, 0 || hashes, $3
+  FROM (SELECT slice, min(received_at) AS since, max(received_at) AS until FROM slices GROUP BY slice) AS periods
+       LEFT JOIN (SELECT slice, array_agg(:search_term_hash) AS hashes FROM terms WHERE term <> '' GROUP BY slice) AS h USING (slice)
+
+-- name: search_index_periods
+-- A part: the start, end and has_addresses of the index rows that meet the condition which follows.
+SELECT DISTINCT to_json(since) #>> '{}', to_json(until + interval '1 microsecond') #>> '{}', has_addresses
+  FROM hookonce_index WHERE
+
+-- name: search_index_outdated
+-- The rows of an earlier release, and those that still have terms of payloads that are purged after $1 seconds.
+:search_index_periods
+       has_addresses AND (:search_row_lacks_terms OR until < now() - make_interval(secs => $1) AND cardinality(words) > 1)
+
+-- name: search_index_with_word
+-- The rows that have the word $1, as a whole or as its terms. $2: the word is an e-mail address.
+WITH word AS MATERIALIZED (
+  SELECT ARRAY[:search_term_hash] AS whole, CASE WHEN NOT $2 THEN nullif(:search_word_hashes, '{}') END AS terms
+    FROM (SELECT $1::text, lower($1)) AS w (word, term)
+)
+:search_index_periods words @> (SELECT whole FROM word) OR words @> (SELECT terms FROM word)

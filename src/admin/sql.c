@@ -73,7 +73,17 @@
     /* reviews.sql */                                                                              \
     X(review_filter)                                                                               \
     /* search.sql */                                                                               \
+    X(search_content)                                                                              \
+    X(search_plain)                                                                                \
+    X(search_letters)                                                                              \
+    X(search_terms)                                                                                \
+    X(search_term_hash)                                                                            \
+    X(search_word_hashes)                                                                          \
+    X(search_row_lacks_terms)                                                                      \
     X(search_hits)                                                                                 \
+    /* search_index.sql */                                                                         \
+    X(search_index_weight)                                                                         \
+    X(search_index_periods)                                                                        \
     /* timeline.sql */                                                                             \
     X(timeline_messages)                                                                           \
     /* message_state.sql */                                                                        \

@@ -29,8 +29,8 @@ const struct cmd cmd_find = {
     .name = "find",
     .args = "WORD",
     .summary = "search events by id, customer, invoice, order or e-mail address",
-    .text = "WORD is an event id or a prefix of one, or a complete id or e-mail address in\n"
-            "the payload. Lists matches newest first, with their ledger entries.",
+    .text = "WORD is an event id or a prefix of one, or a complete id or e-mail address\n"
+            "anywhere in the payload. Lists matches newest first, with their ledger entries.",
     .needs = CMD_URL | CMD_DB | CMD_PAGES | CMD_JSON,
     .seconds = 300,
     .check = find_check,
