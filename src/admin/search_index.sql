@@ -1,6 +1,6 @@
 -- name: search_index_weight
 -- A receipt's share of the work of indexing: 1, or more for a large one.
-greatest(1, pg_column_size(payload) / 10000)
+greatest(1, pg_column_size(payload) / 25000)
 
 -- name: search_index_gap
 -- The next period that the index lacks, about $1 receipts long by weight: its start, its end, and the seconds that are still

@@ -93,7 +93,7 @@ class Words(cli_case.HandsCase):
 
     @hook.slow
     def test_large_payloads_get_more_rows(self):
-        events = [self.store({"data": " ".join(hashlib.md5(b"%d.%d" % (n, m)).hexdigest() for m in range(20000))}) for n in range(4)]
+        events = [self.store({"data": " ".join(hashlib.md5(b"%d.%d" % (n, m)).hexdigest() for m in range(40000))}) for n in range(4)]
         self.age()
         self.assertEqual(self.find(hashlib.md5(b"2.19999").hexdigest()), [events[2]])
-        self.assertGreater(self.db.count("hookonce_index"), 2)
+        self.assertGreater(self.db.count("hookonce_index"), 1)
