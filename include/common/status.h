@@ -33,6 +33,7 @@ enum status {
     ST_SIG_EARLY,     /* signed further in the future than the tolerance */
     ST_SIG_CLAIM,     /* a claim of the JWT is missing or wrong */
     ST_SIG_BODY,      /* the signed digest of the body is missing or wrong */
+    ST_SIG_ELEMENT,   /* an element of a list did not verify, but others did */
     ST_CERTIFICATE,   /* the provider's certificate could not be fetched */
     ST_KEYS,          /* the provider's public keys could not be fetched */
     ST_KEYS_LIMIT,    /* the JWT's key is unknown, and the quota of fetches is used up */

@@ -7,6 +7,7 @@
 #include "conf/tenant.h"
 #include "http/http.h"
 #include "inbox/receipt.h"
+#include "provider/elements.h"
 #include "provider/event.h"
 #include "provider/protocol.h"
 #include "provider/scheme.h"
@@ -42,14 +43,16 @@ struct delivery {
     struct verified *verified;
     struct event event;
     struct event_source elements;
-    struct buf cursors;    /* a struct event_list for each element of the verified body */
-    struct buf rules;      /* made by delivery_receipt */
-    struct buf context;    /* headers and query parameters to store, as a JSON object; or empty */
-    bool spoolable;        /* the spool takes the delivery if the database does not */
-    bool replayed;         /* read from the spool: the provider will not retry it */
-    const char *challenge; /* the provider's challenge, which is not recorded; NULL: none */
-    int64_t spooled_ms;    /* how long it waited in the spool */
-    const char **keys;     /* chosen for each event (receipt_key.h); it and each may be NULL */
+    struct buf cursors;   /* for each element: a struct event_list, or without "each" its address */
+    struct elements list; /* without "each": where those addresses are */
+    bool lacks_envelope;  /* that of its list was too large to store (original.h) */
+    struct buf rules;     /* made by delivery_receipt */
+    struct buf context;   /* headers and query parameters to store, as a JSON object; or empty */
+    bool spoolable;       /* the spool takes the delivery if the database does not */
+    bool replayed;        /* read from the spool: the provider will not retry it */
+    const char *challenge;    /* the provider's challenge, which is not recorded; NULL: none */
+    int64_t spooled_ms;       /* how long it waited in the spool */
+    const char **keys;        /* chosen for each event (receipt_key.h); it and each may be NULL */
     struct db_rows *key_rows; /* owns the texts of keys */
     bool ambiguous_key;       /* one of them may be another event's */
     bool occurrences_noted;   /* context has the times of its recurring events */
@@ -75,7 +78,9 @@ void delivery_release(struct delivery *d);
  * ST_SIG_CLAIM, ST_NOMEM. */
 enum status delivery_follow_up(struct delivery *d) MUST_CHECK;
 
-/* Fills d->elements if the endpoint takes each element of a list as an event. ST_NOMEM. */
+/* Fills d->elements if the endpoint takes each element of a list as an event. Without "each", that
+ * is so for several elements that were verified by themselves: each event is the body with one of
+ * them. ST_NOMEM. */
 enum status delivery_split(struct delivery *d) MUST_CHECK;
 
 /* Adds "test", "builtin_handlers", "unreadable", "original" and "filters" to the request context,

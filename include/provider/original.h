@@ -3,12 +3,14 @@
  *   names          the names of the headers to forward, in order; absent in release 1.0.0
  *   headers        their values, unless the context has them or they are renewed
  *   query          the query string as it was sent; partial_query if parameters were removed
- *   withheld       {"header:NAME" or "query:NAME": the reason why it is not stored}
+ *   withheld       {"header:NAME" or "query:NAME" or "envelope": the reason why it is not stored}
  *   signed_in      {the name of a signature header: its layout (scheme_sign.h), or true}
  *   time           the signature's timestamp, as a sample of its format
  *   upper, spaced  the signature has capital hex digits, or a space after its separators
  *   token_header, token_claims   the JSON of a JWT that is renewed, as strings
  *   secret_tag     tells the secret that verified the request from the endpoint's others
+ *   own_secret     each element of a list was verified by itself (elements.h), and keeps its secret
+ *   secret_tags    the elements' tags, if they differ; receive.sql gives each receipt its own
  *   before, after  the text around the elements of a list */
 #ifndef HOOKONCE_ORIGINAL_H
 #define HOOKONCE_ORIGINAL_H
@@ -23,13 +25,16 @@ struct original_source {
     const char *context;       /* from request_context, or NULL */
     const char *const *places; /* further places to keep if they are headers; NULL after the last */
     const struct event *whole; /* from event_parse */
+    size_t elements;           /* of a list, each of which stores the record */
+    const char *element_secrets; /* verified_element_secrets */
 };
 
-/* Appends the record as a JSON object. */
-void original_record(const struct original_source *source, struct buf *out);
+/* Appends the record as a JSON object. Returns false if the envelope of a list was withheld. */
+bool original_record(const struct original_source *source, struct buf *out) MUST_CHECK;
 
-/* Calls visit for each header and query parameter that a stored request context (may be NULL) names
- * as withheld. advice says why, and which configuration key gets it to the application. */
+/* Calls visit for each header, query parameter and envelope that a stored request context (may be
+ * NULL) names as withheld. advice says why, and which configuration key gets it to the application.
+ */
 void original_each_withheld(const char *context,
                             void (*visit)(void *to, const char *place, const char *advice),
                             void *to);

@@ -251,7 +251,8 @@ struct scheme_facts {
     unsigned char digest[DIGEST_MAX]; /* identifies the signature, in any encoding */
     size_t digest_len;                /* 0 unless the policy has single_use */
     int64_t claimed_time;             /* also set if unverified, so only for display; 0: none */
-    char detail[SCHEME_DETAIL_MAX];   /* why a JWT was rejected or could not be checked; or "" */
+    int rejected;                     /* elements that the verified body lacks (elements.h) */
+    char detail[SCHEME_DETAIL_MAX];   /* what was wrong with a JWT or with elements; or "" */
 };
 
 /* Returns the provider's row, or NULL. */
@@ -282,9 +283,6 @@ bool scheme_sends_secret(const struct scheme *scheme);
 /* Returns whether the body contains the signature, the timestamp or a signed field, and so must be
  * parsed before it is verified. */
 bool scheme_reads_body(const struct scheme *scheme);
-/* Returns the path of the signature inside an element of the list "each": "token" for
- * "body:items.0.token". NULL if the signature is elsewhere. */
-const char *scheme_path_in_element(const struct scheme *scheme);
 /* Returns whether the provider signs a part such as "{url}". */
 bool scheme_signs(const struct scheme *scheme, const char *part);
 /* Returns whether the signature is a JWT in the body. Its claims are then the event. */
@@ -322,8 +320,9 @@ bool scheme_is_hmac_key(enum scheme_key form, const char *text, size_t len) MUST
 
 /* Verifies a request with each of the policy's secrets. now: seconds since 1970. ST_SIG_*: the
  * signature is missing or invalid. ST_JSON*, ST_FORM: a body that must be parsed first is
- * malformed. ST_CERTIFICATE, ST_KEYS*, ST_INTERNAL, ST_NOMEM: the signature could not be checked.
- * facts is filled in even after a failure. After ST_OK the caller frees *out with verified_free. */
+ * malformed. ST_TOO_LARGE: see elements.h. ST_CERTIFICATE, ST_KEYS*, ST_INTERNAL, ST_NOMEM: the
+ * signature could not be checked. facts is filled in even after a failure. After ST_OK the caller
+ * frees *out with verified_free. */
 enum status scheme_verify(const struct scheme_policy *policy, const struct http_request *request,
                           const struct buf *body, int64_t now, struct scheme_facts *facts,
                           struct verified **out) MUST_CHECK;
@@ -341,6 +340,7 @@ bool scheme_ping(const struct scheme *scheme, const struct http_request *request
 /* Returns whether the request's body is a URL-encoded form and the provider sends forms. */
 bool scheme_takes_form(const struct scheme *scheme, const struct http_request *request);
 
+/* Returns the body, without the elements of a list that did not verify (elements.h). */
 const char *verified_body(const struct verified *v);
 size_t verified_len(const struct verified *v);
 const struct scheme *verified_scheme(const struct verified *v);
@@ -352,8 +352,12 @@ const char *verified_id(const struct verified *v);
 const char *verified_form(const struct verified *v);
 /* Returns the endpoint's secrets. */
 const struct secrets *verified_secrets(const struct verified *v);
-/* Returns the secret as the body spells it, NULL if the provider does not send it there. */
-const char *verified_token(const struct verified *v);
+/* Returns the n-th secret, from 0, as the body spells it; NULL after the last. There is none if the
+ * provider does not send it there. */
+const char *verified_token(const struct verified *v, int n);
+/* Returns a string with a byte for each element that was verified by itself: the position of its
+ * secret, from 1. NULL: the body was verified as a whole. */
+const char *verified_element_secrets(const struct verified *v);
 /* Returns the claims of the JWT, a valid JSON object; NULL if no JWT was verified. */
 const char *verified_claims(const struct verified *v);
 /* Verifies a JWT from inside the event with the endpoint's algorithm and keys. After ST_OK, the

@@ -56,6 +56,8 @@ static const struct status_row rows[ST_COUNT] = {
                       EXIT_FAILED, false, true},
     [ST_SIG_BODY] = {"body_not_signed", "the URL does not contain the digest of this body", 400,
                      EXIT_FAILED, false, true},
+    [ST_SIG_ELEMENT] = {"element_rejected", "an element of a list does not verify", 400,
+                        EXIT_FAILED, false},
 
     [ST_JSON] = {"not_json", "the body is not JSON in UTF-8", 400, EXIT_FAILED, false},
     [ST_JSON_DEPTH] = {"json_too_deep", "the JSON is nested too deeply", 400, EXIT_FAILED, false},

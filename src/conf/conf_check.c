@@ -4,6 +4,7 @@
 #include "common/chain.h"
 #include "conf_keys.h"
 #include "provider/credential.h"
+#include "provider/elements.h"
 
 #include <string.h>
 #include <sys/stat.h>
@@ -69,7 +70,7 @@ static void check_each(struct conf_reader *r, const struct conf_endpoint *e)
     if (e->own.each == NULL)
         return;
     if (!scheme_signs(&e->own, "{body}") && !scheme_signs(&e->own, "{form}") &&
-        !scheme_sends_secret(&e->own))
+        !scheme_sends_secret(&e->own) && elements_signature_path(&e->own) == NULL)
         conf_error(r, e->line,
                    "endpoint \"%s\": not all elements are signed, so the key each cannot be used",
                    e->name);

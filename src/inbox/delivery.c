@@ -56,13 +56,44 @@ static enum status parse_element(void *cursors, int i, struct event *event)
     return event_list_next(&cursor, event);
 }
 
+static enum status parse_wrapped_element(void *self, int i, struct event *event)
+{
+    const struct delivery *d = self;
+    enum status status;
+    struct buf alone;
+
+    memset(event, 0, sizeof(*event));
+    buf_init(&alone, SIZE_MAX - 1);
+    elements_wrap(&d->list, ((const char *const *)d->cursors.data)[i], &alone);
+    status = buf_failed(&alone) ? ST_NOMEM : event_replace(d->verified, alone.data, event);
+    buf_release(&alone);
+    return status;
+}
+
+/* Handlers of an endpoint without "each" expect a whole body. It stays one event if splitting would
+ * change its key, and in mode sync, which promises one transaction. */
+static enum status split_into_bodies(struct delivery *d)
+{
+    const struct scheme *scheme = d->endpoint->policy.scheme;
+
+    if (verified_element_secrets(d->verified) == NULL || d->endpoint->mode == MODE_SYNC ||
+        !elements_open(scheme, d->event.payload.exact, &d->list) || d->list.count == 1 ||
+        !elements_have_own_ids(scheme) || !elements_envelopes_fit(d->list.envelope, d->list.count))
+        return ST_OK;
+    for (const char *at = d->list.first; at != NULL; at = jsonpath_next(at))
+        buf_add(&d->cursors, &at, sizeof(at));
+    d->elements =
+        (struct event_source){(int)(d->cursors.len / sizeof(char *)), parse_wrapped_element, d};
+    return buf_status(&d->cursors, ST_NOMEM);
+}
+
 enum status delivery_split(struct delivery *d)
 {
     struct event_list list;
 
-    if (d->endpoint->policy.scheme->each == NULL)
-        return ST_OK;
     buf_init(&d->cursors, SIZE_MAX - 1);
+    if (d->endpoint->policy.scheme->each == NULL)
+        return split_into_bodies(d);
     event_list_begin(d->verified, &d->event, &list);
     for (; list.next != NULL; event_list_skip(&list))
         buf_add(&d->cursors, &list, sizeof(list));
@@ -72,7 +103,7 @@ enum status delivery_split(struct delivery *d)
 }
 
 /* Appends the record of original.h, with the headers that the sinks filter or order by. */
-static void add_original(const struct delivery *d, struct buf *out)
+static void add_original(struct delivery *d, struct buf *out)
 {
     const char *places[CONF_SINKS_MAX * (CONF_PATTERNS_MAX + 1) + 1] = {NULL}, **next = places;
 
@@ -85,14 +116,17 @@ static void add_original(const struct delivery *d, struct buf *out)
             *next++ = sink->order;
     }
     buf_text(out, ",\"original\":");
-    original_record(&(struct original_source){.policy = &d->endpoint->policy,
-                                              .request = d->request,
-                                              .secret = d->signature.secret,
-                                              .selection = d->endpoint->context,
-                                              .context = d->context.data,
-                                              .places = places,
-                                              .whole = &d->event},
-                    out);
+    d->lacks_envelope = !original_record(
+        &(struct original_source){.policy = &d->endpoint->policy,
+                                  .request = d->request,
+                                  .secret = d->signature.secret,
+                                  .selection = d->endpoint->context,
+                                  .context = d->context.data,
+                                  .places = places,
+                                  .whole = &d->event,
+                                  .elements = (size_t)d->elements.count,
+                                  .element_secrets = verified_element_secrets(d->verified)},
+        out);
 }
 
 /* Appends the filters that decide which sinks get the event, if any sink has one. */
@@ -231,4 +265,6 @@ void delivery_log_outcome(struct log_line *line, const struct delivery *d)
     }
     if (d->result.other_body)
         log_add(line, "body", "differs");
+    if (d->lacks_envelope)
+        log_add(line, "withheld", "envelope");
 }

@@ -43,7 +43,8 @@ void duplicates_add(struct db_arrays *events, const struct receipt *receipt)
 }
 
 enum status duplicates_commit(struct db *db, int statement_ms, const struct receipt *common,
-                              struct db_arrays *events, bool must_write, struct db_rows **rows)
+                              struct db_arrays *events, const char *indexes, bool must_write,
+                              struct db_rows **rows)
 {
     const struct db_limits limits = {.statement_ms = statement_ms, .by_index = true};
     struct db_params params = {0};
@@ -56,5 +57,6 @@ enum status duplicates_commit(struct db *db, int statement_ms, const struct rece
     db_json(&params, common->request, 0);
     db_json(&params, common->rules, 0);
     db_bool(&params, must_write);
+    db_text(&params, indexes);
     return db_transaction(db, &limits, receive_redelivery_sql, &params, rows);
 }

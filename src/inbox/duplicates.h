@@ -16,9 +16,10 @@ void duplicates_add(struct db_arrays *events, const struct receipt *receipt);
 
 /* Counts those events that have a receipt, under their own id or their older one, and keeps
  * differing bodies. *rows has a row for each of them; it must be freed, and may be NULL. common:
- * what their receipts share. must_write: the delivery has committed nothing yet. */
+ * what their receipts share. indexes: theirs in a list, as an SQL array; or NULL. must_write: the
+ * delivery has committed nothing yet. */
 enum status duplicates_commit(struct db *db, int statement_ms, const struct receipt *common,
-                              struct db_arrays *events, bool must_write,
+                              struct db_arrays *events, const char *indexes, bool must_write,
                               struct db_rows **rows) MUST_CHECK;
 enum { REDELIVERY_POSITION /* from 1 */, REDELIVERY_OTHER_BODY, REDELIVERY_WAITS };
 

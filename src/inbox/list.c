@@ -12,7 +12,7 @@
 
 /* The slowest rates at which a list is still stored. A longer list than the provider's timeout
  * allows is committed late, because its retries would be no quicker. */
-enum { ELEMENTS_PER_MS = 1, BYTES_PER_MS = 1000 };
+enum { ELEMENTS_PER_MS = 1, BYTES_PER_MS = 1000, CONTEXT_BYTES_PER_MS = 5000 };
 
 /* The second pass is for events whose older id is another event's. More are needed only if other
  * processes keep writing and deleting the same receipts. */
@@ -156,7 +156,9 @@ static enum status add_element(struct list_job *job, int index, bool again,
 
 static void allow_time_for(struct list_job *job, size_t elements)
 {
-    size_t ms = elements / ELEMENTS_PER_MS + job->bytes / BYTES_PER_MS;
+    size_t contexts = job->common.request == NULL ? 0 : elements * strlen(job->common.request);
+    size_t ms =
+        elements / ELEMENTS_PER_MS + job->bytes / BYTES_PER_MS + contexts / CONTEXT_BYTES_PER_MS;
     int64_t needed = clock_ms() + (int64_t)ms;
 
     if (needed > db_deadline(job->db) && !job->delivery->spoolable)
@@ -207,24 +209,32 @@ static enum status count_redeliveries(struct list_job *job)
     struct db_arrays events = {0};
     struct db_rows *rows = NULL;
     enum status status = ST_OK;
+    struct buf indexes;
     size_t count = 0;
 
+    buf_init(&indexes, SIZE_MAX - 1);
     for (int i = 0; status == ST_OK && i < job->count; i++) {
         if (job->elements[i].stored)
             continue;
+        buf_format(&indexes, "%c%d", count == 0 ? '{' : ',', i);
         job->sent[count++] = &job->elements[i];
         status = parse_element(job, i, p);
         if (status == ST_OK)
             duplicates_add(&events, &p->item.receipt);
         event_release(&p->event);
     }
+    buf_text(&indexes, "}");
     allow_time_for(job, count);
     if (status == ST_OK)
-        status = duplicates_commit(job->db, 0, &job->common, &events, !job->has_written, &rows);
+        status = buf_status(&indexes, ST_NOMEM);
+    if (status == ST_OK)
+        status = duplicates_commit(job->db, 0, &job->common, &events, indexes.data,
+                                   !job->has_written, &rows);
     if (status == ST_OK)
         read_redeliveries(job, rows);
     db_rows_free(rows);
     db_arrays_release(&events);
+    buf_release(&indexes);
     return status;
 }
 

@@ -82,7 +82,8 @@ static enum status count_redelivery(struct job *job)
     enum status status;
 
     duplicates_add(&events, receipt);
-    status = duplicates_commit(job->db, job->limits->statement_ms, receipt, &events, true, &rows);
+    status =
+        duplicates_commit(job->db, job->limits->statement_ms, receipt, &events, NULL, true, &rows);
     if (status == ST_OK && db_rows_count(rows) > 0)
         item_duplicate(&job->item, db_true(rows, 0, REDELIVERY_OTHER_BODY));
     db_rows_free(rows);

@@ -59,7 +59,7 @@ WITH hookonce_event AS MATERIALIZED (
 -- receipts are locked in key order, which prevents deadlocks; $30 keeps the order of the list
 -- for workers. Two kinds of elements are left to receive_redelivery: those that repeat an id, and
 -- those whose receipt a running handler may have locked.
--- The elements share the request context, so here $9 is not an array and stays a parameter.
+-- The elements share the request context, so here $9 is not an array.
       FROM (SELECT DISTINCT ON ("$3" COLLATE "C")
                    $1 AS provider, "$4" AS event_type, "$25" AS has_c_handler, *
               FROM unnest((SELECT $2), (SELECT $3), (SELECT $4), (SELECT $5), (SELECT $6),
@@ -70,6 +70,12 @@ WITH hookonce_event AS MATERIALIZED (
              WHERE (SELECT processed_at IS NULL FROM webhook_inbox
                      WHERE (provider, endpoint, event_id) = ($1, "$2", "$3")) IS NOT TRUE
              ORDER BY "$3" COLLATE "C", "$30") AS given
+
+-- name: receive_request_of_element
+-- Replaces $9 for a list. If its elements came with different secrets, the context has an array of
+-- their tags, of which each receipt keeps its own. $30 is the element's position, from 1.
+coalesce(jsonb_set((SELECT $9 #- '{original,secret_tags}'), '{original,secret_tag}',
+                   $9 #> ARRAY['original', 'secret_tags', ("$30" - 1)::text]), $9)
 
 -- name: receive_bound
 -- Replaces step 1 in statements that need only the choice of binding (statement_with_binding).
@@ -264,7 +270,7 @@ SELECT event_id, concat_ws(' ', outcome, binding, CASE WHEN called IS NOT NULL
 --
 -- $1 provider, $2 endpoint; the arrays $3 event id, $4 type, $5 payload, $6 exact bytes if they
 -- differ from the payload, $7 bytes to keep, $8 older id; $9 request context, $10 rules, $11
--- whether this delivery has committed nothing yet.
+-- whether this delivery has committed nothing yet; $12 each event's index in its list, or null.
 --
 -- Returns the event's position, whether to log that the body differs, and
 -- whether the receipt still waits for its first attempt.
@@ -278,8 +284,9 @@ WITH given AS MATERIALIZED (
                      w.event_id !~ '18446744073709551615|-9223372036854775808'
                      OR w.purged_digest = substr(sha256(convert_to(e.payload::text, 'UTF8')), 1, 16)))
            ), id) AS key
-      FROM unnest((SELECT $3), (SELECT $4), (SELECT $5), (SELECT $6), (SELECT $7), (SELECT $8))
-           WITH ORDINALITY AS e (id, event_type, payload, raw_body, kept_body, older_id, n)
+      FROM unnest((SELECT $3), (SELECT $4), (SELECT $5), (SELECT $6), (SELECT $7), (SELECT $8),
+                  (SELECT $12::int[]))
+           WITH ORDINALITY AS e (id, event_type, payload, raw_body, kept_body, older_id, element, n)
 ), receipts AS MATERIALIZED (
     -- Locks the receipts in key order, but skips those that a running handler has locked: a slow
     -- handler must not hold up a list.
@@ -321,7 +328,10 @@ WITH given AS MATERIALIZED (
     SELECT pg_advisory_xact_lock(730947124, hashtext(current_schema || ':' || $2))
      WHERE EXISTS (SELECT FROM compared WHERE differs)
 ), kept AS MATERIALIZED (
-    SELECT webhook_keep_variant($1, $2, key, event_type, payload, kept_body, $9, $10) AS variant
+    -- The request context is that of receive_request_of_element.
+    SELECT webhook_keep_variant($1, $2, key, event_type, payload, kept_body, coalesce(
+               jsonb_set((SELECT $9 #- '{original,secret_tags}'), '{original,secret_tag}',
+                         $9 #> ARRAY['original', 'secret_tags', element::text]), $9), $10) AS variant
       FROM compared WHERE differs AND EXISTS (SELECT FROM turn) ORDER BY n
 ), variants AS MATERIALIZED (
     -- One update for each variant: an update for each element would take quadratic time.

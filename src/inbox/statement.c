@@ -15,7 +15,7 @@ extern const char receive_given_sql[], receive_given_list_sql[], receive_bound_s
     receive_on_conflict_sql[], receive_row_for_effect_sql[], receive_insert_end_sql[],
     receive_update_sql[], receive_receipt_sql[], receive_receipt_unless_bound_sql[],
     receive_park_sql[], receive_result_sql[], receive_lock_order_sql[], receive_call_sql[],
-    receive_forward_sql[];
+    receive_forward_sql[], receive_request_of_element_sql[];
 
 /* The columns of the result. */
 enum { EVENT_ID, OUTCOME };
@@ -54,9 +54,10 @@ static void add_part(struct form *form, const char *part)
 
 static void add_parameter(struct buf *sql, long param, enum statement_input input)
 {
-    if (param == PARAM_PROVIDER || param == PARAM_RULES ||
-        (param == PARAM_REQUEST && input == INPUT_LIST))
+    if (param == PARAM_PROVIDER || param == PARAM_RULES)
         buf_format(sql, "$%ld", param);
+    else if (param == PARAM_REQUEST && input == INPUT_LIST)
+        buf_text(sql, receive_request_of_element_sql);
     else if (input == INPUT_LIST)
         buf_format(sql, "\"$%ld\"", param);
     else

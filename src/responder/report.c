@@ -73,8 +73,14 @@ static void log_signature(struct log_line *line, const struct delivery *d)
         log_text(line, "hint",
                  facts->other_key == KEY_TEXT ? "it matches with key=text"
                                               : "it matches with key=base64");
+    if (facts->rejected > 0)
+        log_add(line, "rejected", "%d", facts->rejected);
     if (facts->detail[0] != '\0')
-        log_text(line, "token", facts->detail);
+        log_text(line,
+                 d->endpoint != NULL && elements_signature_path(d->endpoint->policy.scheme) != NULL
+                     ? "list"
+                     : "token",
+                 facts->detail);
     if (facts->secret == 0 || d->endpoint == NULL)
         return;
     if (d->endpoint->policy.secrets.count > 0)
@@ -98,7 +104,8 @@ static int log_level_of(const struct delivery *d, int code, unsigned suppressed)
 
     if (code >= 500)
         return LOG_ERR;
-    if (code >= 400 || result->outcome == OUTCOME_PARKED || result->failure[0] != '\0')
+    if (code >= 400 || result->outcome == OUTCOME_PARKED || result->failure[0] != '\0' ||
+        d->signature.rejected > 0 || d->lacks_envelope)
         return LOG_WARNING;
     /* Nothing but this line shows that a later secret matched, that a duplicate has another body,
      * that storing was retried, or that rejections were suppressed. */
@@ -176,14 +183,14 @@ static const struct conf_endpoint *intended_endpoint(const struct delivery *d)
     return d->endpoint != NULL ? d->endpoint : d->meant_for;
 }
 
-static void describe_response(const struct delivery *d, struct response_count *one)
+static void describe_response(const struct delivery *d, enum status status,
+                              struct response_count *one)
 {
     const struct conf_endpoint *endpoint = intended_endpoint(d);
-    enum status status = d->reply->status;
     const char *reason = status_word(status);
 
     memset(one, 0, sizeof(*one)); /* the padding too: the struct may go into a file */
-    one->http = counted_code(d->reply);
+    one->http = status == d->reply->status ? counted_code(d->reply) : status_http(status);
     one->test = d->test;
     one->count = 1;
     one->first = one->last = clock_wall();
@@ -337,7 +344,7 @@ static enum status summarize(const struct delivery *d, const struct conf *conf,
     return request_summarize(&rules, d->request, summary);
 }
 
-static void sample_rejection(const struct delivery *d, const struct conf *conf,
+static void sample_rejection(const struct delivery *d, enum status status, const struct conf *conf,
                              struct record_list *rejections)
 {
     const struct conf_endpoint *endpoint = intended_endpoint(d);
@@ -347,9 +354,9 @@ static void sample_rejection(const struct delivery *d, const struct conf *conf,
     memset(&r, 0, sizeof(r));
     if (summarize(d, conf, endpoint, &r.request) != ST_OK)
         return;
-    r.request.client_hash += (uint32_t)d->reply->status; /* different reasons are not redundant */
+    r.request.client_hash += (uint32_t)status; /* different reasons are not redundant */
     snprintf(r.endpoint, sizeof(r.endpoint), "%s", endpoint != NULL ? endpoint->name : "");
-    snprintf(r.reason, sizeof(r.reason), "%s", status_word(d->reply->status));
+    snprintf(r.reason, sizeof(r.reason), "%s", status_word(status));
     text_clean(r.address, sizeof(r.address), address != NULL ? address : "", sizeof(r.address), 0);
     write_hint(d, &r);
     r.kind = classify_rejection(d);
@@ -361,19 +368,36 @@ static void sample_rejection(const struct delivery *d, const struct conf *conf,
     rejections_add(rejections, &r);
 }
 
+/* The provider got a success, and will not send these elements again. Each counts as a rejection.
+ */
+static void count_rejected_elements(const struct delivery *d, const struct conf *conf,
+                                    struct response_counts *counts)
+{
+    struct response_count elements;
+
+    describe_response(d, ST_SIG_ELEMENT, &elements);
+    text_clean(elements.error, sizeof(elements.error), d->signature.detail, sizeof(elements.error),
+               0);
+    elements.count = d->signature.rejected;
+    response_counts_add(counts, &elements);
+    sample_rejection(d, ST_SIG_ELEMENT, conf, &counts->rejections);
+}
+
 void report_count_response(const struct delivery *d, const struct conf *conf,
                            struct response_counts *counts)
 {
     struct response_count one;
 
-    describe_response(d, &one);
+    describe_response(d, d->reply->status, &one);
     response_counts_add(counts, &one);
     if ((one.http >= 500 || d->meant_for != NULL) && d->verified != NULL && d->challenge == NULL) {
         count_failed_events(d, &one, &counts->failed_events);
         counts->urgent |= d->test;
     }
     if (conf != NULL && status_http(d->reply->status) / 100 == 4)
-        sample_rejection(d, conf, &counts->rejections);
+        sample_rejection(d, d->reply->status, conf, &counts->rejections);
     else if (d->verified != NULL)
         count_duration(d, &counts->durations);
+    if (d->reply->status == ST_OK && d->signature.rejected > 0)
+        count_rejected_elements(d, conf, counts);
 }

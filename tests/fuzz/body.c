@@ -30,7 +30,7 @@ static void check_events(const struct verified *verified)
     struct event whole, element;
     enum status status = event_parse(verified, &whole);
 
-    MUST(status == ST_OK || verified_token(verified) == NULL); /* else it was parsed before */
+    MUST(status == ST_OK || verified_token(verified, 0) == NULL); /* else it was parsed before */
     MUST(status == ST_OK || verified_scheme(verified)->id[1].where == NULL ||
          strncmp(verified_body(verified), "hookonce:", strlen("hookonce:")) == 0);
     MUST(status == ST_OK || status == ST_JSON || status == ST_JSON_DEPTH || status == ST_FORM);

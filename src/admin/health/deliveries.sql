@@ -81,7 +81,7 @@ counted AS (
   -- Successes are not counted by tenant, so a tenant's last success must be read from its receipts.
   -- That is slow, and is done only for the 20 tenants that were rejected last.
   SELECT endpoint FROM counted WHERE strpos(endpoint, '/') > 0 AND last_at > now() - interval '3 days'
-   GROUP BY 1 HAVING sum(answers) >= $1 ORDER BY max(last_at) DESC LIMIT 20
+   GROUP BY 1 HAVING sum(answers) >= $1 OR bool_or(reason = 'element_rejected') ORDER BY max(last_at) DESC LIMIT 20
 ), errors AS (
   SELECT * FROM counted WHERE strpos(endpoint, '/') = 0 OR endpoint IN (TABLE tenants)
 ), affected AS (
@@ -102,8 +102,8 @@ counted AS (
   SELECT endpoint, status = 404 AS misrouted, period, accepted_at, min(first_at) AS first, max(last_at) AS last,
          sum(answers) AS total, count(DISTINCT hour) AS hours,
          sum(answers) FILTER (WHERE reason NOT IN ('signature_missing', 'length_required')) AS signed,
-         (array_agg(concat_ws(': ', reason, last_error) ORDER BY last_at DESC))[1] AS error,
-         (array_agg(reason ORDER BY last_at DESC))[1] AS reason
+         (array_agg(concat_ws(': ', reason, last_error) ORDER BY reason <> 'element_rejected', last_at DESC))[1] AS error,
+         (array_agg(reason ORDER BY reason <> 'element_rejected', last_at DESC))[1] AS reason
     FROM errors JOIN accepted USING (endpoint), unnest('{NULL,1 hour,1 day}'::interval[]) AS period
    WHERE last_at >= coalesce(now() - period, accepted_at, '-infinity')
    GROUP BY 1, 2, 3, 4
@@ -117,6 +117,8 @@ SELECT DISTINCT ON (endpoint, misrouted)
                  WHERE a.endpoint = r.endpoint AND hour >= r.first - interval '1 hour' AND last_at >= r.first
                    AND last_at >= least(accepted_at, now() - interval '1 day')) AS meanwhile
  WHERE CASE
+         -- The rest of its list verified, and the provider got a success, so one element is enough.
+         WHEN reason = 'element_rejected' THEN true
          -- Some deliveries succeed, as when one of two secrets is wrong: the rejections must be a large
          -- share, recent, and spread over the period.
          WHEN period IS NOT NULL

@@ -1,6 +1,7 @@
 #include "sample.h"
 
 #include "conf/preset.h"
+#include "provider/elements.h"
 #include "provider/field.h"
 
 #include <inttypes.h>
@@ -65,7 +66,7 @@ void sample_fill(struct json_object *event, const struct scheme_place *places, c
 enum status sample_add_secret(const struct scheme_signing *signing, struct buf *out)
 {
     const struct scheme *scheme = signing->policy->scheme;
-    const char *path = scheme_path_in_element(scheme);
+    const char *path = scheme->each == NULL ? NULL : elements_signature_path(scheme);
     struct json_object *body = signing->len == 0 ? NULL : json_tokener_parse(signing->body);
     struct json_object *list =
         path == NULL || scheme->each[4] != ':' ? body : field_walk(body, scheme->each + 5);

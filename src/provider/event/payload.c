@@ -186,14 +186,23 @@ static void mask_data(const char *secret, struct payload *p)
         (void)mask_form(secret, escaped, p);
 }
 
-/* Returns whether a secret is worth the full search. A signing key is rarely in a body, so a plain
- * strstr rules out most bodies. Public keys are not secret. */
+static bool is_token(const struct verified *v, const char *secret)
+{
+    for (int n = 0; verified_token(v, n) != NULL; n++) {
+        if (strcmp(verified_token(v, n), secret) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether a secret is worth the full search, after the tokens. A signing key is rarely in a
+ * body, so a plain strstr rules out most bodies. Public keys are not secret. */
 static bool may_occur(const struct verified *v, const char *secret, const struct payload *p)
 {
     const struct scheme *scheme = verified_scheme(v);
 
-    if (verified_token(v) != NULL)
-        return true;
+    if (verified_token(v, 0) != NULL)
+        return !is_token(v, secret);
     return scheme->algorithm == ALGORITHM_HMAC && strlen(secret) >= LONG_SECRET &&
            (scheme_sends_secret(scheme) || p->raw != NULL || strstr(p->text, secret) != NULL);
 }
@@ -205,8 +214,8 @@ static enum status mask_payload(const struct verified *verified,
 {
     const struct secrets *secrets = verified_secrets(verified);
 
-    if (verified_token(verified) != NULL)
-        mask(verified_token(verified), p);
+    for (int n = 0; verified_token(verified, n) != NULL; n++)
+        mask(verified_token(verified, n), p);
     for (int i = 0; i < secrets->count; i++) {
         if (may_occur(verified, secrets->of[i].text, p))
             mask(secrets->of[i].text, p);

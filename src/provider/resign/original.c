@@ -4,6 +4,7 @@
 #include "common/jsontext.h"
 #include "common/text.h"
 #include "header_name.h"
+#include "provider/elements.h"
 #include "provider/event/sensitive.h"
 #include "provider/jwt/jwt_scheme.h"
 #include "provider/payload.h"
@@ -27,14 +28,15 @@ enum {
     HEADERS_MAX = 100,
     PART_MAX = 16384, /* bytes of the headers, and again of the query */
     WITHHELD_MAX = 100,
-    WRAPPER_MAX = 4096,
+    SMALL_ENVELOPE = 4096, /* bytes that are stored with any number of elements */
     HEX_TAIL = 32,
     ELEMENT_MAX = 20, /* a longer unknown element of a signature header may be a signature */
     TEXT_MAX = 1 << 20
 };
 
-#define HEADER "header:"
-#define QUERY  "query:"
+#define HEADER   "header:"
+#define QUERY    "query:"
+#define ENVELOPE "envelope"
 
 /* What happens to a header or a query parameter. */
 enum verdict { KEEP, RENEW, OFF, SENSITIVE, PROXY, REPLACED, SECRET, LIMIT };
@@ -363,6 +365,26 @@ static void record_token(const struct recorder *r)
     buf_wipe(&text);
 }
 
+/* Records which secret verified the request, or each of its elements. */
+static void record_secrets(const struct recorder *r)
+{
+    const struct secrets *secrets = &r->source->policy->secrets;
+    const char *each = r->source->element_secrets, first[] = {(char)r->source->secret, '\0'};
+    int tags[SECRETS_MAX + 1] = {0};
+
+    buf_format(r->out, ",\"secret_tag\":%d", renewal_secret_tag(secrets, r->source->secret - 1));
+    if (each == NULL || !scheme_sends_secret(r->signatures[0]))
+        return;
+    buf_text(r->out, ",\"own_secret\":true");
+    if (each[strspn(each, first)] == '\0')
+        return;
+    for (int n = 0; n < secrets->count; n++)
+        tags[n + 1] = renewal_secret_tag(secrets, n);
+    for (const char *at = each; *at != '\0'; at++)
+        buf_format(r->out, "%s%d", at == each ? ",\"secret_tags\":[" : ",", tags[(int)*at]);
+    buf_text(r->out, "]");
+}
+
 static void record_signatures(struct recorder *r)
 {
     const struct original_source *source = r->source;
@@ -372,8 +394,7 @@ static void record_signatures(struct recorder *r)
     if (source->secret == 0) /* fetched from the provider's API, without a signature */
         return;
     if (source->policy->secrets.count > 0)
-        buf_format(r->out, ",\"secret_tag\":%d",
-                   renewal_secret_tag(source->policy->secrets.of[source->secret - 1].text));
+        record_secrets(r);
     if (r->renews && r->signatures[0]->jwt.on && !scheme_token_is_event(r->signatures[0]))
         record_token(r);
     buf_text(r->out, ",\"signed_in\":{");
@@ -470,12 +491,13 @@ static void record_query(struct recorder *r)
     buf_release(&query);
 }
 
-/* Records the text around a list. It is stored with every element, so a large one is left out. */
-static void record_wrapper(const struct recorder *r, const char *text)
+/* Records the text around a list. Every element stores a copy, so their total is limited. Returns
+ * false if it is withheld. */
+static bool record_envelope(struct recorder *r, const char *text)
 {
     const char *list = jsonpath_find(text, place_of(r->signatures[0]->each, "body:"));
     const char *after = "";
-    size_t before = 0;
+    size_t before = 0, len;
 
     if (list != NULL && (*list == '[' || *list == '{')) {
         before = (size_t)(list - text) + (*list == '[');
@@ -486,19 +508,24 @@ static void record_wrapper(const struct recorder *r, const char *text)
         while (strchr(" \t\r\n", after[-1]) != NULL)
             after--;
     }
-    if (before + strlen(after) > WRAPPER_MAX)
-        return;
+    len = before + strlen(after);
+    if (len > SMALL_ENVELOPE && !elements_envelopes_fit(len, r->source->elements)) {
+        add_member(&r->withheld, ENVELOPE, reasons[LIMIT].word, strlen(reasons[LIMIT].word));
+        return false;
+    }
     add_member(r->out, "before", text, before);
     add_member(r->out, "after", after, strlen(after));
+    return true;
 }
 
-void original_record(const struct original_source *source, struct buf *out)
+bool original_record(const struct original_source *source, struct buf *out)
 {
     struct recorder r = {.source = source,
                          .renews = resign_possible(source->policy),
                          .defaults = request_context_has_defaults(source->selection),
                          .room = PART_MAX,
                          .out = out};
+    bool whole;
 
     renewal_list(source->policy->scheme, source->request, r.signatures);
     r.signature = signature_of(&r, source->policy->scheme);
@@ -508,8 +535,7 @@ void original_record(const struct original_source *source, struct buf *out)
     record_headers(&r);
     record_signatures(&r);
     record_query(&r);
-    if (source->policy->scheme->each != NULL)
-        record_wrapper(&r, source->whole->text);
+    whole = source->policy->scheme->each == NULL || record_envelope(&r, source->whole->text);
     if (r.withheld.len > 0)
         buf_format(out, ",\"withheld\":{%s}", r.withheld.data);
     buf_text(out, "}");
@@ -517,6 +543,7 @@ void original_record(const struct original_source *source, struct buf *out)
         buf_starve(out);
     buf_release(&r.names);
     buf_release(&r.withheld);
+    return whole;
 }
 
 static void write_advice(const char *place, const char *word, char *advice, size_t size)
@@ -526,7 +553,12 @@ static void write_advice(const char *place, const char *word, char *advice, size
 
     while (n < LIMIT && strcmp(reasons[n].word, word) != 0)
         n++;
-    if (reasons[n].can_be_listed)
+    if (strcmp(place, ENVELOPE) == 0)
+        snprintf(advice, size,
+                 "the text around the list, times the number of its elements, exceeds %d MiB; the "
+                 "forward has only the element",
+                 ELEMENTS_ENVELOPES_MAX >> 20);
+    else if (reasons[n].can_be_listed)
         snprintf(advice, size, "%s; to keep it, set context = %s in the endpoint", reasons[n].why,
                  place);
     else if (header != NULL)

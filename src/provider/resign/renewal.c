@@ -203,23 +203,62 @@ bool renewal_allows_list(const struct scheme *variant)
     return standard || (variant->signature_list && variant->separator != '\0');
 }
 
-int renewal_secret_tag(const char *secret)
+static int short_digest(const char *secret)
 {
     return (int)(digest_quick(secret) % TAGS);
 }
 
-void renewal_choose_secret(struct scheme_policy *policy, int tag, int attempt)
+/* Secrets with the same short digest are told apart by their alphabetical order. */
+int renewal_secret_tag(const struct secrets *secrets, int n)
+{
+    const char *own = secrets->of[n].text;
+    int digest = short_digest(own), tag = digest;
+
+    for (int i = 0; i < secrets->count; i++) {
+        if (strcmp(secrets->of[i].text, own) < 0 && short_digest(secrets->of[i].text) == digest)
+            tag += TAGS;
+    }
+    return tag;
+}
+
+/* Returns the position of the secret with a tag, from 0; -1: it is no longer configured. */
+static int find_tagged(const struct secrets *secrets, int tag)
+{
+    int similar = -1;
+
+    for (int n = 0; n < secrets->count; n++) {
+        if (renewal_secret_tag(secrets, n) == tag)
+            return n;
+        if (short_digest(secrets->of[n].text) == tag % TAGS)
+            similar = n;
+    }
+    return similar;
+}
+
+static int recorded_tag(struct json_object *original, size_t element)
+{
+    struct json_object *tags = field_get(original, "secret_tags");
+    struct json_object *tag = json_object_is_type(tags, json_type_array)
+                                  ? json_object_array_get_idx(tags, element)
+                                  : field_get(original, "secret_tag");
+
+    return tag == NULL ? -1 : json_object_get_int(tag);
+}
+
+void renewal_choose_secret(struct scheme_policy *policy, struct json_object *original,
+                           size_t element, int attempt)
 {
     struct secrets *secrets = &policy->secrets;
-    int chosen = 0;
+    int chosen;
+    bool stays;
 
     if (secrets->count < 2)
         return;
-    for (int n = secrets->count - 1; n >= 0; n--) {
-        if (renewal_secret_tag(secrets->of[n].text) == tag)
-            chosen = n;
-    }
-    if (attempt > ATTEMPTS_WITH_OWN_SECRET)
+    chosen = find_tagged(secrets, recorded_tag(original, element));
+    stays = chosen >= 0 && field_get(original, "own_secret") != NULL;
+    if (chosen < 0)
+        chosen = 0;
+    if (attempt > ATTEMPTS_WITH_OWN_SECRET && !stays)
         chosen = (chosen + attempt - ATTEMPTS_WITH_OWN_SECRET) % secrets->count;
     secrets->of[0] = secrets->of[chosen];
     secrets->count = 1;

@@ -3,6 +3,7 @@
 #ifndef HOOKONCE_RENEWAL_H
 #define HOOKONCE_RENEWAL_H
 
+#include "provider/field.h"
 #include "provider/scheme.h"
 
 enum { RENEWAL_MAX = 8 };
@@ -22,13 +23,16 @@ struct scheme_policy renewal_policy(const struct scheme_policy *policy,
 /* Returns whether the provider's verifiers accept a header with several signatures. */
 bool renewal_allows_list(const struct scheme *variant) MUST_CHECK;
 
-/* Returns a number by which a receipt remembers its secret, wherever the configuration lists it
- * later. It has less than 8 bits, so that it cannot confirm a guess of the secret. */
-int renewal_secret_tag(const char *secret) MUST_CHECK;
+/* Returns a number by which a receipt remembers the n-th secret, wherever the configuration lists
+ * it later. It differs from the other secrets', and holds about 8 bits of the secret, so that it
+ * cannot confirm a guess. */
+int renewal_secret_tag(const struct secrets *secrets, int n) MUST_CHECK;
 
 /* Reduces a policy from renewal_policy to the secret for an attempt, counted from 1. That is the
- * secret with the tag (-1: unknown), or else the first. The route may have changed to another one,
- * so from the third attempt on the secrets take turns. */
-void renewal_choose_secret(struct scheme_policy *policy, int tag, int attempt);
+ * secret that the record of original.h (may be NULL) names for an element (0 without a list), or
+ * else the first. The route may have changed to another one, so from the third attempt on the
+ * secrets take turns, unless the element has its own. */
+void renewal_choose_secret(struct scheme_policy *policy, struct json_object *original,
+                           size_t element, int attempt);
 
 #endif

@@ -366,11 +366,9 @@ static void drop_checksums(struct job *job)
 static struct scheme_policy policy_for(const struct job *job, const struct scheme *variant)
 {
     struct scheme_policy own = renewal_policy(job->policy, variant);
-    struct json_object *tag = field_get(job->original, "secret_tag");
 
     if (!renewal_allows_list(variant))
-        renewal_choose_secret(&own, tag == NULL ? -1 : json_object_get_int(tag),
-                              job->target->attempt);
+        renewal_choose_secret(&own, job->original, 0, job->target->attempt);
     return own;
 }
 

@@ -202,6 +202,10 @@ static const struct {
      ANY_TOKEN,
      {"the token does not match", "check that the provider sends this endpoint's secret"}},
 
+    {ST_SIG_ELEMENT,
+     ANY_PROOF,
+     {NULL,
+      "give the endpoint the secret of every subscription, or delete the stale subscription"}},
     {ST_SIG_CLAIM,
      ANY_PROOF,
      {NULL,

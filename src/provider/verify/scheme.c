@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/jsonpath.h"
 #include "provider/certificate.h"
+#include "provider/elements.h"
 #include "provider/event/form_body.h"
 #include "provider/event/place.h"
 #include "provider/jwt/jwt_scheme.h"
@@ -10,6 +11,8 @@
 #include "scheme_content.h"
 #include "signature.h"
 
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -24,8 +27,9 @@ struct verified {
     size_t len;
     const struct scheme_policy *policy;
     int64_t now;
-    struct buf token;  /* the secret as the body spells it; or empty */
-    struct buf claims; /* of a JWT; or empty */
+    struct buf tokens[SECRETS_MAX]; /* the secrets as the body spells them; empty after the last */
+    struct buf claims;              /* of a JWT; or empty */
+    struct elements_kept kept;
 };
 
 /* Compares one HMAC with every signature, in constant time. */
@@ -302,35 +306,130 @@ static enum status check_place(const struct scheme_policy *policy, const struct 
     return status;
 }
 
-/* Where each element of a list carries the secret, as with Microsoft Graph, the first one does not
- * vouch for the others: the provider may batch events that were meant for somebody else. */
-static enum status check_elements(const struct scheme *scheme, const struct secrets *secrets,
-                                  const struct place_body *body)
+/* Keeps a secret as the body spells it, so that it can be masked. Takes over token. */
+static void keep_token(struct verified *found, struct buf *token)
 {
-    const char *path = scheme_path_in_element(scheme);
-    const char *list = path == NULL ? NULL : place_find(body, place_of(scheme->each, "body:"));
-    enum status status = ST_OK;
+    for (struct buf *kept = found->tokens; kept < found->tokens + SECRETS_MAX; kept++) {
+        if (kept->len == 0) {
+            *kept = *token;
+            return;
+        }
+        if (strcmp(kept->data, token->data) == 0)
+            break;
+    }
+    buf_wipe(token);
+}
+
+static enum status keep_body_token(const struct scheme *scheme, const struct place_body *places,
+                                   struct verified *found)
+{
     struct buf token;
-    int position;
 
-    for (const char *element = list != NULL && *list == '[' ? jsonpath_first(list) : NULL;
-         element != NULL && status == ST_OK; element = jsonpath_next(element)) {
-        const char *value = jsonpath_find(element, path);
-
-        if (value == NULL || *value != '"')
-            return ST_SIG_FORGED;
-        buf_init_secret(&token, SIGNATURE_LEN_MAX);
-        jsonpath_string(value, &token);
-        status = buf_status(&token, ST_SIG_FORGED);
-        if (status == ST_OK)
-            status = check_token(scheme, secrets, token.data, &position);
+    buf_init_secret(&token, SIGNATURE_LEN_MAX);
+    if (place_read(scheme->signature, NULL, places, NUMBERS_NONE, &token) != FIELD_OK ||
+        buf_failed(&token)) {
         buf_wipe(&token);
+        return ST_NOMEM; /* it has been read before */
+    }
+    keep_token(found, &token);
+    return ST_OK;
+}
+
+struct element_check {
+    const struct scheme *scheme;
+    struct elements list;
+    struct verified *found;
+};
+
+static enum status check_element_token(void *self, const char *element, struct scheme_facts *facts)
+{
+    const struct element_check *c = self;
+    const char *value = jsonpath_find(element, c->list.path);
+    enum status status;
+    struct buf token;
+
+    if (value == NULL || value[0] != '"' || value[1] == '"')
+        return ST_SIG_MISSING;
+    buf_init_secret(&token, SIGNATURE_LEN_MAX);
+    jsonpath_string(value, &token);
+    status = buf_status(&token, ST_SIG_MALFORMED);
+    if (status == ST_OK)
+        status = check_token(c->scheme, &c->found->policy->secrets, token.data, &facts->secret);
+    if (status == ST_OK)
+        keep_token(c->found, &token);
+    else
+        buf_wipe(&token);
+    return status;
+}
+
+/* Verifies an element as if it had arrived alone in its envelope. */
+static enum status check_element_signature(void *self, const char *element,
+                                           struct scheme_facts *facts)
+{
+    const struct element_check *c = self;
+    const struct verified *v = c->found;
+    enum status status;
+    struct buf alone;
+
+    buf_init(&alone, INT_MAX);
+    elements_wrap(&c->list, element, &alone);
+    status = buf_status(&alone, ST_NOMEM);
+    if (status == ST_OK)
+        status = check_place(v->policy, c->scheme, v->request, &alone,
+                             &(struct place_body){.json = alone.data}, v->now, facts);
+    buf_release(&alone);
+    return status;
+}
+
+/* Makes the elements that verify the body, so that nothing after this sees the others. */
+static enum status check_elements(struct element_check *c, struct scheme_facts *facts)
+{
+    bool by_token = scheme_sends_secret(c->scheme);
+    struct verified *found = c->found;
+    enum status status;
+
+    if (!by_token && !elements_envelopes_fit(c->list.envelope, c->list.count)) {
+        snprintf(facts->detail, sizeof(facts->detail),
+                 "the text around the list, times its %zu elements, exceeds %d MiB", c->list.count,
+                 ELEMENTS_ENVELOPES_MAX >> 20);
+        return ST_TOO_LARGE;
+    }
+    status = elements_verify(&c->list, by_token ? check_element_token : check_element_signature, c,
+                             facts, &found->kept);
+    if (status == ST_OK && facts->rejected > 0) {
+        found->body = found->kept.json.data;
+        found->len = found->kept.json.len;
     }
     return status;
 }
 
+/* Checks the signature or secret of a body, or of each of its elements. */
+static enum status check_body(const struct scheme *scheme, const struct buf *body,
+                              const struct place_body *places, struct scheme_facts *facts,
+                              struct verified *found)
+{
+    struct element_check elements = {.scheme = scheme, .found = found};
+    enum status status;
+
+    if (elements_open(scheme, places->json, &elements.list))
+        return check_elements(&elements, facts);
+    status = check_place(found->policy, scheme, found->request, body, places, found->now, facts);
+    if (status == ST_OK && scheme_sends_secret(scheme) &&
+        place_of(scheme->signature, "body:") != NULL)
+        status = keep_body_token(scheme, places, found);
+    return status;
+}
+
+static void release_found(struct verified *v)
+{
+    for (int i = 0; i < SECRETS_MAX; i++)
+        buf_wipe(&v->tokens[i]);
+    buf_release(&v->claims);
+    elements_kept_release(&v->kept);
+}
+
 /* Verifies the request with one variant of the provider's scheme. Returns ST_SIG_MISSING if the
- * request has no signature of that variant. Fills in the members token and claims of found. */
+ * request has no signature of that variant. Fills in what found owns. */
 static enum status verify_variant(const struct scheme_policy *policy, const struct scheme *scheme,
                                   const struct http_request *request, const struct buf *body,
                                   int64_t now, struct scheme_facts *facts, struct verified *found)
@@ -348,14 +447,7 @@ static enum status verify_variant(const struct scheme_policy *policy, const stru
     else if (status == ST_OK && scheme->jwt.on)
         status = jwt_scheme_verify(&delivery, &opened.body, &found->claims);
     else if (status == ST_OK)
-        status = check_place(policy, scheme, request, body, &opened.body, now, facts);
-    if (status == ST_OK && scheme_sends_secret(scheme))
-        status = check_elements(scheme, &policy->secrets, &opened.body);
-    if (status == ST_OK && scheme_sends_secret(scheme) &&
-        place_of(scheme->signature, "body:") != NULL &&
-        place_read(scheme->signature, request, &opened.body, NUMBERS_NONE, &found->token) ==
-            FIELD_OK)
-        status = buf_status(&found->token, ST_SIG_MALFORMED);
+        status = check_body(scheme, body, &opened.body, facts, found);
     unverified_release(&opened);
     return status;
 }
@@ -372,7 +464,6 @@ enum status scheme_verify(const struct scheme_policy *policy, const struct http_
                              .now = now};
     enum status status = ST_SIG_MISSING, got;
 
-    buf_init_secret(&found.token, SIGNATURE_LEN_MAX);
     *out = NULL;
     *facts = (struct scheme_facts){.secret = 0};
     for (const struct scheme *s = policy->scheme; s != NULL && facts->secret == 0;
@@ -385,8 +476,7 @@ enum status scheme_verify(const struct scheme_policy *policy, const struct http_
     if (status == ST_OK)
         *out = malloc(sizeof(**out));
     if (*out == NULL) {
-        buf_wipe(&found.token);
-        buf_release(&found.claims);
+        release_found(&found);
         return status == ST_OK ? ST_NOMEM : status;
     }
     **out = found;
@@ -464,9 +554,14 @@ const struct secrets *verified_secrets(const struct verified *v)
     return &v->policy->secrets;
 }
 
-const char *verified_token(const struct verified *v)
+const char *verified_token(const struct verified *v, int n)
 {
-    return v->token.data;
+    return n < SECRETS_MAX ? v->tokens[n].data : NULL;
+}
+
+const char *verified_element_secrets(const struct verified *v)
+{
+    return v->kept.secrets.data;
 }
 
 const char *verified_claims(const struct verified *v)
@@ -486,7 +581,6 @@ void verified_free(struct verified *v)
 {
     if (v == NULL)
         return;
-    buf_wipe(&v->token);
-    buf_release(&v->claims);
+    release_found(v);
     free(v);
 }

@@ -550,14 +550,6 @@ bool scheme_reads_body(const struct scheme *scheme)
            place_of(scheme->timestamp, "body:") != NULL || scheme_signs(scheme, "{body:");
 }
 
-const char *scheme_path_in_element(const struct scheme *scheme)
-{
-    const char *rest = scheme->each == NULL ? NULL : place_of(scheme->signature, scheme->each);
-
-    return rest == NULL || *rest == '\0' || strchr(".:", *rest) == NULL ? NULL
-                                                                        : place_of(rest + 1, "0.");
-}
-
 bool scheme_sends_secret(const struct scheme *scheme)
 {
     return strcmp(scheme->signed_text, SIGNED_NONE) == 0;

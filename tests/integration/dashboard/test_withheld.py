@@ -11,3 +11,10 @@ class Withheld(ActionCase):
         text = " ".join(self.do(deed="payload", id="evt_1").texts)
         self.assertRegex(text, "(?s)Withheld from forwards.*query:<b>-key.*context = query:<b>-key")
         self.assertNotIn("private", text)
+
+    @hook.slow
+    def test_envelope(self):
+        self.configure("forward = crm")
+        self.assertAnswer(self.cgi(hook.paid("evt_1")), 200)
+        self.db.sql("""UPDATE webhook_inbox SET request = jsonb_set(request, '{original,withheld}', '{"envelope": "limit"}')""")
+        self.assertRegex(" ".join(self.do(deed="payload", id="evt_1").texts), "(?s)Withheld from forwards.*envelope.*exceeds 16 MiB")

@@ -59,14 +59,6 @@ class SelfHosted(Case):
         self.assertEqual(self.words(firing, firing), ["ignored", "duplicate"])
         self.assertEqual(self.db.count("webhook_reviews"), 0)
 
-    def test_graph_checks_every_element(self):
-        self.use("microsoft-graph", "secret = another one\n")
-        for other in {**DRIVE, "clientState": "wrong"}, {**DRIVE, "clientState": None}, {**DRIVE, "clientState": ""}, 7:
-            self.assertAnswer(self.notify(MAIL, other), 400, "signature_mismatch")
-        self.assertEqual(self.db.count("webhook_inbox"), 0)
-        self.assertAnswer(self.notify(MAIL, {**DRIVE, "clientState": "another one"}), 200, "ignored")
-        self.assertEqual(self.db.sql("SELECT payload ->> 'clientState' FROM webhook_inbox"), [("********",)] * 2)
-
     @hook.slow
     def test_graph_keys_handshake_and_forwards(self):
         self.use("microsoft-graph", "forward = %s/app\n" % self.app.url)
