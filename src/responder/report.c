@@ -75,12 +75,11 @@ static void log_signature(struct log_line *line, const struct delivery *d)
                                               : "it matches with key=base64");
     if (facts->rejected > 0)
         log_add(line, "rejected", "%d", facts->rejected);
-    if (facts->detail[0] != '\0')
-        log_text(line,
-                 d->endpoint != NULL && elements_signature_path(d->endpoint->policy.scheme) != NULL
-                     ? "list"
-                     : "token",
-                 facts->detail);
+    if (facts->detail[0] != '\0' && d->endpoint != NULL &&
+        elements_signature_path(d->endpoint->policy.scheme) != NULL)
+        log_text(line, "list", facts->detail);
+    else if (facts->detail[0] != '\0')
+        log_text(line, "token", facts->detail);
     if (facts->secret == 0 || d->endpoint == NULL)
         return;
     if (d->endpoint->policy.secrets.count > 0)
