@@ -60,6 +60,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     scheme.signed_text = SIGNED_NONE;
     scheme.encoding = ENCODE_TEXT;
     scheme.signature = data[0] & 1 ? "body:token" : "header:X-Token";
+    if (data[0] & 8) /* each element has the secret */
+        scheme.signature = "body:a.0.token";
     scheme.each = data[0] & 2 ? "body:a" : NULL;
     scheme.id[0].where = "body:id";
     scheme.type[0].where = "body:type";
