@@ -169,6 +169,8 @@ void findings_release(struct findings *list);
 const char *severity_name(enum severity severity);
 /* Returns what people are told that the finding is about: for forwards, never the outbox. */
 const char *finding_name(const struct finding *finding);
+/* Writes the forward that a finding is about, as NAME or NAME/TENANT. Returns out; NULL if none. */
+const char *finding_forward(const struct finding *finding, char out[CONF_ENDPOINT_MAX + 1]);
 /* Writes "billing: 3 failed (detail)", safe for a terminal. Returns out. */
 const char *finding_summary(const struct finding *finding, char out[FINDING_LINE_MAX]);
 /* The same for the line of status --check, whose words monitoring systems match. */

@@ -11,13 +11,16 @@ struct forward_status {
     const char *name;                       /* of the sink; NULL if that is the endpoint's */
     char destination[SINK_DESTINATION_MAX]; /* a URL without its secrets, or a description */
     char confirmation[SDK_REPORT_MAX + 96]; /* whether the application confirms, as a phrase */
-    struct sink_backlog backlog;            /* of all tenants */
+    struct sink_backlog backlog;            /* of all tenants, or of that of health_select */
     enum sink_state state;
 };
 
 /* Describes the n-th forward of an endpoint, which may be NULL. Returns false after the last. */
 bool forward_status_at(const struct health *h, const struct conf_endpoint *endpoint, int n,
                        struct forward_status *out) MUST_CHECK;
+
+/* Returns the state of a sink, which for the tenant of health_select may be a hold of its own. */
+enum sink_state forward_state(const struct health *h, const char *sink);
 
 /* Writes the destination alone. */
 void forward_destination(const struct conf_sink *sink, char out[SINK_DESTINATION_MAX]);

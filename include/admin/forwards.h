@@ -16,7 +16,7 @@
 
 /* A format for the number of forwards that :message_superseded (messages.sql) leaves out. */
 #define FORWARDS_SUPERSEDED_NOTE                                                                   \
-    "%" PRId64 " excluded: superseded by a newer event, for a sink with latest = on"
+    "%" PRId64 " excluded: superseded by a newer event, for a forward with latest = on"
 
 #define FORWARDS_LATEST_MAX (CONF_SINKS_MAX * (CONF_ENDPOINT_MAX + 1) + 1)
 /* Writes and returns the parameter of :message_superseded: the sinks that have latest = on,

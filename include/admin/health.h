@@ -76,6 +76,7 @@ struct queue_stats {
 struct health {
     const struct conf *conf; /* NULL: all endpoints that the database knows, and no sinks */
     struct thresholds thresholds;
+    const char *tenant;  /* see health_select; NULL: none */
     enum status failure; /* unless ST_OK, only the findings and the local spool are valid */
     bool slow;           /* the failure is that the check ran out of time, after it had connected */
     struct findings findings;
@@ -115,6 +116,10 @@ struct health {
 
 /* Sets the default thresholds. health_release must follow. */
 void health_init(struct health *health);
+/* Says that only the findings about an endpoint will be read; NULL: all. For SECTION/TENANT,
+ * forwards are then counted for that tenant alone, instead of for the section. Precedes
+ * health_load. */
+void health_select(struct health *health, const char *endpoint);
 /* Loads the figures and the findings. A failure is also recorded, as by health_fail; after
  * ST_DB_SCHEMA_OLD the schema versions are valid too. Leaves the schema gate on (db.h). conf may be
  * NULL; load it with CONF_NO_SECRETS, so that every caller gets the same verdict. */

@@ -27,11 +27,10 @@ struct message_filter {
     /* Only this sink's messages, each in its state for this sink; an action leaves the other sinks
      * alone. SINK/TENANT takes only that tenant's. */
     const char *sink;
+    bool only_forwards;
     const struct conf *conf; /* says what each sink takes, and which have latest = on */
 };
 
-/* Returns the section of the filter's sink; NULL if it names none, or one that conf lacks. */
-const struct conf_sink *messages_sink(const struct message_filter *filter);
 /* Returns whether a retry with this filter is a resend, that is, takes finished messages. */
 bool messages_resends(const struct message_filter *filter);
 

@@ -24,8 +24,9 @@ struct sink_backlog {
     int64_t oldest_seconds; /* of the oldest message that is neither dead-lettered nor blocked */
 };
 /* Totals the queue in one pass, and fills in one entry for each configured sink; conf may be NULL.
+ * tenant: SECTION/TENANT, to count only its forwards; or NULL.
  * Needs an open transaction, whose later statements can use the parts of admin/backlog.sql. */
-enum status sinks_measure(struct db *db, const struct conf *conf,
+enum status sinks_measure(struct db *db, const struct conf *conf, const char *tenant,
                           struct sink_backlog *sinks) MUST_CHECK;
 /* The same in a transaction of its own. */
 enum status sinks_backlog(struct db *db, const struct conf *conf,

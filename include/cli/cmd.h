@@ -70,8 +70,8 @@ struct cmd {
     const char *text;                 /* further help, may be NULL */
     const struct cmd_option *options; /* ends with a row without a name; NULL: none */
     /* Ends with NULL; may be NULL. Each is a complete row, named "review resolve", whose arguments
-     * begin after the verb. Without a verb this row runs, and must change nothing. An option that
-     * only another verb has is accepted with a warning. */
+     * begin after the verb. Without a verb this row runs, and must change nothing unasked. An
+     * option that only another verb has is accepted with a warning. */
     const struct cmd *const *subcommands;
     unsigned needs;
     int seconds; /* for all work in the database */

@@ -29,7 +29,7 @@ WITH stored AS MATERIALIZED (
   SELECT endpoint, event_id, row_number() OVER (PARTITION BY endpoint ORDER BY arrived_at, received_at, event_id) - 1 AS n
     FROM matching WHERE NOT forwarded AND NOT superseded
 ), elsewhere AS (
-  SELECT format('%s already %s sink %s', count(*), CASE WHEN confirmed THEN 'confirmed by' ELSE 'delivered to' END, sink) AS line
+  SELECT format('%s already %s %s', count(*), CASE WHEN confirmed THEN 'confirmed by' ELSE 'delivered to' END, sink) AS line
     FROM missing, LATERAL (
          SELECT sink, confirmed_at IS NOT NULL AS confirmed FROM outbox
           WHERE (source_provider, source_endpoint, source_event_id) = ($1, endpoint, event_id) AND sink = ANY (delivered_to)

@@ -151,7 +151,7 @@ outbox
 -- that sink. $12: the pairs of aggregate type and event type that the sink takes, or null if it is not configured.
 -- A message that was published before the sink existed counts as published, so that a replay can fill a new sink.
 WITH messages AS NOT MATERIALIZED (
-  SELECT id, idempotency_key, aggregate_type, aggregate_id, event_type, created_at, delivered_to,
+  SELECT id, idempotency_key, aggregate_type, aggregate_id, event_type, created_at, delivered_to, o.sink,
          source_provider, source_endpoint, source_event_id, :message_key AS key,
          :message_redacted AS redacted, true AS maybe_unsent,
          published_at, coalesce(d.attempts, 0) AS attempts, CASE WHEN outcome IS NULL THEN d.last_error END AS last_error,

@@ -32,17 +32,6 @@ static const struct action {
                        .change = queue_skip},
 };
 
-const struct conf_sink *messages_sink(const struct message_filter *filter)
-{
-    const struct conf *conf = filter->conf;
-
-    for (int i = 0; conf != NULL && filter->sink != NULL && i < conf->sink_count; i++) {
-        if (tenant_same_section(conf->sinks[i].name, filter->sink))
-            return &conf->sinks[i];
-    }
-    return NULL;
-}
-
 bool messages_resends(const struct message_filter *filter)
 {
     return filter->states != NULL &&
@@ -78,7 +67,7 @@ static enum status find_kinds(struct db *db, const struct message_filter *filter
                               const struct sql_part *parts, const struct db_params *params,
                               struct buf *kinds)
 {
-    const struct conf_sink *sink = messages_sink(filter);
+    const struct conf_sink *sink = conf_sink(filter->conf, filter->sink);
     struct db_rows *rows = NULL;
     struct buf sql;
     enum status status;
@@ -161,6 +150,7 @@ static enum status query_init(struct query *query, struct db *db,
     db_text(params, forwards_latest_sinks(filter->conf, query->latest));
     db_text(params, filter->sink != NULL ? tenant_of(filter->sink) : NULL);
     db_bool(params, action == &actions[MESSAGES_RETRY] && messages_resends(filter));
+    db_bool(params, filter->only_forwards);
     return status;
 }
 

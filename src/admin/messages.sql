@@ -4,7 +4,7 @@
 -- name: messages_filter
 -- A part: the condition on the relation "messages" for a struct message_filter.
 --   $1 ids   $2 type   $3 states   $4 minimum age in seconds   $5 the states to use if $3 is null   $6 cause   $10 period
---   $14 tenant   $15 this is a resend
+--   $14 tenant   $15 this is a resend   $16 only forwards
 -- The statements also use $7 limit, $8 offset, $9 the keys of a selection, $11 sink, $12 its kinds, and $13.
 -- A resend takes each message that was unfinished at some time in the period. One that was never for the sink has no
 -- such time, and goes by its creation.
@@ -21,6 +21,7 @@
       OR $15 AND created_at < lower($10::tstzrange) AND (published_at IS NULL OR $11 IS NULL OR $11 = ANY (delivered_to))
              AND (published_at IS NULL OR published_at >= lower($10::tstzrange) AND isfinite(published_at)))
  AND ($14 IS NULL OR split_part(source_endpoint, '/', 2) = $14)
+ AND (NOT $16 OR sink IS NOT NULL)
  AND ($6 IS NULL OR published_at IS NULL AND :message_cause_filter))
 
 -- name: message_superseded

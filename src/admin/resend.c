@@ -68,7 +68,7 @@ static enum status describe_skipped(struct db *db, const struct message_filter *
 static enum status describe_deleted(struct db *db, const struct message_filter *filter,
                                     struct resend_notes *notes)
 {
-    const struct conf_sink *sink = messages_sink(filter);
+    const struct conf_sink *sink = conf_sink(filter->conf, filter->sink);
     struct db_params params = {0};
     int64_t beyond = 0;
     enum status status;
@@ -115,7 +115,7 @@ static enum status describe_marks(struct db *db, const struct message_filter *fi
 
 enum status resend_is_paused(struct db *db, const struct message_filter *filter, bool *paused)
 {
-    const struct conf_sink *sink = messages_sink(filter);
+    const struct conf_sink *sink = conf_sink(filter->conf, filter->sink);
     struct sink_holds holds = {0};
     enum status status = sink != NULL ? sink_holds_load(db, &holds) : ST_OK;
 
@@ -129,7 +129,7 @@ enum status resend_is_paused(struct db *db, const struct message_filter *filter,
 static enum status describe_order(struct db *db, const struct message_filter *filter,
                                   struct resend_notes *notes)
 {
-    const struct conf_sink *sink = messages_sink(filter);
+    const struct conf_sink *sink = conf_sink(filter->conf, filter->sink);
     bool paused;
     enum status status;
 
@@ -138,8 +138,8 @@ static enum status describe_order(struct db *db, const struct message_filter *fi
     status = resend_is_paused(db, filter, &paused);
     if (status == ST_OK && !paused)
         add(notes, true,
-            "sink %s is ordered and not paused: a newer message may already have been sent ahead of these",
-            filter->sink);
+            "%s %s is ordered and not paused: a newer %s may already have been sent ahead of these",
+            conf_sink_noun(sink), filter->sink, sink->forwarded != NULL ? "event" : "message");
     return status;
 }
 

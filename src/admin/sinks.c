@@ -70,8 +70,9 @@ static void sum_up(const struct conf_sink *sink, const struct db_rows *rows,
 
 static const char reads_outbox_sql[] = "SELECT has_table_privilege('outbox', 'SELECT')::integer";
 
-static enum status measure_backlog(struct db *db)
+static enum status measure_backlog(struct db *db, const char *tenant)
 {
+    struct db_params params = {0};
     int64_t reads_outbox = 0;
     enum status status = db_count(db, reads_outbox_sql, NULL, &reads_outbox);
     const struct sql_part parts[] = {
@@ -83,15 +84,17 @@ static enum status measure_backlog(struct db *db)
         return status;
     buf_init(&sql, SQL_TEXT_MAX);
     sql_expand(&sql, backlog_measure_sql, parts);
-    status = buf_failed(&sql) ? ST_NOMEM : sql_execute(db, sql.data, NULL);
+    db_text(&params, tenant);
+    status = buf_failed(&sql) ? ST_NOMEM : sql_execute(db, sql.data, &params);
     buf_release(&sql);
     return status;
 }
 
-enum status sinks_measure(struct db *db, const struct conf *conf, struct sink_backlog *sinks)
+enum status sinks_measure(struct db *db, const struct conf *conf, const char *tenant,
+                          struct sink_backlog *sinks)
 {
     struct db_rows *rows = NULL;
-    enum status status = measure_backlog(db);
+    enum status status = measure_backlog(db, tenant);
 
     if (status != ST_OK || conf == NULL || conf->sink_count == 0)
         return status;
@@ -106,7 +109,7 @@ enum status sinks_backlog(struct db *db, const struct conf *conf, struct sink_ba
 {
     enum status status = view_begin_totals(db);
 
-    return db_end(db, status == ST_OK ? sinks_measure(db, conf, sinks) : status);
+    return db_end(db, status == ST_OK ? sinks_measure(db, conf, NULL, sinks) : status);
 }
 
 enum status sinks_libraries(struct db *db, struct db_rows **rows)

@@ -101,6 +101,7 @@ const char *view_label(const char *stored)
         {CODE_SKIPPED, "skipped", false},
         {CODE_REQUEUED, "requeued", false},
         {SINK_RESUME_HINT, ADVICE(SINK_RESUME_HINT, ""), true},
+        {FORWARD_RESUME_HINT, ADVICE(FORWARD_RESUME_HINT, ""), true},
         {PARK_WANTS_OBJECT,
          ADVICE("the handler needs the full object: run hookonce reconcile",
                 "the handler needs the full object"),

@@ -236,7 +236,7 @@ static void fill_table(const struct cmd_option *const *options, const char *word
     for (int i = 0; i < CMD_ALL; i++) {
         const struct cmd_option *o = options[i];
 
-        if (o == NULL || (o->exact && !is_long_option(word, o->name)))
+        if (o == NULL || (o->exact && !is_long_option(word, long_name(o, word))))
             continue;
         table->longs[count++] = (struct option){long_name(o, word), o->arg != NULL, NULL, LONG + i};
         if (o->letter != '\0')
@@ -364,6 +364,34 @@ static enum status reject_argument(const struct cmd *cmd, const char *word)
     return ST_USAGE;
 }
 
+static const char *line_value(const struct line *line, const char *name)
+{
+    int place = find_option(line->options, name);
+
+    return place >= 0 ? line->values[place] : NULL;
+}
+
+/* "forward NAME --since TIME" stays a backfill if a forward has the name of a subcommand. */
+static bool is_backfill(const struct command *c, const struct line *line)
+{
+    static const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
+    const char *path = line_value(line, "config");
+    char found[CONF_PATH_MAX], error[CONF_ERROR_MAX];
+    struct conf *conf = NULL;
+    bool named;
+
+    if (strcmp(c->cmd->name, "forward") != 0 || c->count != 1 ||
+        line_value(line, "since") == NULL || line_value(line, "forward") != NULL ||
+        cmd_find_verb(c->cmd, c->args[0]) == c->cmd)
+        return false;
+    if (path == NULL)
+        conf_find(&lookup, found);
+    named = conf_load(path != NULL ? path : found, &lookup, &conf, error) == ST_OK &&
+            conf_sink(conf, c->args[0]) != NULL;
+    conf_free(conf);
+    return named;
+}
+
 enum status cmd_parse(const struct cmd *cmd, int argc, char **argv, struct command *c)
 {
     struct line line = {0};
@@ -374,7 +402,7 @@ enum status cmd_parse(const struct cmd *cmd, int argc, char **argv, struct comma
         return status;
     if ((cmd->needs & CMD_DB) != 0)
         trim_args(c->args, c->count);
-    if (c->count > 0)
+    if (c->count > 0 && !is_backfill(c, &line))
         c->cmd = cmd_find_verb(cmd, c->args[0]);
     c->aliased = names_is_alias(c->cmd, c->cmd != cmd ? c->args[0] : argv[0]);
     if (c->cmd != cmd) {

@@ -1,11 +1,10 @@
 #include "cli/health_report.h"
-#include "outbox.h"
 
 #include <string.h>
 
 enum { ENDPOINT };
 static const struct cmd_option options[] = {
-    [ENDPOINT] = {"endpoint", "NAME", "only this endpoint and its forwards; or outbox"},
+    [ENDPOINT] = {"endpoint", "NAME", "only this endpoint and its forwards"},
     {0},
 };
 
@@ -14,7 +13,7 @@ static bool is_unknown(const struct conf *conf, const char *name)
 {
     if (conf == NULL || name == NULL || strcmp(name, "outbox") == 0)
         return false;
-    return conf_endpoint(conf, name) == NULL && outbox_sink_find(conf, name) == NULL;
+    return conf_endpoint(conf, name) == NULL && conf_sink(conf, name) == NULL;
 }
 
 static enum status print_causes(struct command *c, const struct health *health)
@@ -44,6 +43,7 @@ static enum status run_causes(const struct cmd *cmd, int argc, char **argv)
     if (status != ST_OK || c.helped)
         return status;
     health_init(&health);
+    health_select(&health, c.value[ENDPOINT]);
     return health_report(&c, &health, cmd->seconds, print_causes);
 }
 

@@ -1,7 +1,8 @@
-/* hookonce forward: backfills a sink with stored events. */
+/* hookonce forward NAME: backfills a forward with stored events. */
 #include "admin/backfill.h"
 #include "change_events.h"
-#include "outbox.h"
+#include "conf/tenant.h"
+#include "forward_verbs.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,7 +17,9 @@ static const struct cmd_option options[] = {
 static enum status forward_check(struct command *c)
 {
     if (c->count != 1)
-        return cmd_fail(ST_USAGE, "forward needs one sink: see hookonce forward --help");
+        return cmd_fail(
+            ST_USAGE,
+            "forward needs one name, or a subcommand such as list: see hookonce forward --help");
     if (c->since == 0)
         return cmd_fail(ST_USAGE, "forward needs --since TIME, such as --since 2h");
     if (c->value[SKIP] != NULL && (c->value[REASON] == NULL || c->value[REASON][0] == '\0'))
@@ -27,8 +30,9 @@ static enum status forward_check(struct command *c)
 
 static enum status check_sink(const struct command *c, const struct conf_sink *sink)
 {
-    if (sink == NULL)
-        return cmd_fail(ST_REFUSED, "sink %s is not configured: see hookonce config", c->args[0]);
+    if (sink == NULL || tenant_of(c->args[0]) != NULL)
+        return cmd_fail(ST_REFUSED, "forward %s is not configured: see hookonce config",
+                        c->args[0]);
     if (sink->wrong != NULL)
         return cmd_fail(ST_CONF, "%s", sink->wrong);
     if (sink->forwarded == NULL)
@@ -49,7 +53,7 @@ static enum status confirm_and_apply(struct command *c, struct backfill *backfil
 {
     enum status status;
 
-    print_excluded(backfill->existing, "already forwarded to this sink");
+    print_excluded(backfill->existing, "already forwarded");
     print_excluded(backfill->purged, "purged or erased");
     print_excluded(backfill->superseded, "superseded by a newer event");
     if (backfill->missing == 0) {
@@ -74,7 +78,7 @@ static enum status confirm_and_apply(struct command *c, struct backfill *backfil
 
 static enum status forward(struct command *c)
 {
-    struct backfill backfill = {.sink = outbox_sink_find(c->conf, c->args[0]),
+    struct backfill backfill = {.sink = conf_sink(c->conf, c->args[0]),
                                 .period = c->period,
                                 .skips = c->value[SKIP] != NULL};
     enum status status = check_sink(c, backfill.sink);
@@ -91,12 +95,13 @@ static enum status forward(struct command *c)
 
 const struct cmd cmd_forward = {
     .name = "forward",
-    .args = "SINK",
-    .summary = "forward stored events that a sink has missed",
-    .text = "Queues the events since --since that match the sink's filters and were never\n"
-            "forwarded to it, oldest first. Asks for confirmation. Safe to interrupt and\n"
-            "rerun. With forward = URL, the sink has the name of its endpoint.",
+    .args = "NAME",
+    .summary = "backfill, list, retry, skip, pause or resume forwards",
+    .text = "With a NAME, queues the stored events since --since that match that forward's\n"
+            "filters and were never sent to it, oldest first. Asks for confirmation. Safe to\n"
+            "interrupt and rerun. forward = URL has the name of its endpoint.",
     .options = options,
+    .subcommands = forward_verbs,
     .needs = CMD_CONF | CMD_URL | CMD_DB | CMD_YES | CMD_DRY | CMD_PERIOD,
     .seconds = 3600,
     .check = forward_check,

@@ -16,29 +16,32 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { TYPE, STATE, OLDER, SINK, CAUSE, NOTE, LIMIT, PAGE };
 enum { PAGE_ROWS = 50 }; /* with --page alone, as in the list */
 
-/* clang-format off */
 #define FILTER_OPTIONS(states)                                                                     \
-    [TYPE] = {"type", "TYPE", "only this event type; may contain *: 'Invoice*'"},                  \
-    [STATE] = {"state", "STATE", "only these states (default: " states ")", CMD_WORD,                       \
-               .words = MESSAGE_STATES},                                                           \
-    [OLDER] = {"older", "TIME", "only messages older than this: 90m, 24h, 30d", CMD_SECONDS},      \
-    [SINK] = {"sink", "NAME", "only deliveries to this sink, or to SINK/TENANT"},                                     \
-    [CAUSE] = {"cause", "CAUSE", CAUSE_HELP}
-#define ACTION_OPTIONS                                                                             \
-    [NOTE] = {"note", "TEXT", "the reason, for the audit log"},                                    \
-    [LIMIT] = {"limit", "N", "only the N oldest messages (default: all)", CMD_NUMBER, .low = 1,             \
-               .high = INT_MAX, .letter = 'n'},                                                    \
-    [PAGE] = {"page", "N", "only this page of --limit messages", CMD_NUMBER, .low = 1,             \
-              .high = INT_MAX}
-/* clang-format on */
+    OUTBOX_FILTER_OPTIONS("messages", states, "sink",                                              \
+                          "only deliveries to this sink, or to SINK/TENANT", false)
 
 static const struct cmd_option list_options[] = {FILTER_OPTIONS("all unsent"), {0}};
 static const struct cmd_option retry_options[] = {
-    FILTER_OPTIONS("retrying, dead-lettered"), ACTION_OPTIONS, {0}};
-static const struct cmd_option skip_options[] = {FILTER_OPTIONS("all unsent"), ACTION_OPTIONS, {0}};
+    FILTER_OPTIONS("retrying, dead-lettered"), OUTBOX_ACTION_OPTIONS("messages"), {0}};
+static const struct cmd_option skip_options[] = {
+    FILTER_OPTIONS("all unsent"), OUTBOX_ACTION_OPTIONS("messages"), {0}};
+
+struct terms {
+    const char *command;
+    const char *sink, *item; /* what is paused, and what is retried */
+    const char *waiting;     /* what waits for a paused sink */
+    bool only_forwards;
+};
+
+static const struct terms *terms_of(const struct command *c)
+{
+    static const struct terms outbox = {"outbox", "sink", "message", "messages", false};
+    static const struct terms forwards = {"forward", "forward", "forward", "events", true};
+
+    return strncmp(c->cmd->name, outbox.command, strlen(outbox.command)) == 0 ? &outbox : &forwards;
+}
 
 static const struct {
     const char *eligible, *missing, *fate, *done;
@@ -48,40 +51,40 @@ static const struct {
     [MESSAGES_SKIP] = {"is unsent", "nothing to skip for", "never be sent", "skipped"},
 };
 
-const struct conf_sink *outbox_sink_find(const struct conf *conf, const char *sink)
-{
-    if (conf == NULL || sink == NULL)
-        return NULL;
-    for (int i = 0; i < conf->sink_count; i++) {
-        if (strcmp(conf->sinks[i].name, sink) == 0)
-            return &conf->sinks[i];
-    }
-    return NULL;
-}
-
-/* Returns whether the configuration has the sink of a name that may be SINK/TENANT. */
-static bool is_configured(const struct conf *conf, const char *sink)
-{
-    return messages_sink(&(struct message_filter){.conf = conf, .sink = sink}) != NULL;
-}
-
 /* Warns if the configuration has no such sink. That is no error, because another host may define
- * it. Either argument may be NULL. */
-static void warn_unknown_sink(const struct conf *conf, const char *sink)
+ * it. sink may be NULL. */
+static void warn_unknown_sink(const struct command *c, const char *sink)
 {
-    if (conf != NULL && sink != NULL && !is_configured(conf, sink))
-        (void)cmd_fail(ST_OK, "%s has no sink %.*s: check the name, unless another host defines it",
-                       conf->source, (int)strcspn(sink, "/"), sink);
+    if (c->conf != NULL && sink != NULL && conf_sink(c->conf, sink) == NULL)
+        (void)cmd_fail(ST_OK, "%s has no %s %.*s: check the name, unless another host defines it",
+                       c->conf->source, terms_of(c)->sink, (int)strcspn(sink, "/"), sink);
+}
+
+/* Keeps hookonce forward from pausing or resuming what is not a forward. */
+static enum status check_forward(const struct command *c, const char *name)
+{
+    const struct conf_sink *sink = conf_sink(c->conf, name);
+    const struct conf_endpoint *e = c->conf != NULL ? conf_endpoint(c->conf, name) : NULL;
+
+    if (!terms_of(c)->only_forwards)
+        return ST_OK;
+    if (sink != NULL && sink->forwarded == NULL)
+        return cmd_fail(ST_USAGE, "no endpoint forwards to %s: use hookonce outbox", name);
+    if (sink == NULL && e != NULL && e->wrong == NULL && e->forwards.count > 0)
+        return cmd_fail(ST_USAGE, "%s is an endpoint: name one of its forwards, such as %s", name,
+                        e->forwards.sinks[0]->name);
+    return ST_OK;
 }
 
 static struct message_filter read_filter(const struct command *c, int64_t limit, int64_t offset)
 {
-    return (struct message_filter){.type = c->value[TYPE],
-                                   .states = c->value[STATE],
-                                   .cause = c->value[CAUSE],
-                                   .older = c->number[OLDER],
+    return (struct message_filter){.type = c->value[OUTBOX_TYPE],
+                                   .states = c->value[OUTBOX_STATE],
+                                   .cause = c->value[OUTBOX_CAUSE],
+                                   .older = c->number[OUTBOX_OLDER],
                                    .period = c->period,
-                                   .sink = c->value[SINK],
+                                   .sink = c->value[OUTBOX_SINK],
+                                   .only_forwards = terms_of(c)->only_forwards,
                                    .conf = c->conf,
                                    .limit = limit,
                                    .offset = offset};
@@ -89,19 +92,22 @@ static struct message_filter read_filter(const struct command *c, int64_t limit,
 
 static struct message_filter read_action_filter(const struct command *c)
 {
-    int64_t rows = c->value[LIMIT] != NULL ? c->number[LIMIT] : PAGE_ROWS;
+    int64_t rows = c->value[OUTBOX_LIMIT] != NULL ? c->number[OUTBOX_LIMIT] : PAGE_ROWS;
 
-    return c->value[PAGE] == NULL ? read_filter(c, c->number[LIMIT], 0)
-                                  : read_filter(c, rows, rows * (c->number[PAGE] - 1));
+    return c->value[OUTBOX_PAGE] == NULL
+               ? read_filter(c, c->number[OUTBOX_LIMIT], 0)
+               : read_filter(c, rows, rows * (c->number[OUTBOX_PAGE] - 1));
 }
 
 static enum status report_none(const struct command *c, const char *eligible)
 {
+    const char *item = terms_of(c)->item;
+
     if (c->count == 1 && !c->piped)
-        return cmd_fail(ST_REFUSED, "there is no message %s that %s", c->args[0], eligible);
+        return cmd_fail(ST_REFUSED, "there is no %s %s that %s", item, c->args[0], eligible);
     if (c->count > 0)
-        return cmd_fail(ST_REFUSED, "there is no such message that %s", eligible);
-    puts("no matching messages");
+        return cmd_fail(ST_REFUSED, "there is no such %s that %s", item, eligible);
+    printf("no matching %ss\n", item);
     return ST_OK;
 }
 
@@ -116,32 +122,37 @@ static enum status print_notes(struct db *db, const struct message_filter *filte
     return status;
 }
 
-static void warn_still_paused(struct db *db, const struct message_filter *filter)
+static void warn_still_paused(const struct command *c, const struct message_filter *filter)
 {
+    const struct terms *t = terms_of(c);
     bool paused;
 
-    if (resend_is_paused(db, filter, &paused) == ST_OK && paused)
-        (void)cmd_fail(ST_OK,
-                       ADVICE("sink %s is paused: its messages wait for hookonce outbox resume",
-                              "sink %s is paused: its messages wait until you resume it"),
-                       filter->sink);
+    if (resend_is_paused(c->db, filter, &paused) != ST_OK || !paused)
+        return;
+    if (audience_get() == AUDIENCE_BROWSER)
+        (void)cmd_fail(ST_OK, "%s %s is paused: its %s wait until you resume it", t->sink,
+                       filter->sink, t->waiting);
+    else
+        (void)cmd_fail(ST_OK, "%s %s is paused: its %s wait for hookonce %s resume", t->sink,
+                       filter->sink, t->waiting, t->command);
 }
 
 static enum status confirm_and_change(struct command *c, enum message_action action,
                                       const struct message_filter *filter,
                                       const struct selection *selection)
 {
-    bool by_state = action == MESSAGES_SKIP ? c->value[STATE] != NULL : filter->states != NULL;
+    bool by_state =
+        action == MESSAGES_SKIP ? c->value[OUTBOX_STATE] != NULL : filter->states != NULL;
     int64_t changed;
     enum status status;
 
     if (selection->count == 0)
         return report_none(c, by_state ? "matches" : wording[action].eligible);
     ids_warn_missing(selection, filter->limit > 0 ? "not selected" : wording[action].missing);
-    if (!cmd_confirmed(c, selection->count, "message", wording[action].fate, &status))
+    if (!cmd_confirmed(c, selection->count, terms_of(c)->item, wording[action].fate, &status))
         return status;
-    status =
-        messages_change(c->db, action, filter, selection, cmd_actor(c, c->value[NOTE]), &changed);
+    status = messages_change(c->db, action, filter, selection, cmd_actor(c, c->value[OUTBOX_NOTE]),
+                             &changed);
     if (status == ST_OK)
         printf("%" PRId64 " %s\n", changed, wording[action].done);
     return status;
@@ -167,7 +178,7 @@ static enum status run_action(struct command *c, enum message_action action)
     if (status == ST_OK)
         status = confirm_and_change(c, action, &filter, &selection);
     if (status == ST_OK && action == MESSAGES_RETRY && !c->dry_run)
-        warn_still_paused(c->db, &filter);
+        warn_still_paused(c, &filter);
     selection_release(&selection);
     buf_release(&ids);
     return status;
@@ -176,23 +187,24 @@ static enum status run_action(struct command *c, enum message_action action)
 /* Returns whether --state names the state, alone or among others. */
 static bool names_state(const struct command *c, const char *state)
 {
-    return c->value[STATE] != NULL && text_has_word(c->value[STATE], state);
+    return c->value[OUTBOX_STATE] != NULL && text_has_word(c->value[OUTBOX_STATE], state);
 }
 
-static enum status outbox_retry_check(struct command *c)
+enum status outbox_retry_check(struct command *c)
 {
     if (names_state(c, "sending"))
         return cmd_fail(
             ST_USAGE,
-            "cannot retry messages that are being sent: they are retried automatically on failure");
+            "cannot retry %ss that are being sent: they are retried automatically on failure",
+            terms_of(c)->item);
     return ST_OK;
 }
 
-static enum status outbox_retry(struct command *c)
+enum status outbox_retry(struct command *c)
 {
-    if (c->value[SINK] != NULL && !is_configured(c->conf, c->value[SINK]))
-        return cmd_fail(ST_USAGE, "the configuration has no sink %s: check the name and --config",
-                        c->value[SINK]);
+    if (c->value[OUTBOX_SINK] != NULL && conf_sink(c->conf, c->value[OUTBOX_SINK]) == NULL)
+        return cmd_fail(ST_USAGE, "the configuration has no %s %s: check the name and --config",
+                        terms_of(c)->sink, c->value[OUTBOX_SINK]);
     return run_action(c, MESSAGES_RETRY);
 }
 
@@ -213,20 +225,21 @@ static const struct cmd cmd_outbox_retry = {
     .run = outbox_retry,
 };
 
-static enum status outbox_skip_check(struct command *c)
+enum status outbox_skip_check(struct command *c)
 {
     static const char *const finished[] = {"published", "skipped"};
 
     for (size_t i = 0; i < ARRAY_LEN(finished); i++) {
         if (names_state(c, finished[i]))
-            return cmd_fail(ST_USAGE, "cannot skip messages that are already %s", finished[i]);
+            return cmd_fail(ST_USAGE, "cannot skip %ss that are already %s", terms_of(c)->item,
+                            finished[i]);
     }
     return ST_OK;
 }
 
-static enum status outbox_skip(struct command *c)
+enum status outbox_skip(struct command *c)
 {
-    warn_unknown_sink(c->conf, c->value[SINK]);
+    warn_unknown_sink(c, c->value[OUTBOX_SINK]);
     return run_action(c, MESSAGES_SKIP);
 }
 
@@ -245,13 +258,13 @@ static const struct cmd cmd_outbox_skip = {
     .run = outbox_skip,
 };
 
-static enum status outbox_list(struct command *c)
+enum status outbox_list(struct command *c)
 {
     const struct message_filter filter = read_filter(c, c->limit, c->offset);
     struct db_rows *rows = NULL;
     enum status status = messages_list(c->db, &filter, &rows);
 
-    warn_unknown_sink(c->conf, filter.sink);
+    warn_unknown_sink(c, filter.sink);
     if (status == ST_OK)
         view_print(c, &messages_view, rows);
     db_rows_free(rows);
@@ -300,16 +313,16 @@ static const struct cmd cmd_outbox_show = {
 };
 
 enum { SINK_NOTE };
-static const struct cmd_option sink_options[] = {
+const struct cmd_option outbox_hold_options[] = {
     [SINK_NOTE] = {"note", "TEXT", "the reason, for the audit log"},
     {0},
 };
 
-static enum status check_sink_name(struct command *c)
+enum status outbox_hold_check(struct command *c)
 {
     return c->count == 1 && c->args[0][0] != '\0'
                ? ST_OK
-               : cmd_fail(ST_USAGE, "%s needs one sink name", c->cmd->name);
+               : cmd_fail(ST_USAGE, "%s needs one %s name", c->cmd->name, terms_of(c)->sink);
 }
 
 /* For --dry-run: finds out whether the sink is not yet in the wanted state. Resuming a sink also
@@ -329,37 +342,42 @@ static enum status preview_sink(const struct command *c, enum sink_state wanted,
     return status;
 }
 
-static enum status outbox_pause(struct command *c)
+enum status outbox_pause(struct command *c)
 {
+    const struct terms *t = terms_of(c);
     const char *sink = c->args[0];
     int64_t changed;
-    enum status status =
-        c->dry_run ? preview_sink(c, SINK_PAUSED, &changed)
-                   : sinks_pause(c->db, sink, cmd_actor(c, c->value[SINK_NOTE]), &changed);
+    enum status status = check_forward(c, sink);
 
+    if (status == ST_OK)
+        status = c->dry_run ? preview_sink(c, SINK_PAUSED, &changed)
+                            : sinks_pause(c->db, sink, cmd_actor(c, c->value[SINK_NOTE]), &changed);
     if (status != ST_OK)
         return status;
-    warn_unknown_sink(c->conf, sink);
-    printf("sink %s %s\n", sink,
-           changed == 0 ? "is already paused"
-           : c->dry_run ? "would be paused"
-                        : "is paused: its messages wait until outbox resume");
+    warn_unknown_sink(c, sink);
+    if (changed > 0 && !c->dry_run)
+        printf("%s %s is paused: its %s wait until %s resume\n", t->sink, sink, t->waiting,
+               t->command);
+    else
+        printf("%s %s %s\n", t->sink, sink, changed == 0 ? "is already paused" : "would be paused");
     return ST_OK;
 }
 
-static enum status outbox_resume(struct command *c)
+enum status outbox_resume(struct command *c)
 {
     const char *sink = c->args[0];
     int64_t changed;
-    enum status status =
-        c->dry_run ? preview_sink(c, SINK_ACTIVE, &changed)
-                   : sinks_resume(c->db, sink, cmd_actor(c, c->value[SINK_NOTE]), &changed);
+    enum status status = check_forward(c, sink);
 
+    if (status == ST_OK)
+        status = c->dry_run
+                     ? preview_sink(c, SINK_ACTIVE, &changed)
+                     : sinks_resume(c->db, sink, cmd_actor(c, c->value[SINK_NOTE]), &changed);
     if (status != ST_OK)
         return status;
     if (changed == 0)
-        warn_unknown_sink(c->conf, sink);
-    printf("sink %s %s\n", sink,
+        warn_unknown_sink(c, sink);
+    printf("%s %s %s\n", terms_of(c)->sink, sink,
            changed == 0 ? "is already active"
            : c->dry_run ? "would be resumed"
                         : "is resumed");
@@ -370,10 +388,10 @@ static const struct cmd cmd_outbox_pause = {
     .name = "outbox pause",
     .args = "SINK",
     .summary = "pause delivery to a sink",
-    .options = sink_options,
+    .options = outbox_hold_options,
     .needs = CMD_URL | CMD_DB | CMD_DRY,
     .seconds = 300,
-    .check = check_sink_name,
+    .check = outbox_hold_check,
     .run = outbox_pause,
 };
 
@@ -381,10 +399,10 @@ static const struct cmd cmd_outbox_resume = {
     .name = "outbox resume",
     .args = "SINK",
     .summary = "resume a sink that is paused, gone or throttled",
-    .options = sink_options,
+    .options = outbox_hold_options,
     .needs = CMD_URL | CMD_DB | CMD_DRY,
     .seconds = 300,
-    .check = check_sink_name,
+    .check = outbox_hold_check,
     .run = outbox_resume,
 };
 

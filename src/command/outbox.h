@@ -1,10 +1,50 @@
-/* outbox.h: what hookonce outbox shares with hookonce forward. */
+/* outbox.h: the work of hookonce outbox, which hookonce forward shares. The functions take their
+ * words, and whether they see only forwards, from the command that calls them. */
 #ifndef HOOKONCE_COMMAND_OUTBOX_H
 #define HOOKONCE_COMMAND_OUTBOX_H
 
-#include "conf/conf.h"
+#include "cli/cmd.h"
 
-/* Returns the section of the sink with this name, or NULL. Either argument may be NULL. */
-const struct conf_sink *outbox_sink_find(const struct conf *conf, const char *sink);
+/* The options of the list, retry and skip; the list has no OUTBOX_NOTE or later ones. */
+enum {
+    OUTBOX_TYPE,
+    OUTBOX_STATE,
+    OUTBOX_OLDER,
+    OUTBOX_SINK,
+    OUTBOX_CAUSE,
+    OUTBOX_NOTE,
+    OUTBOX_LIMIT,
+    OUTBOX_PAGE
+};
+
+/* clang-format off */
+#define OUTBOX_FILTER_OPTIONS(items, states, sink, sink_help, exact_cause)                         \
+    [OUTBOX_TYPE] = {"type", "TYPE", "only this event type; may contain *: 'Invoice*'"},           \
+    [OUTBOX_STATE] = {"state", "STATE", "only these states (default: " states ")", CMD_WORD,       \
+                      .words = MESSAGE_STATES},                                                    \
+    [OUTBOX_OLDER] = {"older", "TIME", "only " items " older than this: 90m, 24h, 30d",            \
+                      CMD_SECONDS},                                                                \
+    [OUTBOX_SINK] = {sink, "NAME", sink_help},                                                     \
+    [OUTBOX_CAUSE] = {"cause", "CAUSE", CAUSE_HELP, .exact = (exact_cause)}
+#define OUTBOX_ACTION_OPTIONS(items)                                                               \
+    [OUTBOX_NOTE] = {"note", "TEXT", "the reason, for the audit log"},                             \
+    [OUTBOX_LIMIT] = {"limit", "N", "only the N oldest " items " (default: all)", CMD_NUMBER,      \
+                      .low = 1, .high = INT_MAX, .letter = 'n'},                                   \
+    [OUTBOX_PAGE] = {"page", "N", "only this page of --limit " items, CMD_NUMBER, .low = 1,        \
+                     .high = INT_MAX}
+/* clang-format on */
+
+/* The options of pause and resume. */
+extern const struct cmd_option outbox_hold_options[];
+
+enum status outbox_list(struct command *c) MUST_CHECK;
+enum status outbox_retry_check(struct command *c) MUST_CHECK;
+enum status outbox_retry(struct command *c) MUST_CHECK;
+enum status outbox_skip_check(struct command *c) MUST_CHECK;
+enum status outbox_skip(struct command *c) MUST_CHECK;
+/* For pause and resume. */
+enum status outbox_hold_check(struct command *c) MUST_CHECK;
+enum status outbox_pause(struct command *c) MUST_CHECK;
+enum status outbox_resume(struct command *c) MUST_CHECK;
 
 #endif

@@ -5,9 +5,12 @@
 #include "common/audience.h"
 #include "common/clock.h"
 #include "common/stop.h"
+#include "conf/tenant.h"
+#include "outbox/sink_state.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 enum { PAUSE_SECONDS = 600 };
 
@@ -91,6 +94,27 @@ static enum status pause_run(struct command *c)
     return ST_OK;
 }
 
+/* Resuming an endpoint does not end a hold on one of its forwards, which may guard a restore. */
+static void warn_stopped_forwards(const struct command *c, const struct conf_endpoint *e)
+{
+    const char *tenant = tenant_of(c->args[0]);
+    struct sink_holds holds = {0};
+
+    for (int i = 0, count = sink_holds_load(c->db, &holds) == ST_OK ? holds.count : 0; i < count;
+         i++) {
+        const struct sink_hold hold = sink_holds_at(&holds, i);
+        const struct conf_sink *sink = conf_sink(c->conf, hold.name);
+        const char *held = tenant_of(hold.name);
+
+        if (sink != NULL && sink->forwarded == e && hold.state != SINK_THROTTLED &&
+            (tenant == NULL || held == NULL || strcmp(tenant, held) == 0))
+            (void)cmd_fail(ST_OK,
+                           "forward %s is %s: to send its events, run hookonce forward resume %s",
+                           hold.name, sink_state_name(hold.state), hold.name);
+    }
+    sink_holds_release(&holds);
+}
+
 static void advise(const struct command *c, const struct resume_result *result)
 {
     const struct conf_endpoint *e = c->conf == NULL ? NULL : conf_endpoint(c->conf, c->args[0]);
@@ -102,6 +126,8 @@ static void advise(const struct command *c, const struct resume_result *result)
                        "no worker is running: to process the rest, run hookonce worker --drain");
     if (result->changed > 0 && e != NULL && e->forwards.count > 0)
         change_events_check_dispatcher(c->db);
+    if (e != NULL && e->forwards.count > 0)
+        warn_stopped_forwards(c, e);
 }
 
 static enum status resume_now(struct command *c)
@@ -156,7 +182,7 @@ const struct cmd cmd_pause = {
     .args = "ENDPOINT",
     .summary = "store an endpoint's events without applying them",
     .text = "Deliveries are still acknowledged. Returns when running handlers and forwards\n"
-            "have ended. To pause a sink, see outbox pause.",
+            "have ended. To pause one forward of several, see forward pause.",
     .options = pause_options,
     .needs = CMD_URL | CMD_DB | CMD_DRY,
     .seconds = PAUSE_SECONDS,

@@ -73,8 +73,9 @@ static enum status resolve_run(struct command *c)
     if (status != ST_OK)
         return status;
     if (result == REVIEW_IS_PAUSE)
-        return cmd_fail(ST_REFUSED, "review %s marks a paused sink: use hookonce outbox resume",
-                        id);
+        return cmd_fail(ST_REFUSED, "review %s marks a paused %s", id,
+                        conf_only_forwards(c->conf) ? "forward: use hookonce forward resume"
+                                                    : "sink: use hookonce outbox resume");
     if (result == REVIEW_NOT_OPEN)
         return cmd_fail(ST_REFUSED, "there is no open review %s", id);
     printf("review %s is resolved\n", id);

@@ -25,7 +25,11 @@ void action_actor(const struct page *p, const struct action *action, const char 
 
     *actor = (struct actor){.note = fields_get(&p->form, "note")};
     snprintf(actor->name, sizeof(actor->name), "%s", p->who);
-    snprintf(actor->command, sizeof(actor->command), "%s", action->command);
+    if (strncmp(action->command, "outbox ", strlen("outbox ")) == 0)
+        snprintf(actor->command, sizeof(actor->command), "%s%s", page_terms(p)->command,
+                 action->command + strlen("outbox"));
+    else
+        snprintf(actor->command, sizeof(actor->command), "%s", action->command);
     while (arguments != NULL && *arguments != '\0') {
         size_t len = strcspn(arguments, "\n");
 
@@ -66,7 +70,8 @@ static void add_confirmation(struct page *p, const struct selection *selection)
     for (size_t i = 0; i < ARRAY_LEN(kept); i++) {
         const char *value = fields_get(&p->form, kept[i]);
 
-        ui_fact(&p->html, kept[i], strcmp(kept[i], "state") == 0 ? ui_state_label(value) : value);
+        ui_fact(&p->html, strcmp(kept[i], "sink") == 0 ? page_terms(p)->sink : kept[i],
+                strcmp(kept[i], "state") == 0 ? ui_state_label(value) : value);
     }
     buf_text(&p->html, "</dl>");
     page_form(p, "");
@@ -280,7 +285,7 @@ enum status action_messages(struct page *p, const struct action *action, const c
         filter.states =
             states_canonical(MESSAGE_STATES, action_option(p, "state", "state", &actor), p->states);
         filter.cause = action_option(p, "cause", "cause", &actor);
-        filter.sink = action_option(p, "sink", "sink", &actor);
+        filter.sink = action_option(p, "sink", page_terms(p)->sink, &actor);
     }
     status = messages_select(p->db, what, &filter, &selection);
     if (status == ST_OK && what == MESSAGES_RETRY)

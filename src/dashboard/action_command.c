@@ -81,10 +81,11 @@ enum status action_reconcile(struct page *p, const struct action *action UNUSED,
 enum status action_run_replay(struct page *p, const char *sink, const char *since,
                               const char *until)
 {
-    struct child child = {
-        .args = {"replay", "--yes", "--sink", sink, "--since", since, "--until", until},
-        .count = 8};
-    enum status status = child_run(p, &cmd_outbox, &child);
+    const bool forwards = conf_only_forwards(p->conf);
+    struct child child = {.args = {"replay", "--yes", forwards ? "--forward" : "--sink", sink,
+                                   "--since", since, "--until", until},
+                          .count = 8};
+    enum status status = child_run(p, forwards ? &cmd_forward : &cmd_outbox, &child);
 
     if (status == ST_OK)
         add_output(p, &child);

@@ -43,8 +43,8 @@ static const char *read_form(const struct page *p, int64_t now, struct resend *r
              tenant != NULL ? "/" : "", tenant != NULL ? tenant : "");
     r->filter = (struct message_filter){
         .states = MESSAGE_STATES_RESENT, .period = r->period, .sink = r->sink, .conf = p->conf};
-    if (messages_sink(&r->filter) == NULL)
-        return "This sink is not configured.";
+    if (conf_sink(p->conf, r->sink) == NULL)
+        return "This destination is not configured.";
     if (since == NULL || !moment_read(since, clock_wall(), &from) ||
         (before != NULL && !moment_read(before, clock_wall(), &to)))
         return "Give the time of the backup, such as " MOMENT_EXAMPLES ".";

@@ -19,7 +19,7 @@ enum status action_review(struct page *p, const struct action *action, const cha
     static const char *const results[] = {
         [REVIEW_RESOLVED] = "is resolved",
         [REVIEW_NOT_OPEN] = "is not open",
-        [REVIEW_IS_PAUSE] = "marks a paused sink: resume it on the Outbox page",
+        [REVIEW_IS_PAUSE] = "marks a pause: resume sending instead",
     };
     enum review_result result = REVIEW_NOT_OPEN;
     struct actor actor;

@@ -25,7 +25,7 @@ static void add_backlog(struct buf *out, const struct sink_backlog *backlog, boo
     buf_text(out, "</small>");
 }
 
-static void add_forward(struct page *p, const struct forward_status *forward)
+static void add_forward(struct page *p, const struct forward_status *forward, bool of_tenant)
 {
     struct buf *out = &p->html;
 
@@ -37,7 +37,7 @@ static void add_forward(struct page *p, const struct forward_status *forward)
     buf_text(out, "<small class=\"sentence\">");
     html_text(out, forward->confirmation);
     buf_text(out, "</small>");
-    add_backlog(out, &forward->backlog, forward->sink->forwarded->has_tenants);
+    add_backlog(out, &forward->backlog, forward->sink->forwarded->has_tenants && !of_tenant);
     ui_row_end(out);
 }
 
@@ -49,7 +49,7 @@ static void add_forwards(struct page *p, const struct health *health, const char
     for (; forward_status_at(health, conf_endpoint(p->conf, name), n, &forward); n++) {
         if (n == 0)
             ui_card(&p->html, "Forwards to");
-        add_forward(p, &forward);
+        add_forward(p, &forward, health->tenant != NULL);
     }
     if (n > 0)
         ui_card_end(&p->html);
@@ -128,7 +128,7 @@ enum status endpoint_page(struct page *p)
     struct health health;
     enum status status;
 
-    page_health(p, &health);
+    page_health(p, name, &health);
     status = health.failure == ST_OK ? health_traffic(p->db, &health, name, &rows) : health.failure;
     if (status == ST_OK && name != NULL)
         traffic_read(&health, rows, name, &traffic);

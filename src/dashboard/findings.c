@@ -130,7 +130,7 @@ static const struct {
     [BUTTON_RETRY] = {"retry-all", "Retry # event{|s}"},
     [BUTTON_RETRY_IGNORED] = {"retry-all", "Retry # event{|s}"},
     [BUTTON_SKIP] = {"skip-all", "Skip # event{|s}"},
-    [BUTTON_OUTBOX_RETRY] = {"send-all", "Retry # message{|s}"},
+    [BUTTON_OUTBOX_RETRY] = {"send-all", "Retry # @{|s}"},
     [BUTTON_RESUME] = {"resume", "Resume"},
     [BUTTON_RECONCILE] = {"ask", "Fetch missed events"},
     [BUTTON_UNPAUSE] = {"resume-endpoint", "Resume endpoint"},
@@ -142,7 +142,8 @@ static void add_submit(struct page *p, const struct remedy_button *button)
     const char *action = buttons[button->action].action;
     char label[HTML_PHRASE_MAX];
 
-    html_phrase(buttons[button->action].label, button->count, NULL, label);
+    html_phrase(buttons[button->action].label, button->count,
+                button->sink != NULL ? "forward" : "message", label);
     if (button->action == BUTTON_SKIP)
         page_noted_button(p, action, "Skip", SKIP_CONSEQUENCE, label);
     else if (button->primary)
@@ -194,9 +195,10 @@ static const struct {
                                 .value = "ignored"},
 };
 
-int page_health(const struct page *p, struct health *health)
+int page_health(const struct page *p, const char *endpoint, struct health *health)
 {
     health_init(health);
+    health_select(health, endpoint);
     if (p->db != NULL)
         health_load(health, p->db, p->conf);
     else
@@ -208,7 +210,7 @@ static void add_button(struct page *p, const struct finding *f, enum button_acti
                        bool primary)
 {
     struct remedy_button button = {.action = action, .count = f->count, .primary = primary};
-    char since[TEXT_TIME_MAX];
+    char since[TEXT_TIME_MAX], forward[CONF_ENDPOINT_MAX + 1];
 
     if (action == BUTTON_RESUME) {
         button.sink = f->subject;
@@ -220,7 +222,7 @@ static void add_button(struct page *p, const struct finding *f, enum button_acti
         button.endpoint = f->endpoint;
         button.cause = f->cause;
     } else {
-        button.sink = f->sink;
+        button.sink = finding_forward(f, forward);
         button.cause = f->cause;
         button.fingerprint = f->fingerprint;
     }
@@ -271,8 +273,12 @@ static void add_details(struct page *p, const struct finding *f, int64_t now)
  */
 static const char *list_of(const struct finding *f, char out[HTML_PHRASE_MAX])
 {
+    char forward[CONF_ENDPOINT_MAX + 1];
+
     if (f->remedy == REMEDY_RETRY_FORWARDS)
         return html_phrase("events?endpoint=@&amp;cause", 0, f->endpoint, out);
+    if (f->remedy == REMEDY_OUTBOX_RETRY && f->sink != NULL)
+        return html_phrase("outbox?sink=@&amp;cause", 0, finding_forward(f, forward), out);
     return f->remedy == REMEDY_OUTBOX_RETRY ? "outbox?cause" : "events?cause";
 }
 

@@ -7,8 +7,8 @@
 #include "ui.h"
 
 /* Works without a configuration or a database too. Returns the HTTP status for a page that shows
- * health. health_release must follow. */
-int page_health(const struct page *p, struct health *health);
+ * health. endpoint: as for health_select. health_release must follow. */
+int page_health(const struct page *p, const char *endpoint, struct health *health);
 
 /* Adds the findings with their remedies; nothing if there are none. subject NULL: all. */
 void findings_card(struct page *p, const struct health *health, const char *subject);

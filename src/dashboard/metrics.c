@@ -9,7 +9,7 @@ enum status metrics_page(struct page *p)
     struct health health;
     enum status status;
 
-    (void)page_health(p, &health); /* always 200: Prometheus discards any other response */
+    (void)page_health(p, NULL, &health); /* always 200: Prometheus discards any other response */
     status = metrics_add(p->db, &health, &p->html);
     p->type = METRICS_TYPE;
     health_release(&health);

@@ -168,6 +168,7 @@ static void add_form(struct page *p, const struct db_rows *rows)
     page_hidden(p, "type", page_value(p, "type"));
     page_hidden(p, "state", page_value(p, "state"));
     page_hidden(p, "cause", page_value(p, "cause"));
+    page_hidden(p, "sink", page_value(p, "sink"));
     buf_text(&p->html, "<div class=\"bar\">\n");
     page_button(p, "send", "Retry selected", true);
     page_button(p, "send-all",
@@ -198,6 +199,9 @@ enum status outbox_page(struct page *p)
     const struct message_filter filter = {.type = page_value(p, "type"),
                                           .states = states,
                                           .cause = page_value(p, "cause"),
+                                          .sink = page_value(p, "sink"),
+                                          .only_forwards = conf_only_forwards(p->conf),
+                                          .conf = p->conf,
                                           .limit = TABLE_PAGE_ROWS,
                                           .offset = table_offset(p)};
     struct db_rows *rows;

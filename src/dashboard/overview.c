@@ -182,7 +182,7 @@ enum status overview_page(struct page *p)
     struct health health;
     enum status status;
 
-    p->code = page_health(p, &health);
+    p->code = page_health(p, NULL, &health);
     status = overview_render(p, &health);
     if (health.failure != ST_OK && !health.slow)
         setup_checklist(p, &health);

@@ -18,6 +18,7 @@ static const struct {
 const struct page_terms *page_terms(const struct page *p)
 {
     static const struct page_terms general = {
+        .command = "outbox",
         .outbox = "Outbox",
         .subtitle = "Messages and forwards on their way to your services.",
         .sinks = "Sinks",
@@ -25,7 +26,8 @@ const struct page_terms *page_terms(const struct page *p)
         .sink = "sink",
         .message = "message",
         .receiver = "receiver"};
-    static const struct page_terms forwards = {.outbox = "Forwards",
+    static const struct page_terms forwards = {.command = "forward",
+                                               .outbox = "Forwards",
                                                .subtitle =
                                                    "Events on their way to your applications.",
                                                .sinks = "Destinations",

@@ -46,6 +46,7 @@ struct page {
 
 /* The words for what is sent. A site that only forwards is not told of sinks and the outbox. */
 struct page_terms {
+    const char *command;                              /* that does the same, for the audit log */
     const char *outbox, *subtitle, *sinks, *messages; /* headings */
     const char *sink, *message, *receiver;            /* nouns */
 };

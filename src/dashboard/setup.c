@@ -272,7 +272,7 @@ enum status setup_page(struct page *p)
 {
     struct health health;
 
-    page_health(p, &health);
+    page_health(p, NULL, &health);
     page_begin(p, NULL, "Setup", 0);
     setup_checklist(p, &health);
     health_release(&health);

@@ -3,6 +3,9 @@
 #include "admin/alerts.h"
 #include "common/clock.h"
 
+#include <stdio.h>
+#include <string.h>
+
 bool page_has_alerts(const struct page *p)
 {
     return p->conf != NULL && p->conf->alerts.count > 0;
@@ -31,18 +34,21 @@ void snooze_control(struct page *p, const struct alert_state *state, const struc
 {
     const char *code = finding_kinds[finding->code].code;
     const struct snooze *snooze;
-    char age[TEXT_AGE_MAX];
+    char age[TEXT_AGE_MAX], name[CONF_ENDPOINT_MAX + 1];
 
+    snprintf(name, sizeof(name), "%s", finding_name(finding));
+    if (finding_name(finding) == finding->endpoint) /* a section's forwards have one alert */
+        name[strcspn(name, "/")] = '\0';
     if (!page_has_alerts(p) || p->who == NULL || finding->severity == SEVERITY_OK)
         return;
     snooze = state != NULL ? snooze_find(state, code, finding->subject) : NULL;
     if (state != NULL && snooze == NULL)
-        snooze = snooze_find(state, code, finding_name(finding));
+        snooze = snooze_find(state, code, name);
     if (snooze != NULL)
         buf_format(&p->html, "<a class=\"button\" href=\"./alerts\">Snoozed for %s</a>",
                    text_age(snooze->until - clock_wall(), age));
     else
-        snooze_form(p, "Snooze", code, finding_name(finding));
+        snooze_form(p, "Snooze", code, name);
 }
 
 /* Returns seconds, or -1 for invalid input. */

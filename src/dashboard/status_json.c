@@ -9,7 +9,7 @@ enum status status_json_page(struct page *p)
     struct health health;
 
     audience_set(AUDIENCE_TERMINAL); /* the document is that of status --json */
-    p->code = page_health(p, &health);
+    p->code = page_health(p, NULL, &health);
     p->type = "application/json";
     health_json(&health, &p->html);
     health_release(&health);

@@ -261,7 +261,7 @@ static enum status dispatch_sweep(const struct queue *q, int *dead, bool *again)
     if (dropped > 0)
         log_say("dropped %d deliveries to sinks that are no longer configured", dropped);
     else if (status == ST_OK)
-        status = sink_queue_explain_holds(active->db);
+        status = sink_queue_explain_holds(active->db, active->conf);
     *again = *dead > 0 || dropped > 0;
     return status;
 }

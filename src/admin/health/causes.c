@@ -86,7 +86,7 @@ static void advise_unconfirmed(const struct finding *f, bool never_confirmed,
                                const char *application, char out[FINDING_DETAIL_MAX])
 {
     bool as_events = f->remedy == REMEDY_RETRY_FORWARDS;
-    char list[PHRASE_MAX] = "", skip[PHRASE_MAX] = "skip it";
+    char list[PHRASE_MAX] = "", skip[PHRASE_MAX] = "skip it", forward[CONF_ENDPOINT_MAX + 1];
 
     if (audience_get() == AUDIENCE_TERMINAL && as_events) {
         snprintf(list, sizeof(list), " that hookonce list --endpoint %s --cause %s lists",
@@ -94,8 +94,9 @@ static void advise_unconfirmed(const struct finding *f, bool never_confirmed,
         snprintf(skip, sizeof(skip), "run hookonce skip ID --endpoint %s --cause %s --note TEXT",
                  f->endpoint, f->cause);
     } else if (audience_get() == AUDIENCE_TERMINAL) {
-        snprintf(list, sizeof(list), " that hookonce outbox --cause %s lists", f->cause);
-        snprintf(skip, sizeof(skip), "run hookonce outbox skip ID");
+        snprintf(list, sizeof(list), " that hookonce forward list --forward %s --cause %s lists",
+                 finding_forward(f, forward), f->cause);
+        snprintf(skip, sizeof(skip), "run hookonce forward skip ID");
     }
     if (never_confirmed)
         snprintf(
@@ -112,7 +113,7 @@ static void advise_unconfirmed(const struct finding *f, bool never_confirmed,
                  application, list, skip);
 }
 
-/* An endpoint's only forward is handled through its events. Of several, the sink names one. */
+/* An endpoint's only forward is handled through its events. Of several, one is named. */
 static void advise_forwards(const struct health *h, struct finding *f, const struct db_rows *rows,
                             int row, char out[FINDING_DETAIL_MAX])
 {
@@ -123,7 +124,8 @@ static void advise_forwards(const struct health *h, struct finding *f, const str
     if (endpoint != NULL && endpoint->forwards.count == 1)
         f->remedy = REMEDY_RETRY_FORWARDS;
     else
-        snprintf(application, sizeof(application), "the application behind the sink %s", f->sink);
+        snprintf(application, sizeof(application), "the application behind the forward %s",
+                 f->sink);
     if (db_true(rows, row, GROUP_UNCONFIRMED))
         advise_unconfirmed(f, dead && db_true(rows, row, GROUP_NEVER_CONFIRMED), application, out);
     else

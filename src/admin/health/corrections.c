@@ -46,10 +46,10 @@ static void classify_unforwarded(struct health *h, struct finding *f, const stru
     const struct conf_sink *sink = health_sink(h, f->subject);
 
     f->event_type = db_value(rows, row, RULE_DETAIL);
-    f->advice = "backfill the sink, or skip the events if it must not get them";
+    f->advice = "backfill the forward, or skip the events if it must not get them";
     if (conf_sink_takes_type(sink, f->event_type) &&
         describe_missed(h, f, FINDING_FORWARD_MISSING, REMEDY_FORWARD_SKIP))
-        findings_add(&h->findings, f, "left out by the sink's earlier filter; %s",
+        findings_add(&h->findings, f, "left out by the forward's earlier filter; %s",
                      sink->when.count == 0 || h->readable.conditions
                          ? "the current one matches them"
                          : "this role may not read payloads, so it cannot tell whether the current "
@@ -100,7 +100,7 @@ static void classify_unhandled(struct health *h, struct finding *f, const struct
 {
     f->event_type = db_value(rows, row, RULE_DETAIL);
     f->remedy = REMEDY_RETRY_IGNORED;
-    f->advice = "retry the events, or skip them if neither a handler nor a sink needs them";
+    f->advice = "retry the events, or skip them if neither a handler nor a forward needs them";
     if (was_meant_for(h, rows, row) &&
         describe_missed(h, f, FINDING_HANDLER_UNMATCHED, REMEDY_SKIP_IGNORED))
         findings_add(&h->findings, f,
@@ -127,7 +127,7 @@ static int report_filtered(struct health *h, const struct db_rows *rows, int row
 {
     struct finding f = {
         .subject = db_value(rows, row, RULE_SUBJECT),
-        .advice = "retry the events, or skip them if neither a handler nor a sink needs them"};
+        .advice = "retry the events, or skip them if neither a handler nor a forward needs them"};
 
     for (; row < db_rows_count(rows) && strcmp(db_value(rows, row, RULE_SUBJECT), f.subject) == 0;
          row++) {

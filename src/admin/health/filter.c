@@ -34,8 +34,9 @@ void filter_notice(struct health *h, const struct filter *f, struct tally missed
 {
     struct filter unsure = *f;
 
-    unsure.finding.advice = "if the sink should have got some of these events, correct its filter, "
-                            "then backfill the sink";
+    unsure.finding.advice =
+        "if the application should have got some of these events, correct the filter, "
+        "then backfill the forward";
     filter_report(h, &unsure, missed, INT_MAX, "it may be waiting for a rare event", "");
 }
 

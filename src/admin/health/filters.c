@@ -11,7 +11,7 @@
 
 extern const char filters_types_sql[], filters_values_sql[], filters_proven_sql[];
 
-#define DISCARDS_ALL "no event of the endpoint reaches a handler or a sink"
+#define DISCARDS_ALL "no event of the endpoint reaches a handler or a forward"
 
 static enum status load_values(struct health *h, struct db *db, const struct conf_sink *sink,
                                struct db_rows **rows)
@@ -108,7 +108,7 @@ static void evaluate_conditions(struct health *h, const struct forward *fw, bool
             "this role may not read payloads, so it cannot tell whether the filter is right", "");
     else if (discards_all)
         filter_report(h, &f, selected, FILTER_EVENTS_MIN,
-                      "no event meets all conditions of the sink", "");
+                      "no event meets all conditions of the forward", "");
     else
         filter_notice(h, &f, selected);
 }

@@ -97,15 +97,14 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_FORWARD_MISSING] = {"forward_missing", "ignored", NULL, REMEDY_FORWARD,
                                  "add the forward key, then forward the missed events"},
     [FINDING_FILTER_UNMATCHED] = {"filter_unmatched", "unmatched", NULL, REMEDY_FORWARD,
-                                  "correct the sink's filter, then backfill the sink"},
+                                  "correct the forward's filter, then backfill the forward"},
     [FINDING_HANDLER_UNMATCHED] = {"handler_unmatched", "unmatched", NULL, REMEDY_RETRY_IGNORED,
                                    "correct the row in webhook_handlers, then retry the events"},
     [FINDING_PATH_UNMATCHED] = {"path_unmatched", "unmatched", NULL, REMEDY_CONFIG,
                                 "compare the path with a stored event, and correct it; "
                                 "a list of different values needs an index"},
-    [FINDING_FORWARDS_ORPHANED] =
-        {"forwards_orphaned", "unsent", NULL, REMEDY_DISPATCH,
-         "restore the sink's name and the forward key until these are sent"},
+    [FINDING_FORWARDS_ORPHANED] = {"forwards_orphaned", "unsent", NULL, REMEDY_DISPATCH,
+                                   "restore the forward under this name until these are sent"},
     [FINDING_SINK_PAUSED] = {"sink_paused", "waiting", NULL, REMEDY_RESUME,
                              "resume the sink when its receiver is ready", .label = "pending",
                              .check_label = "waiting"},
@@ -117,8 +116,8 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
          "install the library that comes with this release in the application; the next confirmed forward ends this notice"},
     [FINDING_MIDDLEWARE_UNSIGNED] =
         {"middleware_unsigned", "unsigned", NULL, REMEDY_DOCTOR,
-         "set HOOKONCE_SECRET in the application to the sink's secret, or else to the endpoint's; "
-         "if the endpoint has only a public key, first give the sink a secret"},
+         "set HOOKONCE_SECRET in the application to the forward_secret, or else to the endpoint's secret; "
+         "if the endpoint has only a public key, first set forward_secret"},
     [FINDING_NO_ROLLBACK] = {"no_rollback", "open", NULL, REMEDY_REVIEW,
                              "convert the application's tables to InnoDB, then resolve the review"},
     [FINDING_SPOOL_UNUSABLE] = {"spool_unusable", "spooled", "spool", REMEDY_DOCTOR,

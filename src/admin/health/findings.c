@@ -113,6 +113,14 @@ const char *finding_name(const struct finding *f)
     return f->endpoint[0] != '\0' ? f->endpoint : f->sink;
 }
 
+const char *finding_forward(const struct finding *f, char out[CONF_ENDPOINT_MAX + 1])
+{
+    if (f->sink == NULL)
+        return NULL;
+    snprintf(out, CONF_ENDPOINT_MAX + 1, "%s%s", f->sink, f->endpoint + strcspn(f->endpoint, "/"));
+    return out;
+}
+
 void findings_release(struct findings *list)
 {
     free(list->of);
@@ -128,6 +136,7 @@ static const struct {
     const char *words;
     enum argument argument;
     const char *suffix;
+    const char *forward_words; /* replaces words for a finding about forwards; may be NULL */
 } commands[REMEDIES] = {
     [REMEDY_DOCTOR] = {"doctor", NO_ARGUMENT, ""},
     [REMEDY_CONFIG] = {"config", NO_ARGUMENT, ""},
@@ -148,13 +157,13 @@ static const struct {
                               SUBJECT, " --note TEXT"},
     [REMEDY_REVIEW] = {"review --reason ", REASON, ""},
     [REMEDY_VARIANTS] = {"variants", NO_ARGUMENT, ""},
-    [REMEDY_OUTBOX_RETRY] = {"outbox retry --cause ", CAUSE, ""},
+    [REMEDY_OUTBOX_RETRY] = {"outbox retry --cause ", CAUSE, "", "forward retry --cause "},
     [REMEDY_OUTBOX_UNROUTED] = {"outbox --state ignored", NO_ARGUMENT, ""},
     [REMEDY_FORWARD] = {"forward ", SUBJECT, ""},
     [REMEDY_FORWARD_SKIP] = {"forward ", SUBJECT, " --skip --note TEXT"},
-    [REMEDY_SINK_SKIP] = {"outbox skip --sink ", SUBJECT, ""},
+    [REMEDY_SINK_SKIP] = {"outbox skip --sink ", SUBJECT, "", "forward skip --forward "},
     [REMEDY_SINK_REPLAY] = {"outbox replay --sink ", SUBJECT, ""},
-    [REMEDY_RESUME] = {"outbox resume ", SUBJECT, ""},
+    [REMEDY_RESUME] = {"outbox resume ", SUBJECT, "", "forward resume "},
     [REMEDY_RESUME_ENDPOINT] = {"resume ", SUBJECT, ""},
 };
 
@@ -239,6 +248,13 @@ static void add_option(char line[FINDING_LINE_MAX], const char *name, const char
     snprintf(line + len, FINDING_LINE_MAX - len, " --%s %s", name, shell_quote(value, quoted));
 }
 
+static const char *words_of(const struct finding *f, enum remedy remedy)
+{
+    return f->sink != NULL && commands[remedy].forward_words != NULL
+               ? commands[remedy].forward_words
+               : commands[remedy].words;
+}
+
 const char *finding_command(const struct finding *finding, enum remedy remedy,
                             char out[FINDING_LINE_MAX])
 {
@@ -247,7 +263,8 @@ const char *finding_command(const struct finding *finding, enum remedy remedy,
                                      [ENDPOINT] = finding->endpoint,
                                      [CAUSE] = finding->cause,
                                      [REASON] = finding->reason};
-    char quoted[ARGUMENT_MAX], type[ARGUMENT_MAX], from[TEXT_TIME_MAX], to[TEXT_TIME_MAX];
+    char quoted[ARGUMENT_MAX], type[ARGUMENT_MAX], from[TEXT_TIME_MAX], to[TEXT_TIME_MAX],
+        forward[CONF_ENDPOINT_MAX + 1];
     /* These remedies would discard any ignored event, so they are narrowed as far as possible. */
     bool narrow = remedy == REMEDY_SKIP_IGNORED || remedy == REMEDY_SKIP_FILTERED;
     bool typed = (narrow || remedy == REMEDY_SINK_REPLAY) && finding->event_type != NULL;
@@ -257,13 +274,13 @@ const char *finding_command(const struct finding *finding, enum remedy remedy,
 
     if (remedy == REMEDY_NONE)
         return NULL;
-    snprintf(out, FINDING_LINE_MAX, "%s%s%s%s%s%s%s%s%s", commands[remedy].words,
+    snprintf(out, FINDING_LINE_MAX, "%s%s%s%s%s%s%s%s%s", words_of(finding, remedy),
              shell_quote(arguments[commands[remedy].argument], quoted), typed ? " --type " : "",
              typed ? shell_quote(finding->event_type, type) : "", since ? " --since " : "",
              since ? from : "", until ? " --until " : "", until ? to : "", commands[remedy].suffix);
     if (remedy == REMEDY_RETRY_FORWARDS)
         add_option(out, "cause", finding->cause);
     if (remedy == REMEDY_OUTBOX_RETRY && finding->sink != NULL)
-        add_option(out, "sink", finding->sink);
+        add_option(out, "forward", finding_forward(finding, forward));
     return out;
 }

@@ -52,6 +52,22 @@ static void describe_confirmation(const struct health *h, const struct conf_sink
                  once);
 }
 
+enum sink_state forward_state(const struct health *h, const char *sink)
+{
+    enum sink_state state = sink_holds_find(&h->holds, sink).state;
+    char name[CONF_ENDPOINT_MAX + 1];
+
+    if (state != SINK_ACTIVE || h->tenant == NULL)
+        return state;
+    snprintf(name, sizeof(name), "%s/%s", sink, tenant_of(h->tenant));
+    return sink_holds_find(&h->holds, name).state;
+}
+
+void health_select(struct health *h, const char *endpoint)
+{
+    h->tenant = endpoint != NULL && tenant_of(endpoint) != NULL ? endpoint : NULL;
+}
+
 bool forward_status_at(const struct health *h, const struct conf_endpoint *endpoint, int n,
                        struct forward_status *out)
 {
@@ -64,7 +80,7 @@ bool forward_status_at(const struct health *h, const struct conf_endpoint *endpo
         (struct forward_status){.sink = sink,
                                 .name = strcmp(sink->name, endpoint->name) != 0 ? sink->name : NULL,
                                 .backlog = h->sinks[sink - h->conf->sinks],
-                                .state = sink_holds_find(&h->holds, sink->name).state};
+                                .state = forward_state(h, sink->name)};
     forward_destination(sink, out->destination);
     describe_confirmation(h, sink, out->confirmation, sizeof(out->confirmation));
     return true;
@@ -87,17 +103,18 @@ struct sink_backlog health_other_messages(const struct health *h)
 const struct conf_endpoint *rule_set_forward(const struct health *h, struct finding *f,
                                              const char *sink)
 {
-    for (int i = 0; sink != NULL && h->conf != NULL && i < h->conf->sink_count; i++) {
-        const struct conf_sink *s = &h->conf->sinks[i];
+    const struct conf_sink *s = conf_sink(h->conf, sink);
 
-        if (s->forwarded == NULL || !tenant_same_section(s->name, sink))
-            continue;
-        f->sink = s->name;
+    if (s == NULL || s->forwarded == NULL)
+        return NULL;
+    f->sink = s->name;
+    if (h->tenant != NULL && tenant_of(sink) == NULL &&
+        tenant_selects(s->forwarded->name, h->tenant))
+        snprintf(f->endpoint, sizeof(f->endpoint), "%s", h->tenant);
+    else
         snprintf(f->endpoint, sizeof(f->endpoint), "%s%s", s->forwarded->name,
                  sink + strlen(s->name));
-        return s->forwarded;
-    }
-    return NULL;
+    return s->forwarded;
 }
 
 /* Returns whether the subject is a sink. For the other codes that may have one, such as

@@ -65,7 +65,7 @@ static const char keep_backlog_sql[] = "SELECT current_setting('hookonce.backlog
 
 static enum status load_backlog(struct health *h, struct db *db)
 {
-    enum status status = sinks_measure(db, h->conf, h->sinks);
+    enum status status = sinks_measure(db, h->conf, h->tenant, h->sinks);
 
     return status == ST_OK ? health_query(h, db, keep_backlog_sql, NULL, &h->backlog) : status;
 }

@@ -42,7 +42,7 @@ static void classify_unsent(struct health *h, struct finding *f, const struct db
         f->alternative = REMEDY_SINK_SKIP;
         f->sink = f->subject;
         snprintf(f->endpoint, sizeof(f->endpoint), "%s", endpoint);
-        findings_add(&h->findings, f, "endpoint %s no longer forwards to this sink", endpoint);
+        findings_add(&h->findings, f, "endpoint %s no longer has this forward", endpoint);
     }
 }
 
@@ -53,7 +53,7 @@ static void classify_unqueued(struct health *h, struct finding *f,
     f->severity = severity_of(h->now - f->since, INT64_MIN, h->thresholds.crit_age);
     f->advice = "queue them again";
     f->remedy = REMEDY_MIGRATE;
-    findings_add(&h->findings, f, "they are in no sink's queue, as when a trigger was disabled");
+    findings_add(&h->findings, f, "they are in no queue, as when a trigger was disabled");
 }
 
 static void classify_missing(struct health *h, struct finding *f, const struct db_rows *rows,
@@ -167,6 +167,14 @@ static void classify_reviews(struct health *h, struct finding *f, const struct d
     f->advice = ADVICE(review_kinds[i].advice, review_kinds[i].browser_advice);
     f->severity = severity_of_reviews(h);
     findings_add(&h->findings, f, "%s%s", f->reason, review_kinds[i].explanation);
+}
+
+static enum status evaluate_reviews(struct health *h, struct db *db)
+{
+    struct db_params params = {0};
+
+    db_bool(&params, h->tenant != NULL);
+    return rule_run(h, db, queues_open_reviews_sql, &params, classify_reviews);
 }
 
 static void evaluate_due_events(struct health *h)
@@ -349,6 +357,5 @@ enum status evaluate_queues(struct health *h, struct db *db)
     /* On a site that only forwards, handlers' messages are expected to match no sink. */
     if (h->queues.real.unrouted > 0 && !conf_only_forwards(h->conf))
         status = rule_run(h, db, queues_unrouted_types_sql, NULL, classify_unrouted);
-    return status == ST_OK ? rule_run(h, db, queues_open_reviews_sql, NULL, classify_reviews)
-                           : status;
+    return status == ST_OK ? evaluate_reviews(h, db) : status;
 }

@@ -57,13 +57,13 @@ SELECT 'outbox', 0, 0, 0, string_agg(format('%s of %s', left(event_type, 60), le
 
 -- name: queues_open_reviews
 -- Open reviews by endpoint and reason. A review that mirrors a sink's state or a dead letter is left out,
--- because those have findings of their own.
+-- because those have findings of their own. $1: the backlog is one tenant's, so it may lack those dead letters.
 SELECT endpoint, extract(epoch FROM since)::bigint, extract(epoch FROM latest)::bigint, count, reason
   FROM (SELECT endpoint, reason, provider = 'outbox' AS of_message,
                min(created_at) AS since, max(created_at) AS latest, count(*)
           FROM webhook_reviews WHERE resolved_at IS NULL AND provider <> 'sink' GROUP BY 1, 2, 3) AS r
  WHERE CASE WHEN of_message AND reason <> 'applied_with_error'
-            THEN NOT EXISTS (SELECT FROM :backlog_messages AS m WHERE state = 'resting')
+            THEN NOT $1 AND NOT EXISTS (SELECT FROM :backlog_messages AS m WHERE state = 'resting')
             WHEN reason IN ('parked', 'attempts_exhausted')
             THEN endpoint NOT IN (SELECT DISTINCT endpoint FROM webhook_inbox
                                    WHERE processed_at IS NULL AND available_at = 'infinity')

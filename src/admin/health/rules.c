@@ -1,5 +1,6 @@
 #include "rules.h"
 
+#include "admin/forward_status.h"
 #include "admin/sql.h"
 
 #include <string.h>
@@ -114,7 +115,7 @@ enum severity severity_of_reviews(const struct health *h)
 
 bool sink_is_stopped(const struct health *h, const char *name)
 {
-    enum sink_state state = sink_holds_find(&h->holds, name).state;
+    enum sink_state state = forward_state(h, name);
 
     return state == SINK_PAUSED || state == SINK_GONE;
 }

@@ -137,7 +137,7 @@ static void say_failed(struct run *run, const struct reply *reply)
     if (reply->echo == ECHO_KEY)
         remedy = "the key was confirmed nevertheless; roll the mark back when the route fails";
     else if (reply->code == 403 && run->route->key_secrets.count == 0)
-        remedy = "this provider has no secret that could sign the key, so give the sink one";
+        remedy = "this provider has no secret that could sign the key, so set forward_secret";
     else if (reply->code == 403)
         remedy = "check the application's HOOKONCE_SECRET, then its clock and the CSRF exemption";
     else if (reply->code == 400 || reply->code == 401)

@@ -9,7 +9,8 @@ static const struct cmd_option options[] = {
     [ENDPOINT] = {"endpoint", "NAME", "endpoint to sign for (default: the provider's first)"},
     [ID] = {"id", "ID", "id of the first sample event (default: new)"},
     [EVENT] = {"event", "ID", "send this stored event instead of samples"},
-    [SINK] = {"sink", "NAME", "with --event: use this sink's URL, secret and headers"},
+    [SINK] = {"sink", "NAME", "with --event: use this forward's URL, secret and headers",
+              .newer = "forward"},
     {0},
 };
 
@@ -24,7 +25,7 @@ static enum status check_route_check(struct command *c)
         return cmd_fail(ST_USAGE,
                         "--secret and --id apply only to samples: omit them with --event");
     if (c->value[EVENT] == NULL && c->value[SINK] != NULL)
-        return cmd_fail(ST_USAGE, "--sink needs --event ID");
+        return cmd_fail(ST_USAGE, "--forward needs --event ID");
     if (c->value[URL] == NULL && c->value[SINK] == NULL)
         return cmd_fail(ST_USAGE, "check-route needs the route: use --url URL");
     return ST_OK;

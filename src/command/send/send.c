@@ -62,8 +62,8 @@ static const struct cmd_option options[] = {
     [FORM] = {"form", NULL, "send the files as form data instead of JSON"},
     [FORGED] = {"forged", NULL, "send an invalid signature, to test rejection"},
     [EVENT] = {"event", "ID", "send this stored event instead of files", .exact = true},
-    [SINK] = {"sink", "NAME", "with --event: use this sink's URL, secret and headers",
-              .exact = true},
+    [SINK] = {"sink", "NAME", "with --event: use this forward's URL, secret and headers",
+              .newer = "forward", .exact = true},
     [KEY] = {"key", "NAME", "reuse a name to repeat Hookonce-Key (default: a new key)"},
     {0},
 };
@@ -118,7 +118,7 @@ static enum status check_event(const struct command *c)
                             options[for_files[i]].name);
     }
     if (c->value[URL] == NULL && c->value[SINK] == NULL)
-        return cmd_fail(ST_USAGE, "--event needs a target: use --url URL or --sink NAME");
+        return cmd_fail(ST_USAGE, "--event needs a target: use --url URL or --forward NAME");
     return ST_OK;
 }
 
@@ -127,7 +127,7 @@ static enum status send_check(struct command *c)
     if (c->value[EVENT] != NULL)
         return check_event(c);
     if (c->value[SINK] != NULL)
-        return cmd_fail(ST_USAGE, "--sink needs --event ID");
+        return cmd_fail(ST_USAGE, "--forward needs --event ID");
     if (c->value[KEY] != NULL && c->value[URL] == NULL)
         return cmd_fail(ST_USAGE, "--key is for an application's route: use --url URL");
     return c->count > 0

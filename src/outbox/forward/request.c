@@ -151,7 +151,7 @@ void forward_build(struct attempt *a, const struct db_rows *rows, int row)
 
     if (endpoint == NULL || source == NULL || !tenant_same_section(source, endpoint->name) ||
         (endpoint->wrong == NULL && endpoint->has_tenants != (tenant_of(source) != NULL)))
-        attempt_fail(a, "the event's endpoint does not forward to this sink",
+        attempt_fail(a, "the event's endpoint no longer has this forward",
                      "add the forward key, or skip the event");
     else if (endpoint->wrong != NULL)
         attempt_fail(a, "cannot sign the forward", endpoint->wrong);

@@ -153,7 +153,7 @@ void sdk_notes_store(struct sdk_notes *notes, struct db *db, const char *sink, b
     if (status == ST_OK && remembers && is_unstored(notes))
         status = store_confirms(notes, db, sink);
     if (status != ST_OK && !notes->warned)
-        log_say("cannot record what the library of sink %s reports: %s: %s", sink,
+        log_say("cannot record what the library of forward %s reports: %s: %s", sink,
                 status_text(status), db_error(db));
     notes->warned = status != ST_OK;
     notes->next_store = clock_ms() + STORE_EACH_MS;

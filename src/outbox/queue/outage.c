@@ -21,6 +21,7 @@ enum {
 /* The recorded results of one destination. */
 struct results {
     char destination[ATTEMPT_DESTINATION_MAX];
+    const char *noun;   /* of the destination, for the log */
     bool succeeded;     /* a response reported success, even if it confirmed nothing */
     bool refused;       /* the application itself failed an attempt */
     bool unavailable;   /* an attempt did not get its response */
@@ -96,9 +97,9 @@ static void bind_results(struct db_params *params, const struct results *results
     db_bool(params, results->highest_failed >= LONG_BACKOFF_ATTEMPT);
 }
 
-/* Runs the statements. If the last one returns true and there is a destination, logs the news. */
+/* Runs the statements. If the last one returns true, logs the news about logged, unless NULL. */
 static enum status run(struct db *db, const char *const *sql, const struct db_params *params,
-                       const char *destination, const char *news)
+                       const struct results *logged, const char *news)
 {
     struct db_statement statements[DB_BATCH_MAX];
     struct db_rows *rows = NULL;
@@ -109,8 +110,8 @@ static enum status run(struct db *db, const char *const *sql, const struct db_pa
         statements[count] = (struct db_statement){sql[count], params};
     db_until(db, clock_ms() + SINK_QUEUE_MS);
     status = sink_queue_batch(db, statements, count, &rows);
-    if (status == ST_OK && destination != NULL && db_rows_count(rows) > 0 && db_true(rows, 0, 0))
-        log_say("sink %s %s", destination, news);
+    if (status == ST_OK && logged != NULL && db_rows_count(rows) > 0 && db_true(rows, 0, 0))
+        log_say("%s %s %s", logged->noun, logged->destination, news);
     db_rows_free(rows);
     return status;
 }
@@ -124,7 +125,7 @@ static enum status store(struct db *db, const struct results *results, int max_a
     static const char *const fail[] = {outage_failures_sql, outage_begin_sql, outage_declare_sql,
                                        NULL};
     static const char *const wait[] = {outage_postpone_sql, outage_probe_sql, NULL};
-    const char *name = quiet ? NULL : results->destination;
+    const struct results *logged = quiet ? NULL : results;
     struct db_params params = {0};
     enum status status = buf_status(&results->failures, ST_NOMEM);
 
@@ -132,9 +133,9 @@ static enum status store(struct db *db, const struct results *results, int max_a
     /* A retry may be the probe of an outage that another dispatcher has found. */
     if (status == ST_OK && (results->succeeded || results->refused) &&
         (was_failing || results->retried))
-        status = run(db, recover, &params, name, "responds again");
+        status = run(db, recover, &params, logged, "responds again");
     if (status == ST_OK && results->highest_failed > 0)
-        status = run(db, fail, &params, name,
+        status = run(db, fail, &params, logged,
                      "seems to be down: its retries wait until a probe or a new message succeeds");
     if (status == ST_OK && results->highest_failed > 0)
         status = run(db, wait, &params, NULL, NULL);
@@ -158,7 +159,7 @@ void outage_take(struct outages *outages, const struct db_rows *memory)
 static void report(struct outages *outages, const struct db *db, enum status status)
 {
     if (status != ST_OK && !outages->warned)
-        log_say("cannot keep track of a sink's outage: %s: %s", status_text(status), db_error(db));
+        log_say("cannot keep track of an outage: %s: %s", status_text(status), db_error(db));
     outages->warned = status != ST_OK;
 }
 
@@ -177,6 +178,7 @@ static void note_destination(struct outages *outages, struct db *db, int64_t *he
     struct results results;
 
     collect(&results, first, max_attempts);
+    results.noun = conf_sink_noun(first->sink);
     if (results.succeeded && attempt_tenant_destination(first) == NULL)
         *healthy_to = clock_ms() + HEALTHY_MS;
     /* Bad messages among good ones cost nothing here while their backoff is short. */

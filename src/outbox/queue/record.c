@@ -226,7 +226,7 @@ static enum status record_alone(struct db *db, const struct outbox_policy *polic
         return status;
     }
     if (a->record_alone_at == 0)
-        log_say("the result of a delivery to sink %s cannot be recorded yet (%s): retrying",
+        log_say("the result of a delivery to %s cannot be recorded yet (%s): retrying",
                 a->sink->name, db_error(db));
     a->record_alone_at = clock_ms() + QUEUE_POLL_MS + (clock_ms() - began) * SLOW_PAUSE_FACTOR;
     return status;
@@ -274,11 +274,16 @@ enum status sink_queue_hold(struct db *db, const struct attempt *a)
 
     attempt_destination(a, name);
     status = sink_state_fail(db, name, a->result.error, a->message.id, gone ? 0 : seconds);
-    if (status == ST_OK && gone)
+    if (status == ST_OK && gone && a->sink->forwarded != NULL)
+        log_say(
+            "forward %s is stopped: the application responded with 410 Gone. Its events wait for "
+            "hookonce forward resume %s",
+            name, name);
+    else if (status == ST_OK && gone)
         log_say("sink %s is stopped: the receiver responded with 410 Gone. Its messages wait for "
                 "hookonce outbox resume %s",
                 name, name);
     if (status == ST_DB_SQL) /* its result must still be recorded */
-        log_say("cannot hold sink %s: %s", name, db_error(db));
+        log_say("cannot hold %s %s: %s", conf_sink_noun(a->sink), name, db_error(db));
     return status == ST_DB_SQL ? ST_OK : status;
 }

@@ -6,18 +6,19 @@
 
 extern const char sink_queue_held_sql[], sink_queue_sweep_sql[], sink_queue_unblock_sql[];
 
-enum status sink_queue_explain_holds(struct db *db)
+enum status sink_queue_explain_holds(struct db *db, const struct conf *conf)
 {
     struct sink_holds holds = {0};
     enum status status = sink_holds_load(db, &holds);
 
     for (int i = 0, noted = 0; status == ST_OK && i < holds.count; i++) {
         const struct sink_hold hold = sink_holds_at(&holds, i);
+        const struct conf_sink *sink = conf_sink(conf, hold.name);
         struct db_params params = {0};
         char why[SINK_HOLD_TEXT_MAX];
 
         db_text(&params, hold.name);
-        db_text(&params, sink_hold_text(&hold, why));
+        db_text(&params, sink_hold_text(&hold, sink != NULL && sink->forwarded != NULL, why));
         if (hold.state != SINK_THROTTLED)
             status = sink_queue_count(db, sink_queue_held_sql, &params, &noted);
     }

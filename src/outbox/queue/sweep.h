@@ -6,7 +6,7 @@
 #include "outbox/dispatch.h"
 
 /* Writes the reason for the hold into the due deliveries of paused and gone sinks. */
-enum status sink_queue_explain_holds(struct db *db) MUST_CHECK;
+enum status sink_queue_explain_holds(struct db *db, const struct conf *conf) MUST_CHECK;
 
 /* Dead-letters the deliveries whose process died during their last attempt; *dead counts them. */
 enum status sink_queue_sweep(struct db *db, const struct outbox_policy *policy,

@@ -48,12 +48,14 @@ const char *sink_hold_tenant(const struct sink_hold *hold, const char *sink)
                                                                          : NULL;
 }
 
-const char *sink_hold_text(const struct sink_hold *hold, char out[SINK_HOLD_TEXT_MAX])
+const char *sink_hold_text(const struct sink_hold *hold, bool is_forward,
+                           char out[SINK_HOLD_TEXT_MAX])
 {
+    const char *hint = is_forward ? FORWARD_RESUME_HINT : SINK_RESUME_HINT;
     char *end = out;
 
-    snprintf(out, SINK_HOLD_TEXT_MAX, "sink %s is %s%s%s%s", hold->name,
-             sink_state_name(hold->state), hold->state == SINK_THROTTLED ? "" : SINK_RESUME_HINT,
+    snprintf(out, SINK_HOLD_TEXT_MAX, "%s %s is %s%s%s%s", is_forward ? "forward" : "sink",
+             hold->name, sink_state_name(hold->state), hold->state == SINK_THROTTLED ? "" : hint,
              hold->detail != NULL ? ": " : "", hold->detail != NULL ? hold->detail : "");
     for (size_t step = 1; *end != '\0' && step > 0; end += step)
         step = jsontext_utf8(end, strlen(end));

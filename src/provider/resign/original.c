@@ -562,10 +562,10 @@ static void write_advice(const char *place, const char *word, char *advice, size
         snprintf(advice, size, "%s; to keep it, set context = %s in the endpoint", reasons[n].why,
                  place);
     else if (header != NULL)
-        snprintf(advice, size, "%s; to send a fixed value, set header = %s: VALUE in the sink",
+        snprintf(advice, size, "%s; to send a fixed value, set header = %s: VALUE for the forward",
                  reasons[n].why, header);
     else
-        snprintf(advice, size, "%s; to send a fixed value, add it to the sink's url",
+        snprintf(advice, size, "%s; to send a fixed value, add it to the forward's URL",
                  reasons[n].why);
 }
 

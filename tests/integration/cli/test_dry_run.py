@@ -18,6 +18,10 @@ CHANGES = {
     "pause": "shop",
     "resume": "shop",
     "forward": "shop --since 1h --yes",
+    "forward pause": "shop",
+    "forward resume": "shop",
+    "forward skip": "--yes",
+    "forward retry": "--state skipped --yes",
     "variants apply": "1 --force --yes",
     "outbox retry": "msg_a --yes",
     "outbox skip": "msg_b --yes",
@@ -63,7 +67,7 @@ class DryRun(ActionCase):
 
     @hook.slow
     def test_database_unchanged(self):
-        names, known = set(self.accepting()) - {"outbox show"}, [*LISTS, *CHANGES]  # it rejects the option after parsing
+        names, known = set(self.accepting()) - {"outbox show", "forward list"}, [*LISTS, *CHANGES]  # they reject the option after parsing
         self.assertLessEqual({"retry", "outbox resume", "setup"}, names)
         self.assertEqual(names - set(known), set(), "add arguments to CHANGES")
         self.dir = tempfile.mkdtemp()

@@ -78,7 +78,7 @@ class Reports(health_case.Case):
 
     def test_failure_to_store_does_not_affect_the_delivery(self):
         self.before_writes("RAISE 'not now'")
-        self.assertEqual(self.confirm(CURRENT).count("cannot record what the library of sink crm reports"), 1)
+        self.assertEqual(self.confirm(CURRENT).count("cannot record what the library of forward crm reports"), 1)
         self.assertEqual((self.stored(), len(self.server.requests)), ([], 1))
 
     @hook.slow

@@ -11,5 +11,5 @@ class RenamedSink(Forward):
                                      "evt_2": 200, "evt_3": 500}[r.headers["Hookonce-Event-Id"]]
         self.dispatch("--max-attempts", "1")
         self.configure(STRIPE + "forward = shop\n" + self.sink("shop"))
-        self.assertIn("1 already confirmed by sink app, 1 already delivered to sink app: ",
+        self.assertIn("1 already confirmed by app, 1 already delivered to app: ",
                       self.cli("forward", "shop", "--since", "1h", "--dry-run"))

@@ -136,7 +136,7 @@ class Notes(Resend):
         self.forward("order = all")
         self.arrive("first")
         self.dispatch()
-        self.assertIn("sink app is ordered and not paused", self.resend("--since", "1d", "--dry-run"))
+        self.assertIn("forward app is ordered and not paused", self.resend("--since", "1d", "--dry-run"))
         self.arrive("second")
         during = []
         self.app.answer = lambda request: during.append(self.resend("--since", "1d", "--dry-run")) or 200
