@@ -56,6 +56,7 @@ struct response_counts {
     int64_t oldest_at;        /* clock_ms of the oldest unwritten response */
     int64_t written_at;       /* clock_ms of the last attempt to write; 0: never */
     enum status write_status; /* how that attempt ended */
+    int64_t write_failures;   /* in a row */
     bool urgent;              /* a test event has failed, and its sender is about to look */
     int heartbeat_delay_ms;   /* idle_poll postpones the next heartbeat by so much */
 };

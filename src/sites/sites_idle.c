@@ -15,9 +15,10 @@ enum {
     RELOAD_DELAY_MS = 2000, /* a reload is left to requests this long: they have more variables */
     UNUSED_MS = 3000,       /* with idle_poll, until an unused session is closed */
     GATHER_MS = 5000,       /* after a first response, so that several are written at once */
-    MIGRATE_MS = 5000,      /* between two attempts to write counts while the schema is too old */
-    DENIED_MS = 1000,       /* until work that a circuit breaker denied is tried again */
-    TURN_US = 1000,         /* of work, after which waiting requests go first */
+    RETRY_MS = 1000,        /* after a first failed heartbeat; doubles with each failure */
+    AWAIT_MS = 5000,  /* at most, between two writes that await the database or its migration */
+    DENIED_MS = 1000, /* until work that a circuit breaker denied is tried again */
+    TURN_US = 1000,   /* of work, after which waiting requests go first */
 };
 
 static int smaller(int a, int b)
@@ -42,12 +43,28 @@ static void load_own_site(struct sites *sites)
     sites->own_site_check = INT64_MAX;
 }
 
+/* Returns the milliseconds between the last write and the next. A missing heartbeat is a finding,
+ * so it is retried early: after a boot, the responder is often ready before the database. */
+static int64_t write_interval_ms(const struct site *site)
+{
+    const struct response_counts *counts = &site->counts;
+
+    if (counts->written_at == 0) /* clock_ms begins at the boot */
+        return 0;
+    if (counts->write_status == ST_DB_SCHEMA_OLD)
+        return AWAIT_MS;
+    if (counts->write_status == ST_OK || !site->own)
+        return COUNTS_EACH_MS;
+    return backoff_ms(RETRY_MS, counts->write_status == ST_DB_DOWN ? AWAIT_MS : COUNTS_EACH_MS,
+                      counts->write_failures - 1);
+}
+
 /* Returns the milliseconds until a site's response counts, or its heartbeat, are due. */
 static int ms_until_write(const struct site *site)
 {
     const struct response_counts *counts = &site->counts;
-    int interval_ms = counts->write_status == ST_DB_SCHEMA_OLD ? MIGRATE_MS : COUNTS_EACH_MS;
-    int64_t gathered = counts->oldest_at + GATHER_MS, next = counts->written_at + interval_ms;
+    int64_t gathered = counts->oldest_at + GATHER_MS;
+    int64_t next = counts->written_at + write_interval_ms(site);
 
     if (counts->urgent)
         return 0;

@@ -70,8 +70,8 @@ class Boot(unittest.TestCase):
         return response
 
     def healthy(self):
-        """Returns doctor's output. After a boot, the responders may need a while for their first heartbeat."""
-        hook.wait_for(lambda: "responder_down" not in self.host.run("sudo hookonce doctor", code=None), 180, "a heartbeat")
+        """Returns doctor's output. A responder writes its first heartbeat five seconds after its start, or after its first response."""
+        hook.wait_for(lambda: "responder_down" not in self.host.run("sudo hookonce doctor", code=None), 15, "a heartbeat")
         return self.host.run("sudo hookonce doctor")
 
     def check_after_reboot(self, login):

@@ -6,8 +6,10 @@ import re
 import signal
 import subprocess
 import tempfile
+import time
 
 import hook
+import simulated_time
 
 CONF = """database = %s
 [endpoint billing]
@@ -89,6 +91,19 @@ class FastCgi(Counted):
         body = hook.paid("evt_1")
         self.assertAnswer(r.request(hook.signed(body, BILLING=hook.SECRET), body), 200, "processed")
         self.assertEqual(r.stop(), [0])
+
+    @hook.slow
+    def test_heartbeat_after_a_boot(self):
+        """The monotonic clock has just begun, and the database starts after the responder. Neither costs a minute."""
+        clock = simulated_time.Clock(self.dir)
+        clock.shift.value = 1 - int(time.monotonic())
+        self.env.update(clock.env)
+        self.addCleanup(hook.cluster, "start", hook.SERVER)
+        hook.cluster("stop", hook.SERVER)
+        r = self.responder()
+        hook.wait_for(lambda: "cannot record response counts" in r.log, 40, "the first attempt")
+        hook.cluster("start", hook.SERVER)
+        hook.wait_for(lambda: hook.psql(self.db.url, "SELECT 1 FROM webhook_responders WHERE ended_at IS NULL"), 40, "the heartbeat")
 
     def test_strangers(self):
         """Made-up paths and signatures are few rows, and one session at most."""
