@@ -11,6 +11,9 @@
 
 /* Blocks the four signals, sets their handlers, ignores SIGPIPE. */
 void stop_install(void);
+/* Gives every signal its default action and unblocks it, in a child that is about to run another
+ * program. */
+void stop_reset_signals(void);
 /* Returns whether a stop was requested, also while the signal is still blocked. */
 bool stop_requested(void);
 /* Waits until fd can be read (fd < 0: only for the time). Returns false after a stop or the

@@ -35,6 +35,16 @@ void stop_install(void)
     sigaction(SIGPIPE, &ignore, NULL);
 }
 
+void stop_reset_signals(void)
+{
+    sigset_t none;
+
+    for (int number = 1; number < NSIG; number++)
+        signal(number, SIG_DFL);
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
+}
+
 /* Counts pending signals too: while there is something to read, a wait returns without
  * delivering signals, so that under load no stop would ever arrive. */
 bool stop_requested(void)

@@ -1,5 +1,7 @@
 #include "process.h"
 
+#include "common/stop.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -75,16 +77,6 @@ static bool pass_files(const struct state *state, const struct process *p)
            (p->socket_count == 0 || pass_sockets(p));
 }
 
-static void reset_signals(void)
-{
-    sigset_t none;
-
-    for (int number = 1; number < NSIG; number++)
-        signal(number, SIG_DFL);
-    sigemptyset(&none);
-    sigprocmask(SIG_SETMASK, &none, NULL);
-}
-
 /* Returns only after a failure. The program is opened first, because it may be below root's home.
  */
 static void execute(const struct state *state, const struct process *p, pid_t parent)
@@ -114,7 +106,7 @@ pid_t process_start(const struct state *state, const struct process *process)
         return pid;
     if (pid == 0) {
         setsid();
-        reset_signals();
+        stop_reset_signals();
         if (pass_files(state, process))
             execute(state, process, parent);
     }
