@@ -60,13 +60,19 @@ static enum status start_units(const struct setup *s, const struct conf *conf)
     return status;
 }
 
+static bool is_disabled(const struct snippet *snippet)
+{
+    return snippet->state != SNIPPET_ABSENT && snippet->kind->enable != NULL &&
+           access(snippet->kind->link, F_OK) != 0;
+}
+
 /* A snippet that fails the server's test is disabled again, or the next restart would fail. */
 static enum status enable_snippet(const struct web_server *server, const struct snippet *snippet)
 {
     const struct web_snippet *kind = snippet->kind;
     enum status status;
 
-    if (snippet->state == SNIPPET_ABSENT || kind->enable == NULL || access(kind->link, F_OK) == 0)
+    if (!is_disabled(snippet))
         return ST_OK;
     if (snippet->state == SNIPPET_OTHER) {
         setup_report("warning", "%s stays disabled, because it may take URLs from your sites",
@@ -133,6 +139,12 @@ static enum status connect_server(const struct setup *s, const struct conf *conf
 {
     enum status status = reload_server(s);
 
+    /* A site may include the disabled snippet itself. */
+    if (status == ST_OK && is_disabled(&s->responder) && !passes_all(s->server, conf))
+        return cmd_fail(ST_REFUSED,
+                        "%s passes no webhooks to hookonce yet: move %s away and run sudo hookonce "
+                        "setup --start again, or check its URLs and run sudo %s",
+                        s->server->unit, s->responder.kind->file, s->responder.kind->enable);
     if (status == ST_OK && !web_server_has_hookonce(s->server)) {
         printf("\nOne step is left, after which sudo hookonce setup --start finishes:\n");
         setup_print_enabling(s);

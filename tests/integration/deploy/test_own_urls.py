@@ -116,6 +116,21 @@ class Apache(OwnUrls, hook.Case):
         </VirtualHost>
     """
 
+    def test_start_leaves_a_wide_snippet_disabled(self):
+        """An earlier package has left a snippet that takes all of /webhooks. This server has no systemd, so its commands do nothing."""
+        before = self.responses()
+        wide = pathlib.Path(hook.ROOT, "httpd-conf/apache-proxy-fcgi.conf").read_text().split("# --- hookonce\n")[1] + "# my edit\n"
+        self.web.write(self.snippet, wide)
+        self.web.run("mkdir -p /run/systemd/system; ln -s /bin/true bin/systemctl")
+        self.assertRegex(self.set_up("--start", code=1), "(?s)%s stays disabled.*passes no webhooks to hookonce yet: move" % self.snippet)
+        self.assertEqual(self.web.run("test ! -e /etc/apache2/conf-enabled/hookonce.conf; cat " + self.snippet), wide)
+        self.web.restart()
+        self.assertEqual(self.responses(), before)
+        self.web.run("rm " + self.snippet)
+        self.start(self.set_up("--login", "anna"))
+        self.assertPassed("/webhooks/stripe")
+        self.assertEqual(self.responses(), before)
+
     def test_existing_installation(self):
         """The snippet of release 1.1.0 keeps its whole prefix."""
         said = self.set_up()
