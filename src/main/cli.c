@@ -1,5 +1,6 @@
 /* hookonce: the operator's program, a table of sub-commands. */
 #include "admin/schema.h"
+#include "cli/arguments.h"
 #include "cli/as_user.h"
 #include "cli/cmd.h"
 #include "cli/completion.h"
@@ -141,16 +142,19 @@ static bool reader_left(void)
 int main(int argc, char **argv)
 {
     const struct cmd *cmd;
-    const char *name = argc > 1 ? argv[1] : "";
+    const char *name;
     enum status status;
 
     disable_core_dumps();
+    if (!arguments_hide_secrets(argv))
+        return status_exit(cmd_fail(ST_NOMEM, "out of memory"));
     log_rotate_stderr();
     signal(SIGPIPE, SIG_IGN);
     /* Not the user's locale: in a Turkish one, I is not the capital of i, and header names would
      * not match. libcurl needs UTF-8 for international host names. */
     setlocale(LC_CTYPE, "C.UTF-8");
     as_user_init(argv);
+    name = argc > 1 ? argv[1] : "";
     if (strcmp(name, "--help") == 0 || strcmp(name, "-h") == 0)
         name = "help";
     if (strcmp(name, "--version") == 0 || strcmp(name, "-V") == 0 || strcmp(name, "version") == 0) {
