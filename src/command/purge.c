@@ -120,7 +120,7 @@ static enum status purge(struct command *c)
     status = purge_run(c->db, &p, cmd_actor(c, NULL));
     print_counts(&p, "");
     if (status == ST_OK && p.next_block < p.blocks)
-        status = cmd_fail(ST_REFUSED, "interrupted: run it again to continue");
+        status = cmd_fail(ST_REFUSED, "purge was interrupted: run it again to continue");
     return status;
 }
 

@@ -1,6 +1,7 @@
 #include "database.h"
 
 #include "common/encode.h"
+#include "feed.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -161,11 +162,12 @@ enum status database_prepare(const struct state *state, struct database *databas
         return cmd_fail(ST_IO, "%s belongs to another user than the servers': chown -R %ld it",
                         database->data, (long)state->uid);
     /* The socket's directory is relative to the data. SIGINT does not wait for clients. */
-    database->server = (struct process){
-        {database->postgres, "-D", database->data, "-k", "..", "--port=5432",
-         "--listen_addresses=", "--log_min_messages=fatal", "--log_line_prefix=postgres: "},
-        .server = true,
-        .orphan_signal = SIGINT};
+    database->server =
+        (struct process){{database->postgres, "-D", database->data, "-k", "..", "--port=5432",
+                          "--listen_addresses=", "--log_min_messages=fatal",
+                          ("--log_line_prefix=" FEED_POSTGRES_PREFIX "%e ")},
+                         .server = true,
+                         .orphan_signal = SIGINT};
     unset_libpq_variables();
     status = state_subdirectory(state, "postgres");
     if (status != ST_OK)

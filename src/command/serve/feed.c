@@ -148,6 +148,15 @@ static char *lighttpd_message(char *line)
     return len > 0 ? line + len : NULL;
 }
 
+/* PostgreSQL logs a FATAL error for each session that its shutdown ends (57P01), that comes while
+ * it starts or stops (57P03), or whose client has gone (08006). None is a fault of the server. */
+static bool is_ended_session(const char *line)
+{
+    return starts_with(line, FEED_POSTGRES_PREFIX "57P01 ") ||
+           starts_with(line, FEED_POSTGRES_PREFIX "57P03 ") ||
+           starts_with(line, FEED_POSTGRES_PREFIX "08006 ");
+}
+
 static void print_line(char *line)
 {
     char *message = lighttpd_message(line), clean[FEED_LINE_MAX];
@@ -186,7 +195,10 @@ static void take_byte(struct feed *feed, char byte)
     if (byte == '\n') {
         feed->pending[feed->len] = '\0';
         feed->len = 0;
-        print_line(feed->pending);
+        feed->skipping =
+            is_ended_session(feed->pending) || (feed->skipping && feed->pending[0] == '\t');
+        if (!feed->skipping)
+            print_line(feed->pending);
     } else if (feed->len < sizeof(feed->pending) - 1) {
         feed->pending[feed->len++] = byte;
     }

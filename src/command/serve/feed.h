@@ -6,14 +6,17 @@
 #include "common/compiler.h"
 #include "common/status.h"
 
+#include <stdbool.h>
 #include <stddef.h>
 
-#define FEED_LINE_MAX 4096
+#define FEED_LINE_MAX        4096
+#define FEED_POSTGRES_PREFIX "postgres: " /* begins its lines, and is followed by the SQLSTATE */
 
 struct feed {
     int read_fd, write_fd; /* of the pipe to which the parts log */
     char pending[FEED_LINE_MAX];
     size_t len;
+    bool skipping; /* the last line was left out, and so are those that continue it */
 };
 
 /* Opens the pipe for the life of the process. Reports a failure. */

@@ -33,6 +33,7 @@ static enum status start_database(struct serve *s)
 
     if (status != ST_OK)
         return status;
+    s->database.server.errors = s->parts.feed.write_fd; /* also with --raw-log */
     server = add(s, (struct part){"PostgreSQL", s->database.server, .stage = STOP_DATABASE,
                                   .stop_signal = SIGINT});
     while (!database_is_ready(&s->state, server->pid)) {

@@ -78,6 +78,18 @@ class Serve(hook.Case):
         self.assertNotIn(secret, self.serve.output)
         self.says(3, "no configuration", "list")
 
+    @hook.slow
+    def test_secrets_leave_the_process_list(self):
+        for args in (("--secret", hook.SECRET, "--database", self.db.url + " password=hunter2"),
+                     ("--sec=" + hook.SECRET, "--database", self.db.url, "--forward", self.application.url.replace("//", "//me:hunter2@"))):
+            self.start(*STRIPE, *args)
+            self.assertIn(self.deliver("evt_%d" % len(args)), ("ignored", "accepted"))
+            pids = ",".join(map(str, (self.serve.process.pid, *self.serve.descendants())))
+            listed = subprocess.check_output(["ps", "-ww", "-o", "args", "-p", pids], text=True)
+            self.assertIn("serve --port 0 --provider stripe --sec", listed)
+            self.assertNotRegex(listed, hook.SECRET + "|hunter2")
+            self.assertEqual(self.serve.interrupt(), 0)
+
     def test_mistakes_get_their_remedy(self):
         busy = self.enterContext(socket.create_server(("127.0.0.1", 0)))
         self.says(1, "is in use: choose another with --port", "serve", *STRIPE, "--port", str(busy.getsockname()[1]))
@@ -123,6 +135,16 @@ class Serve(hook.Case):
             hook.wait_for(lambda: not any(map(process_tree.status, parts)), what="the end of the earlier parts")
         self.says(0, "evt_0", "list")
         self.assertEqual(self.db.count("webhook_inbox"), 0)
+
+    @hook.slow
+    def test_ctrl_c_ends_other_sessions_quietly(self):
+        self.start(*STRIPE)
+        psql = "psql", self.shown(r"^database +(\S+)")[1], "-Atc"
+        session = self.user.start(*psql, "DO $$ BEGIN\nPERFORM\npg_sleep(60); END $$")
+        hook.wait_for(lambda: self.user.run(*psql, "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'").stdout == "1\n")
+        self.assertEqual(self.serve.interrupt(), 0)
+        session.expect(lambda output: "FATAL" in output)
+        self.assertNotRegex(self.serve.output, "postgres: |FATAL|pg_sleep")
 
     @hook.slow
     def test_own_configuration_gains_a_forward_and_parts_die(self):
