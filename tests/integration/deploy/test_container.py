@@ -152,6 +152,22 @@ class Container(unittest.TestCase):
         instance.user = None
         self.assertIn("uid 10001 cannot use /var/lib/hookonce/spool", instance.exec("hookonce-serve").stdout)
 
+    def test_uid_0(self):
+        """Some platforms ignore the image's user. Without capabilities, root cannot become the owner of a mounted file."""
+        generated, mounted = (self.instance(user="0:0", HOOKONCE_DASHBOARD_PASSWORD="mine") for _ in range(2))
+        for event, instance in ("evt_1", generated), ("evt_2", mounted):
+            if instance is mounted:
+                instance.mount("/etc/hookonce.conf", b"database = env:DATABASE_URL\nhealthz = on\n[endpoint stripe]\npath = /webhooks/stripe\n"
+                               b"provider = stripe\nsecret = env:HOOKONCE_SECRET\n")
+                os.chown(instance.mounts["/etc/hookonce.conf"], 10001, 10001)
+            self.start_and_migrate(instance)
+            self.assertEqual(self.deliver(event), (200, "processed"))
+            self.assertIn(event.encode(), get("/hooks/events", login("mine")).body)
+            self.assertIn(event, self.succeeds(instance.exec("hookonce", "list")))
+            self.succeeds(instance.check_health())
+            self.assertEqual({uid for _, uid, _ in instance.processes()}, {0})
+            self.stop(instance)
+
     def test_wrong_password_stops_no_process(self):
         """It is not healthy, although an earlier deployment with the same volume was."""
         instance = self.start_and_migrate(self.instance(HOOKONCE_FORWARD="http://127.0.0.1:3000/"))
