@@ -14,8 +14,6 @@
 const char *jsonpath_find(const char *text, const char *path) MUST_CHECK;
 /* The same for any path. One that selects several values has a value only if they are all equal. */
 const char *jsonpath_sole(const char *text, const char *path) MUST_CHECK;
-/* Returns the array index that len bytes of a path spell, or -1. */
-long jsonpath_index(const char *step, size_t len) MUST_CHECK;
 /* Returns the first element of an array, NULL if it is empty. */
 const char *jsonpath_first(const char *array) MUST_CHECK;
 /* Returns the element after an element, NULL after the last. */

@@ -14,9 +14,11 @@ void redelivery_rules(const struct scheme *scheme, bool ambiguous_key, struct bu
  * JSON without those members. The result is hashed into stored keys, so it must never change. */
 void redelivery_content(const struct scheme *scheme, const char *json, struct buf *out);
 /* The same, for a caller that knows whether json is one element of a list or a whole body. The
- * paths of the signature refer to a whole body, and are not removed from an element. */
-void redelivery_content_of(const struct scheme *scheme, const char *json, bool is_element,
-                           struct buf *out);
+ * paths of the signature refer to a whole body, and are not removed from an element. plain_only:
+ * follow only the paths that path_is_plain accepts, as 1.1.0 did. Returns whether the scheme has
+ * others. */
+bool redelivery_content_of(const struct scheme *scheme, const char *json, bool is_element,
+                           bool plain_only, struct buf *out);
 /* Returns whether the provider signs a one-time token from the body. */
 bool redelivery_has_token(const struct scheme *scheme) MUST_CHECK;
 

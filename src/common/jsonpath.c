@@ -68,14 +68,6 @@ static const char *find_member(const char *object, const struct path_step *step)
     return found;
 }
 
-long jsonpath_index(const char *step, size_t len)
-{
-    struct path_step first;
-
-    path_step(step, &first);
-    return first.kind == PATH_INDEX && first.len == len ? first.index : -1;
-}
-
 /* Returns the position that a step selects in an array; negative if it lies before the first. */
 static long position_of(const char *array, const struct path_step *step)
 {

@@ -275,12 +275,13 @@ SELECT event_id, concat_ws(' ', outcome, binding, CASE WHEN called IS NOT NULL
 -- Returns the event's position, whether to log that the body differs, and
 -- whether the receipt still waits for its first attempt.
 WITH given AS MATERIALIZED (
-    -- Several events may share an older id, so the payload must match too. A purged payload
-    -- matches, unless the id is a clamped integer, which all future events would share.
+    -- Several events may share an older id, so the payload must match too, unless the id has a
+    -- digest of it. A purged payload matches, unless the id is a clamped integer, which all future
+    -- events would share.
     SELECT e.*, coalesce((
              SELECT event_id FROM webhook_inbox AS w
               WHERE (w.provider, w.endpoint, w.event_id) = ($1, $2, older_id)
-                AND (w.payload = e.payload OR w.payload = '{}' AND (
+                AND (w.payload = e.payload OR older_id ~ '[0-9a-f]{64}' OR w.payload = '{}' AND (
                      w.event_id !~ '18446744073709551615|-9223372036854775808'
                      OR w.purged_digest = substr(sha256(convert_to(e.payload::text, 'UTF8')), 1, 16)))
            ), id) AS key

@@ -50,6 +50,8 @@ MUTANTS = {
          ["database/test_flat_costs.py::Costs::test_second_purge_writes_nothing"]),
     ),
     9: (
+        ("a mistyped order goes unnoticed", [("src/admin/health/paths.sql", "WHERE :has_value OFFSET 0", "OFFSET 0")],
+         ["health/test_paths.py::Paths::test_order"]),
         ("messages that no sink takes stay for ever", [("src/admin/purge.sql", "WHERE id > $2 ORDER BY id LIMIT 5000", "WHERE false ORDER BY id LIMIT 5000")],
          ["outbox/test_expiry.py::Messages::test_site_without_sinks"]),
         ("a dead letter has the time of viewing", [("src/admin/timeline.sql", "nullif(finished_at, 'infinity'), failed_at,", "finished_at, now(),")],

@@ -34,6 +34,8 @@ MUTANTS = {
          ["receive/test_lists.py::Lists::test_handler_outlasts_the_deadline"]),
     ),
     2: (
+        ("a changed retry misses its older digest", [("src/inbox/receive.sql", "older_id ~ '[0-9a-f]{64}'", "false")],
+         ["receive/test_paths.py::Keys::test_a_digest_for_want_of_an_id"]),
         ("an ordinary id in a list gets a new key", [("src/inbox/receipt_key.c", "    if (!event_recurs(d->endpoint, event))\n", "    if (!conf_recurs(d->endpoint, NULL))\n")],
          ["forward/test_recurring_keys.py::RecurringKeys::test_rebuilt_inbox"]),
         ("a corrected id forgets earlier receipts", [("src/inbox/receipt_key.c", "same ? PREVIOUS_KEY : KEY", "KEY")],

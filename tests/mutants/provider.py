@@ -2,7 +2,7 @@
 
 MUTANTS = {
     1: (
-        ("decoded data that is too deep is rejected", [("src/provider/event/decoding.c", "m->depth = 1;", "m->depth = 0;")],
+        ("decoded data that is too deep is rejected", [("src/provider/event/decoding.c", "m->depth = path_last(path, &m->last);", "m->depth = path_last(path, &m->last) - 1;")],
          ["providers/test_decoding.py::Members::test_any_content_is_stored"]),
         ("a token is rejected while its keys are unreachable", [("src/provider/jwt/key_fetch.c", "return ST_KEYS;", "return ST_SIG_FORGED;")],
          ["providers/test_key_fetch.py::Jwks::test_outage"]),
@@ -38,6 +38,8 @@ MUTANTS = {
          ["event/what_providers_call_an_event", "receive/test_providers.py::Providers::test_standard_webhooks_without_a_type"]),
     ),
     2: (
+        ("an id in a list forgets the digest", [("src/provider/event/envelope.c", "event->older_text = first;", "event->older_text = first, first.data[0] = 'x';")],
+         ["receive/test_paths.py::Keys::test_a_digest_for_want_of_an_id"]),
         ("a CloudEvent's key depends on its mode", [("src/provider/protocols/cloudevents.c", "    percent_decode(&value);\n", "")],
          ["providers/test_cloudevents.py::CloudEvents::test_one_key_in_every_mode"]),
         ("the digest includes the signature", [("src/provider/event/envelope.c", "exact, r->source == ENVELOPE_ELEMENT", "exact, r->source != ENVELOPE_ELEMENT")],

@@ -17,7 +17,8 @@ enum { RULES_MAX = 1024 };
 /* One encoded member, and what takes its place. */
 struct member {
     const struct verified *verified;
-    const char *name;       /* NULL for an element of an array */
+    struct path_step last;  /* of its path */
+    bool is_element;        /* of an array, so that it has no name */
     const char *value;      /* in the event's text */
     struct buf text;        /* the value's content if it is a string */
     struct buf content;     /* the decoded bytes */
@@ -61,9 +62,9 @@ static void replace_binary(struct member *m)
 {
     char name[SCHEME_PLACE_MAX + sizeof("_base64")];
 
-    if (m->name == NULL)
+    if (m->is_element)
         return;
-    snprintf(name, sizeof(name), "%s_base64", m->name);
+    snprintf(name, sizeof(name), "%s_base64", m->last.name);
     data_add_readable(m->content.data, m->content.len, &m->replacement);
     buf_text(&m->replacement, ",");
     jsonquote(name, strlen(name), &m->replacement);
@@ -167,13 +168,10 @@ static bool find_member(const char *json, const char *path, struct member *m)
     m->value = jsonpath_find(json, path);
     if (m->value == NULL)
         return false;
-    m->name = path;
-    m->depth = 1;
-    for (const char *dot; (dot = strchr(m->name, '.')) != NULL; m->depth++)
-        m->name = dot + 1;
+    m->depth = path_last(path, &m->last);
     for (before = m->value - 1; strchr(" \t\r\n", *before) != NULL; before--)
         ;
-    m->name = *before == ':' ? m->name : NULL;
+    m->is_element = *before != ':';
     buf_init(&m->text, INT_MAX);
     buf_init(&m->content, INT_MAX);
     buf_init(&m->replacement, INT_MAX);

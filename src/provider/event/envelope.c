@@ -19,6 +19,8 @@ struct reader {
     const struct event *event;
     struct place_body body;
     enum place_numbers numbers;
+    bool whole_content;    /* a digest also leaves out the members whose paths are not plain */
+    bool *content_differs; /* set when a digest is made, if there are such paths; may be NULL */
 };
 
 static struct reader reader_of(const struct verified *v, enum envelope_source source,
@@ -28,8 +30,12 @@ static struct reader reader_of(const struct verified *v, enum envelope_source so
     const struct scheme *scheme = verified_scheme(v);
     const struct place_body body = {.json = json, .doc = json == event->text ? event->doc : NULL};
 
-    return (struct reader){v,     scheme, source,
-                           event, body,   scheme->id_may_be_number ? numbers : NUMBERS_NONE};
+    return (struct reader){.verified = v,
+                           .scheme = scheme,
+                           .source = source,
+                           .event = event,
+                           .body = body,
+                           .numbers = scheme->id_may_be_number ? numbers : NUMBERS_NONE};
 }
 
 /* Appends the first bytes of a text's SHA-256, in hex. */
@@ -46,8 +52,10 @@ static void add_digest(const char *text, size_t len, size_t bytes, struct buf *o
 /* Appends the event without what changes between attempts. This is hashed into stored keys. */
 static void add_content(const struct reader *r, struct buf *content)
 {
-    redelivery_content_of(r->scheme, r->event->payload.exact, r->source == ENVELOPE_ELEMENT,
-                          content);
+    if (redelivery_content_of(r->scheme, r->event->payload.exact, r->source == ENVELOPE_ELEMENT,
+                              !r->whole_content, content) &&
+        r->content_differs != NULL)
+        *r->content_differs = true;
 }
 
 /* Appends the digest of a buffer, and releases the buffer. */
@@ -247,20 +255,31 @@ static bool is_own_id(const struct event *event, enum envelope_source source,
                                                            strstr(type->where, "body:") != NULL));
 }
 
-enum status envelope_read(const struct verified *verified, enum envelope_source source,
-                          struct event *event)
+static bool read_older_in_lists(struct reader r, struct buf *id)
+{
+    r.body.any_path = true;
+    return r.scheme->older_id[0].where != NULL && *jsontext_begin(r.body.json) == '{' &&
+           read_older_id(&r, id);
+}
+
+/* Sets the type, the id and the older id. Returns whether a digest covers members that it should
+ * leave out, because their paths are not plain. */
+static bool read_names(const struct verified *verified, enum envelope_source source,
+                       struct event *event)
 {
     const struct payload *p = &event->payload;
     const char *keyed = p->unconverted.len > 0 ? p->unconverted.data : p->unmasked;
     const struct reader for_type = reader_of(verified, source, event, p->unmasked, NUMBERS_CLAMPED);
-    const struct reader for_id = reader_of(verified, source, event, keyed, NUMBERS_EXACT);
+    struct reader for_id = reader_of(verified, source, event, keyed, NUMBERS_EXACT);
     const struct reader for_converted =
         reader_of(verified, source, event, p->unmasked, NUMBERS_EXACT);
     const struct reader for_older = reader_of(verified, source, event, keyed, NUMBERS_CLAMPED);
     const struct scheme_place *type = read_type(&for_type, &event->type_text), *id;
+    bool content_differs = false;
 
     event->lacks_type = type == NULL;
     event->type = event->lacks_type ? EVENT_TYPE_UNKNOWN : event->type_text.data;
+    for_id.content_differs = &content_differs;
     id = read_id(&for_id, &event->id_text);
     if (id == NULL && keyed != p->unmasked)
         id = read_id(&for_converted, &event->id_text);
@@ -268,14 +287,71 @@ enum status envelope_read(const struct verified *verified, enum envelope_source 
     if (event->lacks_id)
         make_id(&for_id, &event->id_text);
     if (event->id_text.starved || event->type_text.starved)
-        return ST_NOMEM;
+        return false;
     event->id = event->id_text.data;
     if ((id == NULL || !event->lacks_id) &&
         (read_older_id(&for_older, &event->older_text) ||
-         read_older_id(&for_id, &event->older_text)) &&
+         read_older_id(&for_id, &event->older_text) ||
+         read_older_in_lists(for_converted, &event->older_text)) &&
         strcmp(event->older_text.data, event->id) != 0)
         event->older_id = event->older_text.data;
-    return event->older_text.starved ? ST_NOMEM : ST_OK;
+    return content_differs;
+}
+
+/* Computes an id again that is or contains a digest, now with every kind of path. 1.1.0 stored the
+ * event under the first result, so that becomes the older id. */
+static void read_id_again(struct reader *r, struct event *event)
+{
+    struct buf *id = &event->older_text, first;
+
+    r->whole_content = true;
+    r->body.any_path = r->body.any_path && event->lacks_id;
+    if ((event->lacks_id && !r->body.any_path) || read_id(r, id) == NULL)
+        make_id(r, id);
+    else
+        event->lacks_id = false;
+    if (buf_failed(id) || strcmp(id->data, event->id) == 0)
+        return;
+    first = event->id_text;
+    event->id_text = *id;
+    event->older_text = first;
+    event->id = event->id_text.data;
+    event->older_id = event->older_text.data;
+}
+
+/* Tries the paths that pass a list without an index. They come last, so that they never replace a
+ * type or an id that another place gives. An event can have only one older id; if that is taken,
+ * its id stays. */
+static void read_through_lists(const struct verified *verified, enum envelope_source source,
+                               bool content_differs, struct event *event)
+{
+    const struct payload *p = &event->payload;
+    struct reader for_type = reader_of(verified, source, event, p->unmasked, NUMBERS_CLAMPED);
+    struct reader for_id = reader_of(verified, source, event, p->unmasked, NUMBERS_EXACT);
+    const bool is_event = source != ENVELOPE_NO_LIST && *jsontext_begin(p->unmasked) == '{';
+
+    for_type.body.any_path = for_id.body.any_path = is_event;
+    if (event->lacks_type && is_event && read_type(&for_type, &event->type_text) != NULL) {
+        event->lacks_type = false;
+        event->type = event->type_text.data;
+    }
+    if (event->older_id == NULL && (content_differs || (event->lacks_id && is_event)))
+        read_id_again(&for_id, event);
+}
+
+static bool is_starved(const struct event *event)
+{
+    return event->id_text.starved || event->type_text.starved || event->older_text.starved;
+}
+
+enum status envelope_read(const struct verified *verified, enum envelope_source source,
+                          struct event *event)
+{
+    const bool content_differs = read_names(verified, source, event);
+
+    if (!is_starved(event) && (event->lacks_id || event->lacks_type || content_differs))
+        read_through_lists(verified, source, content_differs, event);
+    return is_starved(event) ? ST_NOMEM : ST_OK;
 }
 
 static bool reads_member(const struct scheme_place *place)

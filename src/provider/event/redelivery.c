@@ -8,8 +8,24 @@
 #include <string.h>
 #include <strings.h>
 
+/* An event's compact JSON, from which members are being removed. */
+struct content {
+    struct buf *json;
+    bool plain_only; /* as in redelivery_content_of */
+    bool has_other;  /* a path was not plain */
+};
+
+static void remove_path(const char *path, struct content *c)
+{
+    const bool plain = path_is_plain(path);
+
+    c->has_other |= !plain;
+    if (plain || !c->plain_only)
+        jsonpath_remove(c->json, path);
+}
+
 /* Removes the members in retry_changes from an event. */
-static void remove_retry_changes(const struct scheme *scheme, struct buf *json)
+static void remove_retry_changes(const struct scheme *scheme, struct content *c)
 {
     char path[SCHEME_PLACE_MAX];
 
@@ -18,7 +34,7 @@ static void remove_retry_changes(const struct scheme *scheme, struct buf *json)
         size_t len = strcspn(at, " \t");
 
         snprintf(path, sizeof(path), "%.*s", (int)len, at);
-        jsonpath_remove(json, path);
+        remove_path(path, c);
         at += len;
     }
 }
@@ -27,10 +43,11 @@ static void remove_retry_changes(const struct scheme *scheme, struct buf *json)
  * attempt. Other signed members, like Adyen's amount, distinguish events and must stay. */
 static bool is_token(const struct scheme *scheme, const char *path)
 {
-    const char *dot = strrchr(path, '.'), *name = dot == NULL ? path : dot + 1;
+    struct path_step last;
 
-    return strcasecmp(name, "nonce") == 0 ||
-           (strcasecmp(name, "token") == 0 && scheme_signs(scheme, "{time}"));
+    path_last(path, &last);
+    return strcasecmp(last.name, "nonce") == 0 ||
+           (strcasecmp(last.name, "token") == 0 && scheme_signs(scheme, "{time}"));
 }
 
 /* Writes the path of the next one-time token in the signed text. Returns where to continue, NULL if
@@ -48,14 +65,14 @@ static const char *next_token(const struct scheme *scheme, const char *at,
 }
 
 /* Removes the signature, its time and its one-time token from a whole body. */
-static void remove_signature(const struct scheme *scheme, struct buf *json)
+static void remove_signature(const struct scheme *scheme, struct content *c)
 {
     char path[SCHEME_PLACE_MAX];
 
-    jsonpath_remove(json, place_of(scheme->signature, "body:"));
-    jsonpath_remove(json, place_of(scheme->timestamp, "body:"));
+    remove_path(place_of(scheme->signature, "body:"), c);
+    remove_path(place_of(scheme->timestamp, "body:"), c);
     for (const char *at = scheme->signed_text; (at = next_token(scheme, at, path)) != NULL;)
-        jsonpath_remove(json, path);
+        remove_path(path, c);
 }
 
 static void add_path(const char *path, size_t len, struct buf *out)
@@ -93,20 +110,12 @@ static void add_body_place(const struct scheme *scheme, const char *where, struc
 /* Adds the nonce that is signed with a timestamp in the body: "{time}{body:signature.token}". */
 static void add_nonce(const struct scheme *scheme, struct buf *out)
 {
-    const size_t word = strlen("nonce");
-    const char *path = scheme->signed_text;
+    char path[SCHEME_PLACE_MAX];
 
-    while (place_of(scheme->timestamp, "body:") != NULL &&
-           (path = strstr(path, "{body:")) != NULL) {
-        size_t len;
-        const char *last;
-
-        path += strlen("{body:");
-        len = strcspn(path, "}");
-        last = len > word && path[len - word - 1] == '.' ? path + len - word : path;
-        if (place_of(last, "nonce}") != NULL || place_of(last, "token}") != NULL)
-            add_path(path, len, out);
-    }
+    if (place_of(scheme->timestamp, "body:") == NULL)
+        return;
+    for (const char *at = scheme->signed_text; (at = next_token(scheme, at, path)) != NULL;)
+        add_path(path, strlen(path), out);
 }
 
 void redelivery_rules(const struct scheme *scheme, bool ambiguous_key, struct buf *out)
@@ -123,18 +132,21 @@ void redelivery_rules(const struct scheme *scheme, bool ambiguous_key, struct bu
     buf_text(out, "]}");
 }
 
-void redelivery_content_of(const struct scheme *scheme, const char *json, bool is_element,
-                           struct buf *out)
+bool redelivery_content_of(const struct scheme *scheme, const char *json, bool is_element,
+                           bool plain_only, struct buf *out)
 {
+    struct content c = {.json = out, .plain_only = plain_only};
+
     jsonpath_compact(json, out);
-    remove_retry_changes(scheme, out);
+    remove_retry_changes(scheme, &c);
     if (!is_element && !scheme_token_is_event(scheme)) /* claims do not contain their token */
-        remove_signature(scheme, out);
+        remove_signature(scheme, &c);
+    return c.has_other;
 }
 
 void redelivery_content(const struct scheme *scheme, const char *json, struct buf *out)
 {
-    redelivery_content_of(scheme, json, scheme->each != NULL, out);
+    redelivery_content_of(scheme, json, scheme->each != NULL, false, out);
 }
 
 bool redelivery_has_token(const struct scheme *scheme)

@@ -31,15 +31,15 @@ static void add_event(const struct stored_event *event, bool in_list, struct buf
 static void add_at_path(const char *path, const struct stored_event *event, struct buf *out)
 {
     char closing[JSONSCAN_DEPTH_MAX];
-    size_t depth = 0, len;
+    struct path_step step;
+    size_t depth = 0;
 
-    for (; path != NULL && *path != '\0' && depth < sizeof(closing);
-         path += len + (path[len] == '.')) {
-        len = strcspn(path, ".");
-        closing[depth] = jsonpath_index(path, len) == 0 ? ']' : '}';
+    while (path != NULL && depth < sizeof(closing)) {
+        path = path_step(path, &step);
+        closing[depth] = step.kind == PATH_INDEX && step.index == 0 ? ']' : '}';
         buf_text(out, closing[depth] == ']' ? "[" : "{");
         if (closing[depth++] == '}') {
-            jsonquote(path, len, out);
+            jsonquote(step.name, step.len, out);
             buf_text(out, ":");
         }
     }

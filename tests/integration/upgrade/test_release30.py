@@ -1,6 +1,7 @@
 """Release 1.1.0, whose schema version is 30: its programs and the current ones share a database and a spool."""
 import collections
 import glob
+import json
 import os
 import re
 import subprocess
@@ -55,6 +56,24 @@ class Release(releases.SideBySide):
             self.assertEqual(self.db.count("webhook_inbox", "event_id = 'gh-%s' AND processed_at IS NOT NULL" % name), 1)
             self.assertEqual(self.db.count("members", "id = '%s'" % name), 1)
             self.assertAnswer(hook.cgi(self.env, *request, program=reader.responder), 200, "duplicate")
+
+    def test_paths_that_it_could_not_follow(self):
+        """Its events stay duplicates, and the check asks for the migration that a sink's path needs."""
+        section = "[endpoint {0}]\npath = /{0}\nprovider = hmac\nheader = X-Key\nsigned = none\nsecret = k3y\ntype = is:t\n{1}\n"
+        keys = {"list": "id = body:items.sku\nretry_changes = try", "last": "id = body:items.-1.sku\nretry_changes = try",
+                "dot": "id = content\nretry_changes = try a\\.b\nforward = app"}
+        with open(self.conf, "w") as f:
+            f.write("database = %s\n" % self.db.url + "".join(section.format(*pair) for pair in keys.items())
+                    + "[sink app]\ntype = exec\ncommand = true\norder = body:a\\.b\n")
+        for attempt, programs in enumerate((self.programs, NEW)):
+            body = json.dumps({"items": [{"sku": "A"}], "a.b": 1, "try": attempt}).encode()
+            for name in keys:
+                answer = hook.cgi(self.env, {**hook.variables(body, path="/" + name), "HTTP_X_KEY": "k3y"}, body, program=programs.responder)
+                self.assertEqual((name, answer.status, answer.word == "duplicate"), (name, 200, programs is NEW))
+        causes = [NEW.operator, "causes"]
+        self.assertIn("finds no value before schema", " ".join(subprocess.run(causes, env=self.env, capture_output=True, text=True).stdout.split()))
+        self.migrate()
+        self.assertNotIn("path_unmatched", subprocess.run(causes, env=self.env, capture_output=True, text=True).stdout)
 
     def test_migration_waits_for_a_claim(self):
         """A claim locks rows of outbox before it updates them. A migration that starts in between does not deadlock."""
