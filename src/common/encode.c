@@ -150,14 +150,16 @@ void encode_base64url(const void *bytes, size_t len, struct buf *out)
 bool decode_base64url(const char *text, size_t len, struct buf *out)
 {
     char *to = buf_space(out, len * 3 / 4);
+    unsigned char values[256] = {0}; /* of each digit, plus one; a text may be megabytes long */
     unsigned bits = 0, count = 0;
     size_t n = 0, i = 0;
 
     if (to == NULL)
         return false;
-    for (const char *digit;
-         i < len && text[i] != '\0' && (digit = strchr(url_digits, text[i])) != NULL; i++) {
-        bits = (bits & 0xff) << 6 | (unsigned)(digit - url_digits);
+    for (unsigned char value = 0; url_digits[value] != '\0'; value++)
+        values[(unsigned char)url_digits[value]] = (unsigned char)(value + 1);
+    for (; i < len && values[(unsigned char)text[i]] > 0; i++) {
+        bits = (bits & 0xff) << 6 | (values[(unsigned char)text[i]] - 1U);
         count += 6;
         if (count >= 8) {
             count -= 8;

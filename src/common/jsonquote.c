@@ -2,6 +2,16 @@
 
 #include "common/jsontext.h"
 
+/* Avoids printf, because a text may have millions of line breaks or quotes. */
+static void add_escape(unsigned c, struct buf *out)
+{
+    static const char hex[] = "0123456789abcdef";
+    const char escape[] = {'\\',       'u', hex[c >> 12], hex[c >> 8 & 15], hex[c >> 4 & 15],
+                           hex[c & 15]};
+
+    buf_add(out, escape, sizeof(escape));
+}
+
 void jsonquote(const char *text, size_t len, struct buf *out)
 {
     size_t copied = 0, i = 0;
@@ -16,7 +26,7 @@ void jsonquote(const char *text, size_t len, struct buf *out)
             continue;
         }
         buf_add(out, text + copied, i - copied);
-        buf_format(out, "\\u%04x", step == 0 ? 0xfffdU : c);
+        add_escape(step == 0 ? 0xfffdU : c, out);
         copied = ++i;
     }
     buf_add(out, text + copied, len - copied);
