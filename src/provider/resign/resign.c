@@ -524,12 +524,12 @@ static enum status make_body(struct job *job)
     const struct http_request request = head_request(&job->head);
     const char *type = head_get(&job->head, "content-type");
     const struct scheme_policy policy =
-        scheme_sends_secret(scheme) ? policy_for(job, scheme) : *job->policy;
+        scheme_sends_secret(scheme) ? renewal_policy(job->policy, scheme) : *job->policy;
 
     if (knows_headers(job) && job->event->raw != NULL &&
         cloudevents_is_binary(scheme, type, &request))
         return resign_binary_event(job->event, type, &job->body);
-    return resign_body(&policy, job->event, type, job->original, &job->body);
+    return resign_body(&policy, job->event, type, job->original, job->target->attempt, &job->body);
 }
 
 static enum status repeat(struct job *job, struct json_object *context, struct signed_request *out)

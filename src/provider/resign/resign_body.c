@@ -3,10 +3,12 @@
 #include "common/jsonquote.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
+#include "provider/elements.h"
 #include "provider/event/form_body.h"
 #include "provider/event/place.h"
 #include "provider/protocol.h"
 #include "provider/scheme_sign.h"
+#include "renewal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -79,7 +81,7 @@ static void put_in_field(const char *field, struct buf *bytes)
 {
     struct buf form;
 
-    buf_init(&form, bytes->cap);
+    buf_init_secret(&form, bytes->cap);
     form_escape(field, &form);
     buf_text(&form, "=");
     form_escape(bytes->data, &form);
@@ -111,17 +113,18 @@ static enum payload_format format_of(const struct scheme *scheme, const char *ty
 }
 
 /* Chooses the Content-Type. type is the original one, or NULL. The type is guessed if it is
- * unknown, or if only the JSON inside a form was stored. */
-static void choose_type(const struct scheme *scheme, const char *type, struct resign_body *body)
+ * unknown, or if only the JSON inside a form was stored. Returns whether that JSON must be put
+ * into the form's field again. */
+static bool choose_type(const struct scheme *scheme, const char *type, struct resign_body *body)
 {
     const char *text = body->bytes->data;
     bool json = *jsontext_begin(text) == '{' || *jsontext_begin(text) == '[';
+    bool in_field = false;
 
     if (json && type != NULL && format_of(scheme, type) != PAYLOAD_JSON &&
         (scheme->each != NULL || jsonscan_check(text, body->bytes->len) == ST_OK)) {
-        type = scheme->form_field != NULL ? URLENCODED : NULL;
-        if (type != NULL)
-            put_in_field(scheme->form_field, body->bytes);
+        in_field = scheme->form_field != NULL;
+        type = in_field ? URLENCODED : NULL;
     }
     if (type == NULL && !json && strcmp(scheme->signature, SCHEME_WHOLE_BODY) == 0)
         type = "text/plain";
@@ -134,7 +137,8 @@ static void choose_type(const struct scheme *scheme, const char *type, struct re
     else
         snprintf(body->content_type, sizeof(body->content_type), "%s",
                  type == NULL ? URLENCODED : type);
-    body->format = format_of(scheme, body->content_type);
+    body->format = in_field ? PAYLOAD_JSON : format_of(scheme, body->content_type);
+    return in_field;
 }
 
 const char *resign_form_type(const struct resign_body *body)
@@ -156,40 +160,6 @@ static void number_masks(const struct buf *bytes, struct buf *out)
         copied = at + MASK_LEN;
     }
     buf_add(out, bytes->data + copied, bytes->len - copied);
-}
-
-struct mask {
-    size_t at; /* SIZE_MAX: the secret is not masked */
-    bool in_json;
-};
-
-/* Finds the mask at the place where the provider sends the secret. Asterisks elsewhere may be a
- * customer's text, and must not be replaced by the secret. */
-static enum status find_mask(const struct scheme *scheme, const struct resign_body *body,
-                             struct mask *mask)
-{
-    struct unverified opened = {.body.json = NULL};
-    struct buf numbered, value;
-    enum status status;
-
-    buf_init(&numbered, body->bytes->len);
-    buf_init(&value, body->bytes->len);
-    number_masks(body->bytes, &numbered);
-    status = buf_status(&numbered, ST_INTERNAL);
-    if (status == ST_OK)
-        status =
-            unverified_open(scheme, resign_form_type(body), numbered.data, numbered.len, &opened);
-    *mask = (struct mask){SIZE_MAX, opened.body.json != NULL};
-    if (status == ST_OK &&
-        place_read(scheme->signature, NULL, &opened.body, NUMBERS_NONE, &value) == FIELD_OK &&
-        value.len == MASK_LEN)
-        mask->at = strtoul(value.data, NULL, 16);
-    if (buf_failed(&value))
-        status = ST_NOMEM;
-    unverified_release(&opened);
-    buf_release(&numbered);
-    buf_wipe(&value);
-    return status;
 }
 
 static void add_secret(const struct scheme_policy *policy, bool in_json, bool in_url,
@@ -216,27 +186,90 @@ static void add_secret(const struct scheme_policy *policy, bool in_json, bool in
     buf_wipe(&quoted);
 }
 
-static enum status restore_secret(const struct scheme_policy *policy, struct resign_body *body)
-{
-    struct buf *bytes = body->bytes, restored;
-    struct mask mask;
-    enum status status = find_mask(policy->scheme, body, &mask);
+/* A body while its masks are replaced, from the first to the last. */
+struct restoration {
+    const struct scheme_policy *policy;
+    struct json_object *original;
+    int attempt;
+    const struct resign_body *body;
+    bool in_json;
+    size_t copied; /* bytes of the body */
+    struct buf out;
+};
 
-    if (status != ST_OK || mask.at >= bytes->len ||
-        strncmp(bytes->data + mask.at, MASK_TEXT, MASK_LEN) != 0)
-        return status;
-    buf_init_secret(&restored, bytes->cap);
-    buf_add(&restored, bytes->data, mask.at);
-    add_secret(policy, mask.in_json, body->format == PAYLOAD_URLENCODED, &restored);
-    buf_add(&restored, bytes->data + mask.at + MASK_LEN, bytes->len - mask.at - MASK_LEN);
-    replace(bytes, &restored);
-    return buf_status(bytes, ST_TOO_LARGE);
+/* Puts an element's secret in place of a mask. number: what number_masks made of the mask. */
+static void restore_mask(struct restoration *r, const struct buf *number, size_t element)
+{
+    const struct buf *bytes = r->body->bytes;
+    size_t at = number->len == MASK_LEN ? strtoul(number->data, NULL, 16) : SIZE_MAX;
+    struct scheme_policy own = *r->policy;
+
+    if (buf_failed(number))
+        buf_starve(&r->out);
+    if (at < r->copied || at >= bytes->len || strncmp(bytes->data + at, MASK_TEXT, MASK_LEN) != 0)
+        return;
+    renewal_choose_secret(&own, r->original, element, r->attempt);
+    buf_add(&r->out, bytes->data + r->copied, at - r->copied);
+    add_secret(&own, r->in_json, r->body->format == PAYLOAD_URLENCODED, &r->out);
+    r->copied = at + MASK_LEN;
+}
+
+/* Restores the masks at the places where the provider sends a secret. Asterisks elsewhere may be a
+ * customer's text, and must not be replaced by the secret. */
+static void restore_masks(struct restoration *r, const struct place_body *numbered)
+{
+    const struct scheme *scheme = r->policy->scheme;
+    struct elements list;
+    struct buf number;
+    size_t n = 0;
+
+    buf_init(&number, r->body->bytes->len);
+    if (!elements_open(scheme, numbered->json, &list) &&
+        place_read(scheme->signature, NULL, numbered, NUMBERS_NONE, &number) == FIELD_OK)
+        restore_mask(r, &number, 0);
+    for (const char *at = list.first; at != NULL; at = jsonpath_next(at), n++) {
+        const char *value = jsonpath_find(at, list.path);
+
+        number.len = 0;
+        if (value != NULL && *value == '"')
+            jsonpath_string(value, &number);
+        restore_mask(r, &number, n);
+    }
+    buf_wipe(&number);
+}
+
+static enum status restore_secrets(struct restoration *r)
+{
+    struct buf *bytes = r->body->bytes, numbered;
+    struct unverified opened = {.body.json = NULL};
+    enum status status;
+
+    buf_init(&numbered, bytes->len);
+    number_masks(bytes, &numbered);
+    status = buf_status(&numbered, ST_INTERNAL);
+    if (status == ST_OK)
+        status = unverified_open(r->policy->scheme, resign_form_type(r->body), numbered.data,
+                                 numbered.len, &opened);
+    if (status == ST_OK) {
+        r->in_json = opened.body.json != NULL;
+        buf_init_secret(&r->out, bytes->cap);
+        restore_masks(r, &opened.body);
+        buf_add(&r->out, bytes->data + r->copied, bytes->len - r->copied);
+        replace(bytes, &r->out);
+        status = buf_status(bytes, ST_TOO_LARGE);
+    }
+    unverified_release(&opened);
+    buf_release(&numbered);
+    return status;
 }
 
 enum status resign_body(const struct scheme_policy *policy, const struct stored_event *event,
-                        const char *type, struct json_object *original, struct resign_body *body)
+                        const char *type, struct json_object *original, int attempt,
+                        struct resign_body *body)
 {
     const struct scheme *scheme = policy->scheme;
+    enum status status = ST_OK;
+    bool in_field;
 
     buf_text(body->bytes, ""); /* a form may be empty */
     add_wrapped(scheme, event, original, body->bytes);
@@ -247,12 +280,16 @@ enum status resign_body(const struct scheme_policy *policy, const struct stored_
     if (!buf_failed(body->bytes) && scheme->protocol == PROTOCOL_CLOUDEVENTS &&
         (type == NULL || field_get(original, "before") == NULL))
         type = cloudevents_media_type(body->bytes->data);
-    if (!buf_failed(body->bytes))
-        choose_type(scheme, type, body);
+    in_field = !buf_failed(body->bytes) && choose_type(scheme, type, body);
     if (!buf_failed(body->bytes) && scheme_sends_secret(scheme) &&
         place_of(scheme->signature, "body:") != NULL)
-        return restore_secret(policy, body);
-    return buf_status(body->bytes, ST_TOO_LARGE);
+        status = restore_secrets(&(struct restoration){
+            .policy = policy, .original = original, .attempt = attempt, .body = body});
+    if (status == ST_OK && in_field) {
+        put_in_field(scheme->form_field, body->bytes);
+        body->format = PAYLOAD_URLENCODED;
+    }
+    return status == ST_OK ? buf_status(body->bytes, ST_TOO_LARGE) : status;
 }
 
 enum status resign_binary_event(const struct stored_event *event, const char *type,

@@ -12,11 +12,11 @@ struct resign_body {
     char content_type[512];
 };
 
-/* Wraps an element as a list of one, and restores the policy's first secret if the provider sends
- * it in the body. type: the original Content-Type, or NULL. original: the record of original.h, or
- * NULL. Errors as in resign. */
+/* Wraps an element as a list of one, and restores the secrets for an attempt (renewal.h) if the
+ * provider sends them in the body. type: the original Content-Type, or NULL. original: the record
+ * of original.h, or NULL. Errors as in resign. */
 enum status resign_body(const struct scheme_policy *policy, const struct stored_event *event,
-                        const char *type, struct json_object *original,
+                        const char *type, struct json_object *original, int attempt,
                         struct resign_body *body) MUST_CHECK;
 
 /* The same for a CloudEvent that arrived in binary mode.

@@ -4,11 +4,12 @@ import hmac
 import itertools
 import json
 import pathlib
+import urllib.parse
 
 import health_case
 import hook
 from graph_case import ONE, TWO, Graph, notification, tokens
-from scheme_case import b64, mac
+from scheme_case import FORM, b64, mac
 
 FORGED = notification("intruder", "not the secret of anybody")
 GOOD = [notification(1, TWO), notification(2, ONE), notification(3, TWO)]
@@ -122,6 +123,24 @@ class Secrets(Case):
         self.assertIn("withheld=envelope", answer.log)
         self.assertRegex(self.cli("show", self.forwards()[0]), "withheld +envelope: .* exceeds 16 MiB")
         self.assertForwarded([notification(n) for n in range(20)])
+
+    def test_encoded_secrets_in_a_form(self):
+        self.configure(self.section("signature = body:list.0.key", "signed = none", "encoding = base64", "form = payload", "each = body:list",
+                                    "id = body:id", "type = is:t", provider="hmac"))
+        good = [{"id": secret[0], "key": b64(secret.encode())} for secret in (TWO, ONE)]
+        body = urllib.parse.urlencode({"payload": json.dumps({"list": [{"id": "intruder", "key": "AAAA"}, *good]})}).encode()
+        self.assertAnswer(self.post(body, CONTENT_TYPE=FORM), 200, "accepted")
+        self.assertNotStored("intruder", good[0]["key"], good[1]["key"])
+        self.assertCountEqual([json.loads(urllib.parse.parse_qs(request.body.decode())["payload"][0]) for request in self.dispatch()],
+                              [{"list": [element]} for element in good])
+
+    def test_without_each(self):
+        """The body is split only if its id comes from the element."""
+        for rule, bodies in ("body:value.0.id", [[element] for element in GOOD]), ("digest", [GOOD]):
+            self.configure(self.section("signature = body:value.0.clientState", "signed = none", "id = " + rule, "type = is:t", provider="hmac"))
+            self.assertAnswer(self.post({"value": [FORGED, *GOOD], "note": "********"}), 200, "accepted")
+            self.assertNotStored("intruder", ONE, TWO)
+            self.assertCountEqual(self.forwarded(), [{"value": elements, "note": "********"} for elements in bodies])
 
 
 class Signatures(Case):
