@@ -9,19 +9,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Verifies the first certificate of a PEM text, at the present time, and appends the DER. further:
- * intermediate certificates in PEM, besides those in the text. names: a NULL-terminated list of
+/* Verifies the first certificate of a text (keyfile.h), at the present time, and appends the DER.
+ * further: intermediate certificates besides those in the text. names: a NULL-terminated list of
  * hosts; the certificate must have one of the names. Returns false with the reason in *why. */
-bool chain_verify(const char *pem, const char *further, const char *const *names, struct buf *der,
+bool chain_verify(const char *text, const char *further, const char *const *names, struct buf *der,
                   const char **why) MUST_CHECK;
 /* Like chain_verify, but checks only the validity period: the caller trusts the text's origin. */
-bool chain_current(const char *pem, struct buf *der, const char **why) MUST_CHECK;
-/* Appends the DER of the first certificate, unverified: the caller trusts the text. Returns false
- * when there is none. */
-bool chain_read(const char *pem, struct buf *der) MUST_CHECK;
+bool chain_current(const char *text, struct buf *der, const char **why) MUST_CHECK;
 
 struct chain_pin {
-    const char *roots; /* in PEM; nothing else is trusted */
+    const char *roots; /* a text for keyfile.h; nothing else is trusted */
     int64_t time;      /* seconds since 1970, at which every certificate must be valid */
     /* The OIDs of extensions, ending with NULL: the leaf must have the first, its issuer the second
      * and so on, and the next issuer must be the root. NULL: any chain to a root will do. */

@@ -21,17 +21,18 @@ enum algorithm { ALGORITHM_HMAC, ALGORITHM_RSA, ALGORITHM_ECDSA, ALGORITHM_ED255
 bool pubkey_good(enum algorithm algorithm, const unsigned char *key, size_t len) MUST_CHECK;
 
 /* Verifies a signature over the parts, one after the other. RSA (PKCS #1 v1.5) and ECDSA (signature
- * in DER) use the hash. ST_SIG_FORGED: the signature does not match. ST_INTERNAL, ST_NOMEM: the
- * check failed. */
+ * in DER) use the hash. Of several keys in DER, one after the other, any may have signed.
+ * ST_SIG_FORGED: the signature does not match. ST_INTERNAL, ST_NOMEM: the check failed. */
 enum status pubkey_verify(enum algorithm algorithm, enum digest_hash hash, const unsigned char *key,
                           size_t key_len, const struct digest_part *parts, size_t count,
                           const unsigned char *signature, size_t len) MUST_CHECK;
 
-/* Returns whether a key, as for pubkey_good, may sign a JWT (RFC 7518): RSA with 2048 to 8192 bits,
- * or ECDSA on the curve P-256. */
-bool pubkey_fits_jwt(enum algorithm algorithm, const unsigned char *key, size_t len) MUST_CHECK;
+/* Returns NULL, or why a key, as for pubkey_good, does not fit the algorithm: a constant that can
+ * follow "the file". A JWT needs RSA with 2048 to 8192 bits, or the curve P-256 (RFC 7518). */
+const char *pubkey_problem(enum algorithm algorithm, bool jwt, const void *key,
+                           size_t len) MUST_CHECK;
 /* Like pubkey_verify, for RS256 and ES256, whose signature is the two numbers without DER. A key
- * that fails pubkey_fits_jwt matches no signature. */
+ * that has a pubkey_problem matches no signature. */
 enum status pubkey_verify_jwt(enum algorithm algorithm, const unsigned char *key, size_t key_len,
                               const struct digest_part *text, const unsigned char *signature,
                               size_t len) MUST_CHECK;

@@ -154,7 +154,7 @@ struct conf_sink {
     bool concurrency_given; /* false: concurrency is the default */
     struct conf_rate rate;  /* limit on attempts, across all dispatchers */
     const char *written_ca_file;
-    const char *ca_file;       /* absolute; NULL: trust the system's CAs */
+    const char *authorities;   /* the certificates of ca_file, in PEM; NULL: trust the system's */
     const char *success_codes; /* for conf_sink_succeeds; NULL: 2xx */
     struct conf_header headers[CONF_HEADERS_MAX];
     int header_count;

@@ -22,10 +22,10 @@ struct web_call {
     const char *headers; /* "Name: value" lines, each ended by a line feed; NULL: none */
     const void *body;    /* POST body; NULL: GET */
     size_t len;
-    int timeout_ms;      /* for the whole call, the connection included */
-    size_t response_max; /* bytes to read of the response's body, at most */
-    const char *ca_file; /* the CAs to trust, in PEM; NULL: those of the system */
-    bool stoppable;      /* a request to stop (stop.h) ends the call within a second */
+    int timeout_ms;          /* for the whole call, the connection included */
+    size_t response_max;     /* bytes to read of the response's body, at most */
+    const char *authorities; /* the CAs to trust, in PEM; NULL: those of the system */
+    bool stoppable;          /* a request to stop (stop.h) ends the call within a second */
 };
 
 struct web_response {

@@ -224,7 +224,7 @@ struct scheme_policy {
     struct secrets secrets; /* trimmed texts; owned */
     enum scheme_key key;
     const char *url;          /* the URL that the provider calls, for {url}; NULL: not given */
-    const char *certificate;  /* in PEM, so that none is fetched; NULL: not given */
+    const char *certificate;  /* a text for keyfile.h: none is fetched; NULL: not given */
     const char *public_keys;  /* the text for JWT_KEYS_FILE (keyset.h) */
     const char *api;          /* replaces the provider's hosts; NULL: not given */
     const char *api_key;      /* only for PROTOCOL_MOLLIE; else NULL */
@@ -298,8 +298,8 @@ bool scheme_fetches_keys(const struct scheme_policy *policy) MUST_CHECK;
  * at least one of {body}, {form}, {crc32} or a place such as {body:event.id}. */
 bool scheme_content_known(const char *text) MUST_CHECK;
 
-/* Validates a configured secret and adds a copy to the policy. Returns NULL, or an error message
- * that does not quote the secret. */
+/* Validates a configured secret and adds a copy to the policy; of a text with public keys
+ * (keyfile.h), adds each key. Returns NULL, or an error message that does not quote the secret. */
 const char *scheme_secret(struct scheme_policy *policy, const char *secret);
 /* Returned by scheme_secret when memory is short. */
 extern const char scheme_starved[];

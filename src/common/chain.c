@@ -1,10 +1,10 @@
 #include "common/chain.h"
 
 #include "common/ca_bundle.h"
+#include "common/keyfile.h"
 #include "digest_context.h"
 
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/x509_vfy.h>
 #include <openssl/x509v3.h>
 #include <string.h>
@@ -12,20 +12,52 @@
 
 enum { SKEW_SECONDS = 60 }; /* by which a pinned chain may be used outside its validity period */
 
-/* Adds all certificates of a PEM text to a stack. */
-static void read_all(const char *pem, STACK_OF(X509) * to)
+/* Adds a certificate to a stack. Returns false unless the bytes are exactly one certificate, with
+ * trust settings only if has_trust. */
+static bool read_der(const void *der, size_t len, bool has_trust, STACK_OF(X509) * to)
 {
-    BIO *text = BIO_new_mem_buf(pem, (int)strlen(pem));
-    X509 *one = X509_new_ex(digest_context(), NULL), *read;
+    const unsigned char *begin = der, *at = begin;
+    X509 *one = X509_new_ex(digest_context(), NULL);
 
-    while (text != NULL && one != NULL) {
-        read = PEM_read_bio_X509(text, &one, NULL, NULL);
-        if (read == NULL || sk_X509_push(to, read) <= 0)
-            break;
-        one = X509_new_ex(digest_context(), NULL);
-    }
+    if (one != NULL && (has_trust ? d2i_X509_AUX : d2i_X509)(&one, &at, (long)len) != NULL &&
+        at == begin + len && sk_X509_push(to, one) > 0)
+        return true;
     X509_free(one);
-    BIO_free(text);
+    return false;
+}
+
+/* Returns whether a certificate has the name of one in a chain, or of its issuer. */
+static bool may_belong(const struct keyfile_block *block, STACK_OF(X509) * chain)
+{
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        const X509 *one = sk_X509_value(chain, i);
+        const X509_NAME *names[] = {X509_get_subject_name(one), X509_get_issuer_name(one)};
+
+        for (size_t n = 0; n < ARRAY_LEN(names); n++) {
+            if (X509_NAME_hash_ex(names[n], digest_context(), NULL, NULL) == block->subject)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Adds the certificates of a text to a stack. With a chain, adds only those that may belong to it,
+ * because loading a whole bundle is slow. Returns NULL, or what is wrong with the text. */
+static const char *load(const char *text, STACK_OF(X509) * chain, STACK_OF(X509) * to)
+{
+    struct keyfile file;
+    enum status status = keyfile_read(text, KEYFILE_CERTIFICATES, &file);
+    const char *problem = status == ST_CONF ? file.problem : NULL;
+
+    for (int i = 0; i < file.count && status == ST_OK; i++) {
+        const struct keyfile_block *block = &file.of[i];
+
+        if ((chain == NULL || may_belong(block, chain)) &&
+            !read_der(block->der.data, block->der.len, block->has_trust, to))
+            status = ST_NOMEM;
+    }
+    keyfile_release(&file);
+    return status == ST_NOMEM ? "out of memory" : problem;
 }
 
 static void add_der(const X509 *certificate, struct buf *der)
@@ -74,19 +106,17 @@ static bool is_trusted(X509 *certificate, STACK_OF(X509) * others, const char **
     return trusted;
 }
 
-bool chain_verify(const char *pem, const char *further, const char *const *names, struct buf *der,
+bool chain_verify(const char *text, const char *further, const char *const *names, struct buf *der,
                   const char **why)
 {
     STACK_OF(X509) *all = sk_X509_new_null();
     X509 *certificate;
     bool good;
 
-    if (all != NULL)
-        read_all(pem, all);
-    certificate = all == NULL ? NULL : sk_X509_value(all, 0);
-    *why = "it is not a valid certificate";
-    if (certificate != NULL)
-        read_all(further, all);
+    *why = load(text, NULL, all);
+    if (*why == NULL)
+        *why = load(further, NULL, all);
+    certificate = *why == NULL ? sk_X509_value(all, 0) : NULL;
     good = certificate != NULL && is_trusted(certificate, all, why);
     if (good && !has_name(certificate, names)) {
         *why = "its subject name does not match";
@@ -103,51 +133,23 @@ bool chain_verify(const char *pem, const char *further, const char *const *names
     return good;
 }
 
-bool chain_current(const char *pem, struct buf *der, const char **why)
+bool chain_current(const char *text, struct buf *der, const char **why)
 {
     STACK_OF(X509) *all = sk_X509_new_null();
     const X509 *certificate;
 
-    if (all != NULL)
-        read_all(pem, all);
-    certificate = all == NULL ? NULL : sk_X509_value(all, 0);
-    *why = "out of memory";
-    if (certificate == NULL)
-        *why = "it is not a valid certificate";
-    else if (X509_cmp_timeframe(NULL, X509_get0_notBefore(certificate),
-                                X509_get0_notAfter(certificate)) != 0)
+    *why = load(text, NULL, all);
+    certificate = *why == NULL ? sk_X509_value(all, 0) : NULL;
+    if (certificate != NULL && X509_cmp_timeframe(NULL, X509_get0_notBefore(certificate),
+                                                  X509_get0_notAfter(certificate)) != 0) {
         *why = "it has expired or is not yet valid";
-    else
+    } else if (certificate != NULL) {
+        *why = "out of memory";
         add_der(certificate, der);
+    }
     ERR_clear_error();
     sk_X509_pop_free(all, X509_free);
     return der->len > 0 && !buf_failed(der);
-}
-
-bool chain_read(const char *pem, struct buf *der)
-{
-    STACK_OF(X509) *all = sk_X509_new_null();
-
-    if (all != NULL)
-        read_all(pem, all);
-    if (all != NULL && sk_X509_num(all) > 0)
-        add_der(sk_X509_value(all, 0), der);
-    ERR_clear_error();
-    sk_X509_pop_free(all, X509_free);
-    return der->len > 0 && !buf_failed(der);
-}
-
-/* Adds a certificate to a stack. Returns false unless the bytes are exactly one certificate. */
-static bool read_der(const struct digest_part *der, STACK_OF(X509) * to)
-{
-    const unsigned char *begin = der->data, *at = begin;
-    X509 *one = X509_new_ex(digest_context(), NULL);
-
-    if (one != NULL && d2i_X509(&one, &at, (long)der->len) != NULL && at == begin + der->len &&
-        sk_X509_push(to, one) > 0)
-        return true;
-    X509_free(one);
-    return false;
 }
 
 static bool is_valid_at(const X509 *certificate, int64_t time)
@@ -212,13 +214,13 @@ enum status chain_verify_pinned(const struct digest_part *certificates, size_t c
     size_t read = 0;
 
     *why = "out of memory";
-    if (roots != NULL)
-        read_all(pin->roots, roots);
-    if (sent != NULL && roots != NULL && sk_X509_num(roots) > 0) {
-        while (read < count && read_der(&certificates[read], sent))
-            read++;
+    while (read < count && read_der(certificates[read].data, certificates[read].len, false, sent))
+        read++;
+    if (sent != NULL && (count == 0 || read < count)) {
         *why = "it is not a valid certificate";
-        status = count > 0 && read == count ? verify_path(sent, roots, pin, why) : ST_SIG_FORGED;
+        status = ST_SIG_FORGED;
+    } else if (sent != NULL && roots != NULL && load(pin->roots, sent, roots) == NULL) {
+        status = verify_path(sent, roots, pin, why);
     }
     ERR_clear_error();
     sk_X509_pop_free(sent, X509_free);

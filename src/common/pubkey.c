@@ -1,6 +1,7 @@
 #include "common/pubkey.h"
 
 #include "common/buf.h"
+#include "common/keyfile.h"
 #include "digest_context.h"
 
 #include <openssl/core_names.h>
@@ -28,26 +29,34 @@ static EVP_PKEY *read_certificate(const unsigned char *der, size_t len)
     return key;
 }
 
-/* Returns the key, to be freed; NULL when the bytes are no key for the algorithm. */
-static EVP_PKEY *read_key(enum algorithm algorithm, const unsigned char *bytes, size_t len)
+/* Returns a key of any type, to be freed; or NULL. */
+static EVP_PKEY *read_any_key(const unsigned char *bytes, size_t len)
 {
     const unsigned char *at = bytes;
     EVP_PKEY *key;
 
-    if (digest_context() == NULL || algorithm == ALGORITHM_HMAC)
+    if (digest_context() == NULL)
         return NULL;
-    if (algorithm == ALGORITHM_ED25519 && len == PUBKEY_PLAIN_LEN)
-        key = EVP_PKEY_new_raw_public_key_ex(digest_context(), names[algorithm], NULL, bytes, len);
+    if (len == PUBKEY_PLAIN_LEN)
+        key = EVP_PKEY_new_raw_public_key_ex(digest_context(), names[ALGORITHM_ED25519], NULL,
+                                             bytes, len);
     else
         key = d2i_PUBKEY_ex(NULL, &at, (long)len, digest_context(), NULL);
     if (key == NULL)
         key = read_certificate(bytes, len);
-    if (key != NULL && !EVP_PKEY_is_a(key, names[algorithm])) {
-        EVP_PKEY_free(key);
-        key = NULL;
-    }
     ERR_clear_error();
     return key;
+}
+
+/* Returns the key, to be freed; NULL when the bytes are no key for the algorithm. */
+static EVP_PKEY *read_key(enum algorithm algorithm, const unsigned char *bytes, size_t len)
+{
+    EVP_PKEY *key = algorithm == ALGORITHM_HMAC ? NULL : read_any_key(bytes, len);
+
+    if (key == NULL || EVP_PKEY_is_a(key, names[algorithm]))
+        return key;
+    EVP_PKEY_free(key);
+    return NULL;
 }
 
 bool pubkey_good(enum algorithm algorithm, const unsigned char *key, size_t len)
@@ -88,14 +97,21 @@ enum status pubkey_verify(enum algorithm algorithm, enum digest_hash hash, const
                           const unsigned char *signature, size_t len)
 {
     const char *name = algorithm == ALGORITHM_ED25519 ? NULL : digest_name(hash);
-    EVP_PKEY *read = read_key(algorithm, key, key_len);
+    enum status status = ST_SIG_FORGED;
     struct buf whole;
-    enum status status = join(parts, count, &whole);
 
-    if (status == ST_OK)
+    if (join(parts, count, &whole) != ST_OK)
+        status = ST_NOMEM;
+    for (size_t at = 0, one; at < key_len && status == ST_SIG_FORGED; at += one) {
+        EVP_PKEY *read;
+
+        one = key_len == PUBKEY_PLAIN_LEN ? 0 : keyfile_der_len(key + at, key_len - at);
+        one = one > 0 ? one : key_len - at;
+        read = read_key(algorithm, key + at, one);
         status =
             verify_with(read, name, &(struct digest_part){whole.data, whole.len}, signature, len);
-    EVP_PKEY_free(read);
+        EVP_PKEY_free(read);
+    }
     buf_release(&whole);
     return status;
 }
@@ -133,12 +149,46 @@ static EVP_PKEY *read_jwt_key(enum algorithm algorithm, const unsigned char *byt
     return NULL;
 }
 
-bool pubkey_fits_jwt(enum algorithm algorithm, const unsigned char *key, size_t len)
+/* Says which type a key has, where another is needed. */
+static const char *wrong_type(const EVP_PKEY *key, enum algorithm wanted)
 {
-    EVP_PKEY *read = read_jwt_key(algorithm, key, len);
+#define INSTEAD_OF(type)                                                                           \
+    {                                                                                              \
+        [ALGORITHM_HMAC] = "has a key of an unsupported type, where " type " is needed",           \
+        [ALGORITHM_RSA] = "has an RSA key, where " type " is needed",                              \
+        [ALGORITHM_ECDSA] = "has an EC key, where " type " is needed",                             \
+        [ALGORITHM_ED25519] = "has an Ed25519 key, where " type " is needed"                       \
+    }
+    static const char *const problems[][ARRAY_LEN(names)] = {
+        [ALGORITHM_HMAC] = INSTEAD_OF("a shared secret, not a public key,"),
+        [ALGORITHM_RSA] = INSTEAD_OF("an RSA key"),
+        [ALGORITHM_ECDSA] = INSTEAD_OF("an EC key"),
+        [ALGORITHM_ED25519] = INSTEAD_OF("an Ed25519 key")};
+    enum algorithm found = ALGORITHM_ED25519;
 
+    while (found != ALGORITHM_HMAC && !EVP_PKEY_is_a(key, names[found]))
+        found--;
+    return problems[wanted][found];
+}
+
+const char *pubkey_problem(enum algorithm algorithm, bool jwt, const void *key, size_t len)
+{
+    EVP_PKEY *read = read_any_key(key, len);
+    const char *problem = NULL;
+
+    if (read == NULL)
+        problem = "has a damaged key, or one of an unknown type: copy it again";
+    else if (algorithm == ALGORITHM_HMAC || !EVP_PKEY_is_a(read, names[algorithm]))
+        problem = wrong_type(read, algorithm);
+    else if (jwt && algorithm == ALGORITHM_RSA && !is_strong_rsa(read))
+        problem =
+            "has an RSA key that is unfit for a JWT, which needs 2048 to 8192 bits and an odd "
+            "exponent above 1";
+    else if (jwt && algorithm == ALGORITHM_ECDSA && !is_p256(read))
+        problem = "has an EC key that is not on the curve P-256";
     EVP_PKEY_free(read);
-    return read != NULL;
+    ERR_clear_error();
+    return problem;
 }
 
 /* Converts the two numbers of an ES256 signature to DER. Returns its length, 0 without memory. */

@@ -1,7 +1,6 @@
 /* Validates a configuration after all lines are parsed, completes each endpoint and reads its
  * secrets. */
 #include "common/audience.h"
-#include "common/chain.h"
 #include "conf_keys.h"
 #include "provider/credential.h"
 #include "provider/elements.h"
@@ -359,14 +358,14 @@ static void check_applicable_keys(struct conf_reader *r, const struct conf_endpo
 
 /* Resolves an optional literal, env:NAME or file:PATH into *to, up to the first character in
  * ends. */
-static void read_value(struct conf_reader *r, const char *key, enum conf_holds holds,
-                       const struct conf_secrets *written, const char *ends, const char **to)
+static void read_value(struct conf_reader *r, const char *key, const struct conf_secrets *written,
+                       const char *ends, const char **to)
 {
     char text[SCHEME_SECRET_MAX + 1];
 
     if (written->count == 0 || !conf_reader_ok(r))
         return;
-    if (conf_resolve_as(r, key, holds, &written->of[0], text, sizeof(text))) {
+    if (conf_resolve(r, key, &written->of[0], text, sizeof(text))) {
         text[strcspn(text, ends)] = '\0';
         if (text[0] == '\0')
             conf_error(r, written->of[0].line, "%s is empty", key);
@@ -416,29 +415,13 @@ static const char *certificate_host(const struct conf_endpoint *e)
     return e->api;
 }
 
-/* Reads the configured certificate, if any, and sets the host from which to fetch one otherwise. */
-static void read_certificate(struct conf_reader *r, struct conf_endpoint *e)
-{
-    struct buf der;
-
-    e->policy.api = certificate_host(e);
-    read_value(r, "certificate", HOLDS_PUBLIC, &e->written_certificate, "", &e->policy.certificate);
-    if (e->policy.certificate == NULL)
-        return;
-    buf_init(&der, SCHEME_SECRET_MAX);
-    if (!chain_read(e->policy.certificate, &der))
-        conf_error(r, e->written_certificate.of[0].line,
-                   "certificate is invalid: use a PEM file with a BEGIN CERTIFICATE line");
-    buf_release(&der);
-}
-
 static void read_secrets(struct conf_reader *r, struct conf_endpoint *e)
 {
     if (r->lookup->need == CONF_ALL_SECRETS ||
         (r->lookup->need == CONF_SINKS_SECRETS && e->forwards.count > 0))
         conf_read_secrets(r, "endpoint", e->name, &e->written, &e->policy);
     if (r->lookup->need == CONF_ALL_SECRETS)
-        read_value(r, "api_key", HOLDS_SECRET, &e->written_key, " \t\r\n", &e->api_key);
+        read_value(r, "api_key", &e->written_key, " \t\r\n", &e->api_key);
     if (r->lookup->need == CONF_ALL_SECRETS && conf_needs_api_key(e))
         e->policy.api_key = e->api_key;
 }
@@ -463,13 +446,13 @@ static void check_endpoint(struct conf_reader *r, struct conf_endpoint *e)
         read_secrets(r, e);
     if (r->lookup->need != CONF_ALL_SECRETS)
         return;
-    read_certificate(r, e);
+    e->policy.api = certificate_host(e);
+    conf_read_certificate(r, e);
     conf_read_public_keys(r, e);
     if (conf_needs_api_key(e))
         e->policy.api = e->api;
     if (!e->has_tenants || !conf_is_per_tenant(&e->written_token))
-        read_value(r, "verify_token", HOLDS_SECRET, &e->written_token, "\r\n",
-                   &e->policy.verify_token);
+        read_value(r, "verify_token", &e->written_token, "\r\n", &e->policy.verify_token);
 }
 
 /* Returns whether the file itself has an endpoint's secret. A public key there is harmless, unless

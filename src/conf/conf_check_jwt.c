@@ -2,7 +2,7 @@
 #include "common/text.h"
 #include "conf_keys.h"
 #include "provider/decoding.h"
-#include "provider/keyset.h"
+#include "provider/jwt.h"
 
 #include <string.h>
 #include <strings.h>
@@ -77,7 +77,7 @@ static void check_root(struct conf_reader *r, const struct conf_endpoint *e)
     if (chained && !conf_given(e, "certificate") && e->own.protocol != PROTOCOL_APPLE)
         conf_error(r, line_of(e, "public_keys"),
                    "public_keys = x5c needs a trusted root: add certificate = file:/PATH with the "
-                   "sender's root certificate in PEM");
+                   "sender's root certificate");
     if (!chained && conf_given(e, "certificate"))
         conf_error(r, line_of(e, "certificate"),
                    "certificate is the root for public_keys = x5c: add that key or, for the "
@@ -139,23 +139,4 @@ void conf_check_jwt(struct conf_reader *r, struct conf_endpoint *e)
     check_key_source(r, e);
     check_root(r, e);
     check_secret(r, e);
-}
-
-void conf_read_public_keys(struct conf_reader *r, struct conf_endpoint *e)
-{
-    const struct conf_secret written = {e->own.jwt.source, line_of(e, "public_keys")};
-    const char *path = conf_file_of(written.text);
-    char text[KEYSET_MAX + 1];
-
-    if (path == NULL || !conf_reader_ok(r) ||
-        !conf_resolve_as(r, "public_keys", HOLDS_PUBLIC, &written, text, sizeof(text)))
-        return;
-    if (!keyset_has_key(text, e->own.algorithm))
-        conf_error(r, line_of(e, "public_keys"),
-                   "public_keys: the file \"%s\" has no key for %s: it must hold a JWKS, a JWK, or "
-                   "a public key or certificate in PEM, with %s",
-                   path, jwt_algorithm_name(e->own.algorithm),
-                   e->own.algorithm == ALGORITHM_RSA ? "2048 to 8192 bits" : "the curve P-256");
-    else
-        e->policy.public_keys = conf_keep(r->target.conf, text);
 }

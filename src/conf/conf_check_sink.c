@@ -70,7 +70,7 @@ static void check_http_keys(struct conf_reader *r, struct conf_sink *sink)
         reject(r, sink, ": header and success_codes require type = http: remove them");
     if (sink->type != SINK_HTTP && sink->written_ca_file != NULL)
         reject(r, sink, ": ca_file requires type = http: remove it");
-    conf_check_ca_file(r, sink);
+    conf_read_ca_file(r, sink);
     if (r->lookup->need == CONF_NO_SECRETS)
         return;
     for (int i = 0; i < sink->header_count && conf_reader_ok(r); i++)

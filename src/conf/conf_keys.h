@@ -15,7 +15,7 @@
 
 #define CONF_MASK "********" /* printed instead of a secret */
 
-#define CONF_SECRET_FILE_MAX (2 * SCHEME_SECRET_MAX)
+#define CONF_SECRET_FILE_MAX ((size_t)2 * SCHEME_SECRET_MAX)
 
 /* Follows a key's name. */
 #define CONF_NOT_EXPANDED                                                                          \
@@ -153,17 +153,19 @@ enum conf_holds {
 enum conf_holds conf_secret_holds(const struct scheme *scheme);
 /* Returns whether anybody may know a value. */
 bool conf_is_public(enum conf_holds holds, const char *text) MUST_CHECK;
-/* Returns "world-readable" or "world-writable" if a file with that text must not have its mode;
- * else NULL. */
+bool conf_has_private_key(const char *text) MUST_CHECK;
+/* Returns "world-readable" or "world-writable", with any detail, if a file with that text must not
+ * have its mode; else NULL. */
 const char *conf_mode_problem(const struct stat *st, enum conf_holds holds, const char *text);
 
 /* Resolves a literal, env:NAME or file:PATH into text, which has room bytes. what: the key's name,
  * for error messages. Returns false after recording an error. */
 bool conf_resolve(struct conf_reader *r, const char *what, const struct conf_secret *written,
                   char *text, size_t room) MUST_CHECK;
-/* The same for a value that need not be a secret. */
+/* The same for a value of at most max bytes that need not be a secret. Initialises text, which the
+ * caller wipes. */
 bool conf_resolve_as(struct conf_reader *r, const char *what, enum conf_holds holds,
-                     const struct conf_secret *written, char *text, size_t room) MUST_CHECK;
+                     const struct conf_secret *written, size_t max, struct buf *text) MUST_CHECK;
 /* Adds a preset's claim, unless one of the file's own_count claims gives that name a value. Returns
  * NULL, or what is wrong. */
 const char *conf_add_preset_claim(struct conf_target *target, const char *line, int own_count);
@@ -171,8 +173,6 @@ const char *conf_add_preset_claim(struct conf_target *target, const char *line, 
 void conf_check_jwt(struct conf_reader *r, struct conf_endpoint *e);
 /* Checks that an endpoint of Apple or Google Play names its app, and sets its protocol. */
 void conf_check_app_store(struct conf_reader *r, struct conf_endpoint *e);
-/* Reads the file of public_keys = file:PATH, if the endpoint has one. */
-void conf_read_public_keys(struct conf_reader *r, struct conf_endpoint *e);
 /* Derives the settings that an endpoint leaves out from what is known about its provider. */
 void conf_apply_defaults(struct conf_endpoint *e);
 /* Returns whether the endpoint needs an api_key to accept deliveries. */
@@ -180,8 +180,10 @@ bool conf_needs_api_key(const struct conf_endpoint *e) MUST_CHECK;
 /* Validates a sink, applies its defaults and reads its secrets. */
 void conf_check_sink(struct conf_reader *r, struct conf_sink *sink);
 
-/* Validates a sink's ca_file, if it has one, and makes the path absolute. */
-void conf_check_ca_file(struct conf_reader *r, struct conf_sink *sink);
+/* Each reads the key of its name, if the section has it. */
+void conf_read_public_keys(struct conf_reader *r, struct conf_endpoint *e);
+void conf_read_certificate(struct conf_reader *r, struct conf_endpoint *e);
+void conf_read_ca_file(struct conf_reader *r, struct conf_sink *sink);
 
 /* Returns the offset of a final {secret} in a path, 0 if there is none. */
 size_t conf_secret_offset(const char *path) MUST_CHECK;
@@ -204,12 +206,12 @@ void conf_tenant_directory(const struct conf_endpoint *section, char path[CONF_P
  * tenants. */
 bool conf_tenant_missing(const struct conf_endpoint *section, const char *name) MUST_CHECK;
 
-/* Reads a whole file as one UTF-8 string into text, which has room bytes. Accepts the encodings
- * that charset_plain knows. Returns false if the file is too long or is not text. */
-bool conf_read_text(FILE *file, char *text, size_t room) MUST_CHECK;
-/* Reads a regular file that holds secrets. Returns NULL, or why the file cannot be used. */
-const char *conf_read_file(const char *path, enum conf_holds holds,
-                           char text[CONF_SECRET_FILE_MAX]);
+/* Reads a whole file as one UTF-8 string of at most max bytes. Accepts the encodings that
+ * charset_plain knows, and DER where the file may hold keys. Initialises text, which the caller
+ * wipes. Returns NULL, or why the file cannot be used. */
+const char *conf_read_text(FILE *file, enum conf_holds holds, size_t max, struct buf *text);
+/* The same for a regular file that holds secrets, whose mode is checked too. */
+const char *conf_read_file(const char *path, enum conf_holds holds, struct buf *text);
 /* Returns why a file cannot hold a secret; NULL: it can. */
 const char *conf_file_problem(const struct stat *st, enum conf_holds holds, const char *text);
 /* Checks a secret file without reading it, as conf_endpoint_files_ok does. */

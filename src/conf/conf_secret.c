@@ -2,8 +2,10 @@
  * not read secrets can still check the files. */
 #include "common/audience.h"
 #include "common/charset.h"
+#include "common/pem.h"
 #include "conf/placeholder.h"
 #include "conf_keys.h"
+#include "provider/keyset.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -12,51 +14,68 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-bool conf_read_text(FILE *file, char *text, size_t room)
-{
-    struct buf whole;
-    char *to;
-    bool one;
+enum { READ_STEP = 4096 };
 
-    buf_init(&whole, 2 * room); /* UTF-16 needs two bytes for each character */
-    to = buf_space(&whole, 2 * room);
-    if (to != NULL)
-        buf_grew(&whole, fread(to, 1, 2 * room, file));
-    one = to != NULL && charset_plain(&whole) == ST_OK && whole.len < room &&
-          memchr(whole.data, '\0', whole.len) == NULL;
-    snprintf(text, room, "%s", one ? whole.data : "");
-    buf_wipe(&whole);
-    return one;
+/* Makes a buffer an empty string. */
+static void clear(struct buf *text, size_t cap)
+{
+    buf_wipe(text);
+    buf_init_secret(text, cap);
+    buf_text(text, "");
+}
+
+const char *conf_read_text(FILE *file, enum conf_holds holds, size_t max, struct buf *text)
+{
+    const char *problem = NULL;
+    char *to;
+
+    setvbuf(file, NULL, _IONBF, 0);                 /* keeps a secret out of stdio's buffer */
+    buf_init_secret(text, 2 * max + 2 + READ_STEP); /* UTF-16 has two bytes for each character */
+    while (!feof(file) && !ferror(file) && (to = buf_space(text, READ_STEP)) != NULL)
+        buf_grew(text, fread(to, 1, READ_STEP, file));
+    if (ferror(file))
+        problem = strerror(errno);
+    else if (text->starved ||
+             (!buf_failed(text) &&
+              (holds == HOLDS_SECRET ? charset_plain(text) : pem_from_file(text)) != ST_OK))
+        problem = "out of memory";
+    else if (buf_failed(text) || text->len > max)
+        problem = "the file is too long";
+    else if (text->len > 0 && memchr(text->data, '\0', text->len) != NULL)
+        problem = holds == HOLDS_PUBLIC ? "the file is neither plain text nor DER"
+                                        : "the file is not plain text";
+    if (problem != NULL || text->data == NULL)
+        clear(text, max);
+    return problem == NULL && text->data == NULL ? "out of memory" : problem;
 }
 
 /* O_NONBLOCK: a FIFO must not stall the process. */
-const char *conf_read_file(const char *path, enum conf_holds holds, char text[CONF_SECRET_FILE_MAX])
+const char *conf_read_file(const char *path, enum conf_holds holds, struct buf *text)
 {
+    const size_t max = holds == HOLDS_PUBLIC ? KEYSET_MAX : CONF_SECRET_FILE_MAX - 1;
     int fd = open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
     FILE *file = fd < 0 ? NULL : fdopen(fd, "r");
     const char *problem = file == NULL ? strerror(errno) : NULL;
     struct stat st;
 
+    buf_init_secret(text, max);
     if (file == NULL) {
         if (fd >= 0)
             close(fd);
         return problem;
     }
-    setvbuf(file, NULL, _IONBF, 0); /* keeps the secret out of stdio's buffer */
     if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode))
         problem = "not a regular file";
-    else if (!conf_read_text(file, text, CONF_SECRET_FILE_MAX))
-        problem = "the file is too long or not plain text";
-    else
-        problem = conf_file_problem(&st, holds, text);
+    else if ((problem = conf_read_text(file, holds, max, text)) == NULL)
+        problem = conf_file_problem(&st, holds, text->data);
     fclose(file);
     return problem;
 }
 
 static bool read_secret_file(struct conf_reader *r, const char *what, enum conf_holds holds,
-                             const struct conf_secret *written, char *text, size_t room)
+                             const struct conf_secret *written, size_t max, struct buf *text)
 {
-    const char *path = conf_file_of(written->text), *exposure;
+    const char *path = conf_file_of(written->text), *problem;
     char absolute[CONF_PATH_MAX];
     bool found;
     FILE *file;
@@ -73,36 +92,42 @@ static bool read_secret_file(struct conf_reader *r, const char *what, enum conf_
                    what, path, found ? strerror(errno) : "not an absolute path", (long)geteuid());
         return false;
     }
-    setvbuf(file, NULL, _IONBF, 0); /* keeps the secret out of stdio's buffer */
-    if (!conf_read_text(file, text, room))
-        conf_error(
-            r, written->line,
-            "%s: the file \"%s\" is too long or not plain text: it must contain only the value",
-            what, path);
-    exposure =
-        fstat(fileno(file), &st) != 0 ? "world-readable" : conf_mode_problem(&st, holds, text);
-    if (exposure != NULL)
+    problem = conf_read_text(file, holds, max, text);
+    if (problem != NULL)
+        conf_error(r, written->line,
+                   "%s: \"%s\" cannot be used (%s): it must contain only the value, in at most %zu "
+                   "bytes",
+                   what, path, problem, max);
+    else if ((problem = fstat(fileno(file), &st) != 0
+                            ? "world-readable"
+                            : conf_mode_problem(&st, holds, text->data)) != NULL)
         conf_error(r, written->line,
                    ADVICE("%s: the file \"%s\" is %s: chmod %s it",
                           "%s: the file \"%s\" is %s: set its mode to %s"),
-                   what, path, exposure, conf_is_public(holds, text) ? "644" : "600");
+                   what, path, problem, conf_is_public(holds, text->data) ? "644" : "600");
     fclose(file);
-    return conf_reader_ok(r);
+    return problem == NULL && conf_reader_ok(r);
 }
 
 bool conf_resolve(struct conf_reader *r, const char *what, const struct conf_secret *written,
                   char *text, size_t room)
 {
-    return conf_resolve_as(r, what, HOLDS_SECRET, written, text, room);
+    struct buf value;
+    bool resolved = conf_resolve_as(r, what, HOLDS_SECRET, written, room - 1, &value);
+
+    snprintf(text, room, "%s", resolved ? value.data : "");
+    buf_wipe(&value);
+    return resolved;
 }
 
 bool conf_resolve_as(struct conf_reader *r, const char *what, enum conf_holds holds,
-                     const struct conf_secret *written, char *text, size_t room)
+                     const struct conf_secret *written, size_t max, struct buf *text)
 {
     const char *value = written->text, *name = conf_env_of(value);
 
+    buf_init_secret(text, max);
     if (conf_file_of(value) != NULL)
-        return read_secret_file(r, what, holds, written, text, room);
+        return read_secret_file(r, what, holds, written, max, text);
     if (name != NULL) {
         /* A client can set any HTTP_ variable with a request header, so none may supply a
          * secret. */
@@ -116,32 +141,41 @@ bool conf_resolve_as(struct conf_reader *r, const char *what, enum conf_holds ho
             return false;
         }
     }
-    if ((size_t)snprintf(text, room, "%s", value) >= room) {
-        conf_error(r, written->line, "%s is longer than %zu bytes", what, room - 1);
-        return false;
-    }
-    return true;
+    buf_text(text, value);
+    r->target.conf->starved |= text->starved;
+    if (buf_failed(text))
+        conf_error(r, written->line, "%s is longer than %zu bytes", what, max);
+    return !buf_failed(text);
+}
+
+/* Returns NULL, or what is wrong with a secret. */
+static const char *add_secret(struct conf *conf, struct scheme_policy *policy, const char *text)
+{
+    const char *wrong = scheme_secret(policy, text);
+
+    conf->starved |= wrong == scheme_starved;
+    if (wrong != NULL && placeholder_in_secret(text) != NULL)
+        return placeholder_in_secret(text); /* the cause of the wrong format */
+    return wrong;
 }
 
 void conf_read_secrets(struct conf_reader *r, const char *section_kind, const char *name,
                        const struct conf_secrets *written, struct scheme_policy *policy)
 {
-    char text[SCHEME_SECRET_MAX + 1];
-    const char *wrong;
+    const enum conf_holds holds = conf_secret_holds(policy->scheme);
+    const size_t max = holds == HOLDS_PUBLIC ? KEYSET_MAX : SCHEME_SECRET_MAX;
 
     for (int i = 0; i < written->count && conf_reader_ok(r); i++) {
-        if (!conf_resolve_as(r, "secret", conf_secret_holds(policy->scheme), &written->of[i], text,
-                             sizeof(text)))
-            break;
-        wrong = scheme_secret(policy, text);
-        r->target.conf->starved |= wrong == scheme_starved;
-        if (wrong != NULL && placeholder_in_secret(text) != NULL)
-            wrong = placeholder_in_secret(text); /* the cause of the wrong format */
+        const char *wrong = NULL;
+        struct buf text;
+
+        if (conf_resolve_as(r, "secret", holds, &written->of[i], max, &text))
+            wrong = add_secret(r->target.conf, policy, text.data);
         if (wrong != NULL)
             conf_error(r, written->of[i].line, "the secret of %s \"%s\" %s", section_kind, name,
                        wrong);
+        buf_wipe(&text);
     }
-    explicit_bzero(text, sizeof(text));
 }
 
 const char *conf_file_problem(const struct stat *st, enum conf_holds holds, const char *text)
@@ -152,16 +186,19 @@ const char *conf_file_problem(const struct stat *st, enum conf_holds holds, cons
         return "the file is empty";
     if (conf_mode_problem(st, holds, text) == NULL)
         return NULL;
-    return conf_is_public(holds, text) ? "the file is world-writable"
-                                       : "the file is world-readable";
+    if (conf_is_public(holds, text))
+        return "the file is world-writable";
+    return conf_has_private_key(text) ? "the file is world-readable, and has a private key"
+                                      : "the file is world-readable";
 }
 
 /* Returns why a secret file is unusable, or NULL. EACCES is not an error, because the responder may
  * run as another user. */
 static const char *file_problem(const char *path, enum conf_holds holds)
 {
-    char absolute[CONF_PATH_MAX], text[CONF_SECRET_FILE_MAX] = "";
+    char absolute[CONF_PATH_MAX];
     const char *problem;
+    struct buf text;
     struct stat st;
 
     if (!conf_absolute_path(path, absolute))
@@ -170,8 +207,8 @@ static const char *file_problem(const char *path, enum conf_holds holds)
         return errno == EACCES ? NULL : strerror(errno);
     if (holds == HOLDS_SECRET || !S_ISREG(st.st_mode) || (st.st_mode & S_IROTH) == 0)
         return conf_file_problem(&st, HOLDS_SECRET, "");
-    problem = conf_read_file(absolute, holds, text); /* its text tells whether it is public */
-    explicit_bzero(text, sizeof(text));
+    problem = conf_read_file(absolute, holds, &text); /* its text tells whether it is public */
+    buf_wipe(&text);
     return problem;
 }
 
@@ -229,18 +266,10 @@ bool conf_is_per_tenant(const struct conf_secrets *written)
     return written->count > 0 && strstr(written->of[0].text, CONF_TENANT_PART) != NULL;
 }
 
-/* The file of public_keys may be too long for file_problem to read. */
 static bool key_file_ok(const char *path, char error[CONF_ERROR_MAX])
 {
-    char absolute[CONF_PATH_MAX];
-    const char *problem;
-    struct stat st;
+    const char *problem = path == NULL ? NULL : file_problem(path, HOLDS_PUBLIC);
 
-    if (path == NULL)
-        return true;
-    problem = conf_absolute_path(path, absolute) && stat(absolute, &st) == 0
-                  ? conf_file_problem(&st, HOLDS_PUBLIC, "")
-                  : file_problem(path, HOLDS_PUBLIC);
     if (problem != NULL)
         snprintf(error, CONF_ERROR_MAX, "public_keys file %s: %s", path, problem);
     return problem == NULL;

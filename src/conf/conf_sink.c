@@ -331,7 +331,7 @@ const struct conf_key conf_sink_keys[] = {
     {CONF_SINK, "success_codes", CONF_TEXT, IN_SINK(success_codes), .check = check_codes,
      .help = "http: status codes that mean delivered (2xx)"},
     {CONF_SINK, "ca_file", CONF_TEXT, IN_SINK(written_ca_file),
-     .help = "http: PEM file with the CAs to trust instead of the system's"},
+     .help = "http: file with the CAs to trust instead of the system's"},
     {CONF_SINK, "command", CONF_TEXT, IN_SINK(command), .raw = true, .hashes = true,
      .own_section = true, .check = check_command, .help = "exec: run by /bin/sh"},
     {CONF_SINK, "timeout", CONF_TIME, IN_SINK(timeout_ms), "15s", 100, 3600000,

@@ -11,14 +11,15 @@ static void peek(const char *written, const char *tenant, char text[CONF_SECRET_
     const char *file = conf_file_of(written), *name = conf_env_of(written);
     const char *value = file != NULL ? NULL : name != NULL ? getenv(name) : written;
     char path[CONF_PATH_MAX];
+    struct buf read;
 
     snprintf(text, CONF_SECRET_FILE_MAX, "%s", value != NULL ? value : "");
-    if (file == NULL)
+    if (file == NULL || !(tenant != NULL ? conf_tenant_file(written, tenant, path)
+                                         : conf_absolute_path(file, path)))
         return;
-    if (!(tenant != NULL ? conf_tenant_file(written, tenant, path)
-                         : conf_absolute_path(file, path)) ||
-        conf_read_file(path, HOLDS_SECRET_OR_KEY, text) != NULL)
-        text[0] = '\0';
+    if (conf_read_file(path, HOLDS_SECRET_OR_KEY, &read) == NULL)
+        snprintf(text, CONF_SECRET_FILE_MAX, "%s", read.data);
+    buf_wipe(&read);
 }
 
 /* A file may hold several secrets, or one in quotes. */

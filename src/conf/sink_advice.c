@@ -19,7 +19,7 @@ static const char *remedy(const struct conf_sink *sink, enum sink_problem proble
         return "if the application requires HTTPS, set header = X-Forwarded-Proto: https";
     if (is_alert_channel(sink))
         return "to trust a private CA, set SSL_CERT_FILE";
-    return sink->ca_file == NULL
+    return sink->authorities == NULL
                ? "to trust a private CA or a self-signed certificate, set ca_file"
                : "the certificate must be current, name the URL's host, and come from a CA of "
                  "ca_file";

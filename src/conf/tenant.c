@@ -2,6 +2,7 @@
  * section for status, config and doctor. */
 #include "conf/tenant.h"
 
+#include "common/pem.h"
 #include "common/text.h"
 #include "conf/paste_error.h"
 #include "conf/placeholder.h"
@@ -24,9 +25,9 @@ static void fail(struct tenant *t, const char *path, const char *subject, const 
 /* Returns the length of the first secret: a line, or a public key in PEM. */
 static size_t secret_len(const char *text)
 {
-    const char *end = strncmp(text, "-----BEGIN ", 11) == 0 ? strstr(text, "-----END ") : NULL;
+    size_t block = pem_span(text);
 
-    return end == NULL ? strcspn(text, "\r\n") : (size_t)(end - text) + strcspn(end, "\r\n");
+    return block > 0 ? block : strcspn(text, "\r\n");
 }
 
 /* Returns whether a line looks like a comment. Every line of a tenant's file is a secret, so a
@@ -35,9 +36,8 @@ static bool is_comment(const char *line)
 {
     const char *space = line + strcspn(line, " \t");
 
-    return strncmp(line, "-----BEGIN ", 11) != 0 &&
-           (strchr("#;", line[0]) != NULL || strncmp(line, "//", 2) == 0 ||
-            space[strspn(space, " \t")] != '\0');
+    return strchr("#;", line[0]) != NULL || strncmp(line, "//", 2) == 0 ||
+           (!pem_is_in(line) && space[strspn(space, " \t")] != '\0');
 }
 
 static const char *add_secrets(struct scheme_policy *policy, char *text)
@@ -58,19 +58,30 @@ static const char *add_secrets(struct scheme_policy *policy, char *text)
     return wrong == NULL && policy->secrets.count == 0 ? "is empty" : wrong;
 }
 
+/* Reads one of a tenant's files as conf_read_file does, and writes its path. */
+static const char *read_file(const struct tenant *t, const struct conf_secrets *written,
+                             enum conf_holds holds, char path[CONF_PATH_MAX], struct buf *text)
+{
+    *text = (struct buf){0};
+    return conf_tenant_file(written->of[0].text, tenant_of(t->name), path)
+               ? conf_read_file(path, holds, text)
+               : strerror(ENAMETOOLONG);
+}
+
 static void read_secrets(struct tenant *t)
 {
-    char path[CONF_PATH_MAX] = "", text[CONF_SECRET_FILE_MAX] = "";
-    const char *problem =
-        conf_tenant_file(t->endpoint.written.of[0].text, tenant_of(t->name), path)
-            ? conf_read_file(path, conf_secret_holds(t->endpoint.policy.scheme), text)
-            : strerror(ENAMETOOLONG);
+    struct scheme_policy *policy = &t->endpoint.policy;
+    const enum conf_holds holds = conf_secret_holds(policy->scheme);
+    char path[CONF_PATH_MAX] = "";
+    struct buf text;
+    const char *problem = read_file(t, &t->endpoint.written, holds, path, &text);
 
     if (problem != NULL)
         fail(t, path, "", problem);
-    else if ((problem = add_secrets(&t->endpoint.policy, text)) != NULL)
+    else if ((problem = holds == HOLDS_PUBLIC ? scheme_secret(policy, text.data)
+                                              : add_secrets(policy, text.data)) != NULL)
         fail(t, path, "the secret ", problem);
-    explicit_bzero(text, sizeof(text));
+    buf_wipe(&text);
 }
 
 static const char *keep(struct tenant *t, const char *text)
@@ -87,18 +98,17 @@ static const char *keep(struct tenant *t, const char *text)
 static const char *read_value(struct tenant *t, const struct conf_secrets *written,
                               const char *ends, bool needed)
 {
-    char path[CONF_PATH_MAX] = "", text[CONF_SECRET_FILE_MAX] = "";
-    const char *value = NULL, *problem;
+    char path[CONF_PATH_MAX] = "";
+    struct buf text;
+    const char *value = NULL, *problem = read_file(t, written, HOLDS_SECRET, path, &text);
 
-    problem = conf_tenant_file(written->of[0].text, tenant_of(t->name), path)
-                  ? conf_read_file(path, HOLDS_SECRET, text)
-                  : strerror(ENAMETOOLONG);
-    text[strcspn(text, ends)] = '\0';
-    if (problem == NULL && text[0] != '\0')
-        value = keep(t, text);
+    if (problem == NULL)
+        text.data[strcspn(text.data, ends)] = '\0';
+    if (problem == NULL && text.data[0] != '\0')
+        value = keep(t, text.data);
     else if (needed)
         fail(t, path, "", problem != NULL ? problem : "the value is empty");
-    explicit_bzero(text, sizeof(text));
+    buf_wipe(&text);
     return value;
 }
 

@@ -176,17 +176,16 @@ static struct curl_slist *header_list(const struct curl *lib, const char *lines)
     return list;
 }
 
-static void set_authorities(const struct web *web, const char *ca_file)
+static void set_authorities(const struct web *web, const char *pem)
 {
     static const char *bundle; /* looked up once, to save each request a system call */
 
-    if (ca_file != NULL) {
-        web->lib.curl_easy_setopt(web->curl, CURLOPT_CAINFO, ca_file);
+    if (pem != NULL) {
+        struct curl_blob blob = {(void *)pem, strlen(pem), CURL_BLOB_COPY}; /* only read */
+
+        web->lib.curl_easy_setopt(web->curl, CURLOPT_CAINFO_BLOB, &blob);
+        web->lib.curl_easy_setopt(web->curl, CURLOPT_CAINFO, (const char *)NULL);
         web->lib.curl_easy_setopt(web->curl, CURLOPT_CAPATH, (const char *)NULL);
-#if CURL_AT_LEAST_VERSION(7, 87, 0)
-        /* otherwise, a replaced file is ignored for a day */
-        web->lib.curl_easy_setopt(web->curl, CURLOPT_CA_CACHE_TIMEOUT, 0L);
-#endif
         return;
     }
     if (bundle == NULL)
@@ -230,7 +229,7 @@ static void set_options(const struct web *web, const struct web_call *call,
         set(curl, CURLOPT_SSL_VERIFYPEER, 0L);
         set(curl, CURLOPT_SSL_VERIFYHOST, 0L);
     }
-    set_authorities(web, call->ca_file);
+    set_authorities(web, call->authorities);
     set(curl, CURLOPT_USERAGENT, "hookonce/" HOOKONCE_VERSION);
     if (call->body != NULL) {
         set(curl, CURLOPT_POSTFIELDS, call->body);

@@ -17,6 +17,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "../lib"))
 sys.dont_write_bytecode = True
 import hook  # noqa: E402
+import key_files  # noqa: E402
 import chains  # noqa: E402
 import tokens  # noqa: E402
 
@@ -70,8 +71,13 @@ def seeds():
                                    "message": {"data": {"subscriptionNotification": {"notificationType": 2}}}}).encode()
     yield "token", json.dumps({"alg": "ES256", "x5c": [base64.b64encode(one).decode() for one in chains.CHAIN], "signedDate": 1e12}).encode()
     for key in tokens.key("RS256"), tokens.key("ES256"):
-        for text in tokens.make(key, claims), key.public, json.dumps({"keys": [{**key.jwk, "key_ops": ["verify"], "expired_at": None}]}):
-            yield "token", text.encode()
+        yield "token", tokens.make(key, claims).encode()
+        for text in key.public, key.private, json.dumps({"keys": [{**key.jwk, "key_ops": ["verify"], "expired_at": None}]}):
+            yield "keyfile", key_files.as_bytes(text)
+    for form in key_files.FORMS.values():
+        yield "keyfile", key_files.as_bytes(form(*map(chains.pem, chains.CHAIN[:2])))
+    for text in key_files.pkcs1("its own"), "whpk_%s=\n%s\n" % ("A1" * 21 + "A", "a1" * 32):
+        yield "keyfile", text.encode()
     for path in rb"a\.b", b"items.0.sku", b"items.-1.sku", b"items.sku", b"0..\\", b"items." + 30 * b"9", 250 * b"x":
         yield "path", path + b'\n{"a.b": 1, "0": {"": {"\\\\": null}}, "items": [{"sku": "A"}, [[ ], {"sku": "A"}], 7, {"s\\u006bu": "A"}]}'
     yield "form", b"a=1&b=%C3%A9&a=2&payload=%7B%22x%22%3A1%7D"

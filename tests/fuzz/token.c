@@ -1,11 +1,10 @@
-/* A JWT's parser and a key set's: a token has one spelling, and no input verifies without the key.
- * The input is read as a token, as the claims of a signed token, as a text with keys, as an event
- * with encoded members, and as a header with a certificate chain. */
+/* A JWT's parser: a token has one spelling, and no input verifies without the key. The input is
+ * read as a token, as the claims of a signed token, as an event with encoded members, and as a
+ * header with a certificate chain. */
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
 #include "input.h"
 #include "provider/event.h"
-#include "provider/keyset.h"
 
 #include <string.h>
 
@@ -135,9 +134,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     read_as_claims(&text);
     read_as_event(&text);
     read_as_chain(&text);
-    (void)!keyset_has_key(text.data, ALGORITHM_RSA);
-    (void)!keyset_has_key(text.data, ALGORITHM_ECDSA);
-    MUST(!keyset_has_key(text.data, ALGORITHM_HMAC));
     buf_release(&text);
     return 0;
 }

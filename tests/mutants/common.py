@@ -10,6 +10,12 @@ MUTANTS = {
     5: (
         ("the first of repeated members is verified", [("src/common/jsonpath.c", "found = value;", "return value;")],
          ["receive/test_bodies.py::Secrets::test_last_member_is_verified"]),
+        ("a key that is commented out still verifies", [("src/common/pem.c", "(*text == '#' || *text == ';'", "(*text == ';'"),
+                                                        ("src/common/pem.c", 'strspn(p->at, BASE64 BLANKS "=")', 'strspn(p->at, BASE64 BLANKS "=#")'),
+                                                        ("src/common/pem.c", 'strchr(BLANKS "=", *p->at)', 'strchr(BLANKS "=#", *p->at)')],
+         ["providers/test_key_formats.py::Formats::test_a_file_with_two_keys"]),
+        ("the issuer in a chain may sign", [("src/common/keyfile.c", "if (want != KEYFILE_CERTIFICATES)", "if (false)")],
+         ["providers/test_key_formats.py::Formats::test_the_issuer_in_a_chain_is_no_signer"]),
         ("a certificate that nobody vouches for will do", [("src/common/chain.c", "trusted = X509_verify_cert(check) == 1;", "trusted = true;")],
          ["receive/test_signature_schemes.py::PayPal::test_not_good"]),
     ),

@@ -8,7 +8,7 @@ MUTANTS = {
     7: (
         ("loopback goes through the proxy", [("src/http/web.c", "if (state->loopback)", "if (false)")],
          ["forward/test_sink_settings.py::Proxy::test_loopback_is_reached_directly"]),
-        ("ca_file is ignored", [("src/http/web.c", "if (ca_file != NULL)", "if (false)")],
+        ("ca_file is ignored", [("src/http/web.c", "if (pem != NULL)", "if (false)")],
          ["forward/test_sink_settings.py::PrivateCa::test_trusted_only_with_ca_file"]),
         ("hung requests evict idle connections", [("src/http/web_multi.c", "GROUP_TRANSFERS_MAX = 64", "GROUP_TRANSFERS_MAX = 6400")],
          ["sink_pool/hung_requests_evict_no_connection"]),

@@ -41,7 +41,7 @@ static void check_sink(struct doctor *d, struct web *web, const struct conf_sink
                                   .timeout_ms = sink->timeout_ms < SINK_MAX_MS ? sink->timeout_ms
                                                                                : SINK_MAX_MS,
                                   .response_max = SINK_RESPONSE_MAX,
-                                  .ca_file = sink->ca_file};
+                                  .authorities = sink->authorities};
     struct web_response response;
 
     if (web_call(web, &call, &response) == ST_OK)

@@ -9,7 +9,7 @@ void signed_call_init(struct signed_call *call)
     buf_init_secret(&call->url, HEAD_MAX);
     buf_init_secret(&call->headers, HEAD_MAX);
     buf_init_secret(&call->body, SIZE_MAX - 1);
-    call->ca_file = NULL;
+    call->authorities = NULL;
 }
 
 void signed_call_release(struct signed_call *call)
@@ -34,5 +34,5 @@ struct web_call signed_call_web(const struct signed_call *call, int timeout_ms)
                              .len = call->body.len,
                              .timeout_ms = timeout_ms,
                              .response_max = RESPONSE_MAX,
-                             .ca_file = call->ca_file};
+                             .authorities = call->authorities};
 }

@@ -6,7 +6,7 @@
 
 struct signed_call {
     struct buf url, headers, body;
-    const char *ca_file; /* as in struct web_call; borrowed */
+    const char *authorities; /* as in struct web_call; borrowed */
 };
 
 void signed_call_init(struct signed_call *call);

@@ -4,6 +4,7 @@
 #include "common/audience.h"
 #include "common/charset.h"
 #include "common/jsonscan.h"
+#include "common/pem.h"
 #include "conf/route_url.h"
 #include "conf/tenant.h"
 #include "http/excerpt.h"
@@ -25,7 +26,7 @@ static enum status read_secret(const char *path, struct buf *text)
 {
     enum status status = cmd_read(path, text);
 
-    return status == ST_OK ? charset_plain(text) : status;
+    return status == ST_OK ? pem_from_file(text) : status;
 }
 
 void signer_unknown(const char *provider)

@@ -173,7 +173,7 @@ static enum status complete(const struct conf_sink *target, const char *id,
     buf_add(&out->url, request.url.data, request.url.len);
     buf_add(&out->headers, request.headers.data, request.headers.len);
     buf_add(&out->body, message.body, message.len);
-    out->ca_file = target->ca_file;
+    out->authorities = target->authorities;
     sink_request_release(&request);
     buf_release(&key_lines);
     if (status == ST_OK)

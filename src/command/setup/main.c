@@ -1,7 +1,7 @@
 #include "cli/as_user.h"
 #include "cli/cmd.h"
 #include "cli/prompt.h"
-#include "common/charset.h"
+#include "common/pem.h"
 #include "common/text.h"
 #include "conf/paste_error.h"
 #include "conf/placeholder.h"
@@ -358,7 +358,7 @@ static enum status read_secret(const char *from, struct buf *secret)
     if (file != NULL) {
         enum status status = cmd_read(file, secret);
 
-        return status == ST_OK ? charset_plain(secret) : status;
+        return status == ST_OK ? pem_from_file(secret) : status;
     }
     if (variable == NULL)
         return cmd_fail(ST_USAGE,

@@ -305,7 +305,7 @@ static const char *http_start(struct sink_attempt *a, const struct sink_message 
                                   .len = message->len,
                                   .timeout_ms = a->sink->timeout_ms,
                                   .response_max = RESPONSE_MAX,
-                                  .ca_file = a->sink->ca_file};
+                                  .authorities = a->sink->authorities};
 
     sink_http_destination(a->sink, message->tenant, a->result.destination);
     if (status != ST_OK)

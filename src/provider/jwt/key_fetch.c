@@ -159,8 +159,10 @@ static void save_error(struct lookup *l, const char *error)
  * configuration, not of a token. */
 static const char *fault_of(const struct scheme_policy *policy, const struct fetched_keys *keys)
 {
+    struct keyset_report report;
+
     return key_source_is_per_key(policy) ||
-                   keyset_has_key(keys->text.data, policy->scheme->algorithm)
+                   keyset_check(keys->text.data, policy->scheme->algorithm, &report) == ST_OK
                ? ""
                : "the JWKS has no usable key for the endpoint's algorithm";
 }

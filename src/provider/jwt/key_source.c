@@ -63,14 +63,14 @@ static const char *member_of(const struct web_response *response, const char *na
 static bool fetch_jwks(const struct scheme_policy *policy, struct web_call call,
                        struct web_response *response, struct fetched_keys *keys)
 {
-    const char *list;
+    struct keyset_report report;
 
     if (!fetch_text(call, response))
         return false;
-    list = member_of(response, "keys");
-    if ((list == NULL || *list != '[') &&
-        !keyset_has_key(response->body.data, policy->scheme->algorithm)) {
-        snprintf(response->error, sizeof(response->error), "the response is not a JWKS");
+    if (keyset_check(response->body.data, policy->scheme->algorithm, &report) != ST_OK &&
+        !report.is_jwks) {
+        snprintf(response->error, sizeof(response->error), "not a JWKS: the response %s",
+                 report.problem);
         return false;
     }
     buf_text(&keys->text, response->body.data);

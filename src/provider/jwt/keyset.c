@@ -5,32 +5,46 @@
 #include "common/jsonpath.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
+#include "common/pem.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 enum { DER_MAX = 8192, MEMBER_MAX = 2048 };
 
-/* A search for a key that verifies a token or, without a token, for any usable key. */
+/* A search for a key that verifies a token or, without a token, a check of all keys. */
 struct search {
     enum algorithm algorithm;
     const struct jwt *jwt;
     enum status status; /* ST_SIG_FORGED while the search goes on */
     bool listed;
+    int number; /* of the current key, from 1 */
+    struct keyset_report report;
 };
+
+/* Keeps the first reason why a key is left out. */
+static void note(struct search *s, const char *problem)
+{
+    if (s->report.problem[0] == '\0' && problem != NULL)
+        keyfile_explain(problem, s->number, s->report.problem);
+}
 
 static void try_key(struct search *s, const struct buf *der)
 {
-    const unsigned char *key = (const unsigned char *)der->data;
+    const char *problem;
 
-    if (der->starved)
+    if (der->starved) {
         s->status = ST_NOMEM;
-    else if (der->len == 0 || buf_failed(der))
+    } else if (der->len == 0 || buf_failed(der)) {
         return;
-    else if (s->jwt != NULL)
-        s->status = jwt_verify(s->jwt, key, der->len);
-    else if (pubkey_fits_jwt(s->algorithm, key, der->len))
-        s->status = ST_OK;
+    } else if (s->jwt != NULL) {
+        s->status = jwt_verify(s->jwt, (const unsigned char *)der->data, der->len);
+    } else {
+        problem = pubkey_problem(s->algorithm, true, der->data, der->len);
+        s->report.usable += problem == NULL;
+        note(s, problem);
+    }
 }
 
 /* Returns whether a JSON value is that string. */
@@ -98,10 +112,15 @@ static void convert_jwk(struct search *s, const char *jwk, struct buf *der)
     bool rsa = s->algorithm == ALGORITHM_RSA;
     struct buf a = {0}, b = {0};
 
-    if (is_string(s, jsonpath_find(jwk, "kty"), rsa ? "RSA" : "EC") &&
-        (rsa || is_string(s, jsonpath_find(jwk, "crv"), "P-256")) &&
-        read_number(jwk, rsa ? "n" : "x", &a) && read_number(jwk, rsa ? "e" : "y", &b))
+    if (!is_string(s, jsonpath_find(jwk, "kty"), rsa ? "RSA" : "EC"))
+        return;
+    if (!rsa && !is_string(s, jsonpath_find(jwk, "crv"), "P-256"))
+        return;
+    if (read_number(jwk, rsa ? "n" : "x", &a) && read_number(jwk, rsa ? "e" : "y", &b))
         pubkey_from_numbers(s->algorithm, &a, &b, der);
+    if (der->len == 0)
+        note(s, rsa ? "has a JWK whose n or e is missing, or is not base64url"
+                    : "has a JWK whose x or y is missing, or is not a point on P-256 in base64url");
     if (a.starved || b.starved)
         buf_starve(der);
     buf_release(&a);
@@ -123,66 +142,76 @@ static void try_jwk(struct search *s, const char *jwk)
     buf_release(&der);
 }
 
+/* A JWKS often has keys for other purposes, which RFC 7517 says to ignore. */
 static void search_json(struct search *s, const char *json)
 {
-    const char *keys = jsonpath_find(json, "keys");
+    const char *keys = *json == '[' ? json : jsonpath_find(json, "keys");
     const char *jwk = keys != NULL && *keys == '[' ? jsonpath_first(keys) : NULL;
 
     if (keys == NULL)
         try_jwk(s, json);
-    for (int n = 0; jwk != NULL && n < KEYSET_KEYS_MAX && s->status == ST_SIG_FORGED; n++) {
+    while (jwk != NULL && s->status == ST_SIG_FORGED && ++s->number <= KEYSET_KEYS_MAX) {
         try_jwk(s, jwk);
         jwk = jsonpath_next(jwk);
     }
+    s->report.too_many = s->number > KEYSET_KEYS_MAX;
+    s->report.is_jwks = keys != NULL && *keys == '[';
+    s->number = 0;
+    if (s->report.usable == 0)
+        note(s, s->algorithm == ALGORITHM_RSA
+                    ? "has no current JWK for signatures with kty RSA and alg RS256"
+                    : "has no current JWK for signatures with kty EC, crv P-256 and alg ES256");
 }
 
-/* Decodes the base64 of a PEM block, up to its END line. */
-static void decode_block(const char *at, struct buf *der)
+static void search_blocks(struct search *s, const char *text)
 {
-    unsigned char *bytes = (unsigned char *)buf_space(der, DER_MAX);
-    char text[DER_MAX];
-    size_t len = 0;
+    struct keyfile file;
+    enum status status = keyfile_read(text, KEYFILE_KEYS, &file);
 
-    for (; *at != '\0' && *at != '-' && len < sizeof(text); at++) {
-        if (strchr(" \t\r\n", *at) == NULL)
-            text[len++] = *at;
+    s->number = file.problem_at;
+    note(s, file.problem);
+    if (status == ST_NOMEM)
+        s->status = ST_NOMEM;
+    for (int i = 0;
+         status == ST_OK && i < file.count && i < KEYSET_KEYS_MAX && s->status == ST_SIG_FORGED;
+         i++) {
+        s->number = file.of[i].number;
+        try_key(s, &file.of[i].der);
     }
-    if (bytes != NULL && decode(ENCODE_BASE64, text, len, bytes, DER_MAX, &len))
-        buf_grew(der, len);
+    s->report.too_many = file.count > KEYSET_KEYS_MAX;
+    keyfile_release(&file);
 }
 
-static void search_pem(struct search *s, const char *at)
+static void note_syntax_error(struct search *s, const char *text)
 {
-    for (int n = 0; n < KEYSET_KEYS_MAX && s->status == ST_SIG_FORGED; n++) {
-        struct buf der;
+    struct jsonscan_position at = jsonscan_error(text, strlen(text));
 
-        at = strstr(at, "-----BEGIN ");
-        at = at == NULL ? NULL : strstr(at + strlen("-----BEGIN "), "-----");
-        if (at == NULL)
-            return;
-        buf_init(&der, DER_MAX);
-        decode_block(at + strlen("-----"), &der);
-        try_key(s, &der);
-        buf_release(&der);
-    }
+    snprintf(s->report.problem, sizeof(s->report.problem),
+             "has a JSON syntax error at line %zu, column %zu", at.line, at.column);
 }
 
+/* Some providers publish JSON that is no JWKS, with a certificate in PEM for each key id. */
 static void search(struct search *s, const char *text)
 {
+    const char *json = jsontext_begin(text);
+
     if (s->algorithm != ALGORITHM_RSA && s->algorithm != ALGORITHM_ECDSA)
         return;
-    if (*jsontext_begin(text) != '{')
-        search_pem(s, text);
+    if ((*json != '{' && *json != '[') || (pem_is_in(text) && strstr(text, "\"kty\"") == NULL))
+        search_blocks(s, text);
     else if (jsonscan_check(text, strlen(text)) == ST_OK)
-        search_json(s, jsontext_begin(text));
+        search_json(s, json);
+    else
+        note_syntax_error(s, text);
 }
 
-bool keyset_has_key(const char *text, enum algorithm algorithm)
+enum status keyset_check(const char *text, enum algorithm algorithm, struct keyset_report *report)
 {
     struct search s = {.algorithm = algorithm, .status = ST_SIG_FORGED};
 
     search(&s, text);
-    return s.status == ST_OK;
+    *report = s.report;
+    return s.status == ST_NOMEM ? ST_NOMEM : report->usable > 0 ? ST_OK : ST_CONF;
 }
 
 enum status keyset_verify(const char *text, const struct jwt *jwt, bool *listed)

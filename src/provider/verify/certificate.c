@@ -2,6 +2,7 @@
 
 #include "common/chain.h"
 #include "common/clock.h"
+#include "common/keyfile.h"
 #include "common/log.h"
 #include "fetch_cache.h"
 #include "provider/event/place.h"
@@ -124,6 +125,17 @@ static bool load_certificate(const struct scheme_certificate *c, const char *url
     return valid;
 }
 
+static enum status add_signers(const char *text, struct buf *der)
+{
+    struct keyfile file;
+    enum status status = keyfile_read(text, KEYFILE_SIGNERS, &file);
+
+    for (int i = 0; i < file.count; i++)
+        buf_add(der, file.of[i].der.data, file.of[i].der.len);
+    keyfile_release(&file);
+    return status == ST_OK && !buf_failed(der) ? ST_OK : ST_CERTIFICATE;
+}
+
 enum status certificate_get(const struct scheme_policy *policy, const char *const *hosts,
                             const struct http_request *request, const char *url, struct buf *der)
 {
@@ -132,7 +144,7 @@ enum status certificate_get(const struct scheme_policy *policy, const char *cons
     const char *name = permitted_name(c, policy->api != NULL ? given : hosts, url);
 
     if (policy->certificate != NULL)
-        return chain_read(policy->certificate, der) ? ST_OK : ST_CERTIFICATE;
+        return add_signers(policy->certificate, der);
     if (name == NULL)
         return ST_SIG_FORGED;
     if (cache_find(url, der))

@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/digest.h"
+#include "common/pem.h"
 #include "common/runtime_dir.h"
 
 #include <arpa/inet.h>
@@ -248,9 +249,11 @@ bool fetch_text(struct web_call call, struct web_response *response)
     web_free(web);
     if (status != ST_OK)
         return false;
-    if (response->code != 200)
+    if (pem_from_file(&response->body) != ST_OK)
+        snprintf(response->error, sizeof(response->error), "out of memory");
+    else if (response->code != 200)
         snprintf(response->error, sizeof(response->error), "HTTP %d", response->code);
-    else if (!response->whole)
+    else if (!response->whole || response->body.len > FETCH_MAX)
         snprintf(response->error, sizeof(response->error), "the response is %s",
                  response->body.len < FETCH_MAX ? "incomplete" : "longer than 64K");
     else if (response->body.len == 0 || strlen(response->body.data) != response->body.len)

@@ -1,8 +1,10 @@
 #include "provider/scheme.h"
 
+#include "common/keyfile.h"
+#include "common/pem.h"
+#include "provider/credential.h"
 #include "provider/protocol.h"
 
-#include <stdio.h>
 #include <string.h>
 
 static const char base64_prefix[] = "whsec_";
@@ -20,18 +22,15 @@ bool scheme_key_fits(const struct scheme *row, const struct scheme *variant, con
            is_marked(text, len);
 }
 
-/* Decodes a public key from base64 or, if of 32 bytes, from hex. */
+/* Decodes a public key from base64. */
 static const unsigned char *public_key(enum algorithm algorithm, const char *text, size_t text_len,
                                        unsigned char *room, size_t *len)
 {
-    bool hex = text_len == 64 && strspn(text, "0123456789abcdefABCDEF") >= text_len;
-
     if (is_marked(text, text_len)) {
         text += strlen(public_prefix);
         text_len -= strlen(public_prefix);
     }
-    return decode(hex ? ENCODE_HEX_EITHER : ENCODE_BASE64, text, text_len, room, SCHEME_SECRET_MAX,
-                  len) &&
+    return decode(ENCODE_BASE64, text, text_len, room, SCHEME_SECRET_MAX, len) &&
                    pubkey_good(algorithm, room, *len)
                ? room
                : NULL;
@@ -152,23 +151,15 @@ static bool is_public(const struct scheme *scheme, const char *secret, size_t le
     return false;
 }
 
-/* Checks the secret of an endpoint whose JWT is signed with a private key. */
+/* Checks the secret of an endpoint whose JWT is signed with keys that the provider publishes. */
 static const char *check_jwt_secret(const struct scheme *scheme, const char *secret, size_t len)
 {
     const char *colon = memchr(secret, ':', len);
-    unsigned char room[SCHEME_SECRET_MAX];
 
-    if (scheme->jwt.keys == JWT_KEYS_PLAID)
-        return colon != NULL && colon > secret && colon < secret + len - 1
-                   ? NULL
-                   : "must be CLIENT_ID:SECRET, from the Keys page of Plaid's dashboard";
-    if (scheme->jwt.keys != JWT_KEYS_SECRET ||
-        (public_key(scheme->algorithm, secret, len, room, &len) != NULL &&
-         pubkey_fits_jwt(scheme->algorithm, room, len)))
-        return NULL;
-    return scheme->algorithm == ALGORITHM_RSA
-               ? "is not an RSA public key of 2048 to 8192 bits: copy the full key in PEM"
-               : "is not a public key on the curve P-256: copy the full key in PEM";
+    return scheme->jwt.keys != JWT_KEYS_PLAID ||
+                   (colon != NULL && colon > secret && colon < secret + len - 1)
+               ? NULL
+               : "must be CLIENT_ID:SECRET, from the Keys page of Plaid's dashboard";
 }
 
 /* Rejects a secret that is not a valid key for any variant of the provider's scheme. */
@@ -186,12 +177,6 @@ static const char *check_key(const struct scheme_policy *policy, const char *sec
         return check_jwt_secret(policy->scheme, secret, len);
     if (policy->scheme->certificate != NULL)
         return NULL; /* the certificate has the key */
-    if (policy->scheme->algorithm != ALGORITHM_HMAC ||
-        strncmp(secret, public_prefix, strlen(public_prefix)) == 0)
-        return is_public(policy->scheme, secret, len)
-                   ? NULL
-                   : "is not a public key for the provider's algorithm: copy the full key, with "
-                     "or without its BEGIN PUBLIC KEY line";
     if (key == KEY_EITHER)
         return NULL;
     /* GitLab's secret tokens are plain text, the signing tokens are base64 */
@@ -209,65 +194,91 @@ static const char *check_key(const struct scheme_policy *policy, const char *sec
                : "is not valid base64: copy the full value from the provider (or set key = text)";
 }
 
-/* Converts a public key in PEM to the form whpk_BASE64, dropping the BEGIN and END lines and all
- * line breaks, which an environment variable may spell as a backslash and n. Any other text is
- * copied unchanged. */
-static void unwrap(const char *secret, char plain[SCHEME_SECRET_MAX + 2])
-{
-    const char *begin = strstr(secret, "-----BEGIN "), *end;
-    size_t len = strlen(public_prefix);
-
-    begin = begin == NULL ? NULL : strstr(begin + strlen("-----BEGIN "), "-----");
-    if (begin == NULL) {
-        snprintf(plain, SCHEME_SECRET_MAX + 2, "%s", secret);
-        return;
-    }
-    memcpy(plain, public_prefix, len);
-    begin += strlen("-----");
-    end = strstr(begin, "-----END ");
-    for (; *begin != '\0' && begin != end && len < SCHEME_SECRET_MAX; begin++) {
-        if (strncmp(begin, "\\n", 2) == 0)
-            begin++;
-        else if (strchr(" \t\r\n", *begin) == NULL)
-            plain[len++] = *begin;
-    }
-    plain[len] = '\0';
-}
-
 const char scheme_starved[] = "cannot be stored: out of memory";
+
+static const char *keep(struct scheme_policy *policy, const char *secret, size_t len)
+{
+    enum status kept = secrets_add(&policy->secrets, secret, len);
+
+    return kept == ST_OK      ? NULL
+           : kept == ST_NOMEM ? scheme_starved
+                              : "exceeds the limit of eight secrets";
+}
 
 static const char *keep_secret(struct scheme_policy *policy, const char *secret)
 {
     size_t len = strlen(secret);
     const char *wrong;
-    enum status kept;
 
     while (len > 0 && strchr(" \t\r\n", secret[len - 1]) != NULL)
         len--;
-    wrong = policy->scheme->jwt.on && secret[0] == '{' && strstr(secret, "\"kty\"") != NULL
-                ? "is a JWK: save it in a file, and write public_keys = file:PATH instead"
-                : check_text(secret, len);
+    wrong = check_text(secret, len);
     if (wrong == NULL && strcmp(policy->scheme->provider, "stripe") == 0 && is_api_key(secret))
         wrong = "is an API key: the endpoint's signing secret begins with whsec_";
     if (wrong == NULL)
         wrong = check_path(policy, secret, len);
     if (wrong == NULL)
         wrong = check_key(policy, secret, len);
-    if (wrong != NULL)
-        return wrong;
-    kept = secrets_add(&policy->secrets, secret, len);
-    return kept == ST_OK      ? NULL
-           : kept == ST_NOMEM ? scheme_starved
-                              : "exceeds the limit of eight secrets";
+    return wrong != NULL ? wrong : keep(policy, secret, len);
+}
+
+/* Returns NULL if a key fits one of the provider's variants, or else what the last one with public
+ * keys has against it. */
+static const char *key_problem(const struct scheme *scheme, const struct buf *key)
+{
+    const char *problem = NULL;
+
+    for (const struct scheme *s = scheme; s != NULL; s = s->next_variant) {
+        if (s->algorithm == ALGORITHM_HMAC)
+            continue;
+        problem = pubkey_problem(s->algorithm, s->jwt.on, key->data, key->len);
+        if (problem == NULL)
+            return NULL;
+    }
+    return problem != NULL ? problem : pubkey_problem(ALGORITHM_HMAC, false, key->data, key->len);
+}
+
+/* A public key is kept as whpk_BASE64, so that it never serves as the key of an HMAC. */
+static const char *keep_key(struct scheme_policy *policy, const struct buf *key)
+{
+    const char *wrong = key_problem(policy->scheme, key);
+    struct buf text;
+
+    buf_init(&text, SCHEME_SECRET_MAX);
+    buf_text(&text, public_prefix);
+    encode(ENCODE_BASE64, key->data, key->len, &text);
+    if (wrong == NULL && buf_failed(&text))
+        wrong = text.starved ? scheme_starved : "has a key that is longer than 3000 bytes";
+    if (wrong == NULL)
+        wrong = keep(policy, text.data, text.len);
+    buf_release(&text);
+    return wrong;
+}
+
+/* Text beside the keys is an explanation only if it cannot be a mistyped key or a shared secret. */
+static const char *keep_keys(struct scheme_policy *policy, const char *text)
+{
+    struct keyfile file;
+    const char *wrong =
+        keyfile_read(text, KEYFILE_KEYS, &file) == ST_NOMEM ? scheme_starved : file.problem;
+
+    for (int i = 0; i < file.count && wrong == NULL; i++)
+        wrong = keep_key(policy, &file.of[i].der);
+    if (wrong == NULL && file.has_prose &&
+        !(pem_is_in(text) && credential_is_public(policy->scheme)))
+        wrong =
+            "has other text beside a public key: remove it, or give it a secret line of its own";
+    keyfile_release(&file);
+    return wrong;
 }
 
 const char *scheme_secret(struct scheme_policy *policy, const char *secret)
 {
-    char plain[SCHEME_SECRET_MAX + 2];
-    const char *wrong;
-
-    unwrap(secret, plain);
-    wrong = keep_secret(policy, plain);
-    explicit_bzero(plain, sizeof(plain));
-    return wrong;
+    if (policy->scheme->jwt.on && strstr(secret, "\"kty\"") != NULL &&
+        secret[strspn(secret, " \t\r\n")] == '{')
+        return "is a JWK: save it in a file, and write public_keys = file:PATH instead";
+    if (credential_is_public(policy->scheme) || pem_is_in(secret) ||
+        strncmp(secret, public_prefix, strlen(public_prefix)) == 0)
+        return keep_keys(policy, secret);
+    return keep_secret(policy, secret);
 }

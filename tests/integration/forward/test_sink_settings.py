@@ -211,7 +211,7 @@ class PrivateCa(Settings):
     def test_unusable_file_rejects_no_delivery(self):
         (self.files / "damaged").write_text("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")
         for n, (path, error) in enumerate(((self.files / "missing", "cannot be read"), ("ca.pem", "absolute path"),
-                                           (self.files / "damaged", "PEM file"), (self.files, "PEM file"))):
+                                           (self.files / "damaged", "damaged block"), (self.files, "Is a directory"))):
             with self.subTest(path):
                 self.assertIn(error, self.refused("%sforward = %s\n[sink billing]\nca_file = %s\n" % (STRIPE, self.app.url, path)))
                 self.deliver(event("evt_%d" % n))

@@ -155,5 +155,5 @@ class Chains(app_stores.Case):
         root = "certificate = file:%s\n" % self.file("root.pem", chains.pem(CHAIN[2]))
         self.assertIn("needs a trusted root", self.refused(CHAINED + "claim = aud us\n"))
         self.assertIn("claim = aud AUDIENCE", self.refused(CHAINED + root))
-        self.assertIn("certificate is invalid", self.refused(CHAINED + "claim = aud us\ncertificate = file:%s\n" % self.file("junk.pem", "junk")))
+        self.assertIn("is not a certificate in PEM, DER or base64", self.refused(CHAINED + "claim = aud us\ncertificate = file:%s\n" % self.file("junk.pem", "junk")))
         self.assertIn("certificate is the root for", self.refused(self.wix(root)))

@@ -194,7 +194,7 @@ class Configuration(Case):
                 ("algorithm = ES256\nsecret = " + curve.public.replace("\n", "\\n"), "P-256"),
                 ("algorithm = ES256\nsecret = " + json.dumps(tokens.key("ES256").jwk), "public_keys = file:PATH"),
                 ("algorithm = RS256\npublic_keys = " + self.file("weak", json.dumps(weak.jwk)), "2048 to 8192 bits"),
-                ("algorithm = RS256\npublic_keys = " + self.file("one", json.dumps({**tokens.key("RS256").jwk, "e": "AQ"})), "has no key"),
+                ("algorithm = RS256\npublic_keys = " + self.file("one", json.dumps({**tokens.key("RS256").jwk, "e": "AQ"})), "odd exponent above 1"),
                 ("algorithm = ES256\npublic_keys = " + self.file("curve", json.dumps(curve.jwk)), "P-256"),
                 ("algorithm = ES256\npublic_keys = " + self.file("long", " " * 65537), "too long"),
                 ("algorithm = ES256\npublic_keys = file:%s/missing" % self.dir, "No such file")):

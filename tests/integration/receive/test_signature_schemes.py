@@ -286,7 +286,7 @@ class PublicKeys(Shape):
                 r.stop()
             self.configure(keys % (name, b64(public)))
             self.assertIn("only its provider can sign", self.operator("sign", "--endpoint", "p", self.conf).stderr)
-            self.assertIn("is not a public key", self.refused(keys % ("rsa" if name != "rsa" else "ecdsa", b64(public))))
+            self.assertRegex(self.refused(keys % ("rsa" if name != "rsa" else "ecdsa", b64(public))), "has an \\w+ key, where an \\w+ key is needed")
 
     def test_sendgrid(self):
         """The vector of SendGrid's own libraries, of 2020: it holds, and is old."""
@@ -596,7 +596,7 @@ class PayPal(Shape):
         self.answer[base + "/named"] = self.issue("named", "www.example.com")
         self.answer[base + "/own"] = openssl("req", "-x509", "-key", self.at("named"), "-subj", "/CN=" + self.NAME)
         self.answer[base + "/text"] = b"<html>"
-        for name, why in (("named", "name does not match"), ("own", "self"), ("text", "not a valid certificate"), ("none", "no certificate at that URL")):
+        for name, why in (("named", "name does not match"), ("own", "self"), ("text", "is HTML"), ("none", "no certificate at that URL")):
             answer = self.send(r, "/p", body, self.headers(body, "named", path=base + "/" + name))
             with self.subTest(name):
                 self.assertAnswer(answer, 503, "certificate_unavailable")
@@ -630,4 +630,4 @@ class PayPal(Shape):
         self.assertAnswer(self.send(r, "/p", body, {**self.headers(body), "HTTP_PAYPAL_CERT_URL": "x"}), 200, "ignored")
         self.assertEqual(self.asked, [])
         self.file("given.pem", b"no certificate")
-        self.assertIn("BEGIN CERTIFICATE", self.refused(self.section("certificate = file:%s\n" % self.at("given.pem"))))
+        self.assertIn("is not a certificate in PEM, DER or base64", self.refused(self.section("certificate = file:%s\n" % self.at("given.pem"))))

@@ -1,0 +1,362 @@
+#include "common/keyfile.h"
+
+#include "common/pem.h"
+#include "digest_context.h"
+
+#include <openssl/decoder.h>
+#include <openssl/err.h>
+#include <openssl/pkcs12.h>
+#include <openssl/provider.h>
+#include <openssl/x509.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define TRUSTED_LABEL "TRUSTED CERTIFICATE"
+
+static const char private_key[] =
+    "has a private key: give only the public key (openssl pkey -pubout) or the certificate";
+static const char encrypted_key[] = "has an encrypted private key: give only the public key "
+                                    "(openssl pkey -pubout) or the certificate";
+static const char misplaced_key[] = "has a public key, where a certificate is needed";
+
+struct reading {
+    struct keyfile *file;
+    enum keyfile_want want;
+    enum status status;
+    int number; /* of the current block */
+};
+
+/* Returns a library context without algorithms. In it, OpenSSL parses a certificate without
+ * importing its key, which would take most of the time. */
+static OSSL_LIB_CTX *syntax_context(void)
+{
+    static OSSL_LIB_CTX *context;
+    static OSSL_PROVIDER *provider;
+
+    if (context == NULL)
+        context = OSSL_LIB_CTX_new();
+    if (context != NULL && provider == NULL)
+        provider = OSSL_PROVIDER_load(context, "null");
+    return context;
+}
+
+/* Notes an intact block that is of no use. */
+static void skip(struct reading *r, const char *problem)
+{
+    if (r->file->problem != NULL)
+        return;
+    r->file->problem = problem;
+    r->file->problem_at = r->number;
+}
+
+static void fail(struct reading *r, const char *problem)
+{
+    r->file->problem = NULL;
+    skip(r, problem);
+    r->status = ST_CONF;
+}
+
+/* Returns the new block; NULL without memory. */
+static struct keyfile_block *add(struct reading *r, const void *der, long len)
+{
+    struct keyfile *file = r->file;
+    struct keyfile_block *block = file->of;
+
+    if ((file->count & (file->count - 1)) == 0) /* full whenever the count is a power of two */
+        block = realloc(file->of, (size_t)(2 * file->count + 1) * sizeof(*block));
+    if (block != NULL)
+        file->of = block;
+    if (block == NULL || len <= 0) {
+        r->status = ST_NOMEM;
+        return NULL;
+    }
+    block += file->count++;
+    *block = (struct keyfile_block){.number = r->number};
+    buf_init(&block->der, (size_t)len);
+    buf_add(&block->der, der, (size_t)len);
+    r->status = buf_status(&block->der, ST_NOMEM);
+    return block;
+}
+
+static void add_key(struct reading *r, const void *key, long len)
+{
+    if (r->want == KEYFILE_KEYS)
+        (void)add(r, key, len);
+    else
+        skip(r, misplaced_key);
+}
+
+static void add_certificate(struct reading *r, const X509 *certificate, bool has_trust)
+{
+    unsigned char *der = NULL;
+    int len = r->want == KEYFILE_KEYS ? i2d_X509_PUBKEY(X509_get_X509_PUBKEY(certificate), &der)
+              : has_trust             ? i2d_X509_AUX(certificate, &der)
+                                      : i2d_X509(certificate, &der);
+    struct keyfile_block *block = add(r, der, len);
+
+    OPENSSL_free(der);
+    if (block == NULL)
+        return;
+    block->has_trust = has_trust;
+    block->subject =
+        X509_NAME_hash_ex(X509_get_subject_name(certificate), digest_context(), NULL, NULL);
+    block->issuer =
+        X509_NAME_hash_ex(X509_get_issuer_name(certificate), digest_context(), NULL, NULL);
+}
+
+/* Returns false unless the bytes are a certificate, with or without trust settings after it. */
+static bool read_certificate(struct reading *r, const unsigned char *der, size_t len)
+{
+    X509 *certificate = X509_new_ex(syntax_context(), NULL);
+    bool has_trust = r->want == KEYFILE_CERTIFICATES && keyfile_der_len(der, len) < len;
+    bool read = certificate != NULL && d2i_X509_AUX(&certificate, &der, (long)len) != NULL;
+
+    if (read)
+        add_certificate(r, certificate, has_trust);
+    X509_free(certificate);
+    return read;
+}
+
+/* Returns whether the bytes are of an ASN.1 type. */
+static bool is_a(const ASN1_ITEM *type, const unsigned char *der, size_t len)
+{
+    ASN1_VALUE *value = ASN1_item_d2i_ex(NULL, &der, (long)len, type, syntax_context(), NULL);
+
+    ASN1_item_free(value, type);
+    return value != NULL;
+}
+
+/* Decodes a key in the format of its own algorithm, such as PKCS #1. Returns NULL, or a key to be
+ * freed. */
+static EVP_PKEY *decode_key(const char *algorithm, int part, const unsigned char *der, size_t len)
+{
+    EVP_PKEY *key = NULL;
+    OSSL_DECODER_CTX *decoder = OSSL_DECODER_CTX_new_for_pkey(
+        &key, "DER", "type-specific", algorithm, part, digest_context(), NULL);
+
+    if (decoder != NULL)
+        (void)OSSL_DECODER_from_data(decoder, &der, &len);
+    OSSL_DECODER_CTX_free(decoder);
+    return key;
+}
+
+/* Returns false unless the bytes are an RSA public key in PKCS #1. */
+static bool read_pkcs1(struct reading *r, const unsigned char *der, size_t len)
+{
+    EVP_PKEY *key = decode_key("RSA", EVP_PKEY_PUBLIC_KEY, der, len);
+    unsigned char *converted = NULL;
+    int made;
+
+    if (key == NULL)
+        return false;
+    made = i2d_PUBKEY(key, &converted);
+    add_key(r, converted, made);
+    OPENSSL_free(converted);
+    EVP_PKEY_free(key);
+    return true;
+}
+
+static bool is_private(const char *algorithm, const unsigned char *der, size_t len)
+{
+    EVP_PKEY *key = decode_key(algorithm, OSSL_KEYMGMT_SELECT_PRIVATE_KEY, der, len);
+
+    EVP_PKEY_free(key);
+    return key != NULL;
+}
+
+/* Says what bytes are that hold no public key and no certificate; NULL if they are unknown. */
+static const char *other_kind(const unsigned char *der, size_t len)
+{
+    static const struct {
+        ASN1_ITEM_EXP *type;
+        const char *problem;
+    } kinds[] = {
+        {ASN1_ITEM_ref(PKCS8_PRIV_KEY_INFO), private_key},
+        {ASN1_ITEM_ref(X509_SIG), encrypted_key},
+        {ASN1_ITEM_ref(X509_REQ), "has a certificate request: use the certificate issued for it"},
+        {ASN1_ITEM_ref(X509_CRL), "has a revocation list, which is not used: remove it"},
+        {ASN1_ITEM_ref(PKCS7),
+         "has a PKCS #7 bundle: extract its certificates with openssl pkcs7 -print_certs"},
+        {ASN1_ITEM_ref(PKCS12),
+         "has a PKCS #12 archive: extract its certificates with openssl pkcs12 -nokeys"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+        if (is_a(ASN1_ITEM_ptr(kinds[i].type), der, len))
+            return kinds[i].problem;
+    }
+    return is_private("RSA", der, len) || is_private("EC", der, len) ? private_key : NULL;
+}
+
+static void read_der(struct reading *r, const unsigned char *der, size_t len)
+{
+    const char *kind;
+
+    if (is_a(ASN1_ITEM_rptr(X509_PUBKEY), der, len)) {
+        add_key(r, der, (long)len);
+        return;
+    }
+    if (read_certificate(r, der, len) || read_pkcs1(r, der, len))
+        return;
+    kind = other_kind(der, len);
+    if (kind != NULL)
+        skip(r, kind);
+    else
+        fail(r, "has a damaged block, which is no key and no certificate: copy it again");
+}
+
+size_t keyfile_der_len(const void *der, size_t len)
+{
+    const unsigned char *begin = der, *at = begin;
+    int tag, class;
+    long inner;
+
+    if (len == 0 || ASN1_get_object(&at, &inner, &tag, &class, (long)len) != V_ASN1_CONSTRUCTED ||
+        tag != V_ASN1_SEQUENCE)
+        return 0;
+    return (size_t)(at - begin) + (size_t)inner;
+}
+
+/* Counts a block. Returns false after too many. */
+static bool count_block(struct reading *r)
+{
+    if (++r->number > KEYFILE_BLOCKS_MAX)
+        fail(r, "has more than 4096 blocks");
+    return r->status == ST_OK;
+}
+
+/* DER files that were joined arrive as one block. Line breaks may follow them. */
+static void read_sequences(struct reading *r, const struct pem *block)
+{
+    const char *der = block->bytes.data;
+    size_t left = block->bytes.len, len;
+
+    do {
+        len = keyfile_der_len(der, left);
+        if (len == 0) {
+            fail(r, "has a truncated or damaged block: copy all of it");
+            return;
+        }
+        if (strcmp(block->label, TRUSTED_LABEL) == 0)
+            len = left;
+        read_der(r, (const unsigned char *)der, len);
+        for (; len < left && (der[len] == '\r' || der[len] == '\n'); len++)
+            continue;
+        der += len;
+        left -= len;
+    } while (left > 0 && r->status == ST_OK && count_block(r));
+}
+
+static void read_block(struct reading *r, const struct pem *block)
+{
+    if (block->encrypted || strstr(block->label, "ENCRYPTED") != NULL)
+        skip(r, encrypted_key);
+    else if (strstr(block->label, "PRIVATE") != NULL)
+        skip(r, private_key);
+    else if (strstr(block->label, "PARAMETERS") != NULL)
+        skip(r, "has an algorithm's parameters, which are not used: remove them");
+    else if (block->raw)
+        add_key(r, block->bytes.data, (long)block->bytes.len);
+    else
+        read_sequences(r, block);
+}
+
+static bool has_issued(const struct keyfile_block *issuer, const struct keyfile_block *other)
+{
+    return other->issuer == issuer->subject && other->issuer != other->subject;
+}
+
+static void drop_issuers(struct keyfile *file)
+{
+    struct keyfile_block previous = {0};
+    int kept = 0;
+
+    for (int i = 0; i < file->count; i++) {
+        struct keyfile_block block = file->of[i];
+
+        if (has_issued(&block, &previous) ||
+            (i + 1 < file->count && has_issued(&block, &file->of[i + 1])))
+            buf_release(&block.der);
+        else
+            file->of[kept++] = block;
+        previous = block;
+    }
+    file->count = kept;
+}
+
+static void read_blocks(struct reading *r, const char *text)
+{
+    struct pem pem;
+
+    pem_open(&pem, text);
+    while (r->status == ST_OK && pem_next(&pem) && count_block(r))
+        read_block(r, &pem);
+    r->number++;
+    if (pem.bytes.starved)
+        r->status = ST_NOMEM;
+    else if (pem.problem != NULL)
+        fail(r, pem.problem);
+    r->file->has_prose = pem.has_prose;
+    pem_close(&pem);
+}
+
+/* Says what a text without blocks is. */
+static const char *lack_of(const char *text, enum keyfile_want want)
+{
+    text += strspn(text, " \t\r\n");
+    if (*text == '\0')
+        return "is empty";
+    if (*text == '<')
+        return "is HTML or XML, not PEM, DER or base64";
+    if (*text == '{' || *text == '[')
+        return "is JSON, not PEM, DER or base64";
+    return want == KEYFILE_KEYS ? "is not a public key in PEM, DER or base64"
+                                : "is not a certificate in PEM, DER or base64";
+}
+
+enum status keyfile_read(const char *text, enum keyfile_want want, struct keyfile *out)
+{
+    struct reading r = {.file = out, .want = want, .status = ST_OK};
+
+    *out = (struct keyfile){0};
+    if (strnlen(text, KEYFILE_MAX + 1) > KEYFILE_MAX)
+        fail(&r, "is longer than 4M");
+    else if (syntax_context() == NULL || digest_context() == NULL)
+        r.status = ST_NOMEM;
+    else
+        read_blocks(&r, text);
+    ERR_clear_error();
+    if (want != KEYFILE_CERTIFICATES)
+        drop_issuers(out);
+    if (r.status == ST_NOMEM)
+        out->problem = "cannot be read: out of memory";
+    else if (out->count == 0 && out->problem == NULL)
+        out->problem = lack_of(text, want);
+    return r.status == ST_OK && out->count == 0 ? ST_CONF : r.status;
+}
+
+void keyfile_release(struct keyfile *file)
+{
+    for (int i = 0; i < file->count; i++)
+        buf_release(&file->of[i].der);
+    free(file->of);
+    *file = (struct keyfile){0};
+}
+
+void keyfile_explain(const char *problem, int number, char out[KEYFILE_ERROR_MAX])
+{
+    if (number > 1)
+        snprintf(out, KEYFILE_ERROR_MAX, "%s (block %d)", problem, number);
+    else
+        snprintf(out, KEYFILE_ERROR_MAX, "%s", problem);
+}
+
+void keyfile_write(const struct keyfile *certificates, struct buf *out)
+{
+    for (int i = 0; i < certificates->count; i++) {
+        const struct keyfile_block *block = &certificates->of[i];
+
+        pem_write(block->has_trust ? TRUSTED_LABEL : "CERTIFICATE", block->der.data, block->der.len,
+                  out);
+    }
+}

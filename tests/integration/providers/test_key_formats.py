@@ -1,0 +1,226 @@
+"""Every format of keys and certificates, through every setting that takes them. Guarantees 5 and 9."""
+import json
+import pathlib
+import ssl
+import zlib
+
+import chains
+import hook
+import key_files
+import receiver
+import tokens
+from key_files import CERTIFICATES, FORMS, KEYS, as_bytes, certificate, der, key
+from scheme_case import PAYPAL_CERT_PATH, Shape, b64, openssl
+
+BODY = b'{"id": "WH-1", "event_type": "note"}'
+OWN = "provider = hmac\nheader = X-Sign\nid = digest\ntype = is:note\n"
+JWT = OWN + "algorithm = RS256\nclaim = aud shop\n"
+RSA = OWN + "algorithm = rsa\nencoding = base64\n"
+
+
+def by_rsa(name):
+    return {"HTTP_X_SIGN": b64(key(name).sign(BODY))}
+
+
+def by_jwt(name):
+    return {"HTTP_X_SIGN": tokens.make(key(name), {"aud": "shop"}, x5c=[b64(der(certificate(name)))])}
+
+
+def by_paypal(name):
+    text = "1|2026-02-18T20:01:35Z|HOOK|%d" % zlib.crc32(BODY)
+    return {"HTTP_PAYPAL_TRANSMISSION_ID": "1", "HTTP_PAYPAL_TRANSMISSION_TIME": "2026-02-18T20:01:35Z",
+            "HTTP_PAYPAL_CERT_URL": "http://127.0.0.1:1" + PAYPAL_CERT_PATH, "HTTP_PAYPAL_TRANSMISSION_SIG": b64(key(name).sign(text.encode()))}
+
+
+# The keys of an endpoint, what its file may hold, and how a delivery is signed.
+SETTINGS = {
+    "secret": (RSA + "secret = file:%(file)s", KEYS, by_rsa),
+    "secret of a JWT": (JWT + "secret = file:%(file)s", KEYS, by_jwt),
+    "secret of a tenant": (RSA + "secret = file:%(directory)s/{tenant}", KEYS, by_rsa),
+    "public_keys": (JWT + "public_keys = file:%(file)s", KEYS, by_jwt),
+    "fetched public_keys": (JWT + "public_keys = %(url)s", KEYS, by_jwt),
+    "certificate of PayPal": ("provider = paypal\nsecret = HOOK\ncertificate = file:%(file)s", CERTIFICATES, by_paypal),
+    "certificate of a root": (JWT + "public_keys = x5c\ncertificate = file:%(file)s", CERTIFICATES, by_jwt),
+    "ca_file": (RSA + "secret = %(key)s\nforward = %(app)s\n[sink %(name)s]\nca_file = %(file)s", CERTIFICATES, by_rsa),
+}
+FILES = [name for name in SETTINGS if name != "fetched public_keys"]
+
+
+class Case(Shape):
+    maxDiff = None
+
+    def setUp(self):
+        super().setUp()
+        self.env.update(TMPDIR=self.dir)
+        self.source = self.serve(lambda call: (200, {}, pathlib.Path(self.dir + call.path, "shop").read_bytes()))
+        self.app, self.count = self.source, 0
+
+    def serve(self, *respond, **more):
+        server = receiver.Receiver(*respond, **more)
+        self.addCleanup(server.close)
+        return server
+
+    def endpoint(self, setting, content):
+        """Returns a new section whose setting names a file with that content, and its path."""
+        self.count += 1
+        name, keys = "e%d" % self.count, SETTINGS[setting][0]
+        file = pathlib.Path(self.dir, name, "shop")
+        file.parent.mkdir()
+        file.write_bytes(as_bytes(content))
+        file.chmod(0o600)
+        values = {"name": name, "file": file, "directory": file.parent, "url": "%s/%s" % (self.source.url, name),
+                  "app": self.app.url, "key": b64(der(key("new").public))}
+        return "[endpoint %s]\npath = /%s/%s\n%s\n" % (name, name, "{tenant}" if "{tenant}" in keys else "shop", keys % values), "/%s/shop" % name
+
+    def trusts(self, setting, files, *signers):
+        """Returns, for each named content, the signers whose deliveries are accepted. For ca_file they are servers instead."""
+        if setting == "ca_file":
+            return self.forwards_to(files, signers)
+        sections = {name: self.endpoint(setting, content) for name, content in files.items()}
+        signatures = {signer: SETTINGS[setting][2](signer) for signer in signers}
+        responder = self.start("".join(text for text, _ in sections.values()))
+        accepted = {name: [signer for signer in signers if self.send(responder, path, BODY, signatures[signer]).status == 200]
+                    for name, (_, path) in sections.items()}
+        responder.stop()
+        return accepted
+
+    def forwards_to(self, files, servers):
+        reached, names, signature = {name: [] for name in files}, list(files), by_rsa("new")
+        for server in servers:
+            pem = pathlib.Path(self.dir, "server.pem")
+            pem.write_bytes(key(server).private + certificate(server).encode())
+            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            tls.load_cert_chain(pem)
+            self.app = self.serve(tls=tls)
+            for start in range(0, len(names), 16):  # the limit on sinks
+                sections = {name: self.endpoint("ca_file", files[name]) for name in names[start:start + 16]}
+                responder = self.start("".join(text for text, _ in sections.values()))
+                for name, (_, path) in sections.items():
+                    self.assertAnswer(self.send(responder, path, BODY, {**signature, "HTTP_X_FILE": name}), 200)
+                responder.stop()
+                self.operator("dispatch", "--drain")
+            for call in self.app.requests:
+                reached[call.headers["X-File"]].append(server)
+        return reached
+
+    def check_forms(self, forms):
+        for setting, (_, kinds, _) in SETTINGS.items():
+            for kind, make in kinds.items():
+                with self.subTest(setting, kind=kind):
+                    files = {form: FORMS[form](make("old"), make("new")) for form in forms}
+                    self.assertEqual(self.trusts(setting, files, "old", "new", "other"), {form: ["old", "new"] for form in forms})
+
+    def report(self, setting, content):
+        """Returns the exit code and the output of hookonce config. An unusable tenant, which only gets a warning, counts as an error."""
+        self.configure(self.endpoint(setting, content)[0])
+        run = self.operator("config")
+        return 3 if "warning: endpoint" in run.stderr and "tenant" in setting else run.returncode, run.stdout + run.stderr
+
+
+class Formats(Case):
+    def test_a_file_with_two_keys(self):
+        files = {"both": key("old").public + key_files.pkcs1("new"), "comment": "".join("# " + line for line in key("old").public.splitlines(True)) + key("new").public}
+        self.assertEqual(self.trusts("secret", files, "old", "new"), {"both": ["old", "new"], "comment": ["new"]})
+
+    @hook.slow
+    def test_every_form_through_every_setting(self):
+        self.check_forms(FORMS)
+
+    @hook.slow
+    def test_a_bundle_of_many_roots(self):
+        bundle = "".join(chains.pem(chains.certificate("r%d" % n, "r%d" % n, ca=True)) for n in range(300)) + certificate("new")
+        trusted = openssl("x509", "-trustout", "-addtrust", "anyExtendedKeyUsage", text=certificate("new").encode())
+        rejected = openssl("x509", "-trustout", "-addreject", "anyExtendedKeyUsage", text=certificate("new").encode())
+        for setting in "certificate of a root", "ca_file":
+            self.assertEqual(self.trusts(setting, {"bundle": bundle, "trusted": trusted, "rejected": rejected}, "new", "other"),
+                             {"bundle": ["new"], "trusted": ["new"], "rejected": []})
+
+    @hook.slow
+    def test_the_issuer_in_a_chain_is_no_signer(self):
+        issuer = pathlib.Path(self.dir, "issuer.pem")
+        issuer.write_bytes(certificate("old").encode() + key("old").private)
+        leaf = key("new").openssl("req", "-x509", "-subj", "/CN=leaf", "-CA", issuer, "-key").decode()
+        files = {"leaf first": leaf + certificate("old"), "root first": certificate("old") + leaf}
+        for setting in "secret", "public_keys", "certificate of PayPal":
+            self.assertEqual(self.trusts(setting, files, "old", "new"), {name: ["new"] for name in files})
+
+    @hook.slow
+    def test_raw_ed25519_keys(self):
+        old, new = (openssl("pkey", "-pubout", text=openssl("genpkey", "-algorithm", "ED25519")).decode() for _ in range(2))
+        raw = [der(pem)[-32:] for pem in (old, new)]
+        for content in old + new, "%s\r\n%s" % (raw[0].hex(), raw[1].hex().upper()), "whpk_%s\nwhpk_%s\n" % tuple(map(b64, raw)), old + b64(raw[1]):
+            self.configure(self.endpoint("secret", content)[0].replace("= rsa", "= ed25519"))
+            self.assertIn("2 public keys", self.operator("doctor").stdout)
+
+
+@hook.slow
+class Causes(Case):
+    def test_every_setting_names_the_cause(self):
+        private, good = key("old").private, certificate("new")
+        lines = good.splitlines(True)
+        both = pathlib.Path(self.dir, "both.pem")
+        both.write_bytes(key("new").private + good.encode())
+        for content, cause in (
+                (private, "has a private key"), (openssl("rsa", "-traditional", text=private), "has a private key"),
+                (der(private.decode()), "has a private key"), (openssl("rsa", "-traditional", "-outform", "DER", text=private), "has a private key"),
+                (openssl("ec", "-outform", "DER", text=tokens.key("ES256").private), "has a private key"),
+                (key_files.body(private.decode()), "has a private key"),
+                (openssl("pkey", "-aes128", "-passout", "pass:word", text=private), "encrypted private key"),
+                (openssl("rsa", "-traditional", "-aes128", "-passout", "pass:word", text=private), "encrypted private key"),
+                (openssl("pkcs8", "-topk8", "-outform", "DER", "-passout", "pass:word", text=private), "encrypted private key"),
+                (key("old").openssl("req", "-new", "-subj", "/CN=a", "-key"), "certificate request"),
+                (openssl("crl2pkcs7", "-nocrl", "-certfile", both), "PKCS #7"), (openssl("pkcs12", "-export", "-passout", "pass:", "-in", both), "PKCS #12"),
+                (good + "".join(lines[:5]), "without an END line"), ("".join(lines[:5]) + good, "without an END line"),
+                (good + lines[-1], "without a BEGIN line"), (good + "".join(lines[:4] + lines[5:]), "truncated"), (der(good)[:-9], "truncated"),
+                (good + key_files.body(good)[:200], "truncated"), (good + good.replace("\nM", "\n*M", 1), "not base64"),
+                (good + chains.pem(b"\x30\x03\x02\x01\x01"), "damaged block"), (good.replace("-----", "\u2014\u2014"), "without its dashes"),
+                ("KEY=" + key_files.body(good), "after other text"), ("ssh-rsa AAAAB3NzaC1yc2E me\n", "ssh-keygen"),
+                ("-----BEGIN PGP PUBLIC KEY BLOCK-----\n", "PGP"), ("<html>\n<p>Not found</p>\n", "HTML"), (b"\x89PNG\0\0", "neither plain text nor DER"),
+                (" " * (4 << 20) + good, "too long")):
+            for setting in FILES:
+                with self.subTest(setting, cause=cause):
+                    code, output = self.report(setting, content)
+                    self.assertEqual((code, cause in output), (3, True), output)
+                    self.assertNotIn(lines[2].strip(), output)
+
+    def test_what_only_some_settings_reject(self):
+        good, curve, jwk = certificate("new"), tokens.key("ES256"), key("new").jwk
+        small = chains.pem(chains.root())
+        for settings, content, code, cause in (
+                (FILES[-3:], key("new").public, 3, "has a public key, where a certificate is needed"),
+                (FILES[-3:], key("old").public + good, 0, "a block is ignored"),
+                (FILES[-4:], good + key("new").private.decode(), 0, "has a private key: give only the public key (openssl pkey -pubout) or the certificate (block 2)"),
+                (FILES[:3], good + key("new").private.decode(), 3, "has a private key"),
+                (FILES[:5], small, 3, "has an EC key, where an RSA key is needed"), (FILES[:3], good + curve.public, 3, "has an EC key"),
+                (FILES[:3], key_files.body(good) + "old\n", 3, "other text"), (FILES[:3], good * 9, 3, "eight"),
+                (["certificate of PayPal"], good * 9, 3, "eight"), (FILES[-2:], small * 4097, 3, "more than 4096 blocks"),
+                (["public_keys"], good + curve.public, 0, "has an EC key, where an RSA key is needed (block 2)"),
+                (["public_keys"], key("new").public * 65, 3, "more than 64 keys"),
+                (["public_keys"], '{"keys": [\n%s,\n]}' % json.dumps(jwk), 3, "JSON syntax error at line 3, column 1"),
+                (["public_keys"], json.dumps({"keys": [curve.jwk]}), 3, "no current JWK"),
+                (["public_keys"], json.dumps({"keys": [jwk, {**jwk, "n": "*"}]}), 0, "n or e is missing, or is not base64url (block 2)")):
+            for setting in settings:
+                with self.subTest(setting, cause=cause):
+                    got, output = self.report(setting, content)
+                    self.assertEqual((got, cause in output), (code, True), output)
+
+    def test_a_fetched_text_names_the_cause(self):
+        for content, cause in ('{"keys": [,]}', "JSON syntax error at line 1, column 11"), (key("new").private, "has a private key"):
+            section, path = self.endpoint("fetched public_keys", content)
+            answer = self.send(self.start(section), path, BODY, by_jwt("new"))
+            self.assertAnswer(answer, 503, "keys_unavailable")
+            self.assertIn(cause, answer.log)
+
+    def test_a_shared_secret_is_not_dropped_beside_a_key(self):
+        section = self.endpoint("secret", "whsec_c2VjcmV0\n" + openssl("pkey", "-pubout", text=openssl("genpkey", "-algorithm", "ED25519")).decode())[0]
+        self.assertIn("has other text beside a public key", self.refused(section.replace(RSA, "provider = standard-webhooks\n")))
+
+    def test_setup_takes_der(self):
+        file = pathlib.Path(self.dir, "wise.cer")
+        file.write_bytes(der(certificate("old")) + der(certificate("new")))
+        self.configure("[endpoint e]\npath = /e\nprovider = stripe\nsecret = %s\n" % hook.SECRET)
+        run = self.operator("setup", "--yes", "--provider", "wise", "--secret", "file:%s" % file, "--server", "none", env=self.env)
+        responder = self.responder()
+        for name in "old", "new":
+            answer = self.send(responder, "/webhooks/wise", BODY, {"HTTP_X_SIGNATURE_SHA256": b64(key(name).sign(BODY))})
+            self.assertEqual(answer.status, 200, run)
