@@ -25,10 +25,11 @@ SELECT to_json(since) #>> '{}', to_json(until) #>> '{}',
 
 -- name: search_index_add
 -- Indexes the receipts from the time $1 to before $2, with up to 100 receipts in each row. $3: the rows' has_addresses.
--- A row has the terms of its receipts (search.sql), and every e-mail address in them, also percent-encoded or escaped
--- ones. The values of hookonce_words are only for the searches of release 1.1.0.
+-- A row's words are 0, the number of payloads in it, the terms of its receipts (search.sql), and every e-mail address in
+-- them, also percent-encoded or escaped ones. The values of hookonce_words are only for the searches of release 1.1.0.
 WITH receipts AS MATERIALIZED (
-  SELECT received_at, :search_index_weight AS weight, string_to_array(:search_content, '"') AS strings,
+  SELECT received_at, :search_index_weight AS weight, payload <> '{}' AS has_payload,
+         string_to_array(:search_content, '"') AS strings,
          hookonce_words(payload) || ARRAY(
            SELECT lower(btrim(address, '.''-'))
              FROM unnest(string_to_array(concat(payload, request, encode(raw_body, 'escape')), '"')) AS string,
@@ -52,8 +53,9 @@ WITH receipts AS MATERIALIZED (
   SELECT slice, unnest(array_remove(words, NULL)) FROM slices
 )
 INSERT INTO hookonce_index (since, until, words, has_addresses)
-SELECT since, until, 0 || hashes, $3
-  FROM (SELECT slice, min(received_at) AS since, max(received_at) AS until FROM slices GROUP BY slice) AS periods
+SELECT since, until, ARRAY[0, payloads] || hashes, $3
+  FROM (SELECT slice, min(received_at) AS since, max(received_at) AS until, count(*) FILTER (WHERE has_payload)::integer AS payloads
+          FROM slices GROUP BY slice) AS periods
        LEFT JOIN (SELECT slice, array_agg(:search_term_hash) AS hashes FROM terms WHERE term <> '' GROUP BY slice) AS h USING (slice)
 
 -- name: search_index_periods
@@ -62,9 +64,12 @@ SELECT DISTINCT to_json(since) #>> '{}', to_json(until + interval '1 microsecond
   FROM hookonce_index WHERE
 
 -- name: search_index_outdated
--- The rows of an earlier release, and those that still have terms of payloads that are purged after $1 seconds.
+-- The rows of an earlier release, and those older than $1 seconds that have lost a payload since they were written.
 :search_index_periods
-       has_addresses AND (:search_row_lacks_terms OR until < now() - make_interval(secs => $1) AND cardinality(words) > 1)
+       has_addresses AND CASE WHEN :search_row_lacks_terms THEN true
+                              WHEN until < now() - make_interval(secs => $1) AND words[2] > 0
+                              THEN words[2] > (SELECT count(*) FROM webhook_inbox
+                                                WHERE received_at BETWEEN since AND until AND payload <> '{}') END
 
 -- name: search_index_with_word
 -- The rows that have the word $1, as a whole or as its terms. $2: the word is an e-mail address.

@@ -1,5 +1,5 @@
 /* Findings about configured paths that have found no value, where nothing else would show it. The
- * paths of "when" are judged with their values, in filters.c. */
+ * paths of "when" are checked with their values, in filters.c. */
 #include "filter.h"
 #include "recent.h"
 #include "rules.h"

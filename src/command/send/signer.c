@@ -9,7 +9,7 @@
 #include "conf/tenant.h"
 #include "http/excerpt.h"
 #include "inbox/receipt.h"
-#include "provider/event/data.h"
+#include "provider/data.h"
 #include "provider/protocol.h"
 #include "provider/resign.h"
 #include "provider/test_mark.h"

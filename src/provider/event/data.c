@@ -1,4 +1,4 @@
-#include "data.h"
+#include "provider/data.h"
 
 #include "common/encode.h"
 #include "common/jsonquote.h"

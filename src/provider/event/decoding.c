@@ -4,8 +4,8 @@
 #include "common/jsonquote.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
-#include "data.h"
 #include "place.h"
+#include "provider/data.h"
 #include "provider/unreadable.h"
 
 #include <limits.h>

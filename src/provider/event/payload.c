@@ -2,8 +2,8 @@
 
 #include "common/jsontext.h"
 #include "common/transcode.h"
-#include "data.h"
 #include "form_body.h"
+#include "provider/data.h"
 #include "provider/decoding.h"
 #include "provider/form.h"
 #include "provider/protocols/cloudevents.h"

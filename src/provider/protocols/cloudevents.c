@@ -3,7 +3,7 @@
 #include "common/jsonquote.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
-#include "provider/event/data.h"
+#include "provider/data.h"
 #include "provider/event/sensitive.h"
 #include "provider/protocol.h"
 

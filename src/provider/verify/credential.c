@@ -203,7 +203,7 @@ static const struct {
      {"the token does not match", "check that the provider sends this endpoint's secret"}},
 
     {ST_SIG_ELEMENT,
-     ANY_PROOF,
+     BY(BODY) | BY(HMAC_FIELD),
      {NULL,
       "give the endpoint the secret of every subscription, or delete the stale subscription"}},
     {ST_SIG_CLAIM,

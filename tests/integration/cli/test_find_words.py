@@ -89,7 +89,7 @@ class Words(cli_case.HandsCase):
         self.ok("erase", "Kim Lee", "--yes")
         self.assertEqual((self.indexed("kim"), self.indexed("ann")), (0, 1))
         self.ok("purge", "--payload", "1h")
-        self.assertEqual(self.db.sql("SELECT words FROM hookonce_index"), [("{0}",)])
+        self.assertEqual(self.db.sql("SELECT words FROM hookonce_index"), [("{0,0}",)])
 
     @hook.slow
     def test_large_payloads_get_more_rows(self):

@@ -796,7 +796,7 @@ class Htaccess(Served):
 
     @classmethod
     def configure(cls):
-        cls.web.configure(cls.db, "/home/me/private/hookonce.conf", lambda text: text + OTHER[OTHER.index("[endpoint teams]"):])
+        cls.web.configure(cls.db, "/home/me/private/hookonce.conf", lambda text: text + OTHER[OTHER.index("[endpoint push]"):])
 
     def test_address(self):
         """A rewritten address is the same endpoint, a final slash aside."""

@@ -31,6 +31,7 @@ static const struct {
     {ST_SIG_EARLY, 400, 1, false},
     {ST_SIG_CLAIM, 400, 1, false},
     {ST_SIG_BODY, 400, 1, false},
+    {ST_SIG_ELEMENT, 400, 1, false},
     {ST_CERTIFICATE, 503, 1, false},
     {ST_KEYS, 503, 1, false},
     {ST_KEYS_LIMIT, 429, 1, false},
