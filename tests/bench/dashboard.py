@@ -28,7 +28,7 @@ SEARCHES = ["about?id=" + word for word in ("cus_7", "cus_7@example.com", "{cust
                                             "evt_", "{old:.9}", "nothing", "nobody@example.com")]
 EXPORTS = ([], ["--format", "csv", "--since", "40d"], ["--payloads", "--since", "30d"], ["--state", "resting"], ["--search", "cus_7"])
 
-# Purged receipts were indexed while they had payloads: their rows get 200 arbitrary words.
+# The rows of purged receipts have no terms.
 PURGED_INDEX = """TRUNCATE hookonce_index;
 INSERT INTO hookonce_index
 SELECT min(received_at), max(received_at), ARRAY[0, 0], true
