@@ -337,6 +337,7 @@ bench: test-deps ## run the benchmarks
 	@$(if $(BENCH),,B=$(B) python3 tests/bench/outbox.py)
 	@$(if $(BENCH),,for name in workloads application apache cgi_forward idle backlog; do \
 		B=$(B) python3 tests/bench/$$name.py $(BASELINE:%=--baseline %) || exit; done)
+	@$(if $(BENCH),,B=$(B) pytest-3 -qs tests/bench/large_messages.py tests/bench/graph_batch.py)
 
 $(B)/load: tests/bench/load.c $(call OBJ,$(addprefix common/,digest encode buf clock random))
 	$(CC) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(CRYPTO_LIBS)

@@ -202,4 +202,4 @@ class Oracles(app_stores.Case):
         notes = [line for line in self.cli("config").splitlines() if "cannot be re-signed" in line]
         self.assertEqual([line.split("events from ")[1].split()[0] for line in notes], ["wix", "google-play"])
         for line in notes:
-            self.assertRegex(line, r"token that expires\. Set secret in a \[sink\]")
+            self.assertRegex(line, r"token that expires\. Set forward_secret")

@@ -155,8 +155,13 @@ class Paths(app_stores.Case):
         responder = self.start(self.sections() + presets.section("google-play"))
         self.deliver_all(responder, None, person="account-7")
         self.assertAnswer(self.post(responder, "google-play", pubsub_body("p", app_stores.play_notification(token="Abc.de-f"))), 200)
-        for word, found in ("1001", "a9"), ("1002", "a9"), ("account-7", "a9"), ("Abc.de-f", "p"), ("site-1", "w9"):
-            self.assertEqual([row["event_id"] for row in json.loads(self.cli("find", word, "--json"))], [found], word)
+        for word, found in ("1001", "a9"), ("1002", "a9"), ("account-7", "w9 g9 a9"), ("Abc.de-f", "p"), ("site-1", "w9"):
+            self.assertEqual([row["event_id"] for row in json.loads(self.cli("find", word, "--json"))], found.split(), word)
+
+    def test_more_than_the_largest_message_is_refused_unread(self):
+        self.configure(self.sections())
+        variables = hook.variables(path="/webhooks/google-pubsub", CONTENT_LENGTH=str((14 << 20) + 1))
+        self.assertAnswer(hook.cgi(self.env, variables), 413, "body_too_large")
 
     def test_unwrapped_messages_have_their_id_in_a_header(self):
         responder = self.start(self.sections())

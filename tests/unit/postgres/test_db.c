@@ -279,7 +279,7 @@ Test(db, what_another_program_left_does_not_count)
     } cases[] = {
         {"search_path", "pg_temp", "\"$user\", public"},
         {"role", "pg_monitor", "none"},
-        {"statement_timeout", "1ms", "2s"},
+        {"statement_timeout", "7s", "2s"},
         {"lock_timeout", "1ms", "1s"},
     };
     struct db *db = session_with("-c work_mem=1MB");

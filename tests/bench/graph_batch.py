@@ -1,7 +1,6 @@
-"""A Microsoft Graph batch of 1,000 is stored with its forwards, at a cost that grows no faster than the batch. -s prints the times."""
+"""Times Microsoft Graph batches of up to 1,000 with their forwards, and checks that the cost is linear. Run it with pytest-3 -s."""
 import time
 
-import hook
 from graph_case import ONE, TWO, Graph, noise, notification, tokens
 
 
@@ -16,7 +15,6 @@ def mail(name, secret, encrypted):
                         resourceData={"@odata.type": "#Microsoft.Graph.Message", "@odata.etag": noise(name, 40), "id": noise(name, 152)}, **content)
 
 
-@hook.slow
 class GraphBatch(Graph):
     def store(self, r, count, token_count, encrypted, word="accepted"):
         """Returns the CPU milliseconds of the responder and of its PostgreSQL backend."""

@@ -1,13 +1,11 @@
-"""Pub/Sub's largest message is stored within the provider's timeout. With -s, prints the CPU time that each one took."""
+"""Times Pub/Sub's largest messages, which must be stored within the provider's timeout. Run it with pytest-3 -s."""
 import json
 import os
 import pathlib
 import random
 import time
-import unittest
 
 import app_stores
-import hook
 import presets
 
 LARGEST = 10 << 20
@@ -23,7 +21,6 @@ def cpu_seconds(pids):
     return sum(int(user) + int(system) for user, system in ticks) / os.sysconf("SC_CLK_TCK")
 
 
-@hook.slow
 class PubSub(app_stores.Case):
     def setUp(self):
         super().setUp()
@@ -32,7 +29,6 @@ class PubSub(app_stores.Case):
     def publish(self, name, data):
         return self.post(self.r, "google-pubsub", app_stores.pubsub_body(name, data))
 
-    @unittest.skipIf(hook.SANITIZED, "too slow for the provider's timeout")
     def test_the_largest_is_stored(self):
         self.assertAnswer(self.publish("first", b"connects"), 200)
         backends = [pid for pid, in self.db.sql("SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'client backend'")]
@@ -44,7 +40,3 @@ class PubSub(app_stores.Case):
                 print("%s, %d bytes: %.2f s; CPU: responder %.2f s, PostgreSQL %.2f s"
                       % (name, len(data), time.monotonic() - began, cpu_seconds([self.r.pid]) - responder, cpu_seconds(backends) - database))
         self.assertEqual(self.db.count("webhook_inbox", "length(raw_body) > %d" % LARGEST), len(SHAPES))
-
-    def test_a_larger_body_is_refused_unread(self):
-        variables = hook.variables(path="/webhooks/google-pubsub", CONTENT_LENGTH=str((14 << 20) + 1))
-        self.assertAnswer(hook.cgi(self.env, variables), 413, "body_too_large")
