@@ -1,4 +1,4 @@
--- The hookonce schema, version 38
+-- The hookonce schema, version 39
 --
 -- This file is for reading: it shows the result of all migrations. To install or upgrade, run hookonce migrate,
 -- which also revokes a host's default grants. Privileges are in roles.sql.
@@ -622,7 +622,7 @@ CREATE TRIGGER hookonce_bindings_truncated BEFORE TRUNCATE ON webhook_handlers
     FOR EACH STATEMENT EXECUTE FUNCTION hookonce_binding_removed();
 
 -- Calls a binding's function. Adds the request and the tenant to the receipt argument, and puts the application's
--- schemas first in the search_path during the call.
+-- schemas first in the search_path during the call. A provider's token in the request is masked.
 CREATE FUNCTION webhook_call(handler text, event jsonb, receipt jsonb) RETURNS void
 LANGUAGE plpgsql STRICT AS $$
 DECLARE
@@ -646,6 +646,10 @@ BEGIN
         receipt := '{"headers": {}, "query": {}}' || coalesce((
             SELECT request FROM webhook_inbox WHERE provider = receipt ->> 'provider' AND endpoint = receipt ->> 'endpoint'
                                                 AND event_id = receipt ->> 'event_id'), '{}') || receipt;
+    END IF;
+    IF receipt ? 'original' THEN -- a token that is kept for forwards may still be valid, for any body
+        receipt := jsonb_set(receipt, '{original}', regexp_replace((receipt -> 'original')::text,
+                             'e(?:yJ|yA|w[ok0])[[:alnum:]_-]{8,}(?:(?:[.]|%2[Ee])[[:alnum:]_-]+){2}', '********', 'g')::jsonb);
     END IF;
     IF theirs IS NOT NULL THEN
         PERFORM set_config('search_path', theirs, true);
@@ -2363,7 +2367,7 @@ INSERT INTO hookonce_versions (version, name) VALUES
     (21, 'pauses'), (22, 'responses'), (23, 'storage'), (24, 'tenants'), (25, 'attempts'), (26, 'forward_queue'),
     (27, 'confirmations'), (28, 'when_lists'), (29, 'store_search'), (30, 'corrections'), (31, 'libraries'),
     (32, 'retired'), (33, 'sites'), (34, 'queue_state'), (35, 'queue_views'), (36, 'costs'), (37, 'attempted'),
-    (38, 'paths');
+    (38, 'paths'), (39, 'tokens');
 
 -- Only the owner may call these functions, and the roles that roles.sql names.
 REVOKE ALL ON FUNCTION hookonce_advance_sequences, hookonce_binding_removed, hookonce_cascade_forwards,

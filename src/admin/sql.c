@@ -24,6 +24,10 @@
     X(variant_state)                                                                               \
     X(ledger_amount)                                                                               \
     X(booked_by_receipt)                                                                           \
+    X(shown_request)                                                                               \
+    X(error_message)                                                                               \
+    X(error_unquoted)                                                                              \
+    X(error_undated)                                                                               \
     X(error_pattern)                                                                               \
     X(receipt_needs_object)                                                                        \
     X(receipt_error_source)                                                                        \

@@ -120,13 +120,40 @@ CASE WHEN v.digest IS NULL THEN 'dropped'
  AND l.invoice_id = ANY (CASE WHEN i.payload <> '{}' THEN ARRAY[i.payload #>> '{data,object,id}'] ELSE booked_for END))
 
 
+-- name: shown_request
+-- The column request, for output. Its member "original" keeps a provider's JWT if forwards cannot renew it. Such a
+-- token may still be valid, for any body, so it is masked. webhook_call does the same for handlers.
+CASE WHEN request ? 'original'
+     THEN jsonb_set(request, '{original}', regexp_replace((request -> 'original')::text,
+                    'e(?:yJ|yA|w[ok0])[[:alnum:]_-]{8,}(?:(?:[.]|%2[Ee])[[:alnum:]_-]+){2}', '********', 'g')::jsonb)
+     ELSE request END
+
+
 -- Causes group failed events and messages by their error. Each failure has two keys, and --cause accepts both.
--- The narrow key covers errors that differ only in numbers, ids and addresses. The broad key covers all errors with
--- one code and source; the findings use it where the error texts vary in other ways.
+-- The narrow key covers errors that differ only in values. The broad key covers all errors with one code and source;
+-- the findings use it where the error texts vary in other ways.
+
+-- name: error_message
+-- The start of the error, up to the first file of a stack trace. The names of database objects lose their quotes,
+-- because they are no values.
+regexp_replace(regexp_replace(left(last_error, 512), '(?: at | in |\()(?:file://)?/[^ ]*\.[a-z].*', ''),
+               '(relation|table|column|constraint) \\?"', '\1 ', 'g')
+
+-- name: error_unquoted
+-- Without quoted values: "text" within a sentence, unlike a string of a JSON response; 'text'; =(key); //host.
+regexp_replace(:error_message, $re$(?:\M:? |[(=])\\?"[^"]*"?|[ (=[]['`][^'`]*['`]?|=\([^)]*\)?|//[^/ ]+$re$, '', 'g')
+
+-- name: error_undated
+-- Without weekdays, months, codes such as GMT or EUR, and IPv6 addresses.
+regexp_replace(:error_unquoted,
+    '\m(?:(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun|Jan|Feb|Ma[ry]|Apr|Ju[nl]|Aug|Sep|Oct|Nov|Dec)[a-z]*|[A-Z]{2,3}|[0-9a-f]+(?::[0-9a-f]*){2,})\M',
+    '', 'g')
 
 -- name: error_pattern
--- The error, with # for each word that has a digit, an @ or an inner capital.
-regexp_replace(last_error, '[[:alnum:]_.+-]*(?:[0-9@]|[[:alnum:]_][A-Z])[[:alnum:]_.@-]*', '#', 'g')
+-- The letters that remain without numbers, ids and email addresses: words with a digit, an @ or an inner capital.
+-- These steps are several times faster than one expression for them all.
+translate(regexp_replace(:error_undated, '[[:alnum:]_.+-]*(?:[0-9@]|[a-z]_?[A-Z]|[A-Z]{2}[a-z])[[:alnum:]_.@-]*', '', 'g'),
+          ' .,:;#=/-+*()[]<>"\', '')
 
 -- name: receipt_needs_object
 -- A thin event was parked because its handler needs the full object. Every release stores HK002 as this text.
@@ -143,14 +170,18 @@ left(md5(concat_ws(' ', :receipt_error_source, :error_pattern)), 8)
 left(md5(:receipt_error_source), 8)
 
 -- name: message_error_source
--- The HTTP status or exit status.
-substring(last_error FROM '^(?:HTTP |exit status |sink )?[^ :]*')
+-- The HTTP status or exit status, and the first class name, which is that of the exception.
+concat_ws(' ', substring(last_error FROM '^(?:HTTP |exit status |sink )?[^ :]*'), substring(last_error FROM $re$(?x)
+    \m (?:[A-Z][[:alnum:]]*(?:::|\\+))*
+    (?:[A-Z][[:alnum:]]*(?:Error|Exception) | [A-Z][a-z]{2,}(?:[A-Z][a-z]+)*[A-Z][a-z]{2,}) (?:::[A-Z][[:alnum:]]*)* \M
+    $re$))
 
 -- name: message_cause
-left(md5(concat_ws(' ', :message_error_source, :error_pattern)), 8)
+-- A response is quoted up to a fixed length, so where it ends depends on the values. Its end is therefore ignored.
+left(md5(concat_ws(' ', :message_error_source, left(:error_pattern, 100))), 8)
 
 -- name: message_broad_cause
-left(md5(concat_ws(' ', :message_error_source)), 8)
+left(md5(:message_error_source), 8)
 
 
 -- Filters. events_bind sets their parameters, and a null one matches everything:

@@ -42,7 +42,7 @@ static const struct view_column columns[] = {
     {"octet_length(raw_body)", "raw_bytes", "raw bytes", VIEW_NUMBER},
     [TIMELINE_STEPS] = {timeline_steps_sql, "story", "timeline", VIEW_JSON},
     [TIMELINE_PAYLOAD] = {"jsonb_pretty(payload)", "payload", "payload", VIEW_TEXT},
-    [TIMELINE_REQUEST] = {"request", "request", "request", VIEW_JSON},
+    [TIMELINE_REQUEST] = {":shown_request", "request", "request", VIEW_JSON},
     [TIMELINE_VARIANTS] = {variants_json_sql, "variants", "variants", VIEW_JSON},
     {"payload", "event", NULL, VIEW_JSON},
     {timeline_forwards_sql, "forwards", NULL, VIEW_JSON},

@@ -63,6 +63,6 @@ END $$
           'id', v.id, 'event_type', v.event_type, 'kind', v.kind, 'state', :variant_state,
           'received', to_char(v.received_at AT TIME ZONE 'UTC', :iso_time_format),
           'deliveries', v.deliveries, 'applied_as', v.applied_as, 'lossy', v.lossy,
-          'request', v.request, 'event', v.payload, 'differences', :variant_differences) ORDER BY v.id), '[]')
+          'request', :shown_request, 'event', v.payload, 'differences', :variant_differences) ORDER BY v.id), '[]')
    FROM webhook_variants AS v
   WHERE (v.provider, v.endpoint, v.event_id) = (i.provider, i.endpoint, i.event_id))

@@ -112,7 +112,7 @@ MUTANTS = {
          ["database/test_backup_restore.py::Moves::test_pg_upgrade"]),
         ("a binding is lost when its function is renamed", [("db/007_bindings.sql", "AND webhook_known_as(oid) = known_as", "AND false")],
          ["worker/test_sql_handlers.py::Bound::test_dropped_and_renamed"]),
-        ("a binding does not move to another server", [("db/024_tenants.sql", ":= to_regprocedure(handler);", ":= NULL;")],
+        ("a binding does not move to another server", [("db/039_tokens.sql", ":= to_regprocedure(handler);", ":= NULL;")],
          ["database/test_backup_restore.py::Moves::test_pg_upgrade"]),
         ("a migration writes the inbox anew", [("db/007_bindings.sql", "    ADD known_as text;", "    ADD known_as text;\nALTER TABLE webhook_inbox ADD n bigserial;")],
          ["upgrade/test_release6.py::Migration::test_large_tables_stay"]),
