@@ -143,6 +143,7 @@ struct conf_rate {
 
 /* Where outbox messages go, or an endpoint's forwards. */
 struct conf_sink {
+    const struct conf *conf; /* that it belongs to; NULL: none */
     const char *name;
     const char *kind;  /* the word in its section's header: "sink" or "forward" */
     const char *wrong; /* as in struct conf_endpoint */

@@ -37,6 +37,7 @@ struct web_response {
     bool untrusted;            /* the server's certificate failed verification */
     int retry_after;           /* seconds that the server asks to wait; 0: none named */
     char link[WEB_LINK_MAX];   /* the Link header (RFC 8288); "" if absent or longer */
+    char location[512];        /* the Location header, cut to this length; "" if absent */
     char outcome[32];          /* the Hookonce-Outcome header; "" if absent */
     char applied[256];         /* the Hookonce-Applied header; "" if absent or longer */
     char cache_control[128];   /* the Cache-Control header; "" if absent or longer */

@@ -48,16 +48,17 @@ struct sink_message {
 /* How an attempt ended. */
 struct sink_result {
     bool delivered;
-    enum forward_echo echo;     /* of a forward's key */
-    struct sdk_report report;   /* from an HTTP response with ECHO_KEY; else zeroed */
-    bool failed_itself;         /* the receiver reported a failure, not a gateway or a timeout */
-    bool seen;                  /* if not delivered: the sink may have the message all the same */
-    int retry_after;            /* seconds that the receiver asks to wait, 0 when it names none */
-    bool throttles;             /* the receiver asks for a pause: HTTP 429, or Retry-After */
-    bool unavailable;           /* a timeout, lost connection or gateway error, as in an outage */
-    bool gone;                  /* the receiver wants no more messages: HTTP 410 */
-    const char *dead_reason;    /* the reason to dead-letter it at once, or NULL */
-    char error[SINK_ERROR_MAX]; /* one line of UTF-8 */
+    enum forward_echo echo;   /* of a forward's key */
+    struct sdk_report report; /* from an HTTP response with ECHO_KEY; else zeroed */
+    bool failed_itself;       /* the receiver reported a failure, not a gateway or a timeout */
+    bool seen;                /* if not delivered: the sink may have the message all the same */
+    int retry_after;          /* seconds that the receiver asks to wait, 0 when it names none */
+    bool throttles;           /* the receiver asks for a pause: HTTP 429, or Retry-After */
+    bool unavailable;         /* a timeout, lost connection or gateway error, as in an outage */
+    bool gone;                /* the receiver wants no more messages: HTTP 410 */
+    const char *dead_reason;  /* the reason to dead-letter it at once, or NULL */
+    /* One line of UTF-8. After a success that lacks the echo for once = on: the response's text. */
+    char error[SINK_ERROR_MAX];
 
     /* For the history of failed attempts: */
     int status;                             /* the HTTP or exit status; 0: there was none */

@@ -9,8 +9,7 @@
 
 struct sink_request {
     struct buf url;
-    struct buf headers;     /* as in struct web_call */
-    struct buf credentials; /* values to mask if the response echoes them, separated by spaces */
+    struct buf headers; /* as in struct web_call */
 };
 
 /* Fails like scheme_sign. Release the request after a failure too. */

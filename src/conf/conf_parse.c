@@ -75,7 +75,8 @@ bool conf_begin_sink(struct conf_reader *r, const char *kind, const char *name)
         return false;
     }
     sink = &conf->sinks[conf->sink_count++];
-    *sink = (struct conf_sink){.name = conf_keep(conf, name),
+    *sink = (struct conf_sink){.conf = conf,
+                               .name = conf_keep(conf, name),
                                .kind = kind,
                                .policy = {.scheme = scheme_find("standard-webhooks")},
                                .line = r->target.line};

@@ -1,5 +1,6 @@
 #include "http/smtp.h"
 
+#include "common/redact.h"
 #include "web_curl.h"
 
 #include <ctype.h>
@@ -101,16 +102,23 @@ static CURLcode submit(const struct web *web, const struct smtp_mail *mail, char
     return rc;
 }
 
-static void describe_failure(const struct web_response *response, const char *refusal,
-                             char error[WEB_ERROR_MAX])
+static void describe_failure(const struct web_response *response, const char *url,
+                             const char *refusal, char error[WEB_ERROR_MAX])
 {
+    struct redactor secrets;
+    char said[REPLY_MAX];
+
+    redactor_init(&secrets);
+    redactor_add_url(&secrets, url, false);
+    redact(&secrets, refusal, strlen(refusal) == REPLY_MAX - 1, said, sizeof(said));
+    redactor_release(&secrets);
     if (response->untrusted)
         snprintf(error, WEB_ERROR_MAX,
                  "%.130s; to trust the server's own certificate, name its file in the environment "
                  "variable SSL_CERT_FILE",
                  response->error);
     else if (refusal[0] != '\0' && !response->whole)
-        snprintf(error, WEB_ERROR_MAX, "%.60s; the server said: %s", response->error, refusal);
+        snprintf(error, WEB_ERROR_MAX, "%.60s; the server said: %s", response->error, said);
     else
         snprintf(error, WEB_ERROR_MAX, "%s", response->error);
 }
@@ -131,7 +139,7 @@ bool smtp_send(const struct smtp_mail *mail, char error[WEB_ERROR_MAX])
         web_read_result(web, submit(web, mail, refusal), &state);
         web->lib.curl_slist_free_all(state.headers);
     }
-    describe_failure(&response, refusal, error);
+    describe_failure(&response, url.data, refusal, error);
     web_free(web);
     buf_wipe(&url);
     buf_release(&response.body);

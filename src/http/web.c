@@ -108,6 +108,9 @@ static void keep_header(struct web_response *r, const char *line, size_t len)
 
     for (size_t i = 0; i < ARRAY_LEN(kept); i++)
         (void)copy_value(line, len, kept[i].name, kept[i].value, kept[i].room);
+    /* A login page's URL may have a very long query, which nobody needs. */
+    (void)copy_value(line, len < sizeof(r->location) ? len : sizeof(r->location), "location",
+                     r->location, sizeof(r->location));
 }
 
 /* Reads a header line. An interim response (100) has headers of its own. */

@@ -107,6 +107,20 @@ void attempt_start(struct attempt *a, struct sink_pool *pool)
         snprintf(a->result.error, sizeof(a->result.error), "%s", status_text(status));
 }
 
+/* Writes the error that a success has if nothing confirms it. */
+static void describe_unconfirmed(const struct sink_result *result, char error[SINK_ERROR_MAX])
+{
+    const char *lack =
+        result->echo == ECHO_WRONG
+            ? "Hookonce-Applied has the wrong key: the effect may have happened; it "
+              "must echo this request's Hookonce-Key unchanged"
+            : "sent no Hookonce-Applied and committed no hookonce_once: the effect "
+              "may have happened; look for a rollback, or a route without the library";
+
+    snprintf(error, SINK_ERROR_MAX, "the application reported success, but %s%s%.*s", lack,
+             result->error[0] != '\0' ? "; it responded: " : "", SINK_ERROR_MAX / 2, result->error);
+}
+
 struct attempt *attempt_collect(struct sink_pool *pool, int timeout_ms)
 {
     struct sink_result result;
@@ -118,6 +132,8 @@ struct attempt *attempt_collect(struct sink_pool *pool, int timeout_ms)
     a->state = ATTEMPT_ENDED;
     a->sent = true;
     a->result = result;
+    if (result.delivered)
+        describe_unconfirmed(&result, a->result.error);
     a->ms = (int)(clock_ms() - a->since);
     return a;
 }
@@ -148,24 +164,12 @@ bool attempt_is_unconfirmed(const struct attempt *a)
     return a->result.delivered && !attempt_is_delivered(a);
 }
 
-static const char *unconfirmed_error(const struct attempt *a)
-{
-    if (a->result.echo == ECHO_WRONG)
-        return "the application reported success, but Hookonce-Applied has the wrong key: the "
-               "effect may have happened; it must echo this request's Hookonce-Key unchanged";
-    return "the application reported success, but sent no Hookonce-Applied and committed no "
-           "hookonce_once: the effect may have happened; look for a rollback, or a route without "
-           "the library";
-}
-
 const char *attempt_error(const struct attempt *a)
 {
     if (a->verdict == VERDICT_DELIVERED)
         return NULL;
     if (a->verdict == VERDICT_CONTRADICTORY && !a->sent)
         return a->own_error;
-    if (attempt_is_unconfirmed(a))
-        return unconfirmed_error(a);
     return a->result.error[0] != '\0' ? a->result.error : NULL;
 }
 

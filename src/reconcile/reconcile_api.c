@@ -5,7 +5,8 @@
 #include "common/clock.h"
 #include "common/encode.h"
 #include "common/stop.h"
-#include "common/text.h"
+#include "conf/known_secrets.h"
+#include "http/excerpt.h"
 #include "provider/field.h"
 
 #include <json-c/json_tokener.h>
@@ -19,7 +20,7 @@ enum {
     RESPONSE_MAX = 64 << 20,
     TRIES = 6,
     WAIT_MAX_S = 3700, /* GitHub's limits are renewed each hour */
-    DETAIL_MAX = 200,
+    DETAIL_SIZE = EXCERPT_MAX + 2,
     REPORTED_WAIT_S = 5, /* a shorter wait is not reported */
     TOKEN_MAX = 8000,
     HEADERS_MAX = 16384,
@@ -98,42 +99,28 @@ bool reconcile_failure_is_general(const struct web_response *response)
     return response->code == 401 || is_transient(response);
 }
 
-/* Returns whether a text contains api_key's secret or the current credential. */
-static bool quotes_key(const struct reconcile *r, const char *text)
-{
-    const char *key = r->endpoint->api_key, *colon = strchr(key, ':');
-
-    return strstr(text, colon == NULL ? key : colon + 1) != NULL ||
-           (r->credential.len > 0 && strstr(text, r->credential.data) != NULL);
-}
-
-/* Copies the provider's error message, which may name a permission that the key lacks. A message
- * that quotes the key is left out. */
+/* Writes ": " and the provider's error message, which may name a permission that the key lacks; ""
+ * if there is none. */
 static void copy_error_detail(const struct reconcile *r, const struct web_response *response,
-                              char detail[DETAIL_MAX + 8])
+                              char detail[DETAIL_SIZE])
 {
-    static const char *const paths[] = {"error.message", "message", "error.detail",
-                                        "errors.0.detail", "error_description"};
-    struct json_object *json =
-        response->body.data == NULL ? NULL : json_tokener_parse(response->body.data);
-    struct json_object *message = NULL;
-    const char *text;
+    char message[EXCERPT_MAX] = "";
+    struct redactor secrets;
 
-    for (size_t i = 0; message == NULL && i < ARRAY_LEN(paths); i++)
-        message = field_walk(json, paths[i]);
-    text = json_object_is_type(message, json_type_string) ? json_object_get_string(message) : "";
-    detail[0] = '\0';
-    if (text[0] != '\0' && !quotes_key(r, text)) {
-        memcpy(detail, ": ", 3);
-        text_clean(detail + 2, DETAIL_MAX + 6, text, DETAIL_MAX / 2, 0);
-    }
-    json_object_put(json);
+    redactor_init(&secrets);
+    known_secrets_add_conf(&secrets, r->conf);
+    redactor_add(&secrets, r->endpoint->api_key); /* a tenant's is not in the configuration */
+    redactor_add(&secrets, r->credential.data);
+    if (response->code >= 300)
+        excerpt_message(response, &secrets, message);
+    snprintf(detail, DETAIL_SIZE, "%s%s", message[0] != '\0' ? ": " : "", message);
+    redactor_release(&secrets);
 }
 
 /* Returns ST_OK for a complete 2xx response; otherwise r->error says what is wrong. */
 static enum status check_response(struct reconcile *r, const struct web_response *response)
 {
-    char detail[DETAIL_MAX + 8], until[RECONCILE_TIME_MAX];
+    char detail[DETAIL_SIZE], until[RECONCILE_TIME_MAX];
 
     r->error[0] = '\0';
     if (response->code >= 200 && response->code < 300 && response->whole)

@@ -2,7 +2,6 @@
 
 #include "command/send/sample.h"
 #include "common/clock.h"
-#include "common/text.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,7 +9,7 @@
 #include <strings.h>
 #include <unistd.h>
 
-enum { URL_MAX = 4096, ID_MAX = 112, TIMEOUT_MS = 60000, WAIT_MS = 1000, EXCERPT_COLUMNS = 120 };
+enum { URL_MAX = 4096, ID_MAX = 112, TIMEOUT_MS = 60000, WAIT_MS = 1000 };
 
 static enum status open_samples(const struct command *c, struct route *route)
 {
@@ -22,6 +21,7 @@ static enum status open_samples(const struct command *c, struct route *route)
         status = signer_target_url(&route->signer, o->stored.url, &route->url);
     if (status == ST_OK)
         route->key_secrets = signer_key_secrets(&route->signer, route->url.data);
+    route->conf = route->signer.conf;
     return status;
 }
 
@@ -36,6 +36,7 @@ enum status route_open(struct command *c, const struct route_options *options, s
     if (options->stored.event_id == NULL)
         return open_samples(c, route);
     status = stored_open(c, &options->stored, &route->stored);
+    route->conf = c->conf;
     route->key_secrets = route->stored.key_secrets;
     return status;
 }
@@ -107,10 +108,10 @@ static bool says_rolled_back(const char *header)
     return strncasecmp(header + strspn(header, " \t"), word, strlen(word)) == 0;
 }
 
-static enum status read_reply(const struct route *route, struct web_response *response,
-                              const char *key, struct reply *reply)
+static enum status read_reply(const struct route *route, const struct signed_call *request,
+                              struct web_response *response, const char *key, struct reply *reply)
 {
-    char line[EXCERPT_COLUMNS + sizeof("…")];
+    char line[EXCERPT_MAX];
 
     if (response->code == 0)
         return cmd_fail(ST_REFUSED, "the route did not respond: %s", response->error);
@@ -121,7 +122,7 @@ static enum status read_reply(const struct route *route, struct web_response *re
                             .echo = forward_key_echo(key, response->applied),
                             .rolled_back = says_rolled_back(response->trial),
                             .sdk = sdk_report_parse(response->library)};
-    text_clean(line, sizeof(line), signer_response_line(response), EXCERPT_COLUMNS, 0);
+    signed_call_quote(request, response, line);
     snprintf(reply->text, sizeof(reply->text), "HTTP %d%s%s", reply->code,
              line[0] != '\0' ? ": " : "", line);
     return ST_OK;
@@ -142,7 +143,7 @@ static enum status post(const struct route *route, const struct signed_call *req
     for (int i = 0; i < count && status == ST_OK; i++) {
         while (web_transfer_response(transfers[i]) == NULL)
             web_multi_wait(route->web, NULL, 0, WAIT_MS);
-        status = read_reply(route, web_transfer_response(transfers[i]), key, &replies[i]);
+        status = read_reply(route, request, web_transfer_response(transfers[i]), key, &replies[i]);
     }
     for (int i = 0; i < count; i++)
         web_transfer_free(transfers[i]);
@@ -153,7 +154,7 @@ enum status route_send(struct route *route, enum route_request kind, int count,
                        struct reply *replies)
 {
     char subject[32];
-    struct trial_key trial = {.subject = subject};
+    struct trial_key trial = {.subject = subject, .conf = route->conf};
     struct signed_call request;
     enum status status;
 

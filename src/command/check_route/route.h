@@ -21,6 +21,7 @@ struct route {
     struct route_options options;
     struct stored stored;
     struct signer signer;
+    const struct conf *conf; /* borrowed; may be NULL */
     struct buf url;
     struct secrets key_secrets; /* borrowed */
     struct web_multi *web;
@@ -42,7 +43,7 @@ struct reply {
     enum forward_echo echo;
     bool rolled_back; /* the library says that it has rolled a trial back */
     struct sdk_report sdk;
-    char text[200]; /* the status and the first line of the body, safe to print */
+    char text[EXCERPT_MAX + 32]; /* the status and the excerpt */
 };
 
 enum status route_open(struct command *c, const struct route_options *options,

@@ -63,10 +63,10 @@ void doctor_sinks(struct doctor *d, const struct conf *conf)
 }
 
 static void report_response(struct doctor *d, struct web_response *response, enum status status,
-                            int64_t ms)
+                            const char *line, int64_t ms)
 {
     const char *foreign = status == ST_OK ? server_error_explain(response, false) : NULL;
-    const char *text = status == ST_OK ? signer_response_line(response) : response->error;
+    const char *text = status == ST_OK ? line : response->error;
 
     if (status != ST_OK)
         doctor_report(d, DOCTOR_FAILED, "address", "%s: %s", text,
@@ -95,7 +95,7 @@ static void post_test_event(struct doctor *d, const struct conf_endpoint *e, con
     struct web_response response = {.error = "out of memory"};
     struct json_object *event = NULL;
     struct web *web = web_new();
-    char id[64];
+    char id[64], line[EXCERPT_MAX] = "";
     struct scheme_signing signing = {
         .policy = &policy, .time = clock_wall(), .id = id, .type = PROBE_TYPE, .test = true};
     enum status status = ST_NOMEM;
@@ -107,9 +107,9 @@ static void post_test_event(struct doctor *d, const struct conf_endpoint *e, con
     signing.body = probe_write(policy.scheme, id, 0, &event);
     if (signing.body != NULL && web != NULL) {
         signing.len = strlen(signing.body);
-        status = signer_post(web, url, &signing, &response);
+        status = signer_post(web, url, &signing, &response, line);
     }
-    report_response(d, &response, status, clock_ms() - began);
+    report_response(d, &response, status, line, clock_ms() - began);
     buf_release(&response.body);
     json_object_put(event);
     web_free(web);

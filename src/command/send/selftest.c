@@ -1,5 +1,6 @@
 #include "cli/cmd.h"
 #include "common/clock.h"
+#include "conf/known_secrets.h"
 #include "probe.h"
 #include "provider/id_rules.h"
 #include "server_errors.h"
@@ -61,25 +62,31 @@ struct trial {
 
 /* Sends the request of a test, signed only if the test says so. */
 static enum status send_request(const struct trial *t, const struct test *test,
-                                const struct scheme_signing *signing, struct web_response *response)
+                                const struct scheme_signing *signing, struct web_response *response,
+                                char line[EXCERPT_MAX])
 {
-    struct web_call bare = {.url = t->url, .timeout_ms = 30000, .response_max = 65536};
-    struct buf lines;
-    enum status status;
+    struct signed_call bare;
+    struct web_call call;
+    enum status status = ST_OK;
 
     if (test->how == SIGNED || test->how == FORGED || test->how == AT_ONCE)
-        return signer_post(t->web, t->url, signing, response);
-    if (test->how == GET)
-        return web_call(t->web, &bare, response);
-    buf_init(&lines, 1024);
-    buf_text(&lines, "Content-Type: application/json\n");
-    status = test_mark_write(t->policy, signing->body, signing->len, &lines);
-    bare.headers = lines.data;
-    bare.body = signing->body;
-    bare.len = signing->len;
+        return signer_post(t->web, t->url, signing, response, line);
+    signed_call_init(&bare);
+    if (test->how != GET) {
+        buf_text(&bare.headers, "Content-Type: application/json\n");
+        status = test_mark_write(t->policy, signing->body, signing->len, &bare.headers);
+    }
+    call = (struct web_call){.url = t->url,
+                             .headers = bare.headers.data,
+                             .body = test->how != GET ? signing->body : NULL,
+                             .len = signing->len,
+                             .timeout_ms = 30000,
+                             .response_max = EXCERPT_BODY_MAX};
     if (status == ST_OK)
-        status = web_call(t->web, &bare, response);
-    buf_release(&lines);
+        status = web_call(t->web, &call, response);
+    known_secrets_add_list(&bare.secrets, &t->policy->secrets);
+    signed_call_quote(&bare, response, line);
+    signed_call_release(&bare);
     return status;
 }
 
@@ -87,7 +94,7 @@ static void selftest_post(struct trial *t, const struct test *test)
 {
     struct web_response response = {.error = "out of memory"};
     struct json_object *event;
-    char id[64];
+    char id[64], line[EXCERPT_MAX];
     struct scheme_signing signing = {.policy = t->policy,
                                      .time = clock_wall() + test->shift,
                                      .id = id,
@@ -100,7 +107,7 @@ static void selftest_post(struct trial *t, const struct test *test)
     signing.body = probe_write(t->policy->scheme, id, test->pad, &event);
     if (signing.body != NULL && t->web != NULL) {
         signing.len = strlen(signing.body);
-        status = send_request(t, test, &signing, &response);
+        status = send_request(t, test, &signing, &response, line);
     }
     t->code = response.code;
     t->foreign =
@@ -109,7 +116,7 @@ static void selftest_post(struct trial *t, const struct test *test)
     if (t->foreign != NULL)
         snprintf(t->got, sizeof(t->got), "%d, but not from hookonce", response.code);
     else if (status == ST_OK)
-        snprintf(t->got, sizeof(t->got), "%d %s", response.code, signer_response_line(&response));
+        snprintf(t->got, sizeof(t->got), "%d %s", response.code, line);
     else
         snprintf(t->got, sizeof(t->got), "%s", response.error);
     buf_release(&response.body);

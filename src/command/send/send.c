@@ -14,13 +14,15 @@ static enum status call_target(const struct stored *stored, const struct signed_
     const struct web_call call = signed_call_web(request, TIMEOUT_MS);
     struct web *web = web_new();
     struct web_response response = {0};
+    char line[EXCERPT_MAX];
     enum status status;
 
     if (web == NULL)
         return cmd_fail(ST_NOMEM, "out of memory");
     status = web_call(web, &call, &response);
     if (status == ST_OK) {
-        printf("%d %s %s\n", response.code, signer_response_line(&response), stored->id);
+        signed_call_quote(request, &response, line);
+        printf("%d %s %s\n", response.code, line, stored->id);
         status = conf_sink_succeeds(&stored->target, response.code) ? ST_OK : ST_REFUSED;
         trial_key_report(trial, &response, status == ST_OK);
     } else {
@@ -44,6 +46,7 @@ static enum status send_stored(struct command *c, const struct stored_options *o
     if (status != ST_OK)
         return status;
     trial.secrets = stored.key_secrets;
+    trial.conf = c->conf;
     status = stored_request(&stored, &trial, false, &request);
     if (status == ST_OK)
         status = call_target(&stored, &request, &trial);
@@ -158,6 +161,7 @@ static enum status run_files(const struct command *c)
     s.signing.headers = signer.route_headers.data;
     if (status == ST_OK) {
         trial.secrets = signer_key_secrets(&signer, s.url);
+        trial.conf = signer.conf;
         signer_warn_unused(&signer, c);
         status = send_files(c, &s, &signer.host);
     }

@@ -1,11 +1,14 @@
 #include "signed_call.h"
 
 #include <stdint.h>
+#include <stdio.h>
+#include <string.h>
 
-enum { HEAD_MAX = 1 << 20, RESPONSE_MAX = 65536 };
+enum { HEAD_MAX = 1 << 20 };
 
 void signed_call_init(struct signed_call *call)
 {
+    redactor_init(&call->secrets);
     buf_init_secret(&call->url, HEAD_MAX);
     buf_init_secret(&call->headers, HEAD_MAX);
     buf_init_secret(&call->body, SIZE_MAX - 1);
@@ -14,6 +17,7 @@ void signed_call_init(struct signed_call *call)
 
 void signed_call_release(struct signed_call *call)
 {
+    redactor_release(&call->secrets);
     buf_wipe(&call->url);
     buf_wipe(&call->headers);
     buf_wipe(&call->body);
@@ -33,6 +37,25 @@ struct web_call signed_call_web(const struct signed_call *call, int timeout_ms)
                              .body = call->body.len > 0 ? call->body.data : "",
                              .len = call->body.len,
                              .timeout_ms = timeout_ms,
-                             .response_max = RESPONSE_MAX,
+                             .response_max = EXCERPT_BODY_MAX,
                              .authorities = call->authorities};
+}
+
+void signed_call_add_credentials(struct signed_call *call)
+{
+    redactor_add_url(&call->secrets, call->url.data, false);
+    redactor_add_headers(&call->secrets, call->headers.data);
+}
+
+void signed_call_quote(const struct signed_call *call, const struct web_response *response,
+                       char line[EXCERPT_MAX])
+{
+    const char *word = response->outcome + strspn(response->outcome, " ");
+    char outcome[sizeof(response->outcome)];
+
+    snprintf(outcome, sizeof(outcome), "%.*s", (int)strspn(word, "abcdefghijklmnopqrstuvwxyz_"),
+             word);
+    excerpt(response, &call->secrets, line);
+    if (strstr(line, outcome) == NULL)
+        snprintf(line, EXCERPT_MAX, "%s", outcome);
 }

@@ -5,9 +5,9 @@
 #include "common/charset.h"
 #include "common/jsonscan.h"
 #include "common/pem.h"
+#include "conf/known_secrets.h"
 #include "conf/route_url.h"
 #include "conf/tenant.h"
-#include "http/excerpt.h"
 #include "inbox/receipt.h"
 #include "provider/data.h"
 #include "provider/protocol.h"
@@ -304,11 +304,18 @@ enum status signer_request(const char *url, const struct scheme_signing *signing
     completed.len = out->body.len;
     if (status == ST_OK)
         status = add_headers(&completed, trial, &out->url, &out->headers);
+    signed_call_add_credentials(out);
+    known_secrets_add_list(&out->secrets, &signing->policy->secrets);
+    if (trial != NULL) {
+        known_secrets_add_list(&out->secrets, &trial->secrets);
+        known_secrets_add_conf(&out->secrets, trial->conf);
+    }
     return status == ST_OK ? signed_call_status(out) : status;
 }
 
 static enum status post(struct web *web, const char *url, const struct scheme_signing *signing,
-                        struct trial_key *trial, struct web_response *response)
+                        struct trial_key *trial, struct web_response *response,
+                        char line[EXCERPT_MAX])
 {
     struct signed_call request;
     enum status status = signer_request(url, signing, trial, &request);
@@ -321,14 +328,15 @@ static enum status post(struct web *web, const char *url, const struct scheme_si
         snprintf(response->error, sizeof(response->error), "%s%s",
                  status == ST_JSON ? "cannot add the secret to the body: " : "",
                  status_text(status));
+    signed_call_quote(&request, response, line);
     signed_call_release(&request);
     return status;
 }
 
 enum status signer_post(struct web *web, const char *url, const struct scheme_signing *signing,
-                        struct web_response *response)
+                        struct web_response *response, char line[EXCERPT_MAX])
 {
-    return post(web, url, signing, NULL, response);
+    return post(web, url, signing, NULL, response, line);
 }
 
 /* If a URL is the route of a sink with sign_url = sink, signs what that sink would. */
@@ -488,7 +496,8 @@ enum status signer_send(struct web *web, const char *url, const struct scheme_si
                         struct trial_key *trial, const char *what)
 {
     struct web_response response = {.code = 0};
-    enum status status = post(web, url, signing, trial, &response);
+    char line[EXCERPT_MAX];
+    enum status status = post(web, url, signing, trial, &response, line);
 
     if (status != ST_OK) {
         (void)cmd_fail(status, "%s: %s", url, response.error);
@@ -502,7 +511,7 @@ enum status signer_send(struct web *web, const char *url, const struct scheme_si
                           "use cgi-bin, or the .htaccess from httpd-conf",
                           url);
     } else {
-        printf("%d %s %s\n", response.code, signer_response_line(&response), what);
+        printf("%d %s %s\n", response.code, line, what);
         status = response.code / 100 == 2 ? ST_OK : ST_REFUSED;
         if (status != ST_OK)
             signer_warn_malformed(what, signing->body, signing->len,
@@ -514,15 +523,4 @@ enum status signer_send(struct web *web, const char *url, const struct scheme_si
     }
     buf_release(&response.body);
     return status;
-}
-
-const char *signer_response_line(struct web_response *response)
-{
-    const char *outcome = printable_line(response->outcome);
-    const char *body;
-
-    if (response->body.len == 0)
-        return outcome;
-    body = printable_line(excerpt_line(&response->body));
-    return strstr(body, outcome) != NULL ? body : outcome;
 }

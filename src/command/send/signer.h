@@ -57,16 +57,13 @@ enum status signer_sign(const struct scheme_signing *signing, struct buf *url,
 enum status signer_request(const char *url, const struct scheme_signing *signing,
                            struct trial_key *trial, struct signed_call *out) MUST_CHECK;
 /* Signs a body and posts it. Returns ST_OK for any response; otherwise response->error has the
- * reason. The caller releases response->body. */
+ * reason. line: as from signed_call_quote. The caller releases response->body. */
 enum status signer_post(struct web *web, const char *url, const struct scheme_signing *signing,
-                        struct web_response *response) MUST_CHECK;
+                        struct web_response *response, char line[EXCERPT_MAX]) MUST_CHECK;
 /* Like signer_post, but also prints the response, followed by what. ST_REFUSED: the status is
  * neither 200 nor 204. trial: the key to send and report; NULL: none. */
 enum status signer_send(struct web *web, const char *url, const struct scheme_signing *signing,
                         struct trial_key *trial, const char *what) MUST_CHECK;
-/* Returns the first readable line of the response's body, or the outcome if the provider requires
- * another body. Control characters are replaced. */
-const char *signer_response_line(struct web_response *response);
 /* Warns on stderr if a file is not plain UTF-8 or is invalid JSON, which receivers reject. The file
  * is still sent unchanged, because the signature covers its exact bytes. Without must_be_json, only
  * a text that begins like JSON is checked as such. */

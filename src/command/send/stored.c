@@ -1,6 +1,7 @@
 #include "stored.h"
 
 #include "common/clock.h"
+#include "conf/known_secrets.h"
 #include "conf/route_url.h"
 #include "conf/tenant.h"
 #include "forgery.h"
@@ -174,6 +175,9 @@ static enum status complete(const struct conf_sink *target, const char *id,
     buf_add(&out->headers, request.headers.data, request.headers.len);
     buf_add(&out->body, message.body, message.len);
     out->authorities = target->authorities;
+    signed_call_add_credentials(out);
+    known_secrets_add_sink(&out->secrets, target, message.tenant);
+    known_secrets_add_conf(&out->secrets, trial->conf);
     sink_request_release(&request);
     buf_release(&key_lines);
     if (status == ST_OK)

@@ -12,6 +12,7 @@ struct trial_key {
     const char *name;              /* chosen by the user; NULL: a new one in each run */
     const char *subject;           /* stands for the event in the key; NULL: its id does */
     struct secrets secrets;        /* sign the key; borrowed */
+    const struct conf *conf;       /* whose secrets the route may quote; may be NULL */
     bool rollback;                 /* the application must roll back */
     char key[FORWARD_KEY_LEN + 1]; /* of the last request */
 };

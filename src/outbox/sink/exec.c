@@ -10,6 +10,7 @@
 #include "common/clock.h"
 #include "common/detach.h"
 #include "common/log.h"
+#include "conf/known_secrets.h"
 #include "conf/sink_advice.h"
 #include "driver.h"
 #include "headers.h"
@@ -31,7 +32,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { EXEC_LINE_MAX = 201, EXEC_HEAD_LINES = 50, EXEC_TAIL_LINES = 20 };
+/* More of a line is kept than is shown, so that a secret at the cut is still recognized. */
+enum { EXEC_LINE_MAX = 512, EXEC_SHOWN_MAX = 201, EXEC_HEAD_LINES = 50, EXEC_TAIL_LINES = 20 };
 
 /* The first and last non-empty lines of a stream, truncated. */
 struct exec_output {
@@ -419,6 +421,7 @@ struct exec_attempt {
     pid_t watchdog;
     long logged; /* lines of standard error that were logged */
     char id[LOG_LINE_MAX];
+    struct redactor secrets;
 };
 
 static const char *exec_start(struct sink_attempt *a, const struct sink_message *message)
@@ -431,6 +434,9 @@ static const char *exec_start(struct sink_attempt *a, const struct sink_message 
 
     if (shared == MAP_FAILED)
         return strerror(errno);
+    redactor_init(&e->secrets);
+    known_secrets_add_sink(&e->secrets, a->sink, message->tenant);
+    redactor_add_headers(&e->secrets, message->headers);
     e->run = shared;
     e->run->lease_until = message->lease_until;
     snprintf(e->id, sizeof(e->id), "%s", message->id);
@@ -445,16 +451,24 @@ static const char *exec_start(struct sink_attempt *a, const struct sink_message 
     return error;
 }
 
+static const char *quote_line(const struct exec_attempt *e, const char *line,
+                              char shown[EXEC_SHOWN_MAX])
+{
+    redact(&e->secrets, line, strlen(line) == EXEC_LINE_MAX - 1, shown, EXEC_SHOWN_MAX);
+    return shown;
+}
+
 static void log_output(const struct sink_attempt *a, int level, const char *key, const char *text)
 {
     const struct exec_attempt *e = a->state;
+    char shown[EXEC_SHOWN_MAX];
     struct log_line line;
 
     log_begin(&line);
     line.level = level;
     log_add(&line, "sink", "%s", a->sink->name);
     log_text(&line, "message", e->id);
-    log_text(&line, key, text);
+    log_text(&line, key, quote_line(e, text, shown));
     log_end(&line);
 }
 
@@ -484,13 +498,15 @@ static void describe_end(const struct exec_run *run, int timeout_ms, char *error
         snprintf(error, SINK_ERROR_MAX, "exit status %d", WEXITSTATUS(run->code));
 }
 
-static void append_last_line(char *error, const char *separator, const struct exec_output *output)
+static void append_last_line(struct sink_attempt *a, const char *separator,
+                             const struct exec_output *output)
 {
+    char *error = a->result.error, shown[EXEC_SHOWN_MAX];
     size_t len = strlen(error);
 
     if (output->count > 0)
         snprintf(error + len, SINK_ERROR_MAX - len, "%s%s", separator,
-                 output->tail[(output->count - 1) % EXEC_TAIL_LINES]);
+                 quote_line(a->state, output->tail[(output->count - 1) % EXEC_TAIL_LINES], shown));
 }
 
 static void report_failure(struct sink_attempt *a)
@@ -504,8 +520,8 @@ static void report_failure(struct sink_attempt *a)
         a->result.status = WEXITSTATUS(run->code);
     a->result.failed_itself = a->result.status != 0;
     describe_end(run, a->sink->timeout_ms, a->result.error);
-    append_last_line(a->result.error, ": ", &run->err);
-    append_last_line(a->result.error, run->err.count > 0 ? "; stdout: " : ": ", &run->out);
+    append_last_line(a, ": ", &run->err);
+    append_last_line(a, run->err.count > 0 ? "; stdout: " : ": ", &run->out);
     if (run->end == EXEC_TIMED_OUT)
         sink_advice_append(a->sink, SINK_TIMED_OUT, a->result.error, SINK_ERROR_MAX);
     log_tail(a, "says", &run->err, e->logged);
@@ -550,6 +566,7 @@ static void exec_release(struct sink_attempt *a)
         close(a->wakeup.fd);
     if (e->run != NULL)
         munmap(e->run, sizeof(*e->run));
+    redactor_release(&e->secrets);
 }
 
 const struct sink_driver sink_exec_driver = {

@@ -97,23 +97,6 @@ static enum status sign(struct sink_request *r, const struct conf_sink *sink,
     return status;
 }
 
-/* Returns whether a header's value must be masked in errors. A token may be in a header of any
- * name, so only descriptive headers are exempt. */
-static bool may_be_credential(const struct sink_header *h)
-{
-    static const char *const endings[] = {"accept", "agent",     "domain", "event", "host",   "-id",
-                                          "source", "timestamp", "topic",  "type",  "version"};
-
-    for (size_t i = 0; i < ARRAY_LEN(endings); i++) {
-        size_t len = strlen(endings[i]);
-
-        if ((size_t)h->name_len >= len &&
-            strncasecmp(h->name + h->name_len - len, endings[i], len) == 0)
-            return false;
-    }
-    return true;
-}
-
 /* Adds a custom or forwarded header, unless its name is taken. */
 static void add_header(struct sink_request *r, const struct sink_header *h)
 {
@@ -121,8 +104,6 @@ static void add_header(struct sink_request *r, const struct sink_header *h)
 
     if (!sink_headers_find(r->headers.data, h->name, &present))
         buf_format(&r->headers, "%.*s: %.*s\n", h->name_len, h->name, h->value_len, h->value);
-    if (may_be_credential(h))
-        buf_format(&r->credentials, " %.*s", h->value_len, h->value);
 }
 
 /* CGI does not tell an underscore from a hyphen, so these names would replace hookonce's own. */
@@ -182,14 +163,11 @@ enum status sink_request_init(struct sink_request *request, const struct conf_si
 
     buf_init_secret(&request->url, TEXT_MAX);
     buf_init_secret(&request->headers, TEXT_MAX);
-    buf_init_secret(&request->credentials, TEXT_MAX);
-    buf_text(&request->credentials, query);
     add_url(&request->url, sink->policy.url, message->tenant, query);
     if (sink->policy.secrets.count > 0)
         status = sign(request, sink, message);
     add_headers(request, sink, message);
-    if (buf_failed(&request->url) || buf_failed(&request->headers) ||
-        buf_failed(&request->credentials))
+    if (buf_failed(&request->url) || buf_failed(&request->headers))
         return ST_NOMEM;
     return status;
 }
@@ -198,5 +176,4 @@ void sink_request_release(struct sink_request *request)
 {
     buf_wipe(&request->url);
     buf_wipe(&request->headers);
-    buf_wipe(&request->credentials);
 }

@@ -440,18 +440,18 @@ class Failures(HeldRetries):
             return error
         token = "aZ09bY18cX27dW36"
         for answer, text in (
-                (b"no_text", "no_text"), (b"", ""), (b"\r\n  channel_not_found  \r\nask the admin", "channel_not_found"),
+                (b"no_text", "no_text"), (b"", ""), (b"\r\n  channel_not_found  \r\nask the admin", "channel_not_found ask the admin"),
                 (b'{"error": {"code": 17, "message": "no such customer"}}', '{"error": {"code": 17, "message": "no such customer"}}'),
-                (b'{\n  "error": "no_text"\n}\n', '"error": "no_text"'),
+                (b'{\n  "error": "no_text"\n}\n', '{ "error": "no_text" }'),
                 (b"<!DOCTYPE html>\n<html><head>\n<style>\nb { color: red }</style><title>Payload too &lt;large&gt;</title><h1>x</h1>\n</head>x",
-                 "Payload too &lt;large&gt;"),
+                 "x x Payload too <large>"),
                 (b"<html><body class=x", ""), (b"\x1b[31mred\x07\x00\xff", "[31mred ?"), ("zu gro\u00df".encode(), "zu gro\u00df"),
                 (b"x " * 40000, ("x " * 100).strip())):
             with self.subTest(answer[:40]):
                 self.assertEqual(says(answer), "HTTP 400" + (": " if text else "") + text)
-        self.assertEqual(says(lambda q: b"Cannot POST " + q.path.encode()), "HTTP 400: Cannot POST /***/***/***?key=k3y%2B***")
+        self.assertEqual(says(lambda q: b"Cannot POST " + q.path.encode()), "HTTP 400: Cannot POST /***/***/***?key=***")
         self.assertEqual(says(lambda q: b"got " + q.headers["webhook-signature"].encode()), "HTTP 400: got v1,***")
-        self.assertEqual(says(b"your key " + KEY.encode() + b" is old"), "HTTP 400: your key ***== is old")
+        self.assertEqual(says(b"your key " + KEY.encode() + b" is old"), "HTTP 400: your key *** is old")
         self.assertEqual(says(b"moved", 410), "HTTP 410: the receiver accepts no more messages: moved")
 
     def test_error_in_any_encoding(self):

@@ -1,0 +1,137 @@
+#include "conf/known_secrets.h"
+
+#include "conf/tenant.h"
+#include "conf_keys.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+void known_secrets_add_list(struct redactor *r, const struct secrets *secrets)
+{
+    for (int i = 0; i < secrets->count; i++)
+        redactor_add(r, secrets->of[i].text);
+}
+
+/* A file has one secret on each line. */
+static void add_file(struct redactor *r, const char *path)
+{
+    struct buf text;
+    char *rest;
+
+    if (conf_read_file(path, HOLDS_SECRET, &text) == NULL) {
+        for (char *line = strtok_r(text.data, "\r\n", &rest); line != NULL;
+             line = strtok_r(NULL, "\r\n", &rest))
+            redactor_add(r, line);
+    }
+    buf_wipe(&text);
+}
+
+/* Adds secrets that this program has not loaded, as far as it can read them. A dispatcher loads
+ * only those with which it signs. */
+static void add_unloaded(struct redactor *r, const struct conf_secrets *written)
+{
+    for (int i = 0; i < written->count; i++) {
+        const char *value = written->of[i].text;
+        const char *path = conf_file_of(value), *variable = conf_env_of(value);
+
+        if (path != NULL)
+            add_file(r, path);
+        else
+            redactor_add(r, variable != NULL ? getenv(variable) : value);
+    }
+}
+
+static void add_value(struct redactor *r, const char *loaded, const struct conf_secrets *written)
+{
+    if (loaded != NULL)
+        redactor_add(r, loaded);
+    else
+        add_unloaded(r, written);
+}
+
+static void add_endpoint(struct redactor *r, const struct conf_endpoint *endpoint)
+{
+    known_secrets_add_list(r, &endpoint->policy.secrets);
+    if (endpoint->policy.secrets.count == 0)
+        add_unloaded(r, &endpoint->written);
+    add_value(r, endpoint->policy.verify_token, &endpoint->written_token);
+    add_value(r, endpoint->api_key, &endpoint->written_key);
+}
+
+static void add_own(struct redactor *r, const struct conf_sink *sink)
+{
+    known_secrets_add_list(r, &sink->policy.secrets);
+    if (sink->policy.url != NULL)
+        redactor_add_url(r, sink->policy.url,
+                         sink->url.text != NULL && conf_sink_url_is_secret(sink));
+    for (int i = 0; i < sink->header_count; i++)
+        redactor_add_header(r, sink->headers[i].name, sink->headers[i].value);
+}
+
+/* Adds the password of a connection string: in a URL's login, or as the parameter password. A
+ * password that is one plain word, such as "postgres", would only be given away by its mask. */
+static void add_database(struct redactor *r, const char *conninfo)
+{
+    const char *at = strstr(conninfo, "password="), *ends = strstr(conninfo, "://") ? "&" : " ";
+    struct buf password;
+    size_t len;
+
+    if (at != NULL) {
+        at += strlen("password=");
+        ends = *at == '\'' ? "'" : ends;
+        at += *at == '\'';
+    } else if ((at = strstr(conninfo, "://")) != NULL) {
+        at += strlen("://");
+        at += strcspn(at, ":@");
+        if (*at++ != ':' || strchr(at, '@') == NULL)
+            return;
+        ends = "@";
+    } else {
+        return;
+    }
+    len = strcspn(at, ends);
+    if (len <= strlen("postgres") && strspn(at, "abcdefghijklmnopqrstuvwxyz") >= len)
+        return;
+    buf_init_secret(&password, len);
+    buf_add(&password, at, len);
+    if (buf_failed(&password))
+        buf_starve(&r->secrets);
+    redactor_add(r, password.data);
+    buf_wipe(&password);
+}
+
+void known_secrets_add_conf(struct redactor *r, const struct conf *conf)
+{
+    if (conf == NULL)
+        return;
+    for (int i = 0; i < conf->count; i++)
+        add_endpoint(r, &conf->endpoints[i]);
+    for (int i = 0; i < conf->sink_count; i++)
+        add_own(r, &conf->sinks[i]);
+    if (conf->database != NULL)
+        add_database(r, conf->database);
+}
+
+static void add_tenant(struct redactor *r, const struct conf_endpoint *section, const char *name)
+{
+    struct tenant *tenant;
+    enum status status = tenant_open(section, name, &tenant);
+
+    if (status == ST_OK)
+        add_endpoint(r, &tenant->endpoint);
+    else if (status == ST_NOMEM)
+        buf_starve(&r->secrets);
+    tenant_free(tenant);
+}
+
+void known_secrets_add_sink(struct redactor *r, const struct conf_sink *sink, const char *tenant)
+{
+    const struct conf_endpoint *endpoint = sink->forwarded;
+
+    add_own(r, sink); /* it may be a changed copy, or belong to no configuration */
+    known_secrets_add_conf(r, sink->conf);
+    if (endpoint != NULL && endpoint->has_tenants && tenant != NULL)
+        add_tenant(r, endpoint, tenant);
+    else if (endpoint != NULL)
+        add_endpoint(r, endpoint);
+}
