@@ -41,6 +41,7 @@ enum message_action {
 
 /* The columns of messages_list. */
 extern const struct view messages_view;
+extern const struct view messages_forwards_view; /* shows its rows if all are forwards */
 /* The caller frees the rows. */
 enum status messages_list(struct db *db, const struct message_filter *filter,
                           struct db_rows **rows) MUST_CHECK;

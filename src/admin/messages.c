@@ -178,6 +178,9 @@ const struct view messages_view = {
     .spare = "|created|delivered to|",
 };
 
+const struct view messages_forwards_view = {
+    .columns = columns, .none = "no forwards", .spare = "|created|delivered to|"};
+
 static enum status list_among(struct db *db, const struct message_filter *filter,
                               const struct sql_part *parts, struct db_rows **rows)
 {

@@ -266,7 +266,7 @@ enum status outbox_list(struct command *c)
 
     warn_unknown_sink(c, filter.sink);
     if (status == ST_OK)
-        view_print(c, &messages_view, rows);
+        view_print(c, filter.only_forwards ? &messages_forwards_view : &messages_view, rows);
     db_rows_free(rows);
     return status;
 }

@@ -1,11 +1,13 @@
 #include "findings.h"
 
 #include "admin/findings.h"
+#include "conf/tenant.h"
 #include "html.h"
 #include "page.h"
 #include "snooze.h"
 #include "ui.h"
 
+#include <stdio.h>
 #include <string.h>
 
 static const struct finding_words {
@@ -80,10 +82,15 @@ static const struct finding_words *words_of(const struct finding *f)
 /* Writes a sentence such as "3 events on shop are dead-lettered". Returns out. */
 static const char *finding_headline(const struct finding *f, char out[HTML_PHRASE_MAX])
 {
-    const char *headline = words_of(f)->headline;
+    const char *headline = words_of(f)->headline, *name = finding_name(f);
+    char both[HTML_PHRASE_MAX];
 
-    return html_phrase(headline != NULL ? headline : "@ needs attention", f->count, finding_name(f),
-                       out);
+    if (f->remedy == REMEDY_OUTBOX_RETRY && f->sink != NULL &&
+        !tenant_same_section(f->sink, name)) {
+        snprintf(both, sizeof(both), "%s to %s", name, f->sink); /* one forward of several */
+        name = both;
+    }
+    return html_phrase(headline != NULL ? headline : "@ needs attention", f->count, name, out);
 }
 
 const char *finding_status(const struct finding *f)

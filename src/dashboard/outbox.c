@@ -161,10 +161,15 @@ static void add_resend(struct page *p)
     ui_card_end(out);
 }
 
+static const struct view *view_of(const struct page *p)
+{
+    return conf_only_forwards(p->conf) ? &messages_forwards_view : &messages_view;
+}
+
 static void add_form(struct page *p, const struct db_rows *rows)
 {
     page_form(p, "all");
-    table_list(p, page_terms(p)->messages, &messages_view, rows, "id");
+    table_list(p, page_terms(p)->messages, view_of(p), rows, "id");
     page_hidden(p, "type", page_value(p, "type"));
     page_hidden(p, "state", page_value(p, "state"));
     page_hidden(p, "cause", page_value(p, "cause"));
@@ -178,17 +183,39 @@ static void add_form(struct page *p, const struct db_rows *rows)
     buf_text(&p->html, "</div></form>\n");
 }
 
+/* Names the filters that only a link can set. */
+static void add_filters(struct page *p)
+{
+    static const char *const fields[] = {"sink", "type", "cause"};
+    int count = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
+        const char *value = page_value(p, fields[i]);
+
+        if (value == NULL)
+            continue;
+        buf_format(&p->html, "%s %s ", count++ == 0 ? "<p>Filtered by" : ",",
+                   i == 0 ? page_terms(p)->sink : fields[i]);
+        html_element(&p->html, "code", value);
+    }
+    if (count > 0)
+        buf_text(&p->html, ". <a href=\"./outbox\">Show all</a></p>\n");
+}
+
 static void add_messages(struct page *p, const struct db_rows *rows)
 {
     static const char *const tabs[][2] = {{"", "Unsent"}, {"failing"}, {"resting"},
-                                          {"published"},  {"ignored"}, {"skipped"}};
+                                          {"published"},  {"skipped"}, {"ignored"}};
+    const int count =
+        (int)ARRAY_LEN(tabs) - conf_only_forwards(p->conf); /* no forward is ignored */
 
     ui_card(&p->html, page_terms(p)->messages);
-    table_tabs(p, "state", tabs, ARRAY_LEN(tabs));
+    table_tabs(p, "state", tabs, count);
+    add_filters(p);
     if (p->changes && db_rows_count(rows) > 0)
         add_form(p, rows);
     else
-        table_list(p, page_terms(p)->messages, &messages_view, rows, NULL);
+        table_list(p, page_terms(p)->messages, view_of(p), rows, NULL);
     ui_card_end(&p->html);
     table_next(p, rows, TABLE_PAGE_ROWS);
 }

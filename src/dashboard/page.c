@@ -31,9 +31,9 @@ const struct page_terms *page_terms(const struct page *p)
                                                .subtitle =
                                                    "Events on their way to your applications.",
                                                .sinks = "Destinations",
-                                               .messages = "Events",
+                                               .messages = "Forwards",
                                                .sink = "forward",
-                                               .message = "event",
+                                               .message = "forward",
                                                .receiver = "application"};
 
     return conf_only_forwards(p->conf) ? &forwards : &general;

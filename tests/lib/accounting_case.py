@@ -24,7 +24,7 @@ ROUNDS = int(os.environ.get("ACCOUNTING_ROUNDS", 1))
 LIMIT = 6 * MINUTE  # for how long an event may be pending: the default of --warn-age, and a minute
 STEP = LIMIT + MINUTE
 MAX_REMEDY_ROUNDS = 4
-CONFIRMED = re.compile("(outbox )?(retry|replay|skip) |forward ")  # commands that ask before they act
+CONFIRMED = re.compile("(outbox )?(retry|replay|skip) |forward (?!resume )")  # commands that ask before they act
 
 
 @functools.cache

@@ -156,6 +156,7 @@ class Commands(Site):
         self.assertEqual(self.say("forward resume billing"), "forward billing is resumed\n")
         self.attempt(200)
         self.assertEqual(self.codes(), [])
+        self.assertEqual(self.say("forward list"), "no forwards\n")
 
     def test_forwards_leaves_other_messages_alone(self):
         self.configure("forward = app\n[forward app]\nurl = %s\n%s" % (self.url, self.sink))
@@ -203,6 +204,10 @@ class Tenants(Site):
         self.fail_for_tenants("forward = crm\n[forward crm]\nurl = " + self.url)
         finding, = (f for f in self.findings("--endpoint", "shops/b") if "crm" in f["command"])
         self.assertEqual((finding["count"], self.say(finding["command"] + " --yes")), (2, "2 requeued\n"))
-        self.assertEqual(self.text("outbox?sink=shops/b").count("invoice.paid"), 2)
+        listed = self.text("outbox?sink=shops/b")
+        self.assertEqual(listed.count("invoice.paid"), 2)
+        self.assertRegex(listed, r"Filtered by forward\s+shops/b")
+        self.assertIn("1 forward of shops to crm is dead-lettered", self.text(""))
+        self.assertIn("6 forwards will be sent again", self.press(deed="send-all"))
         self.press(**self.form("endpoint?name=shops/b", "Retry 2 forwards"))
         self.assertEqual(self.dead(), [("shops/a", "crm"), ("shops/a", "shops")])
