@@ -113,6 +113,21 @@ static void advise_unconfirmed(const struct finding *f, bool never_confirmed,
                  application, list, skip);
 }
 
+/* Tells whether no endpoint has this forward any more, so that no dispatcher attempts it. A section
+ * with an error may be the one that has it. */
+static bool is_removed(const struct health *h, const char *forward)
+{
+    const struct conf_sink *sink = conf_sink(h->conf, forward);
+
+    return h->conf != NULL && conf_section_error(h->conf, 0) == NULL &&
+           (sink == NULL || sink->forwarded == NULL);
+}
+
+static bool is_not_retried(const struct health *h, const char *forward)
+{
+    return forward != NULL && (sink_is_stopped(h, forward) || is_removed(h, forward));
+}
+
 /* An endpoint's only forward is handled through its events. Of several, one is named. */
 static void advise_forwards(const struct health *h, struct finding *f, const struct db_rows *rows,
                             int row, char out[FINDING_DETAIL_MAX])
@@ -128,6 +143,11 @@ static void advise_forwards(const struct health *h, struct finding *f, const str
                  f->sink);
     if (db_true(rows, row, GROUP_UNCONFIRMED))
         advise_unconfirmed(f, dead && db_true(rows, row, GROUP_NEVER_CONFIRMED), application, out);
+    else if (is_removed(h, f->sink))
+        snprintf(out, FINDING_DETAIL_MAX,
+                 "no endpoint has the forward %s any more: restore it under this name, fix its "
+                 "application, then retry",
+                 f->sink);
     else
         snprintf(out, FINDING_DETAIL_MAX, "fix %s%s", application,
                  dead ? ", then retry" : "; hookonce retries by itself, or you can retry now");
@@ -140,8 +160,8 @@ static void classify_messages(struct health *h, struct finding *f, const struct 
     char advice[FINDING_DETAIL_MAX];
 
     f->sink = db_value(rows, row, GROUP_SINK);
-    if (!dead && (only_stopped_sinks_fail(h) || (f->sink != NULL && sink_is_stopped(h, f->sink))))
-        return; /* the stopped sink has a finding of its own */
+    if (!dead && (only_stopped_sinks_fail(h) || is_not_retried(h, f->sink)))
+        return; /* the stopped or removed sink has a finding of its own */
     f->code = dead ? FINDING_MESSAGES_DEAD : FINDING_MESSAGES_RETRYING;
     f->cause = db_value(rows, row, GROUP_CAUSE);
     if (f->sink != NULL) {

@@ -1,5 +1,6 @@
 """Advice names what the site lacks, and can be followed."""
 import health_case
+import hook
 
 
 class MissingPrograms(health_case.Case):
@@ -47,3 +48,18 @@ class Filtered(health_case.Case):
         self.assertEqual(self.codes(), ["events_filtered"])
         self.ok("purge", "--payload", "1d")
         self.assertEqual((self.codes(), self.monitor_findings()), ([], []))
+
+
+class RemovedForward(health_case.Case):
+    @hook.slow
+    def test_is_not_said_to_be_retried(self):
+        self.configure("forward = crm\n" + self.sink)
+        self.sink_status = 500
+        for event, options in (b"evt_1", ("--max-attempts", "1")), (b"evt_2", ()):
+            self.assertAnswer(self.cgi(b'{"id": "%s", "type": "order.paid"}' % event), 200, "accepted")
+            self.run_("dispatch", "--drain", *options)
+            self.configure()
+            said = self.run_("causes").stdout
+            self.assertEqual(("forwards_orphaned" in said, "retries by itself" in said), (True, False), said)
+            self.assertIn("no endpoint has the forward crm any more", said)
+            self.configure("forward = crm\n" + self.sink)
