@@ -10,6 +10,7 @@
 #include "common/clock.h"
 #include "common/detach.h"
 #include "common/log.h"
+#include "common/stop.h"
 #include "conf/known_secrets.h"
 #include "conf/sink_advice.h"
 #include "driver.h"
@@ -128,16 +129,6 @@ static void reset_environment(void)
     set_variable("HOME", home, VALUE_MAX);
 }
 
-static void reset_signals(void)
-{
-    sigset_t none;
-
-    for (int sig = 1; sig < NSIG; sig++)
-        signal(sig, SIG_DFL);
-    sigemptyset(&none);
-    sigprocmask(SIG_SETMASK, &none, NULL);
-}
-
 /* Turns a forked process into /bin/sh, with default signal handling, a clean environment, and
  * streams as descriptors 0 to 2. message supplies variables, and may be NULL. */
 static _Noreturn void exec_shell(const char *command, const struct sink_message *message,
@@ -153,7 +144,7 @@ static _Noreturn void exec_shell(const char *command, const struct sink_message 
     reset_environment();
     if (message != NULL)
         set_message(message);
-    reset_signals();
+    stop_reset_signals();
     execl("/bin/sh", "sh", "-c", command, (char *)NULL);
     exit_with_error("/bin/sh");
 }
