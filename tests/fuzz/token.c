@@ -5,6 +5,7 @@
 #include "common/jsontext.h"
 #include "input.h"
 #include "provider/event.h"
+#include "provider/jwt.h"
 
 #include <string.h>
 
