@@ -14,6 +14,8 @@
 #define BLANKS " \t\r\n"
 #define QUOTES "\"'`"
 
+#define BEGIN_IN_BASE64 "LS0tLS1CRUdJTi"
+
 enum {
     LINE_BYTES = 48, /* that one line of PEM encodes */
     DER_HEAD = 32,   /* bytes within which every key and certificate has an INTEGER or an OID */
@@ -274,6 +276,23 @@ static size_t lone_word(const char *text)
     return word >= PUBKEY_PLAIN_LEN && has_digit && (next == '\n' || next == '\0') ? len : 0;
 }
 
+/* Names an encoding that is not read, so that it is not taken for damage or for an explanation.
+ * NULL: the text begins with none. */
+static const char *other_encoding(const char *text)
+{
+    const char *after = text + strspn(text, BASE64);
+    size_t hex = strspn(text, "0123456789abcdefABCDEF");
+
+    if (begins(text, BEGIN_IN_BASE64))
+        return "has PEM that was encoded in base64 again: decode it with base64 -d";
+    if (begins(text, "30") && hex > RAW_HEX && text + hex == after)
+        return "has DER in hex: convert it with xxd -r -p";
+    if (*text == 'M' && isupper((unsigned char)text[1]) && strspn(text, BASE64 "-_") >= BARE_MIN &&
+        (*after == '_' || (*after == '-' && !begins(after, "-----"))))
+        return "has base64url: replace - with +, and _ with /";
+    return NULL;
+}
+
 /* Skips to the end of the line, or to a BEGIN line within it. Fails at what is left of a block, so
  * that no key is mistaken for an explanation. */
 static void skip_prose(struct pem *p)
@@ -305,6 +324,8 @@ bool pem_next(struct pem *p)
         p->at += begins(p->at, key_prefix) ? strlen(key_prefix) : 0;
         if (is_boundary(p->at, "BEGIN "))
             return read_armored(p);
+        if (other_encoding(p->at) != NULL)
+            return fail(p, other_encoding(p->at));
         if (is_bare(p->at))
             return read_bare(p);
         if (lone_word(p->at) > 0)

@@ -1,4 +1,5 @@
 """Every format of keys and certificates, through every setting that takes them. Guarantees 5 and 9."""
+import base64
 import json
 import pathlib
 import ssl
@@ -175,6 +176,8 @@ class Causes(Case):
                 (good + key_files.body(good)[:200], "truncated"), (good + good.replace("\nM", "\n*M", 1), "not base64"),
                 (good + chains.pem(b"\x30\x03\x02\x01\x01"), "damaged block"), (good.replace("-----", "\u2014\u2014"), "without its dashes"),
                 ("KEY=" + key_files.body(good), "after other text"), ("ssh-rsa AAAAB3NzaC1yc2E me\n", "ssh-keygen"),
+                (base64.b64encode(good.encode()), "base64 -d"), (der(good).hex(), "DER in hex"),
+                (good.encode() + base64.urlsafe_b64encode(der(good)), "base64url"),
                 ("-----BEGIN PGP PUBLIC KEY BLOCK-----\n", "PGP"), ("<html>\n<p>Not found</p>\n", "HTML"), (b"\x89PNG\0\0", "neither plain text nor DER"),
                 (" " * (4 << 20) + good, "too long")):
             for setting in FILES:
