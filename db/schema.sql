@@ -1,4 +1,4 @@
--- The hookonce schema, version 39
+-- The hookonce schema, version 40
 --
 -- This file is for reading: it shows the result of all migrations. To install or upgrade, run hookonce migrate,
 -- which also revokes a host's default grants. Privileges are in roles.sql.
@@ -2067,7 +2067,7 @@ CREATE TABLE hookonce_index (
     since         timestamptz NOT NULL,
     -- received_at of the last receipt.
     until         timestamptz NOT NULL,
-    -- Hashes of the words in those receipts.
+    -- 0, the number of payloads, then hashes of the terms in those receipts. A row without the 0 has only hookonce_words and addresses.
     words         integer[]   NOT NULL,
     -- False in rows from before schema version 17, which lack e-mail addresses and are ignored.
     has_addresses boolean     NOT NULL DEFAULT false
@@ -2079,7 +2079,8 @@ ALTER TABLE hookonce_index
 -- Finds how far the index reaches.
 CREATE INDEX hookonce_index_until ON hookonce_index (until);
 
--- Returns the values that an operator may search for: ids of customers, invoices and orders, and e-mail addresses.
+-- Returns the values of the members that are known to hold ids. erase takes a short number for an id only if it is
+-- among them. Release 1.1.0 also searches by them.
 -- The subquery extracts three parts first, so that a large payload is not decompressed for every value.
 CREATE FUNCTION hookonce_words(payload jsonb) RETURNS text[] LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
     SELECT ARRAY[
@@ -2154,10 +2155,13 @@ SELECT id, source_provider AS provider, source_endpoint AS endpoint, source_even
 
 -- For the health check, which may not read payloads: what filters saw of each event that can still be recovered.
 -- filters has a digest of each pattern that the sinks had when the event was stored.
+-- object_digest is the same for Stripe's thin event and its snapshot: a digest of the id of their object.
 CREATE VIEW hookonce_filtering AS
 SELECT provider, endpoint, event_id, request -> 'filters' AS filters, account,
        CASE WHEN provider = 'stripe' AND starts_with(last_error, 'not for this endpoint: ')
-            THEN left(payload ->> 'context', 255) END AS context
+            THEN left(payload ->> 'context', 255) END AS context,
+       CASE WHEN provider = 'stripe'
+            THEN md5(coalesce(payload #>> '{related_object,id}', payload #>> '{data,object,id}', '')) END AS object_digest
   FROM webhook_inbox
  WHERE erased_at IS NULL AND purged_digest IS NULL;
 
@@ -2367,7 +2371,7 @@ INSERT INTO hookonce_versions (version, name) VALUES
     (21, 'pauses'), (22, 'responses'), (23, 'storage'), (24, 'tenants'), (25, 'attempts'), (26, 'forward_queue'),
     (27, 'confirmations'), (28, 'when_lists'), (29, 'store_search'), (30, 'corrections'), (31, 'libraries'),
     (32, 'retired'), (33, 'sites'), (34, 'queue_state'), (35, 'queue_views'), (36, 'costs'), (37, 'attempted'),
-    (38, 'paths'), (39, 'tokens');
+    (38, 'paths'), (39, 'tokens'), (40, 'search_terms');
 
 -- Only the owner may call these functions, and the roles that roles.sql names.
 REVOKE ALL ON FUNCTION hookonce_advance_sequences, hookonce_binding_removed, hookonce_cascade_forwards,

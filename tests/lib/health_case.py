@@ -49,6 +49,12 @@ def repeats_if_stalled(cls):
     return cls
 
 
+def thin(event_id, snapshot_type, object_id, **more):
+    """The body of Stripe's thin event for a snapshot."""
+    return json.dumps({"id": event_id, "object": "v2.core.event", "type": "v1." + snapshot_type, "livemode": True, "created": "2026-01-01T00:00:00.000Z",
+                       "related_object": {"id": object_id, "type": "invoice", "url": "/v1/invoices/" + object_id}, **more}).encode()
+
+
 def flush(responder):
     """Stops a responder, which writes its counts on exit."""
     responder.stop()

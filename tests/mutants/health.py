@@ -2,6 +2,10 @@
 
 MUTANTS = {
     9: (
+        ("any snapshot of the type hides a thin event", [("src/admin/health/lapses.sql", "OVER (PARTITION BY type, object),", "OVER (PARTITION BY type),")],
+         ["health/test_thin_events.py::ThinEvents::test_both_styles"]),
+        ("thin events for a built-in handler go unnoticed", [("src/admin/health/lapses.c", 'handler_find("stripe", snapshot_type) != NULL', "false")],
+         ["health/test_thin_events.py::ThinEvents::test_only_types_with_a_handler"]),
         ("row-level security makes a table look empty", [("src/postgres/db_policies.c", "if (!names_table(sql, name))", "if (!names_table(sql, name) || len > 0)")],
          ["health/test_integrity.py::RowLevelSecurity::test_without_policies"]),
         ("a running responder misses hidden bindings", [("src/postgres/db_gate.c", "? db->gate.handlers : 0", "? 0 * db->gate.handlers : 0")],

@@ -18,9 +18,7 @@ enum { REJECTED_REASON = RULE_COLUMNS, REJECTED_MISROUTED };
 extern const char deliveries_successes_sql[], deliveries_failed_sql[],
     deliveries_failed_tests_sql[], deliveries_rejected_sql[], deliveries_filtered_sql[];
 
-/* Returns REMEDY_RECONCILE and sets its --since, unless the endpoint is known not to support
- * reconcile. */
-static enum remedy offer_reconcile(const struct health *h, struct finding *f)
+enum remedy rule_offer_reconcile(const struct health *h, struct finding *f)
 {
     const struct conf_endpoint *e = health_endpoint(h, f->subject);
 
@@ -38,7 +36,7 @@ static void add_rejection(struct health *h, struct finding *f, const char *reaso
     if (conf_endpoint_removed(h->conf, f->subject) || findings_cover(&h->findings, f))
         return;
     f->remedy = REMEDY_REJECTED;
-    f->alternative = offer_reconcile(h, f);
+    f->alternative = rule_offer_reconcile(h, f);
     f->needs_resend = f->alternative == REMEDY_NONE;
     f->advice = rejection_advice(health_endpoint(h, f->subject), reason);
     findings_add(&h->findings, f, "%s", detail);
@@ -57,7 +55,7 @@ static void classify_failed(struct health *h, struct finding *f, const struct db
     }
     f->code = FINDING_DELIVERIES_FAILED;
     f->severity = severity_of(f->count, h->thresholds.warn_failed, h->thresholds.crit_failed);
-    f->remedy = offer_reconcile(h, f);
+    f->remedy = rule_offer_reconcile(h, f);
     if (db_disk_full(db_value(rows, row, FAILED_ERROR)))
         f->advice =
             "enlarge the database's disk or free space on it, then have the provider resend the events";
@@ -142,7 +140,7 @@ static void evaluate_silence(struct health *h, int row)
     int64_t seconds = db_number(h->endpoints, row, HEALTH_LAST), limit = h->thresholds.warn_silent;
     char age[TEXT_AGE_MAX];
 
-    f.remedy = offer_reconcile(h, &f);
+    f.remedy = rule_offer_reconcile(h, &f);
     if (limit > 0 && seconds >= limit)
         findings_add(&h->findings, &f, "silent for %s", text_age(seconds, age));
     else if (limit == 0 && db_true(h->endpoints, row, HEALTH_SILENT) && !is_explained(h, &f))
@@ -160,7 +158,8 @@ static void evaluate_gap(struct health *h, int row)
 
     f.latest = db_number(h->endpoints, row, HEALTH_GAP_UNTIL);
     if (f.since == 0 || e == NULL || e->written_key.count == 0 ||
-        offer_reconcile(h, &f) == REMEDY_NONE || f.latest - f.since < h->thresholds.warn_silent)
+        rule_offer_reconcile(h, &f) == REMEDY_NONE ||
+        f.latest - f.since < h->thresholds.warn_silent)
         return;
     if (db_number(h->endpoints, row, HEALTH_COVERED_FROM) > f.since ||
         db_number(h->endpoints, row, HEALTH_COVERED_UNTIL) < f.latest)

@@ -73,6 +73,9 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_EVENTS_THIN] = {"events_thin", "at rest", "inbox", REMEDY_RECONCILE,
                              "fetch their objects from the provider, which needs api_key",
                              .label = "dead-lettered"},
+    [FINDING_SNAPSHOTS_MISSING] =
+        {"snapshots_missing", "ignored", NULL, REMEDY_RECONCILE,
+         "in Stripe, send these events to a destination with the payload style Snapshot, and add its secret; then fetch the missed snapshots"},
     [FINDING_EVENTS_UNIDENTIFIED] =
         {"events_unidentified", "open", "reviews", REMEDY_REVIEW,
          "check the endpoint's id and type keys, then resolve the review"},

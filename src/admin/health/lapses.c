@@ -1,14 +1,19 @@
 /* Findings about events that missed the handler or the sink which earlier events of their type
- * reached. The rules compare stored events, so they hold whatever the cause was, and a finding
- * stays after the cause is corrected, until the events are recovered. */
+ * reached, or the handler of their snapshots. The rules compare stored events, so they hold
+ * whatever the cause was, and a finding stays after the cause is corrected, until the events are
+ * recovered. */
 #include "rules.h"
 
 #include "conf/near_miss.h"
 #include "inbox/handler.h"
 
-enum { LAPSE_SECTION = RULE_COLUMNS };
+#include <string.h>
 
-extern const char lapses_recent_sql[], lapses_handlers_sql[], lapses_forwards_sql[];
+enum { LAPSE_SECTION = RULE_COLUMNS, SNAPSHOT_BOUND, THIN_BOUND };
+enum { OBJECT_DIGEST_SINCE = 40 }; /* the schema version of hookonce_filtering.object_digest */
+
+extern const char lapses_recent_sql[], lapses_handlers_sql[], lapses_forwards_sql[],
+    lapses_snapshots_sql[];
 
 static void classify_unhandled(struct health *h, struct finding *f, const struct db_rows *rows,
                                int row)
@@ -27,6 +32,38 @@ static void classify_unhandled(struct health *h, struct finding *f, const struct
                 "type is no longer wanted; then retry the events";
     findings_add(&h->findings, f,
                  "ignored, although a handler applied earlier events of this type");
+}
+
+static void classify_thin(struct health *h, struct finding *f, const struct db_rows *rows, int row)
+{
+    const struct conf_endpoint *e = health_endpoint(h, db_value(rows, row, LAPSE_SECTION));
+    const char *snapshot_type = db_value(rows, row, RULE_DETAIL) + strlen("v1.");
+
+    if (e == NULL || !(db_true(rows, row, SNAPSHOT_BOUND) ||
+                       (e->builtin_handlers && handler_find("stripe", snapshot_type) != NULL)))
+        return;
+    f->code = FINDING_SNAPSHOTS_MISSING;
+    f->event_type = db_value(rows, row, RULE_DETAIL);
+    f->severity = severity_of(f->count, h->thresholds.warn_ignored, INT64_MAX);
+    f->alternative = REMEDY_SKIP_IGNORED;
+    if (db_true(rows, row, THIN_BOUND)) {
+        f->remedy = REMEDY_RETRY_IGNORED;
+        f->remedy_since = f->since;
+        f->advice = "the thin type has a handler now; retry the events";
+    } else {
+        f->remedy = rule_offer_reconcile(h, f);
+    }
+    findings_add(&h->findings, f,
+                 "Stripe sent thin events, but the handler of %.200s needs snapshots",
+                 snapshot_type);
+}
+
+static enum status evaluate_thin(struct health *h, struct db *db)
+{
+    if (!health_has_provider(h, "stripe") || h->readable.corrections != READABLE_YES ||
+        db_schema_version(db) < OBJECT_DIGEST_SINCE)
+        return ST_OK; /* check_incomplete and schema_outdated report the last two */
+    return rule_run_parts(h, db, lapses_recent_sql, lapses_snapshots_sql, NULL, classify_thin);
 }
 
 /* Which events a sink with "when" takes depends on more than their type. */
@@ -84,5 +121,7 @@ enum status evaluate_lapses(struct health *h, struct db *db)
         return ST_OK;
     status =
         rule_run_parts(h, db, lapses_recent_sql, lapses_handlers_sql, NULL, classify_unhandled);
+    if (status == ST_OK)
+        status = evaluate_thin(h, db);
     return status == ST_OK ? evaluate_unforwarded(h, db) : status;
 }

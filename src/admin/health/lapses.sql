@@ -41,3 +41,46 @@ SELECT sink, floor(extract(epoch FROM min(received_at)))::bigint, extract(epoch 
   FROM events JOIN routes USING (section, event_type)
  WHERE received_at > since AND has_payload AND sink <> ALL (sinks) AND sinks <@ string_to_array($1, ' ')
  GROUP BY sink, section, event_type ORDER BY 2
+
+-- name: lapses_snapshots
+-- Stripe's thin events, v1.TYPE, that were ignored and not forwarded, and whose snapshot, TYPE about the same object, is
+-- missing. The subject is the endpoint. Two more columns say whether a function is bound to TYPE, and to v1.TYPE.
+, thin AS MATERIALIZED (
+  SELECT provider, endpoint, event_id, section, substr(event_type, 4) AS type, received_at FROM recent AS e
+   WHERE CASE WHEN provider = 'stripe' AND starts_with(event_type, 'v1.') AND outcome = 'ignored' AND last_error IS NULL AND has_payload
+                   AND NOT starts_with(event_type, 'v1.billing.meter.') -- these have no snapshots
+              THEN (SELECT true FROM hookonce_forwards AS f
+                     WHERE (f.provider, f.endpoint, f.event_id) = (e.provider, e.endpoint, e.event_id) LIMIT 1) IS NULL END
+), snapshots AS (
+  -- A larger sample, because the snapshot of the oldest thin event may have arrived before it.
+  SELECT provider, endpoint, event_id, split_part(endpoint, '/', 1), event_type, received_at, outcome
+    FROM (SELECT provider, endpoint, event_id, event_type, received_at, outcome, last_error FROM webhook_inbox
+           WHERE EXISTS (TABLE thin) ORDER BY received_at DESC LIMIT 10000) AS newest
+   WHERE provider = 'stripe' AND (event_type IN (SELECT type FROM thin)) IS TRUE AND NOT :receipt_filtered
+), both_styles AS MATERIALIZED (
+  -- object is null for a snapshot that was erased or purged.
+  SELECT e.*, (SELECT object_digest FROM hookonce_filtering AS f
+                WHERE (f.provider, f.endpoint, f.event_id) = (e.provider, e.endpoint, e.event_id)) AS object
+    FROM (SELECT *, NULL AS outcome, false AS is_snapshot FROM thin UNION ALL SELECT *, true FROM snapshots) AS e
+), paired AS (
+  -- A snapshot counts unless another endpoint ignored it. Stripe retries for three days, so the two may be that far
+  -- apart. A snapshot without a payload is recognised by its time alone.
+  SELECT *, greatest(max(received_at) FILTER (WHERE is_snapshot AND outcome IS DISTINCT FROM 'ignored') OVER (PARTITION BY type, object),
+                     max(received_at) FILTER (WHERE is_snapshot) OVER (PARTITION BY type, object, section))
+              > received_at - interval '3 days'
+            OR count(*) FILTER (WHERE object IS NULL)
+                 OVER (PARTITION BY type ORDER BY received_at RANGE BETWEEN '1 minute' PRECEDING AND '1 minute' FOLLOWING) > 0
+            AS has_snapshot
+    FROM both_styles
+), missing AS (
+  -- Where both styles of a type arrive, a snapshot gets a minute to follow its thin event.
+  SELECT endpoint, section, type, min(received_at) AS since, max(received_at) AS latest, count(*)
+    FROM (SELECT *, bool_or(has_snapshot) OVER (PARTITION BY endpoint, type) AS gets_both FROM paired WHERE NOT is_snapshot) AS e
+   WHERE has_snapshot IS NOT TRUE AND (gets_both AND received_at > now() - interval '1 minute') IS NOT TRUE
+   GROUP BY 1, 2, 3
+)
+SELECT endpoint, floor(extract(epoch FROM since))::bigint, extract(epoch FROM latest)::bigint, count, 'v1.' || type, section,
+       type LIKE ANY (patterns), 'v1.' || type LIKE ANY (patterns)
+  FROM missing, (SELECT array_agg(replace(regexp_replace(event_type, '[_%\\]', '\\\&', 'g'), '*', '%'))
+                   FROM webhook_handlers WHERE provider = 'stripe') AS bindings (patterns)
+ ORDER BY 2

@@ -36,6 +36,10 @@ enum status rule_run_parts(struct health *h, struct db *db, const char *first, c
 const struct conf_endpoint *rule_set_forward(const struct health *h, struct finding *f,
                                              const char *sink);
 
+/* Returns REMEDY_RECONCILE and sets its --since, unless the endpoint is known not to support
+ * reconcile. */
+enum remedy rule_offer_reconcile(const struct health *h, struct finding *f);
+
 /* Returns a configured endpoint; NULL if there is none, or if its section has an error. */
 const struct conf_endpoint *health_endpoint(const struct health *h, const char *name);
 /* Returns a configured sink; NULL if there is none. */

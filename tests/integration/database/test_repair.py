@@ -231,8 +231,8 @@ class Remains(Case):
         structure = dump(self.db, "-s")
         for lost in (">= 34", ">= 32", ">= 31", ">= 29", ">= 28", ">= 27", ">= 24", "= 28"):
             self.db.sql("DELETE FROM hookonce_versions WHERE version " + lost)
-            # The last two migrations only add indexes, so they leave no trace, and run again.
-            self.assertRegex(self.call("migrate"), "^repaired the record of applied migrations\n(applied 2 of .*: )?the schema is at", lost)
+            # A last migration that only replaces views leaves no trace, and runs again.
+            self.assertRegex(self.call("migrate"), "^repaired the record of applied migrations\n(applied 1 of .*: )?the schema is at", lost)
             self.assertStructure(structure)
 
     def test_owner_and_default_grants(self):

@@ -345,12 +345,19 @@ def events_dead(t):
 @scenario
 def events_thin(t):
     t.handler("IF e::text NOT LIKE '%has_more%' THEN RAISE SQLSTATE 'HK002'; END IF", "v1.*")
-    thin = {"id": "evt_1", "object": "v2.core.event", "type": "v1.invoice.paid", "livemode": True, "created": "2026-01-01T00:00:00.000Z",
-            "related_object": {"id": "in_1", "type": "invoice", "url": "/v1/invoices/in_1"}}
-    t.assertAnswer(t.cgi(json.dumps(thin).encode()), 200, "parked")
+    t.assertAnswer(t.cgi(health_case.thin("evt_1", "invoice.paid", "in_1")), 200, "parked")
     yield "warning"
     yield
     t.assertEqual(t.db.one("SELECT outcome FROM webhook_inbox"), "processed")
+
+
+@scenario
+def snapshots_missing(t):
+    t.payment()
+    t.assertAnswer(t.cgi(health_case.thin("evt_thin", "invoice.paid", "in_1")), 200, "ignored")
+    yield "warning"
+    yield t.pay()  # the destination now sends snapshots
+    assert_booked(t, 2)
 
 
 @scenario
