@@ -31,6 +31,10 @@ def files(pattern):
 
 
 def seeds():
+    for response in (b"<title>Error</title><style>b {}</style><!-- a --><p id='>'>s3cret&#x2f;<b>T0ken</b><![CDATA[&lt;]]>",
+                     b'{"trace": "%s", "errors": ["caf\\u00e9 s3cret\\/T0ken"]}' % (b"at x " * 50),
+                     b"https://me:p%40ss@h/aZ09bY18?key=s3cret%2FT0ken\nX-Key: t=1,v1=abcdef"):
+        yield "excerpt", response
     """(target, input) pairs."""
     for text in files("httpd-conf/hookonce.conf.example"):
         yield "conf", text
