@@ -131,7 +131,7 @@ class EveryProvider:
         self.assertApplied(lost, True)
         self.assertEqual(other.requests, [])
         self.endpoint(key="wrong:wrong")
-        self.assertIn("check api_key and api (sandbox or live): Invalid token", self.reconcile(code=1))
+        self.assertIn("check api_key and api (sandbox or live): invalid_token: Invalid token", self.reconcile(code=1))
 
     @hook.slow
     def test_malformed_page(self):
