@@ -9,7 +9,7 @@
 enum { USER, SINKS };
 static const struct cmd_option options[] = {
     [USER] = {"user", "NAME", "as root, check as NAME (default: the configured user)"},
-    [SINKS] = {"sinks", NULL, "also check that the URLs of forwards and sinks are reachable",
+    [SINKS] = {"sinks", NULL, "also check that forwards and sinks are reachable",
                .also = "forwards"},
     {0},
 };

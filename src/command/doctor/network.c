@@ -18,6 +18,11 @@
 
 enum { SINK_MAX_MS = 30000, SINK_RESPONSE_MAX = 4096 };
 
+static const char *receiver_of(const struct conf_sink *sink)
+{
+    return sink->forwarded != NULL ? "application" : "sink";
+}
+
 static void report_unreachable(struct doctor *d, const struct conf_sink *sink,
                                const struct web_response *response)
 {
@@ -30,7 +35,8 @@ static void report_unreachable(struct doctor *d, const struct conf_sink *sink,
         sink_advice_append(sink, SINK_UNTRUSTED, error, sizeof(error));
     else if (response->timed_out && sink->timeout_ms <= SINK_MAX_MS)
         sink_advice_append(sink, SINK_TIMED_OUT, error, sizeof(error));
-    doctor_report(d, DOCTOR_FAILED, sink->name, "the sink cannot be reached: %s", error);
+    doctor_report(d, DOCTOR_FAILED, sink->name, "the %s cannot be reached: %s", receiver_of(sink),
+                  error);
 }
 
 /* Sends a GET, which the receiver cannot mistake for a message. Any response shows that it is
@@ -45,7 +51,7 @@ static void check_sink(struct doctor *d, struct web *web, const struct conf_sink
     struct web_response response;
 
     if (web_call(web, &call, &response) == ST_OK)
-        doctor_report(d, DOCTOR_OK, sink->name, "the sink is reachable");
+        doctor_report(d, DOCTOR_OK, sink->name, "the %s is reachable", receiver_of(sink));
     else
         report_unreachable(d, sink, &response);
     buf_release(&response.body);

@@ -19,12 +19,11 @@ static enum status copy_sink(const struct conf *conf, const char *name, struct c
         if (strcmp(s->name, name) != 0)
             continue;
         if (s->wrong != NULL)
-            return cmd_fail(ST_CONF, "sink %s is misconfigured: see hookonce config", name);
+            return cmd_fail(ST_CONF, "forward %s is misconfigured: see hookonce config", name);
         *out = *s;
     }
     if (out->forwarded == NULL || out->type != SINK_HTTP)
-        return cmd_fail(ST_USAGE, "no endpoint forwards to an http sink %s: see hookonce config",
-                        name);
+        return cmd_fail(ST_USAGE, "no forward with a URL is named %s: see hookonce config", name);
     return ST_OK;
 }
 

@@ -187,7 +187,7 @@ class PrivateCa(Settings):
         ca = self.authority("ours")
         self.serve(ca)
         for keys, url, finding in (
-                ([], None, "set ca_file in [endpoint billing]"), (["ca_file = %s" % ca], None, "the sink is reachable"),
+                ([], None, "set ca_file in [endpoint billing]"), (["ca_file = %s" % ca], None, "the application is reachable"),
                 (["ca_file = %s" % self.authority("other")], None, "come from a CA of ca_file in [endpoint billing]"),
                 (["ca_file = %s" % ca], self.app.url.replace("127.0.0.1", "localhost"), "name the URL's host")):
             self.to_url(*keys, url=url)

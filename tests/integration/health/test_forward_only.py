@@ -8,7 +8,7 @@ import alert_case
 import hook
 
 JARGON = re.compile(r"(?i).*\b(sinks?|outbox)\b.*")
-READERS = "status", "causes", "list", "show evt_1", "find evt_1", "forward list", "review", "review --resolved", "log", "alerts", "config", "doctor"
+READERS = "status", "causes", "list", "show evt_1", "find evt_1", "forward list", "review", "review --resolved", "log", "alerts", "config", "doctor --forwards"
 PAGES = ("", "endpoint?name=billing", "events", "event?id=evt_1", "about?id=evt_1", "outbox", "outbox?state=published", "reviews",
          "reviews?resolved=1", "alerts", "log", "setup?all=1")
 
