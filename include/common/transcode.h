@@ -14,13 +14,13 @@
 
 /* Returns iconv's name for a label of len bytes, NULL if the character set is not supported. */
 const char *transcode_charset(const char *label, size_t len) MUST_CHECK;
-/* Returns whether a character set writes ASCII characters in two bytes. */
+/* Returns whether a character set writes ASCII characters in several bytes. */
 bool transcode_is_wide(const char *charset) MUST_CHECK;
 /* Returns whether a text is ASCII without ESC, and so the same in every set that is not wide. */
 bool transcode_is_ascii(const char *text, size_t len) MUST_CHECK;
 
 /* Appends a text in UTF-8 and returns NULL; or appends it unchanged and returns why, as static
- * text. charset: a result of transcode_charset. */
+ * text. charset: iconv's name, such as a result of transcode_charset. */
 const char *transcode(const char *charset, const char *text, size_t len,
                       struct buf *out) MUST_CHECK;
 /* Appends a text with U+FFFD for each byte that is not valid UTF-8. */

@@ -80,7 +80,8 @@ const char *transcode_charset(const char *label, size_t len)
 
 bool transcode_is_wide(const char *charset)
 {
-    return charset != NULL && strncmp(charset, "UTF-16", strlen("UTF-16")) == 0;
+    return charset != NULL && strncmp(charset, "UTF-", strlen("UTF-")) == 0 &&
+           strcmp(charset, "UTF-8") != 0;
 }
 
 bool transcode_is_ascii(const char *text, size_t len)

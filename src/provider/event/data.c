@@ -7,7 +7,10 @@
 #include "form_body.h"
 
 #include <limits.h>
+#include <stdio.h>
 #include <string.h>
+
+enum { XML_DECLARATION_MAX = 200 };
 
 /* Returns the length of the character at the start of len bytes; 0 for NUL and invalid UTF-8. */
 static size_t character_len(const char *at, size_t len)
@@ -51,17 +54,63 @@ static bool is_ascii_unit(char high, char low)
     return high == '\0' && low >= ' ' && low <= '~';
 }
 
-/* Returns a body's character set, NULL if it is not supported. UTF-16 is recognized by its byte
- * order mark or by two ASCII characters, because senders often do not declare it. */
+/* Returns the character set that an XML declaration names, or else UTF-8. A declaration that is
+ * readable as ASCII is not in UTF-16, whatever it says. */
+static const char *xml_charset(const char *body, size_t len)
+{
+    char declaration[XML_DECLARATION_MAX];
+    const char *label, *charset;
+
+    snprintf(declaration, sizeof(declaration), "%.*s", (int)len, body);
+    declaration[strcspn(declaration, ">")] = '\0';
+    label = strstr(declaration, "encoding");
+    if (strncmp(declaration, "<?xml", strlen("<?xml")) != 0 || label == NULL)
+        return "UTF-8";
+    label += strlen("encoding");
+    label += strspn(label, " \t\r\n=\"'");
+    charset = transcode_charset(label, strcspn(label, "\"'"));
+    return transcode_is_wide(charset) ? "UTF-8" : charset;
+}
+
+/* A byte order mark. UTF-32's come first, because one of them begins like UTF-16's. */
+static const struct mark {
+    const char *bytes;
+    size_t len;
+    const char *charset;
+} marks[] = {
+    {"\xff\xfe\0\0", 4, "UTF-32LE"}, {"\0\0\xfe\xff", 4, "UTF-32BE"}, {"\xff\xfe", 2, "UTF-16LE"},
+    {"\xfe\xff", 2, "UTF-16BE"},     {"\xef\xbb\xbf", 3, "UTF-8"},
+};
+
+static const struct mark *mark_of(const char *body, size_t len)
+{
+    for (const struct mark *m = marks; m < marks + ARRAY_LEN(marks); m++) {
+        if (len >= m->len && memcmp(body, m->bytes, m->len) == 0)
+            return m;
+    }
+    return NULL;
+}
+
+/* Returns the character set of a body without a mark, NULL if it is not supported. UTF-16 is
+ * recognized by two ASCII characters, because senders often do not declare it. */
 static const char *charset_of(const char *type, const char *body, size_t len)
 {
-    if (len >= 2 && (memcmp(body, "\xff\xfe", 2) == 0 || memcmp(body, "\xfe\xff", 2) == 0))
-        return "UTF-16";
     if (len >= 4 && is_ascii_unit(body[0], body[1]) && is_ascii_unit(body[2], body[3]))
         return "UTF-16BE";
     if (len >= 4 && is_ascii_unit(body[1], body[0]) && is_ascii_unit(body[3], body[2]))
         return "UTF-16LE";
-    return type == NULL ? "UTF-8" : form_body_charset(type);
+    return form_body_charset(type == NULL ? "" : type, xml_charset(body, len));
+}
+
+/* Appends a body in UTF-8 without its mark, or its bytes if they cannot be converted. */
+static void add_text(const char *type, const char *body, size_t len, struct buf *text)
+{
+    const struct mark *mark = mark_of(body, len);
+
+    if (mark != NULL)
+        (void)!transcode(mark->charset, body + mark->len, len - mark->len, text);
+    else
+        (void)!transcode(charset_of(type, body, len), body, len, text);
 }
 
 /* Appends the body as a string. Returns whether that has exactly the body's bytes. */
@@ -71,7 +120,7 @@ static bool add_string(const char *type, const char *body, size_t len, struct bu
     bool exact = false;
 
     buf_init(&text, INT_MAX);
-    (void)!transcode(charset_of(type, body, len), body, len, &text); /* or copies the bytes */
+    add_text(type, body, len, &text);
     if (buf_failed(&text)) {
         buf_starve(out);
     } else if (data_is_text(text.data, text.len)) {

@@ -232,12 +232,12 @@ static const char *declared_charset(const struct form *form, struct form_text co
     return transcode_is_wide(charset) ? NULL : charset; /* a form's syntax is ASCII */
 }
 
-const char *form_body_charset(const char *content_type)
+const char *form_body_charset(const char *content_type, const char *otherwise)
 {
     const struct form_text type = {content_type, strlen(content_type)};
     const struct form_text label = multipart_parameter(type, "charset");
 
-    return label.len == 0 ? "UTF-8" : transcode_charset(label.at, label.len);
+    return label.len == 0 ? otherwise : transcode_charset(label.at, label.len);
 }
 
 enum status form_body_parse(const char *content_type, const char *body, size_t len,

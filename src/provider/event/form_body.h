@@ -12,8 +12,8 @@
 /* Returns whether a Content-Type, which may be NULL, is multipart/form-data. */
 bool multipart_is(const char *content_type) MUST_CHECK;
 
-/* Returns the character set that a Content-Type declares, UTF-8 if none; NULL: not supported. */
-const char *form_body_charset(const char *content_type) MUST_CHECK;
+/* Returns the character set that a Content-Type declares, if any; NULL: not supported. */
+const char *form_body_charset(const char *content_type, const char *otherwise) MUST_CHECK;
 
 /* Parses a body, which must outlive the form; form_release must follow in any case. ST_FORM,
  * ST_NOMEM. */

@@ -20,6 +20,7 @@ ENDPOINT = "[endpoint e]\npath = /e\nprovider = hmac\nsecret = %s\nheader = X-Si
 BY_HEADERS = "id = header:X-Id\ntype = header:X-Type\n"
 PERSON = "zoe@example.com"
 XML = '<?xml version="1.0"?>\r\n<order by="%s">Grüße</order>' % PERSON
+DECLARED = "<?xml version='1.0' encoding = '%s'?><order>Grüße</order>"
 MANY_FIELDS = "&".join("f%d=1" % n for n in range(1001))
 DEEP = "[" * 600 + "]" * 600
 MULTIPART = "multipart/form-data; boundary=x"
@@ -40,7 +41,13 @@ BODIES = {
     "utf16": (XML.encode("utf-16"), "text/xml", XML),
     "utf16be": (XML.encode("utf-16-be"), "text/xml; charset=utf-16", XML),
     "utf16le": ('{"a": 1}'.encode("utf-16-le"), None, '{"a": 1}'),
-    "bom": (b'\xef\xbb\xbf{"a": 1}', "application/json", '\ufeff{"a": 1}'),
+    "bom": (b'\xef\xbb\xbf{"a": 1}', "application/json", '{"a": 1}'),
+    "bom-only": (b"\xef\xbb\xbf", "text/plain", ""),
+    "bom-xml": (XML.encode("utf-8-sig"), "text/xml; charset=ISO-8859-1", XML),
+    "utf32": (PERSON.encode("utf-32"), None, PERSON),
+    "xml-latin1": ((DECLARED % "ISO-8859-1").encode("latin-1"), "text/xml", DECLARED % "ISO-8859-1"),
+    "xml-overruled": ((DECLARED % "ISO-8859-1").encode(), "text/xml; charset=utf-8", DECLARED % "ISO-8859-1"),
+    "xml-not-utf16": ((DECLARED % "utf-16").encode(), None, DECLARED % "utf-16"),
     "cut": (b'{"a": ', "application/json", '{"a": '),
     "cut-as-form": (b'{"a": ', FORM, '{"a": '),
     "lines": (b'{"a": 1}\n{"a": 2}\n', "application/x-ndjson", '{"a": 1}\n{"a": 2}\n'),
