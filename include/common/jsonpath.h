@@ -26,7 +26,9 @@ void jsonpath_string(const char *string, struct buf *out);
 /* Appends a text without the white space between its tokens. */
 void jsonpath_compact(const char *text, struct buf *out);
 /* Removes the members at a path (NULL: none) from a compact text, and the members on the way that
- * are then {}. A name applies to every object in an array. */
-void jsonpath_remove(struct buf *text, const char *path);
+ * are then {}. A name applies to every object in an array. plain: read the path as the keys that
+ * 1.1.0 stored require: a PATH_SIGNED step is a name, and a name with a full stop matches nothing.
+ */
+void jsonpath_remove(struct buf *text, const char *path, bool plain);
 
 #endif

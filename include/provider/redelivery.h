@@ -15,8 +15,7 @@ void redelivery_rules(const struct scheme *scheme, bool ambiguous_key, struct bu
 void redelivery_content(const struct scheme *scheme, const char *json, struct buf *out);
 /* The same, for a caller that knows whether json is one element of a list or a whole body. The
  * paths of the signature refer to a whole body, and are not removed from an element. plain_only:
- * follow only the paths that path_is_plain accepts, as 1.1.0 did. Returns whether the scheme has
- * others. */
+ * see jsonpath_remove. Returns whether the scheme has a path that is not plain. */
 bool redelivery_content_of(const struct scheme *scheme, const char *json, bool is_element,
                            bool plain_only, struct buf *out);
 /* Returns whether the provider signs a one-time token from the body. */

@@ -179,9 +179,9 @@ void jsonpath_compact(const char *text, struct buf *out)
 }
 
 /* Appends a value without the members at a path. Recurses at most twice for each step. */
-static void copy_without(const char *value, const char *path, struct buf *out);
+static void copy_without(const char *value, const char *path, bool plain, struct buf *out);
 
-static void copy_elements(const char *array, const char *path, struct buf *out)
+static void copy_elements(const char *array, const char *path, bool plain, struct buf *out)
 {
     struct path_step step;
     const char *rest = path_step(path, &step);
@@ -190,54 +190,55 @@ static void copy_elements(const char *array, const char *path, struct buf *out)
     buf_text(out, "[");
     for (const char *at = jsonpath_first(array); at != NULL; at = jsonpath_next(at), n++) {
         buf_text(out, n > 0 ? "," : "");
-        if (step.kind == PATH_NAME)
-            copy_without(at, *at == '{' ? path : NULL, out);
+        if (step.kind == PATH_NAME || (plain && step.kind == PATH_SIGNED))
+            copy_without(at, *at == '{' ? path : NULL, plain, out);
         else
-            copy_without(at, n == position ? rest : NULL, out);
+            copy_without(at, n == position ? rest : NULL, plain, out);
     }
     buf_text(out, "]");
 }
 
-static void copy_members(const char *object, const char *path, struct buf *out)
+static void copy_members(const char *object, const char *path, bool plain, struct buf *out)
 {
     struct path_step step;
     const char *rest = path_step(path, &step), *value;
+    const bool follows = !plain || strchr(step.name, '.') == NULL;
     size_t start = out->len + 1;
 
     buf_text(out, "{");
     for (const char *name = jsonpath_first(object); name != NULL; name = jsonpath_next(value)) {
-        bool named = string_equals(name, step.name, step.len);
+        bool named = follows && string_equals(name, step.name, step.len);
         size_t before = out->len, value_at;
 
         value = member_value(name);
         buf_text(out, before > start ? "," : "");
         buf_add(out, name, (size_t)(value - name));
         value_at = out->len;
-        copy_without(value, named ? rest : NULL, out);
+        copy_without(value, named ? rest : NULL, plain, out);
         if (named && (rest == NULL || (*value == '{' && out->len - value_at == strlen("{}"))))
             out->len = before;
     }
     buf_text(out, "}");
 }
 
-static void copy_without(const char *value, const char *path, struct buf *out)
+static void copy_without(const char *value, const char *path, bool plain, struct buf *out)
 {
     if (path != NULL && *value == '{')
-        copy_members(value, path, out);
+        copy_members(value, path, plain, out);
     else if (path != NULL && *value == '[')
-        copy_elements(value, path, out);
+        copy_elements(value, path, plain, out);
     else
         buf_add(out, value, (size_t)(jsontext_skip(value) - value));
 }
 
-void jsonpath_remove(struct buf *text, const char *path)
+void jsonpath_remove(struct buf *text, const char *path, bool plain)
 {
     struct buf rest;
 
     if (path == NULL || buf_failed(text))
         return;
     buf_init(&rest, text->cap);
-    copy_without(text->data, path, &rest);
+    copy_without(text->data, path, plain, &rest);
     buf_release(text);
     *text = rest;
 }

@@ -36,7 +36,7 @@ static void compare_path(const char *text, struct json_object *tree, const char 
              strstr(json_object_get_string(want), JSONTEXT_REPLACEMENT) != NULL);
     }
     jsonpath_compact(text, &compact);
-    jsonpath_remove(&compact, path);
+    jsonpath_remove(&compact, path, false);
     MUST(jsonscan_check(compact.data, compact.len) == ST_OK);
     buf_release(&string);
     buf_release(&compact);

@@ -36,7 +36,7 @@ static void check_values(const char *path, const char *json, const struct jsondo
     MUST(found == NULL || sole == found);
     buf_init(&rest, 1 << 24);
     jsonpath_compact(json, &rest);
-    jsonpath_remove(&rest, path);
+    jsonpath_remove(&rest, path, false);
     MUST(!buf_failed(&rest) && jsonscan_check(rest.data, rest.len) == ST_OK);
     buf_release(&rest);
 }

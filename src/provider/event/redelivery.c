@@ -17,11 +17,8 @@ struct content {
 
 static void remove_path(const char *path, struct content *c)
 {
-    const bool plain = path_is_plain(path);
-
-    c->has_other |= !plain;
-    if (plain || !c->plain_only)
-        jsonpath_remove(c->json, path);
+    c->has_other |= !path_is_plain(path);
+    jsonpath_remove(c->json, path, c->plain_only);
 }
 
 /* Removes the members in retry_changes from an event. */

@@ -81,8 +81,8 @@ static enum status with_object(const struct protocol_delivery *d, const char *id
                type, fetched_at);
     jsonpath_compact(object, &text);
     buf_text(&text, "}}");
-    jsonpath_remove(&text, "data.object.webhookUrl"); /* contains the secret */
-    jsonpath_remove(&text, "data.object._embedded.payments.webhookUrl");
+    jsonpath_remove(&text, "data.object.webhookUrl", false); /* contains the secret */
+    jsonpath_remove(&text, "data.object._embedded.payments.webhookUrl", false);
     return use_payload(d, &text);
 }
 

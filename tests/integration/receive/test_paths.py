@@ -1,4 +1,5 @@
 """Every form of a path, in every key that takes one."""
+import hashlib
 import json
 import time
 
@@ -156,6 +157,17 @@ class Keys(Case):
     def test_a_digest_that_covered_a_changing_member(self):
         keys = "type = is:t\nid = body:n + content\nretry_changes = attempt"
         self.assertKnown(keys, keys + r" @odata\.etag", {"n": 1, "@odata.etag": 1, "attempt": 1}, {"n": 1, "@odata.etag": 1, "attempt": 2})
+
+    def test_a_digest_without_a_member_named_by_a_number(self):
+        """1.1.0 removed such a member from an object, but took no element by it from a list."""
+        event = {"sku": "A", "items": [{"sku": "A"}], "a.b": 1, "m": {"12345678": 1, "-1": 1, "v": 1}}
+        digest = hashlib.sha256(b'{"sku":"A","items":[{"sku":"A"}],"a.b":1,"m":{"v":1}}').hexdigest()
+        self.r = self.start(self.section("own", SIGNED + "id = body:sku\ntype = is:t"))
+        self.assertAnswer(self.post("own", event), 200, "accepted")
+        self.db.sql("UPDATE webhook_inbox SET event_id = '%s'" % digest)
+        for place in "content", "body:items.sku", "content\nprevious_id = body:sku":
+            self.r = self.start(self.section("own", SIGNED + "type = is:t\nretry_changes = m.12345678 m.-1 items.-1.sku a\\.b\nid = " + place))
+            self.assertAnswer(self.post("own", event), 200, "duplicate")
 
     def test_another_line_goes_first(self):
         self.r = self.start(self.section("own", SIGNED + "id = body:items.sku\nid = body:id\ntype = body:items.sku\ntype = is:t"))
