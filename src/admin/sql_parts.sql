@@ -134,9 +134,10 @@ CASE WHEN request ? 'original'
 -- the findings use it where the error texts vary in other ways.
 
 -- name: error_message
--- The start of the error, up to the first file of a stack trace. The names of database objects lose their quotes,
--- because they are no values.
-regexp_replace(regexp_replace(left(last_error, 512), '(?: at | in |\()(?:file://)?/[^ ]*\.[a-z].*', ''),
+-- The start of the error, up to the first file of a stack trace or the details on a page of Rails or Django. The names
+-- of database objects lose their quotes, because they are no values.
+regexp_replace(regexp_replace(left(last_error, 512),
+                              '(?:(?: at | in |\()(?:file://)?/[^ ]*\.[a-z]| Extracted source | Request Method: ).*', ''),
                '(relation|table|column|constraint) \\?"', '\1 ', 'g')
 
 -- name: error_unquoted

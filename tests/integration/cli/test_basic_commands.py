@@ -249,7 +249,7 @@ class Commands(hook.Case):
         url = "http://127.0.0.1:%d/hook" % server.server_port
         code, out, err = run("send", "--url", url, EVENT, EVENT, env=self.env)
         self.assertEqual((code, err), (0, ""))
-        self.assertEqual(out, '200 {"outcome":"x?[2J"} %s\n' % EVENT + '200 {"outcome":"x?[2J"} %s\n' % EVENT)
+        self.assertEqual(out, '200 {"outcome":"x [2J"} more %s\n' % EVENT + '200 {"outcome":"x [2J"} more %s\n' % EVENT)
         path, headers, body = seen[0]
         t = re.match(r"t=(\d+),", headers["Stripe-Signature"]).group(1)
         self.assertEqual((path, headers["Stripe-Signature"]), ("/hook", hook.sign(body, t=t)))
