@@ -58,11 +58,6 @@ bool conf_key_fits(const struct conf_key *key, enum conf_section section)
            (section == CONF_ENDPOINT && key->section == CONF_SINK && !key->own_section);
 }
 
-const char *conf_key_name_in(const struct conf_key *key, enum conf_section section)
-{
-    return key->section != section && key->alias != NULL ? key->alias : key->name;
-}
-
 bool conf_given(const struct conf_endpoint *e, const char *key)
 {
     return e->lines[conf_key_find(CONF_ENDPOINT, key)] > 0;

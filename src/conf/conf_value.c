@@ -392,3 +392,8 @@ void conf_show(const struct conf_key *key, const struct conf_target *t, struct b
         key->show(t, out);
     }
 }
+
+const char *conf_key_name_in(const struct conf_key *key, enum conf_section section)
+{
+    return key->section != section && key->alias != NULL ? key->alias : key->name;
+}

@@ -63,6 +63,13 @@ enum sink_state forward_state(const struct health *h, const char *sink)
     return sink_holds_find(&h->holds, name).state;
 }
 
+bool sink_is_stopped(const struct health *h, const char *name)
+{
+    enum sink_state state = forward_state(h, name);
+
+    return state == SINK_PAUSED || state == SINK_GONE;
+}
+
 void health_select(struct health *h, const char *endpoint)
 {
     h->tenant = endpoint != NULL && tenant_of(endpoint) != NULL ? endpoint : NULL;

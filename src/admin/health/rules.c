@@ -1,6 +1,5 @@
 #include "rules.h"
 
-#include "admin/forward_status.h"
 #include "admin/sql.h"
 
 #include <string.h>
@@ -111,11 +110,4 @@ enum severity severity_of_reviews(const struct health *h)
 
     return severity_of(count > 0 ? count : 1, h->thresholds.warn_reviews,
                        h->thresholds.crit_reviews);
-}
-
-bool sink_is_stopped(const struct health *h, const char *name)
-{
-    enum sink_state state = forward_state(h, name);
-
-    return state == SINK_PAUSED || state == SINK_GONE;
 }

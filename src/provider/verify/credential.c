@@ -56,22 +56,6 @@ static enum proof proof_of(const struct scheme *scheme)
     return scheme_header(scheme) != NULL ? PROOF_HMAC : PROOF_HMAC_FIELD;
 }
 
-const struct scheme *credential_variant(const struct scheme_policy *policy)
-{
-    const struct secrets *secrets = &policy->secrets;
-
-    for (int i = 0; i < secrets->count; i++) {
-        if (scheme_is_hmac_key(KEY_TEXT, secrets->of[i].text, secrets->of[i].len))
-            return policy->scheme;
-    }
-    for (const struct scheme *s = policy->scheme; secrets->count > 0 && s != NULL;
-         s = s->next_variant) {
-        if (s->algorithm != ALGORITHM_HMAC)
-            return s;
-    }
-    return policy->scheme;
-}
-
 const char *credential_name(const struct scheme *scheme)
 {
     static const char *const names[] = {

@@ -75,6 +75,22 @@ bool scheme_is_hmac_key(enum scheme_key form, const char *text, size_t len)
     return is_key;
 }
 
+const struct scheme *credential_variant(const struct scheme_policy *policy)
+{
+    const struct secrets *secrets = &policy->secrets;
+
+    for (int i = 0; i < secrets->count; i++) {
+        if (scheme_is_hmac_key(KEY_TEXT, secrets->of[i].text, secrets->of[i].len))
+            return policy->scheme;
+    }
+    for (const struct scheme *s = policy->scheme; secrets->count > 0 && s != NULL;
+         s = s->next_variant) {
+        if (s->algorithm != ALGORITHM_HMAC)
+            return s;
+    }
+    return policy->scheme;
+}
+
 /* Returns whether an API key was copied instead of the signing secret. */
 static bool is_api_key(const char *secret)
 {
