@@ -2,6 +2,8 @@
 
 MUTANTS = {
     1: (
+        ("forward skip discards handlers' messages", [("src/admin/messages.sql", "NOT $16 OR sink IS NOT NULL", "NOT $16 OR true")],
+         ["health/test_forward_only.py::Commands::test_forwards_leaves_other_messages_alone"]),
         ("a repair drops a row that arrived meanwhile", [("src/admin/repair.sql", "IF EXISTS (TABLE %1$s) THEN", "IF false THEN")],
          ["database/test_repair.py::Remains::test_a_row_arrives_before_the_drop"]),
         ("a lost inbox is replaced by an empty one", [("src/admin/repair.sql", "AND NOT $4", "AND NOT $4 AND false")],

@@ -14,6 +14,8 @@ MUTANTS = {
          ["sites/test_directory_privileges.py::Privileges::test_memory_holds_nothing_of_others"]),
     ),
     10: (
+        ("a backfill is taken for a subcommand", [("src/cli/parse.c", "    return named;", "    return named && false;")],
+         ["health/test_forward_only.py::Commands::test_a_backfill_is_not_taken_for_a_subcommand"]),
         ("an option has another name", [("src/cli/options.c", '{"since", ', '{"from", ')], ["upgrade/test_release6.py::Stays::test_scripts"]),
     ),
     11: (
