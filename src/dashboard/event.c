@@ -186,13 +186,6 @@ static void add_pairs(struct page *p, const char *title, struct json_object *pai
     buf_text(&p->html, "</dl>\n");
 }
 
-static void add_block(struct page *p, const char *text)
-{
-    buf_text(&p->html, "<pre>");
-    html_lines(&p->html, text);
-    buf_text(&p->html, "</pre>\n");
-}
-
 static void collect_withheld(void *pairs, const char *place, const char *advice)
 {
     jsonbuild_text(*(struct jsonbuild *)pairs, place, advice);
@@ -216,7 +209,7 @@ static void add_payload(struct page *p, const struct shown *e)
     add_pairs(p, "Query (not signed)", json_object_object_get(request, "query"));
     json_object_put(request);
     add_withheld(p, stored);
-    add_block(p, column(e, TIMELINE_PAYLOAD));
+    html_payload(&p->html, column(e, TIMELINE_PAYLOAD));
 }
 
 static void offer_payload(struct page *p, const struct shown *e)

@@ -89,9 +89,7 @@ static void add_variant(void *self, const struct variant_text *variant)
     if (card->count++ == 0)
         ui_card(&p->html, "Variants: other bodies with this event id");
     ui_row(&p->html, TONE_PLAIN, NULL, NULL);
-    buf_text(&p->html, "<pre>");
-    html_lines(&p->html, variant->text);
-    buf_text(&p->html, "</pre>\n");
+    html_payload(&p->html, variant->text);
     ui_row_actions(&p->html);
     if (p->changes && variant->applicable)
         add_variant_actions(card, variant);

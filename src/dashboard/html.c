@@ -102,6 +102,24 @@ void html_lines(struct buf *page, const char *text)
     free(clean);
 }
 
+void html_payload(struct buf *page, const char *text)
+{
+    /* Escaping makes a byte at most six, so most of the room is left for what follows. */
+    char *shown = strndup(text, (page->cap - page->len) / 16);
+
+    if (shown == NULL) {
+        buf_starve(page);
+        return;
+    }
+    buf_text(page, "<pre>");
+    html_lines(page, shown);
+    buf_text(page, "</pre>\n");
+    if (text[strlen(shown)] != '\0')
+        buf_text(page, "<p>The rest is too long for this page: "
+                       "<code>hookonce show</code> prints it.</p>\n");
+    free(shown);
+}
+
 void html_url(struct buf *page, const char *text)
 {
     if (text != NULL)

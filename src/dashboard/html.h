@@ -24,6 +24,8 @@ void html_text(struct buf *page, const char *text);
 void html_element(struct buf *page, const char *tag, const char *text);
 /* Adds a whole text with its line feeds. */
 void html_lines(struct buf *page, const char *text);
+/* Adds a block with text from an event, which is cut if it could fill the page. */
+void html_payload(struct buf *page, const char *text);
 /* Adds a whole text, escaped for an attribute in double quotation marks. */
 void html_value(struct buf *page, const char *text);
 /* Adds a percent-encoded text to the URL of a link. */
