@@ -216,7 +216,7 @@ class Failures(CheckRoute):
         class Broken(Route):
             def transaction(self, request, key):
                 return 500, {}, b"no such table \x1b[2J%s\nok       the event"
-        self.assertRegex(self.check(Broken)["the event"], r"^FAILED .*500: no such table \?\[2J%s\).*--event")
+        self.assertRegex(self.check(Broken)["the event"], r"^FAILED .*500: no such table \[2J%s ok the event\).*--event")
 
 
 @hook.slow
