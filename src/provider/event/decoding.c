@@ -57,14 +57,16 @@ static enum status decode_json(struct member *m)
 }
 
 /* Replaces binary data with its readable parts, and keeps the base64 beside it as NAME_base64. An
- * element of an array has no place for that, and stays encoded. */
+ * element of an array has no place for that, and stays encoded. NAME begins after its last full
+ * stop; this is hashed into stored keys. */
 static void replace_binary(struct member *m)
 {
+    const char *stop = strrchr(m->last.name, '.');
     char name[SCHEME_PLACE_MAX + sizeof("_base64")];
 
     if (m->is_element)
         return;
-    snprintf(name, sizeof(name), "%s_base64", m->last.name);
+    snprintf(name, sizeof(name), "%s_base64", stop == NULL ? m->last.name : stop + 1);
     data_add_readable(m->content.data, m->content.len, &m->replacement);
     buf_text(&m->replacement, ",");
     jsonquote(name, strlen(name), &m->replacement);
