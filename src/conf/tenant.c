@@ -65,7 +65,7 @@ static const char *read_file(const struct tenant *t, const struct conf_secrets *
     *text = (struct buf){0};
     return conf_tenant_file(written->of[0].text, tenant_of(t->name), path)
                ? conf_read_file(path, holds, text)
-               : strerror(ENAMETOOLONG);
+               : "File name too long";
 }
 
 static void read_secrets(struct tenant *t)

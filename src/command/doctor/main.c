@@ -9,8 +9,7 @@
 enum { USER, SINKS };
 static const struct cmd_option options[] = {
     [USER] = {"user", "NAME", "as root, check as NAME (default: the configured user)"},
-    [SINKS] = {"sinks", NULL, "also check that forwards and sinks are reachable",
-               .also = "forwards"},
+    [SINKS] = {"sinks", NULL, "also connect to forwards and sinks", .also = "forwards"},
     {0},
 };
 

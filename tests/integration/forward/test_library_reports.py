@@ -140,7 +140,8 @@ class Reports(health_case.Case):
             with open(path) as f:
                 self.db.sql(f.read())
         role = self.role()[1]
-        self.grant(role)
+        with open(hook.ROOT + "/db/roles.sql") as f:  # without ON_ERROR_STOP, psql skips the grants on later objects
+            subprocess.run(["psql", "-qX", "-v", "role=" + role, "-d", self.db.url], stdin=f, stderr=subprocess.DEVNULL, check=True)
         self.conf = self.env["HOOKONCE_CONF"] = self.write("")  # its name follows the database's
         self.configure("forward = crm\n" + self.sink, database=self.db.url.replace("user=postgres", "user=" + role))
         self.assertNotIn("cannot record", self.confirm("mine/1; middleware; no-rollback"))
