@@ -130,8 +130,10 @@ void known_secrets_add_sink(struct redactor *r, const struct conf_sink *sink, co
 
     add_own(r, sink); /* it may be a changed copy, or belong to no configuration */
     known_secrets_add_conf(r, sink->conf);
-    if (endpoint != NULL && endpoint->has_tenants && tenant != NULL)
+    if (endpoint == NULL)
+        return;
+    if (endpoint->has_tenants && tenant_of(endpoint->name) == NULL && tenant != NULL)
         add_tenant(r, endpoint, tenant);
-    else if (endpoint != NULL)
+    else /* it may be a tenant's copy already */
         add_endpoint(r, endpoint);
 }

@@ -128,7 +128,8 @@ static void fill(struct tenant *t, const struct conf_endpoint *section, const ch
 {
     struct conf_endpoint *e = &t->endpoint;
 
-    *e = *section; /* the section itself holds no secrets */
+    *e = *section;
+    e->policy.secrets = (struct secrets){0}; /* the tenant owns its secrets */
     snprintf(t->name, sizeof(t->name), "%s/%s", section->name, name);
     e->name = t->name;
     expand(t, &e->path);
