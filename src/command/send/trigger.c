@@ -67,8 +67,10 @@ static enum status send(const struct trigger *t, const struct buf *body, bool fo
                                            .form = form,
                                            .headers = t->signer.route_headers.data,
                                            .test = true};
-    struct trial_key trial = {
-        .name = "", .subject = t->id, .secrets = signer_key_secrets(&t->signer, url)};
+    struct trial_key trial = {.name = "",
+                              .subject = t->id,
+                              .secrets = signer_key_secrets(&t->signer, url),
+                              .conf = t->signer.conf};
     struct web *web = web_new_local(t->signer.host.address);
     enum status status;
 

@@ -88,14 +88,14 @@ class Responses(Case):
         self.assertNotIn(hook.SECRET[:12], log)
 
     def test_commands_quote_like_the_dispatcher(self):
-        self.forward()
+        self.forward(endpoint="api_key = sk_live_abcDEF123")
         self.deliver(event("evt_1"))
-        self.app.answer = lambda request: (500, {}, b"<title>Error</title><p>Error: %s is not %s</p>" % (
+        self.app.answer = lambda request: (500, {}, b"<title>Error</title><p>Error: %s is not %s or sk_live_abcDEF123</p>" % (
             request.headers["Stripe-Signature"].split("v1=")[1].encode(), hook.SECRET.encode()))
         for command in (["send", "--event", "evt_1"], ["trigger", "stripe", "invoice.paid"], ["check-route", "-y", "stripe", "invoice.paid"]):
             with self.subTest(command[0]):
                 run = self.operator(*command, "--url", self.app.url + "/app", env=hook.environment(), timeout=hook.PATIENCE)
-                self.assertRegex(run.stdout + run.stderr, r"500:? Error: \*\*\* is not (whsec_)?\*\*\*")
+                self.assertRegex(run.stdout + run.stderr, r"500:? Error: \*\*\* is not (whsec_)?\*\*\* or \*\*\*")
 
 
 class Causes(Case):
