@@ -23,7 +23,6 @@ static const struct combination {
     {"sign send selftest", "provider", .without = "secret"},
     {"sign send selftest trigger check-route", "endpoint config", .with = "secret",
      .without = "print"},
-    {"send", "endpoint", .with = "sink"},
     {"trigger", "url secret endpoint config", .with = "print"},
     {"retry", "ignored", .with = "processed"},
     {"retry", "config", .with = "database", .without = "ignored"},

@@ -42,6 +42,9 @@ static enum status choose_target(struct conf *conf, const struct stored_options 
         target->forwarded = tenant_endpoint(conf, o->endpoint);
         if (target->forwarded == NULL)
             return cmd_fail(ST_USAGE, "the configuration has no endpoint %s", o->endpoint);
+    } else if (o->endpoint != NULL) {
+        (void)cmd_fail(ST_OK, "--endpoint is ignored: forward %s belongs to endpoint %s", o->sink,
+                       target->forwarded->name);
     }
     return target->forwarded != NULL ? signer_check(target->forwarded) : ST_OK;
 }

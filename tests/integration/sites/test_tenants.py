@@ -249,7 +249,7 @@ class Forwards(Tenants):
             variables, body = request(tenant, event("evt_1"))
             self.assertAnswer(hook.cgi(self.env, {**variables, "HTTP_HOOKONCE_TENANT": "other"}, body), 200)
         self.dispatch()
-        self.cli("send", "--event", "evt_1", "--sink", "app", "--endpoint", "shops/b")
+        self.assertNotIn("ignored", self.fails(0, "send", "--event", "evt_1", "--sink", "app", "--endpoint", "shops/b"))
         self.assertIn("--endpoint shops/TENANT", self.fails(2, "send", "--event", "evt_1", "--url", self.app.url))
         self.assertEqual(sorted(r.path for r in self.app.requests), ["/app/a", "/app/b", "/app/b"])
         for r in self.app.requests:
