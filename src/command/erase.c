@@ -119,7 +119,7 @@ static void print_remaining(const struct erase_plan *plan, enum erase_verdict fi
             printf("  %" PRId64 " %s\n", plan->records[v], verdicts[v].reason);
     }
     if (keeps_unsent_messages(plan))
-        puts("  a message that no sink takes is never sent: it stays until purge expires it, or "
+        puts("  a message without a destination is never sent: it stays until purge expires it, or "
              "--unprocessed discards it");
     for (int n = 0; (match = erase_match_at(plan, n)) != NULL; n++) {
         if (match->verdict == ERASE_UNREADABLE)
