@@ -247,6 +247,23 @@ static bool is_json(const char *at)
     return (*at == '{' || *at == '[') && strspn(jsontext_begin(at + 1), "\"{") > 0;
 }
 
+/* Python names the exception after the indented frames, and the one that ended the request last.
+ * Returns where it begins; at for other text. */
+static const char *skip_traceback(const char *at, const char *end)
+{
+    static const char heading[] = "Traceback (most recent call last):";
+    const char *next = at, *last = at;
+
+    if (!begins(at, heading) && !begins(at, "+ Exception Group Traceback"))
+        return at;
+    while ((next = find(next + 1, end, heading)) < end)
+        last = next;
+    do
+        last = after(last, end, "\n");
+    while (*last == ' ');
+    return last < end ? last : at;
+}
+
 /* json_max: the length from which JSON is reduced. */
 static void add_body(struct line *line, const struct buf *body, size_t json_max)
 {
@@ -254,6 +271,7 @@ static void add_body(struct line *line, const struct buf *body, size_t json_max)
     const char *end = body->data + body->len;
     const char *at = jsontext_begin(body->data + (begins(body->data, bom) ? strlen(bom) : 0));
 
+    at = skip_traceback(at, end);
     if (!is_json(at) && is_markup(at, end)) {
         add_markup(line, at, end);
         return;

@@ -59,6 +59,10 @@ Test(excerpt, visible_text)
          "saving Fatal error: a < b 'é &x;"},
         {"<?xml version='1.0'?><Code>Denied</Code><![CDATA[a <b>]]>", "Denied a <b>"},
         {"<p>a <", "a <"},
+        {"Traceback (most recent call last):\n  File \"a.py\"\n    f()\nKeyError: 1\n\nSo:\n\n"
+         "Traceback (most recent call last):\r\n  File \"b.py\"\r\nValueError: no\r\nway\r\n",
+         "ValueError: no way"},
+        {"Traceback (most recent call last):\n  File", "Traceback (most recent call last): File"},
         {"\x1b[31mred \xc2\x9b \xe2\x80\xae \xff", "[31mred ? ? ?"},
     };
 
