@@ -94,23 +94,29 @@ static enum status pause_run(struct command *c)
     return ST_OK;
 }
 
+static void warn_if_stopped(const struct command *c, const struct conf_endpoint *e,
+                            const struct sink_hold *hold)
+{
+    const struct conf_sink *sink = conf_sink(c->conf, hold->name);
+    const char *tenant = tenant_of(c->args[0]), *held = tenant_of(hold->name);
+
+    if (sink != NULL && sink->forwarded == e && hold->state != SINK_THROTTLED &&
+        (tenant == NULL || held == NULL || strcmp(tenant, held) == 0))
+        (void)cmd_fail(ST_OK,
+                       "forward %s is %s: to send its events, run hookonce forward resume %s",
+                       hold->name, sink_state_name(hold->state), hold->name);
+}
+
 /* Resuming an endpoint does not end a hold on one of its forwards, which may guard a restore. */
 static void warn_stopped_forwards(const struct command *c, const struct conf_endpoint *e)
 {
-    const char *tenant = tenant_of(c->args[0]);
     struct sink_holds holds = {0};
+    enum status status = sink_holds_load(c->db, &holds);
 
-    for (int i = 0, count = sink_holds_load(c->db, &holds) == ST_OK ? holds.count : 0; i < count;
-         i++) {
+    for (int i = 0; status == ST_OK && i < holds.count; i++) {
         const struct sink_hold hold = sink_holds_at(&holds, i);
-        const struct conf_sink *sink = conf_sink(c->conf, hold.name);
-        const char *held = tenant_of(hold.name);
 
-        if (sink != NULL && sink->forwarded == e && hold.state != SINK_THROTTLED &&
-            (tenant == NULL || held == NULL || strcmp(tenant, held) == 0))
-            (void)cmd_fail(ST_OK,
-                           "forward %s is %s: to send its events, run hookonce forward resume %s",
-                           hold.name, sink_state_name(hold.state), hold.name);
+        warn_if_stopped(c, e, &hold);
     }
     sink_holds_release(&holds);
 }
