@@ -242,7 +242,7 @@ DIST_CC = gcc --sysroot=$(DIST)/inside/root -B$(DIST_LIB) -L$(DIST_LIB) -L$(DIST
 LOADED = $(shell sed -n 's/^ *X(\(PQ[a-zA-Z]*\|curl_[a-z_]*\)).*/-Wl,-u,\1,--export-dynamic-symbol=\1/p' src/postgres/pq.h src/http/web_curl.h)
 
 dist: ## build a self-contained archive for any x86-64 Linux since 2018
-	@tests/packages.sh $(BUILD_PACKAGES) make dpkg-dev debian-archive-keyring mandoc
+	@tests/packages.sh $(BUILD_PACKAGES) make dpkg-dev debian-archive-keyring mandoc libdeflate-tools
 	@httpd-conf/packaging/tarball/root.sh $(DIST)/inside
 	@+$(SUBMAKE) B=$(DIST) CC="$(DIST_CC)" PQ_CFLAGS="-I$(DIST)/inside/root/usr/include/postgresql" \
 		JSON_CFLAGS= CPPFLAGS="-include $(DIST)/inside/bundled.h" LDFLAGS="-s -Wl,--no-eh-frame-hdr $(LOADED)" \

@@ -20,12 +20,12 @@ put_program() { # FILE PLACE
 }
 
 # Omits directory entries, so that unpacking preserves existing modes, except cgi-bin: suEXEC checks its
-# mode.
+# mode. libdeflate compresses better than gzip, which keeps the archive under the usual upload limit, 8 MiB.
 pack() { # NAME [TAR OPTION...]
     name=$1 archive=$1-$version-linux-x86_64.tar.gz
     shift
     (cd "$home" && find public_html/cgi-bin -type d && find . -type f -printf '%P\n' | sort) |
-        tar -C "$home" --no-recursion --owner=0 --group=0 --numeric-owner "$@" -T - -I "gzip -9" -cf "$dir/$archive"
+        tar -C "$home" --no-recursion --owner=0 --group=0 --numeric-owner "$@" -T - -I "libdeflate-gzip -12" -cf "$dir/$archive"
     ln -f "$dir/$archive" "$dir/$name-linux-x86_64.tar.gz"
     echo "$dir/$archive"
 }
