@@ -131,7 +131,7 @@ class EveryProvider:
         self.assertApplied(lost, True)
         self.assertEqual(other.requests, [])
         self.endpoint(key="wrong:wrong")
-        self.assertIn("check api_key and api (sandbox or live): invalid_token: Invalid token", self.reconcile(code=1))
+        self.assertRegex(self.reconcile(code=1), r"check api_key and api \(sandbox or live\): (invalid_token: )?Invalid token")  # OAuth has a code
 
     @hook.slow
     def test_malformed_page(self):

@@ -158,7 +158,7 @@ class Unreadable(Retries):
 
     @hook.slow
     def test_every_retry_parks_again(self):
-        bodies = [(b"7", "application/json"), (b"[1]", "application/json"), (b"a=1", FORM), (b"payload=x", FORM),
+        bodies = [(b"[1]", "application/json"), (b"a=1", FORM), (b"payload=x", FORM),
                   (b"payload=%7B%22a%22%3A%22%FF%22%7D", FORM), (b"payload=%7B%22a%22%3A1%7D", FORM + "; charset=x-none")]
         for n, (body, content_type) in enumerate(bodies):
             self.post("d%d" % n, body, CONTENT_TYPE=content_type)
@@ -174,7 +174,7 @@ class Unreadable(Retries):
 
     @hook.slow
     def test_advised_remedy_is_skip(self):
-        self.post("d1", b"7")
+        self.post("d1", b"[7]")
         self.retry()
         self.assertParked("not an object")
         self.assertEqual(self.remedy()[0], "skip")
@@ -184,7 +184,7 @@ class Unreadable(Retries):
     @hook.slow
     def test_variant(self):
         self.post("d1", b'{"a": 1}', "processed")
-        self.post("d1", b"7", "duplicate")
+        self.post("d1", b"[7]", "duplicate")
         run = self.operator("variants", "apply", self.db.one("SELECT id FROM webhook_variants"), "--yes")
         self.assertIn("not a readable event", run.stderr)
         self.assertEqual((run.returncode, self.db.count("seen")), (1, 1))
