@@ -22,7 +22,7 @@ WITH deliveries AS MATERIALIZED (
          max(available_at) AS available_at, max(attempts) AS attempts, sending, last_error, sink, shared, provider, endpoint,
          event_type, test, unqueued IS NULL AS queued, unqueued[1]::bigint AS routing, unqueued[2] AS aggregate_type,
          unqueued[3] AS finished_sinks, unqueued[4]::text[] AS replay_sinks, ago,
-         array_agg(id) AS ids, array_agg(:event_hash) AS events
+         array_agg(id) FILTER (WHERE shared IS NULL) AS ids, array_agg(:event_hash) FILTER (WHERE shared IS NULL) AS events
     FROM (SELECT id, coalesce(q.sink, o.sink) AS sink, provider, endpoint, event_id, event_type, test, created_at, sending,
                  :message_progress,
                  CASE WHEN o.sink IS NULL THEN message_id END AS shared,

@@ -69,6 +69,9 @@ static void sum_up(const struct conf_sink *sink, const struct db_rows *rows,
 }
 
 static const char reads_outbox_sql[] = "SELECT has_table_privilege('outbox', 'SELECT')::integer";
+/* The planner expects a group for each message, and would sort them all instead of hashing. */
+static const char no_sort_sql[] = "SET LOCAL enable_sort = off";
+static const char sort_again_sql[] = "SET LOCAL enable_sort TO DEFAULT";
 
 static enum status measure_backlog(struct db *db, const char *tenant)
 {
@@ -80,6 +83,8 @@ static enum status measure_backlog(struct db *db, const char *tenant)
         {0}};
     struct buf sql;
 
+    if (status == ST_OK)
+        status = db_script(db, no_sort_sql);
     if (status != ST_OK)
         return status;
     buf_init(&sql, SQL_TEXT_MAX);
@@ -87,7 +92,7 @@ static enum status measure_backlog(struct db *db, const char *tenant)
     db_text(&params, tenant);
     status = buf_failed(&sql) ? ST_NOMEM : sql_execute(db, sql.data, &params);
     buf_release(&sql);
-    return status;
+    return status == ST_OK ? db_script(db, sort_again_sql) : status;
 }
 
 enum status sinks_measure(struct db *db, const struct conf *conf, const char *tenant,
