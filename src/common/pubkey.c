@@ -153,17 +153,15 @@ static EVP_PKEY *read_jwt_key(enum algorithm algorithm, const unsigned char *byt
 static const char *wrong_type(const EVP_PKEY *key, enum algorithm wanted)
 {
 #define INSTEAD_OF(type)                                                                           \
-    {                                                                                              \
-        [ALGORITHM_HMAC] = "has a key of an unsupported type, where " type " is needed",           \
-        [ALGORITHM_RSA] = "has an RSA key, where " type " is needed",                              \
-        [ALGORITHM_ECDSA] = "has an EC key, where " type " is needed",                             \
-        [ALGORITHM_ED25519] = "has an Ed25519 key, where " type " is needed"                       \
-    }
+    [ALGORITHM_HMAC] = "has a key of an unsupported type, where " type " is needed",               \
+    [ALGORITHM_RSA] = "has an RSA key, where " type " is needed",                                  \
+    [ALGORITHM_ECDSA] = "has an EC key, where " type " is needed",                                 \
+    [ALGORITHM_ED25519] = "has an Ed25519 key, where " type " is needed"
     static const char *const problems[][ARRAY_LEN(names)] = {
-        [ALGORITHM_HMAC] = INSTEAD_OF("a shared secret, not a public key,"),
-        [ALGORITHM_RSA] = INSTEAD_OF("an RSA key"),
-        [ALGORITHM_ECDSA] = INSTEAD_OF("an EC key"),
-        [ALGORITHM_ED25519] = INSTEAD_OF("an Ed25519 key")};
+        [ALGORITHM_HMAC] = {INSTEAD_OF("a shared secret, not a public key,")},
+        [ALGORITHM_RSA] = {INSTEAD_OF("an RSA key")},
+        [ALGORITHM_ECDSA] = {INSTEAD_OF("an EC key")},
+        [ALGORITHM_ED25519] = {INSTEAD_OF("an Ed25519 key")}};
     enum algorithm found = ALGORITHM_ED25519;
 
     while (found != ALGORITHM_HMAC && !EVP_PKEY_is_a(key, names[found]))
