@@ -90,11 +90,6 @@ module Work
       header.split(',').include?("v1=#{OpenSSL::HMAC.hexdigest('SHA256', secret, "#{header[/t=(\d+)/, 1]}.#{body}")}")
     end
 
-    # What Rails 8 does by itself. Otherwise a request that waits for SQLite stops the one that it waits for.
-    def wait_without_the_global_lock
-      Order.connection.raw_connection.busy_handler { sleep(0.01) } if ENV.fetch('APP_DATABASE').start_with?('sqlite')
-    end
-
     # Returns the mode in which the work has ended.
     def call(body)
       mode = File.read('mode')
@@ -161,7 +156,6 @@ end
 
 class BaseController < ActionController::Base
   skip_forgery_protection
-  before_action { Work.wait_without_the_global_lock }
   around_action(if: -> { File.read('mode') == 'outer' }) { |_, action| Order.transaction(&action) }
   rescue_from(KeyError) { head :ok }
 end

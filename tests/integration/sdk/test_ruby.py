@@ -285,6 +285,20 @@ class Guide(Requests, Forward):
             self.shop.write("app/models/new_%s.rb" % key, "class New%s; end" % key.capitalize())
         self.assertStored(2)
 
+    def test_a_wait_for_sqlite_lets_other_threads_run(self):
+        """The wait ends at the application's timeout, which applies as before afterwards."""
+        self.shop.write("wait.rb", """
+            Order.connection.execute("PRAGMA busy_timeout = 1000")
+            other = SQLite3::Database.new(Order.connection_db_config.database)
+            other.execute("BEGIN IMMEDIATE")
+            env = Rack::MockRequest.env_for("/", method: "POST", "HTTP_HOOKONCE_KEY" => "a" * 64)
+            puts((Hookonce.once(env, Order) {} rescue $!.cause.class), Order.connection.select_value("PRAGMA busy_timeout"))
+            Order.connection.execute("PRAGMA busy_timeout = 60000")
+            Thread.new { sleep 0.01 until Thread.main.backtrace.any?(/in .(Kernel#)?sleep/); other.execute("COMMIT") }
+            Hookonce.once(env, Order) { Order.create!(session_id: "cs") }""")
+        self.assertEqual(self.shop.shell("HOOKONCE_SECRET= bin/rails runner wait.rb"), "SQLite3::BusyException\n1000\n")
+        self.assertStored(1)
+
     def test_an_applications_test_with_its_own_copy_of_the_concern(self):
         """Rails runs each test in a transaction. The copy, edited here, takes precedence over the gem's concern."""
         copy = self.shop.directory / "app/controllers/concerns/apply_once.rb"

@@ -9,6 +9,7 @@ require_relative 'hookonce/forward'
 require_relative 'hookonce/marks'
 require_relative 'hookonce/guard'
 require_relative 'hookonce/jobs'
+require_relative 'hookonce/busy_wait'
 require_relative 'hookonce/transaction'
 require_relative 'hookonce/engine' if defined?(Rails::Engine) && defined?(ActionDispatch::Railtie)
 

@@ -19,6 +19,12 @@ module Hookonce
     # back and returns nil.
     def run(read_committed: false, &work)
       refuse_unsafe_connection
+      BusyWait.in_ruby(@connection) { apply(read_committed, &work) }
+    end
+
+    private
+
+    def apply(read_committed, &work)
       options = read_committed && lower_isolation? ? { isolation: :read_committed } : {}
       errors = transact(options, &work)
       report('deferred-jobs') if @jobs.deferred?
@@ -28,8 +34,6 @@ module Hookonce
     ensure
       repair if @committed_early
     end
-
-    private
 
     def refuse_unsafe_connection
       if Jobs.holding? || (@connection.transaction_open? && !testing?)
