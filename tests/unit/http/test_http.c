@@ -216,11 +216,14 @@ Test(http, body_large)
     free(sent);
 }
 
-/* A body without an end, which no drain may follow. */
-static ssize_t endless(void *io, void *to, size_t len)
+/* A body that is twice as long as any drain may follow. Nothing looks at its bytes. */
+static ssize_t overlong(void *io, void *to UNUSED, size_t len)
 {
-    memset(to, 'x', len);
-    *(size_t *)io += len;
+    size_t *read = io;
+
+    if (*read >= 2 * (size_t)HTTP_DISCARD_MAX)
+        return 0;
+    *read += len;
     return (ssize_t)len;
 }
 
@@ -230,10 +233,10 @@ static const char *length_5(void *io UNUSED, const char *name)
 }
 
 /* Guards that no peer can hold a process by sending on and on. */
-Test(http, drain_is_bounded, .timeout = 20)
+Test(http, drain_is_bounded)
 {
     size_t read = 0;
-    struct http_request request = {&read, length_5, endless, true, NULL, NULL};
+    struct http_request request = {&read, length_5, overlong, true, NULL, NULL};
 
     http_discard(&request);
     cr_expect_eq(read, (size_t)HTTP_DISCARD_MAX, "%zu bytes", read);
