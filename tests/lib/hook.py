@@ -310,9 +310,10 @@ class Responder:
             for s in waiting:
                 s.close()
 
-    def rss_kib(self):
+    def anonymous_kib(self):
+        """Heap and stack. The pages of code are left out: the kernel maps them in blocks that differ from run to run."""
         with open("/proc/%d/status" % self.pid) as f:
-            return int(next(line for line in f if line.startswith("VmRSS")).split()[1])
+            return int(next(line for line in f if line.startswith("RssAnon")).split()[1])
 
     def stop(self, sig=signal.SIGTERM, timeout=PATIENCE):
         """Signals all, waits, and returns their exit codes."""

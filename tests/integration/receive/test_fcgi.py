@@ -449,9 +449,9 @@ class Endurance(hook.Case):
                 self.assertIsNotNone(r.request(v, body).status)
 
         run(1000)
-        before, files = r.rss_kib(), len(os.listdir("/proc/%d/fd" % r.pid))
+        before, files = r.anonymous_kib(), len(os.listdir("/proc/%d/fd" % r.pid))
         run(10000)
-        grown = r.rss_kib() - before
+        grown = r.anonymous_kib() - before
         self.assertLess(grown, 20000 if hook.SANITIZED else 200, "grown by %d KiB" % grown)
         # the last connection may still be closing
         hook.wait_for(lambda: len(os.listdir("/proc/%d/fd" % r.pid)) <= files, 5, "descriptors")
