@@ -270,6 +270,16 @@ class Stack:
             return "".join(base64.b64decode(entry["value"]).decode() for entry in json.load(response).get("kvs", []))
         return None
 
+    def etcd_metrics(self, host: EtcdHost) -> bytes | None:
+        with contextlib.suppress(OSError), self.opener.open("https://%s:%d/metrics" % (host.address, self.ports["2379"]), timeout=3) as response:
+            return response.read()
+        return None
+
+    def reads_a_cache(self) -> bool:
+        """Whether a Patroni member watches etcd, as it does to fill its cache."""
+        metrics = (self.wait(lambda: self.etcd_metrics(host), "etcd's metrics") for host in self.etcd)
+        return any(int(re.findall(rb"(?m)^etcd_debugging_mvcc_watcher_total (\d+)", text)[0]) for text in metrics)
+
     def wait(self, test, what):
         deadline = time.monotonic() + hook.PATIENCE
         while not (value := test()):
