@@ -48,7 +48,7 @@ MUTANTS = {
         ("outbox: a claim ignores the application's transaction", [("src/outbox/queue/claim.sql", "message_id FOR UPDATE", "message_id FOR NO KEY UPDATE")],
          ["outbox/test_sink_queues.py::Isolation::test_application_transaction"]),
         ("outbox: a role sends what it cannot record", [("src/outbox/queue/sink_queue.sql", "DELETE FROM hookonce_queue WHERE false", "SELECT")],
-         ["outbox/test_outbox_actions.py::Privileges::test_dispatch"]),
+         ["worker/test_upkeep.py::Drains::test_a_role_that_cannot_record_never_claims"]),
         ("outbox: a stale dispatcher drops a new sink's queue", [("src/outbox/queue/routing.sql", "now() - $1", "now() + $1")],
          ["outbox/test_several_dispatchers.py::StaleDispatcher::test_on_another_host"]),
     ),

@@ -64,8 +64,10 @@ class Period(Resend):
             age(self.db, MINUTE)
         self.resend(self.db.one("SELECT idempotency_key FROM outbox WHERE source_event_id = 'old'"), "--yes")
         self.assertEqual(self.db.count("hookonce_queue", "blocked AND available_at > now() + interval '10 minutes'"), 1)
+        self.assertIn("old", self.sent())  # and fails, so that the outage ends while the backlog is still blocked
         self.app.answer = lambda request: 200
-        self.assertEqual([name for name in self.sent() if name != "other"], ["old", "postponed"])
+        self.arrive("new", n=3)
+        self.assertEqual([name for name in self.sent() if name not in ("other", "new")], ["old", "postponed"])
 
     @hook.slow
     def test_messages_of_handlers_and_a_plain_retry(self):

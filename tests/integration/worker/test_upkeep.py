@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import dispatch_case
 import hook
+import servers
 from forward_case import STRIPE, Forward, event
 from simulated_time import Clock
 from worker_case import add_receipts, processed
@@ -91,7 +92,11 @@ class Drains(Logged):
         conf = pathlib.Path(self.conf)
         conf.write_text(conf.read_text().replace(self.db.url, env["DATABASE_URL"]))
         self.send("evt_2")
-        self.send("evt_3")
+        # The sweep needs the privilege too, but it is skipped after a repair that has timed out, as this one would.
+        dispatch_case.put(self.db, "1", "A")
+        self.db.sql("UPDATE outbox SET routing = 1 WHERE sink IS NULL")
+        with servers.Lock(self.db, "SELECT FROM outbox WHERE sink IS NULL FOR UPDATE"):
+            self.send("evt_3")
         self.assertEqual(self.db.sql("SELECT attempts FROM hookonce_queue"), [("0",)] * 2)
 
     def test_an_abandoned_last_attempt_is_dead_lettered_within_a_minute(self):
