@@ -57,7 +57,8 @@ def freeze_kill(stack: Stack, load: stack_load.Load) -> None:
     """freezes the leader, kills both other members after they have committed, and wakes it when the lease is vacant"""
     old = stack.leader("a")
     others = [host for host in stack.members["a"] if host is not old]
-    if stack.reads_a_cache():  # whether that loses commits depends on which of Patroni's threads wakes first
+    # A stale cache loses commits only if Patroni's threads wake in a certain order, so the freeze alone may not reveal it.
+    if stack.reads_a_cache():
         raise AssertionError("Patroni reads etcd through a cache: patronictl in patroni.yml has no effect")
     say("freezing %s, the leader of cluster a" % old.name)
     stack.wait(old.stop_between_cycles, "Patroni to be idle")  # a freeze within a cycle needs a watchdog

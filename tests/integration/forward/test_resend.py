@@ -64,7 +64,8 @@ class Period(Resend):
             age(self.db, MINUTE)
         self.resend(self.db.one("SELECT idempotency_key FROM outbox WHERE source_event_id = 'old'"), "--yes")
         self.assertEqual(self.db.count("hookonce_queue", "blocked AND available_at > now() + interval '10 minutes'"), 1)
-        self.assertIn("old", self.sent())  # and fails, so that the outage ends while the backlog is still blocked
+        # "old" fails once more, so that "new" ends the outage while "postponed" is still blocked.
+        self.assertIn("old", self.sent())
         self.app.answer = lambda request: 200
         self.arrive("new", n=3)
         self.assertEqual([name for name in self.sent() if name not in ("other", "new")], ["old", "postponed"])

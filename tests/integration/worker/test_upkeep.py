@@ -92,7 +92,7 @@ class Drains(Logged):
         conf = pathlib.Path(self.conf)
         conf.write_text(conf.read_text().replace(self.db.url, env["DATABASE_URL"]))
         self.send("evt_2")
-        # The sweep needs the privilege too, but it is skipped after a repair that has timed out, as this one would.
+        # The sweep needs DELETE too, so it would hide a missing check. This lock would time out the repair, which skips that part.
         dispatch_case.put(self.db, "1", "A")
         self.db.sql("UPDATE outbox SET routing = 1 WHERE sink IS NULL")
         with servers.Lock(self.db, "SELECT FROM outbox WHERE sink IS NULL FOR UPDATE"):
