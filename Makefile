@@ -63,7 +63,7 @@ SAMPLES = $(sort $(wildcard src/command/send/samples/*.txt))
 MIGRATIONS = $(sort $(wildcard db/0*.sql))
 
 # Debian's packages, by what uses them. git and libinih-dev build earlier releases for the upgrade tests.
-BUILD_PACKAGES = gcc libc6-dev pkg-config libfcgi-dev libpq-dev libssl-dev libjson-c-dev libcurl4-openssl-dev zip
+BUILD_PACKAGES = gcc libc6-dev pkg-config libfcgi-dev libpq-dev libssl-dev libjson-c-dev libcurl4-openssl-dev
 PACKAGES = $(BUILD_PACKAGES) postgresql lighttpd sqlite3
 # What the suites of make debian need; the other quick tests add TEST_PACKAGES.
 CORE_TEST_PACKAGES = libcriterion-dev python3 python3-pytest python3-pytest-xdist curl faketime strace procps openssl php-cli
@@ -451,8 +451,12 @@ REAL_NAMES = sed -f httpd-conf/packaging/guide-links.sed \
 $(B)/hookonce.bash: $(B)/hookonce
 	$< completion >$@
 
+# What sudo make had to build goes to the owner of the checkout, who could otherwise neither rebuild nor remove it.
+RESTORE_OWNER = $(if $(filter $(CURDIR)/%,$(abspath $(B))),chown -fhR --from=0 --reference=. $(B) || true)
+
 # Each file is replaced in one step: web servers start the programs meanwhile.
 install: all sdk $(B)/hookonce.bash ## install under $(DESTDIR)$(PREFIX)
+	@$(RESTORE_OWNER)
 	@set -e; for place in $(PLACES); do \
 		mode=$${place%%:*}; to=$(DESTDIR)$${place##*:}; from=$${place#*:}; from=$${from%:*}; \
 		case $$from in $(B)/*) install -D -m $$mode $$from $$to.new ;; \
@@ -461,6 +465,7 @@ install: all sdk $(B)/hookonce.bash ## install under $(DESTDIR)$(PREFIX)
 	@echo "installed below $(DESTDIR)$(PREFIX); next: sudo hookonce setup"
 
 uninstall: sdk ## remove the installed files (use the same PREFIX)
+	@$(RESTORE_OWNER)
 	@for place in $(PLACES); do rm -f $(DESTDIR)$${place##*:}; done
 	@find $(DESTDIR)$(DOCDIR)/guides/examples -type d -empty -delete 2>/dev/null || true
 	@for folder in $(DOCDIR)/db/examples $(DOCDIR)/db $(FCGIDIR)/cluster $(DOCDIR)/httpd-conf/cluster $(DOCDIR)/httpd-conf $(DOCDIR)/guides $(DOCDIR) $(FCGIDIR) \

@@ -10,7 +10,7 @@ out=$(cd "$1" && pwd)
 cd "$(dirname "$0")"
 # shellcheck disable=SC2034
 version=$(cat VERSION) licence=$(cd ../.. && pwd)/LICENSE
-work=$(mktemp -d)
+sdk_root=$PWD work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 # stage DIRECTORY FILE...: copies files, with their relative paths, into a directory of the next archive.
@@ -34,7 +34,7 @@ tar_of() (
 
 # zip_of PATH...: the same for a zip archive.
 zip_of() (
-    cd "$work" && staged "$@" | TZ=UTC zip -qX "$work.zip" -@ && cat "$work.zip" && rm "$work.zip"
+    cd "$work" && staged "$@" | "$sdk_root/zip.sh"
 )
 
 # build FILE COMMAND...: writes the command's output to packages/NAME or examples/PATH, replacing the file in one step.

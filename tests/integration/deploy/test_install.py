@@ -1,10 +1,12 @@
 """make install and make uninstall, as packagers and administrators use them."""
 import os
+import pathlib
 import re
 import stat
 import subprocess
 import tempfile
 import unittest
+import zipfile
 
 import guides
 import hook
@@ -76,6 +78,32 @@ class Install(unittest.TestCase):
             after = tree(root)
             self.assertEqual(sorted(after), sorted(before))
             self.assertTrue(after == before)
+
+    @hook.slow
+    @unittest.skipIf(os.getuid() != 0, "it installs as root from another user's checkout")
+    def test_root_without_zip(self):
+        """Every package is installed, and the checkout still belongs to its owner."""
+        with tempfile.TemporaryDirectory() as top:
+            build, checkout = os.path.relpath(hook.BUILD, hook.ROOT), pathlib.Path(top, "checkout")
+            hook.copy_tree(checkout, build, "Makefile", "README.md", "LICENSE", "src", "include", "db", "httpd-conf")
+            subprocess.run(["chown", "-R", "nobody", checkout], check=True)
+            os.symlink("/bin/false", top + "/zip")
+            for target, packages in (("install", 5), ("uninstall", 0)):
+                subprocess.run(["rm", "-rf", "sdk", "hookonce.bash"], cwd=checkout / build, check=True)
+                subprocess.run(["make", "-s", "-C", checkout, "B=" + build, target, "PREFIX=%s/usr" % top], check=True,
+                               env={**os.environ, "MAKEFLAGS": "", "PATH": top + ":" + os.environ["PATH"]})
+                self.assertEqual(len(list(pathlib.Path(top).glob("usr/share/hookonce/sdk/*"))), packages)
+                self.assertEqual([path for path in checkout.rglob("*") if path.lstat().st_uid == 0], [])
+
+    def test_zip_writer(self):
+        files = {"empty": b"", "over 64 KiB": os.urandom(70000), "%s\\n": b"text\n" * 100}
+        with tempfile.TemporaryDirectory() as directory, tempfile.TemporaryFile() as out:
+            for name, content in files.items():
+                pathlib.Path(directory, name).write_bytes(content)
+            subprocess.run([hook.ROOT + "/src/sdk/zip.sh"], cwd=directory, input="\n".join(files) + "\n", text=True, stdout=out, check=True)
+            archive = zipfile.ZipFile(out)
+            self.assertEqual({name: archive.read(name) for name in archive.namelist()}, files)
+            self.assertEqual({(f.date_time, f.external_attr >> 16) for f in archive.infolist()}, {((2026, 1, 1, 0, 0, 0), 0o100644)})
 
     def test_disk_is_full(self):
         """An install that fails leaves the program that serves deliveries: each is replaced in one step."""
