@@ -112,6 +112,9 @@ $(call OBJ,$(EMBEDDED)): $(B)/%.o: src/% src/common/embed.awk Makefile
 	awk -f src/common/embed.awk $< > $(@:.o=.c)
 	$(CC) $(ALL_CFLAGS) -c -o $@ $(@:.o=.c)
 
+# A library that is too old stops the build before it causes other errors.
+$(call OBJ,$(MAINS) $(filter-out common/minimum_versions,$(MODULES)) migrations presets samples): | $(B)/common/minimum_versions.o
+
 # A user's handler may include a header by its bare name.
 $(B)/inbox/handler_%.o: ALL_CPPFLAGS += $(PARTS:%=-iquote include/%)
 

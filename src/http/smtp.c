@@ -88,7 +88,7 @@ static CURLcode submit(const struct web *web, const struct smtp_mail *mail, char
 
     if (recipients == NULL)
         return CURLE_OUT_OF_MEMORY;
-    set(web->curl, CURLOPT_PROTOCOLS_STR, "smtp,smtps");
+    set(web->curl, CURLOPT_PROTOCOLS, (long)(CURLPROTO_SMTP | CURLPROTO_SMTPS));
     set_tls(web, mail->url);
     set(web->curl, CURLOPT_MAIL_FROM, mail->from);
     set(web->curl, CURLOPT_MAIL_RCPT, recipients);

@@ -223,7 +223,7 @@ static void set_options(const struct web *web, const struct web_call *call,
     CURL *curl = web->curl;
 
     set(curl, CURLOPT_URL, call->url);
-    set(curl, CURLOPT_PROTOCOLS_STR, "http,https");
+    set(curl, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
     if (state->loopback) /* a proxy would see the request, and take the address for its own */
         set(curl, CURLOPT_PROXY, "");
     if (web->connect_to.data != NULL) {

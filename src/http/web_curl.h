@@ -5,7 +5,8 @@
 #include "http/web.h"
 #include <stdint.h>
 
-#define CURL_DISABLE_TYPECHECK /* curl's macros would replace the members below */
+#define CURL_DISABLE_TYPECHECK   /* curl's macros would replace the members below */
+#define CURL_DISABLE_DEPRECATION /* the successor of CURLOPT_PROTOCOLS needs libcurl 7.85 */
 #include <curl/curl.h>
 
 #define CURL_FUNCTIONS(X)                                                                          \

@@ -106,8 +106,8 @@ static enum status recover_accounts(struct reconcile *r, struct json_object *acc
     enum status status = ST_OK;
     int failures = 0;
 
-    for (struct lh_entry *e = lh_table_head(json_object_get_object(accounts));
-         e != NULL && status == ST_OK && !stop_requested(); e = lh_entry_next(e)) {
+    for (struct lh_entry *e = json_object_get_object(accounts)->head;
+         e != NULL && status == ST_OK && !stop_requested(); e = e->next) {
         r->account = lh_entry_k(e);
         status = recover(r);
         failures = status == ST_REFUSED ? failures + 1 : 0;

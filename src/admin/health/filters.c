@@ -34,9 +34,9 @@ struct forward {
     bool has_matched;
 };
 
-/* Returns the condition at the place of the sink's n-th "when". patterns and key hold its texts. */
-static struct filter condition_at(const struct forward *fw, int n,
-                                  const char *patterns[CONF_PATTERNS_MAX], char key[CONF_ERROR_MAX])
+/* Returns the condition at the place of the sink's n-th "when". patterns and key hold its texts,
+ * and have room for CONF_PATTERNS_MAX and CONF_ERROR_MAX elements. */
+static struct filter condition_at(const struct forward *fw, int n, const char **patterns, char *key)
 {
     const struct conf_conditions *when = &fw->sink->when;
     struct filter f = {.key = key, .patterns.of = patterns, .finding = fw->types.finding};

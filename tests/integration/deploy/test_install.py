@@ -123,6 +123,21 @@ class Install(unittest.TestCase):
                                            env={"PATH": os.environ["PATH"], "CC": "other-cc"})
         self.assertRegex(plan, "(?m)^other-cc .* -c ")
 
+    def test_old_libraries_stop_the_build(self):
+        headers = {"curl/curlver.h": "LIBCURL_VERSION_NUM 0x074c01", "json-c/json_c_version.h": "JSON_C_VERSION_NUM 0x0e00",
+                   "libpq-fe.h": "LIBPQ_FE_H", "openssl/opensslv.h": "OPENSSL_VERSION_NUMBER 0x1010117fL"}
+        with tempfile.TemporaryDirectory() as directory:
+            for name, macro in headers.items():
+                path = pathlib.Path(directory, name)
+                path.parent.mkdir(exist_ok=True)
+                path.write_text("#define %s\n" % macro)
+            run = subprocess.run(["make", "-s", "-j2", "-C", hook.ROOT, "B=" + directory, "CPPFLAGS=-I" + directory],
+                                 capture_output=True, text=True, env={"PATH": os.environ["PATH"]})
+        self.assertEqual(run.returncode, 2)
+        self.assertEqual(re.findall("error: (.*)", run.stderr),
+                         ['#error "%s or later is required. The archive includes it: see src/doc/shared-hosting.md"' % library
+                          for library in ("libcurl 7.77", "json-c 0.15", "libpq 14", "OpenSSL 3.0")])
+
     def test_flags(self):
         """CPPFLAGS, CFLAGS and LDFLAGS of the caller stand beside ours, by the environment as dpkg gives them and on the command line."""
         for env, args in (({"CPPFLAGS": "-DA1", "CFLAGS": "-g0", "LDFLAGS": "-Wl,-O1"}, ()), ({}, ("CPPFLAGS=-DA1", "CFLAGS=-g0", "LDFLAGS=-Wl,-O1"))):
