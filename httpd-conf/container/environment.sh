@@ -39,16 +39,8 @@ read_variable_files() {
     done
 }
 
-# libpq trusts no CA by default. Only verify-full gets the system's: with a CA file, sslmode=require
-# would begin to verify too, and verify-ca would accept anybody's certificate.
-trust_system_cas() {
-    [[ ${DATABASE_URL:-} == *sslmode=verify-full* || (${PGSSLMODE:-} == verify-full && ${DATABASE_URL:-} != *sslmode=*) ]] || return 0
-    [ -e ~/.postgresql/root.crt ] || export PGSSLROOTCERT=${PGSSLROOTCERT:-/etc/ssl/certs/ca-certificates.crt}
-}
-
 read_variables() {
     read_variable_files
-    trust_system_cas
 }
 
 has_own_configuration() {

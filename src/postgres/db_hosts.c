@@ -27,15 +27,6 @@ static void list_element(const char *list, int n, char *out, size_t room)
     snprintf(out, room, "%.*s", (int)strcspn(list, ","), list);
 }
 
-static const char *option(const PQconninfoOption *options, const char *keyword)
-{
-    for (; options != NULL && options->keyword != NULL; options++) {
-        if (strcmp(options->keyword, keyword) == 0)
-            return options->val;
-    }
-    return NULL;
-}
-
 /* A password with an unescaped @ ends up in the host, which error messages print. Returns false if
  * a host contains an @; a socket's path may. */
 static bool are_hosts(const char *list)
@@ -59,8 +50,8 @@ static bool is_name(const char *conninfo)
 /* Lists the hosts when there are several. A single host is left to the connection string. */
 static void list_hosts(const PQconninfoOption *options, struct db_hosts *hosts)
 {
-    const char *host = option(options, "host"), *addr = option(options, "hostaddr");
-    const char *port = option(options, "port");
+    const char *host = pq_option(options, "host"), *addr = pq_option(options, "hostaddr");
+    const char *port = pq_option(options, "port");
     int count = list_count(host) > list_count(addr) ? list_count(host) : list_count(addr);
 
     memset(hosts, 0, sizeof(*hosts));
@@ -77,8 +68,8 @@ static void list_hosts(const PQconninfoOption *options, struct db_hosts *hosts)
 bool db_hosts_parse(const struct pq *pq, const char *conninfo, struct db_hosts *hosts)
 {
     PQconninfoOption *options = pq->PQconninfoParse(conninfo, NULL);
-    const char *port = option(options, "port");
-    bool good = (options != NULL || is_name(conninfo)) && are_hosts(option(options, "host")) &&
+    const char *port = pq_option(options, "port");
+    bool good = (options != NULL || is_name(conninfo)) && are_hosts(pq_option(options, "host")) &&
                 (port == NULL || port[strspn(port, "0123456789,")] == '\0');
 
     list_hosts(options, hosts);
@@ -147,7 +138,7 @@ void db_hosts_given(const struct pq *pq, PGconn *conn, struct db_hosts *hosts, c
     PQconninfoOption *options = pq->PQconninfo(conn);
 
     list_hosts(options, hosts);
-    db_path_find(option(options, "options"), path, room);
+    db_path_find(pq_option(options, "options"), path, room);
     if (options != NULL)
         pq->PQconninfoFree(options);
 }

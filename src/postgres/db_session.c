@@ -4,6 +4,7 @@
 #include "common/random.h"
 #include "db_prepared.h"
 #include "db_string.h"
+#include "db_trust.h"
 #include "postgres/fault.h"
 #include "sqlstate.h"
 
@@ -374,21 +375,38 @@ static enum status check_version(struct db *db)
     return ST_DB_OLD;
 }
 
-/* Begins a connection. *given: the hosts that libpq will use. */
-static void begin_connection(struct db *db, const struct db_string *string,
-                             const struct db_host *host, struct db_hosts *given)
+static PGconn *start_libpq(const struct db *db, const char *conninfo, const struct db_host *host,
+                           const struct db_trust *trust)
 {
     /* Keywords after dbname override the connection string unless they are empty; keywords before
      * dbname do not. A host's name may have several addresses: tcp_user_timeout keeps a silent
      * address from using up the time of the next. */
-    const char *const keys[] = {
-        "tcp_user_timeout",          "dbname", "host", "hostaddr", "port", "client_encoding",
-        "fallback_application_name", NULL};
-    const char *const values[] = {
-        ADDRESS_MS, string->conninfo.data, host->host, host->hostaddr, host->port, "UTF8", db->name,
-        NULL};
+    const char *const keys[] = {"tcp_user_timeout",
+                                "dbname",
+                                "host",
+                                "hostaddr",
+                                "port",
+                                "client_encoding",
+                                "fallback_application_name",
+                                "sslmode",
+                                "sslrootcert",
+                                NULL};
+    const char *const values[] = {ADDRESS_MS,         conninfo, host->host, host->hostaddr,
+                                  host->port,         "UTF8",   db->name,   trust->sslmode,
+                                  trust->sslrootcert, NULL};
 
-    db->conn = db->pq->PQconnectStartParams(keys, values, 1);
+    return db->pq->PQconnectStartParams(keys, values, 1);
+}
+
+/* Begins a connection. *given: the hosts that libpq will use. */
+static void begin_connection(struct db *db, const struct db_string *string,
+                             const struct db_host *host, struct db_hosts *given)
+{
+    const char *conninfo = string->conninfo.data;
+    struct db_trust trust;
+
+    db->conn =
+        db_trust_choose(db->pq, conninfo, &trust) ? start_libpq(db, conninfo, host, &trust) : NULL;
     if (db->conn == NULL)
         return;
     db->pq->PQsetErrorVerbosity(db->conn, PQERRORS_VERBOSE); /* adds the SQLSTATE to messages */

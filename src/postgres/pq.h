@@ -57,4 +57,7 @@ struct pq {
  * loaded. */
 const struct pq *pq_load(const char **why) MUST_CHECK;
 
+/* Returns a keyword's value, or NULL if it has none. options may be NULL. */
+const char *pq_option(const PQconninfoOption *options, const char *keyword);
+
 #endif

@@ -221,6 +221,36 @@ class Logins(unittest.TestCase):
                     self.assertEqual(count, 1, a)
                     self.assertIn(state, a.log)
 
+    def test_system_cas(self):
+        """They are trusted only with the host name checked, and never in place of the user's own file."""
+        ours, others = self.dir + "/data/server.crt", self.dir + "/home/.postgresql/root.crt"
+        os.makedirs(os.path.dirname(others))
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=other", "-keyout", "/dev/null", "-out", others],
+                       check=True, capture_output=True)
+        with open(self.dir + "/services", "w") as f:
+            f.write("[full]\nsslmode=verify-full\n[own]\nsslrootcert=%s\n" % others)
+        connected, untrusted = '"absent" does not exist', "certificate verify failed"
+        for options, env, says in (
+                ("sslmode=verify-full", {}, connected),
+                ("", {"PGSSLMODE": "verify-full"}, connected),
+                ("service=full", {}, connected),
+                ("sslrootcert=system", {}, connected),
+                ("sslmode=verify-full", {"PGSSLROOTCERT": "system", "HOME": self.dir + "/home"}, connected),
+                ("sslmode=require", {"SSL_CERT_FILE": others}, connected),
+                ("sslmode=verify-full", {"SSL_CERT_FILE": others}, untrusted),
+                ("sslrootcert=system", {"SSL_CERT_FILE": others}, untrusted),
+                ("sslmode=verify-full sslrootcert=" + others, {}, untrusted),
+                ("sslmode=verify-full service=own", {}, untrusted),
+                ("sslmode=verify-full", {"PGSSLROOTCERT": others}, untrusted),
+                ("sslmode=verify-full", {"HOME": self.dir + "/home"}, untrusted),
+                ("sslmode=verify-ca", {}, "root certificate file"),
+                ("sslmode=require sslrootcert=system host=other", {}, "does not match host name")):
+            with self.subTest(options, **env):
+                url = "host=localhost hostaddr=127.0.0.1 port=%d user=web password=right dbname=absent %s" % (self.port, options)
+                env = {"SSL_CERT_FILE": ours, "HOME": self.dir, "PGSERVICEFILE": self.dir + "/services", **env}
+                run = subprocess.run([hook.OPERATOR, "migrate", "--database", url], env=hook.environment(**env), capture_output=True, text=True)
+                self.assertIn(says, run.stderr)
+
 
 class Migrate(hook.Case):
     def migrate(self, *more, url=None):

@@ -187,11 +187,8 @@ class Container(unittest.TestCase):
         self.assertIn("set HOOKONCE_SPOOL=on", instance.log)
         self.assertEqual(list(instance.mounts["/var/lib/hookonce"].iterdir()), [])
 
-    def test_only_verify_full_trusts_the_system(self):
-        script = '. /usr/local/lib/hookonce/container/environment.sh; read_variables; grep BEGIN "${PGSSLROOTCERT:-/dev/null}" | wc -l'
-        for mode, trusts in ("verify-full", True), ("require", False):
-            run = self.instance(DATABASE_URL="postgresql://database/hookonce?sslmode=" + mode).exec("bash", "-c", script)
-            self.assertEqual(int(run.stdout) > 0, trusts, mode)
+    def test_has_the_cas_for_verify_full(self):
+        self.assertIn("BEGIN CERTIFICATE", self.instance().exec("head", "-n1", "/etc/ssl/certs/ca-certificates.crt").stdout)
 
     def test_stop_finishes_a_request_that_is_still_arriving(self):
         instance = self.start_and_migrate(self.instance())
