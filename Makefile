@@ -236,22 +236,28 @@ hosting: all ## build for a host that has libcrypto and libpq, in build/hosting
 	$(CC) $(ALL_LDFLAGS) -o $(B)/hosting/hookonce $(B)/main/cli.o $(B)/hookonce.a $(HOSTING_LIBS)
 	$(CC) $(ALL_LDFLAGS) -o $(B)/hosting/hookonce-page.cgi $(B)/main/dashboard.o $(B)/hookonce.a -l:libfcgi.a $(HOSTING_LIBS)
 
-# Links against an older C library, and all others statically; httpd-conf/packaging/tarball/root.sh builds the sysroot.
-# httpd-conf/packaging/tarball/pack.sh says which programs and files the archive has, and where they go.
+# The archives' programs link against an older C library, and all others statically. In $(TARBALL), root.sh builds
+# the sysroot, the C files adapt its libraries to the hosts, and pack.sh says which files go where.
+# ARCHS=x86_64 builds only that architecture.
+ARCHS = x86_64 aarch64
+TARBALL = httpd-conf/packaging/tarball
 DIST = $(abspath $(B)-dist)
-DIST_LIB = $(DIST)/inside/root/usr/lib/x86_64-linux-gnu
-DIST_CC = gcc --sysroot=$(DIST)/inside/root -B$(DIST_LIB) -L$(DIST_LIB) -L$(DIST)/inside/root/lib/x86_64-linux-gnu
-# What library_load looks for in the program itself.
-LOADED = $(shell sed -n 's/^ *X(\(PQ[a-zA-Z]*\|curl_[a-z_]*\)).*/-Wl,-u,\1,--export-dynamic-symbol=\1/p' src/postgres/pq.h src/http/web_curl.h)
+CROSS_COMPILERS = $(subst _,-,$(patsubst %,gcc-%-linux-gnu,$(filter-out $(shell uname -m),$(ARCHS))))
 
-dist: ## build a self-contained archive for any x86-64 Linux since 2018
-	@tests/packages.sh $(BUILD_PACKAGES) make dpkg-dev debian-archive-keyring mandoc libdeflate-tools
-	@httpd-conf/packaging/tarball/root.sh $(DIST)/inside
-	@+$(SUBMAKE) B=$(DIST) CC="$(DIST_CC)" PQ_CFLAGS="-I$(DIST)/inside/root/usr/include/postgresql" \
-		JSON_CFLAGS= CPPFLAGS="-include $(DIST)/inside/bundled.h" LDFLAGS="-s -Wl,--no-eh-frame-hdr $(LOADED)" \
-		LIBS="-ljson-c -lcurl -lpq -lpgcommon -lpgport -lpqmore -lssl -lcrypto -ldl -lpthread" all
-	@src/sdk/pack.sh $(DIST)/sdk
-	@httpd-conf/packaging/tarball/pack.sh $(DIST)
+dist: sdk ## build self-contained archives for x86-64 and arm64 Linux with glibc 2.17 or later
+	@tests/packages.sh $(BUILD_PACKAGES) $(CROSS_COMPILERS) make dpkg-dev debian-archive-keyring mandoc libdeflate-tools
+	@+set -e; for arch in $(ARCHS); do dir=$(DIST)/$$arch; \
+		$(TARBALL)/root.sh $$dir/inside $$arch; \
+		$(SUBMAKE) B=$$dir CC=$$dir/inside/cc OPT=-O2 PQ_CFLAGS= JSON_CFLAGS= CPPFLAGS="-include $$dir/inside/bundled.h" \
+			SHIMS="glibc libpq openssl" LDFLAGS="-s -Wl,--no-eh-frame-hdr,--gc-sections" \
+			LIBS="-ljson-c -lcurl -lpq -lpgcommon -lpgport -lssl -lcrypto -ldl -lpthread" all; \
+		$(TARBALL)/pack.sh $$dir $(B)/sdk; done
+
+$(B)/hookonce.fcgi $(B)/hookonce $(B)/hookonce-page.cgi: $(SHIMS:%=$(B)/shims/%.o)
+
+$(B)/shims/%.o: $(TARBALL)/%.c Makefile
+	@mkdir -p $(@D)
+	$(CC) $(ALL_CPPFLAGS) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
 
 faults: $(B)-faults/hookonce.fcgi $(B)-faults/hookonce ## build with fault injection points, in build-faults
 
@@ -397,7 +403,7 @@ check-words:
 	@python3 tests/tools/words.py
 
 check-format:
-	clang-format --dry-run --Werror $(SOURCES) $(HEADERS) tests/*/*.[ch] tests/unit/*/*.c
+	clang-format --dry-run --Werror $(SOURCES) $(HEADERS) $(TARBALL)/*.c tests/*/*.[ch] tests/unit/*/*.c
 
 check-man:
 	mandoc -T lint -W warning $(MAN)
@@ -413,7 +419,7 @@ check-layers: $(B)/hookonce.a
 # clang-tidy also reports the warnings that make CC=clang would. Its analyzer is a sixth faster with huge pages.
 check-tidy: $(B)/migrations.c
 	cppcheck -q --std=c11 --error-exitcode=1 --inline-suppr --enable=warning,performance,portability \
-		-Iinclude $(ALL_CPPFLAGS) src
+		-Iinclude $(ALL_CPPFLAGS) src $(TARBALL)
 	@ls -S $(SOURCES) | GLIBC_TUNABLES=glibc.malloc.hugetlb=1 xargs -P $$(nproc) -n 4 sh -c 'clang-tidy --quiet --warnings-as-errors="*" "$$@" -- \
 		$(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) -std=c11 $(WARN) $(CLANG_WARN) 2>/dev/null' clang-tidy
 

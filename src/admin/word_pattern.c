@@ -83,6 +83,8 @@ static void add_word(struct buf *out, const char *word, bool encoded_at)
 {
     locale_t unicode = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
 
+    if (unicode == NULL) /* as on CentOS 7 */
+        unicode = newlocale(LC_CTYPE_MASK, "en_US.UTF-8", NULL);
     while (*word != '\0') {
         unsigned code = next_code(&word), other = code;
 

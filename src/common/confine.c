@@ -79,7 +79,7 @@ static void filter_calls(void)
     /* without the flag, older kernels also switch off the processor's speculation */
     if (syscall(__NR_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_SPEC_ALLOW, &program) !=
         0)
-        (void)!syscall(__NR_seccomp, SECCOMP_SET_MODE_FILTER, 0, &program);
+        prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program); /* Linux 3.10 has no seccomp(2) */
 }
 #else
 static void filter_calls(void)

@@ -3,14 +3,6 @@
 #include <dlfcn.h>
 #include <string.h>
 
-static void *open_library(const char *file, const char *function)
-{
-    void *self = dlopen(NULL, RTLD_LAZY);
-    bool linked = self != NULL && dlsym(self, function) != NULL;
-
-    return linked ? self : dlopen(file, RTLD_LAZY | RTLD_LOCAL);
-}
-
 bool library_load(struct library *library, const char *file,
                   const struct library_function *functions, size_t count, void *into)
 {
@@ -18,7 +10,7 @@ bool library_load(struct library *library, const char *file,
 
     if (library->handle != NULL)
         return true;
-    handle = open_library(file, functions[0].name);
+    handle = dlopen(file, RTLD_LAZY | RTLD_LOCAL);
     if (handle == NULL) {
         library->why = dlerror();
         return false;

@@ -13,9 +13,24 @@
 #include <string.h>
 #include <strings.h>
 
-static const struct library_function functions[] = {
+/* Fills in libcurl's functions. Returns NULL, or why it cannot be loaded. */
+static const char *load_curl(struct curl *lib)
+{
+#ifdef HOOKONCE_BUNDLED
+#define CURL_ADDRESS(name) name,
+    static const struct curl loaded = {CURL_FUNCTIONS(CURL_ADDRESS)};
+#else
 #define CURL_ROW(name) {#name, offsetof(struct curl, name)},
-    CURL_FUNCTIONS(CURL_ROW)};
+    static const struct library_function functions[] = {CURL_FUNCTIONS(CURL_ROW)};
+    static struct library library;
+    static struct curl loaded;
+
+    if (!library_load(&library, "libcurl.so.4", functions, ARRAY_LEN(functions), &loaded))
+        return library.why;
+#endif
+    *lib = loaded;
+    return NULL;
+}
 
 struct web *web_new(void)
 {
@@ -42,14 +57,12 @@ void web_free(struct web *web)
 
 static bool start_curl(struct web *web, char *error)
 {
-    static struct library library;
-    static struct curl loaded;
+    const char *why = load_curl(&web->lib);
 
-    if (!library_load(&library, "libcurl.so.4", functions, ARRAY_LEN(functions), &loaded)) {
-        snprintf(error, WEB_ERROR_MAX, "libcurl cannot be loaded: %s", library.why);
+    if (why != NULL) {
+        snprintf(error, WEB_ERROR_MAX, "libcurl cannot be loaded: %s", why);
         return false;
     }
-    web->lib = loaded;
     if (web->curl == NULL)
         web->curl = web->lib.curl_easy_init();
     else

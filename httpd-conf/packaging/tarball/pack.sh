@@ -1,12 +1,12 @@
 #!/bin/sh
 # Archives the programs in DIR and their supporting files, laid out as a shared host's home directory.
-#   pack.sh DIR
-# DIR/hookonce-VERSION-linux-x86_64.tar.gz is for a new user; hookonce-update-VERSION-... leaves the
+#   pack.sh DIR SDK     DIR is named after the architecture; SDK is the directory of make sdk
+# Beside DIR, hookonce-VERSION-linux-ARCH.tar.gz is for a new user; hookonce-update-VERSION-... leaves the
 # configuration and the log as they are. Both also get a name without the version, for scripts.
 set -eu
 cd "$(dirname "$0")/../../.."
-dir=$1 home=$1/home
-version=$("$dir/hookonce" --version | sed -n '1s/^hookonce //p')
+dir=$1 home=$1/home out=${1%/*} arch=${1##*/} sdk=$2
+version=$(sed -n 's/^#define HOOKONCE_VERSION "\(.*\)"$/\1/p' include/common/version.h)
 
 put() { # MODE FILE PLACE
     install -D -m "$1" "$2" "$home/$3"
@@ -15,22 +15,23 @@ put() { # MODE FILE PLACE
 # Removes the unwind tables, a tenth of each program. Only C++ exceptions, cancelled threads and
 # debuggers read them.
 put_program() { # FILE PLACE
-    objcopy --remove-section .eh_frame "$dir/$1" "$dir/program"
+    httpd-conf/packaging/tarball/check.sh "$dir/$1"
+    "$arch-linux-gnu-objcopy" --remove-section .eh_frame "$dir/$1" "$dir/program"
     put 755 "$dir/program" "$2/$1"
 }
 
 # Omits directory entries, so that unpacking preserves existing modes, except cgi-bin: suEXEC checks its
 # mode. libdeflate compresses better than gzip, which keeps the archive under the usual upload limit, 8 MiB.
 pack() { # NAME [TAR OPTION...]
-    name=$1 archive=$1-$version-linux-x86_64.tar.gz
+    name=$1 archive=$1-$version-linux-$arch.tar.gz
     shift
     (cd "$home" && find public_html/cgi-bin -type d && find . -type f -printf '%P\n' | sort) |
-        tar -C "$home" --no-recursion --owner=0 --group=0 --numeric-owner "$@" -T - -I "libdeflate-gzip -12" -cf "$dir/$archive"
-    ln -f "$dir/$archive" "$dir/$name-linux-x86_64.tar.gz"
-    echo "$dir/$archive"
+        tar -C "$home" --no-recursion --owner=0 --group=0 --numeric-owner "$@" -T - -I "libdeflate-gzip -12" -cf "$out/$archive"
+    ln -f "$out/$archive" "$out/$name-linux-$arch.tar.gz"
+    echo "$out/$archive"
 }
 
-rm -rf "$home" "$dir"/hookonce-*.tar.gz
+rm -rf "$home" "$out"/hookonce-*-"$arch".tar.gz
 put_program hookonce.fcgi public_html/cgi-bin
 put_program hookonce-page.cgi public_html/cgi-bin/hookonce
 put_program hookonce bin
@@ -50,10 +51,10 @@ done
 for file in src/doc/*.md $(find src/doc/examples -type f ! -name '*.pyc'); do
     sed -f httpd-conf/packaging/guide-links.sed "$file" | put 644 /dev/stdin "hookonce/guides/${file#src/doc/}"
 done
-for file in $(cd "$dir/sdk" && find examples -type f); do
-    put 644 "$dir/sdk/$file" "hookonce/guides/$file"
+for file in $(cd "$sdk" && find examples -type f); do
+    put 644 "$sdk/$file" "hookonce/guides/$file"
 done
-for file in "$dir"/sdk/packages/*; do
+for file in "$sdk"/packages/*; do
     put 644 "$file" "hookonce/sdk/${file##*/}"
 done
 put 644 src/doc/dashboard.png hookonce/guides/dashboard.png
@@ -64,4 +65,4 @@ done
 chmod 755 "$home/hookonce/db/examples/mail.py" "$home/public_html/cgi-bin" "$home/public_html/cgi-bin/hookonce"
 pack hookonce
 pack hookonce-update --exclude=.hookonce.conf --exclude=hookonce.log
-"$dir/hookonce" --version
+cat "$dir/inside/licences/versions"

@@ -1,7 +1,8 @@
 #!/bin/sh
-# Builds the sysroot for make dist: Debian 11's C library, so that the programs run on any Linux since
-# 2018, and Debian 12's other libraries as static archives.
-#   root.sh DIR        leaves it in DIR/root, and the libraries' licences and versions in DIR/licences
+# Builds the sysroot for make dist: Debian 11's C library, the last one whose programs can start on
+# glibc 2.17, and Debian 12's other libraries as static archives.
+#   root.sh DIR ARCH   leaves it in DIR/root, a compiler for it in DIR/cc, and the libraries' licences
+#                      and versions in DIR/licences. ARCH is x86_64 or aarch64.
 # Uses Debian's packages on any Debian release, and fails rather than omit a security update. An
 # existing DIR is kept only if its packages are still the newest. Does not need root.
 #   MIRROR            a Debian mirror (default: the one in apt's sources)
@@ -13,24 +14,31 @@ libraries=bookworm
 binaries="libssl-dev libjson-c-dev libfcgi-dev libpq-dev postgresql-server-dev-15"
 here=$(cd "$(dirname "$0")" && pwd)
 
+fail() {
+    echo "make dist: $*" >&2
+    exit 1
+}
+
+case $2 in
+x86_64) architecture=amd64 ;;
+aarch64) architecture=arm64 ;;
+*) fail "ARCHS can name x86_64 and aarch64, but not $2" ;;
+esac
+triplet=$2-linux-gnu
+
 rm -rf "$1/apt"
 mkdir -p "$1/apt/lists"
 cd "$1"
 top=$PWD
 root=$top/root
-lib=$root/usr/lib/x86_64-linux-gnu
-cc="gcc --sysroot=$root -B$lib -L$lib -L$root/lib/x86_64-linux-gnu"
-
-fail() {
-    echo "make dist: $*" >&2
-    exit 1
-}
+lib=$root/usr/lib/$triplet
 
 # Uses private package lists, and ignores what is installed: a newer version would hide the updates.
 apt() {
     apt-get -qq -o Dir::Etc::SourceList="$top/apt/sources.list" -o Dir::Etc::SourceParts=/dev/null \
         -o Dir::Etc::Preferences=/dev/null -o Dir::Etc::PreferencesParts="$top/apt/lists/partial" -o APT::Default-Release= \
         -o Dir::State::Lists="$top/apt/lists" -o Dir::State::status=/dev/null -o Dir::Cache="$top/apt" \
+        -o APT::Architecture=$architecture -o APT::Architectures=$architecture -o Acquire::Languages=none \
         -o APT::Sandbox::User="$(id -un)" "$@"
 }
 
@@ -52,7 +60,7 @@ LIST
 # Identifies the newest packages, and the way they are built.
 describe() {
     { apt --print-uris download $binaries && apt --print-uris source curl; } 2>/dev/null | cut -d ' ' -f 2-
-    cat "$here/root.sh" "$here/libpq.c" | sha256sum
+    sha256sum <"$here/root.sh"
 }
 
 newest() { # download|source PACKAGE
@@ -82,15 +90,21 @@ unpack() {
     done
 }
 
-complete_libpq() {
-    $cc -O2 -fPIC -c -o libpq.o "$here/libpq.c"
-    ar rcs "$lib/libpqmore.a" libpq.o
+# Debian's cross compilers search their own headers before those of a sysroot, hence -nostdinc.
+write_compiler() {
+    cat >cc <<SCRIPT
+#!/bin/sh
+exec $triplet-gcc --sysroot="$root" -nostdinc -isystem "$("$triplet-gcc" -print-file-name=include)" \\
+    -isystem "$root/usr/include/$triplet" -isystem "$root/usr/include" -isystem "$root/usr/include/postgresql" \\
+    -B"$lib" -L"$lib" -L"$root/lib/$triplet" -ffunction-sections -fdata-sections "\$@"
+SCRIPT
+    chmod +x cc
 }
 
 # HTTP and SMTP only, with TLS. hookonce looks for the host's certificates itself.
 configure_curl() {
-    ./configure CC="$cc" CFLAGS="-O2 -fPIC" LIBS="-ldl -lpthread" PKG_CONFIG=false \
-        --disable-shared --disable-dependency-tracking --with-openssl \
+    ./configure --host="$triplet" CC="$top/cc" CFLAGS="-O2 -fPIC" LIBS="-ldl -lpthread" PKG_CONFIG=false \
+        --disable-shared --disable-dependency-tracking --with-openssl --with-random=/dev/urandom \
         $(printf -- '--disable-%s ' alt-svc dict file ftp gopher hsts imap ldap ldaps manual mqtt ntlm pop3 rtsp smb telnet tftp tls-srp) \
         $(printf -- '--without-%s ' brotli ca-bundle ca-path libgsasl libidn2 libpsl librtmp nghttp2 zlib zstd)
 }
@@ -118,15 +132,15 @@ write_versions() {
 }
 
 update
+write_compiler
 wanted=$(describe)
 if [ "$wanted" != "$(cat whole 2>/dev/null)" ]; then
     rm -rf whole root packages src licences
     mkdir packages src licences
     (unpack)
-    complete_libpq
     (build_libcurl)
     write_versions >bundled.h
     cp /usr/share/common-licenses/Apache-2.0 licences # which libssl is under
     echo "$wanted" >whole
 fi
-rm -rf apt packages src libpq.o
+rm -rf apt packages src

@@ -39,7 +39,7 @@ class Configuration(unittest.TestCase):
 class Archive(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        subprocess.run(["make", "-s", "-j2", "-C", hook.ROOT, "B=" + os.path.relpath(hook.BUILD, hook.ROOT), "dist"], check=True,
+        subprocess.run(["make", "-s", "-j2", "-C", hook.ROOT, "B=" + os.path.relpath(hook.BUILD, hook.ROOT), "dist", "ARCHS=x86_64"], check=True,
                        stdout=subprocess.DEVNULL, env={**os.environ, "MAKEFLAGS": ""})
         cls.names = Names()
         cls.addClassCleanup(cls.names.stop)
@@ -78,17 +78,17 @@ class Archive(unittest.TestCase):
 
     def test_version(self):
         """The archive's name and program state the version, and the program the libraries that it runs."""
-        release, schema, *bundled = subprocess.check_output([DIST + "/home/bin/hookonce", "--version"], text=True).splitlines()
+        release, schema, *bundled = subprocess.check_output([DIST + "/x86_64/home/bin/hookonce", "--version"], text=True).splitlines()
         self.assertEqual([release, schema], subprocess.check_output([hook.OPERATOR, "--version"], text=True).splitlines())
         self.assertTrue(os.path.samefile(ARCHIVE, DIST + "/hookonce-%s-linux-x86_64.tar.gz" % release.split()[1]))
         versions = dict(line.split()[1:] for line in bundled)
         self.assertEqual(set(versions), {"OpenSSL", "libpq", "libcurl", "libfcgi", "json-c"})
-        with open(DIST + "/home/bin/hookonce", "rb") as f:
+        with open(DIST + "/x86_64/home/bin/hookonce", "rb") as f:
             self.assertRegex(f.read(), b"OpenSSL %s \\d+ \\w+ 20" % versions["OpenSSL"].split("-")[0].encode())
 
     def test_unavailable_updates_fail_the_build(self):
         with tempfile.TemporaryDirectory() as directory:
-            run = subprocess.run([hook.ROOT + "/httpd-conf/packaging/tarball/root.sh", directory], capture_output=True, text=True,
+            run = subprocess.run([hook.ROOT + "/httpd-conf/packaging/tarball/root.sh", directory, "x86_64"], capture_output=True, text=True,
                                  env={**os.environ, "SECURITY_MIRROR": "file:%s/missing" % directory})
         self.assertEqual(run.returncode, 1)
         self.assertIn("a package list is unavailable", run.stderr)
@@ -100,13 +100,22 @@ class Archive(unittest.TestCase):
             self.assertIn("hookonce.conf.5.html", os.listdir(home + "/hookonce/man"))
 
     def test_symbols(self):
-        """Each program takes the C library of 2018 (2.27), and nothing else."""
+        """Each program takes the C library of CentOS 7 (2.17), and nothing else."""
         for program in PROGRAMS:
-            elf = subprocess.run(["readelf", "-dW", "--dyn-syms", DIST + "/home/" + program], check=True, capture_output=True, text=True).stdout
+            elf = subprocess.run(["readelf", "-dW", "--dyn-syms", DIST + "/x86_64/home/" + program], check=True, capture_output=True, text=True).stdout
             self.assertEqual(set(re.findall(r"NEEDED.*\[(\w+)", elf)) - {"libc", "libdl", "libpthread", "ld"}, set())
             versions = {tuple(map(int, v.split("."))) for v in re.findall(r"@GLIBC_([\d.]+)", elf)}
             self.assertIn((2, 2, 5), versions)
-            self.assertLessEqual(max(versions), (2, 27))
+            self.assertLessEqual(max(versions), (2, 17))
+
+    def test_newer_symbol_or_shared_library_fails_the_build(self):
+        for call, needs in (("gettid()", "gettid@GLIBC_2.30"), ("cbrt(n)", "libm.so.6")):
+            with self.subTest(call), tempfile.TemporaryDirectory() as directory:
+                subprocess.run([DIST + "/x86_64/inside/cc", "-D_GNU_SOURCE", "-xc", "-", "-lm", "-o", directory + "/program"], check=True, text=True,
+                               input="#include <math.h>\n#include <unistd.h>\nint main(int n, char **v) { return %s; }" % call)
+                run = subprocess.run([hook.ROOT + "/httpd-conf/packaging/tarball/check.sh", directory + "/program"], capture_output=True, text=True)
+                self.assertEqual(run.returncode, 1)
+                self.assertIn(needs, run.stderr)
 
     def test_bare(self):
         """On Debian 11, where there is no library and no program: from the configuration to a payment."""
