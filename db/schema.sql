@@ -1321,7 +1321,7 @@ CREATE TABLE hookonce_attempts (
     at          timestamptz NOT NULL,
     -- Its number, which starts again at 1 after an operator's retry.
     attempt     integer     NOT NULL,
-    -- How long it took.
+    -- How long it took; 0 if it ended without a result.
     duration_ms integer     NOT NULL,
     -- The HTTP status code, or a command's exit status; null if there was none.
     status      integer,
@@ -2016,9 +2016,9 @@ CREATE TABLE webhook_responders (
 
 -- Heartbeats of workers and dispatchers, written every 15 seconds.
 CREATE TABLE webhook_workers (
-    -- receipts for a worker, messages for a dispatcher; outdated for the finding config_outdated.
+    -- receipts for a worker, messages for a dispatcher; outdated for the finding config_outdated; killed or "killed with drain" for attempts_killed, with a lost lease as the times.
     queue       text        NOT NULL,
-    -- Host and process id. The drains of a host share one row. For outdated: program, host and error.
+    -- Host and process id. The drains of a host share one row; responder and healthz stand for all responders' drains. For outdated: program, host and error.
     process     text        NOT NULL,
     -- False for --drain, --max-time and a responder's drain.
     daemon      boolean     NOT NULL,

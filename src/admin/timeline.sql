@@ -67,7 +67,7 @@
 ), attempts AS (
   SELECT a.*, CASE WHEN m.id IN (SELECT id FROM forwards) THEN 'forward' ELSE 'message ' || m.event_type END
               || ' to ' || a.sink AS subject,
-         concat_ws(', ', destination, 'status ' || status, duration_ms || ' ms') AS detail
+         nullif(concat_ws(', ', destination, 'status ' || status, duration_ms || ' ms'), '0 ms') AS detail
     FROM messages AS m, LATERAL :attempts_of_message AS a
 ), failures AS (
   -- A series is a run of consecutive attempts with one error, apart from the time that the error says they took.

@@ -24,6 +24,7 @@ enum {
     CLAIM_OWN_ERROR,
     CLAIM_UNCONFIRMED,
     CLAIM_ORDERED,
+    CLAIM_LOST_TOKEN, /* of the previous attempt, if that has recorded no result */
 };
 
 enum attempt_state {

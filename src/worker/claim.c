@@ -3,6 +3,7 @@
 #include "common/buf.h"
 #include "inbox/pipeline.h"
 #include "inbox/receive.h"
+#include "postgres/lost_attempts.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,11 +31,25 @@ static const struct db_limits batch_limits = {.statement_ms = CLAIM_SHORT_MS, .l
 
 extern const char claim_next_given_sql[], claim_next_result_sql[], claim_receipt_sql[],
     claim_payload_sql[], claim_retry_later_sql[], claim_release_sql[], claim_dead_letter_sql[],
-    claim_sweep_sql[];
+    claim_sweep_sql[], claim_lost_sql[];
 
 /* The columns of a claim. */
 enum { PROVIDER, ENDPOINT, EVENT_ID, EVENT_TYPE, PAYLOAD, ATTEMPTS, HAS_C_HANDLER, DUE_AT };
 enum { FUNCTION = DUE_AT + 1, SHARES_TRANSACTION, MAY_HAVE_FAILED, KEYS_USED };
+
+/* Sets $1 to $3 to the receipt's key. */
+static void bind_key(struct db_params *params, const struct claims *claims, int i)
+{
+    for (int column = PROVIDER; column <= EVENT_ID; column++)
+        db_text(params, db_value(claims->rows, i, column));
+}
+
+/* Sets $1 to $3 to the receipt's key, and $4 to the claimed attempt. */
+static void bind_claim(struct db_params *params, const struct claims *claims, int i)
+{
+    bind_key(params, claims, i);
+    db_int(params, claim_attempts(claims, i));
+}
 
 /* Claiming */
 
@@ -93,6 +108,22 @@ static enum status claim_afresh(struct db *db, const struct claim_policy *policy
     return status;
 }
 
+/* A receipt that has had an attempt is claimed alone. */
+static void record_if_lost(struct db *db, const struct claim_policy *policy,
+                           const struct claims *claims)
+{
+    const struct conf *conf = policy->keys.conf;
+    struct db_params params = {0};
+
+    if (claims->count == 0 || claim_attempts(claims, 0) == 1)
+        return;
+    bind_claim(&params, claims, 0);
+    db_text(&params, db_value(claims->rows, 0, DUE_AT));
+    db_int(&params, policy->lease_seconds);
+    db_text(&params, LOST_ATTEMPT_ERROR);
+    lost_attempts_record(db, claim_lost_sql, &params, conf != NULL && conf->drain_ms > 0);
+}
+
 enum status claim_next(struct db *db, const struct claim_policy *policy, struct due_list *due,
                        struct claims *claims)
 {
@@ -102,7 +133,11 @@ enum status claim_next(struct db *db, const struct claim_policy *policy, struct 
     while (status == ST_OK && claims->count == 0 && due->used < due->count &&
            !rescan_due(&due->rescan, true))
         status = claim_listed(db, policy, due, claims);
-    return status == ST_OK && claims->count == 0 ? claim_afresh(db, policy, due, claims) : status;
+    if (status == ST_OK && claims->count == 0)
+        status = claim_afresh(db, policy, due, claims);
+    if (status == ST_OK)
+        record_if_lost(db, policy, claims);
+    return status;
 }
 
 enum status claim_receipt(struct db *db, const struct claim_policy *policy,
@@ -153,20 +188,6 @@ enum binding claim_binding(const struct claims *claims, int i)
     if (db_value(claims->rows, i, FUNCTION) == NULL)
         return BINDING_NONE;
     return db_true(claims->rows, i, SHARES_TRANSACTION) ? BINDING_SHARED : BINDING_OWN;
-}
-
-/* Sets $1 to $3 to the receipt's key. */
-static void bind_key(struct db_params *params, const struct claims *claims, int i)
-{
-    for (int column = PROVIDER; column <= EVENT_ID; column++)
-        db_text(params, db_value(claims->rows, i, column));
-}
-
-/* Sets $1 to $3 to the receipt's key, and $4 to the claimed attempt. */
-static void bind_claim(struct db_params *params, const struct claims *claims, int i)
-{
-    bind_key(params, claims, i);
-    db_int(params, claim_attempts(claims, i));
 }
 
 /* Commits a statement, and sets *count to the number of rows that it returned. */

@@ -72,6 +72,20 @@ RETURNING provider, endpoint, event_id, event_type, payload, attempts,
                       WHERE (r.provider, r.endpoint, r.event_id, r.reason) = (w.provider, w.endpoint, w.event_id, 'parked')
                      OFFSET 0)
 
+-- name: claim_lost
+-- Adds the attempt before $4 to the history with the error $7, unless it has recorded an error of its own. Its lease of
+-- $6 seconds ended at $5. Returns the row for lost_attempts.h.
+INSERT INTO hookonce_history (provider, endpoint, event_id, at, attempt, what)
+SELECT provider, endpoint, event_id, greatest($5::timestamptz - make_interval(secs => $6), received_at, last.at), $4 - 1, $7
+  FROM webhook_inbox
+       LEFT JOIN (SELECT at, attempt FROM hookonce_history
+                   WHERE (provider, endpoint, event_id) = ($1, $2, $3) AND attempt IS NOT NULL
+                   ORDER BY at DESC, attempt DESC LIMIT 1) AS last ON true
+ WHERE (provider, endpoint, event_id) = ($1, $2, $3)
+   -- Without a history, an error is the delivery's own, that of attempt 1; or else the history was purged.
+   AND $4 - 1 <> coalesce(last.attempt, CASE WHEN last_error IS NULL THEN 0 WHEN $4 <= 3 THEN 1 END)
+RETURNING to_json(at) #>> '{}', $5
+
 -- name: claim_payload
 -- Reads a payload that was too large for the claim. A receipt that is gone needs none.
 SELECT coalesce((SELECT payload FROM webhook_inbox

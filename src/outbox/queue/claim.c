@@ -1,9 +1,10 @@
 #include "claim.h"
 
 #include "common/jsonbuild.h"
+#include "postgres/lost_attempts.h"
 #include "sink_queue.h"
 
-extern const char sink_queue_claim_sql[];
+extern const char sink_queue_claim_sql[], sink_queue_lost_sql[];
 
 /* A claim that has caught up starts this much before its cursor, because a delivery becomes visible
  * only some time after it is due: when its transaction commits. */
@@ -65,6 +66,42 @@ static void add_claim(struct jsonbuild root, const char *sink, const struct sink
     }
 }
 
+static void add_lost(struct jsonbuild list, const struct db_rows *rows, int row)
+{
+    const struct jsonbuild lost = jsonbuild_add(list, NULL, json_object_new_object());
+
+    jsonbuild_number(lost, "id", db_number(rows, row, CLAIM_ROW));
+    jsonbuild_add(lost, "name", json_object_new_string(db_value(rows, row, CLAIM_SINK)));
+    jsonbuild_number(lost, "token", db_number(rows, row, CLAIM_LOST_TOKEN));
+    jsonbuild_number(lost, "number", db_number(rows, row, CLAIM_NUMBER) - 1);
+    jsonbuild_number(lost, "due_us", db_number(rows, row, CLAIM_DUE_US));
+}
+
+/* This is no part of the claim's statement, because every claim would pay for its size. */
+static void record_lost(struct db *db, const struct outbox_policy *policy, const struct conf *conf,
+                        const struct db_rows *rows)
+{
+    struct db_params params = {0};
+    struct buf json;
+    const struct jsonbuild list = {json_object_new_array(), &json};
+    bool any = false;
+
+    buf_init(&json, INT32_MAX);
+    for (int row = 0; row < db_rows_count(rows); row++) {
+        if (db_value(rows, row, CLAIM_LOST_TOKEN) != NULL) {
+            add_lost(list, rows, row);
+            any = true;
+        }
+    }
+    jsonbuild_finish(list);
+    db_json(&params, json.data, json.len);
+    db_int(&params, policy->lease_seconds);
+    db_text(&params, LOST_ATTEMPT_ERROR);
+    if (any && !buf_failed(&json))
+        lost_attempts_record(db, sink_queue_lost_sql, &params, conf->drain_ms > 0);
+    buf_release(&json);
+}
+
 enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
                              const struct conf *conf, const struct sink_claim *claims,
                              struct db_rows **rows)
@@ -90,6 +127,8 @@ enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
     status = buf_failed(&json) || buf_failed(&sources)
                  ? ST_NOMEM
                  : sink_queue_query(db, sink_queue_claim_sql, &params, rows);
+    if (status == ST_OK)
+        record_lost(db, policy, conf, *rows);
     buf_release(&sources);
     buf_release(&json);
     return status;

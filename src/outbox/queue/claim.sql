@@ -15,7 +15,7 @@ WITH held AS MATERIALIZED (
     SELECT of_tier.*
       FROM jsonb_to_recordset(options -> 'tiers')
            AS tier (retries boolean, most integer, newest boolean, due_us bigint, after_id bigint, caught_up boolean), LATERAL (
-           SELECT q.ctid AS row_version, head, available_at AS due_at
+           SELECT q.ctid AS row_version, head, available_at AS due_at, lease_token AS lost_token
              FROM hookonce_queue AS q, LATERAL (
                   -- A delivery is the head of its aggregate if the sink has no earlier one to send.
                   SELECT CASE WHEN q.follows
@@ -66,7 +66,7 @@ WITH held AS MATERIALIZED (
      SET attempts = attempts + 1, available_at = now() + make_interval(secs => $2),
          lease_token = nextval('outbox_lease_tokens'), first_sent_at = coalesce(first_sent_at, now())
     FROM due WHERE ctid = row_version AND head
-  RETURNING message_id, sink, lease_token, attempts, first_sent_at, due_at, failed_attempt, last_error, unconfirmed_at
+  RETURNING message_id, sink, lease_token, attempts, first_sent_at, due_at, lost_token, failed_attempt, last_error, unconfirmed_at
 ), leased AS MATERIALIZED (
   SELECT * FROM claimed, LATERAL (SELECT coalesce(idempotency_key, 'outbox:' || id) AS key, event_type, aggregate_type,
                                          aggregate_id, created_at, payload, sink IS NOT NULL AS forward, ordered
@@ -87,5 +87,22 @@ SELECT key, lease_token, event_type, aggregate_type, aggregate_id,
        -- The past. An attempt whose dispatcher died has left a gap in the numbers. An operator's retry restarts them,
        -- and resets first_sent_at.
        CASE WHEN failed_attempt IS NOT NULL AND attempts IN (1, failed_attempt + 1) THEN coalesce(last_error, 'failed') END,
-       (SELECT count(*) FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at), ordered
+       (SELECT count(*) FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at), ordered, lost_token
   FROM changed LEFT JOIN leased ON true
+
+-- name: sink_queue_lost
+-- Adds the attempts whose expired leases a claim has taken over to the history. Returns the rows for lost_attempts.h.
+--   $1 [{id, name, token, number, due_us}]: the message, the sink, and the attempt's token, number and end of lease
+--   $2 the lease in seconds   $3 the error
+WITH lost AS (
+  SELECT given.*, least(greatest(expired_at - make_interval(secs => $2), first_sent_at), expired_at) AS leased_at, expired_at
+    FROM jsonb_to_recordset($1) AS given (id bigint, name text, token bigint, number integer, due_us bigint),
+         LATERAL (SELECT first_sent_at, timestamptz 'epoch' + due_us * interval '1 microsecond' AS expired_at
+                    FROM hookonce_queue WHERE message_id = id AND sink = name OFFSET 0) AS delivery
+   WHERE number > 0
+), remembered AS (
+  INSERT INTO hookonce_attempts (message_id, lease_token, at, attempt, duration_ms, sink, error)
+  SELECT id, token, leased_at, number, 0, name, $3 FROM lost
+      ON CONFLICT DO NOTHING
+)
+SELECT DISTINCT to_json(leased_at) #>> '{}', to_json(expired_at) #>> '{}' FROM lost ORDER BY 1
