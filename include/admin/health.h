@@ -51,7 +51,7 @@ struct thresholds {
 };
 
 #define HEALTH_REJECTED_MIN 3 /* fewer rejections are never reported */
-#define HEALTH_RESULTS_MAX  (50 + CONF_SINKS_MAX)
+#define HEALTH_RESULTS_MAX  (52 + CONF_SINKS_MAX)
 
 struct queue_stats {
     int64_t unprocessed;      /* events, including dead letters */
@@ -99,6 +99,11 @@ struct health {
     int64_t schema_version; /* of the database; 0: unknown */
     int64_t schema_needed;  /* the newest migration of this program */
 
+    struct {
+        bool needed;    /* there is background work, and no daemon is there to do it */
+        int64_t ran_at; /* the last scheduled run, in seconds since 1970; 0: none is recorded */
+    } cron;
+
     struct db_rows *response_times; /* for response_times.h; may be NULL */
     struct db_rows *libraries;      /* for sinks_library; may be NULL */
     struct db_rows *confirming;     /* the sinks that have confirmed a forward; NULL: unknown */
@@ -131,6 +136,12 @@ enum status health_check_schema(struct health *h, struct db *db);
 void health_fail(struct health *health, const struct conf *conf, enum status failure,
                  const char *error);
 void health_release(struct health *health);
+
+/* Returns whether an endpoint leaves receipts to a worker by its mode, not only after a failure. */
+bool health_needs_worker(const struct conf *conf);
+/* Returns a phrase that says when cron last ran, which may be in out. */
+#define HEALTH_CRON_TEXT_MAX (TEXT_AGE_MAX + 32)
+const char *health_cron_text(const struct health *health, char out[HEALTH_CRON_TEXT_MAX]);
 
 /* Appends the document of status --json. */
 void health_json(const struct health *health, struct buf *out);

@@ -21,5 +21,9 @@ const char *placeholder_in_secret(const char *text) MUST_CHECK;
 bool placeholder_in_endpoint(const struct conf_endpoint *e, const char *tenant,
                              char out[CONF_ERROR_MAX]) MUST_CHECK;
 bool placeholder_in_sink(const struct conf_sink *sink, char out[CONF_ERROR_MAX]) MUST_CHECK;
+/* The same for a secret that was never filled in: it has at most white space and quotes. */
+bool empty_secret_in_endpoint(const struct conf_endpoint *e, const char *tenant,
+                              char out[CONF_ERROR_MAX]) MUST_CHECK;
+bool empty_secret_in_sink(const struct conf_sink *sink, char out[CONF_ERROR_MAX]) MUST_CHECK;
 
 #endif

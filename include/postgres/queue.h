@@ -107,6 +107,8 @@ enum status queue_drain(const struct queue *q, int64_t *next_due) MUST_CHECK;
 /* Records that the process no longer works the queue, if there is a session. queue_run does so
  * itself. */
 void queue_leave(const struct queue *q);
+/* Records a request for healthz that starts a drain as a scheduled run. Needs a ready session. */
+void queue_note_healthz(struct db *db);
 
 /* Works until a stop is asked for or until_ms. With drain also ends when nothing is due, or with
  * the first failure, which is returned. Without drain waits for an unavailable database. */

@@ -1,25 +1,28 @@
-/* Looks for placeholders among the secrets of an endpoint or a sink. */
+/* Looks for placeholders and empty values among the secrets of an endpoint or a sink. */
 #include "conf/placeholder.h"
 #include "conf_keys.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-/* Copies what a written secret stands for; "" if this process cannot read it. */
-static void peek(const char *written, const char *tenant, char text[CONF_SECRET_FILE_MAX])
+/* Copies what a written secret stands for. Returns false if this process cannot read it. */
+static bool peek(const char *written, const char *tenant, char text[CONF_SECRET_FILE_MAX])
 {
     const char *file = conf_file_of(written), *name = conf_env_of(written);
     const char *value = file != NULL ? NULL : name != NULL ? getenv(name) : written;
     char path[CONF_PATH_MAX];
     struct buf read;
+    bool readable;
 
     snprintf(text, CONF_SECRET_FILE_MAX, "%s", value != NULL ? value : "");
     if (file == NULL || !(tenant != NULL ? conf_tenant_file(written, tenant, path)
                                          : conf_absolute_path(file, path)))
-        return;
-    if (conf_read_file(path, HOLDS_SECRET_OR_KEY, &read) == NULL)
+        return value != NULL;
+    readable = conf_read_file(path, HOLDS_SECRET_OR_KEY, &read) == NULL;
+    if (readable)
         snprintf(text, CONF_SECRET_FILE_MAX, "%s", read.data);
     buf_wipe(&read);
+    return readable;
 }
 
 /* A file may hold several secrets, or one in quotes. */
@@ -39,20 +42,31 @@ static const char *check_lines(char *text, const char *(*check)(const char *))
     return problem;
 }
 
+/* Returns what is wrong with a secret's whole text, which it may overwrite; or NULL. */
+typedef const char *secret_check(char *text);
+
+static const char *check_placeholder(char *text)
+{
+    return check_lines(text, placeholder_in_secret);
+}
+
+static const char *check_empty(char *text)
+{
+    return text[strspn(text, " \t\r\n\"'")] == '\0' ? "is empty" : NULL;
+}
+
 struct owner {
     const char *kind, *name;
     const char *tenant; /* NULL: none */
 };
 
 static bool find(const struct owner *owner, const char *key, const struct conf_secret *written,
-                 const char *(*check)(const char *), char out[CONF_ERROR_MAX])
+                 secret_check *check, char out[CONF_ERROR_MAX])
 {
     const bool is_reference = conf_is_reference(written->text);
     char text[CONF_SECRET_FILE_MAX];
-    const char *problem;
+    const char *problem = peek(written->text, owner->tenant, text) ? check(text) : NULL;
 
-    peek(written->text, owner->tenant, text);
-    problem = check_lines(text, check);
     explicit_bzero(text, sizeof(text));
     if (problem != NULL)
         snprintf(out, CONF_ERROR_MAX, "the %s of %s \"%s%s%s\" (line %d%s%.500s) %s", key,
@@ -63,16 +77,17 @@ static bool find(const struct owner *owner, const char *key, const struct conf_s
 }
 
 static bool find_in_secrets(const struct owner *owner, const char *key,
-                            const struct conf_secrets *written, char out[CONF_ERROR_MAX])
+                            const struct conf_secrets *written, secret_check *check,
+                            char out[CONF_ERROR_MAX])
 {
     for (int i = 0; i < written->count; i++) {
-        if (find(owner, key, &written->of[i], placeholder_in_secret, out))
+        if (find(owner, key, &written->of[i], check, out))
             return true;
     }
     return false;
 }
 
-bool placeholder_in_endpoint(const struct conf_endpoint *e, const char *tenant,
+static bool find_in_endpoint(const struct conf_endpoint *e, const char *tenant, secret_check *check,
                              char out[CONF_ERROR_MAX])
 {
     const struct owner owner = {"endpoint", e->name, tenant};
@@ -86,15 +101,32 @@ bool placeholder_in_endpoint(const struct conf_endpoint *e, const char *tenant,
         const bool per_tenant = e->has_tenants && conf_is_per_tenant(all[i].written);
 
         if (per_tenant == (tenant != NULL) &&
-            find_in_secrets(&owner, all[i].key, all[i].written, out))
+            find_in_secrets(&owner, all[i].key, all[i].written, check, out))
             return true;
     }
     return false;
 }
 
-static const char *check_header(const char *value)
+bool placeholder_in_endpoint(const struct conf_endpoint *e, const char *tenant,
+                             char out[CONF_ERROR_MAX])
+{
+    return find_in_endpoint(e, tenant, check_placeholder, out);
+}
+
+bool empty_secret_in_endpoint(const struct conf_endpoint *e, const char *tenant,
+                              char out[CONF_ERROR_MAX])
+{
+    return find_in_endpoint(e, tenant, check_empty, out);
+}
+
+static const char *check_header_line(const char *value)
 {
     return placeholder_in_credential(value) ? placeholder_in_secret(value) : NULL;
+}
+
+static const char *check_header(char *text)
+{
+    return check_lines(text, check_header_line);
 }
 
 bool placeholder_in_sink(const struct conf_sink *sink, char out[CONF_ERROR_MAX])
@@ -105,5 +137,12 @@ bool placeholder_in_sink(const struct conf_sink *sink, char out[CONF_ERROR_MAX])
         if (find(&owner, "header", &sink->headers[i].written, check_header, out))
             return true;
     }
-    return find_in_secrets(&owner, "secret", &sink->written, out);
+    return find_in_secrets(&owner, "secret", &sink->written, check_placeholder, out);
+}
+
+bool empty_secret_in_sink(const struct conf_sink *sink, char out[CONF_ERROR_MAX])
+{
+    const struct owner owner = {sink->kind, sink->name, NULL};
+
+    return find_in_secrets(&owner, "secret", &sink->written, check_empty, out);
 }

@@ -260,6 +260,8 @@ static void check_tenant(struct walk *w, const char *name)
         if (conf_tenant_file(w->section->written.of[0].text, name, path) &&
             !conf_secret_file_ok(path, conf_secret_holds(w->section->policy.scheme), error))
             note_broken(w, name, error);
+        else if (w->survey->empty[0] == '\0' && empty_secret_in_endpoint(w->section, name, error))
+            snprintf(w->survey->empty, sizeof(w->survey->empty), "%s", error);
     } else if (load_tenant(w->conf, w->section, name, &t) == ST_OK) {
         if (t->endpoint.wrong != NULL)
             note_broken(w, name, t->endpoint.wrong);

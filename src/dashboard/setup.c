@@ -55,6 +55,22 @@ static void add_who(struct page *p)
     ui_row_end(&p->html);
 }
 
+/* Adds a line for each finding with the code. Returns whether there is any. */
+static bool add_findings(struct page *p, const struct findings *list, enum finding_code code,
+                         const char *what)
+{
+    for (int i = 0; i < list->count; i++) {
+        if (list->of[i].code != code)
+            continue;
+        begin_line(p, what, false);
+        html_text(&p->html, list->of[i].detail);
+        buf_text(&p->html, "<br>");
+        html_text(&p->html, list->of[i].steps);
+        ui_row_end(&p->html);
+    }
+    return findings_find(list, code, NULL) != NULL;
+}
+
 static void add_conf(struct page *p, const struct findings *list)
 {
     begin_line(p, "configuration", p->conf != NULL);
@@ -70,13 +86,23 @@ static void add_conf(struct page *p, const struct findings *list)
                   p->config[0] == '\0' ? "the web server's environment variables" : p->config);
     }
     ui_row_end(&p->html);
-    for (int i = 0; i < list->count; i++) {
-        if (list->of[i].code != FINDING_CONFIG_SECTION && list->of[i].code != FINDING_SECRET_FILE)
-            continue;
-        begin_line(p, "configuration", false);
-        html_text(&p->html, list->of[i].detail);
-        ui_row_end(&p->html);
-    }
+    add_findings(p, list, FINDING_CONFIG_SECTION, "configuration");
+    add_findings(p, list, FINDING_SECRET_FILE, "configuration");
+    add_findings(p, list, FINDING_SECRET_EMPTY, "configuration");
+}
+
+static void add_background(struct page *p, const struct health *health)
+{
+    const bool has_run = health->cron.ran_at != 0;
+    char text[HEALTH_CRON_TEXT_MAX];
+
+    add_findings(p, &health->findings, FINDING_ATTEMPTS_KILLED, "background processes");
+    if (add_findings(p, &health->findings, FINDING_CRON_MISSING, "cron job") ||
+        health->failure != ST_OK || !(health->cron.needed || has_run))
+        return;
+    begin_check(p, "cron job", has_run ? TONE_GOOD : TONE_INFO, has_run ? "OK" : "note");
+    html_text(&p->html, health_cron_text(health, text));
+    ui_row_end(&p->html);
 }
 
 static void add_tables(struct page *p, const struct health *health)
@@ -207,6 +233,7 @@ static void add_database(struct page *p, const struct health *health)
     if (p->db == NULL)
         return;
     add_tables(p, health);
+    add_background(p, health);
     for (int i = 0; i < p->conf->count; i++)
         add_endpoint(p, health, &p->conf->endpoints[i]);
     begin_line(p, "other paths", true);

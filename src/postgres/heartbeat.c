@@ -40,25 +40,35 @@ static bool prepare(struct queue_heartbeat *beat, struct db *db)
     return beat->next_check != 0;
 }
 
+static void write_row(struct db *db, const char *queue, const char *process, bool daemon,
+                      int64_t alive_ms)
+{
+    struct db_params params = {0};
+
+    db_text(&params, queue);
+    db_text(&params, process);
+    db_bool(&params, daemon);
+    db_int(&params, alive_ms);
+    (void)run(db, heartbeat_write_sql, &params);
+}
+
 /* alive_ms: how long the process counts as running without another heartbeat. */
 static void heartbeat_write(const struct queue *q, int64_t alive_ms)
 {
-    struct db_params params = {0};
     char host[64] = "", process[96];
     int daemon_pid = q->drain ? q->heartbeat->daemon_pid : (int)getpid();
 
     gethostname(host, sizeof(host) - 1);
-    if (daemon_pid == 0)
+    if (!q->heartbeat->running) /* a responder's drain must not pass for cron */
+        snprintf(process, sizeof(process), "responder");
+    else if (daemon_pid == 0)
         snprintf(process, sizeof(process), "%s drain", host);
     else
         snprintf(process, sizeof(process), "%s %d", host, daemon_pid);
-    db_text(&params, q->kind->name);
-    db_text(&params, process);
-    db_bool(&params, daemon_pid != 0 && q->until_ms == INT64_MAX);
-    db_int(&params, alive_ms);
     db_until(q->db, clock_ms() + WRITE_MS);
     if (prepare(q->heartbeat, q->db))
-        (void)run(q->db, heartbeat_write_sql, &params);
+        write_row(q->db, q->kind->name, process, daemon_pid != 0 && q->until_ms == INT64_MAX,
+                  alive_ms);
 }
 
 bool heartbeat_send(const struct queue *q)
@@ -91,4 +101,10 @@ void queue_leave(const struct queue *q)
 {
     if (q->heartbeat != NULL && db_connected(q->db))
         heartbeat_write(q, 0);
+}
+
+void queue_note_healthz(struct db *db)
+{
+    db_until(db, clock_ms() + WRITE_MS);
+    write_row(db, "receipts", "healthz", false, 0);
 }

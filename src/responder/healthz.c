@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/digest.h"
 #include "postgres/db.h"
+#include "postgres/queue.h"
 #include "sites/breaker.h"
 #include "store_or_spool.h"
 
@@ -43,6 +44,8 @@ static enum status ping_database(struct site *site, int timeout_ms)
     if (status == ST_OK)
         status = db_query(site->db, "SELECT 1", NULL, &rows);
     db_rows_free(rows);
+    if (status == ST_OK && site->conf->drain_ms > 0)
+        queue_note_healthz(site->db);
     breaker_cancel(&breaker);
     return status;
 }

@@ -14,6 +14,7 @@ import urllib.parse
 import dashboard_case
 import hook
 import receiver
+import simulated_time
 
 LEVELS = ["ok", "warning", "critical"]
 NOWHERE = "host=%s dbname=none" % hook.NOWHERE
@@ -107,6 +108,20 @@ class Case(dashboard_case.Program):
 
     def pay(self, status=200, **more):
         self.assertAnswer(self.cgi(self.payment(), **more), status)
+
+    def kill_attempt(self, events=1, top=""):
+        """A dispatcher is killed while it sends new messages, and cron repeats them five minutes later."""
+        self.configure(self.sink)
+        for _ in range(events):
+            self.pay()
+        self.configure(self.sink, top=top)
+        self.server.answer = lambda request: (hook.wait_for(lambda: started), started[0].kill(), 200)[-1]
+        started = []
+        started.append(subprocess.Popen([hook.OPERATOR, "dispatch", "--drain"], env=self.env))
+        self.assertEqual(started[0].wait(hook.PATIENCE), -9)
+        self.server.answer = self.respond
+        simulated_time.age(self.db, 300)
+        self.ok("worker", "--drain")
 
     def handler(self, body, event_type="invoice.paid"):
         self.db.sql("CREATE OR REPLACE FUNCTION h(e jsonb) RETURNS void LANGUAGE plpgsql AS $$ BEGIN %s; END $$;"

@@ -11,6 +11,8 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
          "correct the error; if the process lacks a variable or an option, restart it with that"},
     [FINDING_SECRET_FILE] = {"secret_file", "unusable", NULL, REMEDY_CONFIG,
                              "restore the file with mode 600 or 640, or correct its path"},
+    [FINDING_SECRET_EMPTY] = {"secret_empty", "unusable", NULL, REMEDY_CONFIG,
+                              "fill in the value, or remove the line if it is not needed"},
     [FINDING_SECRET_PLACEHOLDER] =
         {"secret_placeholder", "unusable", NULL, REMEDY_CONFIG,
          "set the real secret, then recover the events that were rejected"},
@@ -39,6 +41,12 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
                              "start the worker's service, or replace it with a cron job"},
     [FINDING_DISPATCHER_DOWN] = {"dispatcher_down", "down", "outbox", REMEDY_DISPATCH,
                                  "start the dispatcher's service, or replace it with a cron job"},
+    [FINDING_CRON_MISSING] =
+        {"cron_missing", "missing", "cron", REMEDY_WORKER,
+         "add the cron job, at least hourly, or look in its log for why it fails; or start the worker's and dispatcher's services"},
+    [FINDING_ATTEMPTS_KILLED] =
+        {"attempts_killed", "killed", "processes", REMEDY_DOCTOR,
+         "find out what ends the worker, dispatcher or cron job, such as a limit on memory or run time"},
     [FINDING_HANDLER_MISSING] =
         {"handler_missing", "missing", "handlers", REMEDY_HANDLERS,
          "create the function again, or delete its row in webhook_handlers"},

@@ -137,6 +137,7 @@ static bool is_about_sink(const struct health *h, const struct finding *f)
         return true;
     case FINDING_CONFIG_SECTION:
     case FINDING_SECRET_FILE:
+    case FINDING_SECRET_EMPTY:
     case FINDING_SECRET_PLACEHOLDER:
     case FINDING_REVIEWS_OPEN:
         return conf_endpoint(h->conf, f->subject) == NULL;

@@ -11,10 +11,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum {
-    RESTART_SECONDS = 15,        /* a process that is absent for less may be restarting */
-    ALERTS_STALE_SECONDS = 4500, /* some hosts run cron jobs only hourly */
-};
+enum { RESTART_SECONDS = 15 }; /* a process that is absent for less may be restarting */
 
 extern const char installation_missing_handlers_sql[], installation_daemons_sql[],
     installation_outdated_sql[];
@@ -115,6 +112,8 @@ static void evaluate_tenants(struct health *h, const struct conf_endpoint *secti
     tenant_survey(NULL, section, &survey);
     if (survey.error[0] != '\0')
         add_critical(h, FINDING_SECRET_FILE, section->name, survey.error);
+    if (survey.empty[0] != '\0')
+        add_critical(h, FINDING_SECRET_EMPTY, section->name, survey.empty);
     if (survey.placeholder[0] != '\0')
         add_placeholder(h, section->name, survey.placeholder);
 }
@@ -132,6 +131,8 @@ static void evaluate_config(struct health *h, const struct conf *conf)
             add_critical(h, FINDING_CONFIG_SECTION, e->name, e->wrong);
         else if (!conf_endpoint_files_ok(e, error))
             add_critical(h, FINDING_SECRET_FILE, e->name, error);
+        else if (empty_secret_in_endpoint(e, NULL, error))
+            add_critical(h, FINDING_SECRET_EMPTY, e->name, error);
         else if (placeholder_in_endpoint(e, NULL, error))
             add_placeholder(h, e->name, error);
         else if (e->has_tenants)
@@ -142,6 +143,8 @@ static void evaluate_config(struct health *h, const struct conf *conf)
             add_critical(h, FINDING_CONFIG_SECTION, s->name, s->wrong);
         else if (!conf_sink_files_ok(s, error))
             add_critical(h, FINDING_SECRET_FILE, s->name, error);
+        else if (empty_secret_in_sink(s, error))
+            add_critical(h, FINDING_SECRET_EMPTY, s->name, error);
         else if (placeholder_in_sink(s, error))
             add_placeholder(h, s->name, error);
     }
@@ -168,7 +171,7 @@ static void evaluate_schedule(struct health *h, int64_t ran_at)
     int64_t seconds = clock_wall() - ran_at;
     char age[TEXT_AGE_MAX];
 
-    if (ran_at != 0 && seconds >= ALERTS_STALE_SECONDS)
+    if (ran_at != 0 && seconds >= CRON_LATE_SECONDS)
         findings_add(&h->findings, &f, "the last run was %s ago", text_age(seconds, age));
 }
 

@@ -10,6 +10,8 @@
 enum { PATHS_SINCE = 38 };     /* the schema version of hookonce_steps */
 enum { CONFIRMED_SINCE = 34 }; /* the schema version of hookonce_sinks.confirmed */
 
+enum { CRON_LATE_SECONDS = 4500 }; /* some hosts run cron jobs only hourly */
+
 /* Runs a query, which may refer to the parts of admin/sql.h. Findings point into its rows, so h
  * keeps them until health_release. */
 enum status health_query(struct health *h, struct db *db, const char *sql,
@@ -78,6 +80,7 @@ enum status evaluate_corrections(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_response_times(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_standby(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_daemons(struct health *h, struct db *db) MUST_CHECK;
+enum status evaluate_background(struct health *h, struct db *db) MUST_CHECK;
 /* Assigns the findings about sinks to their endpoints, so it comes last. */
 enum status evaluate_forward_status(struct health *h, struct db *db) MUST_CHECK;
 

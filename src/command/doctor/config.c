@@ -3,6 +3,7 @@
 
 #include "common/user.h"
 #include "conf/paste_error.h"
+#include "conf/placeholder.h"
 #include "conf/tenant.h"
 #include "provider/credential.h"
 
@@ -76,14 +77,16 @@ static bool endpoint_has_finding(const struct doctor *d, const char *name)
     const struct conf_endpoint *e = conf_endpoint(d->plain_conf, name);
     char error[CONF_ERROR_MAX];
 
-    return e != NULL && (e->wrong != NULL || !conf_endpoint_files_ok(e, error));
+    return e != NULL && (e->wrong != NULL || !conf_endpoint_files_ok(e, error) ||
+                         empty_secret_in_endpoint(e, NULL, error));
 }
 
 static bool sink_has_finding(const struct conf_sink *plain)
 {
     char error[CONF_ERROR_MAX];
 
-    return plain->wrong != NULL || !conf_sink_files_ok(plain, error);
+    return plain->wrong != NULL || !conf_sink_files_ok(plain, error) ||
+           empty_secret_in_sink(plain, error);
 }
 
 static void check_tenants(struct doctor *d, const struct conf *conf, const struct conf_endpoint *e)

@@ -13,14 +13,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Returns whether an endpoint leaves receipts to a worker by its mode, not only after a failure. */
-static bool needs_worker(const struct conf *conf)
+/* Returns whether cron stands in for the daemons. If it has stopped, a finding says so. */
+static bool report_cron(struct doctor *d, const struct health *h)
 {
-    for (int i = 0; i < conf->count; i++) {
-        if (conf->endpoints[i].mode != MODE_SYNC)
-            return true;
-    }
-    return false;
+    char text[HEALTH_CRON_TEXT_MAX];
+
+    if (findings_find(&h->findings, FINDING_CRON_MISSING, NULL) != NULL)
+        return true;
+    if (h->cron.ran_at != 0)
+        doctor_report(d, DOCTOR_OK, "cron", "%s", health_cron_text(h, text));
+    return h->cron.needed && h->cron.ran_at != 0;
 }
 
 static void report_programs(struct doctor *d, const struct conf *conf, const struct queue_stats *s,
@@ -31,9 +33,11 @@ static void report_programs(struct doctor *d, const struct conf *conf, const str
     else if (health->gone_seconds < 0)
         doctor_report(d, DOCTOR_NOTE, "responders",
                       "none seen recently, which is normal with plain CGI or just after startup");
+    if (report_cron(d, health))
+        return;
     if (s->workers > 0)
         doctor_report(d, DOCTOR_OK, "workers", "%" PRId64 " running", s->workers);
-    else if (needs_worker(conf))
+    else if (health_needs_worker(conf))
         doctor_report(d, DOCTOR_NOTE, "workers",
                       ADVICE("none running, but modes async and auto need one: run hookonce worker "
                              "from systemd or cron",

@@ -13,6 +13,7 @@ import alert_case
 import health_case
 import hook
 import replication
+import simulated_time
 
 SCENARIOS = {}
 QUICK = {"database_unavailable", "deliveries_failed"}
@@ -107,6 +108,32 @@ def secret_file(t):
     with open(os.open(t.dir + "/secret", os.O_WRONLY | os.O_CREAT, 0o600), "w") as f:
         f.write(hook.SECRET)
     yield
+
+
+@scenario
+def secret_empty(t):
+    t.configure(secret="")
+    t.assertRegex("\n".join(t.page("setup").texts), "is empty\nfill in")
+    yield "critical"
+    yield t.configure()
+
+
+@scenario
+def cron_missing(t):
+    t.configure(t.sink)
+    simulated_time.age(t.db, 7200)
+    t.assertRegex("\n".join(t.page("setup").texts), "no scheduled run.*\nadd the cron job")
+    yield "warning"
+    yield
+
+
+@scenario
+def attempts_killed(t):
+    for _ in range(3):
+        t.kill_attempt(top="drain = 20s")
+    t.assertIn("set drain = off", "\n".join(t.page("setup").texts))
+    yield "warning"
+    yield t.configure(t.sink)
 
 
 @scenario
