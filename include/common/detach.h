@@ -9,6 +9,9 @@
  * no process holds its pipes. */
 void detach_streams(void);
 
+/* In a new child: starts a session, and gives up every descriptor but stderr and keep_fd. */
+void detach_process(int keep_fd);
+
 /* Calls work(arg) in a new process with its own session, which is killed after so many seconds and
  * need not be reaped. The process inherits no descriptor but keep_fd (-1: none). Returns whether it
  * was started. */

@@ -117,12 +117,14 @@ struct http_handler {
     bool (*has_room)(void *self);
     /* Returns whether a request may join the batch of those taken. Reads no body. */
     bool (*joins)(void *self, const struct http_request *request);
-    /* Called after the responses are sent and their connections closed. Not called while an
-     * accepted request is waiting, because no other process could serve that one. */
+    /* Called after the responses are sent and their connections closed (FastCGI). Requests wait
+     * until it returns, so it is not called while an accepted one is waiting. */
     void (*after)(void *self);
-    /* Returns whether after has work to do; NULL: never. Plain CGI calls after only then, in a
-     * background process, and limits the number of processes with the same *queue. */
+    /* Returns whether there is work after the response (plain CGI); NULL: never. The number of
+     * processes with the same *queue is limited (slots.h). */
     bool (*has_work)(void *self, uint64_t *queue);
+    /* Does that work. detached: in a background process, for which no request waits. */
+    void (*work)(void *self, bool detached);
     /* Called before each wait for a request (FastCGI). Returns after how many milliseconds to call
      * it again. supervised: the process is kept running even without requests. */
     int (*idle)(void *self, bool supervised);

@@ -38,13 +38,17 @@ struct site {
     struct outdated outdated;
 
     /* The work after a response (main/drain.h). */
-    bool drain_requested;  /* by any request but a rejected delivery */
-    bool alerts_requested; /* a request was for healthz, with via_healthz on */
-    enum status drained;   /* how the last drain ended */
+    bool drain_requested;   /* by any request but a rejected delivery */
+    bool healthz_requested; /* so cron may rely on this work */
+    bool awaits_drainer;    /* the site is in the queue of main/drainers.c */
+    unsigned generation;    /* changes whenever conf does */
+    enum status drained;    /* how the last drain ended */
 };
 
 /* Makes room for the site's database connection, which may cost another site its own. */
 void site_reserve_connection(struct site *site);
+/* Sends later log lines where the site's configuration says. */
+void site_open_log(const struct site *site);
 
 struct sites;
 

@@ -8,24 +8,29 @@
 
 enum { FDS_MAX = 1024 }; /* far more than any of the programs opens */
 
-void detach_streams(void)
+static void discard_streams(int last)
 {
     int null = open("/dev/null", O_RDWR);
 
-    for (int fd = 0; fd < 3 && null >= 0; fd++)
+    for (int fd = 0; fd <= last && null >= 0; fd++)
         dup2(null, fd);
     if (null > 2)
         close(null);
 }
 
-static void isolate(int keep_fd)
+void detach_streams(void)
+{
+    discard_streams(STDERR_FILENO);
+}
+
+void detach_process(int keep_fd)
 {
     setsid();
     for (int fd = 3; fd < FDS_MAX; fd++) {
         if (fd != keep_fd)
             close(fd);
     }
-    detach_streams();
+    discard_streams(STDOUT_FILENO);
 }
 
 static void limit_lifetime(unsigned seconds)
@@ -49,7 +54,8 @@ bool detach_run(void (*work)(void *), void *arg, int keep_fd, unsigned seconds)
         continue;
     pid = fork();
     if (pid == 0) {
-        isolate(keep_fd);
+        detach_process(keep_fd);
+        detach_streams();
         pid = fork();
         if (pid == 0) {
             limit_lifetime(seconds);

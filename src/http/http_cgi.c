@@ -5,19 +5,16 @@
 #include "common/clock.h"
 #include "common/detach.h"
 #include "common/log.h"
-#include "common/runtime_dir.h"
+#include "common/slots.h"
 #include "common/stop.h"
 #include "postgres/fault.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <poll.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <sys/file.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -88,49 +85,6 @@ static bool cgi_write(void *io UNUSED, const char *data, size_t len)
     return true;
 }
 
-/* Web servers terminate a CGI program once its response is complete, so the work after the response
- * moves into a child process. Lock files (slots) limit these processes: for each queue at most
- * three work and one waits. The one that waits does the work for all requests that arrive
- * meanwhile. */
-enum { WORKING_SLOTS = 3, WAITING_SLOT = WORKING_SLOTS, POLL_MS = 20 };
-enum { SLOT_BUSY = -1, SLOT_ERROR = -2 };
-
-/* Returns the descriptor that holds the slot's lock, SLOT_BUSY or SLOT_ERROR. */
-static int lock_slot(uint64_t queue, int slot)
-{
-    char path[RUNTIME_DIR_MAX];
-    int fd, failure;
-
-    if (!runtime_dir_make(path))
-        return SLOT_ERROR;
-    snprintf(path + strlen(path), sizeof(path) - strlen(path), "/drain-%016" PRIx64 ".%d", queue,
-             slot);
-    fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return SLOT_ERROR;
-    if (flock(fd, LOCK_EX | LOCK_NB) == 0)
-        return fd;
-    failure = errno == EWOULDBLOCK ? SLOT_BUSY : SLOT_ERROR;
-    close(fd);
-    return failure;
-}
-
-/* Waits for a working slot, which is held until the process exits. */
-static bool await_slot(uint64_t queue)
-{
-    static int held;
-
-    while (!stop_requested()) {
-        for (int slot = 0; slot < WORKING_SLOTS; slot++) {
-            held = lock_slot(queue, slot);
-            if (held != SLOT_BUSY)
-                return held >= 0;
-        }
-        (void)!stop_wait(-1, POLL_MS);
-    }
-    return false;
-}
-
 /* The parent waits until the child exits or a stop is requested, because some callers wait for the
  * program to finish its work. It exits without cleanup, because the database session belongs to the
  * child. fd reaches its end when the child exits. */
@@ -167,35 +121,33 @@ static bool become_child(int lock)
     return child == 0 && setsid() >= 0;
 }
 
-/* Detaches the standard streams, and returns whether the caller is to do the work. After a fork
- * only the child returns. Without lock files or a new process, the caller works until the web
- * server stops it. */
-static bool enter_background(uint64_t queue)
+/* Web servers terminate a CGI program once its response is complete, so the work after the response
+ * moves into a child process, which keeps its slot until it exits. After a fork only the child
+ * returns. Without lock files or a new process, the caller works until the web server stops it. */
+static void work_in_background(const struct http_handler *handler, uint64_t queue)
 {
-    int waiting = lock_slot(queue, WAITING_SLOT);
-    bool works;
+    int slot = slot_take_waiting(queue);
+    bool detached = slot >= 0 && become_child(slot);
 
-    if (waiting == SLOT_ERROR)
+    if (slot == SLOT_ERROR)
         log_say("no background process: cannot lock a file in TMPDIR, /var/tmp or /tmp");
-    else if (waiting >= 0 && !become_child(waiting))
+    else if (slot >= 0 && !detached)
         log_say("no background process: %s", strerror(errno));
     detach_streams();
-    if (waiting < 0)
-        return waiting == SLOT_ERROR;
-    works = await_slot(queue);
-    flock(waiting, LOCK_UN); /* the parent may not have closed its copy yet */
-    close(waiting);
-    return works;
+    if (detached)
+        slot = slot_await_working(queue, slot);
+    if (slot != SLOT_BUSY)
+        handler->work(handler->self, detached);
 }
 
 static void after_response(const struct http_handler *handler)
 {
     uint64_t queue;
 
-    if (handler->has_work == NULL || !handler->has_work(handler->self, &queue))
+    if (handler->has_work != NULL && handler->has_work(handler->self, &queue))
+        work_in_background(handler, queue);
+    else
         detach_streams();
-    else if (enter_background(queue))
-        handler->after(handler->self);
 }
 
 int http_serve_cgi(const struct http_handler *handler)

@@ -3,21 +3,20 @@
 #include "admin/alerts.h"
 #include "common/clock.h"
 #include "common/confine.h"
+#include "common/digest.h"
 #include "common/log.h"
 #include "outbox/dispatch.h"
 #include "sites/breaker.h"
 #include "worker/worker.h"
 
-#include <unistd.h>
-
-/* Deliveries wait while a FastCGI process drains, so its timeouts are limited. */
+/* Later events wait while a drainer is busy, so its timeouts are limited. */
 enum { CONNECT_MS = 1000, TIMEOUT_MAX_MS = 60000 /* for a sink */ };
 
 /* Each delivery starts a drain, so none lingers for a sink with a low rate: that is left to cron.
  */
 enum { PATIENCE_MS = 250 };
 
-/* Batches are small, so that the process soon accepts deliveries again. */
+/* Batches are small, so that a process that the host kills loses few attempts. */
 static const struct claim_policy receipts = {
     .max_attempts = 10,
     .lease_seconds = 120,
@@ -35,16 +34,13 @@ static bool sends_messages(const struct site *site)
            !(conf_has_sink(site->conf, SINK_EXEC) && is_confined());
 }
 
-/* Returns the pool that keeps its connections from one request to the next; NULL without memory. A
- * forked process must not use its parent's connections. */
+/* Returns the pool that keeps its connections from one drain to the next; NULL without memory. */
 static struct sink_pool *own_pool(void)
 {
     static struct sink_pool *pool;
-    static pid_t owner;
 
-    if (pool == NULL || owner != getpid())
+    if (pool == NULL)
         pool = sink_pool_new();
-    owner = getpid();
     return pool;
 }
 
@@ -65,11 +61,10 @@ static enum status send_messages(struct site *site, int64_t until)
     enum status status;
 
     policy.patience_ms = PATIENCE_MS;
-    policy.poll_ms = QUEUE_POLL_MAX_MS; /* a later delivery starts a drain of its own */
-    if (site->persistent) {
+    if (site->persistent)
         policy.timeout_max_ms = TIMEOUT_MAX_MS;
-        policy.grace_ms = CONNECT_MS;
-    }
+    else /* a later delivery starts a process of its own */
+        policy.poll_ms = QUEUE_POLL_MAX_MS;
     dispatcher = dispatch_new(&policy, site->conf, own_pool(), site->db);
     if (dispatcher == NULL)
         return ST_NOMEM;
@@ -79,23 +74,22 @@ static enum status send_messages(struct site *site, int64_t until)
 }
 
 /* A delivery that an endpoint rejects starts no drain: forgeries must cost the database nothing. */
-static bool works_queues(const struct site *site)
+bool drain_is_due(const struct site *site)
 {
     return site->conf->drain_ms > 0 && site->drain_requested && !db_denied(site->db) &&
            !breaker_is_wary(site);
 }
 
-static bool replays_spool(const struct site *site)
+/* Sites may share a file, and differ in its env: values. */
+uint64_t drain_key(const struct site *site)
 {
-    return !site->persistent && !db_denied(site->db) && spool_replay_pending(site->conf);
+    const char *schema = db_schema(site->db);
+
+    return digest_quick(site->conf->source) ^ digest_quick(site->conf->database) ^
+           digest_quick(schema != NULL ? schema : "");
 }
 
-bool drain_wanted(const struct site *site)
-{
-    return works_queues(site) || replays_spool(site) || site->alerts_requested;
-}
-
-void drain_site(struct site *site)
+void drain_queues(struct site *site)
 {
     struct claim_policy policy = receipts;
     struct worker worker;
@@ -103,15 +97,6 @@ void drain_site(struct site *site)
     int64_t until;
     bool sends;
 
-    if (site->alerts_requested)
-        alerts_run_detached(site->conf);
-    site->alerts_requested = false;
-    if (replays_spool(site))
-        spool_replay_once(site->conf, site->db);
-    if (!works_queues(site))
-        return;
-    site->drain_requested = false;
-    site_reserve_connection(site);
     db_until(site->db, clock_ms() + CONNECT_MS);
     status = db_ready(site->db);
     until = clock_ms() + site->conf->drain_ms;
@@ -125,4 +110,38 @@ void drain_site(struct site *site)
     if (status != ST_OK && status != site->drained) /* a lasting failure is logged once */
         log_say("after the response: %s: %s", status_text(status), db_error(site->db));
     site->drained = status;
+}
+
+static bool starts_alerts(const struct site *site)
+{
+    return site->healthz_requested && site->conf->alerts.via_healthz;
+}
+
+void drain_start_alerts(struct site *site)
+{
+    if (starts_alerts(site))
+        alerts_run_detached(site->conf);
+    site->healthz_requested = false;
+}
+
+static bool replays_spool(const struct site *site)
+{
+    return !db_denied(site->db) && spool_replay_pending(site->conf);
+}
+
+bool drain_wanted(const struct site *site)
+{
+    return drain_is_due(site) || replays_spool(site) || starts_alerts(site);
+}
+
+/* A request for healthz is cron itself, so no provider waits for its process. */
+void drain_site(struct site *site, bool detached)
+{
+    const bool may_wait = detached || site->healthz_requested;
+
+    drain_start_alerts(site);
+    if (replays_spool(site))
+        spool_replay_once(site->conf, site->db);
+    if (may_wait && drain_is_due(site))
+        drain_queues(site);
 }

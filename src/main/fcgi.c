@@ -1,34 +1,51 @@
 /* hookonce.fcgi: receives deliveries, as FastCGI or plain CGI. Ignores all arguments, because web
  * servers turn a query string into arguments (RFC 3875 section 4.4). */
 #include "common/confine.h"
-#include "common/digest.h"
 #include "common/log.h"
 #include "common/status.h"
 #include "drain.h"
+#include "drainers.h"
 #include "http/http.h"
 #include "responder/respond.h"
 
 #include <malloc.h>
 
-static void drain_after(void *self)
+static void request_drains(void *self)
 {
     struct site *site;
 
-    while ((site = responder_after(self)) != NULL)
-        drain_site(site);
+    while ((site = responder_after(self)) != NULL) {
+        drain_start_alerts(site);
+        if (drain_is_due(site))
+            drainers_request(site);
+    }
+    (void)drainers_tend(responder_assistants.limit(self));
+}
+
+static int idle(void *self, bool supervised)
+{
+    const int sites_ms = responder_idle(self, supervised);
+    const int drainers_ms = drainers_tend(responder_assistants.limit(self));
+
+    return sites_ms < drainers_ms ? sites_ms : drainers_ms;
 }
 
 static bool has_work(void *self, uint64_t *queue)
 {
     const struct site *site = responder_site(self);
-    const char *schema;
 
     if (site == NULL || site->conf == NULL || !drain_wanted(site))
         return false;
-    schema = db_schema(site->db); /* sites may share a file, and differ in its env: values */
-    *queue = digest_quick(site->conf->source) ^ digest_quick(site->conf->database) ^
-             digest_quick(schema != NULL ? schema : "");
+    *queue = drain_key(site);
     return true;
+}
+
+static void work(void *self, bool detached)
+{
+    struct site *site = responder_after(self);
+
+    if (site != NULL)
+        drain_site(site, detached);
 }
 
 int main(void)
@@ -39,9 +56,10 @@ int main(void)
                                    .finish = responder_finish,
                                    .has_room = responder_has_room,
                                    .joins = responder_joins,
-                                   .after = drain_after,
+                                   .after = request_drains,
                                    .has_work = has_work,
-                                   .idle = responder_idle,
+                                   .work = work,
+                                   .idle = idle,
                                    .assistants = &responder_assistants,
                                    .self = rx};
     int code;

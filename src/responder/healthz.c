@@ -88,7 +88,7 @@ enum status healthz_check(struct site *site, struct delivery *d)
 
     if (!site->conf->healthz)
         return ST_METHOD;
-    site->alerts_requested = site->conf->alerts.via_healthz;
+    site->healthz_requested = true;
     spools = spool_accepts(site->conf, d->request);
     unproven = spools && is_unproven(site->conf, marker);
     spools = spools && !unproven;

@@ -228,9 +228,8 @@ bool responder_has_room(void *self)
     const struct responder *responder = self;
 
     /* Where sites alternate, the next request is probably for another site and could not join the
-     * batch, so it is left to other processes. With `drain` it is accepted anyway, because it would
-     * otherwise have to wait for the work after the response. */
-    if (responder->site_changed && responder->site->conf->drain_ms == 0)
+     * batch, so it is left to other processes. */
+    if (responder->site_changed)
         return false;
     return responder->pending < responder->batch_limit &&
            responder->pending < responder->pending_limit && clock_left(responder->batch_again) == 0;

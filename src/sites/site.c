@@ -77,7 +77,6 @@ void site_close(struct site *site)
     site->db = NULL;
     site->conf = NULL;
     site->wary_until = 0;
-    site->drained = ST_OK;
 }
 
 /* Returns whether the work after a response may run a program. A program such as sendmail may need
@@ -143,6 +142,7 @@ static enum status use_conf(struct sites *sites, struct site *site, struct conf 
     }
     conf_free(site->conf);
     site->conf = conf;
+    site->generation++;
     site->replay = (struct spool_replay){0};
     site->persistent = sites->persistent;
     site_forget_rejected(site);

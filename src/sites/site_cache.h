@@ -37,8 +37,6 @@ struct sites {
     struct slot_entry entries[SITES_MAX];
 };
 
-/* Opens the log that the site's configuration names. */
-void site_open_log(const struct site *site);
 /* Loads a site's configuration. ST_CONF: site.error says why. */
 enum status site_load(struct sites *sites, const struct conf_lookup *lookup,
                       struct slot *slot) MUST_CHECK;

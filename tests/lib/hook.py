@@ -310,6 +310,10 @@ class Responder:
             for s in waiting:
                 s.close()
 
+    def children(self):
+        with open("/proc/{0}/task/{0}/children".format(self.pid)) as f:
+            return f.read().split()
+
     def anonymous_kib(self):
         """Heap and stack. The pages of code are left out: the kernel maps them in blocks that differ from run to run."""
         with open("/proc/%d/status" % self.pid) as f:

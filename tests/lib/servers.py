@@ -304,10 +304,10 @@ DocumentRoot /var/www/html
 
 
 def shared_host(handler):
-    """Apache with htaccess.example in /pay; without mod_fcgid if handler is "cgi"."""
+    """Apache with htaccess.example in /pay; it has mod_fcgid, and also mod_cgid if handler is "cgi"."""
     def host(text):
         text = text.partition("# --- hookonce")[0] + SHARED_HOST
-        return re.sub("(?im)^.*fcgid.*$", "", text) if handler == "cgi" else text
+        return text if handler == "cgi" else re.sub("(?m)^(LoadModule cgid_|ScriptSock).*$", "", text)
     web = Instance("apache", "apache-fcgid.conf", edit=host)
     pay = web.path("/var/www/html/pay")
     os.mkdir(pay)

@@ -15,7 +15,7 @@ MUTANTS = {
         ("a crashing request uses up idle connections", [("src/http/web_multi.c", "CURLOPT_FRESH_CONNECT, 1L", "CURLOPT_FRESH_CONNECT, 0L")],
          ["sink_pool/crashing_request_spares_idle_connections"]),
         ("the web server ends the drain", [("src/http/http_cgi.c", "child = fork();", "child = -1;")], ["worker/test_drain.py::Cgi::test_lighttpd"]),
-        ("each CGI request leaves a process", [("src/http/http_cgi.c", "flock(fd, LOCK_EX | LOCK_NB) == 0", "true")], ["worker/test_drain.py::Cgi::test_flood"]),
+        ("each CGI request leaves a process", [("src/common/slots.c", "flock(fd, LOCK_EX | LOCK_NB) == 0", "true")], ["worker/test_drain.py::Cgi::test_flood"]),
         ("gathering starves the drain", [("src/http/http_fcgi.c", "CHAIN_MS = 100", "CHAIN_MS = 1000000")], ["worker/test_drain.py::FastCgi::test_drain_is_not_starved"]),
     ),
 }

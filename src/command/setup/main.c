@@ -463,7 +463,7 @@ static enum status take_user(const struct command *c, struct setup *s, struct in
 }
 
 /* Returns whether a forward would wait for cron unless the responder sends it. Root is told to
- * start a dispatcher instead, because a FastCGI process accepts no delivery while it drains. With a
+ * start a dispatcher instead, which also retries on time. With a
  * sink of type exec, drain would turn off the sandbox; with one of type stdout, it sends nothing.
  */
 static bool needs_drain(const struct setup *s, const struct conf *conf)

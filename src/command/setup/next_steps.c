@@ -81,8 +81,7 @@ static void print_dispatcher_steps(const struct setup *s)
     const char *option = s->named ? " --config " : "", *file = s->named ? s->conf : "";
 
     if (s->drains)
-        puts("   The responder sends each forward after its response. Under FastCGI it accepts no\n"
-             "   delivery meanwhile, so if you can run hookonce dispatch, set drain = off.\n"
+        puts("   The responder sends each forward after its response.\n"
              "   Retries need this cron job:");
     else
         puts("   Forwarding needs a dispatcher:");

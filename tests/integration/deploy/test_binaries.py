@@ -83,6 +83,7 @@ class Confined(hook.Case):
                 self.assertEqual((rights["NoNewPrivs"], rights["Seccomp"]), (str(confined), str(2 * confined)))
 
     @unittest.skipIf(hook.SANITIZED, "LeakSanitizer traces its process")
+    @hook.slow
     def test_sink_that_comes_later(self):
         """A process that may run no command leaves the messages alone, and says so; one that has to run some keeps its rights."""
         with tempfile.TemporaryDirectory() as folder:
@@ -99,7 +100,8 @@ class Confined(hook.Case):
                     answer = r.request(hook.signed(body, HOOKONCE_CONF=os.path.join(folder, name)), body)
                     self.assertAnswer(answer, 200, "processed")
                     log += answer.log
-                r.request(hook.variables(method="GET"))  # taken when the work after the last answer is done
+                r.request(hook.variables(method="GET"))  # taken when the last drain has been requested
+                hook.wait_for(lambda: not r.children())
                 r.stop()
                 late = order[0] == "plain"
                 self.assertEqual("restart the responder" in log, late, log)

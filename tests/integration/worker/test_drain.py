@@ -1,13 +1,18 @@
-"""Work after the response: under plain CGI behind real web servers, and under FastCGI with continuous load."""
+"""Work after the response: under plain CGI behind real web servers, and under FastCGI with continuous load or a slow route."""
 import os
+import pathlib
+import select
 import shutil
+import signal
 import subprocess
 import tempfile
+import threading
 
 import hook
 import receiver
 import servers
 import worker_case
+from forward_case import Forward, event
 from worker_case import add_receipts, processed
 
 DRAIN = "healthz = on\ndrain = 60s\n"
@@ -88,12 +93,10 @@ class Cgi(worker_case.WorkerCase):
 
 class FastCgi(worker_case.WorkerCase):
     def load(self, count):
-        """Deliveries for two sites in turn: gathering always leaves one over."""
-        other = shutil.copy(self.conf, self.conf + "2")
-        self.addCleanup(os.unlink, other)
+        """Deliveries that are too large to join a batch: gathering always leaves one over."""
         r = self.responder()
-        bodies = [hook.paid("new_%d" % n, "in_new_%d" % n) for n in range(count)]
-        for s in r.together([(hook.signed(b, HOOKONCE_CONF=(self.conf, other)[n % 2]), b) for n, b in enumerate(bodies)]):
+        bodies = [hook.paid("new_%d" % n, "in_new_%d" % n) + b" " * 66000 for n in range(count)]
+        for s in r.together([(hook.signed(b), b) for b in bodies]):
             self.addCleanup(s.close)
         return r
 
@@ -110,6 +113,111 @@ class FastCgi(worker_case.WorkerCase):
         self.configure("sync", top=DRAIN)
         worker_case.fail_with(self.db, "PERFORM pg_sleep(0.05)")
         add_receipts(self.db, 1)
-        self.load(8)
-        hook.wait_for(lambda: processed(self.db) == 9)
-        self.assertEqual(self.db.one("SELECT event_id FROM webhook_inbox ORDER BY processed_at DESC"), "new_7")
+        with servers.Lock(self.db, "INSERT INTO invoices (id, status) VALUES ('in_new_5', 'open')"):
+            r = self.load(12)
+            hook.wait_for(lambda: self.db.one(worker_case.WAITING) != "0")
+            os.kill(r.pid, signal.SIGSTOP)
+            self.addCleanup(os.kill, r.pid, signal.SIGCONT)
+            hook.wait_for(lambda: self.db.count("webhook_inbox", "attempts = 1 AND event_id !~ 'new' AND processed_at IS NOT NULL"))
+
+
+class SlowRoute(Forward):
+    """The application responds only when the test releases it."""
+
+    def setUp(self):
+        super().setUp()
+        self.forward("timeout = 60s", top=DRAIN)
+        self.released = threading.Event()
+        self.addCleanup(self.released.set)
+        self.app.answer = lambda request: self.released.wait() and 200
+
+    def start(self, **variables):
+        r = hook.Responder({**self.env, **variables})
+        self.addCleanup(r.stop)
+        return r
+
+    def post(self, r, name, **variables):
+        self.assertAnswer(r.request(hook.signed(event(name), **variables), event(name)), 200, "accepted")
+
+    def assertSentOnce(self, count):
+        self.released.set()
+        hook.wait_for(lambda: len(self.forwards("published_at IS NOT NULL")) == count)
+        self.assertEqual(len(self.app.requests), count)
+
+    def test_nothing_waits(self):
+        r = self.start()
+        for n in range(2):
+            self.post(r, "evt_%d" % n)
+            hook.wait_for(lambda: len(self.app.requests) > n)
+        self.assertEqual(r.stop(), [0])
+        self.assertRaises(ConnectionRefusedError, r.connect)
+        self.assertSentOnce(2)
+
+    @hook.slow
+    def test_mod_fcgid(self):
+        web = servers.shared_host("fcgid")
+        self.addCleanup(lambda: self.assertEqual(web.stop(), []))
+        web.configure(self.db, "/home/me/private/hookonce.conf", lambda text: DRAIN + text + "\nforward = app\n" + self.sink("app", "timeout = 60s"))
+        web.start()
+        for n in range(2):
+            body = event("evt_%d" % n)
+            self.assertEqual(hook.http(web.port, body, headers={"Stripe-Signature": hook.sign(body)}, path="/pay/stripe").status, 200)
+            hook.wait_for(lambda: len(self.app.requests) > n)
+        self.assertSentOnce(2)
+
+    @hook.slow
+    def test_short_lived_responders_leave_three_connections(self):
+        for n in range(8):
+            r = self.start()
+            self.post(r, "evt_%d" % n)
+            r.stop()
+        hook.wait_for(lambda: self.db.count("pg_stat_activity", "datname = current_database() AND application_name ~ 'hookonce'") <= 3)
+        self.assertSentOnce(8)
+
+    @hook.slow
+    def test_sites_take_turns(self):
+        r = self.start(HOOKONCE_CONNECTIONS="1")
+        self.post(r, "evt_0")
+        hook.wait_for(lambda: self.app.requests)
+        other = shutil.copy(self.conf, self.dir + "/other.conf")
+        pathlib.Path(other).write_text(pathlib.Path(other).read_text().replace("app\n", "other\n").replace("app]", "other]"))
+        for name in "evt_1", "evt_2":
+            self.post(r, name, HOOKONCE_CONF=other)
+        self.assertEqual(len(r.children()), 1)
+        self.assertSentOnce(3)
+        hook.wait_for(lambda: not r.children(), what="the unused drainer to end")
+
+    @hook.slow
+    def test_reload_and_death(self):
+        self.released.set()
+        r = self.start()
+        self.post(r, "evt_0")
+        conf = pathlib.Path(self.conf)
+        conf.write_text(conf.read_text().replace("/app\n", "/moved\n"))
+        hook.wait_for(lambda: "reloaded" in r.request(hook.variables(method="GET", path="/healthz")).log)
+        hook.wait_for(lambda: len(r.children()) <= 1)
+        self.post(r, "evt_1")
+        self.assertSentOnce(2)
+        self.assertEqual(self.app.requests[1].path, "/moved")
+        for pid in r.children():
+            with open(os.pidfd_open(int(pid))) as ended:
+                os.kill(int(pid), signal.SIGKILL)
+                select.select([ended], [], [])
+        self.post(r, "evt_2")
+        self.assertSentOnce(3)
+
+    @hook.slow
+    def test_fork_is_refused(self):
+        """Deliveries leave their forwards to cron, which may request healthz."""
+        self.released.set()
+        subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-o", self.dir + "/no_fork.so", "-"], check=True,
+                       input=b"#include <errno.h>\nint fork(void) { errno = EAGAIN; return -1; }")
+        self.env.update(LD_PRELOAD=self.dir + "/no_fork.so", ASAN_OPTIONS="verify_asan_link_order=0")
+        r = self.start()
+        for name in "evt_0", "evt_1":
+            self.post(r, name)
+        r.stop()
+        self.deliver(event("evt_2"))
+        self.assertEqual((self.app.requests, r.log.count("no background process")), ([], 1))
+        subprocess.run([hook.FCGI], env={**self.env, **hook.variables(method="GET", path="/healthz")}, input=b"", capture_output=True, check=True)
+        self.assertSentOnce(3)
