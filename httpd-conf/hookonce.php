@@ -16,8 +16,13 @@ function fail(string $why): void
 $body = file_get_contents('php://input');
 $variables = array_filter($_SERVER, 'is_string');
 $variables['GATEWAY_INTERFACE'] = 'CGI/1.1';
-$variables['CONTENT_LENGTH'] = (string) strlen($body);
-unset($variables['HTTP_TRANSFER_ENCODING']); // the body is already de-chunked
+// PHP may have got only a part of the body, or none, so the program needs the sender's own length.
+if (($variables['CONTENT_LENGTH'] ?? '') !== '')
+    $variables += ['HTTP_CONTENT_LENGTH' => $variables['CONTENT_LENGTH']];
+elseif ($body !== '' || isset($variables['HTTP_TRANSFER_ENCODING']))
+    $variables['HTTP_TRANSFER_ENCODING'] = 'chunked'; // the program reads to the end
+else
+    $variables['CONTENT_LENGTH'] = '0';
 foreach (function_exists('getallheaders') ? getallheaders() : [] as $name => $value)
     if (strcasecmp($name, 'Authorization') == 0) // Apache keeps it out of the variables
         $variables['HTTP_AUTHORIZATION'] = $value;

@@ -18,9 +18,10 @@ enum status {
     ST_ENCODING,       /* Content-Encoding other than identity */
 
     /* The body. */
-    ST_BODY_SHORT, /* shorter than CONTENT_LENGTH, or the stream broke off */
-    ST_BODY_LONG,  /* longer than CONTENT_LENGTH */
-    ST_BODY_SLOW,  /* not complete within the time limit */
+    ST_BODY_SHORT,       /* shorter than its length or its syntax says, or the stream broke off */
+    ST_BODY_UNDELIMITED, /* no signature, length or syntax shows where it ends */
+    ST_BODY_LONG,        /* longer than CONTENT_LENGTH */
+    ST_BODY_SLOW,        /* not complete within the time limit */
 
     /* The signature. If it cannot be checked, the status is ST_CERTIFICATE, ST_KEYS*, ST_INTERNAL
        or ST_NOMEM. */

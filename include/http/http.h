@@ -67,6 +67,14 @@ enum status http_length(const struct http_request *request, uint64_t *length) MU
 enum status http_body(const struct http_request *request, uint64_t length, size_t max,
                       struct buf *body) MUST_CHECK;
 
+/* How sure it is that a body which http_body has read ends where its sender ended it. */
+enum http_end {
+    HTTP_END_UNKNOWN, /* a broken or dropped upload would look the same */
+    HTTP_END_LIKELY,  /* the web server says so */
+    HTTP_END_CERTAIN  /* the length is the one that the sender declared */
+};
+enum http_end http_end(const struct http_request *request) MUST_CHECK;
+
 /* Reads the rest of the body and throws it away, bounded in bytes and time: a client that is still
  * writing would otherwise see a reset instead of the response. */
 void http_discard(const struct http_request *request);

@@ -344,6 +344,8 @@ bool scheme_takes_form(const struct scheme *scheme, const struct http_request *r
 const char *verified_body(const struct verified *v);
 size_t verified_len(const struct verified *v);
 const struct scheme *verified_scheme(const struct verified *v);
+/* Returns whether the signature covers the whole body. */
+bool verified_covers_body(const struct verified *v) MUST_CHECK;
 /* Returns the request that carried the body. */
 const struct http_request *verified_request(const struct verified *v);
 /* Returns the id that was signed with the body, NULL without one. */

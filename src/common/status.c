@@ -30,6 +30,8 @@ static const struct status_row rows[ST_COUNT] = {
                      false},
 
     [ST_BODY_SHORT] = {"body_short", "the body is truncated", 400, EXIT_FAILED, false},
+    [ST_BODY_UNDELIMITED] = {"body_undelimited", "nothing shows that the body is whole", 411,
+                             EXIT_FAILED, false},
     [ST_BODY_LONG] = {"body_long", "the body is longer than declared", 400, EXIT_FAILED, false},
     [ST_BODY_SLOW] = {"body_slow", "timed out reading the body", 400, EXIT_FAILED, false},
 

@@ -124,6 +124,9 @@ bool conf_may_never_retry(const struct conf_endpoint *e)
 
 bool conf_retries_rejection(const struct conf_endpoint *e, enum status status)
 {
+    if (status == ST_BODY_SHORT || status == ST_BODY_SLOW)
+        return !retry_follows(&e->retry, status_http(status)) &&
+               retry_follows(&e->retry, conf_failure_code(e, 503));
     return status == ST_KEYS_LIMIT ||
            (status == ST_SIG_MISSING && e->preset != NULL && e->preset->sometimes_unsigned);
 }

@@ -1,6 +1,7 @@
 #include "http/http.h"
 
 #include <ctype.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { REPLY_BODY_MAX = 1 << 16 }; /* bytes of a response's body */
@@ -104,6 +105,35 @@ enum status http_body(const struct http_request *request, uint64_t length, size_
     default:
         return ST_BODY_SHORT;
     }
+}
+
+static bool param_starts(const struct http_request *request, const char *name, const char *start)
+{
+    return strncmp(http_param_or_empty(request, name), start, strlen(start)) == 0;
+}
+
+/* CONTENT_LENGTH is not always the sender's. mod_fcgid, and hookonce.php of release 1.2, replace it
+ * with the number of bytes that they got, which is 0 if the server has dropped the body. Without a
+ * length, only FastCGI and Apache's CGI modules report a broken upload. */
+enum http_end http_end(const struct http_request *request)
+{
+    const char *length = http_param(request, "CONTENT_LENGTH");
+    const char *header = http_header(request, "Content-Length");
+    const bool php = http_param(request, "PHP_SELF") != NULL;
+    const bool apache = param_starts(request, "SERVER_SOFTWARE", "Apache");
+    const bool fastcgi = http_param(request, "FCGI_ROLE") != NULL;
+    const bool fcgid = apache && fastcgi && !param_starts(request, "SCRIPT_FILENAME", "proxy:");
+
+    if (length == NULL)
+        return !php && (apache || fastcgi) ? HTTP_END_LIKELY : HTTP_END_UNKNOWN;
+    if (header != NULL)
+        return strtoull(header, NULL, 10) <= strtoull(length, NULL, 10) ? HTTP_END_CERTAIN
+                                                                        : HTTP_END_UNKNOWN;
+    if (!php && !fcgid)
+        return apache ? HTTP_END_CERTAIN : HTTP_END_LIKELY;
+    return strcmp(length, "0") == 0 && http_param(request, "CONTENT_TYPE") != NULL
+               ? HTTP_END_UNKNOWN
+               : HTTP_END_LIKELY;
 }
 
 void http_discard(const struct http_request *request)

@@ -33,6 +33,15 @@ static char *const *cgi_variables(void *io UNUSED)
     return environ;
 }
 
+/* At the end of a body, Apache closes only the program's input. If the upload breaks, it abandons
+ * the request, and has closed the output too by the time that the input ends. */
+static bool is_abandoned(void)
+{
+    struct pollfd output = {STDOUT_FILENO, 0, 0};
+
+    return poll(&output, 1, 0) != 0;
+}
+
 static ssize_t cgi_read(void *io, void *to, size_t len)
 {
     struct cgi *cgi = io;
@@ -57,7 +66,7 @@ static ssize_t cgi_read(void *io, void *to, size_t len)
     }
     if (cgi->left != HTTP_LENGTH_UNKNOWN)
         cgi->left -= (uint64_t)got;
-    return got;
+    return got == 0 && is_abandoned() ? -1 : got;
 }
 
 static bool chunked(void)

@@ -4,6 +4,7 @@
 #include "provider/challenge.h"
 #include "provider/request_context.h"
 #include "provider/test_mark.h"
+#include "provider/whole.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -187,9 +188,11 @@ static enum status verify_and_parse(struct delivery *d, bool skips_signature)
     if (status == ST_OK)
         status = event_parse(d->verified, &d->event);
     if (status == ST_OK)
+        status = whole_check(d->verified, &d->event.payload);
+    if (status == ST_OK)
         status = request_context(policy, d->endpoint->context, d->request,
                                  d->event.payload.is_opaque, &d->context);
-    return status;
+    return whole_explain(status, d->request, &d->body);
 }
 
 enum status intake_delivery(const struct conf *conf, struct delivery *d, bool skips_signature)

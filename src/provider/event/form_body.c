@@ -203,6 +203,17 @@ static enum status multipart_parse(struct form_text content_type, struct form_te
     return found == DELIMITER_LAST ? ST_OK : ST_FORM;
 }
 
+bool multipart_is_closed(const char *content_type, const char *body, size_t len)
+{
+    const struct form_text type = {content_type, strlen(content_type)};
+    struct form_text boundary = multipart_parameter(type, "boundary"), rest = {body, len}, part;
+    enum delimiter found = boundary.len == 0 ? DELIMITER_NONE : DELIMITER_PART;
+
+    while (found == DELIMITER_PART)
+        found = take_part(&rest, boundary, 0, &part);
+    return found == DELIMITER_LAST;
+}
+
 /* Character sets, and conversion to JSON. */
 
 static bool is_all_ascii(const struct form *form)

@@ -11,6 +11,8 @@
 
 /* Returns whether a Content-Type, which may be NULL, is multipart/form-data. */
 bool multipart_is(const char *content_type) MUST_CHECK;
+/* Returns whether a multipart body has its closing delimiter. */
+bool multipart_is_closed(const char *content_type, const char *body, size_t len) MUST_CHECK;
 
 /* Returns the character set that a Content-Type declares, if any; NULL: not supported. */
 const char *form_body_charset(const char *content_type, const char *otherwise) MUST_CHECK;

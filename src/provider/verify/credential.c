@@ -100,6 +100,13 @@ static const struct {
     unsigned proofs;
     struct credential_hint hint;
 } hints[] = {
+    {ST_BODY_SHORT,
+     ANY_PROOF,
+     {NULL,
+      "if this recurs, the web server or PHP drops bodies: see \"The body is truncated\" in the troubleshooting guide"}},
+    {ST_BODY_UNDELIMITED,
+     ANY_PROOF,
+     {NULL, "let the sender send Content-Length, or sign the body"}},
     {ST_SIG_MISSING,
      BY(HMAC),
      {NULL, "set the secret at the provider, and let proxies pass its signature header"}},

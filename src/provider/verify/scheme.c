@@ -534,6 +534,12 @@ const struct scheme *verified_scheme(const struct verified *v)
     return v->scheme;
 }
 
+bool verified_covers_body(const struct verified *v)
+{
+    return scheme_signs(v->variant, "{body}") || scheme_signs(v->variant, "{form}") ||
+           scheme_signs(v->variant, "{crc32}");
+}
+
 const struct http_request *verified_request(const struct verified *v)
 {
     return v->request;
