@@ -11,11 +11,6 @@
 
 #define COOKIE "hookonce_page="
 
-const char *guard_who(const struct http_request *request)
-{
-    return http_param(request, "REMOTE_USER");
-}
-
 /* A list copied from a web page may have no-break spaces. */
 static size_t separator_len(const char *text)
 {
@@ -31,11 +26,14 @@ static size_t name_len(const char *text)
     return len;
 }
 
-bool guard_may_change(const struct conf *conf, const char *who)
+bool guard_may_change(const struct conf *conf, const struct login *login)
 {
+    const char *who = login->name;
     const char *names = conf == NULL ? NULL : conf->dashboard_operators;
     size_t len;
 
+    if (conf != NULL && names == NULL)
+        return login->owns_account;
     for (; names != NULL && *names != '\0'; names += len) {
         names += separator_len(names);
         len = name_len(names);

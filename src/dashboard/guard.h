@@ -1,5 +1,4 @@
-/* guard.h: authentication and authorization. The web server authenticates the user and sets
- * REMOTE_USER, which no client can forge. A change needs three things: a user who is listed in
+/* guard.h: authorization. A change needs three things: a login (login.h) that is listed in
  * dashboard_operators, a CSRF token in the form that matches the cookie (which no other site can
  * read or send), and headers in which the browser confirms that the form came from this site. */
 #ifndef HOOKONCE_GUARD_H
@@ -8,14 +7,12 @@
 #include "conf/conf.h"
 #include "fields.h"
 #include "http/http.h"
+#include "login.h"
 
 #define GUARD_TOKEN_MAX 33 /* with the NUL */
 
-/* Returns the user's name; NULL if nobody is logged in. */
-const char *guard_who(const struct http_request *request);
-
-/* Returns whether the name is among dashboard_operators. */
-bool guard_may_change(const struct conf *conf, const char *who);
+/* Returns whether the login is among dashboard_operators or, without that key, owns the account. */
+bool guard_may_change(const struct conf *conf, const struct login *login);
 
 /* Takes the CSRF token from the cookie, or generates one; "" if that fails. Returns whether the
  * token is new: the response must then include guard_cookie. */

@@ -30,6 +30,7 @@ struct page {
     bool has_button;  /* in the form being written */
 
     const char *who;       /* the logged-in user; NULL in a snapshot */
+    bool is_operator;      /* that user may make changes, except on a standby */
     bool changes;          /* the user may make changes */
     const char *token;     /* the CSRF token, for every form that is posted */
     const char *name;      /* the last segment of the URL's path */

@@ -23,11 +23,6 @@ enum { PAGE_SECONDS = 20, FORM_MAX = 1 << 18, NAME_MAX = 32 };
 /* The characters that need no escaping in a URL's path segment. */
 #define PLAIN "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
 
-static const char no_login[] =
-    "The web server did not authenticate this request (REMOTE_USER is not set). "
-    "Require a login for this URL: see the dashboard guide "
-    "(guides/dashboard.md, or src/doc/dashboard.md in the source tree).";
-
 static const struct route {
     const char *name; /* the last segment of the URL's path */
     enum status (*show)(struct page *p);
@@ -45,6 +40,7 @@ static const struct route {
 /* A request's page, and the texts that the page points to. */
 struct visit {
     struct page page;
+    struct login login;
     char name[NAME_MAX], config[CONF_PATH_MAX], wrong[CONF_ERROR_MAX], token[GUARD_TOKEN_MAX];
     bool new_token;
     const char *redirect; /* the target of a redirect; NULL: none */
@@ -230,9 +226,10 @@ static void visit(struct visit *v, const char *method)
     struct page *p = &v->page;
     bool posted = strcmp(method, "POST") == 0;
     enum status status = read_request(v, posted);
+    const struct login_refusal *refusal = login_check(p->request, &v->login);
 
-    if (guard_who(p->request) == NULL) {
-        reject(p, 403, "Authentication required", no_login);
+    if (refusal != NULL) {
+        reject(p, refusal->code, "Authentication required", refusal->why);
         return;
     }
     if (!posted && strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0)
@@ -244,12 +241,13 @@ static void visit(struct visit *v, const char *method)
     take_name(v, p->request);
     if (!has_page(v, posted))
         return;
-    p->who = guard_who(p->request);
+    p->who = v->login.name;
     p->name = v->name;
     open_database(v);
     if (p->db != NULL)
         detect_standby(p);
-    p->changes = !p->standby && guard_may_change(p->conf, p->who);
+    p->is_operator = guard_may_change(p->conf, &v->login);
+    p->changes = !p->standby && p->is_operator;
     v->new_token = guard_token(p->request, v->token);
     p->token = v->token;
     if (posted)
@@ -272,6 +270,8 @@ static void send_page(struct visit *v, bool head, struct buf *out)
     if (v->redirect != NULL)
         buf_format(out, "Location: %s\r\n", v->redirect);
     buf_format(out, "Content-Type: %s\r\n", p->type == NULL ? "text/html; charset=utf-8" : p->type);
+    if (p->code == 401)
+        buf_text(out, "WWW-Authenticate: Basic realm=\"hookonce\"\r\n");
     if (p->refresh > 0)
         buf_format(out, "Refresh: %d\r\n", p->refresh);
     html_policy(out);

@@ -3,7 +3,6 @@
 #include "child.h"
 #include "common/text.h"
 #include "findings.h"
-#include "guard.h"
 #include "html.h"
 #include "origin.h"
 #include "ui.h"
@@ -37,12 +36,10 @@ static void begin_line(struct page *p, const char *what, bool good)
 
 static void add_who(struct page *p)
 {
-    bool is_operator = guard_may_change(p->conf, p->who);
-
-    begin_line(p, "user", is_operator || p->conf == NULL);
+    begin_line(p, "user", p->is_operator || p->conf == NULL);
     buf_text(&p->html, "logged in as <b>");
     html_text(&p->html, p->who);
-    if (is_operator) {
+    if (p->is_operator) {
         buf_format(&p->html, "</b>, with write access%s", p->standby ? " on the primary" : "");
     } else if (p->conf != NULL) {
         buf_text(&p->html, "</b>, with read-only access. For write access, set this key above the "

@@ -6,8 +6,10 @@ MUTANTS = {
          ["dashboard/test_downloads.py::Downloads::test_filter_and_search"]),
     ),
     11: (
-        ("who does not log in is let in", [("src/dashboard/router.c", "if (guard_who(p->request) == NULL) {", "if (false) {"),
-                                           ("src/dashboard/router.c", "p->who = guard_who(p->request);", "p->who = \"anna\";")], ["dashboard/test_dashboard.py::Guard::test_nobody_is_told_anything"]),
+        ("another site's login opens the dashboard", [("src/dashboard/login.c", "if (named != NULL || (path", "if (named == NULL && (path")],
+         ["dashboard/test_login.py::Passwords::test_the_server_s_word_is_not_enough"]),
+        ("who does not log in is let in", [("src/dashboard/router.c", "if (refusal != NULL) {", "if (false) {"),
+                                           ("src/dashboard/router.c", "p->who = v->login.name;", "p->who = \"anna\";")], ["dashboard/test_dashboard.py::Guard::test_nobody_is_told_anything"]),
         ("whoever logs in may change things", [("src/dashboard/router.c", "if (!p->changes) {", "if (false) {")], ["dashboard/test_dashboard.py::Guard::test_only_operators_change"]),
         ("a changed selection is not confirmed again", [("src/dashboard/action.c", "strcmp(shown, selection->fingerprint) == 0", "true")],
          ["dashboard/test_dashboard_actions.py::Actions::test_asks_again"]),

@@ -24,6 +24,7 @@ struct doctor {
     bool responder_only;     /* the role is a responder's, which may not load health */
     struct vhosts hosts;     /* from doctor_find_hosts; the caller releases them */
     bool uses_socket;        /* their server is connected as setup does it */
+    bool checks_passwords;   /* the dashboard reads the password file, as the services' user */
 };
 
 /* Prints one check's result. Removes control characters, because the text may be untrusted. */
@@ -53,6 +54,10 @@ void doctor_inbox(struct doctor *d, struct db *db, const struct conf *conf);
  * without systemd, or for a configuration outside /etc. Call it before dropping root: only root can
  * query a systemd that has no D-Bus. */
 void doctor_services(struct doctor *d, const char *path);
+
+/* Check the dashboard's login: the first before dropping root, and the second afterwards. */
+void doctor_login(struct doctor *d, const char *path);
+void doctor_password_file(struct doctor *d);
 
 /* Lists the virtual hosts of the configuration's web server. Call it before dropping root. */
 void doctor_find_hosts(struct doctor *d, const char *path);

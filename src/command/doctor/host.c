@@ -93,8 +93,7 @@ void doctor_services(struct doctor *d, const char *path)
     check_web_server(d, server);
     if (server != NULL) {
         check_socket(d, server, &server->responder, WEB_RESPONDER_SOCKET, "hookonce-fcgi.socket");
-        check_socket(d, server, &server->dashboard, "/run/hookonce/page.sock",
-                     "hookonce-page.socket");
+        check_socket(d, server, &server->dashboard, WEB_DASHBOARD_SOCKET, "hookonce-page.socket");
     }
     has_target = service_is_running("hookonce.target");
     for (size_t i = 0; i < ARRAY_LEN(units); i++) {

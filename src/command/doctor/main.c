@@ -50,10 +50,12 @@ static enum status run_checks(struct command *c)
     }
     doctor_services(&d, path);
     doctor_find_hosts(&d, path);
+    doctor_login(&d, path);
     if (switch_user(&d, c, path) != ST_OK) {
         vhosts_release(&d.hosts);
         return ST_USAGE;
     }
+    doctor_password_file(&d);
     health_init(&d.health);
     conf = doctor_conf(&d, path);
     if (conf != NULL)

@@ -2,10 +2,11 @@
 #include "setup.h"
 
 #include "cli/cmd.h"
-#include "common/digest.h"
 #include "common/encode.h"
+#include "common/htpasswd.h"
 
 #include <errno.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -31,8 +32,8 @@ static enum status read_users(struct buf *users)
 {
     enum status status = ST_OK;
 
-    if (access(SETUP_USERS, F_OK) == 0)
-        status = cmd_read(SETUP_USERS, users);
+    if (access(WEB_USERS, F_OK) == 0)
+        status = cmd_read(WEB_USERS, users);
     else
         buf_init(users, USERS_MAX);
     if (status != ST_OK)
@@ -45,17 +46,16 @@ static enum status read_users(struct buf *users)
  * random bits need neither a salt nor a slow hash. */
 static enum status append_login(const char *login, struct buf *password, struct buf *users)
 {
-    unsigned char bytes[PASSWORD_BYTES], digest[DIGEST_MAX];
+    unsigned char bytes[PASSWORD_BYTES];
 
     if (getrandom(bytes, sizeof(bytes), 0) != (ssize_t)sizeof(bytes))
         return cmd_fail(ST_INTERNAL, "cannot generate a password: %s", strerror(errno));
     encode(ENCODE_HEX, bytes, sizeof(bytes), password);
     explicit_bzero(bytes, sizeof(bytes));
-    if (buf_failed(password) ||
-        digest_plain(DIGEST_SHA1, password->data, password->len, digest) != ST_OK)
-        return cmd_fail(ST_INTERNAL, "cannot hash the password");
-    buf_format(users, "%s:{SHA}", login);
-    encode(ENCODE_BASE64, digest, digest_len(DIGEST_SHA1), users);
+    if (buf_failed(password))
+        return ST_NOMEM;
+    buf_format(users, "%s:", login);
+    htpasswd_sha(password->data, users);
     buf_text(users, "\n");
     return buf_status(users, ST_NOMEM);
 }
@@ -70,12 +70,24 @@ static enum status create_login(const struct setup *s, struct buf *users)
     buf_init_secret(&password, 4 * PASSWORD_BYTES);
     status = append_login(s->login, &password, users);
     if (status == ST_OK)
-        status = setup_write(&for_web, SETUP_USERS, users, 0640);
+        status = setup_write(&for_web, WEB_USERS, users, 0640);
     if (status == ST_OK)
         setup_created(s, "the dashboard login %s with the password %s (shown only now)", s->login,
                       password.data);
     buf_wipe(&password);
     return status;
+}
+
+/* The web server reads the file through its group, and the dashboard as its owner. */
+static enum status share_with_dashboard(const struct setup *s)
+{
+    const struct passwd *user = getpwnam(s->user);
+
+    if (user == NULL || strcmp(s->user, WEB_USER) == 0 ||
+        chown(WEB_USERS, user->pw_uid, (gid_t)-1) == 0)
+        return ST_OK;
+    return cmd_fail(ST_IO, "cannot give %s to the user %s: %s", WEB_USERS, s->user,
+                    strerror(errno));
 }
 
 enum status setup_login(const struct setup *s)
@@ -84,11 +96,13 @@ enum status setup_login(const struct setup *s)
     enum status status = read_users(&users);
 
     if (status == ST_OK && users.len > 0 && has_login(users.data, s->login))
-        setup_kept(s, "the dashboard login %s in %s", s->login, SETUP_USERS);
+        setup_kept(s, "the dashboard login %s in %s", s->login, WEB_USERS);
     else if (status == ST_OK && s->dry)
-        setup_created(s, "the dashboard login %s in %s", s->login, SETUP_USERS);
+        setup_created(s, "the dashboard login %s in %s", s->login, WEB_USERS);
     else if (status == ST_OK)
         status = create_login(s, &users);
+    if (status == ST_OK && !s->dry)
+        status = share_with_dashboard(s);
     buf_release(&users);
     return status;
 }

@@ -13,6 +13,7 @@ static const struct web_server servers[] = {
      .unit = "lighttpd",
      .test = "lighttpd -tt -f /etc/lighttpd/lighttpd.conf",
      .dump = "lighttpd -p -f /etc/lighttpd/lighttpd.conf",
+     .login_lines = "'\"docroot\" => \"HOOKONCE_USERS=" WEB_USERS "\",' above check-local",
      .tail = "",
      .active = {"/etc/lighttpd/lighttpd.conf", "/etc/lighttpd/conf-enabled/*.conf"},
      .responder = {.file = "/etc/lighttpd/conf-available/50-hookonce.conf",
@@ -33,6 +34,7 @@ static const struct web_server servers[] = {
      .dump =
          "apache2ctl -t -D DUMP_INCLUDES | sed -n 's/^ *([0-9*]*) //p' | xargs -r -d '\\n' grep -h ''",
      .modules = "a2enmod proxy_fcgi buffer",
+     .login_lines = "'SetEnv HOOKONCE_USERS " WEB_USERS "' and 'CGIPassAuth On' below AuthUserFile",
      .tail = "",
      .active = {"/etc/apache2/apache2.conf", "/etc/apache2/*-enabled/*.conf"},
      .responder = {.file = "/etc/apache2/conf-available/hookonce.conf",
@@ -57,6 +59,7 @@ static const struct web_server servers[] = {
      .unit = "nginx",
      .test = "nginx -t",
      .dump = "nginx -T",
+     .login_lines = "'fastcgi_param HOOKONCE_USERS " WEB_USERS ";' above fastcgi_pass",
      .by_hand = "add \"include snippets/hookonce*.conf;\" to your server { }",
      .tail = "    }\n}\n",
      .active = {"/etc/nginx/nginx.conf", "/etc/nginx/sites-enabled/*", "/etc/nginx/conf.d/*.conf"},

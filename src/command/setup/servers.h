@@ -7,6 +7,8 @@
 #include <stddef.h>
 
 #define WEB_RESPONDER_SOCKET "/run/hookonce/hookonce.sock"
+#define WEB_DASHBOARD_SOCKET "/run/hookonce/page.sock"
+#define WEB_USERS            "/etc/hookonce.users" /* the dashboard's logins */
 #define WEB_PATTERN          "@PATTERN@" /* in an edit: the quoted regular expression of the URLs */
 
 struct web_edit {
@@ -26,6 +28,7 @@ struct web_server {
     const char *test, *dump; /* shell commands that check and print its whole configuration */
     const char *modules;     /* the command that enables what the snippets need; or NULL */
     const char *by_hand;     /* how to enable the snippets, if no command can */
+    const char *login_lines; /* what makes the dashboard check passwords itself */
     const char *tail;        /* what follows the snippet in a shipped file */
     const char *active[3];   /* patterns of the configuration files in use */
     struct web_snippet responder, dashboard;

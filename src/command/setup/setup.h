@@ -15,7 +15,6 @@
 #include <sys/types.h>
 
 #define SETUP_DRAIN      "20s" /* the value of drain for a forward without a daemon */
-#define SETUP_USERS      "/etc/hookonce.users" /* the dashboard's logins */
 #define SETUP_SCHEMA_MAX 64
 
 #define SETUP_DROP_INS      "/etc/systemd/system/hookonce-.service.d"
@@ -96,7 +95,7 @@ bool setup_has_dispatcher(const struct setup *s, const struct conf *conf) MUST_C
  * server that was installed but never enabled. */
 enum status setup_reach_database(const struct setup *s, const struct conf *conf) MUST_CHECK;
 
-/* Adds s->login to SETUP_USERS with a generated password, which it prints. */
+/* Adds s->login to WEB_USERS with a generated password, which it prints. */
 enum status setup_login(const struct setup *s) MUST_CHECK;
 /* Makes s->login the dashboard's operator, unless the configuration names operators. */
 enum status setup_operator(const struct setup *s) MUST_CHECK;

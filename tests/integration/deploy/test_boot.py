@@ -82,7 +82,7 @@ class Boot(unittest.TestCase):
         self.assertEqual([self.host.curl("/hooks/", *args)[0] for args in ((), ("-u", login + "x"))], [401, 401])
         self.assertIn("evt_1", self.host.curl("/hooks/events", "-u", login)[1])
         self.assertIn("with write access", self.host.curl("/hooks/setup", "-u", login)[1])
-        self.assertEqual(self.host.run("stat -c '%a %U:%G' /etc/hookonce.users"), "640 root:www-data\n")
+        self.assertEqual(self.host.run("stat -c '%a %U:%G' /etc/hookonce.users"), "640 hookonce:www-data\n")
         self.healthy()
         self.check_second_login()
         self.host.run("sudo hookonce selftest http://localhost/webhooks/stripe")

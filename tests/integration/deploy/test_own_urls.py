@@ -81,9 +81,31 @@ class OwnUrls:
         self.assertRegex(self.set_up("--provider", "shopify", "--path", "/hookonce/shopify"), "exists +" + self.snippet)
         self.web.restart()
         self.assertEqual(re.findall(r"(?m)^(\w+) +route ", self.web.run("hookonce doctor", None)), ["ok"] * 5)
+        hook.wait_for(lambda: self.web.request("/hookonce/shopify", "-d", "{}")[0] != 404, what="the responder to reload")
         self.assertIn("200 ", self.web.run("hookonce trigger shopify orders/paid"))
         self.assertEqual(self.web.request(urllib.parse.quote(odd.replace(".", "X")))[0], 404)
         self.assertIn("# my edit", self.web.run("cat " + self.snippet))
+
+    def test_another_site_s_login(self):
+        """A site that is added later has a user admin too, and overrides whatever it can."""
+        login = self.start(self.set_up())
+        self.web.run("echo admin:$(openssl passwd -apr1 preview) >/etc/staging.users; cat >>" + self.last_file, text=self.staging)
+        page = self.web.run("find /etc -type f -name '*hookonce-page.conf'").strip()
+
+        def statuses():
+            self.web.restart()
+            return [self.web.request("/hooks/events", "-u", user, host=host)[0] for user, host in ((login, "shop.test"), ("admin:preview", "staging.test"))]
+        self.assertEqual(statuses(), [200, 401])
+        self.assertRegex(self.web.run("hookonce doctor", None), "ok +dashboard")
+
+        # Without these lines, as in release 1.2.0 or for single sign-on, the web server decides. doctor says how to add them.
+        self.web.run("sed -i '/HOOKONCE_USERS/d; /CGIPassAuth/d' " + page)
+        self.assertEqual(statuses(), [200, 200])
+        lines, where, word, path = re.search(r"FAILED +dashboard .* add (.*) (above|below) (\S+) in (\S+), and .* guide", self.web.run("hookonce doctor", 1)).groups()
+        for line in re.findall("'(.*?)'", lines):
+            self.web.run(shlex.join(["sed", "-i", "/%s/%s %s" % (word, "i" if where == "above" else "a", line), path]))
+        self.assertEqual(statuses(), [200, 401])
+        self.assertRegex(self.web.run("chmod 600 /etc/hookonce.users; hookonce doctor", 1), "FAILED +dashboard +it cannot read its logins")
 
     def test_new_installation(self):
         before = self.responses()
@@ -115,6 +137,23 @@ class Apache(OwnUrls, hook.Case):
             ProxyPass / http://127.0.0.1:3000/ retry=0
         </VirtualHost>
     """
+    last_file, staging = sites_file, """<VirtualHost *:8080>
+            ServerName staging.test
+            <Location />
+                <If "true">
+                    AuthUserFile /etc/staging.users
+                    SetEnv STAGE 1
+                </If>
+            </Location>
+        </VirtualHost>
+    """
+
+    def test_own_login_works_on_a_site_with_other_rules(self):
+        login = self.start(self.set_up())
+        for rules in "Require all granted", "AuthType Basic\nAuthName x\nAuthUserFile /dev/null\nRequire valid-user":
+            self.web.write(self.sites_file, "ServerName shop.test\n<VirtualHost *:8080>\n<Location />\n%s\n</Location>\n</VirtualHost>\n" % rules)
+            self.web.restart()
+            self.assertEqual([self.web.request("/hooks/events", "--anyauth", "-u", user)[0] for user in (login, "admin:x")], [200, 401], rules)
 
     def test_start_leaves_a_wide_snippet_disabled(self):
         """An earlier package has left a snippet that takes all of /webhooks. This server has no systemd, so its commands do nothing."""
@@ -151,6 +190,14 @@ class Lighttpd(OwnUrls, hook.Case):
         $HTTP["host"] == "shop.test" { server.document-root = "DIR/shop" }
         $HTTP["host"] =~ "^(www\.)?app\.test" { proxy.server = ( "" => (( "host" => "127.0.0.1", "port" => 3000 )) ) }
     """
+    last_file, staging = "/etc/lighttpd/lighttpd.conf", """server.modules += ( "mod_setenv" )
+        $HTTP["host"] == "staging.test" {
+            auth.backend.htpasswd.userfile = "/etc/staging.users"
+            server.document-root = "/srv"
+            setenv.add-environment = ( "STAGE" => "1" )
+            setenv.set-environment = ( "DEBUG" => "1" )
+        }
+    """
 
     def test_dashboard_gives_way(self):
         self.web.write("shop/hooks/log", "the site's log")
@@ -168,6 +215,8 @@ class Nginx(OwnUrls, hook.Case):
         server { listen 8080; server_name shop.test; root DIR/shop; include snippets/hookonce*.conf; }
         server { listen 8080; server_name app.test; location / { proxy_pass http://127.0.0.1:3000; } include snippets/hookonce*.conf; }
     """
+    last_file = sites_file
+    staging = "server { listen 8080; server_name staging.test; satisfy any; allow 127.0.0.1; deny all; include snippets/hookonce*.conf; }"
 
     def test_behind_a_redirect_to_https(self):
         self.web.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=shop.test -keyout key -out certificate")

@@ -1,0 +1,48 @@
+"""Guarantee 11: only the dashboard's own login opens it. deploy/test_own_urls.py adds real servers with other sites."""
+import base64
+import pathlib
+import subprocess
+import tempfile
+
+import dashboard_case
+import hook
+
+SHA_OF_PW = "{SHA}GpHWL3ymc5liWkNopqtdSjuqYHM="
+
+
+class Passwords(dashboard_case.Program):
+    def setUp(self):
+        super().setUp()
+        self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.users = self.dir / ".hookonce.users"
+        self.env = hook.environment(HOOKONCE_CONF=self.conf, HOOKONCE_USERS=str(self.users))
+
+    def log_in(self, login, page="nothing", who="admin"):
+        """A page that does not exist needs no database, and has status 404 once the login is accepted."""
+        return self.ask(page, who, headers={"Authorization": "Basic " + base64.b64encode(login.encode()).decode()}, env=self.env)
+
+    def test_the_server_s_word_is_not_enough(self):
+        self.assertEqual(self.log_in("anna:pw").status, 500)
+        self.users.write_text("\ufeffanna:{0}\r\n#ben:{0}\r\n:{0}\nempty:\nlocked:*\nplain:pw\ncarl:{0}:a comment".format(SHA_OF_PW))
+        for login in "anna:", "anna", "anna:pw\0", "ann:pw", "#ben:pw", ":pw", "empty:", "locked:*", "plain:pw", "anna:" + "x" * 5000:
+            self.assertEqual(self.log_in(login).status, 401, login)
+        self.assertEqual(self.ask("", env=self.env).headers["www-authenticate"], 'Basic realm="hookonce"')
+        self.assertEqual(self.log_in("anna:pw", who=None).status, 404)
+        self.assertIn(b"<b>carl</b>, with read-only", self.log_in("carl:pw", "setup", who="anna").body)
+
+    def test_the_hashes_of_htpasswd(self):
+        for kind, password in *((kind, "pä:s w") for kind in "msB25d"), *(("m", "x" * n) for n in (0, 1, 16, 17, 200)):
+            subprocess.run(["htpasswd", "-cb" + kind, self.users, "anna", password], check=True, capture_output=True)
+            self.assertEqual([self.log_in("anna:" + given).status for given in (password, "y" + password)], [404, 401], (kind, password))
+
+    def test_the_file_of_an_htaccess(self):
+        self.env.update(HOOKONCE_USERS="", SCRIPT_FILENAME="%s/hookonce-page.cgi" % self.dir)
+        self.users.write_text("admin:" + SHA_OF_PW)
+        ours = 'AuthUserFile "%s"\n' % self.users
+        (self.dir / ".htaccess").write_text(ours)
+        self.assertEqual(self.log_in("admin:other").status, 401)
+        self.assertIn(b"with read-only", self.log_in("admin:pw", "setup").body)
+        self.write(pathlib.Path(self.conf).read_text().replace("page_operators", "#"))
+        self.assertIn(b"with write access", self.log_in("admin:pw", "setup").body)
+        (self.dir / ".htaccess").write_text(ours + "AuthUserFile /panel/passwd\n")
+        self.assertIn(b"with read-only", self.log_in("admin:other", "setup").body)
