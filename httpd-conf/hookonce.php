@@ -1,9 +1,23 @@
 <?php
-// For hosts with PHP but no CGI: runs hookonce.fcgi once per request.
-// Put this file in the document root, and hookonce.fcgi (chmod 755) in ../bin.
+// For hosts with PHP but no CGI: runs hookonce's programs once per request. Put this file in the
+// document root. It finds the programs in ../bin, or in cgi-bin, where the archive has them.
 // The webhook URL is https://example.com/hookonce.php/webhooks/stripe
+// The dashboard is   https://example.com/hookonce.php/dashboard/
 
-$program = dirname(__DIR__) . '/bin/hookonce.fcgi';
+function find_program(string $name): string
+{
+    $moved = dirname(__DIR__) . '/bin/' . basename($name);
+    return @file_exists($moved) ? $moved : __DIR__ . "/cgi-bin/$name";
+}
+
+// Returns the password file that hookonce/cron has created in the home directory, or null.
+function find_users(): ?string
+{
+    for ($directory = dirname(__DIR__); $directory != '/'; $directory = dirname($directory))
+        if (@is_file("$directory/.hookonce.users"))
+            return "$directory/.hookonce.users";
+    return null;
+}
 
 // Responds with 503, so that the provider retries the delivery.
 function fail(string $why): void
@@ -26,6 +40,14 @@ else
 foreach (function_exists('getallheaders') ? getallheaders() : [] as $name => $value)
     if (strcasecmp($name, 'Authorization') == 0) // Apache keeps it out of the variables
         $variables['HTTP_AUTHORIZATION'] = $value;
+if (isset($variables['PHP_AUTH_USER'], $variables['PHP_AUTH_PW']))
+    $variables += ['HTTP_AUTHORIZATION' => 'Basic ' . base64_encode("$variables[PHP_AUTH_USER]:$variables[PHP_AUTH_PW]")];
+
+$program = find_program('hookonce.fcgi');
+if (preg_match('~^/dashboard(/.*|)$~', $variables['PATH_INFO'] ?? '', $page) && ($users = find_users())) {
+    $program = find_program('hookonce/hookonce-page.cgi');
+    $variables = ['HOOKONCE_USERS' => $users, 'PATH_INFO' => $page[1]] + $variables;
+}
 
 if (!is_executable($program))
     fail("$program is missing or not executable (chmod 755)");
@@ -55,6 +77,7 @@ flush();
 foreach (['fastcgi_finish_request', 'litespeed_finish_request'] as $finish)
     if (function_exists($finish))
         $finish();
-if (function_exists('proc_terminate'))
-    proc_terminate($process); // frees this PHP process; the work continues in the background
-proc_close($process);
+if (function_exists('proc_terminate')) { // without it, proc_close would wait for that work
+    proc_terminate($process); // the work continues in the background
+    proc_close($process);
+}

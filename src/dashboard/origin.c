@@ -101,5 +101,7 @@ void origin_endpoint_url(const struct origin *origin, const struct http_request 
         beside--;
     if (beside != NULL) /* if the URL names this program, it must name the responder too */
         buf_format(out, "%.*s/hookonce.fcgi", (int)(beside - script), script);
+    else if (script != NULL && http_param(request, "PHP_SELF") != NULL)
+        buf_text(out, script); /* hookonce.php runs both programs */
     buf_text(out, path);
 }

@@ -20,7 +20,7 @@ MUTANTS = {
         ("a form from another site counts", [("src/dashboard/router.c", "if (csrf_error != NULL) {", "if (false) {")], ["dashboard/test_dashboard.py::Guard::test_forms_of_others"]),
         ("test events go to a forwarded host", [("src/dashboard/action_command.c", "origin_served(", "origin_public(")],
          ["dashboard/test_topologies.py::Proxy::test_forwarded_headers_weaken_nothing"]),
-        ("a standby offers actions", [("src/dashboard/router.c", "!p->standby && guard", "guard")], ["dashboard/test_topologies.py::Standby::test_every_view"]),
+        ("a standby offers actions", [("src/dashboard/router.c", "!p->standby && p->is_operator", "p->is_operator")], ["dashboard/test_topologies.py::Standby::test_every_view"]),
         ("a form without its token counts", [("src/dashboard/guard.c", "!digest_equal(given, token, GUARD_TOKEN_MAX - 1)", "false")], ["dashboard/test_dashboard.py::Guard::test_forms_of_others"]),
     ),
 }

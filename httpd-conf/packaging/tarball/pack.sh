@@ -2,7 +2,7 @@
 # Archives the programs in DIR and their supporting files, laid out as a shared host's home directory.
 #   pack.sh DIR SDK     DIR is named after the architecture; SDK is the directory of make sdk
 # Beside DIR, hookonce-VERSION-linux-ARCH.tar.gz is for a new user; hookonce-update-VERSION-... leaves the
-# configuration and the log as they are. Both also get a name without the version, for scripts.
+# configuration, the log and .htaccess as they are. Both also get a name without the version, for scripts.
 set -eu
 cd "$(dirname "$0")/../../.."
 dir=$1 home=$1/home out=${1%/*} arch=${1##*/} sdk=$2
@@ -41,6 +41,9 @@ put 644 httpd-conf/packaging/tarball/README.txt hookonce/README.txt
 put 644 httpd-conf/htaccess.example hookonce/htaccess.example
 put 644 httpd-conf/page-htaccess.example hookonce/page-htaccess.example
 put 644 httpd-conf/hookonce.php hookonce/hookonce.php
+put 644 httpd-conf/hookonce-check.php hookonce/hookonce-check.php
+put 644 httpd-conf/packaging/tarball/cron.sh hookonce/cron
+put 644 httpd-conf/packaging/tarball/dashboard.htaccess public_html/cgi-bin/hookonce/.htaccess
 put 644 LICENSE hookonce/licences/hookonce
 for file in db/0*.sql "$dir"/inside/licences/*; do
     put 644 "$file" "hookonce/$(basename "$(dirname "$file")")/${file##*/}"
@@ -64,5 +67,5 @@ for file in src/man/*; do # as HTML: shared hosts often have no shell
 done
 chmod 755 "$home/hookonce/db/examples/mail.py" "$home/public_html/cgi-bin" "$home/public_html/cgi-bin/hookonce"
 pack hookonce
-pack hookonce-update --exclude=.hookonce.conf --exclude=hookonce.log
+pack hookonce-update --exclude=.hookonce.conf --exclude=hookonce.log --exclude=.htaccess
 cat "$dir/inside/licences/versions"

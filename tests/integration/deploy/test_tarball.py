@@ -68,7 +68,7 @@ class Archive(unittest.TestCase):
         with tarfile.open(ARCHIVE) as archive:
             modes = {m.name: m.mode for m in archive}
         with tarfile.open(UPDATE) as archive:
-            self.assertEqual(set(modes) - {m.name for m in archive}, {".hookonce.conf", "hookonce.log"})
+            self.assertEqual(set(modes) - {m.name for m in archive}, {".hookonce.conf", "hookonce.log", "public_html/cgi-bin/hookonce/.htaccess"})
         for name, mode in ((".hookonce.conf", 0o600), ("hookonce.log", 0o600), ("public_html/cgi-bin", 0o755),
                            *((program, 0o755) for program in PROGRAMS)):
             self.assertEqual(modes[name], mode, name)

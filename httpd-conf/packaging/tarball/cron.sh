@@ -1,0 +1,132 @@
+#!/bin/sh
+# The one cron job of a hosting account. Run it as often as the host allows, at least hourly:
+#   sh hookonce/cron [OPTIONS OF hookonce purge]
+# It completes an upload by FTP, and does all periodic work. It prints only what cron should mail.
+# An update replaces this file.
+set -u
+umask 077
+cd "$(dirname "$0")/.." || exit
+state=.hookonce.cron log=hookonce-worker.log users=.hookonce.users
+
+# Also for an account whose cron sends no mail.
+say() {
+    echo "hookonce: $*" | tee -a $log
+}
+
+# is_due NAME SECONDS: succeeds for the first run in each period of that length.
+is_due() {
+    period=$(($(date +%s) / $2))
+    [ "$(cat "$state/$1" 2>/dev/null)" != $period ] && echo $period >"$state/$1"
+}
+
+give_up() {
+    ! is_due complaint 900 || say "$*"
+    exit 1
+}
+
+# repair_mode MODE PATTERN FILE...: sets the mode of each file whose own does not match the pattern.
+repair_mode() {
+    mode=$1 pattern=$2
+    shift 2
+    for file; do
+        [ ! -e "$file" ] || stat -Lc %a "$file" | grep -q "$pattern" || chmod "$mode" "$file"
+    done
+}
+
+# suEXEC refuses a program if others may write to it or to its directory.
+make_runnable() {
+    repair_mode 755 '[57][0145][0145]$' "$@"
+}
+
+# Prints the {SHA} hash that every web server knows. 128 random bits need no salt and no slow hash.
+hash_of() {
+    for byte in $(printf %s "$1" | sha1sum | sed 's/ .*//; s/../& /g'); do
+        printf %b "\\0$(printf %o "0x$byte")"
+    done | base64
+}
+
+create_password() {
+    password=$(od -An -v -N16 -tx1 /dev/urandom | tr -d ' \n')
+    hash=$(hash_of "$password")
+    [ ${#password} = 32 ] && [ ${#hash} = 28 ] || return
+    cat >hookonce-login.txt <<END || return
+The login for hookonce's dashboard. Keep the password, and then delete this file.
+
+User: admin
+Password: $password
+
+Address: https://YOUR-SITE/cgi-bin/hookonce/hookonce-page.cgi/setup
+With hookonce.php: https://YOUR-SITE/hookonce.php/dashboard/setup
+END
+    echo "admin:{SHA}$hash" >$users && say "the dashboard's password is in $PWD/hookonce-login.txt"
+}
+
+# Succeeds if the user or the control panel has given the dashboard a login. Without the archive's
+# .htaccess, that login may be in the server's configuration, and only its operators show it.
+has_other_login() { # HTACCESS
+    if [ -e "$1" ]; then
+        sed '/^# BEGIN hookonce/,/^# END hookonce/d' "$1" | grep -Eqi '^[[:space:]]*Auth(Type|UserFile)'
+    else
+        [ ! -e $users ] && grep -Eqsi '^[^#]*(dashboard|page)_operators' .hookonce.conf
+    fi
+}
+
+create_login() { # HTACCESS
+    [ -s $users ] || create_password || return
+    grep -qs '^# BEGIN hookonce' "$1" || cat >>"$1" <<END || return
+
+# BEGIN hookonce: the login, added by hookonce/cron
+AuthType Basic
+AuthName hookonce
+AuthBasicProvider file
+AuthUserFile "$PWD/$users"
+Require valid-user
+ErrorDocument 401 default
+<IfModule mod_setenvif.c>
+    SetEnvIf Authorization "(.+)" HTTP_AUTHORIZATION=\$1
+</IfModule>
+# END hookonce
+END
+    repair_mode 644 '[46][04]4$' $users "$1" # the web server reads them as its own user
+}
+
+# The document root may have any name, and lie up to three levels below the home directory.
+prepare_web() {
+    for directory in */*/hookonce */*/*/hookonce */*/*/*/hookonce; do
+        [ -f "$directory/hookonce-page.cgi" ] || continue
+        directory=./$directory
+        make_runnable "${directory%/*}" "${directory%/*}/hookonce.fcgi" "$directory" "$directory/hookonce-page.cgi"
+        has_other_login "$directory/.htaccess" || create_login "$directory/.htaccess" ||
+            say "cannot create the login in $directory"
+    done
+}
+
+# Only until the database has worked once. Later, an empty one is being restored or is the wrong
+# one, and new tables there would accept old events again.
+create_tables() {
+    [ ! -e $state/installed ] || return 0
+    bin/hookonce list >/dev/null 2>&1 || bin/hookonce migrate >>$log 2>&1 || return 0
+    : >$state/installed
+}
+
+if [ "$(pwd -P)" != "$(cd && pwd -P)" ]; then
+    echo "hookonce: the archive is in $PWD, but belongs in the home directory, $HOME"
+    exit 1
+fi
+mkdir -p $state
+repair_mode 600 '0$' .hookonce.conf hookonce.log
+make_runnable bin/hookonce bin/hookonce.fcgi
+bin/hookonce --version >/dev/null 2>&1 ||
+    give_up "bin/hookonce does not run. Upload the archive for $(uname -m) again, in binary mode."
+prepare_web
+create_tables
+
+# The check at the end reports what makes the first two fail.
+bin/hookonce worker --drain --max-time 50s 2>>$log
+bin/hookonce alerts run 2>>$log
+if [ -e $state/installed ] && is_due purge 86400; then
+    bin/hookonce purge "$@" >/dev/null
+fi
+if is_due check 900; then
+    result=$(bin/hookonce status --check 2>&1) || printf '%s\n' "$result"
+fi

@@ -1,0 +1,201 @@
+"""The shared-hosting guide: an upload by FTP with its one cron job, the host check, and a site without PostgreSQL.
+These tests use this build's programs; tests/hosts runs the archive itself on other systems."""
+import base64
+import glob
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+import app_databases
+import guides
+import hook
+import servers
+from debian_server import DebianServer
+
+TARBALL = servers.CONF + "/packaging/tarball/"
+GUIDE = guides.read("shared-hosting")
+PAGE = "/cgi-bin/hookonce/hookonce-page.cgi/setup"
+# A control panel's server, with an error page that the account lacks.
+SITE = "".join("LoadModule %s_module /usr/lib/apache2/modules/mod_%s.so\n" % (m, m) for m in ("mime", "rewrite", "setenvif")) + """
+TypesConfig /dev/null
+DocumentRoot "/home/me/sites/my shop"
+ScriptAlias /cgi-bin/ "/home/me/sites/my shop/cgi-bin/"
+ErrorDocument 401 /401.shtml
+SetEnv HOOKONCE_CONF /home/me/.hookonce.conf
+<Directory /home/me/sites>
+    AllowOverride All
+</Directory>
+"""
+WORDPRESS = "RewriteEngine On\nRewriteCond %{REQUEST_FILENAME} !-f\nRewriteRule . /cgi-bin/site [L]\n"
+
+
+def get(port, path, login=None):
+    headers = {"Authorization": "Basic " + base64.b64encode(login.encode()).decode()} if login else {}
+    return servers.plain(hook.http(port, method="GET", path=path, headers=headers))
+
+
+@hook.slow
+@unittest.skipIf(os.getuid() != 0, "Apache needs root")
+class Account(unittest.TestCase):
+    def setUp(self):
+        self.db = hook.Database(migrate=False)
+        self.addCleanup(self.db.close)
+        self.web = servers.Instance("apache", "page-apache.conf", edit=lambda text: text.partition("# --- hookonce")[0] + SITE)
+        self.addCleanup(self.web.stop)
+        self.home = pathlib.Path(self.web.path("/home/me"))
+        self.root = self.home / "sites/my shop"
+        self.htaccess, self.conf = self.root / "cgi-bin/hookonce/.htaccess", self.home / ".hookonce.conf"
+        for source, place in ((hook.OPERATOR, "bin/hookonce"), (TARBALL + "cron.sh", "hookonce/cron"), (TARBALL + "home.conf", self.conf),
+                              (hook.FCGI, self.root / "cgi-bin/hookonce.fcgi"), (TARBALL + "dashboard.htaccess", self.htaccess),
+                              (hook.BUILD + "/hookonce-page.cgi", self.root / "cgi-bin/hookonce/hookonce-page.cgi")):
+            (self.home / place).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copyfile(source, self.home / place)  # without its mode
+        self.conf.write_text(self.conf.read_text().replace("\ndatabase =", "\ndatabase = " + self.db.url)
+                             .replace("\nsecret =", "\nsecret = " + hook.SECRET).replace("~", str(self.home)))
+        subprocess.run(["chown", "-R", "www-data:", self.home], check=True)
+        self.web.start()
+
+    def cron(self, options="", now=0, code=0):
+        """Runs the guide's line, on a clock of the script's own."""
+        line, = re.findall(r"\* \* \* \* \* +(.*)", GUIDE)
+        self.web.write("/usr/local/date", "#!/bin/sh\necho %d\n" % now, 0o755)
+        run = subprocess.run(line + options, shell=True, cwd=self.home, user="www-data", group="www-data", capture_output=True, text=True,
+                             env={"HOME": self.home, "HOOKONCE_CONF": self.conf, "PATH": self.web.path("/usr/local") + ":/usr/bin:/bin"}, timeout=hook.PATIENCE)
+        self.assertEqual((run.returncode, run.stderr), (code, ""))
+        return run.stdout
+
+    def login(self):
+        file = self.home / "hookonce-login.txt"
+        self.assertEqual(file.stat().st_mode & 0o777, 0o600)
+        return "admin:" + re.search("Password: ([0-9a-f]{32})\n", file.read_text())[1]
+
+    def statuses(self, *logins):
+        return [get(self.web.port, PAGE, login).status for login in logins]
+
+    def other_login(self):
+        users = self.web.write("/etc/other", "admin:" + subprocess.check_output(["openssl", "passwd", "-apr1", "pw"], text=True))
+        return "AuthType Basic\nAuthName other\nAuthUserFile %s\nRequire valid-user\n" % users
+
+    def test_first_run(self):
+        (self.root / ".htaccess").write_text(WORDPRESS)
+        self.web.write("/home/me/sites/my shop/cgi-bin/site", "#!/bin/sh\nprintf 'Status: 404\\n\\n'", 0o755)
+        conf = self.conf.read_bytes()
+        self.assertIn(b"no login yet", get(self.web.port, PAGE).body)
+        self.assertEqual(self.cron(), "hookonce: the dashboard's password is in %s/hookonce-login.txt\n" % self.home)
+        login, htaccess = self.login(), self.htaccess.read_bytes()
+        self.assertEqual(self.statuses(None, "admin:", login), [401, 401, 200])
+        self.assertNotIn(b"to do", get(self.web.port, PAGE, login).body)
+        self.assertEqual(hook.deliver(self.web.port, hook.paid("evt_1"), path="/cgi-bin/hookonce.fcgi/webhooks/stripe").word, "processed")
+        (self.home / "hookonce-login.txt").unlink()
+        self.assertEqual((self.cron(now=3600), self.htaccess.read_bytes(), self.conf.read_bytes()), ("", htaccess, conf))
+        (self.home / ".hookonce.users").unlink()
+        self.cron()
+        self.assertEqual(self.statuses(login, self.login()), [401, 200])
+
+    def test_the_site_s_login_does_not_open_it(self):
+        (self.root / ".htaccess").write_text(self.other_login())
+        self.assertEqual(self.statuses("admin:pw"), [403])
+        self.cron()
+        self.assertEqual(self.statuses("admin:pw", self.login()), [401, 200])
+        (self.root / ".htaccess").write_text("<Files *>\n%s</Files>\n" % self.other_login())  # overrides the dashboard's
+        self.assertEqual(self.statuses("admin:pw"), [401])
+
+    def test_a_control_panel_s_login_stays(self):
+        text = self.htaccess.read_text() + self.other_login()
+        self.htaccess.write_text(text)
+        self.assertEqual((self.cron(), self.htaccess.read_text(), self.statuses("admin:pw")), ("", text, [200]))
+
+    def test_hourly_runs_purge_and_check(self):
+        self.cron(now=1000)
+        self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, received_at, processed_at, outcome)"
+                    " SELECT 'stripe', 'billing', 'evt_1', 'a', '{\"a\": 1}', t, t, 'ignored' FROM (SELECT now() - interval '40 days') AS old (t)")
+        for options, hours, kept in ("", 1, 1), (" --payload 90d", 25, 1), ("", 49, 0):
+            self.cron(options, 1000 + hours * 3600)
+            self.assertEqual(self.db.count("webhook_inbox", "payload ? 'a'"), kept, hours)
+        self.db.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public")  # as before a restore
+        self.assertIn("migrate", self.cron(now=50 * 3600))
+        self.assertEqual((self.cron(now=50 * 3600 + 60), self.db.count("pg_tables", "schemaname = 'public'")), ("", 0))
+
+    def test_an_upload_in_text_mode(self):
+        program = self.home / "bin/hookonce"
+        program.write_bytes(program.read_bytes().replace(b"\n", b"\r\n"))
+        self.assertIn("in binary mode", self.cron(code=1))
+
+    def test_php_alone(self):
+        self.cron()
+        shutil.copy(servers.CONF + "/hookonce.php", self.root)
+        first, port = self.web.write("/etc/first.php", "<?php $_SERVER['HOOKONCE_CONF'] = '%s';" % self.conf), hook.free_port()
+        self.web.spawner = self.web.run(["php", "-d", "auto_prepend_file=" + first, "-S", "127.0.0.1:%d" % port, "-t", self.root], user="www-data")
+        hook.wait_for(lambda: hook.listens(port), what="PHP")
+        self.assertEqual([get(port, "/hookonce.php/dashboard", login).status for login in (None, "admin:", self.login())], [401, 401, 303])
+        page = get(port, "/hookonce.php/dashboard/setup", self.login()).body.decode()
+        self.assertRegex(page, "(?s)with write access.*http://localhost/hookonce.php/webhooks/stripe")
+        self.assertEqual(hook.deliver(port, hook.paid("evt_1"), path="/hookonce.php/webhooks/stripe").word, "processed")
+
+
+@hook.slow
+class HostCheck(unittest.TestCase):
+    def check(self, url, disabled=""):
+        text = pathlib.Path(servers.CONF, "hookonce-check.php").read_text().replace("DATABASE = ''", "DATABASE = '%s'" % url)
+        with tempfile.NamedTemporaryFile("w") as script:
+            print(text, file=script, flush=True)
+            return subprocess.check_output(["php", "-d", "disable_functions=" + disabled, script.name], stderr=subprocess.STDOUT, text=True)
+
+    def test_what_a_host_offers(self):
+        database = app_databases.PostgreSQL()
+        self.addCleanup(database.close)
+        self.assertRegex(self.check(database.url), r"^yes +System.*\nyes +C library +glibc 2.*\nyes +Programs.*\n.*\nyes +PostgreSQL +version \d+ in UTF8")
+        self.assertRegex(self.check("", "proc_open,php_uname"), r"^unknown +System.*\nyes +C library.*\nunknown +Programs")
+        closed = self.check("postgresql://me:hush@127.0.0.1:%d/x" % hook.free_port())
+        self.assertRegex(closed, "(?s)no +PostgreSQL.*Run it elsewhere")
+        self.assertNotIn("hush", closed)
+
+
+@hook.slow
+class Elsewhere(hook.Case):
+    """nginx serves both hookonce and, over HTTPS, the guide's script. They share nothing but that URL and the secret."""
+    SITES = """server { listen 8080; include snippets/hookonce*.conf; }
+        server { listen 443 ssl; ssl_certificate DIR/certificate; ssl_certificate_key DIR/key; root DIR/site;
+                 location / { include fastcgi.conf; fastcgi_pass unix:/run/fpm.sock; } }"""
+    FPM = "[global]\nerror_log = /var/log/fpm\n[www]\nuser = root\nlisten = /run/fpm.sock\nlisten.mode = 0666\npm = static\npm.max_children = 1\n"
+    CRASH = "if (@unlink(__DIR__ . '/crash')) posix_kill(getmypid(), 9);\n"
+
+    def start_site(self, web):
+        mysql, library = app_databases.MariaDB(), pathlib.Path(hook.BUILD, "sdk/examples/php")
+        self.addCleanup(mysql.close)
+        mysql.sql("CREATE TABLE orders (session_id text);" + (library / "webhook_marks.sql").read_text())
+        script, = guides.blocks("shared-hosting", "Forward to your site")
+        script = re.sub("host=localhost.*'", "unix_socket=%s/data/mysql.sock;dbname=app', 'root', ''" % mysql.directory, script)
+        web.write("site/orders.php", script.replace("whsec_...", hook.SECRET).replace("foreach", self.CRASH + "foreach"))
+        web.write("site/once.php", (library / "once.php").read_text())
+        web.write("/etc/nginx/sites-enabled/sites", self.SITES.replace("DIR", str(web.dir)))
+        web.write("fpm.conf", self.FPM)
+        web.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=shop.test -keyout key -out certificate;"
+                "cp certificate /etc/ssl/certs/ca-certificates.crt; echo 127.0.0.1 shop.test >>/etc/hosts;"
+                "%s -R -y $PWD/fpm.conf >/dev/null 2>&1" % glob.glob("/usr/sbin/php-fpm*")[0])
+        return mysql
+
+    def test_one_order_despite_a_crash_after_the_commit(self):
+        if os.geteuid() != 0 or hook.SANITIZED or subprocess.run(["unshare", "-mnpf", "true"], capture_output=True).returncode:
+            self.skipTest("needs the right to mount, and a build without sanitizers")
+        web = DebianServer("nginx")
+        self.addCleanup(web.close)
+        mysql = self.start_site(web)
+        setup, trigger, show = re.findall(r"(?m)^   sudo (.*)", GUIDE.replace("\\\n", "").replace("example.org", "shop.test"))
+        web.write("secret", hook.SECRET)
+        self.addCleanup(self.db.sql, 'DROP OWNED BY "www-data"; DROP ROLE "www-data"')
+        web.run(setup.replace("--start", "--server nginx --user www-data").replace("--database billing", "--database '%s'" % self.db.url.replace("user=postgres", "")))
+        web.run("spawn-fcgi -s /run/hookonce/hookonce.sock -u www-data -- $PWD/bin/hookonce.fcgi")  # in place of systemd
+        web.restart()
+        web.spawn("exec setpriv --reuid www-data --regid www-data --clear-groups hookonce dispatch")
+        web.run(trigger)
+        hook.wait_for(lambda: self.db.count("outbox", "published_at IS NOT NULL") == 1, 90, "the forward")
+        self.assertIn("confirmed", web.run(show))
+        web.run("touch site/crash; for n in 1 2; do hookonce trigger --id evt_2 stripe checkout.session.completed; done")
+        hook.wait_for(lambda: self.db.count("outbox", "published_at IS NOT NULL") == 2, 90, "the retry")
+        self.assertIn("502", web.run("hookonce show evt_2"))
+        self.assertEqual(mysql.sql("SELECT * FROM orders; SELECT count(*) FROM webhook_marks"), [("cs_evt_2",), ("2",)])
