@@ -170,6 +170,8 @@ class Month(simulated_site.Case):
         self.command("purge", "--payload", "14d", job="purge")
         if day > 0:
             self.assertIn(" 0 missing", self.command("reconcile", "shop"))
+        self.wait_until(day, 6)
+        self.run_cron()  # the night's last hourly run
         self.wait_until(day, 7)
         job = "monitor" if day % 3 == 0 else "role"
         # A "when" that has never matched gets a notice. The monitor may not read payloads, and warns that it cannot verify it.
