@@ -2,7 +2,7 @@
 
 MUTANTS = {
     1: (
-        ("a cut document is stored", [("src/provider/event/whole.c", "if (syntax == SYNTAX_OPEN)", "if (false)")],
+        ("a cut document is stored", [("src/provider/event/whole.c", "syntax == SYNTAX_OPEN ||", "false ||")],
          ["receive/test_cut_bodies.py::Rule::test_a_document_needs_its_end"]),
         ("decoded data that is too deep is rejected", [("src/provider/event/decoding.c", "m->depth = path_last(path, &m->last);", "m->depth = path_last(path, &m->last) - 1;")],
          ["providers/test_decoding.py::Members::test_any_content_is_stored"]),

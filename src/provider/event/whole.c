@@ -67,6 +67,7 @@ static enum syntax json_syntax(const char *at)
  * first. A tag also ends before a further "<", as in a DOCTYPE or in text that was not escaped. */
 static const char *markup_end(const char *at)
 {
+    const bool has_markup = starts_with(at, "<!ENTITY");
     char quote = '\0';
 
     if (starts_with(at, "<!--"))
@@ -74,7 +75,7 @@ static const char *markup_end(const char *at)
     if (starts_with(at, "<![CDATA["))
         return strstr(at, "]]>");
     for (; *at != '\0'; at++) {
-        if (at[1] == '<' || (*at == '>' && quote == '\0'))
+        if ((at[1] == '<' && !has_markup) || (*at == '>' && quote == '\0'))
             return at;
         if (*at == quote)
             quote = '\0';
@@ -135,6 +136,8 @@ static enum syntax payload_syntax(const struct verified *verified, const struct 
     if ((p->format == PAYLOAD_JSON && p->wrapped.len == 0 && !is_json_sequence(type)) ||
         p->format == PAYLOAD_MULTIPART)
         return SYNTAX_CLOSED;
+    if (p->format == PAYLOAD_DATA && !p->is_opaque && verified_len(verified) == 0)
+        return SYNTAX_NONE; /* a CloudEvent may name the type of data that it does not have */
     if (p->format == PAYLOAD_URLENCODED && p->unwrapped.len > 0 && /* a field holds the event */
         whole_syntax("application/json", p->unwrapped.data, p->unwrapped.len) == SYNTAX_OPEN)
         return SYNTAX_OPEN;
@@ -152,9 +155,9 @@ enum status whole_check(const struct verified *verified, const struct payload *p
     if (syntax == SYNTAX_CLOSED)
         return ST_OK;
     end = http_end(verified_request(verified));
-    if (verified_len(verified) == 0 && end != HTTP_END_LIKELY)
-        return end == HTTP_END_CERTAIN ? ST_OK : ST_BODY_SHORT;
-    if (syntax == SYNTAX_OPEN)
+    if (end == HTTP_END_CERTAIN)
+        return ST_OK;
+    if (syntax == SYNTAX_OPEN || (verified_len(verified) == 0 && end == HTTP_END_UNKNOWN))
         return ST_BODY_SHORT;
     return end == HTTP_END_UNKNOWN ? ST_BODY_UNDELIMITED : ST_OK;
 }

@@ -88,6 +88,7 @@ class Servers(hook.Case):
 
     def check_all(self):
         self.check()
+        self.assertEqual(self.post(b'{"the sender": "forgot a brace"', "application/json", False), "ignored")
         self.assertEqual([self.post(b"", kind, False) for kind in (FORM, "application/json")], ["ignored"] * 2)
 
     def test_mod_cgid(self):

@@ -20,6 +20,7 @@ static const struct {
     {ST_TOO_LARGE, 413, 1, false},
     {ST_ENCODING, 415, 1, false},
     {ST_BODY_SHORT, 400, 1, false},
+    {ST_BODY_UNDELIMITED, 411, 1, false},
     {ST_BODY_LONG, 400, 1, false},
     {ST_BODY_SLOW, 400, 1, false},
     {ST_SIG_MISSING, 400, 1, false},

@@ -16,7 +16,7 @@ Test(whole, every_cut_is_open)
         {"application/vnd.api+JSON; charset=utf-8", "[[], {}]"},
         {"text/xml", "<a b='/>'/>"},
         {"application/atom+xml",
-         "<?xml version=\"1.0\"?>\n<!DOCTYPE a [<!ENTITY e \"x\">]><!-- <b/> -->"
+         "<?xml version=\"1.0\"?>\n<!DOCTYPE a [<!ENTITY e \"<br>\">]><!-- <b/> -->"
          "<a><a/><ab></ab><a x=\">\"><![CDATA[</a></a>]]></a><!-- </a> --></a >"},
         {"text/xml", "<note>it's 1 < 2, isn't it<br></note>"},
         {"multipart/form-data; boundary=x", "--x\r\n\r\n--xy--\r\n--x\r\n\r\n2\r\n--x--"},
