@@ -10,13 +10,13 @@ function find_program(string $name): string
     return @file_exists($moved) ? $moved : __DIR__ . "/cgi-bin/$name";
 }
 
-// Returns the password file that hookonce/cron has created in the home directory, or null.
-function find_users(): ?string
+// Returns the password file that hookonce/cron has created in the home directory.
+function find_users(): string
 {
     for ($directory = dirname(__DIR__); $directory != '/'; $directory = dirname($directory))
         if (@is_file("$directory/.hookonce.users"))
             return "$directory/.hookonce.users";
-    return null;
+    return dirname(__DIR__) . '/.hookonce.users'; // open_basedir may hide it from PHP
 }
 
 // Responds with 503, so that the provider retries the delivery.
@@ -31,8 +31,10 @@ $body = file_get_contents('php://input');
 $variables = array_filter($_SERVER, 'is_string');
 $variables['GATEWAY_INTERFACE'] = 'CGI/1.1';
 // PHP may have got only a part of the body, or none, so the program needs the sender's own length.
+// Under mod_fcgid, PHP does not know that length either.
+$fcgid = PHP_SAPI == 'cgi-fcgi' && isset($variables['FCGI_ROLE']);
 if (($variables['CONTENT_LENGTH'] ?? '') !== '')
-    $variables += ['HTTP_CONTENT_LENGTH' => $variables['CONTENT_LENGTH']];
+    $variables += $fcgid ? [] : ['HTTP_CONTENT_LENGTH' => $variables['CONTENT_LENGTH']];
 elseif ($body !== '' || isset($variables['HTTP_TRANSFER_ENCODING']))
     $variables['HTTP_TRANSFER_ENCODING'] = 'chunked'; // the program reads to the end
 else
@@ -44,9 +46,10 @@ if (isset($variables['PHP_AUTH_USER'], $variables['PHP_AUTH_PW']))
     $variables += ['HTTP_AUTHORIZATION' => 'Basic ' . base64_encode("$variables[PHP_AUTH_USER]:$variables[PHP_AUTH_PW]")];
 
 $program = find_program('hookonce.fcgi');
-if (preg_match('~^/dashboard(/.*|)$~', $variables['PATH_INFO'] ?? '', $page) && ($users = find_users())) {
+$pages = $variables['REQUEST_METHOD'] == 'POST' ? '/do' : '/[^/]*|'; // any other POST is a delivery
+if (preg_match("~^/dashboard($pages)$~", $variables['PATH_INFO'] ?? '', $page)) {
     $program = find_program('hookonce/hookonce-page.cgi');
-    $variables = ['HOOKONCE_USERS' => $users, 'PATH_INFO' => $page[1]] + $variables;
+    $variables = ['HOOKONCE_USERS' => find_users(), 'PATH_INFO' => $page[1]] + $variables;
 }
 
 if (!is_executable($program))

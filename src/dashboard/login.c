@@ -18,11 +18,14 @@
 static const struct login_refusal no_login = {
     403,
     "The web server did not authenticate this request (REMOTE_USER is not set). Require a login for this URL: " GUIDE};
+static const struct login_refusal closed = {403,
+                                            "The dashboard's .htaccess has no login yet: " GUIDE};
 static const struct login_refusal wrong_login = {
     401,
     "Log in with the dashboard's own name and password. To use another login or single sign-on instead, " GUIDE};
 static const struct login_refusal unreadable = {
-    500, "The dashboard cannot read its password file, which " VARIABLE " names: " GUIDE};
+    500,
+    "The dashboard's password file is missing or unreadable. On shared hosting, the cron job creates it. Otherwise, " GUIDE};
 
 static bool ends_with(const char *text, const char *end)
 {
@@ -43,33 +46,57 @@ static const char *named_file(const struct http_request *request)
     return path != NULL && *path != '\0' ? path : NULL;
 }
 
-/* suEXEC passes no such variable, so on shared hosting the .htaccess beside the program names the
- * file. Its last AuthUserFile counts. Returns NULL unless that is hookonce's: a control panel may
- * have replaced the login. */
-static const char *htaccess_file(const struct http_request *request, char path[PATH_MAX])
+/* suEXEC passes no such variable, so on shared hosting the .htaccess beside the program says what
+ * the dashboard's own login is. A control panel may have added another, and the last one counts. */
+struct htaccess {
+    char users[PATH_MAX]; /* hookonce's password file; "": the login is not hookonce's */
+    bool closed;          /* it admits nobody, as in a new archive */
+};
+
+/* Returns the arguments if the line has that directive; else NULL. */
+static const char *arguments_of(const char *line, const char *directive)
 {
-    const char *program = http_param_or_empty(request, "SCRIPT_FILENAME");
+    line += strspn(line, " \t");
+    if (strncasecmp(line, directive, strlen(directive)) != 0)
+        return NULL;
+    line += strlen(directive);
+    return line + strspn(line, " \t\"");
+}
+
+static void read_directive(const char *line, struct htaccess *found)
+{
+    const char *users = arguments_of(line, "AuthUserFile"), *type = arguments_of(line, "AuthType");
+
+    if (users != NULL)
+        snprintf(found->users, sizeof(found->users), "%.*s", (int)strcspn(users, "\"\r\n"), users);
+    if (type != NULL && arguments_of(type, "Basic") == NULL)
+        found->users[0] = '\0';
+}
+
+static void read_htaccess(const char *program, struct htaccess *found)
+{
+    bool denies = false, admits = false, has_sections = false;
     char line[PATH_MAX];
     FILE *file;
 
     if (*program != '/')
-        return NULL;
+        return;
     snprintf(line, sizeof(line), "%.*s/.htaccess", (int)(strrchr(program, '/') - program), program);
     file = fopen(line, "re");
     if (file == NULL)
-        return NULL;
-    path[0] = '\0';
+        return;
     while (fgets(line, sizeof(line), file) != NULL) {
-        const char *at = line + strspn(line, " \t");
-
-        if (strncasecmp(at, "AuthUserFile", strlen("AuthUserFile")) != 0)
-            continue;
-        at += strlen("AuthUserFile");
-        at += strspn(at, " \t\"");
-        snprintf(path, PATH_MAX, "%.*s", (int)strcspn(at, "\"\r\n"), at);
+        read_directive(line, found);
+        has_sections |= arguments_of(line, "<") != NULL;
+        if (arguments_of(line, "Require all denied") != NULL)
+            denies |= !has_sections;
+        else
+            admits |= arguments_of(line, "Require") != NULL;
     }
     fclose(file);
-    return ends_with(path, "hookonce.users") && access(path, R_OK) == 0 ? path : NULL;
+    found->closed = denies && !admits;
+    if (!ends_with(found->users, "hookonce.users") || access(found->users, R_OK) != 0)
+        found->users[0] = '\0';
 }
 
 /* Returns the encoded name and password of HTTP Basic authentication, or NULL. */
@@ -120,17 +147,25 @@ static const struct login_refusal *trust_server(const struct http_request *reque
 
 const struct login_refusal *login_check(const struct http_request *request, struct login *login)
 {
-    char room[PATH_MAX];
-    const char *named = named_file(request), *credentials = basic_credentials(request);
-    const char *path = named != NULL ? named : htaccess_file(request, room);
+    const char *path = named_file(request), *credentials = basic_credentials(request);
     const struct login_refusal *refusal;
+    struct htaccess htaccess = {.closed = false};
+    bool hides_password = false; /* an .htaccess cannot make every host pass it on */
 
-    /* An .htaccess cannot make every host pass the password on. */
-    if (named != NULL || (path != NULL && credentials != NULL))
-        refusal = check_password(path, credentials, login);
-    else
+    if (path == NULL) {
+        const char *type = http_param(request, "AUTH_TYPE");
+
+        read_htaccess(http_param_or_empty(request, "SCRIPT_FILENAME"), &htaccess);
+        path = htaccess.users;
+        hides_password = credentials == NULL && (type == NULL || strcasecmp(type, "Basic") == 0);
+    }
+    if (htaccess.closed)
+        return &closed;
+    if (*path == '\0' || hides_password)
         refusal = trust_server(request, login);
-    login->owns_account = refusal == NULL && path != NULL && ends_with(path, "/.hookonce.users") &&
-                          strcmp(login->name, "admin") == 0;
+    else
+        refusal = check_password(path, credentials, login);
+    login->owns_account =
+        refusal == NULL && ends_with(path, "/.hookonce.users") && strcmp(login->name, "admin") == 0;
     return refusal;
 }

@@ -6,7 +6,7 @@ MUTANTS = {
          ["dashboard/test_downloads.py::Downloads::test_filter_and_search"]),
     ),
     11: (
-        ("another site's login opens the dashboard", [("src/dashboard/login.c", "if (named != NULL || (path", "if (named == NULL && (path")],
+        ("another site's login opens the dashboard", [("src/dashboard/login.c", "|| hides_password)", "|| !hides_password)")],
          ["dashboard/test_login.py::Passwords::test_the_server_s_word_is_not_enough"]),
         ("who does not log in is let in", [("src/dashboard/router.c", "if (refusal != NULL) {", "if (false) {"),
                                            ("src/dashboard/router.c", "p->who = v->login.name;", "p->who = \"anna\";")], ["dashboard/test_dashboard.py::Guard::test_nobody_is_told_anything"]),

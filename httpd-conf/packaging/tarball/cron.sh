@@ -19,11 +19,6 @@ is_due() {
     [ "$(cat "$state/$1" 2>/dev/null)" != $period ] && echo $period >"$state/$1"
 }
 
-give_up() {
-    ! is_due complaint 900 || say "$*"
-    exit 1
-}
-
 # repair_mode MODE PATTERN FILE...: sets the mode of each file whose own does not match the pattern.
 repair_mode() {
     mode=$1 pattern=$2
@@ -82,6 +77,7 @@ AuthBasicProvider file
 AuthUserFile "$PWD/$users"
 Require valid-user
 ErrorDocument 401 default
+ErrorDocument 403 "This host may not run programs here: see 'Hosts without cgi-bin' in the shared-hosting guide."
 <IfModule mod_setenvif.c>
     SetEnvIf Authorization "(.+)" HTTP_AUTHORIZATION=\$1
 </IfModule>
@@ -90,12 +86,21 @@ END
     repair_mode 644 '[46][04]4$' $users "$1" # the web server reads them as its own user
 }
 
+# Nothing else would report a web program that cannot start.
+verify() {
+    for file; do
+        [ ! -f "$file" ] || grep -q "$(sha1sum <"$file")" hookonce/checksums ||
+            say "$file is damaged, or from another release. Upload it again, in binary mode."
+    done
+}
+
 # The document root may have any name, and lie up to three levels below the home directory.
 prepare_web() {
     for directory in */*/hookonce */*/*/hookonce */*/*/*/hookonce; do
         [ -f "$directory/hookonce-page.cgi" ] || continue
         directory=./$directory
         make_runnable "${directory%/*}" "${directory%/*}/hookonce.fcgi" "$directory" "$directory/hookonce-page.cgi"
+        ! $checks || verify "${directory%/*}/hookonce.fcgi" "$directory/hookonce-page.cgi"
         has_other_login "$directory/.htaccess" || create_login "$directory/.htaccess" ||
             say "cannot create the login in $directory"
     done
@@ -109,15 +114,19 @@ create_tables() {
     : >$state/installed
 }
 
+repair_mode 600 '0$' .hookonce.conf hookonce.log
 if [ "$(pwd -P)" != "$(cd && pwd -P)" ]; then
-    echo "hookonce: the archive is in $PWD, but belongs in the home directory, $HOME"
+    echo "hookonce: the archive is in $PWD, but belongs in the home directory, $HOME."
+    echo "If the web server serves that place, change the secret and the database's password."
     exit 1
 fi
 mkdir -p $state
-repair_mode 600 '0$' .hookonce.conf hookonce.log
+is_due check 900 && checks=true || checks=false
 make_runnable bin/hookonce bin/hookonce.fcgi
-bin/hookonce --version >/dev/null 2>&1 ||
-    give_up "bin/hookonce does not run. Upload the archive for $(uname -m) again, in binary mode."
+if ! bin/hookonce --version >/dev/null 2>&1; then
+    ! $checks || say "bin/hookonce does not run. Upload the archive for $(uname -m) again, in binary mode."
+    exit 1
+fi
 prepare_web
 create_tables
 
@@ -127,6 +136,6 @@ bin/hookonce alerts run 2>>$log
 if [ -e $state/installed ] && is_due purge 86400; then
     bin/hookonce purge "$@" >/dev/null
 fi
-if is_due check 900; then
+if $checks; then
     result=$(bin/hookonce status --check 2>&1) || printf '%s\n' "$result"
 fi

@@ -44,6 +44,9 @@ put 644 httpd-conf/hookonce.php hookonce/hookonce.php
 put 644 httpd-conf/hookonce-check.php hookonce/hookonce-check.php
 put 644 httpd-conf/packaging/tarball/cron.sh hookonce/cron
 put 644 httpd-conf/packaging/tarball/dashboard.htaccess public_html/cgi-bin/hookonce/.htaccess
+for file in hookonce.fcgi hookonce/hookonce-page.cgi; do # for hookonce/cron
+    sha1sum <"$home/public_html/cgi-bin/$file"
+done | put 644 /dev/stdin hookonce/checksums
 put 644 LICENSE hookonce/licences/hookonce
 for file in db/0*.sql "$dir"/inside/licences/*; do
     put 644 "$file" "hookonce/$(basename "$(dirname "$file")")/${file##*/}"

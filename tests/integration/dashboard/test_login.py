@@ -39,7 +39,10 @@ class Passwords(dashboard_case.Program):
         self.env.update(HOOKONCE_USERS="", SCRIPT_FILENAME="%s/hookonce-page.cgi" % self.dir)
         self.users.write_text("admin:" + SHA_OF_PW)
         ours = 'AuthUserFile "%s"\n' % self.users
+        (self.dir / ".htaccess").write_text("Require all denied\n")
+        self.assertEqual(self.log_in("admin:other").status, 403)
         (self.dir / ".htaccess").write_text(ours)
+        self.assertEqual([self.ask("nothing", env={**self.env, "AUTH_TYPE": kind}).status for kind in ("Digest", "Basic")], [401, 404])
         self.assertEqual(self.log_in("admin:other").status, 401)
         self.assertIn(b"with read-only", self.log_in("admin:pw", "setup").body)
         self.write(pathlib.Path(self.conf).read_text().replace("page_operators", "#"))

@@ -2,6 +2,7 @@
 These tests use this build's programs; tests/hosts runs the archive itself on other systems."""
 import base64
 import glob
+import hashlib
 import os
 import pathlib
 import re
@@ -54,6 +55,7 @@ class Account(unittest.TestCase):
                               (hook.BUILD + "/hookonce-page.cgi", self.root / "cgi-bin/hookonce/hookonce-page.cgi")):
             (self.home / place).parent.mkdir(parents=True, exist_ok=True)
             shutil.copyfile(source, self.home / place)  # without its mode
+        (self.home / "hookonce/checksums").write_text("".join(hashlib.sha1(p.read_bytes()).hexdigest() + "  -\n" for p in self.root.rglob("*cgi")))
         self.conf.write_text(self.conf.read_text().replace("\ndatabase =", "\ndatabase = " + self.db.url)
                              .replace("\nsecret =", "\nsecret = " + hook.SECRET).replace("~", str(self.home)))
         subprocess.run(["chown", "-R", "www-data:", self.home], check=True)
@@ -121,9 +123,9 @@ class Account(unittest.TestCase):
         self.assertEqual((self.cron(now=50 * 3600 + 60), self.db.count("pg_tables", "schemaname = 'public'")), ("", 0))
 
     def test_an_upload_in_text_mode(self):
-        program = self.home / "bin/hookonce"
-        program.write_bytes(program.read_bytes().replace(b"\n", b"\r\n"))
-        self.assertIn("in binary mode", self.cron(code=1))
+        for program, now, code in (self.root / "cgi-bin/hookonce.fcgi", 0, 0), (self.home / "bin/hookonce", 900, 1):
+            program.write_bytes(program.read_bytes().replace(b"\n", b"\r\n"))
+            self.assertRegex(self.cron(now=now, code=code), program.name + " .* in binary mode")
 
     def test_php_alone(self):
         self.cron()
