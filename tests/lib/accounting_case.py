@@ -135,6 +135,7 @@ class Episode:
         self.step("with the fault", every_role=True)
         if random.random() < 0.3:
             self.step("after the provider has given up", 4 * DAY)
+            self.step("after the next cron run")  # so that cron_missing hides no other finding's absence
 
     def recover(self):
         site, operator = self.site, self.operator

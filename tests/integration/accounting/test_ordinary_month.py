@@ -123,7 +123,11 @@ class Month(simulated_site.Case):
         self.command("worker", "--drain")
 
     def wait_until(self, day, hour):
-        self.site.wait(self.site.began + day * DAY + hour * HOUR - self.clock.now())
+        """Cron is hourly. Of its runs in the meantime, only the last is played."""
+        until = self.site.began + day * DAY + hour * HOUR
+        self.site.wait(until - HOUR - self.clock.now())
+        self.run_cron()
+        self.site.wait(until - self.clock.now())
 
     def deliver(self, sender, event_type, **members):
         event = sender.create(event_type, **members)
@@ -170,8 +174,6 @@ class Month(simulated_site.Case):
         self.command("purge", "--payload", "14d", job="purge")
         if day > 0:
             self.assertIn(" 0 missing", self.command("reconcile", "shop"))
-        self.wait_until(day, 6)
-        self.run_cron()  # the night's last hourly run
         self.wait_until(day, 7)
         job = "monitor" if day % 3 == 0 else "role"
         # A "when" that has never matched gets a notice. The monitor may not read payloads, and warns that it cannot verify it.
