@@ -28,6 +28,7 @@ enum {
 struct group {
     CURLM *curl;
     int running;
+    int abandoned;  /* handles without a transfer, which wait for their DNS lookup */
     int epoll;      /* the web_multi's */
     uint32_t index; /* in the web_multi's groups */
 };
@@ -46,6 +47,7 @@ struct web_transfer {
     int64_t away_at_start; /* the multi's away_ms when the transfer began */
     int64_t stalled_ms;    /* that the unsent request spent waiting for the caller */
     bool extended;
+    bool began_lookup, opened_socket; /* noted only with libcurl before 7.87 */
 };
 
 struct web_multi {
@@ -78,7 +80,8 @@ void web_multi_free(struct web_multi *multi)
     for (int i = 0; i < multi->spare_count; i++)
         multi->lib.curl_easy_cleanup(multi->spares[i]);
     for (uint32_t i = 0; i < multi->group_count; i++) {
-        multi->lib.curl_multi_cleanup(multi->groups[i]->curl);
+        if (multi->groups[i]->abandoned == 0) /* or this would wait for the lookups */
+            multi->lib.curl_multi_cleanup(multi->groups[i]->curl);
         free(multi->groups[i]);
     }
     if (multi->epoll >= 0)
@@ -177,6 +180,57 @@ static int on_progress(void *self, curl_off_t a UNUSED, curl_off_t b UNUSED, cur
     return 0;
 }
 
+/* By default, aborting a transfer waits for its DNS lookup, and all other transfers with it. */
+#if CURL_AT_LEAST_VERSION(7, 87, 0)
+static void never_wait_for_lookup(struct web_transfer *t)
+{
+    t->web.lib.curl_easy_setopt(t->web.curl, CURLOPT_QUICK_EXIT, 1L);
+}
+#else
+static int note_lookup(void *resolver UNUSED, void *reserved UNUSED, void *self)
+{
+    ((struct web_transfer *)self)->began_lookup = true;
+    return 0;
+}
+
+static int note_socket(void *self, curl_socket_t fd UNUSED, curlsocktype purpose UNUSED)
+{
+    ((struct web_transfer *)self)->opened_socket = true;
+    return CURL_SOCKOPT_OK;
+}
+
+/* This libcurl always waits, so detach must know when to abandon the handle instead. */
+static void never_wait_for_lookup(struct web_transfer *t)
+{
+    t->web.lib.curl_easy_setopt(t->web.curl, CURLOPT_RESOLVER_START_FUNCTION, note_lookup);
+    t->web.lib.curl_easy_setopt(t->web.curl, CURLOPT_RESOLVER_START_DATA, t);
+    t->web.lib.curl_easy_setopt(t->web.curl, CURLOPT_SOCKOPTFUNCTION, note_socket);
+    t->web.lib.curl_easy_setopt(t->web.curl, CURLOPT_SOCKOPTDATA, t);
+}
+#endif
+
+static curl_socket_t refuse_socket(void *self UNUSED, curlsocktype purpose UNUSED,
+                                   struct curl_sockaddr *address UNUSED)
+{
+    return CURL_SOCKET_BAD;
+}
+
+/* Leaves the transfer's handle in its group. It fails without connecting when its lookup ends, and
+ * finish_completed then frees it. */
+static void abandon(struct web_transfer *t)
+{
+    __typeof__(t->web.lib.curl_easy_setopt) set = t->web.lib.curl_easy_setopt;
+
+    set(t->web.curl, CURLOPT_OPENSOCKETFUNCTION, refuse_socket);
+    set(t->web.curl, CURLOPT_PRIVATE, NULL);
+    set(t->web.curl, CURLOPT_ERRORBUFFER, NULL);
+    set(t->web.curl, CURLOPT_HTTPHEADER, NULL);
+    set(t->web.curl, CURLOPT_NOPROGRESS, 1L);
+    t->web.lib.curl_slist_free_all(t->state.headers);
+    t->web.curl = NULL;
+    t->group->abandoned++;
+}
+
 /* Returns NULL, or why it failed. */
 static const char *attach(struct web_transfer *t, const void *body)
 {
@@ -192,10 +246,7 @@ static const char *attach(struct web_transfer *t, const void *body)
         return strerror(errno);
     group = choose_group(multi);
     lib->curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, 0L);
-#if CURL_AT_LEAST_VERSION(7, 87, 0)
-    /* otherwise, aborting a transfer waits for its DNS lookup */
-    lib->curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L);
-#endif
+    never_wait_for_lookup(t);
     lib->curl_easy_setopt(curl, CURLOPT_PRIVATE, t);
     lib->curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, on_progress);
     lib->curl_easy_setopt(curl, CURLOPT_XFERINFODATA, t);
@@ -213,7 +264,10 @@ static const char *attach(struct web_transfer *t, const void *body)
 
 static void detach(struct web_transfer *t)
 {
-    t->web.lib.curl_multi_remove_handle(t->group->curl, t->web.curl);
+    if (t->began_lookup && !t->opened_socket)
+        abandon(t);
+    else
+        t->web.lib.curl_multi_remove_handle(t->group->curl, t->web.curl);
     LIST_REMOVE(t, link);
     t->group->running--;
     t->group = NULL;
@@ -275,17 +329,28 @@ static void finish(struct web_transfer *t, CURLcode rc)
 /* Finishes the transfers that libcurl has completed. Returns whether there were any. */
 static bool finish_completed(const struct web_multi *multi)
 {
-    struct web_transfer *t = NULL;
+    bool any = false;
     const CURLMsg *done;
     int left;
 
     for (uint32_t i = 0; i < multi->group_count; i++) {
         while ((done = multi->lib.curl_multi_info_read(multi->groups[i]->curl, &left)) != NULL) {
-            multi->lib.curl_easy_getinfo(done->easy_handle, CURLINFO_PRIVATE, &t);
+            struct web_transfer *t = NULL;
+            CURL *curl = done->easy_handle;
+
+            multi->lib.curl_easy_getinfo(curl, CURLINFO_PRIVATE, &t);
+            if (t == NULL) {
+                multi->lib.curl_multi_remove_handle(multi->groups[i]->curl, curl);
+                multi->lib.curl_easy_cleanup(curl);
+                multi->groups[i]->abandoned--;
+                continue;
+            }
+            t->began_lookup = false; /* it has ended, even if it found nothing */
             finish(t, done->data.result);
+            any = true;
         }
     }
-    return t != NULL;
+    return any;
 }
 
 /* Waits for ready sockets, and lets libcurl work on them. Returns their number. */

@@ -3,12 +3,23 @@ import os
 import pathlib
 import signal
 import subprocess
+import time
 import unittest
 
 import hook
 from dispatch_case import SECRET, Dispatch, put
 
 HANGING_RESOLVER = "#include <unistd.h>\nint getaddrinfo(void) { for (;;) pause(); }"
+# Resolves any name to loopback, once it could remove the file $GO.
+LATE_RESOLVER = """#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <netdb.h>
+#include <stdlib.h>
+#include <unistd.h>
+int getaddrinfo(const char *name, const char *port, const struct addrinfo *hints, struct addrinfo **found) {
+    while (name[0] == 'x' && unlink(getenv("GO")) != 0) usleep(1000);
+    return ((__typeof__(&getaddrinfo))dlsym(RTLD_NEXT, "getaddrinfo"))("127.0.0.1", port, hints, found);
+}"""
 
 
 def alive(pid):
@@ -97,6 +108,24 @@ class Http(Transport):
         self.configure(crm=["type = http", "url = http://%s.invalid/" % ("x" * 64), SECRET, "timeout = 200ms"])
         self.command("dispatch", "--drain", LD_PRELOAD=str(self.file))
         self.assertEqual(self.error(), "timed out after 200 ms while connecting or sending; to allow more time, set a longer timeout in [sink crm]")
+
+    @unittest.skipIf(hook.SANITIZED, "AddressSanitizer must be the first library")
+    def test_lookup_that_ends_after_the_timeout_sends_nothing(self):
+        go, late = pathlib.Path(self.dir, "go"), self.receiver()
+        self.hold_retries()
+
+        def outlast_the_lookup(request):
+            hook.wait_for(lambda: self.db.count("hookonce_queue", "last_error LIKE 'timed out%'"), hook.PATIENCE)
+            go.touch()
+            hook.wait_for(lambda: not go.exists(), hook.PATIENCE)
+            time.sleep(0.3)  # lets a wrong request arrive
+            return 200
+        subprocess.run(["gcc", "-shared", "-fPIC", "-x", "c", "-", "-o", self.file], input=LATE_RESOLVER, text=True, check=True)
+        self.configure(crm=["type = http", "url = http://%s.invalid:%d/" % ("x" * 64, late.server_port), SECRET, "timeout = 200ms"],
+                       other=self.http(self.receiver(outlast_the_lookup), "timeout = 2m"))
+        run = self.command("dispatch", "--drain", LD_PRELOAD=str(self.file), GO=str(go))
+        self.assertIn("sink=other outcome=delivered", run.stdout)
+        self.assertEqual(late.requests, [])
 
 
 class Commands(Transport):
