@@ -23,7 +23,7 @@ WARN = -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototy
 CLANG_WARN = -Wno-missing-field-initializers
 CC_WARN := $(if $(findstring clang,$(shell $(CC) --version 2>/dev/null)),$(CLANG_WARN))
 HARDEN = -fstack-protector-strong -fstack-clash-protection -fPIE \
-	$(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-D_FORTIFY_SOURCE=2)
+	$(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
 HARDEN_LD = -pie -Wl,-z,relro -Wl,-z,now -Wl,--as-needed
 SAN =
 
@@ -296,6 +296,21 @@ matrix: test-deps $(if $(filter slow all,$(TESTS)),slow-deps) ## run the databas
 debian: ## build and test on the other Debian release, 12 or 13 (5 minutes)
 	@tests/tools/debian.sh $(PACKAGES) $(if $(SUITES),$(TEST_PACKAGES),$(CORE_TEST_PACKAGES)) $(STYLE_PACKAGES)
 
+# One part after the other, also with -j: two test runs would see each other's ports and processes.
+HOST_PARTS = hosts-archive hosts-ubuntu-24.04 hosts-ubuntu-22.04
+.PHONY: hosts $(HOST_PARTS)
+hosts: ## test the archives on simulated hosts, and the source with Ubuntu's versions (root, micromamba)
+	@+for part in $(HOST_PARTS); do $(SUBMAKE) $$part || exit; done
+
+# HOSTS="Suexec or Arm64" selects classes of test_archive.py.
+hosts-archive: test-deps
+	@tests/packages.sh mmdebstrap busybox-static qemu-user-static python3-aiosmtpd
+	@+$(SUBMAKE) all dist
+	@B=$(B) pytest-3 tests/hosts -k "$(HOSTS)"
+
+hosts-ubuntu-22.04 hosts-ubuntu-24.04: hosts-ubuntu-%: test-deps
+	@+PYTHONPATH=tests/lib python3 -B tests/hosts/ubuntu.py $* $(B)-ubuntu-$*
+
 # TIME in seconds; SEED reproduces a run.
 soak: test-deps ## run random deliveries and crashes for an hour, then verify the ledger
 	@+$(SUBMAKE) all
@@ -419,7 +434,7 @@ check-layers: $(B)/hookonce.a
 # clang-tidy also reports the warnings that make CC=clang would. Its analyzer is a sixth faster with huge pages.
 check-tidy: $(B)/migrations.c
 	cppcheck -q --std=c11 --error-exitcode=1 --inline-suppr --enable=warning,performance,portability \
-		-Iinclude $(ALL_CPPFLAGS) src $(TARBALL)
+		-Iinclude $(ALL_CPPFLAGS) -isrc/common/minimum_versions.c src $(TARBALL)
 	@ls -S $(SOURCES) | GLIBC_TUNABLES=glibc.malloc.hugetlb=1 xargs -P $$(nproc) -n 4 sh -c 'clang-tidy --quiet --warnings-as-errors="*" "$$@" -- \
 		$(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) -std=c11 $(WARN) $(CLANG_WARN) 2>/dev/null' clang-tidy
 

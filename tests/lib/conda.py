@@ -17,23 +17,30 @@ LIBRARIES = {"python": ("sqlalchemy=2.1.4", "greenlet=3.5.5", "psycopg=3.2.3", "
                         "uvicorn=0.54.0", "stripe=14.4.1", "setuptools=84.0.0", "mypy=1.20.0", "types-psycopg2=2.9.21.20250121")}
 
 
-def program(name: str) -> pathlib.Path:
-    """Returns the path of a program, after installing it if necessary."""
-    libraries = LIBRARIES.get(name, ())
-    suffix = "-" + hashlib.sha256(" ".join(libraries).encode()).hexdigest()[:8] if libraries else ""
-    prefix = CACHE / (PROGRAMS[name].replace("=", "-") + suffix)
-    CACHE.mkdir(parents=True, exist_ok=True)
+def install(prefix: pathlib.Path, *packages: str) -> pathlib.Path:
+    """Creates an environment, unless it exists. Returns prefix, whose name must change with the packages."""
+    prefix.parent.mkdir(parents=True, exist_ok=True)
     with open("%s.lock" % prefix, "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (prefix / "complete").exists():
             if shutil.which("micromamba") is None:
-                reason = "%s comes from conda-forge: install micromamba to test with it" % name
+                reason = "%s comes from conda-forge: install micromamba to test with it" % packages[0].split("=")[0]
                 raise RuntimeError(reason) if os.environ.get("CI") else unittest.SkipTest(reason)
             shutil.rmtree(prefix, ignore_errors=True)
-            subprocess.run(["micromamba", "create", "-q", "-y", "-p", str(prefix), "--override-channels", "-c", "conda-forge",
-                            PROGRAMS[name], *libraries], check=True)
+            subprocess.run(["micromamba", "create", "-q", "-y", "-p", str(prefix), "--override-channels", "-c", "conda-forge", *packages], check=True)
             (prefix / "complete").touch()
-    return prefix / "bin" / name
+    return prefix
+
+
+def digest(*packages: str) -> str:
+    return hashlib.sha256(" ".join(packages).encode()).hexdigest()[:8]
+
+
+def program(name: str) -> pathlib.Path:
+    """Returns the path of a program, after installing it if necessary."""
+    libraries = LIBRARIES.get(name, ())
+    suffix = "-" + digest(*libraries) if libraries else ""
+    return install(CACHE / (PROGRAMS[name].replace("=", "-") + suffix), PROGRAMS[name], *libraries) / "bin" / name
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""A shared host: another Debian release in a folder, with a home, and a PostgreSQL that is reached by its name
+"""Shared hosts: another system in a directory, with a home, and a PostgreSQL that is reached by its name
 over TLS with a password. Nothing is installed there but the system's own C library, and a web server if need be.
 """
 import os
@@ -52,7 +52,11 @@ TypesConfig /dev/null
     </Directory>
 </VirtualHost>
 """
-MODULES = ("mpm_event authn_core authn_file authz_core authz_user auth_basic alias actions mime env rewrite suexec cgid fcgid").split()
+MODULES = ("mpm_event authn_core authn_file authz_core authz_user auth_basic alias actions mime env setenvif rewrite suexec cgid fcgid").split()
+
+
+def load_modules(names):
+    return "\n".join("LoadModule %s_module /usr/lib/apache2/modules/mod_%s.so" % (name, name) for name in names)
 
 
 class Names(threading.Thread):
@@ -95,9 +99,9 @@ class Cluster:
     def __init__(self):
         self.dir, self.port = hook.SERVER + "-tls", hook.free_port()
         folder = subprocess.run([hook.TESTS + "/tools/cluster.sh", "folder", self.dir], check=True, capture_output=True, text=True).stdout.strip()
-        self.certificate = folder + "/server.crt"
+        self.certificate, self.key = folder + "/server.crt", folder + "/server.key"
         subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=" + NAME, "-addext",
-                        "subjectAltName=DNS:" + NAME, "-keyout", folder + "/server.key", "-out", self.certificate],
+                        "subjectAltName=DNS:" + NAME, "-keyout", self.key, "-out", self.certificate],
                        check=True, capture_output=True)
         with open(folder + "/hba", "w") as f:
             f.write("local all all trust\nhostssl all all 127.0.0.1/32 scram-sha-256\n")
@@ -123,6 +127,7 @@ class Cluster:
 
 class Host:
     """A release in a folder of its own. names: the Names that it asks; authority: the certificate that it trusts."""
+    site, modules = SITE, MODULES
 
     def __init__(self, release, names, authority, packages=()):
         self.dir = tempfile.mkdtemp(prefix="hookonce-", dir="/var/tmp")
@@ -131,8 +136,8 @@ class Host:
         self.install(release, packages)
         for folder in ("home/me/public_html", "run/fcgid", "var/log/apache2"):
             os.makedirs(self.path(folder), exist_ok=True)
-        shutil.copy(self.path("usr/share/base-passwd/passwd.master"), self.path("etc/passwd"))
-        shutil.copy(self.path("usr/share/base-passwd/group.master"), self.path("etc/group"))
+        shutil.copy("/usr/share/base-passwd/passwd.master", self.path("etc/passwd"))
+        shutil.copy("/usr/share/base-passwd/group.master", self.path("etc/group"))
         self.write("etc/passwd", "me:x:%d:%d::/home/me:/bin/sh\n" % (ME, ME), "a")
         self.write("etc/group", "me:x:%d:\n" % ME, "a")
         self.write("etc/nsswitch.conf", NSSWITCH)
@@ -145,13 +150,14 @@ class Host:
     def install(self, release, packages):
         mirror = subprocess.run([hook.TESTS + "/tools/mirror.sh"], check=True, capture_output=True, text=True).stdout.strip()
         subprocess.run(["mmdebstrap", "--quiet", "--variant=extract", "--include=" + ",".join(
-            ("base-files", "base-passwd", "libc6", *packages)), release, self.dir, mirror], check=True)
+            ("base-files", "libc6", *packages)), release, self.dir, mirror], check=True)
 
     def path(self, path):
         return os.path.join(self.dir, path.lstrip("/"))
 
     def write(self, path, text, how="w", mode=None):
         """A file of root's; below /home/me it is the user's."""
+        os.makedirs(os.path.dirname(self.path(path)), exist_ok=True)
         with open(self.path(path), how) as f:
             f.write(text)
         if mode is not None:
@@ -176,26 +182,30 @@ class Host:
 
     def run(self, *command, user=ME):
         """A command as cron runs it."""
-        return subprocess.run(["chroot", "--userspec=%d:%d" % (user, user), self.dir, *command], capture_output=True, text=True,
+        return subprocess.run(self.mounted(["chroot", "--userspec=%d:%d" % (user, user), self.dir, *command]), capture_output=True, text=True,
                               env={"PATH": "/usr/sbin:/usr/bin:/bin", "HOME": "/home/me"}, timeout=hook.PATIENCE)
 
     def cgi(self, body, program="/home/me/public_html/cgi-bin/hookonce.fcgi"):
         return hook.cgi({"PATH": "/usr/sbin:/usr/bin:/bin"}, hook.signed(body, path="/webhooks/stripe"), body, program="chroot",
                         argv=["--userspec=%d:%d" % (ME, ME), self.dir, program])
 
+    def mounted(self, command, *namespaces):
+        """Wraps a command so that the host has /proc and /dev while it runs."""
+        return ["unshare", "--mount", *namespaces, "sh", "-euc", 'mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"; exec "$@"', self.dir, *command]
+
+    def apache(self, port):
+        """Configures the site, and returns the command that serves it."""
+        os.symlink("suexec-custom", self.path("usr/lib/apache2/suexec"))
+        self.write("etc/apache2/suexec/www-data", "/home\npublic_html\n")
+        self.write("etc/apache2/site.conf", self.site % {"port": port, "modules": load_modules(self.modules)})
+        return ["chroot", self.dir, "/usr/sbin/apache2", "-f", "/etc/apache2/site.conf"]
+
     def serve(self):
         """Starts Apache with the site; returns its port."""
         port = hook.free_port()
-        os.symlink("suexec-custom", self.path("usr/lib/apache2/suexec"))
-        os.makedirs(self.path("etc/apache2/suexec"), exist_ok=True)
-        self.write("etc/apache2/suexec/www-data", "/home\npublic_html\n")
-        self.write("etc/apache2/site.conf", SITE % {"port": port, "modules": "\n".join(
-            "LoadModule %s_module /usr/lib/apache2/modules/mod_%s.so" % (m, m) for m in MODULES)})
         # in namespaces of its own, so that no mount and no process outlives it
-        self.server = subprocess.Popen(
-            ["unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-euc",
-             'mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"; exec chroot "$0" /usr/sbin/apache2 -f /etc/apache2/site.conf -DFOREGROUND',
-             self.dir], env={"PATH": os.environ["PATH"]}, stdin=subprocess.DEVNULL)
+        self.server = subprocess.Popen(self.mounted([*self.apache(port), "-DFOREGROUND"], "--pid", "--fork", "--kill-child"),
+                                       env={"PATH": os.environ["PATH"]}, stdin=subprocess.DEVNULL, start_new_session=True)
 
         def listens():
             if self.server.poll() is not None:
@@ -205,8 +215,12 @@ class Host:
         hook.wait_for(listens, 20, "apache2")
         return port
 
-    def stop(self):
+    def stop_serving(self):
+        """Also ends all that the web server has started."""
         if self.server is not None:
             self.server.kill()
             self.server.wait()
+
+    def stop(self):
+        self.stop_serving()
         subprocess.run(["rm", "-rf", "--one-file-system", self.dir], check=True)

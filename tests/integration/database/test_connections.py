@@ -242,14 +242,14 @@ class Logins(unittest.TestCase):
                 ("sslmode=verify-full sslrootcert=" + others, {}, untrusted),
                 ("sslmode=verify-full service=own", {}, untrusted),
                 ("sslmode=verify-full", {"PGSSLROOTCERT": others}, untrusted),
-                ("sslmode=verify-full", {"HOME": self.dir + "/home"}, untrusted),
+                ("sslmode=verify-full", {"HOME": self.dir + "/home"}, untrusted + "|root certificate file"),  # libpq 14 ignores HOME
                 ("sslmode=verify-ca", {}, "root certificate file"),
                 ("sslmode=require sslrootcert=system host=other", {}, "does not match host name")):
             with self.subTest(options, **env):
                 url = "host=localhost hostaddr=127.0.0.1 port=%d user=web password=right dbname=absent %s" % (self.port, options)
                 env = {"SSL_CERT_FILE": ours, "HOME": self.dir, "PGSERVICEFILE": self.dir + "/services", **env}
                 run = subprocess.run([hook.OPERATOR, "migrate", "--database", url], env=hook.environment(**env), capture_output=True, text=True)
-                self.assertIn(says, run.stderr)
+                self.assertRegex(run.stderr, says)
 
 
 class Migrate(hook.Case):
