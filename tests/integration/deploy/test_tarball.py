@@ -134,7 +134,7 @@ class Archive(unittest.TestCase):
         self.assertIn("SetEnv DATABASE_URL", other.stderr)
 
     def test_hosting(self):
-        """On Debian 13 behind Apache with suEXEC: in cgi-bin, by .htaccess under mod_fcgid, by PHP alone, and by cron."""
+        """On Debian 13 behind Apache with suEXEC: in cgi-bin, by .htaccess, by PHP alone, and by cron."""
         host = self.host("trixie", APACHE)
         host.fill(self.db.public)
         self.assertEqual(host.run("/home/me/bin/hookonce", "migrate").returncode, 0)
@@ -148,10 +148,6 @@ class Archive(unittest.TestCase):
                 path = "/%s/webhooks/stripe" % place
                 self.assertBooked(lambda body: plain(hook.deliver(port, body, path=path)), event)
                 out, err = self.selftest(host, port, path)
-                if place.startswith("free"):  # mod_fcgid's limit, which nobody but the host can change
-                    self.assertRegex(out, "FAILED +a large event")
-                    self.assertIn("500: the body exceeds the web server's limit", err)
-                    out = re.sub("FAILED +a large event", "", out)
                 self.assertNotIn("FAILED", out)
         self.assertIn("outcome=duplicate", host.read("home/me/hookonce.log"))
         self.check_page(host, port)
