@@ -38,7 +38,7 @@ CRYPTO_LIBS = $(call ask,CRYPTO_LIBS,--libs libcrypto)
 CRITERION_LIBS = $(call ask,CRITERION_LIBS,--libs criterion)
 FCGI_LIBS = -lfcgi
 
-ALL_CPPFLAGS = -Iinclude -Isrc -D_DEFAULT_SOURCE -DOPENSSL_NO_DEPRECATED $(CPPFLAGS)
+ALL_CPPFLAGS = -Iinclude -Isrc -I$(B) -D_DEFAULT_SOURCE -DOPENSSL_NO_DEPRECATED $(CPPFLAGS)
 ALL_CFLAGS = -std=c11 $(OPT) $(WARN) $(HARDEN) $(SAN) $(CFLAGS)
 ALL_LDFLAGS = $(HARDEN_LD) $(SAN) $(LDFLAGS)
 HOSTING_LIBS = -l:libjson-c.a $(CRYPTO_LIBS)
@@ -53,8 +53,10 @@ in_src = $(filter-out src/doc/% src/sdk/%,$(sort $(wildcard src/*/*.$(1) src/*/*
 SOURCES = $(call in_src,c)
 HEADERS = $(wildcard include/*/*.h) $(call in_src,h)
 MODULES = $(filter-out $(MAINS) postgres/fault,$(SOURCES:src/%.c=%))
-# These files become C strings. src/common/embed.awk says how the strings are named.
-EMBEDDED = $(patsubst src/%,%,$(call in_src,sql) $(call in_src,css) src/command/serve/lighttpd.conf)
+# These files become C strings, and each .sql file also a header.
+EMBEDDED = $(patsubst src/%,%,$(call in_src,css) src/command/serve/lighttpd.conf)
+STATEMENTS = $(patsubst src/%,%,$(call in_src,sql))
+SQL_HEADERS := $(STATEMENTS:%=$(B)/%.h)
 C_STRING = sed 's/[\\"?]/\\&/g; s/^/     "/; s/$$/\\n"/'
 MAN = src/man/hookonce.1 src/man/hookonce.conf.5 src/man/hookonce.fcgi.8 src/man/hookonce-page.cgi.8 \
 	src/man/hookonce-cluster.8
@@ -103,7 +105,7 @@ $(B)/hookonce-page.cgi: $(B)/main/dashboard.o $(B)/hookonce.a
 $(B)/tests: $(TEST_OBJ) $(B)/hookonce.a
 	$(CC) $(ALL_LDFLAGS) -o $@ $^ $(LIBS) $(CRITERION_LIBS)
 
-$(B)/hookonce.a: $(call OBJ,$(MODULES) $(EMBEDDED) migrations presets samples)
+$(B)/hookonce.a: $(call OBJ,$(MODULES) $(EMBEDDED) $(STATEMENTS) migrations presets samples) | $(B)/statements.checked
 	rm -f $@
 	ar rcsT $@ $^
 
@@ -111,6 +113,20 @@ $(call OBJ,$(EMBEDDED)): $(B)/%.o: src/% src/common/embed.awk Makefile
 	@mkdir -p $(@D)
 	awk -f src/common/embed.awk $< > $(@:.o=.c)
 	$(CC) $(ALL_CFLAGS) -c -o $@ $(@:.o=.c)
+
+$(B)/%.sql.c $(B)/%.sql.h: src/%.sql src/postgres/statements.awk
+	@mkdir -p $(@D)
+	@awk -f src/postgres/statements.awk -v out=$(B) $<
+
+$(call OBJ,$(STATEMENTS)): %.o: %.c Makefile
+	$(CC) $(ALL_CFLAGS) -c -o $@ $<
+
+$(B)/statements.checked: src/postgres/statements.awk $(STATEMENTS:%=src/%) | $(B)
+	@awk -f $^
+	@touch $@
+
+# Before the first compilation, nothing says which of these headers a file includes.
+$(call OBJ,$(MAINS) $(MODULES) migrations presets samples) $(TEST_OBJ) check-headers check-tidy check-mutants: | $(SQL_HEADERS)
 
 # A library that is too old stops the build before it causes other errors.
 $(call OBJ,$(MAINS) $(filter-out common/minimum_versions,$(MODULES)) migrations presets samples): | $(B)/common/minimum_versions.o
@@ -269,7 +285,7 @@ $(B)-faults/hookonce: $(B)/main/cli.o
 $(B)-faults/hookonce.fcgi $(B)-faults/hookonce: $(FAULT_OBJ) $(B)/hookonce.a
 	$(CC) $(ALL_LDFLAGS) -o $@ $(filter %.o,$^) $(B)/hookonce.a $(FCGI_LIBS) $(LIBS)
 
-$(FAULT_OBJ): $(B)-faults/%.o: src/%.c Makefile
+$(FAULT_OBJ): $(B)-faults/%.o: src/%.c Makefile | $(SQL_HEADERS)
 	@mkdir -p $(@D)
 	$(CC) $(ALL_CPPFLAGS) -DHOOKONCE_FAULTS $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) -MMD -MP -c -o $@ $<
 
@@ -388,7 +404,7 @@ check-scripts:
 	flake8
 
 check-mutants:
-	@PYTHONDONTWRITEBYTECODE=1 python3 tests/tools/mutants.py --check
+	@B=$(B) PYTHONDONTWRITEBYTECODE=1 python3 tests/tools/mutants.py --check
 
 # Django has no type stubs. The Python package is checked in the environment of tests/lib/conda.py, which has SQLAlchemy 2.
 MYPY = mypy --strict --ignore-missing-imports --allow-subclassing-any

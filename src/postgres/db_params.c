@@ -1,5 +1,7 @@
-/* A statement's parameters: single values (db.h), and arrays of them (db_arrays.h). */
+/* A statement's parameters: single values (db.h), named ones (db_named.h), and arrays
+ * (db_arrays.h). */
 #include "postgres/db_arrays.h"
+#include "postgres/db_named.h"
 
 #include <arpa/inet.h>
 #include <inttypes.h>
@@ -59,6 +61,41 @@ void db_int_null(struct db_params *p)
 void db_bool(struct db_params *p, int value)
 {
     db_param(p, OID_BOOL, value < 0 ? NULL : value != 0 ? "t" : "f", 0, FORMAT_TEXT);
+}
+
+static void add_arg(struct db_params *p, const struct db_arg *arg)
+{
+    switch (arg->type) {
+    case DB_TEXT:
+        db_text(p, arg->data);
+        break;
+    case DB_JSON:
+        db_json(p, arg->data, 0);
+        break;
+    case DB_BYTES:
+        db_bytes(p, arg->data, (size_t)arg->number);
+        break;
+    case DB_INT:
+        db_int(p, arg->number);
+        break;
+    case DB_INT_NULL:
+        db_int_null(p);
+        break;
+    case DB_BOOL:
+        db_bool(p, (int)arg->number);
+        break;
+    }
+}
+
+const struct db_params *db_bind(struct db_params *params, const void *values, size_t size)
+{
+    struct db_arg arg;
+
+    for (size_t at = 0; at < size; at += sizeof(arg)) {
+        memcpy(&arg, (const char *)values + at, sizeof(arg));
+        add_arg(params, &arg);
+    }
+    return params;
 }
 
 /* Arrays are sent in PostgreSQL's binary format, which needs no quoting on either side. */

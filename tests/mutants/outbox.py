@@ -122,7 +122,7 @@ MUTANTS = {
     9: (
         ("library: no-rollback is confirmed silently", [("src/outbox/forward/sdk_notes.c", "notes->no_rollback_row = a->row;", "notes->no_rollback_row = 0;")],
          ["forward/test_library_reports.py::Reports::test_no_rollback_stays_until_it_is_resolved"]),
-        ("library: a resolved no_rollback never reopens", [("src/outbox/forward/sdk_notes.sql", "reason = $2 AND resolved_at IS NULL", "reason = $2")],
+        ("library: a resolved no_rollback never reopens", [("src/outbox/forward/sdk_notes.sql", "reason = $reason AND resolved_at IS NULL", "reason = $reason")],
          ["forward/test_library_reports.py::Reports::test_no_rollback_stays_until_it_is_resolved"]),
         ("library: every drain stores it", [("src/outbox/forward/sdk_notes.c", "strcmp(notes->stored, reported) != 0", "true")],
          ["forward/test_library_reports.py::Reports::test_only_a_change_runs_a_statement"]),

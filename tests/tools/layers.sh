@@ -14,7 +14,7 @@ grep -rHo --include='*.[ch]' '^#include "[a-z]*/[^"]*"' src include | awk -F '"'
         split($2, header, "/")
         if (layer[header[1]] > layer[file[2]])
             why = "belongs to a higher part"
-        else if (header[1] != file[2] && (getline line <("include/" $2)) < 0)
+        else if (header[1] != file[2] && $2 !~ /\.sql\.h$/ && (getline line <("include/" $2)) < 0)
             why = "is private to its part"
         else
             next

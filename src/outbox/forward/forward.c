@@ -1,12 +1,11 @@
 #include "forward.h"
 
+#include "outbox/forward/forward.sql.h"
 #include "outbox/queue/sink_queue.h"
 #include "request.h"
 #include "verdict.h"
 
 #include <inttypes.h>
-
-extern const char forward_messages_sql[];
 
 /* Returns whether the attempt is a forward in the given state whose verdict depends on the facts.
  */
@@ -23,7 +22,6 @@ static enum status read_forwards(struct db *db, const struct attempt *list,
                                  enum attempt_state state, struct db_rows **rows)
 {
     bool lists = false, latest = false;
-    struct db_params params = {0};
     enum status status;
     struct buf ids;
 
@@ -37,13 +35,13 @@ static enum status read_forwards(struct db *db, const struct attempt *list,
         lists |= e != NULL && e->wrong == NULL && e->policy.scheme->each != NULL;
         latest |= a->sink->latest;
     }
-    db_text(&params, ids.data);
-    db_bool(&params, state == ATTEMPT_CLAIMED);
-    db_bool(&params, lists);
-    db_bool(&params, latest);
     status = buf_status(&ids, ST_INTERNAL);
     if (status == ST_OK && ids.len > 0)
-        status = sink_queue_read(db, forward_messages_sql, &params, rows);
+        status = sink_queue_read(db,
+                                 SQL(forward_messages, .ids = TEXT(ids.data),
+                                     .with_receipts = BOOL(state == ATTEMPT_CLAIMED),
+                                     .any_lists = BOOL(lists), .any_latest = BOOL(latest)),
+                                 rows);
     buf_release(&ids);
     return status;
 }

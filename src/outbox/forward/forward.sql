@@ -13,31 +13,28 @@
   WHERE own.message_id = id) IS TRUE
 
 -- name: forward_messages
--- Returns a row for each forward in $1, a comma-separated list of message ids, in that order: the receipt, its
+-- Returns a row for each forward in $ids, a comma-separated list of message ids, in that order: the receipt, its
 -- endpoint, the forward's Hookonce-Key, and the members of struct forward_facts.
---   $2 read the receipts
---   $3 some of the endpoints split lists
---   $4 some of the sinks have latest = on
+-- $any_lists: some of the endpoints split lists. $any_latest: some of the sinks have latest = on.
 SELECT w.event_id, w.event_type, w.request, encode(w.raw_body, 'hex'),
        CASE WHEN w.raw_body IS NULL THEN nullif(w.payload, '{}')
-            WHEN $3 THEN w.payload END,
+            WHEN $any_lists THEN w.payload END,
        o.source_endpoint,
        -- Applications store the key, so this expression must never change. It does not depend on the row's id or age,
        -- which differ if the event is received again after a restore.
-       CASE WHEN $2 THEN encode(sha256(convert_to(concat_ws(' ', o.idempotency_key, o.payload ->> 'replay'), 'UTF8')), 'hex') END,
+       CASE WHEN $with_receipts THEN encode(sha256(convert_to(concat_ws(' ', o.idempotency_key, o.payload ->> 'replay'), 'UTF8')), 'hex') END,
        (SELECT true FROM hookonce_applied WHERE message = o.id),
-       $4 AND
+       $any_latest AND
        -- include: forward_superseded
-  FROM unnest(string_to_array($1, ',')::bigint[]) WITH ORDINALITY AS given (message, n)
+  FROM unnest(string_to_array($ids, ',')::bigint[]) WITH ORDINALITY AS given (message, n)
   LEFT JOIN LATERAL (SELECT * FROM outbox WHERE id = given.message OFFSET 0) AS o ON true
   LEFT JOIN LATERAL (SELECT * FROM webhook_inbox
-                      WHERE $2 AND provider = source_provider AND endpoint = source_endpoint
+                      WHERE $with_receipts AND provider = source_provider AND endpoint = source_endpoint
                         AND event_id = source_event_id OFFSET 0) AS w ON true
  ORDER BY n
 
 -- name: forward_receipt
--- Returns the receipt of provider $1, endpoint $2 and event id $3.
 SELECT event_id, event_type, request, encode(raw_body, 'hex'),
        CASE WHEN raw_body IS NULL THEN nullif(payload, '{}') ELSE payload END
   FROM webhook_inbox
- WHERE provider = $1 AND endpoint = $2 AND event_id = $3
+ WHERE provider = $provider AND endpoint = $endpoint AND event_id = $event_id

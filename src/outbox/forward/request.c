@@ -2,14 +2,13 @@
 
 #include "conf/route_url.h"
 #include "conf/tenant.h"
+#include "outbox/forward/forward.sql.h"
 #include "outbox/forward_request.h"
 #include "outbox/review_reasons.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-extern const char forward_receipt_sql[];
 
 /* Repeats an event's request for a sink, which may be NULL. */
 static enum status repeat_for(const struct conf_endpoint *endpoint,
@@ -70,15 +69,14 @@ enum status forward_request(struct db *db, const struct conf_endpoint *endpoint,
                             const char *event_id, const struct conf_sink *sink,
                             struct signed_request *out)
 {
-    struct db_params params = {0};
     struct db_rows *rows = NULL;
     enum status status;
 
     memset(out, 0, sizeof(*out));
-    db_text(&params, endpoint->policy.scheme->provider);
-    db_text(&params, endpoint->name);
-    db_text(&params, event_id);
-    status = db_query(db, forward_receipt_sql, &params, &rows);
+    status = db_query(db,
+                      SQL(forward_receipt, .provider = TEXT(endpoint->policy.scheme->provider),
+                          .endpoint = TEXT(endpoint->name), .event_id = TEXT(event_id)),
+                      &rows);
     if (status == ST_OK)
         status = db_rows_count(rows) == 0 ? ST_REFUSED
                                           : request_from_row(rows, 0, endpoint, sink, 1, out);

@@ -2,13 +2,12 @@
 
 #include "common/clock.h"
 #include "common/log.h"
+#include "outbox/forward/sdk_notes.sql.h"
 #include "outbox/queue/sink_queue.h"
 #include "outbox/review_reasons.h"
 
 #include <stdio.h>
 #include <string.h>
-
-extern const char sdk_notes_confirmed_sql[], sdk_notes_library_sql[], sdk_notes_no_rollback_sql[];
 
 enum { STORE_EACH_MS = 5000 };
 
@@ -95,12 +94,10 @@ static enum status run(struct db *db, const char *sql, const struct db_params *p
 
 static enum status store_library(struct sdk_notes *notes, struct db *db, const char *sink)
 {
-    struct db_params params = {0};
-    enum status status;
+    const char *library = sdk_report_format(&notes->latest, notes->stored);
+    enum status status =
+        run(db, SQL(sdk_notes_library, .sink = TEXT(sink), .library = TEXT(library)));
 
-    db_text(&params, sink);
-    db_text(&params, sdk_report_format(&notes->latest, notes->stored));
-    status = run(db, sdk_notes_library_sql, &params);
     notes->has_stored = status == ST_OK;
     notes->confirms_stored |= status == ST_OK;
     notes->changed = status != ST_OK;
@@ -109,24 +106,18 @@ static enum status store_library(struct sdk_notes *notes, struct db *db, const c
 
 static enum status store_confirms(struct sdk_notes *notes, struct db *db, const char *sink)
 {
-    struct db_params params = {0};
-    enum status status;
+    enum status status = run(db, SQL(sdk_notes_confirmed, .sink = TEXT(sink)));
 
-    db_text(&params, sink);
-    status = run(db, sdk_notes_confirmed_sql, &params);
     notes->confirms_stored = status == ST_OK;
     return status;
 }
 
 static enum status open_review(struct sdk_notes *notes, struct db *db, const char *sink)
 {
-    struct db_params params = {0};
-    enum status status;
+    enum status status =
+        run(db, SQL(sdk_notes_no_rollback, .sink = TEXT(sink), .reason = TEXT(REVIEW_NO_ROLLBACK),
+                    .message = INT(notes->no_rollback_row)));
 
-    db_text(&params, sink);
-    db_text(&params, REVIEW_NO_ROLLBACK);
-    db_int(&params, notes->no_rollback_row);
-    status = run(db, sdk_notes_no_rollback_sql, &params);
     if (status == ST_OK)
         notes->no_rollback_row = 0;
     return status;

@@ -1,8 +1,7 @@
 #include "rate.h"
 
 #include "outbox/queue/sink_queue.h"
-
-extern const char sink_rate_add_sql[], sink_rate_take_sql[];
+#include "outbox/sink/rate.sql.h"
 
 /* A permit may be used this much early, or the time that claims take would lower the rate. */
 enum { EARLY_MS = 40 };
@@ -21,17 +20,14 @@ int sink_rate_burst(const struct conf_rate *rate)
 enum status sink_rate_take(struct db *db, const struct conf_sink *sink, int wanted,
                            struct sink_permits *permits)
 {
-    struct db_params params = {0};
-    const struct db_statement statements[] = {{sink_rate_add_sql, &params},
-                                              {sink_rate_take_sql, &params}};
+    const struct db_statement statements[] = {
+        {SQL(sink_rate_add, .sink = TEXT(sink->name))},
+        {SQL(sink_rate_take, .sink = TEXT(sink->name), .wanted = INT(wanted),
+             .interval_us = INT(interval_us(&sink->rate)),
+             .early_us = INT(EARLY_MS * INT64_C(1000)))}};
     struct db_rows *rows;
-    enum status status;
+    enum status status = sink_queue_batch(db, statements, ARRAY_LEN(statements), &rows);
 
-    db_text(&params, sink->name);
-    db_int(&params, wanted);
-    db_int(&params, interval_us(&sink->rate));
-    db_int(&params, EARLY_MS * INT64_C(1000));
-    status = sink_queue_batch(db, statements, ARRAY_LEN(statements), &rows);
     if (status == ST_OK)
         *permits = (struct sink_permits){.granted = (int)db_number(rows, 0, 0),
                                          .wait_ms = (int)db_number(rows, 0, 1),
