@@ -32,8 +32,7 @@ enum status sinks_measure(struct db *db, const struct conf *conf, const char *te
 enum status sinks_backlog(struct db *db, const struct conf *conf,
                           struct sink_backlog *sinks) MUST_CHECK;
 
-/* Lists the libraries that confirm the sinks' forwards. The rows are NULL before schema
- * version 31; the caller frees them. */
+/* Lists the libraries that confirm the sinks' forwards. The caller frees the rows. */
 enum { LIBRARY_SINK, LIBRARY_REPORT };
 enum status sinks_libraries(struct db *db, struct db_rows **rows) MUST_CHECK;
 /* Finds a configured sink's library in those rows. Returns false if none is known, or if the sink

@@ -22,7 +22,7 @@
 #define DB_STALL_MS   250
 
 /* The oldest schema version that these programs work on: that of the previous release. */
-#define DB_SCHEMA_OLDEST 30
+#define DB_SCHEMA_OLDEST 40
 
 struct db;
 struct db_rows; /* a result's rows; freed by the caller with db_rows_free */

@@ -14,9 +14,8 @@ coalesce(idempotency_key, 'outbox:' || id)
 coalesce(redacted, isfinite(published_at) AND payload = '{}', false)
 
 -- name: finished_state
--- The state of a finished message. The last_error is only for schema versions before 35, in which a message that was
--- skipped before version 16 has no skipped_at.
-CASE WHEN skipped_at IS NOT NULL OR last_error = 'skipped' THEN 'skipped'
+-- The state of a finished message.
+CASE WHEN skipped_at IS NOT NULL THEN 'skipped'
      WHEN delivered_to IS NULL THEN 'ignored' ELSE 'published' END
 
 -- name: delivery_state
@@ -26,7 +25,7 @@ CASE WHEN available_at = 'infinity' THEN CASE WHEN attempts > 0 THEN 'resting' E
      WHEN attempts > 0 OR last_error IS NOT NULL THEN 'failing' ELSE 'waiting' END
 
 -- name: lease_is_valid
--- A dispatcher is sending this row of hookonce_queue, or of outbox.
+-- A dispatcher is sending this row of hookonce_queue.
 (lease_token IS NOT NULL AND available_at > now() AND isfinite(available_at))
 
 -- name: queued_deliveries
@@ -79,7 +78,7 @@ CASE WHEN q.message_id IS NULL THEN o.last_error ELSE q.last_error END AS last_e
 id, idempotency_key, aggregate_type, aggregate_id, event_type, created_at, published_at, skipped_at, delivered_to, o.sink,
 skipped_sinks, source_provider, source_endpoint, source_event_id, :message_key AS key, :message_redacted AS redacted,
 published_at IS NOT NULL AND (delivered_to IS NULL OR o.last_error IS NOT NULL OR skipped_at IS NOT NULL) AS maybe_unsent,
-coalesce(sending, o.lease_token IS NOT NULL AND o.available_at > now()) AS sending,
+coalesce(sending, false) AS sending,
 CASE WHEN q.message_id IS NULL THEN o.first_sent_at ELSE q.first_sent_at END AS first_sent_at, :message_progress
 
 -- name: attempted_deliveries
@@ -167,7 +166,7 @@ WITH messages AS NOT MATERIALIZED (
              FROM (SELECT true AS queued, attempts, last_error, available_at, sending
                      FROM :queued_deliveries AS q WHERE message_id = o.id AND sink = $11
                    UNION ALL
-                   SELECT false, attempts, last_error, available_at, :lease_is_valid
+                   SELECT false, attempts, last_error, available_at, false
                     WHERE o.routing IS NULL OR o.published_at IS NOT NULL) AS delivery) AS d ON true
    WHERE queued OR CASE WHEN o.sink IS NOT NULL THEN o.sink = $11
                         WHEN $12 IS NULL THEN $11 = ANY (delivered_to || skipped_sinks)

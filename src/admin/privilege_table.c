@@ -45,6 +45,7 @@ const struct privilege privileges[] = {
     {"TABLE", "hookonce_queue", "UPDATE", ROLE_OPERATOR, NULL},
     {"TABLE", "hookonce_queue", "UPDATE", ROLE_PURGE, "last_error"},
     {"TABLE", "hookonce_queue", "DELETE", ROLE_OPERATOR, NULL},
+    /* for 1.2.0, as are lease_token and seen_by of outbox */
     {"FUNCTION", "hookonce_seen_since(timestamptz, jsonb, boolean, text)", "EXECUTE", ROLE_OPERATOR,
      NULL},
     {"FUNCTION", "hookonce_queue_summarize(bigint[], jsonb, bigint)", "EXECUTE", ROLE_OPERATOR,

@@ -26,11 +26,11 @@ SELECT to_json(since) #>> '{}', to_json(until) #>> '{}',
 -- name: search_index_add
 -- Indexes the receipts from the time $1 to before $2, with up to 100 receipts in each row. $3: the rows' has_addresses.
 -- A row's words are 0, the number of payloads in it, the terms of its receipts (search.sql), and every e-mail address in
--- them, also percent-encoded or escaped ones. The values of hookonce_words are only for the searches of release 1.1.0.
+-- them, also percent-encoded or escaped ones.
 WITH receipts AS MATERIALIZED (
   SELECT received_at, :search_index_weight AS weight, payload <> '{}' AS has_payload,
          string_to_array(:search_content, '"') AS strings,
-         hookonce_words(payload) || ARRAY(
+         ARRAY(
            SELECT lower(btrim(address, '.''-'))
              FROM unnest(string_to_array(concat(payload, request, encode(raw_body, 'escape')), '"')) AS string,
                   LATERAL (SELECT regexp_replace(string, '%(25)?40|\\+u0040|&#0?64;|&#x40;', '@', 'g') OFFSET 0) AS a (with_at),

@@ -119,11 +119,7 @@ enum status sinks_backlog(struct db *db, const struct conf *conf, struct sink_ba
 
 enum status sinks_libraries(struct db *db, struct db_rows **rows)
 {
-    enum { LIBRARIES_SINCE = 31 }; /* the schema version */
-
-    *rows = NULL;
-    return db_schema_version(db) < LIBRARIES_SINCE ? ST_OK
-                                                   : db_query(db, sinks_libraries_sql, NULL, rows);
+    return db_query(db, sinks_libraries_sql, NULL, rows);
 }
 
 bool sinks_library(const struct db_rows *rows, const struct conf_sink *sink,

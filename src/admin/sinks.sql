@@ -5,7 +5,7 @@ SELECT aggregate_type, event_type, coalesce(finished_sinks, ''), count, failing,
   FROM :backlog_sinks AS totals
 
 -- name: sinks_libraries
--- The sinks' libraries, with the LIBRARY_ columns of sinks.h. Needs schema version 31.
+-- The sinks' libraries, with the LIBRARY_ columns of sinks.h.
 -- Only a confirmation replaces the stored library, so it stays after an application has removed it. It is
 -- therefore left out if the sink's latest 20 successes, among the latest 1000 messages, are all unconfirmed.
 SELECT name, library

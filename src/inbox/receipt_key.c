@@ -17,7 +17,6 @@
 
 extern const char receipt_keys_sql[];
 
-enum { OCCURRENCES_SCHEMA = 33 };
 enum { INDEX, KEY, PREVIOUS_KEY, TYPE, STORED_PAYLOAD, PAYLOAD, SAME_DIGEST };
 
 /* The older ids of scheme_table.c are looked up by the statements that write receipts. */
@@ -136,14 +135,13 @@ static void add_occurrence(const struct delivery *d, int i, const struct event *
 
 /* The number of an occurrence depends on the receipts that are present, so it repeats after a
  * restore or a purge. The request context therefore gets a time, which hookonce_forward adds to the
- * key of a forward. It is noted by type, because the events of a list share the context. An older
- * schema would ignore it, and a forward that is created again after migrate must keep its key. */
-static enum status note_occurrences(const struct db *db, struct delivery *d)
+ * key of a forward. It is noted by type, because the events of a list share the context. */
+static enum status note_occurrences(struct delivery *d)
 {
     struct buf member;
     enum status status;
 
-    if (d->occurrences_noted || db_schema_version(db) < OCCURRENCES_SCHEMA)
+    if (d->occurrences_noted)
         return ST_OK;
     buf_init(&member, INT_MAX);
     status = delivery_describe(d, add_occurrence, &member);
@@ -193,7 +191,7 @@ enum status receipt_keys_choose(struct db *db, struct delivery *d)
     if (status == ST_OK && events.len > 0)
         status = look_up(db, d, &events);
     if (status == ST_OK && events.len > 0)
-        status = note_occurrences(db, d);
+        status = note_occurrences(d);
     buf_release(&events);
     return status;
 }

@@ -11,7 +11,7 @@
 
 #include <string.h>
 
-enum { FIRST_RENEWAL_MS = 500, RECALL_EACH_MS = 10000 };
+enum { RENEWAL_SLACK_MS = 250, RECALL_EACH_MS = 10000 };
 
 static struct sink_scheduler *scheduler_of(struct active_attempts *active, const struct attempt *a)
 {
@@ -280,21 +280,12 @@ void active_attempts_refill(struct active_attempts *active)
         active_attempts_run(active, 0);
 }
 
-/* Returns when a running attempt's lease is renewed: after a third of its time, which leaves the
- * rest for a database outage. The copy for the programs of 1.1.0 shows a forward's first lease only
- * once it has been renewed (hookonce_queue_summarize), so that is done early. */
-static int64_t renewal_at(const struct active_attempts *active, const struct attempt *a)
-{
-    int64_t regular = a->message.lease_until - active->policy->lease_seconds * INT64_C(2000) / 3;
-    int64_t early = a->since + FIRST_RENEWAL_MS;
-
-    return a->forward && a->number == 1 && !a->renewed && early < regular ? early : regular;
-}
-
+/* A running attempt's lease is renewed after a third of its time, which leaves the rest for a
+ * database outage. */
 static bool renewal_due(const struct active_attempts *active, const struct attempt *a, int64_t by)
 {
     return a->state == ATTEMPT_RUNNING && a->record == RECORD_PENDING &&
-           renewal_at(active, a) <= by;
+           a->message.lease_until - active->policy->lease_seconds * INT64_C(2000) / 3 <= by;
 }
 
 /* If any lease is due for renewal, marks it and those that will be soon, and returns true. */
@@ -305,7 +296,7 @@ static bool choose_renewals(struct active_attempts *active, int64_t now)
     for (const struct attempt *a = active->list; a != NULL && !any; a = a->next)
         any = renewal_due(active, a, now);
     for (struct attempt *a = active->list; a != NULL; a = a->next)
-        a->renewing = any && renewal_due(active, a, now + FIRST_RENEWAL_MS / 2);
+        a->renewing = any && renewal_due(active, a, now + RENEWAL_SLACK_MS);
     return any;
 }
 
@@ -360,7 +351,6 @@ static void note_renewals(struct active_attempts *active, int64_t began)
     for (struct attempt *a = active->list; a != NULL; a = a->next) {
         if (a->state == ATTEMPT_RUNNING && a->record == RECORD_DONE) {
             a->record = RECORD_PENDING;
-            a->renewed = true;
             a->message.lease_until = began + active->policy->lease_seconds * INT64_C(1000);
             sink_pool_renew(active->pool, a, a->message.lease_until);
         }
@@ -381,13 +371,9 @@ static void recall(struct active_attempts *active)
 
     if (clock_left(active->next_recall) > 0 && !active->outages.may_have_ended)
         return;
-    if (db_schema_version(active->db) < SINK_QUEUE_MEMORY_VERSION)
-        db_recheck_schema(active->db);
-    else if (sink_queue_memory(active->db, &memory) != ST_OK)
+    if (sink_queue_memory(active->db, &memory) != ST_OK)
         return;
     active->next_recall = clock_ms() + RECALL_EACH_MS;
-    if (memory == NULL)
-        return;
     sdk_notes_take(active->notes, active->conf, memory);
     outage_take(&active->outages, memory);
     db_rows_free(memory);

@@ -78,7 +78,7 @@ struct attempt {
     struct forward_facts facts;
     enum verdict verdict;
 
-    bool renewing, renewed; /* its lease: in the next record, and at least once */
+    bool renewing; /* its lease, in the next record */
     bool hold_recorded;
     /* Set by sink_queue_record. RECORD_REJECTED: the database has refused its result. */
     enum { RECORD_PENDING, RECORD_DONE, RECORD_LEASE_LOST, RECORD_REJECTED } record;

@@ -141,10 +141,6 @@ static enum status dispatch_look(const struct queue *q, struct queue_outlook *ou
     outlook->due |= d->more_to_route || d->active.list != NULL;
     d->looked = outlook->due;
     rewind_cursors(d);
-    /* a daemon without rounds must still notice a migration, and store the notes that were put off
-     */
-    if (!q->drain && db_schema_version(q->db) < SINK_QUEUE_MEMORY_VERSION)
-        db_recheck_schema(q->db);
     return outlook->due ? ST_OK : active_attempts_record(&d->active);
 }
 

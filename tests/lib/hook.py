@@ -34,7 +34,6 @@ REPORTS = os.path.join(TESTS, "data/reports")
 SERVER = os.environ.get("TEST_CLUSTER", "")  # folder of the private cluster
 CONNINFO = os.environ.get("TEST_CONNINFO", "")  # its connection string, dbname last
 TEMPLATE = "migrated"  # the database that each test copies
-WITHOUT_COPY = os.environ.get("WITHOUT_COPY") == "1"  # applies tests/data/without_copy.sql to TEMPLATE
 SECRET = "whsec_test_secret"
 PATH = "/stripe/billing"
 SANITIZED = "asan" in BUILD  # slower, and larger in memory
@@ -85,9 +84,8 @@ MESSAGES = """(SELECT id, aggregate_type, aggregate_id, event_type, idempotency_
                       ORDER BY queued DESC, attempts DESC LIMIT 1) AS d) AS messages"""
 SET_DELIVERIES = """
     WITH chosen AS (SELECT id, queued FROM {messages} WHERE published_at IS NULL AND ({where})),
-         unrouted AS (UPDATE outbox SET {assignments} WHERE id IN (SELECT id FROM chosen WHERE NOT queued)),
-         changed AS (UPDATE hookonce_queue SET {assignments} WHERE message_id IN (SELECT id FROM chosen) RETURNING message_id)
-    SELECT hookonce_queue_summarize(array_agg(DISTINCT message_id)) FROM changed"""
+         unrouted AS (UPDATE outbox SET {assignments} WHERE id IN (SELECT id FROM chosen WHERE NOT queued))
+    UPDATE hookonce_queue SET {assignments} WHERE message_id IN (SELECT id FROM chosen)"""
 
 
 class Database:
@@ -154,9 +152,6 @@ def create_template(server):
     copy and read the rows that the migrations left dead. The tables are not, because that would change plans."""
     db = Database(migrate=False, server=server)
     subprocess.run([OPERATOR, "migrate", "--database", db.url], check=True, stdout=subprocess.DEVNULL)
-    if WITHOUT_COPY:
-        with open(os.path.join(os.path.dirname(__file__), "../data/without_copy.sql")) as script:
-            db.sql(script.read())
     catalogues = db.one("SELECT string_agg(oid::regclass::text, ', ') FROM pg_class"
                         " WHERE relkind = 'r' AND NOT relisshared AND relnamespace = 'pg_catalog'::regnamespace")
     db.sql("VACUUM (FULL, FREEZE) " + catalogues)
@@ -551,12 +546,6 @@ class Case(unittest.TestCase):
         self.assertEqual(answer.status, status, answer)
         if word is not None:
             self.assertEqual(answer.word, word, answer)
-
-
-def needs_copy(test):
-    """Marks a test that WITHOUT_COPY=1 skips: it is about the copy of a delivery's state in outbox, or about the schema's
-    version, which that switch raises."""
-    return unittest.skipIf(WITHOUT_COPY, "WITHOUT_COPY is set")(test)
 
 
 def slow(test):

@@ -24,8 +24,7 @@ enum {
     GROUP_NEVER_CONFIRMED
 };
 
-extern const char causes_events_sql[], causes_messages_sql[], causes_never_confirmed_sql[],
-    causes_group_sql[];
+extern const char causes_events_sql[], causes_messages_sql[], causes_group_sql[];
 
 static void add_cause(struct health *h, struct finding *f, const struct db_rows *rows, int row)
 {
@@ -174,20 +173,7 @@ static void classify_messages(struct health *h, struct finding *f, const struct 
 
 static enum status evaluate_messages(struct health *h, struct db *db)
 {
-    const struct sql_part parts[] = {
-        {"sink_never_confirmed",
-         db_schema_version(db) >= CONFIRMED_SINCE ? causes_never_confirmed_sql : "false"},
-        {0}};
-    struct buf sql;
-    enum status status;
-
-    buf_init(&sql, SQL_TEXT_MAX);
-    sql_expand(&sql, causes_messages_sql, parts);
-    status = buf_status(&sql, ST_NOMEM);
-    if (status == ST_OK)
-        status = rule_run_parts(h, db, sql.data, causes_group_sql, NULL, classify_messages);
-    buf_release(&sql);
-    return status;
+    return rule_run_parts(h, db, causes_messages_sql, causes_group_sql, NULL, classify_messages);
 }
 
 enum status evaluate_causes(struct health *h, struct db *db)

@@ -25,16 +25,12 @@ WITH errors AS MATERIALIZED (
   SELECT 'outbox' AS subject, sink, event_type, last_error, sum(count) AS count, min(since) AS since, max(latest) AS latest,
          bool_or(dead) AS dead, false AS thin,
          (SELECT bool_or(unconfirmed_at <> '{}') FROM hookonce_queue WHERE message_id = max(newest)) AS unconfirmed,
-         :sink_never_confirmed AS never_confirmed,
+         NOT EXISTS (SELECT FROM hookonce_sinks WHERE split_part(name, '/', 1) = sink AND confirmed) AS never_confirmed,
          :message_cause AS narrow, :message_broad_cause AS broad, sum(fingerprint) AS fingerprint,
          test AND NOT :backlog_blocks_real AS of_test
     FROM :backlog_failures AS failures
    GROUP BY sink, event_type, last_error, of_test
 )
-
--- name: causes_never_confirmed
--- The part :sink_never_confirmed. Needs schema version 34.
-NOT EXISTS (SELECT FROM hookonce_sinks WHERE split_part(name, '/', 1) = sink AND confirmed)
 
 -- name: causes_group
 -- A row for each cause, and another for its test events. Real dead letters come first. The columns are RULE_* of

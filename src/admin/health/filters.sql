@@ -70,7 +70,7 @@ WITH RECURSIVE sections AS (
   -- Follows each path as hookonce_values does, but also returns where it ends early.
   SELECT place, since, received_at, test,
          CASE WHEN in_body THEN payload ELSE to_jsonb(hookonce_place(place, payload, request)) END,
-         CASE WHEN in_body THEN :steps ELSE '{}' END
+         CASE WHEN in_body THEN hookonce_steps(substr(place, 6)) ELSE '{}' END
     FROM events, jsonb_object_keys($2 #> '{0,when}') AS place, starts_with(place, 'body:') AS in_body
    WHERE NOT forwarded AND NOT EXISTS (SELECT FROM matched WHERE NOT test)
    UNION ALL

@@ -159,7 +159,5 @@ enum status evaluate_forward_status(struct health *h, struct db *db)
         if (is_about_sink(h, f))
             rule_set_forward(h, f, f->subject);
     }
-    return db_schema_version(db) < CONFIRMED_SINCE
-               ? ST_OK
-               : health_query(h, db, confirming_sql, NULL, &h->confirming);
+    return health_query(h, db, confirming_sql, NULL, &h->confirming);
 }

@@ -136,7 +136,7 @@ workers (grantee) AS (
   SELECT grantee FROM function_grants GROUP BY 1
   HAVING bool_or(proname = 'hookonce_queue_advance') AND NOT bool_or(proname = 'hookonce_hold')
    UNION
-  SELECT grantee FROM tables JOIN pg_attribute ON attrelid = tables.oid AND attname = 'lease_token', aclexplode(attacl)
+  SELECT grantee FROM tables JOIN pg_attribute ON attrelid = tables.oid AND attname = 'first_sent_at', aclexplode(attacl)
    WHERE relname = 'outbox' AND privilege_type = 'UPDATE'
    UNION
   SELECT owner FROM home

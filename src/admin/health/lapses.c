@@ -10,7 +10,6 @@
 #include <string.h>
 
 enum { LAPSE_SECTION = RULE_COLUMNS, SNAPSHOT_BOUND, THIN_BOUND };
-enum { OBJECT_DIGEST_SINCE = 40 }; /* the schema version of hookonce_filtering.object_digest */
 
 extern const char lapses_recent_sql[], lapses_handlers_sql[], lapses_forwards_sql[],
     lapses_snapshots_sql[];
@@ -60,9 +59,8 @@ static void classify_thin(struct health *h, struct finding *f, const struct db_r
 
 static enum status evaluate_thin(struct health *h, struct db *db)
 {
-    if (!health_has_provider(h, "stripe") || h->readable.corrections != READABLE_YES ||
-        db_schema_version(db) < OBJECT_DIGEST_SINCE)
-        return ST_OK; /* check_incomplete and schema_outdated report the last two */
+    if (!health_has_provider(h, "stripe") || h->readable.corrections != READABLE_YES)
+        return ST_OK; /* check_incomplete reports the latter */
     return rule_run_parts(h, db, lapses_recent_sql, lapses_snapshots_sql, NULL, classify_thin);
 }
 

@@ -28,9 +28,6 @@ static void classify_order(struct health *h, struct finding *f, const struct db_
 {
     begin_finding(f, rows, row);
     rule_set_forward(h, f, f->subject);
-    if (h->schema_version < PATHS_SINCE)
-        f->advice = "compare the path with a stored event, and correct it; a path that "
-                    "passes a list without an index needs the latest migration";
     findings_add(&h->findings, f, "order = %s has found no value, so forwards are not ordered%s",
                  db_value(rows, row, RULE_DETAIL),
                  h->readable.conditions ? ""
@@ -38,40 +35,8 @@ static void classify_order(struct health *h, struct finding *f, const struct db_
                                           "ordered forward shows it a corrected path");
 }
 
-/* Returns a place of the sink that has an escaped full stop, or NULL. */
-static const char *escaped_place(const struct conf_sink *sink)
-{
-    for (int i = 0; i <= sink->when.count; i++) {
-        const char *place = i < sink->when.count ? sink->when.of[i].place : sink->order;
-
-        if (place != NULL && strncmp(place, BODY, strlen(BODY)) == 0 &&
-            strstr(place, "\\.") != NULL)
-            return place;
-    }
-    return NULL;
-}
-
-/* Reports a sink with a path that the database's functions cannot follow, and returns whether it
- * has one. */
-static bool report_old_schema(struct health *h, const struct db *db, const struct conf_sink *sink)
-{
-    const char *place = db_schema_version(db) < PATHS_SINCE ? escaped_place(sink) : NULL;
-    struct finding f = {.code = FINDING_PATH_UNMATCHED,
-                        .severity = SEVERITY_WARNING,
-                        .subject = sink->name,
-                        .remedy = REMEDY_MIGRATE,
-                        .advice = "migrate as the owner of the tables"};
-
-    if (place == NULL)
-        return false;
-    rule_set_forward(h, &f, sink->name);
-    findings_add(&h->findings, &f, "%s finds no value before schema version %d", place,
-                 PATHS_SINCE);
-    return true;
-}
-
 /* Writes $1 of paths_order, and returns whether it lists a sink. */
-static bool list_orders(struct health *h, const struct db *db, struct buf *out)
+static bool list_orders(struct health *h, struct buf *out)
 {
     struct jsonbuild list = {json_object_new_array(), out};
     bool any = false;
@@ -80,8 +45,8 @@ static bool list_orders(struct health *h, const struct db *db, struct buf *out)
          s++) {
         struct jsonbuild one;
 
-        if (s->wrong != NULL || s->forwarded == NULL || report_old_schema(h, db, s) ||
-            s->order == NULL || strcmp(s->order, CONF_ORDER_ALL) == 0)
+        if (s->wrong != NULL || s->forwarded == NULL || s->order == NULL ||
+            strcmp(s->order, CONF_ORDER_ALL) == 0)
             continue;
         one = jsonbuild_add(list, NULL, json_object_new_object());
         jsonbuild_text(one, "sink", s->name);
@@ -92,7 +57,7 @@ static bool list_orders(struct health *h, const struct db *db, struct buf *out)
     return any;
 }
 
-/* The monitoring role gets this privilege with the schema version PATHS_SINCE. */
+/* A monitoring role that was set up by hand may lack this privilege. */
 static const char readable_sql[] =
     "SELECT has_column_privilege('outbox', 'ordered', 'SELECT')::integer";
 
@@ -122,7 +87,7 @@ static enum status evaluate_sinks(struct health *h, struct db *db)
     struct buf sinks;
 
     buf_init(&sinks, INT32_MAX);
-    if (list_orders(h, db, &sinks))
+    if (list_orders(h, &sinks))
         status = buf_failed(&sinks) ? ST_NOMEM : query_orders(h, db, &sinks);
     buf_release(&sinks);
     return status;
@@ -236,7 +201,7 @@ static enum status evaluate_endpoints(struct health *h, struct db *db)
     struct db_rows *rows = NULL;
     struct buf paths;
 
-    if (!h->readable.conditions || db_schema_version(db) < PATHS_SINCE)
+    if (!h->readable.conditions)
         return ST_OK;
     buf_init(&paths, INT32_MAX);
     if (list_paths(h, &paths))

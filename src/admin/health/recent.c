@@ -30,8 +30,6 @@ enum status recent_query(struct health *h, struct db *db, const char *query,
         {"recent", filters_recent_sql},
         {"tally", filters_tally_sql},
         {"meets_conditions", h->readable.conditions ? corrections_conditions_sql : "true"},
-        {"steps", db_schema_version(db) >= PATHS_SINCE ? "hookonce_steps(substr(place, 6))"
-                                                       : "string_to_array(substr(place, 6), '.')"},
         {0}};
     struct db_params params = {0};
     struct buf sql, sections;

@@ -7,9 +7,6 @@
 
 #include "admin/health.h"
 
-enum { PATHS_SINCE = 38 };     /* the schema version of hookonce_steps */
-enum { CONFIRMED_SINCE = 34 }; /* the schema version of hookonce_sinks.confirmed */
-
 enum { CRON_LATE_SECONDS = 4500 }; /* some hosts run cron jobs only hourly */
 
 /* Runs a query, which may refer to the parts of admin/sql.h. Findings point into its rows, so h

@@ -48,8 +48,6 @@ enum status sdk_notes_recall(struct sdk_notes *notes, struct db *db, const struc
     enum status status = ST_OK;
     bool loaded = false;
 
-    if (db_schema_version(db) < SINK_QUEUE_MEMORY_VERSION)
-        return ST_OK;
     for (const struct attempt *a = list; a != NULL; a = a->next)
         notes[a->sink - conf->sinks].confirms |= attempt_is_confirmed(a);
     for (struct attempt *a = list; status == ST_OK && a != NULL; a = a->next) {
@@ -130,18 +128,17 @@ static bool is_unstored(const struct sdk_notes *notes)
 
 void sdk_notes_store(struct sdk_notes *notes, struct db *db, const char *sink, bool last)
 {
-    bool remembers = db_schema_version(db) >= SINK_QUEUE_MEMORY_VERSION;
     enum status status = ST_OK;
 
-    if (!(remembers && is_unstored(notes)) && notes->no_rollback_row == 0)
+    if (!is_unstored(notes) && notes->no_rollback_row == 0)
         return;
     if (!db_connected(db) || (!last && clock_ms() < notes->next_store))
         return;
     if (notes->no_rollback_row != 0)
         status = open_review(notes, db, sink);
-    if (status == ST_OK && remembers && notes->changed)
+    if (status == ST_OK && notes->changed)
         status = store_library(notes, db, sink);
-    if (status == ST_OK && remembers && is_unstored(notes))
+    if (status == ST_OK && is_unstored(notes))
         status = store_confirms(notes, db, sink);
     if (status != ST_OK && !notes->warned)
         log_say("cannot record what the library of forward %s reports: %s: %s", sink,

@@ -8,19 +8,15 @@ SELECT FROM outbox WHERE id = ANY ((SELECT $1::bigint[])::bigint[]) ORDER BY id 
 
 -- name: queue_retry
 -- Makes unfinished deliveries due, with a fresh count of attempts.
-WITH retried AS (
-  UPDATE hookonce_queue
-     SET attempts = 0, available_at = now(), lease_token = NULL, first_sent_at = NULL
-   WHERE message_id = ANY ((SELECT $1::bigint[])::bigint[]) AND ($2::text IS NULL OR sink = $2)
-  RETURNING message_id
-)
-SELECT hookonce_queue_summarize(array_agg(message_id)) FROM retried
+UPDATE hookonce_queue
+   SET attempts = 0, available_at = now(), lease_token = NULL, first_sent_at = NULL
+ WHERE message_id = ANY ((SELECT $1::bigint[])::bigint[]) AND ($2::text IS NULL OR sink = $2)
 
 -- name: queue_resend
 -- Starts the messages that are in no queue afresh. Clearing published_at queues a forward, and has any other message
 -- routed to all of its sinks again.
 UPDATE outbox
-   SET attempts = 0, available_at = now(), lease_token = NULL, first_sent_at = NULL, published_at = NULL,
+   SET attempts = 0, available_at = now(), first_sent_at = NULL, published_at = NULL,
        delivered_to = CASE WHEN published_at IS NULL THEN delivered_to END,
        last_error = CASE WHEN published_at IS NULL THEN last_error END
  WHERE id = ANY ((SELECT $1::bigint[])::bigint[])
@@ -42,16 +38,16 @@ UPDATE outbox
        replay_sinks = CASE WHEN published_at IS NOT NULL OR replay_sinks IS NOT NULL
                            THEN array_append(array_remove(replay_sinks, $2), $2) END,
        last_error = CASE WHEN published_at IS NULL THEN last_error END,
-       (attempts, available_at, lease_token, first_sent_at) = (
-         SELECT attempts, available_at, lease_token, first_sent_at WHERE published_at IS NULL AND routing IS NOT NULL
+       (attempts, available_at, first_sent_at) = (
+         SELECT attempts, available_at, first_sent_at WHERE published_at IS NULL AND routing IS NOT NULL
          UNION ALL
-         SELECT 0, now(), NULL, NULL WHERE published_at IS NOT NULL OR routing IS NULL)
+         SELECT 0, now(), NULL WHERE published_at IS NOT NULL OR routing IS NULL)
  WHERE id = ANY ((SELECT $1::bigint[])::bigint[])
    AND (SELECT true FROM hookonce_queue WHERE message_id = id AND sink = $2) IS NULL
 
 -- name: queue_skip
 -- The trigger hookonce_message_changed deletes the deliveries, here and in the next statement.
-UPDATE outbox SET published_at = now(), skipped_at = now(), last_error = 'skipped', lease_token = NULL
+UPDATE outbox SET published_at = now(), skipped_at = now(), last_error = 'skipped'
  WHERE id = ANY ((SELECT $1::bigint[])::bigint[])
 
 -- name: queue_skip_for_sink
@@ -79,13 +75,10 @@ UPDATE hookonce_sinks
 WITH unrouted AS (
   UPDATE outbox SET available_at = now()
    WHERE published_at IS NULL AND routing IS NULL AND attempts >= 0
-     AND available_at > now() AND isfinite(available_at) AND lease_token IS NULL
-), due AS (
+     AND available_at > now() AND isfinite(available_at)
+)
   UPDATE hookonce_queue SET available_at = now()
    WHERE sink = split_part($2, '/', 1) AND NOT blocked
      AND available_at > now() AND isfinite(available_at) AND lease_token IS NULL
      AND (SELECT true FROM outbox
            WHERE id = message_id AND split_part($2, '/', 2) IN ('', split_part(source_endpoint, '/', 2)) FOR NO KEY UPDATE)
-  RETURNING message_id
-)
-SELECT hookonce_queue_summarize(array_agg(message_id)) FROM due

@@ -71,11 +71,6 @@ WITH held AS MATERIALIZED (
   SELECT * FROM claimed, LATERAL (SELECT coalesce(idempotency_key, 'outbox:' || id) AS key, event_type, aggregate_type,
                                          aggregate_id, created_at, payload, sink IS NOT NULL AS forward, ordered
                                     FROM outbox WHERE id = message_id OFFSET 0) AS o
-), changed AS MATERIALIZED (
-  -- The function would do nothing for the first lease of an unordered forward, after two look-ups to find that out.
-  SELECT hookonce_queue_summarize(array_agg(DISTINCT message_id) FILTER (WHERE copied))
-    FROM (SELECT message_id, NOT forward OR ordered OR attempts > 1 OR first_sent_at <> now() FROM leased
-          UNION ALL SELECT message_id, true FROM behind) AS ids (message_id, copied) HAVING count(*) > 0
 )
 SELECT key, lease_token, event_type, aggregate_type, aggregate_id,
        CASE WHEN forward THEN '' -- its body is in the receipt
@@ -88,7 +83,7 @@ SELECT key, lease_token, event_type, aggregate_type, aggregate_id,
        -- and resets first_sent_at.
        CASE WHEN failed_attempt IS NOT NULL AND attempts IN (1, failed_attempt + 1) THEN coalesce(last_error, 'failed') END,
        (SELECT count(*) FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at), ordered, lost_token
-  FROM changed LEFT JOIN leased ON true
+  FROM leased FULL JOIN (SELECT FROM behind LIMIT 1) AS any_blocked ON true
 
 -- name: sink_queue_lost
 -- Adds the attempts whose expired leases a claim has taken over to the history. Returns the rows for lost_attempts.h.

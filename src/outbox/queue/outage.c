@@ -195,8 +195,7 @@ void outage_note(struct outages *outages, struct db *db, const struct conf *conf
                  const struct outbox_policy *policy, const struct attempt *list)
 {
     /* With so few attempts, no backoff is long enough to need this. */
-    if (policy->max_attempts <= LONG_BACKOFF_ATTEMPT + 1 ||
-        db_schema_version(db) < SINK_QUEUE_MEMORY_VERSION)
+    if (policy->max_attempts <= LONG_BACKOFF_ATTEMPT + 1)
         return;
     for (const struct attempt *a = list; a != NULL && db_connected(db); a = a->next) {
         if (is_result(a) && is_first_of_destination(list, a))
@@ -226,8 +225,6 @@ void outage_sweep(struct outages *outages, struct db *db)
     struct db_rows *rows = NULL;
     enum status status;
 
-    if (db_schema_version(db) < SINK_QUEUE_MEMORY_VERSION)
-        return;
     db_int(&params, OUTAGE_PROBE_SECONDS);
     db_until(db, clock_ms() + SINK_QUEUE_MS);
     status = sink_queue_read(db, outage_list_sql, &params, &rows);

@@ -37,7 +37,7 @@ WITH back AS MATERIALIZED (
    WHERE ctid = ANY (ARRAY(TABLE chosen))
   RETURNING message_id
 )
-SELECT hookonce_queue_summarize(array_agg(message_id)) FROM released WHERE (TABLE back)
+SELECT count(*) FROM released
 
 -- name: outage_end
 -- Ends the outage once no earlier failure waits for it. Returns whether the destination was down.
@@ -76,7 +76,7 @@ WITH chosen AS MATERIALIZED (
    WHERE ctid = ANY (ARRAY(SELECT row_version FROM chosen))
   RETURNING message_id
 )
-SELECT hookonce_queue_summarize(array_agg(message_id)) FROM changed WHERE (SELECT bool_or(down) FROM chosen)
+SELECT count(*) FROM changed
 
 -- name: outage_begin
 INSERT INTO hookonce_sinks (name, failing_since)
@@ -116,7 +116,7 @@ WITH chosen AS MATERIALIZED (
    WHERE ctid = ANY (ARRAY(TABLE chosen))
   RETURNING message_id
 )
-SELECT hookonce_queue_summarize(array_agg(message_id)) FROM postponed
+SELECT count(*) FROM postponed
 
 -- name: outage_probe
 -- Schedules the next probe of a destination that is down, unless one of its deliveries is due in time. That is the
@@ -148,7 +148,7 @@ WITH oldest AS MATERIALIZED (
    WHERE ctid = ANY (ARRAY(TABLE chosen))
   RETURNING message_id
 )
-SELECT hookonce_queue_summarize(array_agg(message_id)) FROM scheduled
+SELECT count(*) FROM scheduled
 
 -- name: outage_list
 -- Lists the failing destinations, and whether one has lost its probe or all of its deliveries.

@@ -12,7 +12,7 @@
 #include <stdio.h>
 
 extern const char sink_queue_record_delivered_sql[], sink_queue_record_others_sql[],
-    sink_queue_reject_sql[], sink_queue_reject_copy_sql[], sink_queue_reject_review_sql[];
+    sink_queue_reject_sql[], sink_queue_reject_review_sql[];
 
 enum {
     /* If more results than this time out each by itself, the fault is not theirs. */
@@ -169,10 +169,9 @@ static bool must_not_repeat(const struct attempt *a, int max_attempts)
 }
 
 static enum status store_rejection(struct db *db, const struct attempt *a, const char *error,
-                                   bool dead, const char *first_sql, const char *second_sql)
+                                   bool dead, const char *sql)
 {
     struct db_params params = {0};
-    const struct db_statement statements[] = {{first_sql, &params}, {second_sql, &params}};
 
     db_int(&params, a->row);
     db_text(&params, a->message.token);
@@ -180,11 +179,10 @@ static enum status store_rejection(struct db *db, const struct attempt *a, const
     db_int(&params, dead ? -1 : (int64_t)attempt_backoff(a) + 1);
     db_text(&params, a->sink->name);
     db_text(&params, attempt_seen(a) ? REVIEW_MAY_BE_THERE : REVIEW_UNDELIVERED);
-    return sink_queue_batch(db, statements, second_sql != NULL ? 2 : 1, NULL);
+    return sink_queue_query(db, sql, &params, NULL);
 }
 
-/* Gives a delivery the database's error in place of its result, by statements that touch less and
- * less. If its row of outbox cannot be changed, it is dead-lettered, or it would fail a claim. */
+/* Gives a delivery the database's error in place of its result. */
 static enum status reject(struct db *db, struct attempt *a, int max_attempts)
 {
     char text[2 * SINK_ERROR_MAX], error[SINK_ERROR_MAX];
@@ -194,16 +192,12 @@ static enum status reject(struct db *db, struct attempt *a, int max_attempts)
     snprintf(text, sizeof(text), "%s, but hookonce's database refused to record that: %s",
              attempt_is_delivered(a) ? "delivered" : "not delivered", db_error(db));
     text_clean(error, sizeof(error), text, sizeof(error), 0);
-    status = store_rejection(db, a, error, dead, sink_queue_reject_sql, sink_queue_reject_copy_sql);
-    if (status == ST_DB_SQL) {
-        dead = true;
-        status = store_rejection(db, a, error, dead, sink_queue_reject_sql, NULL);
-    }
+    status = store_rejection(db, a, error, dead, sink_queue_reject_sql);
     if (status != ST_OK && status != ST_DB_SQL)
         return status;
     a->record = RECORD_REJECTED;
     attempt_log_rejected(a, error);
-    status = dead ? store_rejection(db, a, error, dead, sink_queue_reject_review_sql, NULL) : ST_OK;
+    status = dead ? store_rejection(db, a, error, dead, sink_queue_reject_review_sql) : ST_OK;
     return status == ST_DB_SQL ? ST_OK : status;
 }
 

@@ -64,8 +64,8 @@ SELECT (SELECT coalesce(json_object_agg(token, recorded), '{}')
 , closed AS (
   -- These forwards keep an error. The trigger hookonce_message_changed deletes their deliveries.
   UPDATE outbox
-     SET (published_at, lease_token, attempts, delivered_to, skipped_at, last_error) = (
-         SELECT now(), NULL::bigint, attempts, CASE outcome WHEN 'contradictory' THEN ARRAY[sink] END,
+     SET (published_at, attempts, delivered_to, skipped_at, last_error) = (
+         SELECT now(), attempts, CASE outcome WHEN 'contradictory' THEN ARRAY[sink] END,
                 CASE outcome WHEN 'superseded' THEN now() END,
                 CASE outcome WHEN 'superseded' THEN 'superseded by a newer event' ELSE result ->> 'error' END
            FROM ours WHERE message_id = id)
@@ -83,7 +83,6 @@ SELECT (SELECT coalesce(json_object_agg(token, recorded), '{}')
                 AS r (outcome text, wait float8, seen boolean, error text, failed_itself boolean, unconfirmed boolean))
    WHERE message_id = ANY (ARRAY(SELECT message_id FROM ours WHERE outcome IN ('failed', 'dead', 'returned', 'running')))
      AND (lease_token IN (SELECT lease_token FROM ours WHERE outcome IN ('failed', 'dead', 'returned', 'running'))) IS TRUE
-  RETURNING message_id
 ), remembered AS (
   INSERT INTO hookonce_attempts (message_id, lease_token, at, attempt, duration_ms, status, sink, destination, error)
   SELECT message_id, lease_token, now() - started_ms_ago * interval '1 millisecond', attempts, duration_ms,
@@ -112,8 +111,7 @@ SELECT (SELECT coalesce(json_object_agg(token, recorded), '{}')
   RETURNING 1
 )
 -- include: record_result
-       (SELECT count(*) FROM reviewed),
-       hookonce_queue_summarize(ARRAY(TABLE kept))
+       (SELECT count(*) FROM reviewed)
 -- include: record_confirmations
 
 -- name: sink_queue_reject
@@ -124,9 +122,6 @@ UPDATE hookonce_queue
    SET lease_token = NULL, last_error = $3, failed_attempt = NULL,
        available_at = CASE WHEN $4 < 0 THEN 'infinity' ELSE now() + make_interval(secs => $4) END
  WHERE (SELECT true FROM outbox WHERE id = $1 FOR NO KEY UPDATE) AND message_id = $1 AND lease_token = $2::bigint
-
--- name: sink_queue_reject_copy
-SELECT hookonce_queue_summarize(ARRAY[$1])
 
 -- name: sink_queue_reject_review
 INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)

@@ -24,16 +24,15 @@ WITH wanted AS MATERIALIZED (
    -- Dispatchers take turns. Otherwise one with --drain could find all messages locked by another, and exit.
    WHERE (SELECT true FROM pg_advisory_xact_lock('hookonce_queue'::regclass::oid::integer, 18))
 ), candidate AS (
-  -- A message that cannot be locked holds back the later ones of its aggregate. A forward gets here only on a schema
-  -- that lacks the trigger hookonce_enqueue_again, which version 34 added.
+  -- A message that cannot be locked holds back the later ones of its aggregate. A forward gets here only if the
+  -- trigger hookonce_enqueue_again is disabled.
   SELECT o.*, CASE WHEN o.sink IS NULL THEN sinks ELSE ARRAY[o.sink] END AS sinks, aggregate,
          bool_and(o.id IS NOT NULL AND busy IS NULL) OVER (PARTITION BY aggregate ORDER BY wanted.id) AS in_order
     FROM wanted
          CROSS JOIN LATERAL (SELECT hashtextextended(aggregate_id, hashtextextended(aggregate_type, 0)) AS aggregate
                                FROM outbox WHERE id = wanted.id OFFSET 0) AS unlocked
          LEFT JOIN LATERAL (
-           SELECT id, sink, routing, available_at, attempts, last_error, lease_token, first_sent_at, seen_by,
-                  delivered_to, replay_sinks, skipped_sinks
+           SELECT id, sink, routing, available_at, attempts, last_error, first_sent_at, delivered_to, replay_sinks, skipped_sinks
              FROM outbox
             WHERE id = wanted.id AND coalesce(published_at, '-infinity') = '-infinity' AND coalesce(routing, 0) = 0
               FOR NO KEY UPDATE SKIP LOCKED) AS o ON true
@@ -47,16 +46,15 @@ WITH wanted AS MATERIALIZED (
   SELECT *, CASE WHEN routing = 0 THEN (SELECT array_agg(sink) FROM hookonce_queue WHERE message_id = id) END AS queued
     FROM candidate WHERE in_order
 ), delivery AS (
-  -- A message that is not queued yet keeps the attempts and the lease that an earlier release left in outbox.
+  -- A message that is not queued yet keeps the attempts that an earlier release left in outbox.
   -- A sink that is added to a queued message starts from zero.
   SELECT id, name, hashtextextended(name, aggregate) AS key,
          CASE WHEN queued IS NOT NULL OR available_at = '-infinity' THEN now()
               WHEN attempts = 0 AND (available_at = 'infinity' OR num_nonnulls(sink, replay_sinks, skipped_sinks) > 0)
               THEN now() ELSE available_at END AS available_at,
          CASE WHEN queued IS NULL THEN attempts ELSE 0 END AS attempts,
-         CASE WHEN queued IS NULL THEN lease_token END AS lease_token,
          CASE WHEN queued IS NULL THEN last_error END AS last_error,
-         hookonce_seen_since(first_sent_at, seen_by, queued IS NULL AND lease_token IS NOT NULL, name) AS first_sent_at
+         CASE WHEN queued IS NULL THEN first_sent_at END AS first_sent_at
     FROM message, unnest(sinks) AS name
    WHERE (name = ANY (delivered_to || skipped_sinks || queued)) IS NOT TRUE AND (name = ANY (replay_sinks)) IS NOT FALSE
 ), placed AS MATERIALIZED (
@@ -69,9 +67,8 @@ WITH wanted AS MATERIALIZED (
                           AND message_id + 0 < id LIMIT 1 FOR SHARE SKIP LOCKED) END AS blocked
     FROM delivery
 ), added AS (
-  INSERT INTO hookonce_queue (message_id, sink, order_key, available_at, attempts, lease_token, last_error,
-                              first_sent_at, blocked, follows)
-  SELECT id, name, key, available_at, attempts, lease_token, last_error, first_sent_at, blocked IS TRUE, blocked IS NULL
+  INSERT INTO hookonce_queue (message_id, sink, order_key, available_at, attempts, last_error, first_sent_at, blocked, follows)
+  SELECT id, name, key, available_at, attempts, last_error, first_sent_at, blocked IS TRUE, blocked IS NULL
     FROM placed
   ON CONFLICT DO NOTHING
   RETURNING 1

@@ -8,9 +8,6 @@
 
 #define SINK_QUEUE_MS 10000 /* the time limit of one step at the database */
 
-/* The schema version from which the database remembers outages, and what sinks have confirmed. */
-#define SINK_QUEUE_MEMORY_VERSION 34
-
 /* These force index scans, because the statistics of a queue are always stale. */
 extern const struct db_limits sink_queue_limits;
 

@@ -10,7 +10,7 @@ SELECT name, library, confirmed, failing_since IS NOT NULL FROM hookonce_sinks
 -- name: sink_queue_privileges
 -- Fails unless the role may both claim and record. EXPLAIN checks the privileges and changes nothing.
 EXPLAIN
-WITH routed AS (UPDATE outbox SET routing = NULL, seen_by = NULL WHERE false),
+WITH routed AS (UPDATE outbox SET routing = NULL, first_sent_at = NULL WHERE false),
      recorded AS (DELETE FROM hookonce_queue WHERE false),
      remembered AS (INSERT INTO hookonce_attempts SELECT * FROM hookonce_attempts WHERE false)
 SELECT FROM hookonce_sinks, hookonce_pauses, hookonce_arrivals

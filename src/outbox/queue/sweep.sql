@@ -20,7 +20,7 @@ WITH noted AS (
             ORDER BY available_at, message_id LIMIT 1000 FOR NO KEY UPDATE SKIP LOCKED))
   RETURNING message_id
 )
-SELECT count(*), hookonce_queue_summarize(array_agg(message_id)) FROM noted
+SELECT count(*) FROM noted
 
 -- name: sink_queue_sweep
 -- A process that dies during a delivery's last attempt records no result. Dead-letters such deliveries, and returns
@@ -50,7 +50,7 @@ WITH locked AS MATERIALIZED (
   ON CONFLICT (provider, endpoint, event_id, reason)
     DO UPDATE SET detail = excluded.detail, created_at = now(), resolved_at = NULL, note = NULL
 )
-SELECT count(*), hookonce_queue_summarize(array_agg(message_id)) FROM dead
+SELECT count(*) FROM dead
 
 -- name: sink_queue_unblock
 -- Unblocks the deliveries that hookonce_queue_advance skipped because they were locked: the first of its aggregate is

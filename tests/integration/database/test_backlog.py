@@ -184,7 +184,6 @@ class Backlog(hook.Case):
                                env=self.site.env, capture_output=True, text=True, timeout=hook.PATIENCE)
         self.assertIn("[database_unavailable]", check.stdout)
 
-    @hook.needs_copy
     def test_an_intact_schema_needs_no_repair_plan(self):
         def plans():
             start = hook.log_size()

@@ -139,10 +139,10 @@ class Remains(Case):
 
     def test_structure_dumps_of_releases(self):
         """The result equals that of an ordinary upgrade, except for the old record of versions, whose name others use too."""
-        for release in ("v6", "v8", "v12", "v24", "v30"):
+        for release in ("v6", "v8", "v12", "v24", "v30", "v40"):
             with self.subTest(release):
                 self.new_database(migrate=False)
-                if release in ("v24", "v30"):
+                if release in ("v24", "v30", "v40"):
                     self.db.sql(releases.migrations(int(release[1:])))
                 else:
                     with gzip.open(os.path.join(releases.HERE, release + ".sql.gz"), "rt") as f:

@@ -281,8 +281,8 @@ class Paths(Case):
                               [(b"hello", None, "11"), (b"\xff\0", None, "12"), (b"", None, "13"), (b"without metadata", None, None)])
 
     def test_programs_of_the_previous_release(self):
-        """Release 1.1.0 replays the spool file, runs the handler and forwards the bytes."""
-        old = releases.released("v30")
+        """The previous release replays the spool file, runs the handler and forwards the bytes."""
+        old = releases.released("v40")
         if isinstance(old, str):
             self.skipTest(old)
         self.db.sql(EFFECTS)
@@ -292,11 +292,7 @@ class Paths(Case):
         for command in "worker", "dispatch":
             hook.subprocess.run([old.operator, command, "--drain"], env=self.env, capture_output=True, check=True)
         self.assertHandled()
-        # It takes this body for JSON, and cannot sign a form with that many fields, which waits for the current dispatcher.
-        self.assertForwarded(self.app.requests, {**{name: case for name, case in BODIES.items() if name != "many-fields"},
-                                                 "cut-as-form": (b'{"a": ', "application/json", None)})
-        self.again()
-        self.assertForwarded(self.dispatch(), {"many-fields": BODIES["many-fields"]})
+        self.assertForwarded(self.app.requests, BODIES)
 
 
 @hook.slow

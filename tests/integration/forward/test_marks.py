@@ -232,12 +232,12 @@ class Unconfirmed(Marks):
 
 
 @hook.slow
-class Release30(Marks):
-    """With the schema, the roles and the programs of release 1.1.0."""
+class PreviousRelease(Marks):
+    """With the schema, the roles and the programs of release 1.2.0."""
 
     def setUp(self):
         super().setUp()
-        programs = releases.released("v30")
+        programs = releases.released("v40")
         if isinstance(programs, str):
             self.skipTest(programs)
         self.program, self.owner = programs.operator, self.db.url
@@ -270,10 +270,6 @@ class Release30(Marks):
         self.attempt(echo())
         keys = [request.headers["Hookonce-Key"] for request in self.app.requests]
         self.assertEqual([keys.index(key) for key in keys], [0, 1, 1, 1, 4, 5])
-
-    def test_unconfirmed_successes_are_bounded(self):
-        self.assertEqual([self.attempt(lambda request: 200) for _ in range(4)], [1, 1, 1, 0])
-        self.assertEqual(self.reviews(), ["message_may_be_there"])
 
     def test_migrate_past_a_stub(self):
         self.db.sql(Function.DROP + Function.STUB % "hookonce_once(a text, b text)")

@@ -175,7 +175,6 @@ class Sinks(HeldRetries):
         self.assertEqual([json.loads(q.body)["type"] for q in r.requests], ["Paid", "Sent"])
         told(1)
 
-    @hook.needs_copy
     def test_tables_of_before(self):
         """After migrate, it sends the messages that a release without the column seen_by left behind."""
         r = self.receiver()

@@ -156,7 +156,7 @@ class Sinks(Outbox):
 
     @hook.slow
     def test_beside_the_previous_release(self):
-        release = releases.released("v30")
+        release = releases.released("v40")
         if isinstance(release, str):
             self.skipTest(release)
         env, role = self.role()

@@ -206,7 +206,7 @@ class OneSink(Queues):
 
 @hook.slow
 class EarlierRelease(Queues):
-    def old(self, release="v30"):
+    def old(self, release="v40"):
         programs = releases.released(release)
         if isinstance(programs, str):
             self.skipTest(programs)
@@ -231,7 +231,6 @@ class EarlierRelease(Queues):
         self.drain()
         self.assertEqual((types(good), types(bad)), ("ABC", "ABBC"))
 
-    @hook.needs_copy
     def test_takes_over_the_queues(self):
         good, bad = self.dead_for_one_sink()
         self.cli("outbox retry --yes", program=self.old())

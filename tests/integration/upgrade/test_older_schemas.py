@@ -32,9 +32,9 @@ def push(name):
     return {**hook.variables(body, path="/deploys"), **senders.github("a secret's text", body, 0, name)}, body
 
 
-class Schema29(releases.Old):
+class Schema39(releases.Old):
     """The last schema that is too old. It would accept most statements."""
-    left, version = "v12", 29
+    left, version = "v12", 39
 
     @classmethod
     def prepare_template(cls):
@@ -93,17 +93,17 @@ class Schema29(releases.Old):
 
 
 @hook.slow
-class Schema24(Schema29):
+class Schema24(Schema39):
     left, version = "v12", 24
 
 
 @hook.slow
-class Schema12(Schema29):
+class Schema12(Schema39):
     left, version = "v12", 12
 
 
 @hook.slow
-class Schema6(Schema29):
+class Schema6(Schema39):
     """Its versions are in schema_migrations."""
     left, version = "v6", 6
 
@@ -122,10 +122,10 @@ class Versions(hook.Case):
         between = pooler.Pooler(hook.SERVER + "/sock")
         self.addCleanup(between.close)
         responders = [self.responder(DATABASE_URL=between.url(self.db.name)) for _ in range(2)]
-        self.db.sql("DELETE FROM hookonce_versions WHERE version >= 30")
+        self.db.sql("DELETE FROM hookonce_versions WHERE version >= 40")
         bodies = [hook.paid("evt_%d" % n, "in_%d" % n) for n in range(6)]
         for n, body in enumerate(bodies):
             self.assertAnswer(responders[n % 2].request(hook.signed(body), body), 503, "schema_too_old")
-        self.db.sql("INSERT INTO hookonce_versions (version, name) VALUES (30, 'restored')")
+        self.db.sql("INSERT INTO hookonce_versions (version, name) VALUES (40, 'restored')")
         for n, body in enumerate(bodies):
             self.assertAnswer(responders[n % 2].request(hook.signed(body), body), 200, "processed")

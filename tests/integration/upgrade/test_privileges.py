@@ -44,3 +44,6 @@ class Privileges(unittest.TestCase):
 
     def test_from_1_1(self):
         self.upgrade_from(30)
+
+    def test_from_1_2(self):
+        self.upgrade_from(40)

@@ -188,7 +188,7 @@ class Routes(Case):
         self.assertIn("1 applied", self.cli("resume", "async"))
 
     def test_previous_release(self):
-        old = releases.released("v30")
+        old = releases.released("v40")
         if isinstance(old, str):
             self.skipTest(old)
         for mode in MODES:

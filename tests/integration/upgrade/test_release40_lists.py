@@ -1,4 +1,4 @@
-"""Release 1.1.0 and the current programs forward each other's lists, replay each other's spool files, and agree on the keys."""
+"""Release 1.2.0 and the current programs forward each other's lists, replay each other's spool files, and agree on the keys."""
 import json
 import pathlib
 import subprocess
@@ -12,7 +12,7 @@ from graph_case import ONE, TWO, Graph, notification, tokens
 class Lists(Graph):
     def setUp(self):
         super().setUp()
-        self.old = releases.released("v30")
+        self.old = releases.released("v40")
         if isinstance(self.old, str):
             self.skipTest(self.old)
 
