@@ -54,4 +54,4 @@ class Forward(Shape):
         self.db.set_deliveries("available_at = now(), attempts = 0", "attempts > 0")
 
     def forwards(self, where="true"):
-        return [row[0] for row in self.db.sql("SELECT source_event_id FROM outbox WHERE sink IS NOT NULL AND %s ORDER BY id" % where)]
+        return [row[0] for row in self.db.messages("source_event_id", "sink IS NOT NULL AND " + where, "ORDER BY id")]

@@ -76,7 +76,7 @@ server_session = functools.lru_cache(None)(postgres.Session)  # in which databas
 
 
 MESSAGES = """(SELECT id, aggregate_type, aggregate_id, event_type, idempotency_key, created_at, published_at, delivered_to,
-                      sink, source_event_id, d.*
+                      sink, source_provider, source_endpoint, source_event_id, skipped_at, confirmed_at, redacted, ordered, test, d.*
                  FROM outbox AS o, LATERAL (
                       SELECT attempts, CASE WHEN blocked THEN 'infinity' ELSE available_at END AS available_at, last_error,
                              lease_token, first_sent_at, true AS queued FROM hookonce_queue WHERE message_id = id

@@ -70,7 +70,8 @@ class Decisions(ActionCase):
         self.cli("worker", "--drain", "--max-attempts", "2")
         for _ in range(4):
             self.cli("dispatch", "--drain", "--max-attempts", "4")
-            self.db.sql("UPDATE outbox SET created_at = now() - interval '4 days', available_at = now() WHERE sink = 'app' AND available_at < 'infinity'")
+            self.db.sql("UPDATE outbox SET created_at = now() - interval '4 days' WHERE sink = 'app'")
+            self.db.set_deliveries("available_at = now()", "sink = 'app' AND available_at < 'infinity'")
         self.assertEqual(self.open_reasons(), REASONS)
 
     def application(self, request):

@@ -104,7 +104,7 @@ class Roles(hook.Case):
         self.db.sql("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload) VALUES ('A', '1', 'Other', '{}'), ('A', '2', 'Other', '{}')")
         self.run_as(env, "dispatch", "--drain")
         self.assertEqual(self.db.count("outbox", "delivered_to = '{mail}'"), 3)
-        self.assertEqual(self.db.count("outbox", "last_error IS NOT NULL"), 2)
+        self.assertEqual(self.db.count(hook.MESSAGES, "last_error IS NOT NULL"), 2)
         for line in ("status", "status --json", "list", "list --state resting", "show evt_sync", "review", "review resolve 1 --note seen",
                      "outbox", "outbox retry outbox:4 --yes", "outbox skip outbox:5 --yes", "handlers", "retry --state resting --yes",
                      "retry evt_none_sync --ignored --yes"):
@@ -140,8 +140,8 @@ class Roles(hook.Case):
         self.assertRegex(self.run_as(env, *as_told, env["URL"], code=2), "CRITICAL.*messages unsent for 6h 0m")
         self.assertEqual(json.loads(self.run_as(env, "status", "--json", "--database", env["URL"]))["unsent_seconds"] // 60, 360)
         self.assertIn("invoice.paid", self.run_as(env, "status", "--database", env["URL"]))
-        self.db.sql("UPDATE outbox SET available_at = 'infinity', attempts = 1, last_error = 'HTTP 500';"
-                    "UPDATE webhook_inbox SET processed_at = NULL, outcome = NULL, available_at = 'infinity', attempts = 1, last_error = 'x'")
+        self.db.set_deliveries("available_at = 'infinity', attempts = 1, last_error = 'HTTP 500'")
+        self.db.sql("UPDATE webhook_inbox SET processed_at = NULL, outcome = NULL, available_at = 'infinity', attempts = 1, last_error = 'x'")
         self.assertRegex(self.run_as(env, "status", "--json", "--database", env["URL"]), "(?s)events_dead.*messages_dead|messages_dead.*events_dead")
         self.assertDenied(env, "SELECT payload FROM webhook_inbox", "SELECT raw_body FROM webhook_inbox", "SELECT payload FROM outbox",
                           "SELECT FROM outbox_events", "SELECT detail FROM webhook_reviews", "SELECT amount FROM ledger_entries",

@@ -174,4 +174,4 @@ class StandbyDown(hook.Case):
                 for args in (("worker", "--database", self.db.url), ("dispatch", "--config", self.conf))]
         self.assertEqual([run.wait(hook.PATIENCE) for run in runs], [4, 4])
         hook.wait_for(lambda: not waiting(self.db, "SyncRep"), what="the backends to end")
-        self.assertEqual(self.db.sql("SELECT attempts FROM webhook_inbox UNION SELECT attempts FROM outbox"), [("0",)])
+        self.assertEqual(self.db.sql("SELECT attempts FROM webhook_inbox UNION SELECT attempts FROM " + hook.MESSAGES), [("0",)])

@@ -32,7 +32,7 @@ class ForwardCost(Forward):
         self.assertEqual(self.db.counts("outbox", "hookonce_queue"), [2, 1])
 
     @hook.slow
-    def test_long_attempt_shows_in_outbox(self):
+    def test_long_attempt_shows_in_the_view(self):
         gate = threading.Event()
         self.addCleanup(gate.set)
         self.app.answer = lambda request: gate.wait(hook.PATIENCE) and 200
@@ -40,7 +40,7 @@ class ForwardCost(Forward):
         self.deliver(event("evt_1"))
         running = threading.Thread(target=self.dispatch)
         running.start()
-        hook.wait_for(lambda: self.db.count("outbox", "attempts = 1 AND lease_token IS NOT NULL AND available_at > now()"), 30)
+        hook.wait_for(lambda: self.db.count("hookonce_forwards", "attempts = 1 AND sending"), 30)
         gate.set()
         running.join()
         self.assertEqual(self.db.sql("SELECT state, attempts FROM hookonce_forwards"), [("processed", "1")])

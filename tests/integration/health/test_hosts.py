@@ -89,7 +89,7 @@ class Killed(Case):
     def test_one_crash_is_no_finding(self):
         self.kill_attempt(events=5)
         self.assertRegex(self.ok("show", "evt_1"), "attempt 1 failed\n +" + LOST)
-        self.assertEqual(self.db.count("hookonce_attempts"), self.db.count("outbox", "attempts = 2"))
+        self.assertEqual(self.db.count("hookonce_attempts"), self.db.count(hook.MESSAGES, "attempts = 2"))
         self.assertEqual((self.db.count("webhook_workers", "queue = 'killed'"), self.codes()), (1, []))
         self.db.sql("INSERT INTO webhook_workers SELECT queue, n, daemon, seen_at, alive_until"
                     "  FROM webhook_workers, generate_series(1, 3) AS n WHERE queue = 'killed'")

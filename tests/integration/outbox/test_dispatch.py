@@ -169,7 +169,7 @@ class Sinks(HeldRetries):
         self.assertEqual([json.loads(q.body)["type"] for q in r.requests], ["Paid"])
         told(2)
         self.assertEqual(self.db.count("outbox", "published_at <= now()"), 1)
-        self.assertEqual(self.db.count("outbox", "first_sent_at IS NOT NULL"), 1, "nobody can have the others")
+        self.assertEqual(self.db.count(hook.MESSAGES, "first_sent_at IS NOT NULL"), 1, "nobody can have the others")
         self.configure(paid=self.http(r, "event_type = Paid, sent"))
         self.drain()
         self.assertEqual([json.loads(q.body)["type"] for q in r.requests], ["Paid", "Sent"])
@@ -332,7 +332,7 @@ class Failures(HeldRetries):
                 self.configure(crm=hangs)
                 put(self.db, "in_1", "A")
                 self.drain()
-                self.assertEqual(self.db.count("outbox", "available_at > now() AND last_error LIKE '%timed out%'"), 1)
+                self.assertEqual(self.db.count(hook.MESSAGES, "available_at > now() AND last_error LIKE '%timed out%'"), 1)
                 self.assertEqual((self.db.count("webhook_reviews"), self.db.count("hookonce_sinks", HELD)), (0, 0))
 
     def test_two_fail(self):
@@ -346,7 +346,7 @@ class Failures(HeldRetries):
                 put(self.db, "in_1", "A")
                 put(self.db, "in_2", "A")
                 self.drain()
-                self.assertEqual(self.db.count("outbox", "available_at > now() + interval '1000 s'"), 0)
+                self.assertEqual(self.db.count(hook.MESSAGES, "available_at > now() + interval '1000 s'"), 0)
 
     def test_receiver_wants_no_more(self):
         """410 stops the sink, with one review, and not the others; its messages wait, however long, until a person
@@ -363,7 +363,7 @@ class Failures(HeldRetries):
             self.again()
             self.drain("--max-attempts", "2")
         self.assertEqual((len(r.requests), len(other.requests), self.published()), (1, 5, 0))
-        self.assertEqual(self.db.count("outbox", "last_error LIKE 'sink crm is gone (hookonce outbox resume restarts it): HTTP 410%'"), 5)
+        self.assertEqual(self.db.count(hook.MESSAGES, "last_error LIKE 'sink crm is gone (hookonce outbox resume restarts it): HTTP 410%'"), 5)
         r.answer = lambda request: 200
         subprocess.run([hook.OPERATOR, "review", "resolve", self.db.one("SELECT id FROM webhook_reviews"), "--note", "it is back",
                         "--config", self.conf], check=True, stdout=subprocess.DEVNULL)
@@ -478,7 +478,7 @@ class Failures(HeldRetries):
         self.assertEqual(self.db.sql("SELECT reason, detail ->> 'error' FROM webhook_reviews"), [("message_undelivered", "HTTP 500")])
         put(self.db, "bad", "D")
         self.drain()
-        self.assertEqual(self.db.count("outbox", "available_at = 'infinity'"), 4)
+        self.assertEqual(self.db.count(hook.MESSAGES, "available_at = 'infinity'"), 4)
 
     def test_too_late_to_repeat(self):
         """What may have been sent longer ago than the receiver remembers is a person's to decide; what
@@ -545,7 +545,7 @@ class Failures(HeldRetries):
         put(self.db, "in_1", "A")
         waits = set()
         for attempt in (11, 98):
-            self.db.sql("UPDATE outbox SET attempts = %d, available_at = now()" % attempt)
+            self.db.set_deliveries("attempts = %d, available_at = now()" % attempt)
             self.drain()
             waits.add(float(self.db.message("extract(epoch FROM available_at - now())")))
         self.assertTrue(1790 < min(waits) and max(waits) < 3600, waits)
@@ -833,7 +833,7 @@ class Crashes(Dispatch):
         put(self.db, "in_1", "A")
         self.p = self.start("--drain", "--lease", "1s")
         hook.wait_for(lambda: servers.stat(self.p.pid)[1] == "T")
-        hook.wait_for(lambda: self.db.count("outbox", "attempts = 1 AND available_at < now()"), 10, "the lease's end")
+        hook.wait_for(lambda: self.db.count(hook.MESSAGES, "attempts = 1 AND available_at < now()"), 10, "the lease's end")
         self.drain()
         self.assertNotIn(KEY, subprocess.run(["ps", "-eo", "args"], capture_output=True, text=True).stdout)
         self.assertEqual(self.db.messages("attempts, last_error"), [("2", "HTTP 500")])
@@ -853,7 +853,7 @@ class Crashes(Dispatch):
         self.p = self.start()
         self.assertEqual(self.p.wait(hook.PATIENCE), 0)
         self.assertEqual((len(r.requests), self.published()), (1, 1))
-        self.assertEqual(self.db.count("outbox", "attempts = 0 AND available_at <= now() AND first_sent_at IS NULL"), 4)
+        self.assertEqual(self.db.count(hook.MESSAGES, "attempts = 0 AND available_at <= now() AND first_sent_at IS NULL"), 4)
 
     def test_r162_r163(self):
         """An earlier id that commits later is sent all the same; and transactions that take

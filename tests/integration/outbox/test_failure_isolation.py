@@ -45,7 +45,7 @@ class Isolation(Case):
         self.fill("(ARRAY['500', '502', '503', '504', 'reset'])[n % 5 + 1]", 10)
         self.fill("'good'")
         self.drain()
-        self.assertEqual((self.published(), self.db.count("outbox", "attempts = 1"), self.db.count("hookonce_sinks", HELD)), (1, 11, 0))
+        self.assertEqual((self.published(), self.db.count(hook.MESSAGES, "attempts = 1"), self.db.count("hookonce_sinks", HELD)), (1, 11, 0))
 
     @hook.slow
     def test_untried_messages_go_before_retries(self):
@@ -123,7 +123,7 @@ class Isolation(Case):
         r.close()
         self.fill("n::text", 1000)
         self.drain("--max-time", "2s")
-        self.assertIn(self.db.count("outbox", "attempts > 0"), range(1, 80))
+        self.assertIn(self.db.count(hook.MESSAGES, "attempts > 0"), range(1, 80))
 
 
 class History(Case):
@@ -135,7 +135,7 @@ class History(Case):
         self.fill("'bad'")
         self.drain()
         self.db.sql("INSERT INTO hookonce_attempts SELECT message_id, -n, at + n * interval '1 microsecond', n, 1, 500, sink, NULL, 'old'"
-                    " FROM hookonce_attempts, generate_series(2, 10) AS n; UPDATE outbox SET attempts = 10 WHERE event_type = 'bad'")
+                    " FROM hookonce_attempts, generate_series(2, 10) AS n; UPDATE hookonce_queue SET attempts = 10")
         self.again()
         self.drain()
         rows = self.db.sql("SELECT attempt, status, destination, error FROM hookonce_attempts ORDER BY at")

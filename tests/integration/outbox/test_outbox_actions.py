@@ -112,7 +112,7 @@ class Privileges(Outbox):
     def test_dispatch(self):
         put(self.db, "1", "A")
         for privilege in ("DELETE ON hookonce_queue", "ALL ON hookonce_queue", "UPDATE (routing) ON outbox",
-                          "UPDATE (seen_by) ON outbox", "SELECT ON hookonce_sinks", "SELECT ON hookonce_pauses"):
+                          "UPDATE (first_sent_at) ON outbox", "SELECT ON hookonce_sinks", "SELECT ON hookonce_pauses"):
             self.assertAsksForRoles("dispatch --drain", privilege)
         self.assertEqual(self.db.message("attempts"), "0")
         self.assertEqual(self.sent(), ["A"])

@@ -94,7 +94,7 @@ class QueueLocks(hook.Case):
 
     def test_no_overtaking_while_an_aggregate_has_no_head(self):
         self.db.sql(route(1, 2))
-        operator = self.begin("UPDATE outbox SET last_error = 'x' WHERE id = 2")
+        operator = self.begin("SELECT FROM hookonce_queue WHERE message_id = 2 FOR UPDATE")
         recorder = self.begin(record(self.claim()))
         self.db.sql(route(3))
         recorder.run("COMMIT")
@@ -105,7 +105,7 @@ class QueueLocks(hook.Case):
 
     def test_sweep_and_new_filter_skip_a_locked_delivery(self):
         self.db.sql(route(1))
-        self.db.sql("UPDATE outbox SET attempts = 1, routing = 0 WHERE id = 1")
+        self.db.sql("UPDATE hookonce_queue SET attempts = 1; UPDATE outbox SET routing = 0 WHERE id = 1")
         holder = self.begin("SELECT FROM hookonce_queue FOR SHARE")
         steps = sweep(1), route(1, sinks=[])
         self.assertEqual([self.db.one(step) for step in steps], ["0", "0"])

@@ -112,7 +112,7 @@ class Leases(Queues):
         put(self.db, "1", "A")
         p = self.start("--drain", "--lease", "8s")
         try:
-            hook.wait_for(lambda: self.db.count("outbox", "first_sent_at < now() - interval '8.5 s'"))
+            hook.wait_for(lambda: self.db.count(hook.MESSAGES, "first_sent_at < now() - interval '8.5 s'"))
             self.assertEqual(self.states("deploy"), ["sending"])
             self.drain()
         finally:

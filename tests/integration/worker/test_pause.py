@@ -55,7 +55,7 @@ class Quick(Case):
         self.cli("pause", "billing", "--note", "wrong tax")
         self.deliver(event("b"))
         self.deliver(event("a"))
-        self.assertEqual((self.sent(), self.effects(), self.db.count("outbox", "attempts > 0")), ([], [], 0))
+        self.assertEqual((self.sent(), self.effects(), self.db.count(hook.MESSAGES, "attempts > 0")), ([], [], 0))
         self.db.sql("UPDATE outbox SET created_at = now() - interval '1 day'")
         for more in (), ("--database", self.db.url):
             finding, = json.loads(self.cli("status", "--json", *more))["findings"]
