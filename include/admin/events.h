@@ -24,13 +24,12 @@ struct events_filter {
     const char *until_id; /* a cursor: also the events at until whose id is smaller */
 };
 
-struct events_params {
-    struct db_params params;
-    char period[2 * EVENTS_TIME_MAX + 4];
-};
-
-/* Binds $1 to $7 of the filters in sql_parts.sql, in a zeroed struct. */
-void events_bind(struct events_params *bound, const struct events_filter *filter);
+/* Returns the values of the set "filters" of sql_parts.sql, which point into filter and period. */
+enum { EVENTS_PERIOD_MAX = 2 * EVENTS_TIME_MAX + 4 };
+struct filters_values events_bind(const struct events_filter *filter,
+                                  char period[EVENTS_PERIOD_MAX]);
+/* The same with a period that lives until the end of the enclosing block. */
+#define EVENTS_FILTERS(...) events_bind(__VA_ARGS__, (char[EVENTS_PERIOD_MAX]){0})
 
 /* Reads a time in any format that PostgreSQL accepts; ST_DB_SQL for any other text. */
 enum status events_parse_time(struct db *db, const char *text, int64_t *time) MUST_CHECK;

@@ -25,11 +25,6 @@ struct privilege {
 /* The rows of one object are adjacent. */
 extern const struct privilege privileges[];
 
-/* Grants USAGE on the tables' schema to every role that has a privilege in it. */
-extern const char schema_usage_sql[];
-/* Revokes from PUBLIC the functions that run as their owner and still have default privileges. */
-extern const char schema_close_functions_sql[];
-
 /* Appends the GRANT statements for a set of roles. grantee: a quoted name. */
 void privileges_write(unsigned roles, const char *grantee, struct buf *sql);
 

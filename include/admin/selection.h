@@ -3,7 +3,7 @@
  * After confirmation, X_change(db, filter, &selection, actor) updates the rows that still match the
  * filter and are in the selection. No lock is held in between. A form carries only the fingerprint:
  * the dashboard selects again, and asks again if the fingerprint differs.
- * Statements test a key with "(key IN (SELECT unnest((SELECT $1::text[])))) IS TRUE". This form
+ * Statements test a key with "(key IN (SELECT unnest((SELECT $keys::text[])))) IS TRUE". This form
  * forces a hash lookup, whatever the statistics and work_mem are. */
 #ifndef HOOKONCE_ADMIN_SELECTION_H
 #define HOOKONCE_ADMIN_SELECTION_H

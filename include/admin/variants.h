@@ -11,9 +11,6 @@
 
 #define VARIANTS_TEXT_MAX ((size_t)1 << 30) /* bytes from variants_describe */
 
-/* An expression: the variants of receipt i with their differences, as a JSON array. */
-extern const char variants_json_sql[];
-
 struct variant_filter {
     const char *endpoint; /* NULL: any */
     bool all;             /* else only pending variants */

@@ -1,7 +1,6 @@
 #include "admin/attempts.h"
 
-extern const char attempts_none_sql[], attempts_of_message_sql[], attempts_json_sql[],
-    attempts_omitted_sql[], attempts_list_sql[];
+#include "admin/attempts.sql.h"
 
 /* The monitor role of db/roles.sql may not read the history. */
 static const char readable_sql[] = "SELECT has_table_privilege('hookonce_attempts', 'SELECT')::int";
@@ -36,12 +35,9 @@ static const struct view_column columns[] = {
     {0},
 };
 
-const struct view attempts_view = {.columns = columns, .from = attempts_list_sql};
+const struct view attempts_view = {.columns = columns, .from = SQL_TEXT(attempts_list)};
 
 enum status attempts_list(struct db *db, const char *id, struct db_rows **rows)
 {
-    struct db_params params = {0};
-
-    db_text(&params, id);
-    return attempts_select(db, &attempts_view, &params, rows);
+    return attempts_select(db, &attempts_view, PARAMS(attempts_list, .id = TEXT(id)), rows);
 }

@@ -24,12 +24,12 @@ CASE a.omitted WHEN 1 THEN format('attempt %s is not kept', a.attempt - 1)
                ELSE format('attempts %s to %s are not kept', a.attempt - a.omitted, a.attempt - 1) END
 
 -- name: attempts_list
--- The attempts of the message with the id $1, and a row with only a note for each gap.
+-- The attempts of the message $id, and a row with only a note for each gap.
   FROM (SELECT a.sink, a.lease_token, line.*
           FROM outbox AS m, LATERAL :attempts_of_message AS a, LATERAL (
                  SELECT a.attempt, a.at, a.status, a.duration_ms, a.destination, a.error
                  UNION ALL
                  SELECT NULL, NULL, NULL, NULL, NULL, :attempts_omitted WHERE a.omitted > 0) AS line
-         WHERE idempotency_key = $1
-            OR idempotency_key IS NULL AND id = substring($1 FROM '^outbox:([0-9]{1,18})$')::bigint) AS lines
+         WHERE idempotency_key = $id
+            OR idempotency_key IS NULL AND id = substring($id FROM '^outbox:([0-9]{1,18})$')::bigint) AS lines
  ORDER BY sink, lease_token, attempt NULLS FIRST

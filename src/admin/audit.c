@@ -1,5 +1,7 @@
 #include "admin/audit.h"
 
+#include "admin/audit.sql.h"
+#include "admin/events.h"
 #include "postgres/wake.h"
 
 #include <stdio.h>
@@ -113,20 +115,17 @@ static const struct view_column columns[] = {
 
 const struct view audit_view = {
     .columns = columns,
-    .from = "  FROM (SELECT *, at AS received_at FROM hookonce_actions) AS actions\n"
-            " WHERE :period_filter AND ($1::text IS NULL OR who = $1)\n"
-            " ORDER BY id DESC LIMIT $2 OFFSET $3",
+    .from = SQL_TEXT(audit_from),
     .none = "no audit log entries",
 };
 
 enum status audit_list(struct db *db, const struct audit_filter *filter, struct db_rows **rows)
 {
-    struct db_params params = {0};
+    struct filters_values filters = EVENTS_FILTERS(&(struct events_filter){0});
 
-    db_text(&params, filter->who);
-    db_int(&params, filter->limit);
-    db_int(&params, filter->offset);
-    db_text(&params, NULL); /* :period_filter takes $5 */
-    db_text(&params, filter->period);
-    return view_select(db, &audit_view, &params, rows);
+    filters.period = TEXT(filter->period);
+    return view_select(db, &audit_view,
+                       PARAMS(audit_from, .filters = filters, .who = TEXT(filter->who),
+                              .limit = INT(filter->limit), .offset = INT(filter->offset)),
+                       rows);
 }

@@ -1,5 +1,6 @@
 #include "admin/backfill.h"
 
+#include "admin/backfill.sql.h"
 #include "common/clock.h"
 #include "inbox/forward_rules.h"
 #include "inbox/receipt_codes.h"
@@ -7,31 +8,28 @@
 
 enum { BATCH_MS = 300000 };
 
-extern const char backfill_select_sql[], backfill_create_sql[], backfill_forward_ids_sql[],
-    backfill_record_sql[];
 enum { IDS = 1, MISSING, EXISTING, PURGED, SUPERSEDED, ENDPOINT, PERIOD, ELSEWHERE };
 
-static void bind_sink(struct db_params *params, const struct backfill *backfill,
-                      const char *endpoint)
+static struct backfill_sink_values bind_sink(const struct backfill *backfill, const char *endpoint)
 {
-    db_text(params, backfill->sink->forwarded->policy.scheme->provider);
-    db_text(params, endpoint);
-    db_json(params, backfill->rules.data, backfill->rules.len);
+    return VALUES(backfill_sink,
+                  .provider = TEXT(backfill->sink->forwarded->policy.scheme->provider),
+                  .endpoint = TEXT(endpoint), .rules = JSON(backfill->rules.data));
 }
 
 enum status backfill_select(struct db *db, struct backfill *backfill)
 {
-    struct db_params params = {0};
     enum status status;
 
     buf_init(&backfill->rules, INT32_MAX);
     forward_rules(backfill->sink->forwarded, backfill->sink, &backfill->rules);
     if (buf_failed(&backfill->rules))
         return ST_NOMEM;
-    bind_sink(&params, backfill, backfill->sink->forwarded->name);
-    db_text(&params, backfill->period);
-    db_text(&params, backfill->keys);
-    status = db_query(db, backfill_select_sql, &params, &backfill->batches);
+    status = db_query(db,
+                      SQL(backfill_select,
+                          .backfill_sink = bind_sink(backfill, backfill->sink->forwarded->name),
+                          .period = TEXT(backfill->period), .keys = TEXT(backfill->keys)),
+                      &backfill->batches);
     if (status != ST_OK)
         return status;
     backfill->missing = db_number(backfill->batches, 0, MISSING);
@@ -46,13 +44,13 @@ enum status backfill_select(struct db *db, struct backfill *backfill)
 static enum status skip_forwards(struct db *db, const struct backfill *backfill,
                                  const char *endpoint, const char *events)
 {
-    struct db_params params = {0};
     struct db_rows *ids = NULL;
-    enum status status;
+    enum status status =
+        db_query(db,
+                 SQL(backfill_forward_ids, .backfill_sink = bind_sink(backfill, endpoint),
+                     .event_ids = TEXT(events)),
+                 &ids);
 
-    bind_sink(&params, backfill, endpoint);
-    db_text(&params, events);
-    status = db_query(db, backfill_forward_ids_sql, &params, &ids);
     if (status == ST_OK)
         status = queue_skip(db, db_value(ids, 0, 0), backfill->sink->name);
     db_rows_free(ids);
@@ -63,14 +61,14 @@ static enum status create_forwards(struct db *db, const struct backfill *backfil
                                    int64_t *count)
 {
     const char *endpoint = db_value(backfill->batches, row, ENDPOINT);
-    struct db_params params = {0};
     struct db_rows *created = NULL;
-    enum status status;
+    enum status status =
+        db_query(db,
+                 SQL(backfill_create, .backfill_sink = bind_sink(backfill, endpoint),
+                     .event_ids = TEXT(db_value(backfill->batches, row, IDS)),
+                     .skips = BOOL(backfill->skips)),
+                 &created);
 
-    bind_sink(&params, backfill, endpoint);
-    db_text(&params, db_value(backfill->batches, row, IDS));
-    db_bool(&params, backfill->skips);
-    status = db_query(db, backfill_create_sql, &params, &created);
     if (status == ST_OK)
         *count = db_number(created, 0, 0);
     if (status == ST_OK && backfill->skips && *count > 0)
@@ -108,7 +106,6 @@ enum status backfill_apply(struct db *db, struct backfill *backfill, struct acto
 
 enum status backfill_record(struct db *db, const struct backfill *backfill)
 {
-    struct db_params params = {0};
     struct buf digests;
     enum status status;
     int64_t count;
@@ -116,10 +113,13 @@ enum status backfill_record(struct db *db, const struct backfill *backfill)
     db_until(db, clock_ms() + BATCH_MS);
     buf_init(&digests, INT32_MAX);
     forward_filter_digests(backfill->sink, &digests);
-    db_text(&params, backfill->sink->name);
-    db_text(&params, db_value(backfill->batches, 0, PERIOD));
-    db_json(&params, digests.data, digests.len);
-    status = buf_failed(&digests) ? ST_NOMEM : db_count(db, backfill_record_sql, &params, &count);
+    status = buf_failed(&digests)
+                 ? ST_NOMEM
+                 : db_count(db,
+                            SQL(backfill_record, .sink = TEXT(backfill->sink->name),
+                                .period = TEXT(db_value(backfill->batches, 0, PERIOD)),
+                                .digests = JSON(digests.data)),
+                            &count);
     buf_release(&digests);
     return status;
 }

@@ -1,6 +1,10 @@
+-- $rules are the forwarding rules of one sink.
+-- set: backfill_sink $provider $endpoint $rules
+
 -- name: backfill_select
--- Finds the events that lack a forward. $1 provider, $2 the endpoint's section, $3 the forwarding rules of one sink,
--- $4 period, $5 event keys or null. The first row has the counts, the period until now, and how many of the events
+-- with: backfill_sink
+-- Finds the events that lack a forward. $endpoint names a section, and $keys are event keys or null.
+-- The first row has the counts, the period until now, and how many of the events
 -- other sinks have received; each further row is a batch of one endpoint's event
 -- ids, in order of arrival. For a sink with "latest = on", the counts say beforehand how many events are superseded,
 -- and these are left out. That takes the events after the period too.
@@ -8,22 +12,22 @@ WITH stored AS MATERIALIZED (
   SELECT endpoint, event_id, event_type, received_at,
          least(received_at, timestamptz 'epoch' + (request ->> 'arrived_us')::bigint * interval '1 microsecond') AS arrived_at,
          pg_column_size(payload) <= 12 AND raw_body IS NULL AS purged,
-         received_at <@ (SELECT $4::tstzrange)
-           AND ($5 IS NULL OR concat_ws(' ', $1, endpoint, event_id) IN (SELECT unnest((SELECT $5::text[]))))
+         received_at <@ (SELECT $period::tstzrange)
+           AND ($keys IS NULL OR concat_ws(' ', $provider, endpoint, event_id) IN (SELECT unnest((SELECT $keys::text[]))))
            AND (outcome = 'ignored' AND starts_with(last_error, 'given up') AND erased_at IS NULL) IS NOT TRUE AS chosen,
          (SELECT true FROM outbox
-           WHERE (source_provider, source_endpoint, source_event_id, sink) = ($1, endpoint, event_id, $3 #>> '{0,sink}')
+           WHERE (source_provider, source_endpoint, source_event_id, sink) = ($provider, endpoint, event_id, $rules #>> '{0,sink}')
            LIMIT 1) IS TRUE AS forwarded,
-         CASE WHEN $3 -> 0 ? 'latest' THEN hookonce_place($3 #>> '{0,order}', payload, request) END AS series
+         CASE WHEN $rules -> 0 ? 'latest' THEN hookonce_place($rules #>> '{0,order}', payload, request) END AS series
     FROM webhook_inbox
-   WHERE provider = $1 AND (endpoint = $2 OR starts_with(endpoint, $2 || '/')) AND received_at >= lower($4::tstzrange)
-     AND ($3 -> 0 ? 'latest' OR received_at < coalesce(upper($4::tstzrange), 'infinity'))
+   WHERE provider = $provider AND (endpoint = $endpoint OR starts_with(endpoint, $endpoint || '/')) AND received_at >= lower($period::tstzrange)
+     AND ($rules -> 0 ? 'latest' OR received_at < coalesce(upper($period::tstzrange), 'infinity'))
 ), matching AS (
   SELECT *, series IS NOT NULL
             AND row_number() OVER (PARTITION BY endpoint, series ORDER BY arrived_at DESC, forwarded DESC, event_id DESC) > 1 AS superseded
     FROM stored
    WHERE forwarded OR endpoint || ' ' || event_id IN (
-           SELECT endpoint || ' ' || hookonce_forward($1, endpoint, array_agg(event_id), jsonb_set($3, '{0,preview}', 'true'))
+           SELECT endpoint || ' ' || hookonce_forward($provider, endpoint, array_agg(event_id), jsonb_set($rules, '{0,preview}', 'true'))
              FROM stored WHERE chosen AND NOT forwarded GROUP BY endpoint)
 ), missing AS (
   SELECT endpoint, event_id, row_number() OVER (PARTITION BY endpoint ORDER BY arrived_at, received_at, event_id) - 1 AS n
@@ -32,45 +36,47 @@ WITH stored AS MATERIALIZED (
   SELECT format('%s already %s %s', count(*), CASE WHEN confirmed THEN 'confirmed by' ELSE 'delivered to' END, sink) AS line
     FROM missing, LATERAL (
          SELECT sink, confirmed_at IS NOT NULL AS confirmed FROM outbox
-          WHERE (source_provider, source_endpoint, source_event_id) = ($1, endpoint, event_id) AND sink = ANY (delivered_to)
+          WHERE (source_provider, source_endpoint, source_event_id) = ($provider, endpoint, event_id) AND sink = ANY (delivered_to)
          OFFSET 0) AS other
    GROUP BY sink, confirmed
 )
 SELECT -1 AS batch, NULL AS ids, (SELECT count(*) FROM missing), count(*) FILTER (WHERE forwarded),
        count(*) FILTER (WHERE purged AND NOT forwarded
-                          AND hookonce_matches(lower(event_type), lower(coalesce($3 #>> '{0,types}', '["*"]'))::jsonb)),
+                          AND hookonce_matches(lower(event_type), lower(coalesce($rules #>> '{0,types}', '["*"]'))::jsonb)),
        (SELECT count(*) FROM matching WHERE superseded AND NOT forwarded), NULL AS endpoint,
-       $4::tstzrange * tstzrange(NULL, now()), (SELECT string_agg(line, ', ' ORDER BY line) FROM elsewhere)
+       $period::tstzrange * tstzrange(NULL, now()), (SELECT string_agg(line, ', ' ORDER BY line) FROM elsewhere)
   FROM stored WHERE chosen
 UNION ALL
 SELECT n / 1000, array_agg(event_id ORDER BY n), 0, 0, 0, 0, endpoint, NULL, NULL FROM missing GROUP BY 1, endpoint
  ORDER BY batch
 
 -- name: backfill_create
--- Creates the forwards of the events $4, and returns the number and the event ids of the new ones. $1 provider, $2 endpoint,
--- $3 the rules. $5: they will be skipped, so they must not supersede a forward that is waiting.
+-- with: backfill_sink
+-- Creates the forwards of the events $event_ids, and returns the number and the event ids of the new ones.
+-- $skips: they will be skipped, so they must not supersede a forward that is waiting.
 -- The lock makes a concurrent purge skip the receipts, and does not delay redeliveries.
 SELECT count(*), array_agg(event_id)
-  FROM hookonce_forward($1, $2, ARRAY(
-         SELECT id FROM unnest($4::text[]) AS id
-          WHERE (SELECT true FROM webhook_inbox WHERE (provider, endpoint, event_id) = ($1, $2, id) FOR KEY SHARE)),
-         CASE WHEN $5 THEN $3::jsonb #- '{0,latest}' ELSE $3 END) AS event_id
+  FROM hookonce_forward($provider, $endpoint, ARRAY(
+         SELECT id FROM unnest($event_ids::text[]) AS id
+          WHERE (SELECT true FROM webhook_inbox WHERE (provider, endpoint, event_id) = ($provider, $endpoint, id) FOR KEY SHARE)),
+         CASE WHEN $skips THEN $rules::jsonb #- '{0,latest}' ELSE $rules END) AS event_id
 
 -- name: backfill_forward_ids
--- The ids of the forwards of the events $4 to one sink. $1 to $3 are as above.
+-- with: backfill_sink
+-- The ids of the forwards of the events $event_ids to one sink.
 SELECT array_agg((SELECT id FROM outbox
-                   WHERE (source_provider, source_endpoint, source_event_id, sink) = ($1, $2, event, $3::jsonb #>> '{0,sink}')))
-  FROM unnest($4::text[]) AS event
+                   WHERE (source_provider, source_endpoint, source_event_id, sink) = ($provider, $endpoint, event, $rules::jsonb #>> '{0,sink}')))
+  FROM unnest($event_ids::text[]) AS event
 
 -- name: backfill_record
--- Records that the sink $1 was backfilled in the period $2, under the filter with the digests $3. Periods of one filter
+-- Records that the sink was backfilled in the period, under the filter with these $digests. Periods of one filter
 -- are joined if they touch. A period in which no other filter was used is of no interest, and replaces nothing.
 WITH recorded AS (
   INSERT INTO hookonce_sinks AS s (name, backfilled, backfilled_filter)
-  SELECT $1, $2::tstzrange, $3::jsonb
+  SELECT $sink, $period::tstzrange, $digests::jsonb
    WHERE EXISTS (SELECT FROM webhook_inbox
-                  WHERE received_at >= lower($2::tstzrange) AND received_at < upper($2::tstzrange)
-                    AND request -> 'filters' -> $1::text <> $3::jsonb)
+                  WHERE received_at >= lower($period::tstzrange) AND received_at < upper($period::tstzrange)
+                    AND request -> 'filters' -> $sink::text <> $digests::jsonb)
       ON CONFLICT (name) DO UPDATE
      SET backfilled = CASE WHEN s.backfilled_filter = excluded.backfilled_filter
                                 AND (s.backfilled && excluded.backfilled OR s.backfilled -|- excluded.backfilled)

@@ -13,7 +13,7 @@
                FULL JOIN (SELECT id, provider, endpoint, event_id FROM hookonce_forwards WHERE finished_at IS NULL) AS f USING (id))
 
 -- name: backlog_measure
--- $1: a tenant's endpoint, to count only its forwards; or null. ago is a message's age in whole hours, up to 48.
+-- $tenant: a tenant's endpoint, to count only its forwards; or null. ago is a message's age in whole hours, up to 48.
 WITH deliveries AS MATERIALIZED (
   -- A row stands for all deliveries that no total tells apart, and takes its message_id from the newest. A message that
   -- may have several deliveries is "shared", and stays apart, because they decide its state together.
@@ -32,7 +32,7 @@ WITH deliveries AS MATERIALIZED (
                       THEN ARRAY[routing::text, aggregate_type, array_to_string(delivered_to || skipped_sinks, ' '),
                                  replay_sinks::text] END AS unqueued
             FROM :sourced_outbox AS o FULL JOIN :queued_deliveries AS q ON message_id = id) AS joined
-   WHERE $1::text IS NULL OR endpoint = $1
+   WHERE $tenant::text IS NULL OR endpoint = $tenant
    GROUP BY ago, sink, shared, provider, endpoint, event_type, test, unqueued, last_error, sending, attempts > 0,
             CASE WHEN available_at = 'infinity' THEN 2 WHEN available_at > now() THEN 1 END
 ), messages AS MATERIALIZED (

@@ -1,11 +1,10 @@
 #include "admin/bindings.h"
 
+#include "admin/bindings.sql.h"
 #include "inbox/handler.h"
 
 #include <json-c/json_object.h>
 #include <string.h>
-
-extern const char bindings_list_sql[];
 
 static void add_binding(struct json_object *list, const char *key, const char *name,
                         const char *provider)
@@ -17,7 +16,7 @@ static void add_binding(struct json_object *list, const char *key, const char *n
     json_object_array_add(list, row);
 }
 
-/* Returns the configured endpoints and the handlers in C, as $1 of bindings_list_sql. */
+/* Returns the configured endpoints and the handlers in C, as $known of bindings_list. */
 static struct json_object *list_known(const struct conf *conf)
 {
     struct json_object *all = json_object_new_object(), *list = json_object_new_array();
@@ -41,15 +40,11 @@ enum status bindings_list(struct db *db, const struct conf *conf, const char *en
                           struct db_rows **rows)
 {
     struct json_object *json = list_known(conf);
-    struct db_params params = {0};
-    const char *text;
-    size_t len;
+    const char *text = json_object_to_json_string_ext(json, JSON_C_TO_STRING_PLAIN);
     enum status status;
 
-    text = json_object_to_json_string_length(json, JSON_C_TO_STRING_PLAIN, &len);
-    db_json(&params, text, len);
-    db_text(&params, endpoint);
-    status = db_query(db, bindings_list_sql, &params, rows);
+    status =
+        db_query(db, SQL(bindings_list, .known = JSON(text), .endpoint = TEXT(endpoint)), rows);
     json_object_put(json);
     return status;
 }

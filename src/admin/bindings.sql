@@ -1,10 +1,11 @@
 -- name: bindings_list
 -- Lists the handlers of each endpoint. A binding replaces the handler in C for the same event type.
--- $1: {"endpoints": [{"name", "provider"}], "in_c": [{"provider", "event_type"}]}. $2: an endpoint, or null for all.
+-- $known: {"endpoints": [{"name", "provider"}], "in_c": [{"provider", "event_type"}]}. $endpoint: an endpoint, or null
+-- for all.
 WITH endpoints AS (
-  SELECT * FROM jsonb_to_recordset($1 -> 'endpoints') AS e (name text, provider text)
+  SELECT * FROM jsonb_to_recordset($known -> 'endpoints') AS e (name text, provider text)
 ), in_c AS (
-  SELECT * FROM jsonb_to_recordset($1 -> 'in_c') AS c (provider text, event_type text)
+  SELECT * FROM jsonb_to_recordset($known -> 'in_c') AS c (provider text, event_type text)
 ), bound AS (
   -- A binding stores its function's name. "function" is null if no function has that name any more.
   SELECT provider, event_type, handler AS name, to_regprocedure(handler) AS function,
@@ -24,5 +25,5 @@ SELECT e.name, coalesce(e.provider, h.provider), h.event_type, h.kind, h.name,
             WHEN h.kind IS NULL THEN 'none bound' ELSE h.state END,
        h.transaction
   FROM endpoints AS e FULL JOIN handlers AS h ON h.provider = e.provider
- WHERE $2::text IS NULL OR e.name = split_part($2, '/', 1)
+ WHERE $endpoint::text IS NULL OR e.name = split_part($endpoint, '/', 1)
  ORDER BY e.name, 2, h.event_type, h.kind

@@ -1,17 +1,12 @@
 #include "admin/diagnostics.h"
 
+#include "admin/diagnostics.sql.h"
 #include "common/clock.h"
 #include "conf/conf.h"
 
-extern const char diagnostics_server_sql[], diagnostics_settings_sql[], diagnostics_livemodes_sql[],
-    diagnostics_purge_ages_sql[], diagnostics_unpurged_sql[];
-
 enum status diagnose_server(struct db *db, struct db_rows **rows)
 {
-    struct db_params params = {0};
-
-    db_int(&params, clock_wall());
-    return db_query(db, diagnostics_server_sql, &params, rows);
+    return db_query(db, SQL(diagnostics_server, .host_seconds = INT(clock_wall())), rows);
 }
 
 enum status diagnose_settings(struct db *db, struct db_rows **rows)
@@ -60,12 +55,13 @@ static int64_t purge_age(struct db *db)
 
 enum status diagnose_purge(struct db *db, int64_t *days)
 {
-    struct db_params params = {0};
     struct db_rows *rows;
-    enum status status;
+    enum status status =
+        db_query(db,
+                 SQL(diagnostics_unpurged,
+                     .overdue_seconds = INT(purge_age(db) + LATE_DAYS * INT64_C(86400))),
+                 &rows);
 
-    db_int(&params, purge_age(db) + LATE_DAYS * INT64_C(86400));
-    status = db_query(db, diagnostics_unpurged_sql, &params, &rows);
     *days = status == ST_OK ? db_number(rows, 0, 0) : 0;
     db_rows_free(rows);
     return status;

@@ -2,8 +2,8 @@
 
 -- name: diagnostics_server
 -- The seconds by which the server's clock is ahead, its version, the database and the role.
--- $1: this host's clock, in seconds since 1970.
-SELECT round(extract(epoch FROM clock_timestamp()) - $1)::bigint, current_setting('server_version'),
+-- $host_seconds: this host's clock, in seconds since 1970.
+SELECT round(extract(epoch FROM clock_timestamp()) - $host_seconds)::bigint, current_setting('server_version'),
        current_database(), current_user
 
 -- name: diagnostics_settings
@@ -41,10 +41,10 @@ SELECT trim('''' FROM substring(command FROM '--payload (''[^'']*''|\S+)'))
 -- name: diagnostics_unpurged
 -- The age in days of the oldest payload that purge should have redacted, or NULL. The oldest receipts
 -- lie in the table's first pages, so only those are read. Purge keeps the payload of an unsent forward.
--- $1: the seconds after processing at which a payload is overdue.
+-- A payload is overdue $overdue_seconds after processing.
 SELECT extract(days FROM now() - min(processed_at))::bigint
   FROM webhook_inbox
- WHERE ctid < '(512,0)'::tid AND processed_at < now() - make_interval(secs => $1)
+ WHERE ctid < '(512,0)'::tid AND processed_at < now() - make_interval(secs => $overdue_seconds)
    AND (pg_column_size(payload) > 12 OR raw_body IS NOT NULL)
    AND concat_ws(' ', provider, endpoint, event_id) NOT IN (SELECT unnest(ARRAY(
          SELECT concat_ws(' ', provider, endpoint, event_id) FROM hookonce_forwards WHERE finished_at IS NULL)))

@@ -1,6 +1,7 @@
 /* Searches this host's spool and the tables of erase_stores.c for a word, and removes it. */
 #include "admin/erase.h"
 
+#include "admin/erase.sql.h"
 #include "admin/search.h"
 #include "common/clock.h"
 #include "common/text.h"
@@ -14,8 +15,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-extern const char erase_match_sql[], erase_rewrite_sql[];
 
 enum {
     SCAN_MS = 6 * 3600 * 1000,
@@ -164,7 +163,8 @@ static void add_columns(const struct erase_store *store, struct buf *cells, stru
                  column->name);
         buf_format(cells, "%s('%s', '%s', to_jsonb(%s))", column == store->columns ? "" : ", ",
                    column->name, column->treatment->name, value);
-        buf_format(conditions, "%s%s::text ~* $3", column == store->columns ? "" : " OR ", value);
+        buf_format(conditions, "%s%s::text ~* :erase_anywhere",
+                   column == store->columns ? "" : " OR ", value);
     }
 }
 
@@ -196,7 +196,7 @@ static void add_statement(struct buf *sql, const struct erase_store *store)
             {0},
         };
 
-        sql_expand(sql, erase_match_sql, parts);
+        sql_expand(sql, SQL_TEXT(erase_match), parts);
     }
     buf_release(&cells);
     buf_release(&conditions);
@@ -245,26 +245,29 @@ static void add_selected_receipts(struct buf *lines, const struct erase_plan *pl
     }
 }
 
+static struct erase_patterns_values bind_patterns(const struct erase_plan *plan)
+{
+    return VALUES(erase_patterns, .delimited = TEXT(plan->pattern.delimited.data),
+                  .anywhere = TEXT(plan->pattern.anywhere.data));
+}
+
 static enum status query_matches(struct db *db, const struct erase_plan *plan, const char *table,
                                  const char *sql, const char *receipts, struct db_rows **rows)
 {
-    struct db_params params = {0};
     enum status status = db_begin(db, &no_limits);
 
-    db_text(&params, plan->filter.word);
-    db_text(&params, plan->pattern.delimited.data);
-    db_text(&params, plan->pattern.anywhere.data);
-    db_bool(&params, word_is_address(plan->filter.word));
-    db_text(&params, plan->filter.endpoint);
-    db_text(&params, plan->filter.fields);
-    db_bool(&params, plan->filter.unprocessed);
-    db_text(&params, receipts);
-    db_text(&params, table);
-    db_int(&params, ERASE_BATCH);
     if (status == ST_OK)
         status = db_script(db, "SET TRANSACTION READ ONLY; SET LOCAL jit = off");
     if (status == ST_OK)
-        status = db_query(db, sql, &params, rows);
+        status = db_query(
+            db, sql,
+            PARAMS(erase_match, .erase_patterns = bind_patterns(plan),
+                   .word = TEXT(plan->filter.word),
+                   .is_address = BOOL(word_is_address(plan->filter.word)),
+                   .endpoint = TEXT(plan->filter.endpoint), .fields = TEXT(plan->filter.fields),
+                   .unprocessed = BOOL(plan->filter.unprocessed), .receipts = TEXT(receipts),
+                   .table = TEXT(table), .batch_rows = INT(ERASE_BATCH)),
+            rows);
     return db_end(db, status);
 }
 
@@ -419,12 +422,14 @@ static const char history_off_sql[] = "SET LOCAL hookonce.action = ''";
 static enum status blank_rows(struct db *db, const struct erase_plan *plan,
                               const struct erase_batch *batch, int64_t *count)
 {
-    struct db_params params = {0};
     enum status status = db_script(db, history_on_sql);
 
-    db_text(&params, batch->keys);
-    db_bool(&params, plan->filter.unprocessed);
-    return status == ST_OK ? batch->store->blank(db, &params, count) : status;
+    return status == ST_OK
+               ? batch->store->blank(db,
+                                     PARAMS(erase_rows, .keys = TEXT(batch->keys),
+                                            .unprocessed = BOOL(plan->filter.unprocessed)),
+                                     count)
+               : status;
 }
 
 static enum status rewrite_column(struct db *db, const struct erase_plan *plan,
@@ -432,7 +437,6 @@ static enum status rewrite_column(struct db *db, const struct erase_plan *plan,
                                   const struct erase_column *column, int64_t *count)
 {
     const struct erase_store *store = batch->store;
-    struct db_params params = {0};
     const struct sql_part parts[] = {
         {"store_table", store->table},
         {"store_key", store->key},
@@ -445,12 +449,15 @@ static enum status rewrite_column(struct db *db, const struct erase_plan *plan,
     enum status status = db_script(db, history_off_sql);
 
     buf_init(&sql, SQL_TEXT_MAX);
-    sql_expand(&sql, erase_rewrite_sql, parts);
-    db_text(&params, batch->keys);
-    db_text(&params, plan->pattern.delimited.data);
-    db_bool(&params, plan->filter.unprocessed);
+    sql_expand(&sql, SQL_TEXT(erase_rewrite), parts);
     if (status == ST_OK)
-        status = buf_failed(&sql) ? ST_NOMEM : db_count(db, sql.data, &params, count);
+        status = buf_failed(&sql)
+                     ? ST_NOMEM
+                     : db_count(db, sql.data,
+                                PARAMS(erase_rewrite, .erase_patterns = bind_patterns(plan),
+                                       .keys = TEXT(batch->keys),
+                                       .unprocessed = BOOL(plan->filter.unprocessed)),
+                                count);
     buf_release(&sql);
     return status;
 }
@@ -513,25 +520,20 @@ static enum status apply_all(struct db *db, const struct erase_plan *plan, struc
     return status == ST_OK ? search_index_forget(db, plan->filter.word) : status;
 }
 
-/* The command line contains the word, and the name or the note may too. */
-static const char redact_actor_sql[] =
-    "SELECT :erase_redacted FROM unnest(ARRAY[$1, $3, $4]) AS old_value";
-
 enum status erase_apply(struct db *db, const struct erase_plan *plan, struct actor *actor,
                         int64_t *erased)
 {
     struct actor redacted = *actor;
-    struct db_params params = {0};
     struct db_rows *rows;
     enum status status;
 
     *erased = 0;
     db_until(db, clock_ms() + TRANSACTION_MS);
-    db_text(&params, actor->name);
-    db_text(&params, plan->pattern.delimited.data);
-    db_text(&params, actor->command);
-    db_text(&params, actor->note);
-    status = sql_query(db, redact_actor_sql, &params, &rows);
+    status =
+        sql_query(db,
+                  SQL(erase_actor, .erase_patterns = bind_patterns(plan), .name = TEXT(actor->name),
+                      .command = TEXT(actor->command), .note = TEXT(actor->note)),
+                  &rows);
     if (status != ST_OK)
         return status;
     snprintf(redacted.name, sizeof(redacted.name), "%s", db_value(rows, 0, 0));

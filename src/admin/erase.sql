@@ -1,15 +1,26 @@
 -- The statements of erase.c and erase_stores.c. The parts :store_* and :column_* are the members of the
 -- struct erase_store and struct erase_column that a statement runs for.
 
+-- The word's patterns (admin/word_pattern.h). The conditions that erase_stores.c supplies refer to them as parts.
+-- set: erase_patterns $delimited $anywhere
+
+-- name: erase_delimited
+-- with: erase_patterns
+$delimited
+
+-- name: erase_anywhere
+-- with: erase_patterns
+$anywhere
+
 -- name: erase_match
+-- with: erase_patterns
 -- Finds a word in one table, and decides what happens to each match.
---   $1 the word   $2 and $3 its patterns "delimited" and "anywhere"   $4 it is an e-mail address
---   $5 endpoint   $6 fields   $7 include unprocessed rows   $8 the selected receipts, as lines of JSON
---   $9 the table's name   $10 rows in a batch
+--   $unprocessed  include unprocessed rows
+--   $receipts     the selected receipts, as lines of JSON
 -- Returns three kinds of row: matches (with endpoint and field), totals for each verdict, and batches (with changes
 -- and keys).
 WITH RECURSIVE selected_keys AS (
-  SELECT k.* FROM unnest(string_to_array($8, E'\n', '')::jsonb[]) AS batch,
+  SELECT k.* FROM unnest(string_to_array($receipts, E'\n', '')::jsonb[]) AS batch,
                   jsonb_to_recordset(batch) AS k (provider text, endpoint text, event_id text)
 ), selected AS (
   -- Maps the key of each selected receipt to its endpoint.
@@ -32,30 +43,30 @@ WITH RECURSIVE selected_keys AS (
   SELECT key, coalesce(endpoint, source) AS endpoint, unprocessed, has_content, name, treatment,
          -- A short number may be a quantity or an amount, unless it is in a member that is known to hold an id.
          -- A search matches it anywhere, which would be too much for an erasure.
-         CASE WHEN $1 !~ '^[0-9]{1,6}$' THEN true ELSE name = 'payload' AND $1 = ANY (hookonce_words(value)) END AS is_id,
+         CASE WHEN $word !~ '^[0-9]{1,6}$' THEN true ELSE name = 'payload' AND $word = ANY (hookonce_words(value)) END AS is_id,
          nullif(name, 'payload') AS field, value
     FROM candidates
   UNION ALL
   SELECT key, endpoint, unprocessed, has_content, name, treatment, is_id,
-         nullif(left(concat_ws('.', field, CASE WHEN member ~* $2 THEN '*' ELSE translate(member, ',', '_') END), 120), ''), child
+         nullif(left(concat_ws('.', field, CASE WHEN member ~* $delimited THEN '*' ELSE translate(member, ',', '_') END), 120), ''), child
     FROM nodes, LATERAL (
            SELECT m.key, unnest(ARRAY[m.value, to_jsonb(m.key)])
              FROM jsonb_each(CASE jsonb_typeof(nodes.value) WHEN 'object' THEN nodes.value END) AS m
            UNION ALL
            SELECT NULL, jsonb_array_elements(CASE jsonb_typeof(nodes.value) WHEN 'array' THEN nodes.value END)
          ) AS children (member, child)
-   WHERE child::text ~* $3
+   WHERE child::text ~* $anywhere
 ), matches AS (
   -- A match is certain if the word is an e-mail address, an id in a text, or a whole value.
   SELECT key, endpoint, unprocessed, name, coalesce(field, name) AS field,
-         CASE WHEN treatment = 'event_id' AND NOT (has_content AND ($4 OR string = $1)) THEN 'key'
-              WHEN treatment = 'message_key' AND NOT ($4 AND string LIKE '%@%') THEN 'key'
+         CASE WHEN treatment = 'event_id' AND NOT (has_content AND ($is_address OR string = $word)) THEN 'key'
+              WHEN treatment = 'message_key' AND NOT ($is_address AND string LIKE '%@%') THEN 'key'
               ELSE treatment END AS treatment,
-         $4 OR treatment = 'text' AND is_id
-            OR string ~* ('^' || $3 || '$')
+         $is_address OR treatment = 'text' AND is_id
+            OR string ~* ('^' || $anywhere || '$')
                AND (jsonb_typeof(value) = 'string' OR is_id OR field ~* '(customer|user)[._]?(id)?$') AS certain
     FROM nodes, LATERAL (SELECT value #>> '{}') AS s (string)
-   WHERE CASE WHEN jsonb_typeof(value) IN ('string', 'number') THEN string ~* $2 END
+   WHERE CASE WHEN jsonb_typeof(value) IN ('string', 'number') THEN string ~* $delimited END
   UNION ALL
   SELECT key, source, unprocessed, name, '(event)', treatment, true
     FROM candidates WHERE name = 'payload' AND has_content AND source IS NOT NULL
@@ -63,12 +74,12 @@ WITH RECURSIVE selected_keys AS (
   -- The numbers are those of enum erase_verdict.
   SELECT *, CASE WHEN treatment = 'key' THEN 6
                  WHEN (certain OR named) IS NOT TRUE THEN 4
-                 WHEN NOT starts_with(coalesce(endpoint, '') || '/', $5 || '/') THEN 2
+                 WHEN NOT starts_with(coalesce(endpoint, '') || '/', $endpoint || '/') THEN 2
                  WHEN NOT named AND field <> '(event)' THEN 2
-                 WHEN unprocessed AND NOT $7 THEN 1
-                 WHEN treatment NOT IN ('content', 'event_id') AND NOT has_column_privilege($9, name, 'UPDATE') THEN 3
+                 WHEN unprocessed AND NOT $unprocessed THEN 1
+                 WHEN treatment NOT IN ('content', 'event_id') AND NOT has_column_privilege($table, name, 'UPDATE') THEN 3
                  ELSE 0 END AS own_verdict
-    FROM matches, LATERAL (SELECT field = ANY (regexp_split_to_array($6, ', *'))) AS f (named)
+    FROM matches, LATERAL (SELECT field = ANY (regexp_split_to_array($fields, ', *'))) AS f (named)
 ), verdicts AS (
   -- Blanking a record removes all of its content, including matches that were not selected themselves.
   SELECT *, CASE WHEN treatment = 'content' AND bool_or(own_verdict = 0 AND treatment <> 'text') OVER (PARTITION BY key)
@@ -87,7 +98,7 @@ UNION ALL
 SELECT verdict, count(*), NULL, NULL, NULL, NULL, count(*) FILTER (WHERE discarded) FROM records GROUP BY verdict
 UNION ALL
 SELECT 0, count(*), NULL, NULL, changes, jsonb_agg(key), 0
-  FROM (SELECT *, (row_number() OVER (PARTITION BY changes ORDER BY key) - 1) / $10 AS batch FROM records WHERE verdict = 0) AS numbered
+  FROM (SELECT *, (row_number() OVER (PARTITION BY changes ORDER BY key) - 1) / $batch_rows AS batch FROM records WHERE verdict = 0) AS numbered
  GROUP BY changes, batch
  ORDER BY endpoint, verdict, field
 
@@ -101,8 +112,9 @@ CASE WHEN source_event_id IS NOT NULL
              FROM string_to_array(idempotency_key, ':') AS parts, generate_series(2, cardinality(parts) - 1) AS n) END
 
 -- name: erase_redacted
--- A part: old_value, with [erased] in place of the word whose delimited pattern is $2.
-regexp_replace(old_value, $2, '\1\2[erased]', 'gi')
+-- with: erase_patterns
+-- A part: old_value, with [erased] in place of the word.
+regexp_replace(old_value, $delimited, '\1\2[erased]', 'gi')
 
 -- name: erase_failure_open
 -- A part: the failed delivery v is unresolved.
@@ -110,21 +122,24 @@ EXISTS (SELECT FROM webhook_open_failures AS f
          WHERE (f.provider, f.endpoint, f.event_id) = (v.provider, v.endpoint, v.event_id))
 
 -- name: erase_rewrite
--- Removes the word from one column. $1 the rows' keys as JSON, $2 the delimited pattern, $3 include unprocessed rows.
+-- with: erase_patterns
+-- Removes the word from one column. $keys and $unprocessed are as in the statements below.
 WITH rewritten AS (
   UPDATE :store_table AS v
      SET :column_name = (SELECT :column_rewrite FROM (SELECT v.:column_name) AS o (old_value))
-   WHERE (:store_key) IN (SELECT :store_key FROM jsonb_populate_recordset(NULL:: :store_table, $1::jsonb))
-     AND ($3 OR NOT (:store_unprocessed))
+   WHERE (:store_key) IN (SELECT :store_key FROM jsonb_populate_recordset(NULL:: :store_table, $keys::jsonb))
+     AND ($unprocessed OR NOT (:store_unprocessed))
   RETURNING 1
 )
 SELECT count(*) FROM rewritten
 
 
--- The statements below remove the content of the rows whose keys are in the JSON array $1, and return their number.
--- They leave unprocessed rows alone unless $2 is true, because a row may have been requeued since the scan.
+-- The statements below remove the content of the rows whose keys are in the JSON array $keys, and return their number.
+-- They leave unprocessed rows alone unless $unprocessed is true, because a row may have been requeued since the scan.
+-- set: erase_rows $keys $unprocessed
 
 -- name: erase_receipts
+-- with: erase_rows
 -- Blanks receipts and the details of their reviews; a trigger blanks the request. An unprocessed receipt is skipped,
 -- and the reviews that ask for it to be processed are resolved.
 WITH blanked AS (
@@ -132,9 +147,9 @@ WITH blanked AS (
      SET payload = '{}', raw_body = NULL, processed_at = coalesce(processed_at, now()),
          outcome = CASE WHEN processed_at IS NULL THEN 'ignored' ELSE outcome END,
          last_error = CASE WHEN processed_at IS NULL THEN 'given up: erased' ELSE last_error END
-    FROM jsonb_to_recordset($1::jsonb) AS k (provider text, endpoint text, event_id text)
+    FROM jsonb_to_recordset($keys::jsonb) AS k (provider text, endpoint text, event_id text)
    WHERE (w.provider, w.endpoint, w.event_id) = (k.provider, k.endpoint, k.event_id)
-     AND ($2 OR processed_at IS NOT NULL)
+     AND ($unprocessed OR processed_at IS NOT NULL)
   RETURNING w.provider, w.endpoint, w.event_id
 ), reviews AS (
   UPDATE webhook_reviews AS r
@@ -149,18 +164,20 @@ WITH blanked AS (
 SELECT count(*) FROM blanked
 
 -- name: erase_variants
+-- with: erase_rows
 WITH blanked AS (
   UPDATE webhook_variants AS v SET payload = NULL, raw_body = NULL, request = NULL
-   WHERE id IN (SELECT id FROM jsonb_to_recordset($1::jsonb) AS k (id bigint)) AND ($2 OR NOT :variant_pending)
+   WHERE id IN (SELECT id FROM jsonb_to_recordset($keys::jsonb) AS k (id bigint)) AND ($unprocessed OR NOT :variant_pending)
   RETURNING 1
 )
 SELECT count(*) FROM blanked
 
 -- name: erase_messages
+-- with: erase_rows
 -- Blanks messages that are marked as redacted, and resolves the reviews of unsent ones.
 WITH chosen AS (
   SELECT id, published_at < 'infinity' AS finished FROM outbox
-   WHERE id IN (SELECT id FROM jsonb_to_recordset($1::jsonb) AS k (id bigint)) AND ($2 OR published_at IS NOT NULL)
+   WHERE id IN (SELECT id FROM jsonb_to_recordset($keys::jsonb) AS k (id bigint)) AND ($unprocessed OR published_at IS NOT NULL)
      FOR NO KEY UPDATE
 ), blanked AS (
   UPDATE outbox SET payload = '{}' WHERE id IN (SELECT id FROM chosen WHERE finished)
@@ -169,26 +186,48 @@ WITH chosen AS (
   DELETE FROM outbox WHERE id IN (SELECT id FROM chosen WHERE finished IS NOT TRUE)
 ), resolved AS (
   UPDATE webhook_reviews SET resolved_at = now(), note = 'erased'
-   WHERE $2 AND provider = 'outbox' AND resolved_at IS NULL AND (detail ->> 'message' IN (SELECT id::text FROM chosen)) IS TRUE
+   WHERE $unprocessed AND provider = 'outbox' AND resolved_at IS NULL AND (detail ->> 'message' IN (SELECT id::text FROM chosen)) IS TRUE
 )
 SELECT count(*) FROM chosen
 
 -- name: erase_reviews
+-- with: erase_rows
 -- Deletes the reviews of messages, whose event_id is the message's key.
 WITH deleted AS (
   DELETE FROM webhook_reviews
-   WHERE id IN (SELECT id FROM jsonb_to_recordset($1::jsonb) AS k (id bigint)) AND ($2 OR resolved_at IS NOT NULL)
+   WHERE id IN (SELECT id FROM jsonb_to_recordset($keys::jsonb) AS k (id bigint)) AND ($unprocessed OR resolved_at IS NOT NULL)
   RETURNING 1
 )
 SELECT count(*) FROM deleted
 
 -- name: erase_failures
+-- with: erase_rows
 -- Deletes failed deliveries.
 WITH deleted AS (
   DELETE FROM webhook_failures AS v
-   USING jsonb_to_recordset($1::jsonb) AS k (provider text, endpoint text, event_id text)
+   USING jsonb_to_recordset($keys::jsonb) AS k (provider text, endpoint text, event_id text)
    WHERE (v.provider, v.endpoint, v.event_id) = (k.provider, k.endpoint, k.event_id)
-     AND ($2 OR NOT :erase_failure_open)
+     AND ($unprocessed OR NOT :erase_failure_open)
   RETURNING 1
 )
 SELECT count(*) FROM deleted
+
+-- name: erase_mark_redacted
+-- with: erase_rows
+-- A trigger marks the unsent ones among these messages as skipped.
+UPDATE outbox SET redacted = true
+ WHERE id IN (SELECT id FROM jsonb_to_recordset($keys::jsonb) AS k (id bigint))
+   AND ($unprocessed OR published_at IS NOT NULL)
+
+-- name: erase_rejections
+-- with: erase_rows
+WITH deleted AS (
+  DELETE FROM hookonce_rejections
+   WHERE id IN (SELECT id FROM jsonb_to_recordset($keys::jsonb) AS k (id uuid))
+  RETURNING 1
+) SELECT count(*) FROM deleted
+
+-- name: erase_actor
+-- with: erase_patterns
+-- The command line contains the word, and the name or the note may too.
+SELECT :erase_redacted FROM unnest(ARRAY[$name, $command, $note]) AS old_value

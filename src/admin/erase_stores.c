@@ -1,9 +1,7 @@
 #include "erase_stores.h"
 
+#include "admin/erase.sql.h"
 #include "admin/variants.h"
-
-extern const char erase_receipts_sql[], erase_messages_sql[], erase_variants_sql[],
-    erase_reviews_sql[], erase_failures_sql[], erase_message_source_sql[];
 
 /* A match in such a column blanks the row. An event id itself is kept, because it detects
  * duplicates. A label also has the word removed. */
@@ -18,10 +16,10 @@ static const struct erase_treatment message_key = {
 /* Only the word is removed, or the JSON members that contain it. */
 static const struct erase_treatment text = {"text", ":erase_redacted"};
 static const struct erase_treatment json = {
-    "text", "(SELECT coalesce(jsonb_object_agg(key, CASE WHEN value::text ~* $2\n"
+    "text", "(SELECT coalesce(jsonb_object_agg(key, CASE WHEN value::text ~* :erase_delimited\n"
             "                                    THEN '\"[erased]\"' ELSE value END), '{}')\n"
             "   FROM jsonb_each(CASE jsonb_typeof(old_value) WHEN 'object' THEN old_value END)\n"
-            "  WHERE key !~* $2)"};
+            "  WHERE key !~* :erase_delimited)"};
 
 /* A match is only reported. */
 static const struct erase_treatment key = {"key", NULL};
@@ -38,15 +36,9 @@ static enum status blank_variants(struct db *db, const struct db_params *params,
     return status == ST_OK ? variants_resolve_reviews(db) : status;
 }
 
-/* A trigger marks the unsent ones among these messages as skipped. */
-static const char mark_redacted_sql[] =
-    "UPDATE outbox SET redacted = true\n"
-    " WHERE id IN (SELECT id FROM jsonb_to_recordset($1::jsonb) AS k (id bigint))\n"
-    "   AND ($2 OR published_at IS NOT NULL)";
-
 static enum status blank_messages(struct db *db, const struct db_params *params, int64_t *count)
 {
-    enum status status = sql_execute(db, mark_redacted_sql, params);
+    enum status status = sql_execute(db, erase_mark_redacted_sql, params);
 
     return status == ST_OK ? sql_count(db, erase_messages_sql, params, count) : status;
 }
@@ -61,16 +53,9 @@ static enum status delete_failures(struct db *db, const struct db_params *params
     return sql_count(db, erase_failures_sql, params, count);
 }
 
-static const char rejections_sql[] =
-    "WITH deleted AS (\n"
-    "  DELETE FROM hookonce_rejections\n"
-    "   WHERE id IN (SELECT id FROM jsonb_to_recordset($1::jsonb) AS k (id uuid))\n"
-    "  RETURNING 1\n"
-    ") SELECT count(*) FROM deleted";
-
 static enum status delete_rejections(struct db *db, const struct db_params *params, int64_t *count)
 {
-    return sql_count(db, rejections_sql, params, count);
+    return sql_count(db, erase_rejections_sql, params, count);
 }
 
 /* An unsent forward still needs its receipt. */
@@ -109,7 +94,8 @@ const struct erase_store erase_stores[] = {
                  {"source_event_id", &event_id},
                  {"last_error", &text}}},
     {"failures", "webhook_failures", "provider, endpoint, event_id", .endpoint = "endpoint",
-     .unprocessed = "event_id ~* $2 AND :erase_failure_open", .blank = delete_failures,
+     .unprocessed = "event_id ~* :erase_delimited AND :erase_failure_open",
+     .blank = delete_failures,
      .columns = {{"event_id", &content}, {"event_type", &text}, {"last_error", &text}}},
     {"sink queues", "hookonce_queue", "message_id, sink", .columns = {{"last_error", &text}}},
     {"attempts", "hookonce_attempts", "message_id, lease_token",
@@ -121,7 +107,7 @@ const struct erase_store erase_stores[] = {
     {"pauses", "hookonce_pauses", "endpoint", .endpoint = "endpoint",
      .columns = {{"paused_by", &text}, {"note", &text}}},
     {"reviews", "webhook_reviews", "id", .endpoint = "endpoint",
-     .unprocessed = "provider = 'outbox' AND resolved_at IS NULL AND event_id ~* $2",
+     .unprocessed = "provider = 'outbox' AND resolved_at IS NULL AND event_id ~* :erase_delimited",
      .has_content = "provider = 'outbox'", .blank = delete_reviews,
      .columns = {{"detail", &json}, {"note", &text}, {"event_id", &event_id}, {"reason", &key}}},
     {"history", "hookonce_history", "provider, endpoint, event_id, at, what",

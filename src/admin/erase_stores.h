@@ -9,7 +9,7 @@ enum { ERASE_COLUMNS_MAX = 8 };
 /* What a match in a column causes. */
 struct erase_treatment {
     const char *name;    /* as erase_match in erase.sql knows it */
-    const char *rewrite; /* SQL: the new value, from old_value and the pattern $2; may be NULL */
+    const char *rewrite; /* SQL: the new value, from old_value and :erase_delimited; may be NULL */
 };
 
 struct erase_column {
@@ -26,7 +26,7 @@ struct erase_store {
     const char *unprocessed; /* SQL: still needed, so erased only with --unprocessed */
     const char *has_content; /* SQL: not blanked yet */
     const char *source;      /* SQL: the endpoint, if the row derives from an erased receipt */
-    /* Removes the content of rows: $1 their keys as JSON, $2 include unprocessed rows. */
+    /* Removes the content of rows; params are the set erase_rows of erase.sql. */
     enum status (*blank)(struct db *db, const struct db_params *params, int64_t *count);
     struct erase_column columns[ERASE_COLUMNS_MAX]; /* ends without a name */
 };

@@ -1,15 +1,14 @@
 /* Filters and lists events. events_change.c retries and skips them. */
 #include "admin/events.h"
 
+#include "admin/events.sql.h"
+#include "admin/message_state.sql.h"
+#include "admin/sql_parts.sql.h"
 #include "common/clock.h"
 #include "common/text.h"
 
 #include <stdio.h>
 #include <time.h>
-
-extern const char events_subject_sql[], events_page_sql[], events_unfinished_sql[],
-    events_attempted_sql[], events_by_view_sql[], events_near_sql[], events_queued_sql[],
-    attempted_few_sql[];
 
 #define HOUR     (3600 * EVENTS_SECOND)
 #define FURTHEST (HOUR * 24 * 1000) /* older events are scanned in one period */
@@ -45,23 +44,21 @@ const char *events_format_time(int64_t time, char out[EVENTS_TIME_MAX])
     return out;
 }
 
-void events_bind(struct events_params *bound, const struct events_filter *filter)
+struct filters_values events_bind(const struct events_filter *filter,
+                                  char period[EVENTS_PERIOD_MAX])
 {
     bool cursor = filter->until != 0 && filter->until_id != NULL;
     bool empty = filter->until != 0 && filter->since > filter->until;
     int64_t end = filter->until + (cursor ? 1 : 0);
     char since[EVENTS_TIME_MAX], until[EVENTS_TIME_MAX];
 
-    snprintf(bound->period, sizeof(bound->period), "[%s,%s)",
+    snprintf(period, EVENTS_PERIOD_MAX, "[%s,%s)",
              events_format_time(empty ? end : filter->since, since),
              events_format_time(end, until));
-    db_text(&bound->params, filter->endpoint);
-    db_text(&bound->params, filter->type);
-    db_text(&bound->params, filter->state);
-    db_text(&bound->params, filter->ids);
-    db_text(&bound->params, filter->since != 0 || filter->until != 0 ? bound->period : NULL);
-    db_text(&bound->params, filter->cause);
-    db_text(&bound->params, cursor ? filter->until_id : NULL);
+    return VALUES(filters, .endpoint = TEXT(filter->endpoint), .type = TEXT(filter->type),
+                  .states = TEXT(filter->state), .ids = TEXT(filter->ids),
+                  .period = TEXT(filter->since != 0 || filter->until != 0 ? period : NULL),
+                  .cause = TEXT(filter->cause), .until_id = TEXT(cursor ? filter->until_id : NULL));
 }
 
 static const struct view_column columns[] = {
@@ -80,8 +77,7 @@ static const struct view_column columns[] = {
 
 const struct view events_view = {
     .columns = columns,
-    .from = "  FROM :events_page AS i\n"
-            " ORDER BY received_at DESC, event_id LIMIT $8 OFFSET $9",
+    .from = events_from_sql,
     .none = "no receipts",
     .spare = "|del|att|received|",
 };
@@ -102,24 +98,15 @@ const struct view_column events_columns[] = {
 
 const struct view events_cursor_view = {
     .columns = events_columns,
-    .from = "  FROM :events_page AS i\n"
-            " ORDER BY received_at DESC, event_id DESC LIMIT $8 OFFSET $9",
+    .from = events_from_cursor_sql,
     .none = "no receipts",
 };
-
-static const char count_sql[] =
-    "SELECT count(*) FROM (SELECT FROM webhook_inbox WHERE :event_scope LIMIT $8) AS found";
-static const char count_by_state_sql[] =
-    "SELECT count(*) FROM (SELECT FROM hookonce_receipts WHERE :event_filter LIMIT $8) AS found";
 
 static enum status count_events(struct db *db, const struct events_filter *filter, int64_t most,
                                 int64_t *count)
 {
-    struct events_params bound = {0};
-
-    events_bind(&bound, filter);
-    db_int(&bound.params, most);
-    return sql_count(db, filter->state == NULL ? count_sql : count_by_state_sql, &bound.params,
+    return sql_count(db, filter->state == NULL ? events_count_sql : events_count_by_state_sql,
+                     PARAMS(events_counted, .filters = EVENTS_FILTERS(filter), .most = INT(most)),
                      count);
 }
 
@@ -193,17 +180,6 @@ static bool only_unprocessed(const struct events_filter *filter)
             !text_has_word(filter->state, "ignored"));
 }
 
-static enum status ask_within(struct db *db, const char *sql, const struct events_filter *filter,
-                              int64_t wanted, int64_t reach, int64_t *result)
-{
-    struct events_params bound = {0};
-
-    events_bind(&bound, filter);
-    db_int(&bound.params, wanted);
-    db_int(&bound.params, reach);
-    return sql_count(db, sql, &bound.params, result);
-}
-
 /* Sets *since if the newest receipts fill the page, or else *few as attempted_few_sql does. It
  * looks further back only while that costs less than looking up the receipt of every matching
  * delivery in the queue. */
@@ -211,17 +187,21 @@ static enum status look_near(struct db *db, const struct events_filter *filter, 
                              int64_t *since, int64_t *few)
 {
     enum { FIRST_PAGES = 8, GROWTH = 4 };
+    const struct filters_values filters = EVENTS_FILTERS(filter);
     enum status status = view_begin(db);
 
     for (int64_t reach = FIRST_PAGES * (wanted + 1); status == ST_OK; reach *= GROWTH) {
         int64_t queued = 0, enough = reach * GROWTH * GROWTH;
 
-        status = ask_within(db, events_near_sql, filter, wanted, reach, since);
+        status = sql_count(
+            db, SQL(events_near, .filters = filters, .wanted = INT(wanted), .reach = INT(reach)),
+            since);
         if (status != ST_OK || *since != 0 || !only_unprocessed(filter))
             break;
-        status = ask_within(db, attempted_few_sql, filter, wanted, reach, few);
+        status = sql_count(db, SQL(attempted_few, .filters = filters), few);
         if (status == ST_OK && *few == 0)
-            status = ask_within(db, events_queued_sql, filter, wanted, enough, &queued);
+            status =
+                sql_count(db, SQL(events_queued, .filters = filters, .most = INT(enough)), &queued);
         if (queued < enough)
             break;
     }
@@ -264,7 +244,6 @@ enum status events_list(struct db *db, const struct events_filter *filter, struc
                         struct db_rows **rows)
 {
     struct events_filter narrowed = *filter;
-    struct events_params bound = {0};
     struct view view = *scan->view;
     enum status status;
 
@@ -273,22 +252,15 @@ enum status events_list(struct db *db, const struct events_filter *filter, struc
     status = plan_page(db, &narrowed, scan, &view.parts);
     if (status != ST_OK)
         return status;
-    events_bind(&bound, &narrowed);
-    db_int(&bound.params, scan->limit);
-    db_int(&bound.params, scan->offset);
-    return view_select(db, &view, &bound.params, rows);
+    return view_select(db, &view,
+                       PARAMS(events_paged, .filters = EVENTS_FILTERS(&narrowed),
+                              .limit = INT(scan->limit), .offset = INT(scan->offset)),
+                       rows);
 }
-
-static const char others_sql[] =
-    "SELECT string_agg(DISTINCT split_part(endpoint, '/', 1), ', ') FROM :stored_endpoints AS e\n"
-    "HAVING NOT coalesce(bool_or(:under_endpoint), false)";
 
 enum status events_other_endpoints(struct db *db, const char *endpoint, struct db_rows **rows)
 {
-    struct db_params params = {0};
-
-    db_text(&params, endpoint);
-    return sql_query(db, others_sql, &params, rows);
+    return sql_query(db, SQL(events_other_endpoints, .endpoint = TEXT(endpoint)), rows);
 }
 
 static const char running_sql[] = "SELECT running FROM webhook_worker_status WHERE queue = $1";

@@ -9,12 +9,10 @@
 #include "outbox/queue_actions.h"
 #include "provider/field.h"
 
+#include "admin/events_change.sql.h"
+
 #include <json-c/json_tokener.h>
 #include <string.h>
-
-extern const char events_origins_sql[], events_select_sql[], events_select_to_skip_sql[],
-    events_select_forwards_sql[], events_retry_sql[], events_skip_sql[], events_skip_failures_sql[],
-    events_prepare_forwards_sql[];
 
 enum { ORIGINS_MAX = 64 << 20 };
 
@@ -55,8 +53,8 @@ static const char *extra_kind(const struct events_change *change)
     return change->action == EVENTS_RETRY ? NULL : "finished";
 }
 
-/* Binds $1 to $8 of receipt_qualifies (events_change.sql). */
-static void bind_change(struct events_params *bound, const struct events_change *change)
+static struct change_values bind_change(const struct events_change *change,
+                                        char period[EVENTS_PERIOD_MAX])
 {
     static const char *const states[] = {
         [EVENTS_RETRY] = NULL,         [EVENTS_RETRY_IGNORED] = "ignored",
@@ -67,8 +65,8 @@ static void bind_change(struct events_params *bound, const struct events_change 
 
     if (states[change->action] != NULL)
         filter.state = states[change->action];
-    events_bind(bound, &filter);
-    db_text(&bound->params, extra_kind(change));
+    return VALUES(change, .filters = events_bind(&filter, period),
+                  .extra_kind = TEXT(extra_kind(change)));
 }
 
 /* The columns of events_origins_sql. */
@@ -98,11 +96,11 @@ static bool accepts_origin(const struct conf *conf, const struct db_rows *rows, 
  * a time. Writes the keys of the accepted origins as an array, and counts the events of the others.
  */
 static enum status filter_origins(struct db *db, const struct conf *conf,
-                                  const struct db_params *params, struct buf *accepted,
+                                  struct change_values values, struct buf *accepted,
                                   int64_t *excluded)
 {
     struct db_rows *rows;
-    enum status status = sql_query(db, events_origins_sql, params, &rows);
+    enum status status = sql_query(db, SQL(events_origins, .change = values), &rows);
 
     if (status != ST_OK)
         return status;
@@ -122,17 +120,18 @@ static enum status select_receipts(struct db *db, const struct conf *conf,
                                    struct events_change *change)
 {
     const char *sql = change->action == EVENTS_SKIP ? events_select_to_skip_sql : events_select_sql;
-    struct events_params bound = {0};
+    char period[EVENTS_PERIOD_MAX];
+    const struct change_values values = bind_change(change, period);
     struct buf origins;
     enum status status = ST_OK;
 
-    bind_change(&bound, change);
     buf_init(&origins, ORIGINS_MAX);
     if (change->action == EVENTS_RETRY_IGNORED)
-        status = filter_origins(db, conf, &bound.params, &origins, &change->excluded);
-    db_text(&bound.params, origins.data);
+        status = filter_origins(db, conf, values, &origins, &change->excluded);
     if (status == ST_OK)
-        status = selection_load(db, sql, &bound.params, change->filter.ids, &change->selection);
+        status = selection_load(
+            db, sql, PARAMS(change_selection, .change = values, .origins = TEXT(origins.data)),
+            change->filter.ids, &change->selection);
     buf_release(&origins);
     return status;
 }
@@ -152,35 +151,26 @@ enum {
 static enum status query_forwards(struct db *db, struct events_change *change)
 {
     const enum events_action action = change->action;
-    struct events_params bound = {0};
     char latest[FORWARDS_LATEST_MAX];
 
-    events_bind(&bound, &change->filter);
-    db_text(&bound.params, change->selection.keys);
-    db_bool(&bound.params, action != EVENTS_REPLAY && action != EVENTS_RETRY_IGNORED);
-    db_bool(&bound.params, action == EVENTS_REPLAY || action == EVENTS_RETRY_OR_REPLAY);
-    db_bool(&bound.params, action == EVENTS_RETRY_IGNORED && change->filter.ids != NULL);
-    db_bool(&bound.params, action == EVENTS_SKIP);
-    db_text(&bound.params, forwards_latest_sinks(change->forwards.conf, latest));
-    return view_query(db, events_select_forwards_sql, &bound.params, &change->forwards.rows);
+    return view_query(
+        db,
+        SQL(events_select_forwards, .filters = EVENTS_FILTERS(&change->filter),
+            .keys = TEXT(change->selection.keys),
+            .takes_failed = BOOL(action != EVENTS_REPLAY && action != EVENTS_RETRY_IGNORED),
+            .takes_delivered = BOOL(action == EVENTS_REPLAY || action == EVENTS_RETRY_OR_REPLAY),
+            .takes_skipped = BOOL(action == EVENTS_RETRY_IGNORED && change->filter.ids != NULL),
+            .is_skip = BOOL(action == EVENTS_SKIP),
+            .latest_sinks = TEXT(forwards_latest_sinks(change->forwards.conf, latest))),
+        &change->forwards.rows);
 }
-
-/* The keys and the period of the selected events that livemode or account kept from being
- * forwarded; no row if there are none. */
-static const char filtered_sql[] =
-    "SELECT array_agg(:event_key), tstzrange(min(received_at), NULL)\n"
-    "  FROM webhook_inbox\n"
-    " WHERE :event_scope AND :receipt_filtered\n"
-    "   AND (:event_key IN (SELECT unnest((SELECT $8::text[])))) IS TRUE\n"
-    "HAVING count(*) > 0";
 
 static enum status query_filtered(struct db *db, struct events_change *change)
 {
-    struct events_params bound = {0};
-
-    events_bind(&bound, &change->filter);
-    db_text(&bound.params, change->selection.keys);
-    return sql_query(db, filtered_sql, &bound.params, &change->forwards.filtered);
+    return sql_query(db,
+                     SQL(events_filtered, .filters = EVENTS_FILTERS(&change->filter),
+                         .keys = TEXT(change->selection.keys)),
+                     &change->forwards.filtered);
 }
 
 static const char keys_with_ids_sql[] =
@@ -276,17 +266,16 @@ static enum status change_forwards(struct db *db, enum events_action action, con
                                    const char *replays, const char *receipts, int64_t *changed)
 {
     bool skips = action == EVENTS_SKIP;
-    struct db_params params = {0};
     struct db_rows *rows = NULL;
     enum status status = queue_lock(db, ids);
 
-    db_text(&params, ids);
-    db_text(&params, replays);
-    db_bool(&params, skips);
-    db_bool(&params, action == EVENTS_RETRY_IGNORED);
-    db_text(&params, receipts);
     if (status == ST_OK)
-        status = db_query(db, events_prepare_forwards_sql, &params, &rows);
+        status = db_query(db,
+                          SQL(events_prepare_forwards, .ids = TEXT(ids), .replays = TEXT(replays),
+                              .is_skip = BOOL(skips),
+                              .takes_skipped = BOOL(action == EVENTS_RETRY_IGNORED),
+                              .receipts = TEXT(receipts)),
+                          &rows);
     if (status == ST_OK && db_value(rows, 0, 0) != NULL) {
         *changed += db_number(rows, 0, 1);
         status = skips ? queue_skip(db, db_value(rows, 0, 0), NULL)
@@ -320,25 +309,24 @@ static enum status write_forwards(struct db *db, const struct events_change *cha
 /* Resolves the selected failed deliveries, and adds their number to *changed. */
 static enum status skip_failures(struct db *db, const struct selection *selection, int64_t *changed)
 {
-    struct db_params params = {0};
-
-    db_text(&params, selection->keys);
-    db_int(&params, *changed);
-    return sql_count(db, events_skip_failures_sql, &params, changed);
+    return sql_count(
+        db, SQL(events_skip_failures, .keys = TEXT(selection->keys), .changed = INT(*changed)),
+        changed);
 }
 
 enum status events_write(struct db *db, const struct events_change *change, const char *note,
                          int64_t *changed)
 {
     bool skips = change->action == EVENTS_SKIP;
-    struct events_params bound = {0};
+    char period[EVENTS_PERIOD_MAX];
     struct db_rows *rows = NULL;
     enum status status;
 
-    bind_change(&bound, change);
-    db_text(&bound.params, receipt_keys(change));
-    db_text(&bound.params, skips ? note : "requeued by retry");
-    status = sql_query(db, skips ? events_skip_sql : events_retry_sql, &bound.params, &rows);
+    status = sql_query(db, skips ? events_skip_sql : events_retry_sql,
+                       PARAMS(change_confirmed, .change = bind_change(change, period),
+                              .keys = TEXT(receipt_keys(change)),
+                              .note = TEXT(skips ? note : "requeued by retry")),
+                       &rows);
     if (status == ST_OK) {
         *changed = db_number(rows, 0, 0);
         status = write_forwards(db, change, db_value(rows, 0, 1), changed);

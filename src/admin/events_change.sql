@@ -1,17 +1,24 @@
--- The statements of events_change.c. Unless one lists its own parameters, $1 to $7 are the filters of sql_parts.sql.
+-- The statements of events_change.c.
+
+-- import: admin/sql_parts.sql
+-- set: change filters $extra_kind
+-- set: change_selection change $origins
+-- set: change_confirmed change $keys $note
 
 -- name: receipt_qualifies
--- A part: the action applies to this row of webhook_inbox. Failed receipts always qualify. $8 names a further kind:
+-- with: change
+-- A part: the action applies to this row of webhook_inbox. Failed receipts always qualify. $extra_kind names a further
+-- kind:
 --   'finished'  processed or ignored receipts that still have their payload; skipped ones only if named by id
 --   'held'      receipts that a pause holds
 (:event_scope
- AND ($3::text IS NULL OR :receipt_state = ANY (string_to_array($3, ' ')))
+ AND ($states::text IS NULL OR :receipt_state = ANY (string_to_array($states, ' ')))
  AND :finished_filter
- AND ($6::text IS NULL OR (processed_at IS NULL OR $3 = 'ignored' AND :receipt_filtered) AND :receipt_cause_filter)
- AND CASE WHEN $8 = 'finished' AND processed_at IS NOT NULL
-          THEN payload <> '{}' AND ($3 <> 'ignored' OR last_error IS NULL OR :receipt_filtered
-                                    OR $4 IS NOT NULL AND starts_with(last_error, 'given up'))
-          WHEN $8 = 'held' AND :receipt_held THEN true
+ AND ($cause::text IS NULL OR (processed_at IS NULL OR $states = 'ignored' AND :receipt_filtered) AND :receipt_cause_filter)
+ AND CASE WHEN $extra_kind = 'finished' AND processed_at IS NOT NULL
+          THEN payload <> '{}' AND ($states <> 'ignored' OR last_error IS NULL OR :receipt_filtered
+                                    OR $ids IS NOT NULL AND starts_with(last_error, 'given up'))
+          WHEN $extra_kind = 'held' AND :receipt_held THEN true
           ELSE :receipt_failed END)
 
 -- name: receipt_origin
@@ -19,6 +26,7 @@
 endpoint, livemode, account, jsonb_build_object('context', payload -> 'context'), :receipt_filtered
 
 -- name: events_origins
+-- with: change
 -- Groups the qualifying receipts by origin, so that C evaluates the filters once for each group. Returns the origin,
 -- a key for it, and the number of receipts.
 SELECT :receipt_origin, md5(ROW(:receipt_origin)::text), count(*)
@@ -26,23 +34,26 @@ SELECT :receipt_origin, md5(ROW(:receipt_origin)::text), count(*)
  GROUP BY 1, 2, 3, 4, 5, 6
 
 -- name: events_select
--- The receipts that an action would change, for selection_load. $9: the keys of the accepted origins, or null for all.
+-- with: change_selection
+-- The receipts that an action would change, for selection_load. $origins: the keys of the accepted origins, or null for
+-- all.
 SELECT :event_key, event_id FROM webhook_inbox
  WHERE :receipt_qualifies
-   AND ($9::text IS NULL OR (md5(ROW(:receipt_origin)::text) IN (SELECT unnest((SELECT $9::text[])))) IS TRUE)
+   AND ($origins::text IS NULL OR (md5(ROW(:receipt_origin)::text) IN (SELECT unnest((SELECT $origins::text[])))) IS TRUE)
 
 -- name: events_select_to_skip
+-- with: change_selection
 -- A skip also covers failed deliveries. These have no receipt, so they match neither a state nor a cause.
 :events_select
 UNION ALL
 SELECT :event_key, event_id FROM (SELECT *, first_at AS received_at FROM :open_failures AS f) AS failures
- WHERE :endpoint_filter AND :type_filter AND :period_filter AND $3 IS NULL AND $6 IS NULL
-   AND ($4 IS NULL OR event_id = ANY (string_to_array($4, E'\n')))
+ WHERE :endpoint_filter AND :type_filter AND :period_filter AND $states IS NULL AND $cause IS NULL
+   AND ($ids IS NULL OR event_id = ANY (string_to_array($ids, E'\n')))
 
 -- name: events_select_forwards
--- Chooses the forwards that an action would change. $8: the keys of the receipts that qualify by themselves.
--- The action takes: $9 failed forwards, $10 delivered ones, $11 skipped ones. $12: the action is a skip.
--- $13: the sinks with latest = on.
+-- with: filters $latest_sinks
+-- Chooses the forwards that an action would change. $keys: the keys of the receipts that qualify by themselves.
+-- $latest_sinks: the sinks with latest = on.
 -- Returns the receipts to change (keys, number), the keys of all affected events, the forwards (ids, number),
 -- the delivered ones among them (ids, number), and the number of superseded forwards that were left out.
 WITH matching AS NOT MATERIALIZED (
@@ -51,33 +62,33 @@ WITH matching AS NOT MATERIALIZED (
 ), candidates AS (
   -- The join starts from the receipts if ids are given or delivered forwards are wanted. Otherwise it starts from
   -- the unsent forwards, which are few.
-  SELECT *, :event_key AS key, $6 IS NULL OR :message_cause_filter AS has_cause
+  SELECT *, :event_key AS key, $cause IS NULL OR :message_cause_filter AS has_cause
     FROM (SELECT f.*, unprocessed, held FROM matching AS w, LATERAL (
             SELECT * FROM hookonce_forwards
              WHERE (provider, endpoint, event_id) = (w.provider, w.endpoint, w.event_id) OFFSET 0) AS f
-           WHERE $10 OR $4 IS NOT NULL
+           WHERE $takes_delivered OR $ids IS NOT NULL
           UNION ALL
           SELECT f.*, unprocessed, held FROM hookonce_forwards AS f, LATERAL (
             SELECT * FROM matching
              WHERE (provider, endpoint, event_id) = (f.provider, f.endpoint, f.event_id) OFFSET 0) AS w
-           WHERE NOT $10 AND $4 IS NULL AND finished_at IS NULL) AS forwards
+           WHERE NOT $takes_delivered AND $ids IS NULL AND finished_at IS NULL) AS forwards
 ), with_event_state AS (
   SELECT *, bool_or(unprocessed OR finished_at IS NULL) OVER event AS unfinished,
-         bool_or(state IN ('failing', 'resting')) OVER event AS failed, key IN (SELECT unnest((SELECT $8::text[]))) AS qualifies
+         bool_or(state IN ('failing', 'resting')) OVER event AS failed, key IN (SELECT unnest((SELECT $keys::text[]))) AS qualifies
     FROM candidates WINDOW event AS (PARTITION BY key)
 ), wanted AS (
   SELECT id, key, state = 'processed' AS replayed, :message_superseded AS superseded FROM with_event_state
-   WHERE redacted IS NOT TRUE AND ($12 OR NOT sending)
-     AND CASE WHEN state = 'processed' THEN $10 AND NOT unfinished AND $6 IS NULL
-              WHEN state = 'ignored' THEN $11
-              WHEN $12 AND held AND qualifies THEN true
+   WHERE redacted IS NOT TRUE AND ($is_skip OR NOT sending)
+     AND CASE WHEN state = 'processed' THEN $takes_delivered AND NOT unfinished AND $cause IS NULL
+              WHEN state = 'ignored' THEN $takes_skipped
+              WHEN $is_skip AND held AND qualifies THEN true
               WHEN state IN ('failing', 'resting')
-              THEN $9 AND has_cause AND ($3 IS NULL OR state = ANY (string_to_array($3, ' ')))
-              ELSE $12 AND (failed OR qualifies) AND $3 IS NULL AND $6 IS NULL END
+              THEN $takes_failed AND has_cause AND ($states IS NULL OR state = ANY (string_to_array($states, ' ')))
+              ELSE $is_skip AND (failed OR qualifies) AND $states IS NULL AND $cause IS NULL END
 ), chosen AS (
   SELECT * FROM wanted WHERE NOT superseded
 ), receipts (key) AS ( -- an event with an unsent forward is not processed, so its handler is not replayed
-  SELECT unnest($8::text[]) EXCEPT SELECT key FROM with_event_state WHERE $10 AND unfinished AND NOT unprocessed
+  SELECT unnest($keys::text[]) EXCEPT SELECT key FROM with_event_state WHERE $takes_delivered AND unfinished AND NOT unprocessed
 )
 SELECT ARRAY(TABLE receipts), (SELECT count(*) FROM receipts), ARRAY(TABLE receipts UNION SELECT key FROM chosen),
        array_agg(id), count(*), array_agg(id) FILTER (WHERE replayed), count(*) FILTER (WHERE replayed),
@@ -85,11 +96,13 @@ SELECT ARRAY(TABLE receipts), (SELECT count(*) FROM receipts), ARRAY(TABLE recei
   FROM chosen
 
 -- name: receipt_confirmed
--- A part: the receipt is in the confirmed selection $9, and still qualifies.
-(:receipt_qualifies AND (:event_key IN (SELECT unnest((SELECT $9::text[])))) IS TRUE)
+-- with: change_confirmed
+-- A part: the receipt is in the confirmed selection $keys, and still qualifies.
+(:receipt_qualifies AND (:event_key IN (SELECT unnest((SELECT $keys::text[])))) IS TRUE)
 
 -- name: events_retry
--- Requeues the confirmed receipts, and resolves their reviews with the note $10. An error stays visible until the
+-- with: change_confirmed
+-- Requeues the confirmed receipts, and resolves their reviews with a note. An error stays visible until the
 -- next attempt ends. Returns the number and the keys of the changed receipts.
 WITH chosen AS (
   UPDATE webhook_inbox
@@ -98,45 +111,46 @@ WITH chosen AS (
    WHERE :receipt_confirmed
   RETURNING provider, endpoint, event_id
 ), resolved AS (
-  UPDATE webhook_reviews SET resolved_at = now(), note = $10 WHERE :failure_reviews_of_chosen
+  UPDATE webhook_reviews SET resolved_at = now(), note = $note WHERE :failure_reviews_of_chosen
 )
 SELECT count(*), array_agg(:event_key) FROM chosen
 
 -- name: events_skip
+-- with: change_confirmed
 -- The same for a skip. 'given up' is CODE_SKIPPED of inbox/receipt_codes.h.
 WITH chosen AS (
   UPDATE webhook_inbox
-     SET processed_at = now(), outcome = 'ignored', last_error = concat('given up: ', $10)
+     SET processed_at = now(), outcome = 'ignored', last_error = concat('given up: ', $note)
    WHERE :receipt_confirmed
   RETURNING provider, endpoint, event_id
 ), resolved AS (
-  UPDATE webhook_reviews SET resolved_at = now(), note = $10 WHERE :failure_reviews_of_chosen
+  UPDATE webhook_reviews SET resolved_at = now(), note = $note WHERE :failure_reviews_of_chosen
 )
 SELECT count(*), array_agg(:event_key) FROM chosen
 
 -- name: events_skip_failures
--- Resolves the failed deliveries with the keys $1, and returns their number plus $2. It writes no receipt, so a
+-- Resolves the failed deliveries with these $keys, and returns their number plus $changed. It writes no receipt, so a
 -- later delivery of such an event is still applied.
 WITH resolved AS (
   UPDATE webhook_failures SET resolved_at = now()
    WHERE (:event_key IN (SELECT :event_key FROM :open_failures AS f
-                          WHERE (:event_key IN (SELECT unnest((SELECT $1::text[])))) IS TRUE)) IS TRUE
+                          WHERE (:event_key IN (SELECT unnest((SELECT $keys::text[])))) IS TRUE)) IS TRUE
   RETURNING 1
 )
-SELECT count(*) + $2 FROM resolved
+SELECT count(*) + $changed FROM resolved
 
 -- name: events_prepare_forwards
--- Checks the locked forwards $1 again before they are changed, and writes their events' history.
--- $2: the forwards that were confirmed as replays; only they lose their hookonce_once marks, and have the reviews of
--- their contradictions resolved. $3: the action is a skip.
--- $4: it retries skipped forwards. $5: the keys of the changed receipts, which have their history entry already.
--- Returns the forwards that still qualify, and the number of events that are not in $5.
+-- Checks the locked forwards $ids again before they are changed, and writes their events' history.
+-- $replays: the forwards that were confirmed as replays; only they lose their hookonce_once marks, and have the reviews
+-- of their contradictions resolved.
+-- $receipts: the keys of the changed receipts, which have their history entry already.
+-- Returns the forwards that still qualify, and the number of events that are not in $receipts.
 WITH chosen AS (
   SELECT id, provider, endpoint, event_id, state FROM hookonce_forwards
-   WHERE id = ANY ((SELECT $1::bigint[])::bigint[]) AND redacted IS NOT TRUE
-     AND CASE state WHEN 'processed' THEN id IN (SELECT unnest((SELECT $2::bigint[])))
-                    WHEN 'ignored' THEN $4
-                    ELSE $3 OR state IN ('failing', 'resting') AND NOT sending END
+   WHERE id = ANY ((SELECT $ids::bigint[])::bigint[]) AND redacted IS NOT TRUE
+     AND CASE state WHEN 'processed' THEN id IN (SELECT unnest((SELECT $replays::bigint[])))
+                    WHEN 'ignored' THEN $takes_skipped
+                    ELSE $is_skip OR state IN ('failing', 'resting') AND NOT sending END
 ), unmarked AS (
   DELETE FROM hookonce_applied WHERE message = ANY (ARRAY(SELECT id FROM chosen WHERE state = 'processed'))
 ), resolved AS (
@@ -147,7 +161,17 @@ WITH chosen AS (
 ), remembered AS (
   INSERT INTO hookonce_history (provider, endpoint, event_id, at, what)
   SELECT DISTINCT provider, endpoint, event_id, now(), current_setting('hookonce.action') FROM chosen
-   WHERE concat_ws(' ', provider, endpoint, event_id) NOT IN (SELECT unnest((SELECT $5::text[])))
+   WHERE concat_ws(' ', provider, endpoint, event_id) NOT IN (SELECT unnest((SELECT $receipts::text[])))
   RETURNING 1
 )
 SELECT array_agg(id), (SELECT count(*) FROM remembered) FROM chosen
+
+-- name: events_filtered
+-- with: filters
+-- The keys and the period of the selected events that livemode or account kept from being
+-- forwarded; no row if there are none.
+SELECT array_agg(:event_key), tstzrange(min(received_at), NULL)
+  FROM webhook_inbox
+ WHERE :event_scope AND :receipt_filtered
+   AND (:event_key IN (SELECT unnest((SELECT $keys::text[])))) IS TRUE
+HAVING count(*) > 0

@@ -2,13 +2,11 @@
  * larger than intended, and is therefore read through a cursor. */
 #include "admin/export.h"
 
+#include "admin/export.sql.h"
 #include "admin/word_pattern.h"
 #include "common/clock.h"
 
 #include <string.h>
-
-extern const char export_cursor_sql[], export_search_sql[], export_word_filter_sql[],
-    export_payloads_sql[];
 
 const struct view_column export_columns[EXPORT_COLUMNS] = {
     [EXPORT_RECEIVED] = {"received_at", "received_at", NULL, VIEW_TIME},
@@ -88,35 +86,27 @@ static enum status shortest_period(const struct scan *scan, int64_t *receipts)
     return status;
 }
 
-/* The end of the period that has the next $8 receipts; 0 if fewer are left. */
-static const char period_end_sql[] =
-    "SELECT coalesce(max(extract(epoch FROM greatest(received_at, 'epoch')) * 1000000)::bigint + 1, 0)\n"
-    "  FROM (SELECT received_at FROM webhook_inbox\n"
-    "         WHERE received_at < '9999-01-01' AND :period_filter\n"
-    "         ORDER BY received_at OFFSET $8 LIMIT 1) AS last";
-
 static enum status find_end(struct db *db, const struct events_filter *remaining, int64_t receipts,
                             int64_t *end)
 {
-    struct events_params bound = {0};
-
-    events_bind(&bound,
-                &(struct events_filter){.since = remaining->since, .until = remaining->until});
-    db_int(&bound.params, receipts);
-    return sql_count(db, period_end_sql, &bound.params, end);
+    return sql_count(db,
+                     SQL(export_period_end,
+                         .filters = EVENTS_FILTERS(&(struct events_filter){
+                             .since = remaining->since, .until = remaining->until}),
+                         .receipts = INT(receipts)),
+                     end);
 }
 
 static enum status open_cursor(const struct scan *scan, const struct events_filter *period)
 {
-    struct events_params bound = {0};
     struct db_rows *rows = NULL;
-    enum status status;
+    enum status status =
+        db_query(scan->db, scan->declare.data,
+                 PARAMS(export, .filters = EVENTS_FILTERS(period), .word = TEXT(scan->query->word),
+                        .anywhere = TEXT(scan->pattern.anywhere.data),
+                        .delimited = TEXT(scan->pattern.delimited.data)),
+                 &rows);
 
-    events_bind(&bound, period);
-    db_text(&bound.params, scan->query->word);
-    db_text(&bound.params, scan->pattern.anywhere.data);
-    db_text(&bound.params, scan->pattern.delimited.data);
-    status = db_query(scan->db, scan->declare.data, &bound.params, &rows);
     db_rows_free(rows);
     return status;
 }

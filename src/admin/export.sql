@@ -1,7 +1,11 @@
--- The cursor of export.c and its optional parts. $1 to $7 are the filters of sql_parts.sql, with $5 limited to one
--- period. $8 is the word to search for, and $9 and $10 are its patterns if it is an e-mail address.
+-- The cursor of export.c and its optional parts. The filters are limited to one period. $anywhere and $delimited are
+-- the patterns of the word to search for, if it is an e-mail address.
+
+-- import: admin/sql_parts.sql
+-- set: export filters $word $anywhere $delimited
 
 -- name: export_cursor
+-- with: export
 -- OFFSET 0 sorts the events before their payloads are joined, so that no payload is sorted.
 DECLARE hookonce_export NO SCROLL CURSOR FOR
 :with_search
@@ -12,19 +16,20 @@ DECLARE hookonce_export NO SCROLL CURSOR FOR
  ORDER BY received_at, event_id, endpoint, provider
 
 -- name: export_search
+-- with: export
 -- Defines "keys": the period's events whose id begins with the word, or that contain it. To avoid comparing every
 -- id, it first looks into the primary key for any id with that prefix, as the first step of search_found does.
 WITH search AS NOT MATERIALIZED (
-  SELECT $8::text AS word, $9::text AS anywhere, $10::text AS delimited, NULL::int AS most,
-         $5::tstzrange AS times, false AS whole_index
+  SELECT $word::text AS word, $anywhere::text AS anywhere, $delimited::text AS delimited, NULL::int AS most,
+         $period::tstzrange AS times, false AS whole_index
 ), :search_hits, keys AS MATERIALIZED (
   SELECT provider, endpoint, event_id FROM webhook_inbox
-   WHERE starts_with(event_id, $8) AND :period_filter
+   WHERE starts_with(event_id, $word) AND :period_filter
      AND EXISTS (SELECT FROM :stored_endpoints AS p, LATERAL (
                    SELECT event_id AS next FROM webhook_inbox
-                    WHERE (provider, endpoint) = (p.provider, p.endpoint) AND event_id >= $8
+                    WHERE (provider, endpoint) = (p.provider, p.endpoint) AND event_id >= $word
                     ORDER BY event_id LIMIT 9) AS near
-                  WHERE starts_with(lower(next), lower($8)))
+                  WHERE starts_with(lower(next), lower($word)))
   UNION ALL
   SELECT k.* FROM hits, unnest(providers, endpoints, ids) AS k
 )
@@ -36,3 +41,11 @@ WITH search AS NOT MATERIALIZED (
 -- name: export_payloads
 CROSS JOIN LATERAL (SELECT payload, raw_body FROM webhook_inbox
                      WHERE (provider, endpoint, event_id) = (e.provider, e.endpoint, e.event_id) OFFSET 0) AS body
+
+-- name: export_period_end
+-- with: filters
+-- The end of the period that has this many further $receipts; 0 if fewer are left.
+SELECT coalesce(max(extract(epoch FROM greatest(received_at, 'epoch')) * 1000000)::bigint + 1, 0)
+  FROM (SELECT received_at FROM webhook_inbox
+         WHERE received_at < '9999-01-01' AND :period_filter
+         ORDER BY received_at OFFSET $receipts LIMIT 1) AS last

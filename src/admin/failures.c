@@ -1,6 +1,6 @@
 #include "admin/failures.h"
 
-extern const char failures_list_sql[];
+#include "admin/failures.sql.h"
 
 static const struct view_column columns[] = {
     [FAILURE_FIRST_AT] = {.name = "received_at", .title = "first failed", .kind = VIEW_TIME_TEXT},
@@ -25,11 +25,9 @@ const struct view failures_view = {
 
 enum status failures_list(struct db *db, const struct failure_filter *filter, struct db_rows **rows)
 {
-    struct db_params params = {0};
-
-    db_text(&params, filter->endpoint);
-    db_text(&params, filter->event_id);
-    db_int(&params, filter->limit);
-    db_int(&params, filter->offset);
-    return view_query(db, failures_list_sql, &params, rows);
+    return view_query(db,
+                      SQL(failures_list, .endpoint = TEXT(filter->endpoint),
+                          .event_id = TEXT(filter->event_id), .limit = INT(filter->limit),
+                          .offset = INT(filter->offset)),
+                      rows);
 }

@@ -5,6 +5,8 @@
 -- state until it is routed, and its result once it is finished.
 -- The views of db/schema.sql follow the same rules; test_message_states.py compares the two.
 
+-- import: admin/sql_parts.sql
+
 -- name: message_key
 -- The id by which sinks and users know a message.
 coalesce(idempotency_key, 'outbox:' || id)
@@ -82,37 +84,48 @@ coalesce(sending, false) AS sending,
 CASE WHEN q.message_id IS NULL THEN o.first_sent_at ELSE q.first_sent_at END AS first_sent_at, :message_progress
 
 -- name: attempted_deliveries
--- A relation of the deliveries that can match a filter for the states $3 or a cause, unless it asks for those that wait.
+-- with: filters
+-- A relation of the deliveries that can match a filter for the states or a cause, unless it asks for those that wait.
 -- The conditions repeat the index hookonce_queue_attempted.
 (SELECT message_id FROM hookonce_queue
   WHERE (attempts > 0 OR last_error IS NOT NULL)
     AND CASE WHEN available_at = 'infinity' THEN 'resting' WHEN last_error IS NULL THEN 'working' ELSE 'failing' END
-        = ANY (CASE WHEN $3 IN ('resting', 'working', 'paused') THEN ARRAY[$3::text]
-                    WHEN $3 IN ('failing', 'sending') THEN '{failing,working}' ELSE '{resting,failing,working}' END))
+        = ANY (CASE WHEN $states IN ('resting', 'working', 'paused') THEN ARRAY[$states::text]
+                    WHEN $states IN ('failing', 'sending') THEN '{failing,working}' ELSE '{resting,failing,working}' END))
 
 -- name: attempted_few
--- Returns 1 if the filter for the states $3 and the cause $6 matches only :attempted_deliveries, and those are so few
+-- with: filters
+-- Returns 1 if the filter for the states and the cause matches only :attempted_deliveries, and those are so few
 -- that looking each up costs less than a pass over the queue.
-SELECT CASE WHEN $6::text IS NOT NULL OR string_to_array($3, ' ') <@ '{resting,failing,working,sending,paused}'
+SELECT CASE WHEN $cause::text IS NOT NULL OR string_to_array($states, ' ') <@ '{resting,failing,working,sending,paused}'
             THEN (SELECT (count(*) < 1000)::integer FROM (SELECT FROM :attempted_deliveries AS d LIMIT 1000) AS first)
             ELSE 0 END
+
+-- The parameters of a list of messages, or of an action on them.
+--   $older           the minimum age in seconds
+--   $default_states  the states to use if $states is null
+--   $keys            those of a selection
+--   $latest_sinks    the sinks with latest = on, separated by spaces
+-- set: message_list filters $latest_sinks $older $default_states $limit $offset $keys $sink $kinds $tenant $is_resend $only_forwards
 
 -- name: message_rows
 -- The messages that a list considers. messages.c replaces this with one of the next three.
 outbox
 
 -- name: messages_first
--- The first unfinished messages, enough for eight times the limit $7 and the offset $8. No index of outbox has them in
+-- with: message_list
+-- The first unfinished messages, enough for eight times the limit and the offset. No index of outbox has them in
 -- order, so they are taken from the queue and from those that wait for routing. One that a disabled trigger has left
 -- in neither is missing here until migrate queues it, as the health check advises.
 (SELECT o.*
-   FROM ((SELECT DISTINCT ON (message_id) message_id FROM hookonce_queue ORDER BY 1 LIMIT (SELECT 8 * ($7 + $8)))
+   FROM ((SELECT DISTINCT ON (message_id) message_id FROM hookonce_queue ORDER BY 1 LIMIT (SELECT 8 * ($limit + $offset)))
          UNION
-         (SELECT id FROM outbox WHERE published_at IS NULL AND coalesce(routing, 0) = 0 ORDER BY 1 LIMIT (SELECT 8 * ($7 + $8)))
-         ORDER BY 1 LIMIT 8 * ($7 + $8)) AS first,
+         (SELECT id FROM outbox WHERE published_at IS NULL AND coalesce(routing, 0) = 0 ORDER BY 1 LIMIT (SELECT 8 * ($limit + $offset)))
+         ORDER BY 1 LIMIT 8 * ($limit + $offset)) AS first,
         LATERAL (SELECT * FROM outbox WHERE id = message_id OFFSET 0) AS o)
 
 -- name: messages_attempted
+-- with: message_list
 -- The messages of :attempted_deliveries, and those that have failed before they were routed.
 (SELECT o.*
    FROM (SELECT message_id FROM :attempted_deliveries AS d
@@ -122,12 +135,13 @@ outbox
         LATERAL (SELECT * FROM outbox WHERE id = message_id OFFSET 0) AS o)
 
 -- name: messages_plausible
+-- with: message_list
 -- Leaves out the forwards whose delivery fails :messages_filter by its state or cause, in one pass over the queue.
 (SELECT * FROM outbox
   WHERE sink IS NULL OR id NOT IN (SELECT unnest(ARRAY(
           SELECT message_id FROM :queued_deliveries AS d
-           WHERE :delivery_state <> ALL (string_to_array(coalesce($3, $5), ' '))
-              OR $6 IS NOT NULL AND :message_cause_filter IS NOT TRUE))))
+           WHERE :delivery_state <> ALL (string_to_array(coalesce($states, $default_states), ' '))
+              OR $cause IS NOT NULL AND :message_cause_filter IS NOT TRUE))))
 
 -- name: messages_with_state
 -- A relation of all messages, for a page or for some ids: it looks each message up in the queue. The messages are
@@ -146,8 +160,9 @@ outbox
   WHERE id IS NOT NULL)
 
 -- name: messages_for_sink
--- Defines "messages" like :messages_with_state, but with only the messages of the sink $11, each in its state for
--- that sink. $12: the pairs of aggregate type and event type that the sink takes, or null if it is not configured.
+-- with: message_list
+-- Defines "messages" like :messages_with_state, but with only the messages of the sink, each in its state for
+-- that sink. $kinds: the pairs of aggregate type and event type that the sink takes, or null if it is not configured.
 -- A message that was published before the sink existed counts as published, so that a replay can fill a new sink.
 WITH messages AS NOT MATERIALIZED (
   SELECT id, idempotency_key, aggregate_type, aggregate_id, event_type, created_at, delivered_to, o.sink,
@@ -155,27 +170,27 @@ WITH messages AS NOT MATERIALIZED (
          :message_redacted AS redacted, true AS maybe_unsent,
          published_at, coalesce(d.attempts, 0) AS attempts, CASE WHEN outcome IS NULL THEN d.last_error END AS last_error,
          coalesce(outcome, d.state, 'waiting') AS state
-    FROM (SELECT * FROM :message_rows AS o WHERE coalesce(sink = $11, true) ORDER BY id) AS o
+    FROM (SELECT * FROM :message_rows AS o WHERE coalesce(sink = $sink, true) ORDER BY id) AS o
          CROSS JOIN LATERAL (
-           SELECT CASE WHEN $11 = ANY (delivered_to) THEN 'published'
-                       WHEN $11 = ANY (skipped_sinks) THEN 'skipped'
+           SELECT CASE WHEN $sink = ANY (delivered_to) THEN 'published'
+                       WHEN $sink = ANY (skipped_sinks) THEN 'skipped'
                        WHEN published_at IS NOT NULL THEN :finished_state
-                       WHEN $11 <> ALL (replay_sinks) THEN 'published' END) AS finished (outcome)
+                       WHEN $sink <> ALL (replay_sinks) THEN 'published' END) AS finished (outcome)
          LEFT JOIN LATERAL (
            SELECT *, :delivery_state AS state
              FROM (SELECT true AS queued, attempts, last_error, available_at, sending
-                     FROM :queued_deliveries AS q WHERE message_id = o.id AND sink = $11
+                     FROM :queued_deliveries AS q WHERE message_id = o.id AND sink = $sink
                    UNION ALL
                    SELECT false, attempts, last_error, available_at, false
                     WHERE o.routing IS NULL OR o.published_at IS NOT NULL) AS delivery) AS d ON true
-   WHERE queued OR CASE WHEN o.sink IS NOT NULL THEN o.sink = $11
-                        WHEN $12 IS NULL THEN $11 = ANY (delivered_to || skipped_sinks)
+   WHERE queued OR CASE WHEN o.sink IS NOT NULL THEN o.sink = $sink
+                        WHEN $kinds IS NULL THEN $sink = ANY (delivered_to || skipped_sinks)
                         ELSE (aggregate_type, event_type) IN (SELECT value ->> 0, value ->> 1
-                                                                FROM jsonb_array_elements($12::jsonb)) END
+                                                                FROM jsonb_array_elements($kinds::jsonb)) END
 )
 
 -- name: messages_deliveries
--- Defines "deliveries": the state of the messages $1 (ids separated by newlines) for each of their sinks. A message
+-- Defines "deliveries": the state of the messages $ids (ids separated by newlines) for each of their sinks. A message
 -- that is not routed yet, or that no sink takes, has one row.
 WITH deliveries AS (
   SELECT o.id, key, coalesce(d.sink, o.sink) AS sink, d.attempts, d.due,
@@ -185,7 +200,7 @@ WITH deliveries AS (
            FROM :queued_deliveries AS q WHERE message_id = o.id
          UNION ALL SELECT unnest(delivered_to), NULL, NULL, NULL, 'published'
          UNION ALL SELECT unnest(skipped_sinks), NULL, NULL, NULL, 'skipped') AS d ON true
-   WHERE idempotency_key = ANY (string_to_array($1, E'\n'))
+   WHERE idempotency_key = ANY (string_to_array($ids, E'\n'))
       OR idempotency_key IS NULL AND o.id = ANY (ARRAY(SELECT substring(key FROM '^outbox:([0-9]{1,18})$')::bigint
-                                                         FROM unnest(string_to_array($1, E'\n')) AS key))
+                                                         FROM unnest(string_to_array($ids, E'\n')) AS key))
 )

@@ -2,6 +2,9 @@
 
 #include "admin/attempts.h"
 #include "admin/forwards.h"
+#include "admin/message_state.sql.h"
+#include "admin/messages.sql.h"
+#include "admin/sql_parts.sql.h"
 #include "common/jsonbuild.h"
 #include "common/text.h"
 #include "conf/tenant.h"
@@ -9,10 +12,6 @@
 
 #include <stdio.h>
 #include <string.h>
-
-extern const char messages_for_sink_sql[], messages_deliveries_sql[], messages_attempts_sql[],
-    messages_first_sql[], messages_attempted_sql[], messages_plausible_sql[], attempted_few_sql[],
-    messages_excluded_sql[], messages_remember_sql[];
 
 static const char unsent_states[] = "waiting sending failing resting behind";
 
@@ -38,12 +37,6 @@ bool messages_resends(const struct message_filter *filter)
            (text_has_word(filter->states, "published") ||
             text_has_word(filter->states, "skipped") || text_has_word(filter->states, "ignored"));
 }
-
-/* The parameters are those of messages_filter. A forward names its sink itself. */
-static const char kinds_sql[] =
-    "SELECT DISTINCT aggregate_type, event_type FROM :message_rows AS o\n"
-    " WHERE sink IS NULL\n"
-    "   AND (published_at IS NULL OR string_to_array($3, ' ') && '{published,ignored,skipped}')";
 
 static void write_kinds(const struct conf_sink *sink, const struct db_rows *rows, struct buf *kinds)
 {
@@ -76,7 +69,7 @@ static enum status find_kinds(struct db *db, const struct message_filter *filter
     if (sink == NULL)
         return ST_OK;
     buf_init(&sql, SQL_TEXT_MAX);
-    sql_expand(&sql, kinds_sql, parts);
+    sql_expand(&sql, messages_kinds_sql, parts);
     status = buf_failed(&sql) ? ST_NOMEM : db_query(db, sql.data, params, &rows);
     buf_release(&sql);
     if (status == ST_OK)
@@ -91,7 +84,7 @@ static const struct sql_part plausible_messages[] = {{"message_rows", messages_p
 
 /* A filter, ready to run. */
 struct query {
-    struct db_params params; /* those of messages_filter in messages.sql */
+    struct db_params params; /* the set message_list */
     const char *with;        /* defines the relation "messages" */
     struct buf kinds;
     char sink[CONF_ENDPOINT_MAX + 1], latest[FORWARDS_LATEST_MAX];
@@ -117,18 +110,12 @@ static const char *choose_relation(const struct message_filter *filter, bool is_
     return "WITH messages AS NOT MATERIALIZED :unfinished_with_state\n";
 }
 
-/* Binds $1 to $8 of messages_filter. */
-static void bind_filter(struct db_params *params, const struct message_filter *filter,
-                        const struct action *action)
+static struct filters_values bind_filter(const struct message_filter *filter)
 {
-    db_text(params, filter->ids);
-    db_text(params, filter->type);
-    db_text(params, filter->states);
-    db_int(params, filter->older);
-    db_text(params, action != NULL ? action->default_states : unsent_states);
-    db_text(params, filter->cause);
-    db_int(params, filter->limit);
-    db_int(params, filter->offset);
+    return VALUES(filters, .endpoint = TEXT(NULL), .type = TEXT(filter->type),
+                  .states = TEXT(filter->states), .ids = TEXT(filter->ids),
+                  .period = TEXT(filter->period), .cause = TEXT(filter->cause),
+                  .until_id = TEXT(NULL));
 }
 
 /* action: NULL for a list. keys: those of a selection, or NULL. parts: one of those above, or NULL
@@ -137,20 +124,22 @@ static enum status query_init(struct query *query, struct db *db,
                               const struct message_filter *filter, const struct action *action,
                               const char *keys, const struct sql_part *parts)
 {
-    struct db_params *params = &query->params;
-    enum status status;
+    struct message_list_values values =
+        VALUES(message_list, .filters = bind_filter(filter), .older = INT(filter->older),
+               .default_states = TEXT(action != NULL ? action->default_states : unsent_states),
+               .limit = INT(filter->limit), .offset = INT(filter->offset), .keys = TEXT(keys),
+               .sink = TEXT(sink_name(filter, query->sink)), .kinds = TEXT(NULL),
+               .latest_sinks = TEXT(forwards_latest_sinks(filter->conf, query->latest)),
+               .tenant = TEXT(filter->sink != NULL ? tenant_of(filter->sink) : NULL),
+               .is_resend = BOOL(action == &actions[MESSAGES_RETRY] && messages_resends(filter)),
+               .only_forwards = BOOL(filter->only_forwards));
+    enum status status = find_kinds(db, filter, parts,
+                                    PARAMS(messages_kinds, .message_list = values), &query->kinds);
 
-    *query = (struct query){.with = choose_relation(filter, parts != NULL)};
-    bind_filter(params, filter, action);
-    status = find_kinds(db, filter, parts, params, &query->kinds);
-    db_text(params, keys);
-    db_text(params, filter->period);
-    db_text(params, sink_name(filter, query->sink));
-    db_text(params, query->kinds.data);
-    db_text(params, forwards_latest_sinks(filter->conf, query->latest));
-    db_text(params, filter->sink != NULL ? tenant_of(filter->sink) : NULL);
-    db_bool(params, action == &actions[MESSAGES_RETRY] && messages_resends(filter));
-    db_bool(params, filter->only_forwards);
+    values.kinds = TEXT(query->kinds.data);
+    query->params = (struct db_params){0};
+    BIND(&query->params, messages_filter, .message_list = values);
+    query->with = choose_relation(filter, parts != NULL);
     return status;
 }
 
@@ -173,7 +162,7 @@ static const struct view_column columns[] = {
 const struct view messages_view = {
     .columns = columns,
     .with = "WITH messages AS NOT MATERIALIZED :messages_with_state\n",
-    .from = "FROM messages WHERE :messages_filter ORDER BY id LIMIT nullif($7, 0) OFFSET $8",
+    .from = messages_from_sql,
     .none = "no messages",
     .spare = "|created|delivered to|",
 };
@@ -202,7 +191,6 @@ static enum status list_among(struct db *db, const struct message_filter *filter
 enum status messages_list(struct db *db, const struct message_filter *filter, struct db_rows **rows)
 {
     if (filter->limit > 0 && !messages_resends(filter)) {
-        struct db_params params = {0};
         int64_t few = 0;
         enum status status = list_among(db, filter, first_messages, rows);
 
@@ -210,8 +198,7 @@ enum status messages_list(struct db *db, const struct message_filter *filter, st
             return status;
         db_rows_free(*rows);
         *rows = NULL;
-        bind_filter(&params, filter, NULL);
-        status = sql_count(db, attempted_few_sql, &params, &few);
+        status = sql_count(db, SQL(attempted_few, .filters = bind_filter(filter)), &few);
         if (status != ST_OK || few != 0)
             return status == ST_OK ? list_among(db, filter, attempted_messages, rows) : status;
     }
@@ -231,23 +218,18 @@ static const struct view_column delivery_columns[] = {
 
 const struct view messages_deliveries_view = {
     .columns = delivery_columns,
-    .with = messages_deliveries_sql,
+    .with = SQL_TEXT(messages_deliveries),
     .from = "FROM deliveries AS m ORDER BY id, sink",
 };
 
 enum status messages_deliveries(struct db *db, const char *ids, struct db_rows **rows)
 {
-    struct db_params params = {0};
-
-    db_text(&params, ids);
-    return attempts_select(db, &messages_deliveries_view, &params, rows);
+    return attempts_select(db, &messages_deliveries_view,
+                           PARAMS(messages_deliveries, .ids = TEXT(ids)), rows);
 }
 
-static const char page_sql[] = "ORDER BY id LIMIT nullif($7, 0) OFFSET $8";
-static const char selected_sql[] = "AND (id::text IN (SELECT unnest((SELECT $9::text[])))) IS TRUE";
-
 /* Selects the messages that match the filter and that the action can change. ending: the end of the
- * statement. keys: the parameter of selected_sql, or NULL. */
+ * statement. keys: the parameter of messages_selected_sql, or NULL. */
 static enum status load(struct db *db, const struct action *action,
                         const struct message_filter *filter, const char *ending, const char *keys,
                         struct selection *selection)
@@ -272,7 +254,7 @@ static enum status load(struct db *db, const struct action *action,
 enum status messages_select(struct db *db, enum message_action action,
                             const struct message_filter *filter, struct selection *selection)
 {
-    return load(db, &actions[action], filter, page_sql, NULL, selection);
+    return load(db, &actions[action], filter, messages_page_sql, NULL, selection);
 }
 
 enum status messages_count_excluded(struct db *db, const struct message_filter *filter,
@@ -305,10 +287,7 @@ enum status messages_count_excluded(struct db *db, const struct message_filter *
 
 static enum status remember(struct db *db, const char *keys)
 {
-    struct db_params params = {0};
-
-    db_text(&params, keys);
-    return sql_execute(db, messages_remember_sql, &params);
+    return sql_execute(db, SQL(messages_remember, .ids = TEXT(keys)));
 }
 
 enum status messages_change(struct db *db, enum message_action action,
@@ -324,7 +303,8 @@ enum status messages_change(struct db *db, enum message_action action,
         return status;
     status = queue_lock(db, selection->keys);
     if (status == ST_OK)
-        status = load(db, &actions[action], filter, selected_sql, selection->keys, &locked);
+        status =
+            load(db, &actions[action], filter, messages_selected_sql, selection->keys, &locked);
     if (status == ST_OK && locked.count > 0)
         status = actions[action].change(db, locked.keys, sink_name(filter, sink));
     if (status == ST_OK && locked.count > 0)

@@ -1,39 +1,41 @@
--- The statements of messages.c. An array of ids is written as ANY ((SELECT $1::bigint[])::bigint[]), so that it is
+-- The statements of messages.c. An array of ids is written as ANY ((SELECT $ids::bigint[])::bigint[]), so that it is
 -- parsed once and the plan does not depend on its length.
 
+-- import: admin/message_state.sql
+
 -- name: messages_filter
+-- with: message_list
 -- A part: the condition on the relation "messages" for a struct message_filter.
---   $1 ids   $2 type   $3 states   $4 minimum age in seconds   $5 the states to use if $3 is null   $6 cause   $10 period
---   $14 tenant   $15 this is a resend   $16 only forwards
--- The statements also use $7 limit, $8 offset, $9 the keys of a selection, $11 sink, $12 its kinds, and $13.
 -- A resend takes each message that was unfinished at some time in the period. One that was never for the sink has no
 -- such time, and goes by its creation.
 -- The conditions on published_at and maybe_unsent follow from the states, and let PostgreSQL use a partial index.
-(($1 IS NULL OR key = ANY (string_to_array($1, E'\n')))
+(($ids IS NULL OR key = ANY (string_to_array($ids, E'\n')))
  AND :type_filter
- AND state = ANY (string_to_array(coalesce($3, $5), ' '))
- AND (published_at IS NULL OR string_to_array($3, ' ') && '{published,ignored,skipped}')
- AND (published_at IS NOT NULL OR $11 IS NOT NULL OR $3 IS NULL OR NOT string_to_array($3, ' ') <@ '{published,ignored,skipped}')
- AND (maybe_unsent OR coalesce($3, '') NOT IN ('ignored', 'skipped'))
- AND ($4 = 0 OR created_at < now() - make_interval(secs => $4))
- AND ($10 IS NULL
-      OR created_at <@ $10::tstzrange
-      OR $15 AND created_at < lower($10::tstzrange) AND (published_at IS NULL OR $11 IS NULL OR $11 = ANY (delivered_to))
-             AND (published_at IS NULL OR published_at >= lower($10::tstzrange) AND isfinite(published_at)))
- AND ($14 IS NULL OR split_part(source_endpoint, '/', 2) = $14)
- AND (NOT $16 OR sink IS NOT NULL)
- AND ($6 IS NULL OR published_at IS NULL AND :message_cause_filter))
+ AND state = ANY (string_to_array(coalesce($states, $default_states), ' '))
+ AND (published_at IS NULL OR string_to_array($states, ' ') && '{published,ignored,skipped}')
+ AND (published_at IS NOT NULL OR $sink IS NOT NULL OR $states IS NULL OR NOT string_to_array($states, ' ') <@ '{published,ignored,skipped}')
+ AND (maybe_unsent OR coalesce($states, '') NOT IN ('ignored', 'skipped'))
+ AND ($older = 0 OR created_at < now() - make_interval(secs => $older))
+ AND ($period IS NULL
+      OR created_at <@ $period::tstzrange
+      OR $is_resend AND created_at < lower($period::tstzrange) AND (published_at IS NULL OR $sink IS NULL OR $sink = ANY (delivered_to))
+             AND (published_at IS NULL OR published_at >= lower($period::tstzrange) AND isfinite(published_at)))
+ AND ($tenant IS NULL OR split_part(source_endpoint, '/', 2) = $tenant)
+ AND (NOT $only_forwards OR sink IS NOT NULL)
+ AND ($cause IS NULL OR published_at IS NULL AND :message_cause_filter))
 
 -- name: message_superseded
+-- with: message_list
 -- A part: the message "id" is a finished forward that must not be sent again, because its sink is one of those with
--- latest = on, $13, and a newer event has arrived. An unfinished one is left to the dispatcher, which ends it.
-CASE WHEN $13 = '' THEN false
+-- latest = on, $latest_sinks, and a newer event has arrived. An unfinished one is left to the dispatcher, which ends it.
+CASE WHEN $latest_sinks = '' THEN false
      ELSE (SELECT :forward_superseded FROM (SELECT id) AS message
             WHERE EXISTS (SELECT FROM outbox AS o
                            WHERE o.id = message.id AND o.published_at IS NOT NULL
-                             AND o.sink = ANY (string_to_array($13, ' ')))) IS TRUE END
+                             AND o.sink = ANY (string_to_array($latest_sinks, ' ')))) IS TRUE END
 
 -- name: messages_excluded
+-- with: message_list
 -- The members of struct messages_excluded. Follows the definition of "messages".
 SELECT count(*) FILTER (WHERE superseded), count(*) FILTER (WHERE redacted AND NOT superseded),
        count(*) FILTER (WHERE state = 'sending')
@@ -47,7 +49,29 @@ SELECT count(*) FILTER (WHERE superseded), count(*) FILTER (WHERE redacted AND N
                                       ORDER BY d.sink IS DISTINCT FROM a.sink, d.sink LIMIT 1))
 
 -- name: messages_remember
--- Adds the operator's action, as audit_begin has described it, to the history of each event that has a forward in $1.
+-- Adds the operator's action, as audit_begin has described it, to the history of each event that has a forward in $ids.
 INSERT INTO hookonce_history (provider, endpoint, event_id, at, what)
 SELECT DISTINCT provider, endpoint, event_id, now(), current_setting('hookonce.action')
-  FROM hookonce_forwards WHERE id = ANY ((SELECT $1::bigint[])::bigint[])
+  FROM hookonce_forwards WHERE id = ANY ((SELECT $ids::bigint[])::bigint[])
+
+-- name: messages_kinds
+-- with: message_list
+-- The pairs of aggregate type and event type that a sink may take. A forward names its sink itself.
+SELECT DISTINCT aggregate_type, event_type FROM :message_rows AS o
+ WHERE sink IS NULL
+   AND (published_at IS NULL OR string_to_array($states, ' ') && '{published,ignored,skipped}')
+
+-- name: messages_from
+-- with: message_list
+-- The FROM clause of a list.
+FROM messages WHERE :messages_filter ORDER BY id LIMIT nullif($limit, 0) OFFSET $offset
+
+-- name: messages_page
+-- with: message_list
+-- Ends the query for the messages that an action would change.
+ORDER BY id LIMIT nullif($limit, 0) OFFSET $offset
+
+-- name: messages_selected
+-- with: message_list
+-- Ends that query when the action is confirmed.
+AND (id::text IN (SELECT unnest((SELECT $keys::text[])))) IS TRUE

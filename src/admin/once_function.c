@@ -1,11 +1,10 @@
 #include "admin/once_function.h"
 
+#include "admin/once_function.sql.h"
 #include "admin/schema.h"
 
 #include <stdlib.h>
 #include <string.h>
-
-extern const char once_function_compare_sql[], once_function_shadows_sql[];
 
 /* The columns of once_function_compare_sql. */
 enum { EXISTS, INTACT };
@@ -35,7 +34,7 @@ static const char newer_sql[] = "SELECT count(*) FROM hookonce_versions WHERE ve
 /* The caller frees *rows, which may stay NULL. */
 static enum status compare(struct db *db, enum once_state *state, struct db_rows **rows)
 {
-    struct db_params newest = {0}, params = {0};
+    struct db_params newest = {0};
     int version = schema_version(db);
     int64_t newer = 0;
     enum status status;
@@ -49,8 +48,9 @@ static enum status compare(struct db *db, enum once_state *state, struct db_rows
     if (status != ST_OK || newer > 0)
         return status;
     definition = copy_definition(version);
-    db_text(&params, definition);
-    status = definition == NULL ? ST_NOMEM : db_query(db, once_function_compare_sql, &params, rows);
+    status = definition == NULL
+                 ? ST_NOMEM
+                 : db_query(db, SQL(once_function_compare, .definition = TEXT(definition)), rows);
     free(definition);
     if (status == ST_OK && db_rows_count(*rows) > 0)
         *state = db_true(*rows, 0, INTACT)   ? ONCE_INTACT

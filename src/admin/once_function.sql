@@ -1,8 +1,8 @@
 -- name: once_function_compare
--- Compares hookonce_once with the statement $1 that creates it. Returns no row without the tables; else whether the
--- function exists, and whether it is intact.
+-- Compares hookonce_once with the statement $definition that creates it. Returns no row without the tables; else
+-- whether the function exists, and whether it is intact.
 SELECT p.oid IS NOT NULL,
-       replace(prosrc, E'\r', '') = split_part($1, '$$', 2) AND compatible AND prosecdef AND NOT proisstrict
+       replace(prosrc, E'\r', '') = split_part($definition, '$$', 2) AND compatible AND prosecdef AND NOT proisstrict
          AND provolatile = 'v' AND 'search_path=pg_catalog, pg_temp' = ANY (proconfig)
   FROM (SELECT relnamespace::regnamespace AS home
           FROM pg_class WHERE oid = to_regclass('hookonce_applied')) AS inbox

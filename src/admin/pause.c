@@ -1,5 +1,6 @@
 #include "admin/pause.h"
 
+#include "admin/pause.sql.h"
 #include "common/clock.h"
 #include "common/stop.h"
 #include "postgres/wake.h"
@@ -7,9 +8,6 @@
 
 #include <limits.h>
 #include <string.h>
-
-extern const char pause_list_sql[], pause_insert_sql[], pause_hold_queued_sql[],
-    pause_release_sql[], pause_lift_sql[];
 
 enum {
     POLL_MS = 50,
@@ -36,44 +34,38 @@ int pauses_find(const struct db_rows *rows, const char *endpoint)
 static enum status commit_pause(struct db *db, const char *endpoint, struct actor *actor,
                                 int64_t *changed)
 {
-    struct db_params params = {0};
     enum status status = audit_begin(db, actor, "paused");
 
     if (status != ST_OK)
         return status;
-    db_text(&params, endpoint);
-    db_text(&params, actor->name);
-    db_text(&params, actor->note);
-    return audit_end(db, actor, sql_count(db, pause_insert_sql, &params, changed), changed);
+    return audit_end(db, actor,
+                     sql_count(db,
+                               SQL(pause_insert, .endpoint = TEXT(endpoint),
+                                   .name = TEXT(actor->name), .note = TEXT(actor->note)),
+                               changed),
+                     changed);
 }
 
 static enum status hold_queued(struct db *db, const char *endpoint)
 {
-    struct db_params params = {0};
     enum status status = ST_OK;
 
-    db_text(&params, endpoint);
     for (int64_t held = 1; status == ST_OK && held > 0;)
-        status = sql_count(db, pause_hold_queued_sql, &params, &held);
+        status =
+            sql_count(db, pause_hold_queued_sql, PARAMS(pause, .endpoint = TEXT(endpoint)), &held);
     return status;
 }
 
 static const char writers_sql[] = "SELECT ARRAY(:pause_writers)";
-static const char writing_sql[] =
-    "SELECT count(*) FROM (:pause_writers) AS w WHERE virtualtransaction = ANY ($1::text[])";
-static const char sending_sql[] = "SELECT count(*) FROM hookonce_forwards\n"
-                                  " WHERE :under_endpoint AND finished_at IS NULL AND sending";
 
 /* Polls a count until it is 0, or the clock_ms until has passed. */
-static enum status await_none(struct db *db, const char *sql, const char *param, int64_t until,
-                              bool *none)
+static enum status await_none(struct db *db, const char *sql, const struct db_params *params,
+                              int64_t until, bool *none)
 {
-    struct db_params params = {0};
     int64_t count = 0;
     enum status status;
 
-    db_text(&params, param);
-    while ((status = sql_count(db, sql, &params, &count)) == ST_OK && count > 0 &&
+    while ((status = sql_count(db, sql, params, &count)) == ST_OK && count > 0 &&
            clock_left(until) > 0)
         clock_jitter(POLL_MS, 2 * POLL_MS, until);
     *none = status == ST_OK && count == 0;
@@ -94,9 +86,11 @@ enum status pause_endpoint(struct db *db, const char *endpoint, struct actor *ac
     if (status == ST_OK)
         status = hold_queued(db, endpoint);
     if (status == ST_OK)
-        status = await_none(db, writing_sql, db_value(writers, 0, 0), until, &result->settled);
+        status = await_none(db, SQL(pause_writing, .writers = TEXT(db_value(writers, 0, 0))), until,
+                            &result->settled);
     if (result->settled)
-        status = await_none(db, sending_sql, endpoint, until, &result->settled);
+        status = await_none(db, pause_sending_sql, PARAMS(pause, .endpoint = TEXT(endpoint)), until,
+                            &result->settled);
     db_rows_free(writers);
     /* Those writers may have queued further receipts. */
     return status == ST_OK ? hold_queued(db, endpoint) : status;
@@ -106,7 +100,7 @@ enum status pause_endpoint(struct db *db, const char *endpoint, struct actor *ac
  * overtakes an earlier one, and the backlog never competes with other endpoints for the workers. */
 struct resume {
     struct db *db;
-    struct db_params params; /* $1: the endpoint */
+    struct db_params params; /* the set "pause" */
     int64_t until;
     struct resume_result *result;
 };
@@ -117,13 +111,10 @@ static enum status count_step(struct resume *r, const char *sql, int64_t *count)
     return sql_count(r->db, sql, &r->params, count);
 }
 
-static const char paused_sql[] =
-    "SELECT count(*) FROM hookonce_pauses WHERE endpoint = $1 AND NOT resuming";
-
 static enum status check_paused_again(struct resume *r)
 {
     int64_t paused = 0;
-    enum status status = count_step(r, paused_sql, &paused);
+    enum status status = count_step(r, pause_in_force_sql, &paused);
 
     r->result->paused_again = paused != 0;
     return status;
@@ -168,14 +159,11 @@ static enum status apply_held(struct resume *r, const struct db_rows *rows, int 
     return status;
 }
 
-static const char held_sql[] =
-    "SELECT provider, endpoint, event_id FROM :pause_backlog ORDER BY available_at, event_id";
-
 /* Applies the events that are held now, and counts them. */
 static enum status apply_backlog(struct resume *r, int *count)
 {
     struct db_rows *rows = NULL;
-    enum status status = sql_query(r->db, held_sql, &r->params, &rows);
+    enum status status = sql_query(r->db, pause_held_sql, &r->params, &rows);
 
     *count = status == ST_OK ? db_rows_count(rows) : 0;
     for (int row = 0; status == ST_OK && row < *count && may_apply(r); row++)
@@ -198,18 +186,12 @@ static enum status release_most(struct resume *r)
     return status;
 }
 
-/* The trigger hookonce_hold shares this lock while it holds a receipt back. Taking it waits for
- * those deliveries and blocks new ones, so that no receipt is held after the pause has ended. */
-static const char lock_sql[] =
-    "SELECT pg_advisory_xact_lock(\n"
-    "  730947123, hashtext('webhook_inbox'::regclass::oid || ':' || split_part($1, '/', 1)))";
-
 /* Ends the pause if no event is held. With release, first hands a batch to the workers. */
 static enum status try_lift(struct resume *r, bool release)
 {
     static const struct db_limits limits = {.by_index = true};
     const struct db_statement statements[] = {
-        {lock_sql, &r->params},
+        {pause_lock_sql, &r->params},
         {release ? sql_expand_constant(pause_release_sql) : "SELECT 0", &r->params},
         {sql_expand_constant(pause_lift_sql), &r->params}};
     struct db_rows *rows[ARRAY_LEN(statements)];
@@ -252,10 +234,6 @@ static enum status drain(struct resume *r)
     return status;
 }
 
-static const char resume_sql[] =
-    "WITH resumed AS (UPDATE hookonce_pauses SET resuming = true WHERE endpoint = $1 RETURNING 1)\n"
-    "SELECT count(*) FROM resumed";
-
 enum status resume_endpoint(struct db *db, const char *endpoint, struct actor *actor, int64_t until,
                             struct resume_result *result)
 {
@@ -263,9 +241,9 @@ enum status resume_endpoint(struct db *db, const char *endpoint, struct actor *a
     enum status status = audit_begin(db, actor, "resumed");
 
     *result = (struct resume_result){0};
-    db_text(&r.params, endpoint);
+    BIND(&r.params, pause, .endpoint = TEXT(endpoint));
     if (status == ST_OK)
-        status =
-            audit_end(db, actor, count_step(&r, resume_sql, &result->changed), &result->changed);
+        status = audit_end(db, actor, count_step(&r, pause_resume_sql, &result->changed),
+                           &result->changed);
     return status == ST_OK ? drain(&r) : status; /* even if the pause was deleted manually */
 }

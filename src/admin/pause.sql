@@ -1,5 +1,7 @@
--- The statements of pause.c. $1 is the endpoint. The trigger hookonce_hold (db/021_pauses.sql) holds a receipt of a
+-- The statements of pause.c. The trigger hookonce_hold (db/021_pauses.sql) holds a receipt of a
 -- paused endpoint by setting available_at to 61400000 hours after its arrival, which is beyond the year 9000.
+
+-- set: pause $endpoint
 
 -- name: pause_list
 -- The pauses, each with the number of receipts that it holds. A tenant's own pause counts that tenant's receipts.
@@ -12,15 +14,16 @@ SELECT endpoint, extract(epoch FROM date_trunc('second', paused_at))::bigint,
  ORDER BY endpoint
 
 -- name: pause_insert
--- Pauses the endpoint in the name of $2 with the note $3, which also stops a running resume. Returns 0 if it was paused.
+-- Pauses the endpoint in the name of $name with a note, which also stops a running resume. Returns 0 if it was paused.
 WITH paused AS (
-  INSERT INTO hookonce_pauses AS p (endpoint, paused_by, note) VALUES ($1, $2, $3)
-  ON CONFLICT (endpoint) DO UPDATE SET resuming = false, paused_by = $2, note = $3 WHERE p.resuming
+  INSERT INTO hookonce_pauses AS p (endpoint, paused_by, note) VALUES ($endpoint, $name, $note)
+  ON CONFLICT (endpoint) DO UPDATE SET resuming = false, paused_by = $name, note = $note WHERE p.resuming
   RETURNING 1
 )
 SELECT count(*) FROM paused
 
 -- name: pause_hold_queued
+-- with: pause
 -- Updates a batch of queued receipts without changing them, so that the trigger holds them, and returns their number.
 -- The trigger would also hold a receipt when a worker claims it, but that would waste the claim.
 WITH touched AS (
@@ -40,14 +43,16 @@ SELECT virtualtransaction FROM pg_locks
    AND relation IN ('webhook_inbox'::regclass, 'hookonce_queue'::regclass) AND mode = 'RowExclusiveLock'
 
 -- name: pause_backlog
+-- with: pause
 -- A part that follows FROM: the receipts that only this pause holds. If both a tenant and its section are paused,
 -- the later resume applies the events.
 webhook_inbox AS w
  WHERE :under_endpoint AND :receipt_held
    AND NOT EXISTS (SELECT FROM hookonce_pauses
-                    WHERE endpoint <> $1 AND endpoint IN (w.endpoint, split_part(w.endpoint, '/', 1)))
+                    WHERE endpoint <> $endpoint AND endpoint IN (w.endpoint, split_part(w.endpoint, '/', 1)))
 
 -- name: pause_release
+-- with: pause
 -- Hands a batch of the backlog to the workers, and returns its size. It skips locked receipts: a redelivery may have
 -- locked one, and be waiting for the advisory lock of this transaction.
 WITH released AS (
@@ -59,10 +64,39 @@ WITH released AS (
 SELECT count(*) FROM released WHERE available_at < '9000-01-01'
 
 -- name: pause_lift
+-- with: pause
 -- Ends a resuming pause if its backlog is empty. Returns whether the backlog is empty.
 WITH backlog (empty) AS (
   SELECT (SELECT true FROM :pause_backlog ORDER BY available_at LIMIT 1) IS NULL
 ), lifted AS (
-  DELETE FROM hookonce_pauses WHERE endpoint = $1 AND resuming AND (TABLE backlog)
+  DELETE FROM hookonce_pauses WHERE endpoint = $endpoint AND resuming AND (TABLE backlog)
 )
 TABLE backlog
+
+-- name: pause_sending
+-- with: pause
+SELECT count(*) FROM hookonce_forwards
+ WHERE :under_endpoint AND finished_at IS NULL AND sending
+
+-- name: pause_in_force
+-- with: pause
+SELECT count(*) FROM hookonce_pauses WHERE endpoint = $endpoint AND NOT resuming
+
+-- name: pause_held
+-- with: pause
+SELECT provider, endpoint, event_id FROM :pause_backlog ORDER BY available_at, event_id
+
+-- name: pause_lock
+-- with: pause
+-- The trigger hookonce_hold shares this lock while it holds a receipt back. Taking it waits for
+-- those deliveries and blocks new ones, so that no receipt is held after the pause has ended.
+SELECT pg_advisory_xact_lock(
+  730947123, hashtext('webhook_inbox'::regclass::oid || ':' || split_part($endpoint, '/', 1)))
+
+-- name: pause_resume
+-- with: pause
+WITH resumed AS (UPDATE hookonce_pauses SET resuming = true WHERE endpoint = $endpoint RETURNING 1)
+SELECT count(*) FROM resumed
+
+-- name: pause_writing
+SELECT count(*) FROM (:pause_writers) AS w WHERE virtualtransaction = ANY ($writers::text[])

@@ -1,13 +1,12 @@
 #include "admin/preview.h"
 
 #include "admin/events.h"
+#include "admin/preview.sql.h"
 #include "worker/retry.h"
 
 #include <stdio.h>
 
 enum { GRACE_MS = 1000 }; /* until a handler that traps its timeout is abandoned */
-
-extern const char preview_stored_sql[], preview_written_sql[];
 
 /* Runs the checks and triggers that COMMIT would run. */
 static enum status run_deferred(struct db *db)
@@ -161,14 +160,17 @@ static enum status preview_stored(struct db *db, const struct conf *conf,
 enum status preview_retry(struct db *db, const struct conf *conf, const char *endpoint,
                           const char *event_id, int timeout_ms, struct preview *preview)
 {
-    struct events_params bound = {0};
     struct db_rows *stored = NULL;
     enum status status = view_begin(db);
 
     *preview = (struct preview){0};
-    events_bind(&bound, &(struct events_filter){.endpoint = endpoint, .ids = event_id});
-    status = db_end(db, status == ST_OK ? sql_query(db, preview_stored_sql, &bound.params, &stored)
-                                        : status);
+    status = db_end(
+        db, status == ST_OK
+                ? sql_query(db,
+                            SQL(preview_stored, .filters = EVENTS_FILTERS(&(struct events_filter){
+                                                    .endpoint = endpoint, .ids = event_id})),
+                            &stored)
+                : status);
     if (status == ST_OK && db_rows_count(stored) != 1)
         status = reject(preview, db_rows_count(stored) == 0
                                      ? "was not found"

@@ -1,10 +1,13 @@
+-- import: admin/sql_parts.sql
+
 -- name: preview_stored
--- The receipts of the event $4 at the endpoint $1, or at any if $1 is null. The parameters are those of events_bind.
+-- with: filters
+-- The receipts of the event $ids at the endpoint, or at any if $endpoint is null.
 SELECT provider, endpoint, event_id, event_type, payload, processed_at IS NULL AS unprocessed,
        request -> 'builtin_handlers' IS NULL AS built_in,
        (SELECT state = 'ignored' FROM :event_of_receipt AS e) AS ignored
   FROM webhook_inbox AS w
- WHERE :event_scope AND event_id = $4
+ WHERE :event_scope AND event_id = $ids
 
 -- name: preview_written
 -- Builds a query that reads what the open transaction wrote: for each table, at most 1000 new or changed rows, and

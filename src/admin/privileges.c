@@ -1,13 +1,13 @@
 #include "admin/privileges.h"
 
+#include "admin/privileges.sql.h"
 #include "admin/schema.h"
+#include "admin/schema.sql.h"
 
 #include <stdio.h>
 #include <string.h>
 
 enum { SQL_MAX = 1 << 16 };
-
-extern const char privileges_missing_sql[];
 
 void privileges_write(unsigned roles, const char *grantee, struct buf *sql)
 {
@@ -66,7 +66,6 @@ static bool is_essential(const struct privilege *p)
 enum status privileges_missing(struct db *db, enum role role, const char *user,
                                struct db_rows **rows)
 {
-    struct db_params params = {0};
     struct buf lines;
     enum status status;
 
@@ -77,9 +76,12 @@ enum status privileges_missing(struct db *db, enum role role, const char *user,
             buf_format(&lines, "%s|%s|%s|%s\n", p->kind, p->object, p->action,
                        p->columns != NULL ? p->columns : "");
     }
-    db_text(&params, lines.data);
-    db_text(&params, user);
-    status = buf_failed(&lines) ? ST_NOMEM : db_query(db, privileges_missing_sql, &params, rows);
+    status =
+        buf_failed(&lines)
+            ? ST_NOMEM
+            : db_query(db,
+                       SQL(privileges_missing, .required = TEXT(lines.data), .role = TEXT(user)),
+                       rows);
     buf_release(&lines);
     if (status == ST_OK && db_rows_count(*rows) == 0) {
         db_rows_free(*rows);

@@ -1,19 +1,14 @@
 #include "admin/purge.h"
 
+#include "admin/purge.sql.h"
 #include "admin/search.h"
 #include "common/clock.h"
 #include "common/jsonbuild.h"
 #include "common/stop.h"
+#include "stats/response_counts_db.sql.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-
-extern const char purge_receipts_sql[], purge_dead_letters_sql[], purge_dead_forwards_sql[],
-    purge_messages_sql[], purge_reviews_sql[], purge_variants_sql[], purge_responses_sql[],
-    purge_test_responses_sql[], purge_durations_sql[], purge_rejections_sql[], purge_failures_sql[],
-    purge_workers_sql[], purge_history_sql[], purge_index_sql[], purge_signatures_sql[],
-    purge_attempts_sql[], purge_untaken_sql[], purge_untaken_preview_sql[], purge_preview_sql[],
-    failed_events_settle_sql[];
 
 enum { PAUSE_MAX_MS = 1000, SCAN_MS = 60 * PURGE_STEP_MS };
 
@@ -67,7 +62,7 @@ static enum status run_batch(struct db *db, const char *sql, const struct db_par
 
 /* What is known about the site's sinks, to tell which messages none of them takes. */
 struct sinks {
-    struct buf kinds; /* $5 of purge_untaken_messages in purge.sql; empty: unknown */
+    struct buf kinds; /* $kinds of purge_untaken_messages in purge.sql; empty: unknown */
     int64_t dispatched;
 };
 
@@ -127,12 +122,11 @@ static enum status find_sinks(struct db *db, const struct conf *conf, struct sin
 static void bind_step(struct db_params *params, const struct purge *purge, enum purge_age age,
                       int64_t from, const struct sinks *sinks)
 {
-    db_int(params, purge->seconds[age]);
-    db_int(params, from);
-    db_int(params, purge->seconds[PURGE_KEYS]);
-    db_int(params, purge->seconds[PURGE_MESSAGES]);
-    db_text(params, sinks->kinds.len > 0 ? sinks->kinds.data : NULL);
-    db_bool(params, sinks->dispatched != 0);
+    BIND(params, purge_step, .seconds = INT(purge->seconds[age]), .after_id = INT(from),
+         .key_seconds = INT(purge->seconds[PURGE_KEYS]),
+         .message_seconds = INT(purge->seconds[PURGE_MESSAGES]),
+         .kinds = TEXT(sinks->kinds.len > 0 ? sinks->kinds.data : NULL),
+         .dispatched = BOOL(sinks->dispatched != 0));
 }
 
 static enum status run_step(struct db *db, const struct purge_step *step, struct purge *purge,
@@ -176,15 +170,14 @@ static enum status run_steps(struct db *db, struct purge *purge)
 static enum status purge_blocks(struct db *db, struct purge *purge)
 {
     int64_t end = purge->next_block + purge->batch_blocks;
-    struct db_params params = {0};
     struct db_rows *rows;
-    enum status status;
+    enum status status = run_batch(db,
+                                   SQL(purge_receipts, .first_block = INT(purge->next_block),
+                                       .end_block = INT(end < purge->blocks ? end : purge->blocks),
+                                       .payload_seconds = INT(purge->seconds[PURGE_PAYLOADS]),
+                                       .key_seconds = INT(purge->seconds[PURGE_KEYS])),
+                                   true, &rows);
 
-    db_int(&params, purge->next_block);
-    db_int(&params, end < purge->blocks ? end : purge->blocks);
-    db_int(&params, purge->seconds[PURGE_PAYLOADS]);
-    db_int(&params, purge->seconds[PURGE_KEYS]);
-    status = run_batch(db, purge_receipts_sql, &params, true, &rows);
     if (status == ST_OK) {
         purge->counts[PURGED_PAYLOADS] += db_number(rows, 0, 0);
         purge->counts[PURGED_RECEIPTS] += db_number(rows, 0, 1);
@@ -250,14 +243,17 @@ static enum status count_untaken(struct db *db, struct purge *purge)
 
 enum status purge_preview(struct db *db, struct purge *purge)
 {
-    struct db_params params = {0};
     struct db_rows *rows;
     enum status status;
 
-    for (int age = 0; age < PURGE_AGES; age++)
-        db_int(&params, purge->seconds[age]);
     db_until(db, clock_ms() + SCAN_MS);
-    status = sql_query(db, purge_preview_sql, &params, &rows);
+    status = sql_query(db,
+                       SQL(purge_preview, .payload_seconds = INT(purge->seconds[PURGE_PAYLOADS]),
+                           .key_seconds = INT(purge->seconds[PURGE_KEYS]),
+                           .dead_letter_seconds = INT(purge->seconds[PURGE_DEAD_LETTERS]),
+                           .message_seconds = INT(purge->seconds[PURGE_MESSAGES]),
+                           .review_seconds = INT(purge->seconds[PURGE_REVIEWS])),
+                       &rows);
     for (int count = 0; count < PURGED_VARIANTS && status == ST_OK; count++)
         purge->counts[count] = db_number(rows, 0, count);
     db_rows_free(rows);

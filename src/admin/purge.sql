@@ -1,19 +1,20 @@
 -- The statements of purge.c. To blank a row is to remove its content and keep its key.
 
 -- name: purge_receipts
--- Purges the processed receipts in the blocks from $1 to before $2: blanks them after $3 seconds, and deletes them
--- after $4. A trigger blanks the request. Returns the numbers of blanked and of deleted receipts.
+-- Purges the processed receipts in the blocks from $first_block to before $end_block: blanks them after
+-- $payload_seconds, and deletes them after $key_seconds. A trigger blanks the request. Returns the numbers of blanked
+-- and of deleted receipts.
 WITH scanned AS (
   SELECT ctid AS place, * FROM webhook_inbox
    WHERE current_setting('server_version_num')::integer >= 140000
-     AND ctid >= format('(%s,0)', $1)::tid AND ctid < format('(%s,0)', $2)::tid
+     AND ctid >= format('(%s,0)', $first_block)::tid AND ctid < format('(%s,0)', $end_block)::tid
    UNION ALL
   -- PostgreSQL 13 would read the whole table for a range of ctids. So it gets a list of all the ctids that the
   -- blocks can have, given that a row takes at least 28 bytes.
   SELECT ctid, * FROM webhook_inbox
    WHERE current_setting('server_version_num')::integer < 140000
      AND ctid = ANY (ARRAY(SELECT format('(%s,%s)', block, generate_series(1, items))::tid
-                             FROM generate_series($1, $2 - 1) AS block,
+                             FROM generate_series($first_block, $end_block - 1) AS block,
                                   (SELECT current_setting('block_size')::integer / 28 OFFSET 0) AS most (items)))
 ), due AS (
   -- Locking a row writes to it, so only rows that will change are locked. The stored size of a payload tells
@@ -22,12 +23,12 @@ WITH scanned AS (
     FROM (SELECT place, provider, endpoint, event_id FROM scanned
            WHERE processed_at < now() - make_interval(secs =>
                    CASE WHEN pg_column_size(payload) > 12 OR raw_body IS NOT NULL OR request IS NOT NULL
-                        THEN $3 ELSE $4 END) OFFSET 0) AS aged
+                        THEN $payload_seconds ELSE $key_seconds END) OFFSET 0) AS aged
    WHERE :forwards_finished
 ), old AS (
   -- Locked rows are left for the next purge, so that a purge never causes a deadlock. backend_flush_after spreads
   -- the writes: one large flush at the next checkpoint would delay every commit.
-  SELECT ctid AS place, processed_at < now() - make_interval(secs => $4) AS expired
+  SELECT ctid AS place, processed_at < now() - make_interval(secs => $key_seconds) AS expired
     FROM webhook_inbox
    WHERE ctid = ANY (ARRAY(TABLE due)) AND (SELECT set_config('backend_flush_after', '256kB', true)) <> ''
      FOR UPDATE SKIP LOCKED
@@ -42,7 +43,7 @@ WITH scanned AS (
 SELECT (SELECT count(*) FROM blanked), (SELECT count(*) FROM deleted)
 
 -- name: purge_preview
--- Counts what a purge would change, in the order of enum purge_count. $1 to $5: the seconds of enum purge_age.
+-- Counts what a purge would change, in the order of enum purge_count.
 WITH unsent AS (
   SELECT concat_ws(' ', source_provider, source_endpoint, source_event_id) AS key, state
     FROM :unfinished_with_state AS m WHERE sink IS NOT NULL
@@ -50,11 +51,11 @@ WITH unsent AS (
 SELECT receipts.*,
        (SELECT count(*) FROM outbox WHERE published_at < messages AND (payload <> '{}' OR published_at < keys) AND sink IS NULL),
        (SELECT count(*) FROM webhook_reviews WHERE resolved_at < reviews)
-  FROM (SELECT now() - make_interval(secs => $1) AS payloads,
-               now() - make_interval(secs => $2) AS keys,
-               now() - make_interval(secs => nullif($3, -1)) AS dead_letters,
-               now() - make_interval(secs => nullif($4, -1)) AS messages,
-               now() - make_interval(secs => nullif($5, -1)) AS reviews) AS cutoff,
+  FROM (SELECT now() - make_interval(secs => $payload_seconds) AS payloads,
+               now() - make_interval(secs => $key_seconds) AS keys,
+               now() - make_interval(secs => nullif($dead_letter_seconds, -1)) AS dead_letters,
+               now() - make_interval(secs => nullif($message_seconds, -1)) AS messages,
+               now() - make_interval(secs => nullif($review_seconds, -1)) AS reviews) AS cutoff,
        LATERAL (SELECT count(*) FILTER (WHERE processed_at < payloads AND processed_at >= keys AND NOT (forwarding OR dead_forward)
                                           AND (pg_column_size(payload) > 12 OR raw_body IS NOT NULL OR request IS NOT NULL)),
                        count(*) FILTER (WHERE processed_at < keys AND NOT forwarding AND (NOT dead_forward OR received_at < dead_letters)),
@@ -65,20 +66,22 @@ SELECT receipts.*,
                           FROM (SELECT *, concat_ws(' ', provider, endpoint, event_id) AS key FROM webhook_inbox) AS keyed) AS w) AS receipts
 
 
--- The steps. Each purges one batch of the rows that are older than $1 seconds and have an id above $2. $3 is the
--- retention of keys in seconds; purge_untaken_messages describes $4 to $6.
--- A step returns the number of purged rows, and the next $2, which is null at the end.
+-- The steps. Each purges one batch of the rows that are older than $seconds and have an id above $after_id. It returns
+-- the number of purged rows, and the next $after_id, which is null at the end. $key_seconds is the retention of keys;
+-- purge_untaken_messages describes the other parameters.
+-- set: purge_step $seconds $after_id $key_seconds $message_seconds $kinds $dispatched
 
 -- name: purge_dead_forwards
+-- with: purge_step
 -- Discards the dead-lettered forwards of old events, and blanks and counts their receipts. Triggers mark the forwards
 -- as skipped, and keep the content of a receipt that another forward still needs.
 WITH old AS (
   SELECT id FROM outbox
-   WHERE id = ANY (ARRAY(SELECT id FROM :unfinished_messages AS m WHERE state = 'resting' AND sink IS NOT NULL AND id > $2))
+   WHERE id = ANY (ARRAY(SELECT id FROM :unfinished_messages AS m WHERE state = 'resting' AND sink IS NOT NULL AND id > $after_id))
      AND coalesce(published_at, '-infinity') = '-infinity'
      AND (SELECT received_at FROM webhook_inbox
            WHERE (provider, endpoint, event_id) = (source_provider, source_endpoint, source_event_id))
-         < now() - make_interval(secs => $1)
+         < now() - make_interval(secs => $seconds)
    ORDER BY id LIMIT 1000 FOR UPDATE SKIP LOCKED
 ), dead AS (
   -- The lock reads the delivery again: an operator may have retried it since this statement began.
@@ -104,11 +107,12 @@ WITH old AS (
 SELECT (SELECT count(*) FROM blanked), max(id) FROM old
 
 -- name: purge_dead_letters
+-- with: purge_step
 -- Skips and blanks dead-lettered receipts, and resolves their reviews.
 WITH old AS (
   SELECT provider, endpoint, event_id FROM webhook_inbox
    WHERE processed_at IS NULL AND available_at = 'infinity'
-     AND received_at < now() - make_interval(secs => $1)
+     AND received_at < now() - make_interval(secs => $seconds)
      AND :forwards_finished
    LIMIT 1000 FOR UPDATE SKIP LOCKED
 ), chosen AS (
@@ -126,12 +130,13 @@ WITH old AS (
 SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM chosen
 
 -- name: purge_messages
--- Blanks published messages, and deletes them after $3 seconds. Forwards are purged with their receipts.
+-- with: purge_step
+-- Blanks published messages, and deletes them after $key_seconds. Forwards are purged with their receipts.
 WITH old AS (
-  SELECT id, published_at < now() - make_interval(secs => $3) AS done
+  SELECT id, published_at < now() - make_interval(secs => $key_seconds) AS done
     FROM outbox
-   WHERE published_at < now() - make_interval(secs => $1) AND id > $2 AND sink IS NULL
-     AND (payload <> '{}' OR published_at < now() - make_interval(secs => $3))
+   WHERE published_at < now() - make_interval(secs => $seconds) AND id > $after_id AND sink IS NULL
+     AND (payload <> '{}' OR published_at < now() - make_interval(secs => $key_seconds))
    ORDER BY id LIMIT 5000 FOR UPDATE SKIP LOCKED
 ), deleted AS (
   DELETE FROM outbox AS o USING old WHERE o.id = old.id AND done RETURNING 1
@@ -142,34 +147,37 @@ WITH old AS (
 SELECT (SELECT count(*) FROM deleted) + (SELECT count(*) FROM blanked), max(id) FROM old
 
 -- name: purge_untaken_messages
--- A part: a relation of the messages that no sink takes and that are due to be purged. They are blanked $4 seconds
--- after they were written, unless $4 is -1, and are expired after both that time and $3 seconds.
---   $5 the pairs of aggregate type and event type that the configured sinks take; null if unknown
---   $6 a dispatcher has run
+-- with: purge_step
+-- A part: a relation of the messages that no sink takes and that are due to be purged. They are blanked $message_seconds
+-- after they were written, unless $message_seconds is -1, and are expired after both that time and $key_seconds.
+--   $kinds the pairs of aggregate type and event type that the configured sinks take; null if unknown
+--   $dispatched a dispatcher has run
 -- A dispatcher marks such a message with 'infinity', but a site without sinks runs no dispatcher. Where one has run,
 -- a message that is not routed may only be waiting for it. That message is kept until it expires, and if the sinks
 -- are unknown, also until that much time has passed since it was requeued and since a dispatcher was last seen.
 (SELECT id, created_at < expiry AS expired
-   FROM outbox, (SELECT now() - make_interval(secs => nullif($4, -1)), now() - make_interval(secs => greatest($3, $4)))
+   FROM outbox, (SELECT now() - make_interval(secs => nullif($message_seconds, -1)), now() - make_interval(secs => greatest($key_seconds, $message_seconds)))
                 AS cutoff (redaction, expiry)
   WHERE sink IS NULL AND created_at < greatest(redaction, expiry)
     AND (published_at = 'infinity'
          OR published_at IS NULL AND routing IS NULL AND attempts = 0 AND available_at <= now()
             AND num_nonnulls(delivered_to, replay_sinks, skipped_sinks) = 0
-            AND (NOT $6 OR created_at < expiry
-                           AND ($5 IS NOT NULL
+            AND (NOT $dispatched OR created_at < expiry
+                           AND ($kinds IS NOT NULL
                                 OR available_at < expiry
                                    AND NOT EXISTS (SELECT FROM webhook_workers WHERE queue = 'messages' AND seen_at > expiry))))
-    AND (aggregate_type, event_type) NOT IN (SELECT value ->> 0, value ->> 1 FROM jsonb_array_elements($5::jsonb)))
+    AND (aggregate_type, event_type) NOT IN (SELECT value ->> 0, value ->> 1 FROM jsonb_array_elements($kinds::jsonb)))
 
 -- name: purge_untaken_preview
+-- with: purge_step
 SELECT count(*) FROM :purge_untaken_messages AS untaken
 
 -- name: purge_untaken
+-- with: purge_step
 -- Blanks or deletes messages that no sink takes. A trigger marks the blanked ones as skipped, so that a later sink
 -- does not get them; purge_messages deletes those.
 WITH old AS (
-  SELECT * FROM :purge_untaken_messages AS untaken WHERE id > $2 ORDER BY id LIMIT 5000 FOR UPDATE SKIP LOCKED
+  SELECT * FROM :purge_untaken_messages AS untaken WHERE id > $after_id ORDER BY id LIMIT 5000 FOR UPDATE SKIP LOCKED
 ), deleted AS (
   DELETE FROM outbox AS o USING old WHERE o.id = old.id AND expired RETURNING 1
 ), blanked AS (
@@ -178,12 +186,13 @@ WITH old AS (
 SELECT (SELECT count(*) FROM deleted) + (SELECT count(*) FROM blanked), max(id) FROM old
 
 -- name: purge_attempts
--- Deletes failed attempts. Those of an unsent message are kept for $3 seconds, because they explain why it is unsent.
+-- with: purge_step
+-- Deletes failed attempts. Those of an unsent message are kept for $key_seconds, because they explain why it is unsent.
 -- A trigger deletes the attempts of a message that is blanked or deleted.
 WITH old AS (
   SELECT ctid AS place, message_id FROM hookonce_attempts
-   WHERE message_id > $2 AND at < now() - make_interval(secs => $1)
-     AND (at < now() - make_interval(secs => $3)
+   WHERE message_id > $after_id AND at < now() - make_interval(secs => $seconds)
+     AND (at < now() - make_interval(secs => $key_seconds)
           OR (SELECT published_at IS NULL FROM outbox WHERE id = message_id) IS NOT TRUE)
    ORDER BY message_id LIMIT 5000 FOR UPDATE SKIP LOCKED
 ), deleted AS (
@@ -193,10 +202,11 @@ WITH old AS (
 SELECT (SELECT count(*) FROM deleted), max(message_id) - 1 FROM old
 
 -- name: purge_reviews
+-- with: purge_step
 -- Deletes resolved reviews.
 WITH old AS (
   SELECT id FROM webhook_reviews
-   WHERE resolved_at < now() - make_interval(secs => $1) AND id > $2
+   WHERE resolved_at < now() - make_interval(secs => $seconds) AND id > $after_id
    ORDER BY id LIMIT 5000
 ), deleted AS (
   DELETE FROM webhook_reviews AS r USING old WHERE r.id = old.id RETURNING 1
@@ -204,13 +214,14 @@ WITH old AS (
 SELECT (SELECT count(*) FROM deleted), max(id) FROM old
 
 -- name: purge_variants
--- Blanks variants, and deletes them after $3 seconds. A trigger purges most variants with their receipt; this covers
+-- with: purge_step
+-- Blanks variants, and deletes them after $key_seconds. A trigger purges most variants with their receipt; this covers
 -- those that were pending at that time, or arrived later.
 WITH old AS (
-  SELECT id, received_at < now() - make_interval(secs => $3) AS done
+  SELECT id, received_at < now() - make_interval(secs => $key_seconds) AS done
     FROM webhook_variants AS v
-   WHERE received_at < now() - make_interval(secs => $1) AND id > $2
-     AND (payload IS NOT NULL OR received_at < now() - make_interval(secs => $3))
+   WHERE received_at < now() - make_interval(secs => $seconds) AND id > $after_id
+     AND (payload IS NOT NULL OR received_at < now() - make_interval(secs => $key_seconds))
      AND NOT :variant_pending
    ORDER BY id LIMIT 5000 FOR UPDATE SKIP LOCKED
 ), deleted AS (
@@ -222,6 +233,7 @@ WITH old AS (
 SELECT (SELECT count(*) FROM deleted) + (SELECT count(*) FROM blanked), max(id) FROM old
 
 -- name: purge_responses
+-- with: purge_step
 -- Adds old hourly response counts to totals (the hour '-infinity') and deletes them, so that the metrics' counters
 -- never fall. A silent endpoint keeps its last active weeks, which the health check needs for comparison.
 -- Also deletes the rows of responders that were last seen before that time.
@@ -231,7 +243,7 @@ WITH silent AS (
    GROUP BY 1 HAVING max(last_at) < now() - interval '8 days'
 ), deleted AS (
   DELETE FROM webhook_answers AS a
-   WHERE hour < now() - make_interval(secs => $1) AND isfinite(hour)
+   WHERE hour < now() - make_interval(secs => $seconds) AND isfinite(hour)
      AND NOT EXISTS (SELECT FROM silent AS s
                       WHERE s.endpoint = a.endpoint AND a.status < 300 AND a.hour > since)
   RETURNING *
@@ -243,16 +255,17 @@ WITH silent AS (
      SET answers = s.answers + excluded.answers, last_at = excluded.last_at
 ), responders AS (
   DELETE FROM webhook_responders
-   WHERE greatest(seen_at, ended_at) < now() - make_interval(secs => $1) RETURNING 1
+   WHERE greatest(seen_at, ended_at) < now() - make_interval(secs => $seconds) RETURNING 1
 )
 SELECT count(*), NULL FROM deleted
 
 -- name: purge_test_responses
+-- with: purge_step
 -- Adds the counts of test traffic to separate totals. It takes them an hour earlier than purge_responses would, so
 -- that they never end up in the totals of real traffic.
 WITH tests AS (
   DELETE FROM webhook_answers
-   WHERE test AND isfinite(hour) AND hour < now() - make_interval(secs => $1) + interval '1 hour' RETURNING *
+   WHERE test AND isfinite(hour) AND hour < now() - make_interval(secs => $seconds) + interval '1 hour' RETURNING *
 ), sums AS (
   INSERT INTO webhook_answers AS s (hour, endpoint, process, status, reason, answers, last_at, test)
   SELECT '-infinity', endpoint, 'test', status, reason, sum(answers), max(last_at), true
@@ -263,9 +276,10 @@ WITH tests AS (
 SELECT count(*), NULL FROM tests
 
 -- name: purge_durations
+-- with: purge_step
 -- Adds old response times to totals and deletes them, so that the histogram's counts never fall.
 WITH deleted AS (
-  DELETE FROM hookonce_durations WHERE hour < now() - make_interval(secs => $1) AND isfinite(hour) RETURNING *
+  DELETE FROM hookonce_durations WHERE hour < now() - make_interval(secs => $seconds) AND isfinite(hour) RETURNING *
 ), sums AS (
   INSERT INTO hookonce_durations AS s
   SELECT '-infinity', endpoint, '', test, bucket_ms, sum(responses), sum(slow), sum(total_ms), max(max_ms),
@@ -279,55 +293,61 @@ WITH deleted AS (
 SELECT count(*), NULL FROM deleted
 
 -- name: purge_rejections
+-- with: purge_step
 -- Deletes samples of rejected requests.
 WITH deleted AS (
   DELETE FROM hookonce_rejections WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM hookonce_rejections WHERE received_at < now() - make_interval(secs => $1) LIMIT 5000))
+    SELECT ctid FROM hookonce_rejections WHERE received_at < now() - make_interval(secs => $seconds) LIMIT 5000))
   RETURNING 1
 )
 SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM deleted
 
 -- name: purge_failures
+-- with: purge_step
 -- Deletes resolved failed deliveries.
 WITH deleted AS (
   DELETE FROM webhook_failures WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM webhook_failures WHERE resolved_at < now() - make_interval(secs => $1) LIMIT 5000))
+    SELECT ctid FROM webhook_failures WHERE resolved_at < now() - make_interval(secs => $seconds) LIMIT 5000))
   RETURNING 1
 )
 SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM deleted
 
 -- name: purge_workers
+-- with: purge_step
 -- Deletes the heartbeats of workers that have stopped.
 WITH deleted AS (
   DELETE FROM webhook_workers WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM webhook_workers WHERE alive_until < now() - make_interval(secs => $1) LIMIT 5000))
+    SELECT ctid FROM webhook_workers WHERE alive_until < now() - make_interval(secs => $seconds) LIMIT 5000))
   RETURNING 1
 )
 SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM deleted
 
 -- name: purge_history
+-- with: purge_step
 -- Deletes history entries.
 WITH deleted AS (
   DELETE FROM hookonce_history WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM hookonce_history WHERE at < now() - make_interval(secs => $1) LIMIT 5000))
+    SELECT ctid FROM hookonce_history WHERE at < now() - make_interval(secs => $seconds) LIMIT 5000))
   RETURNING 1
 )
 SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM deleted
 
 -- name: purge_index
+-- with: purge_step
 -- Deletes rows of the search index.
 WITH deleted AS (
   DELETE FROM hookonce_index WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM hookonce_index WHERE until < now() - make_interval(secs => $1) LIMIT 5000))
+    SELECT ctid FROM hookonce_index WHERE until < now() - make_interval(secs => $seconds) LIMIT 5000))
   RETURNING 1
 )
 SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM deleted
 
 -- name: purge_signatures
+-- with: purge_step
 -- Deletes expired signatures.
 WITH deleted AS (
   DELETE FROM hookonce_signatures WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM hookonce_signatures WHERE expires_at < now() - make_interval(secs => $1) LIMIT 5000))
+    SELECT ctid FROM hookonce_signatures WHERE expires_at < now() - make_interval(secs => $seconds) LIMIT 5000))
   RETURNING 1
 )
 SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM deleted

@@ -1,13 +1,12 @@
 #include "admin/rejected.h"
 
+#include "admin/rejected.sql.h"
 #include "common/text.h"
 
 #include <inttypes.h>
 #include <json-c/json.h>
 
 enum { TEXT_BYTES = 1024 };
-
-extern const char rejected_list_sql[];
 
 static const struct view_column columns[] = {
     [SAMPLE_AT] = {.name = "received_at", .title = "received", .kind = VIEW_TIME_TEXT},
@@ -35,13 +34,11 @@ const struct view rejected_view = {
 enum status rejected_list(struct db *db, const struct rejected_filter *filter,
                           struct db_rows **rows)
 {
-    struct db_params params = {0};
-
-    db_text(&params, filter->endpoint);
-    db_text(&params, filter->period);
-    db_int(&params, filter->limit);
-    db_int(&params, filter->offset);
-    return view_query(db, rejected_list_sql, &params, rows);
+    return view_query(db,
+                      SQL(rejected_list, .endpoint = TEXT(filter->endpoint),
+                          .period = TEXT(filter->period), .limit = INT(filter->limit),
+                          .offset = INT(filter->offset)),
+                      rows);
 }
 
 static void add_clean(struct buf *out, const char *before, const char *text)

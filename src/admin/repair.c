@@ -1,15 +1,14 @@
 /* Lets repair.sql plan with the list of objects and the migrations' statements; runs the plan. */
 #include "admin/repair.h"
 
+#include "admin/repair.sql.h"
 #include "admin/schema.h"
+#include "admin/schema_objects.sql.h"
 #include "common/buf.h"
 #include "common/jsonquote.h"
 
 #include <stdio.h>
 #include <string.h>
-
-extern const char schema_objects_sql[], repair_catalogue_sql[], repair_intact_sql[],
-    repair_plan_sql[], repair_has_table_sql[], repair_prepare_sql[];
 
 /* The first round drops and records, the second creates, and the third finds nothing to do. */
 enum { ROUNDS = 3, JSON_MAX = 1 << 21 };
@@ -65,13 +64,10 @@ static void add_migration(const struct migration *m, bool statements, struct buf
 static enum status read_table(struct db *db, const char *table, bool optional, const char *sql,
                               struct db_rows **rows)
 {
-    struct db_params params = {0};
     int64_t exists = 0;
-    enum status status;
+    enum status status = db_count(
+        db, SQL(repair_has_table, .table = TEXT(table), .if_readable = BOOL(optional)), &exists);
 
-    db_text(&params, table);
-    db_bool(&params, optional);
-    status = db_count(db, repair_has_table_sql, &params, &exists);
     return status == ST_OK && exists > 0 ? db_query(db, sql, NULL, rows) : status;
 }
 
@@ -94,7 +90,6 @@ enum status repair_query(struct db *db, const char *sql, const struct db_params 
 static enum status compare(struct db *db, const char *ending, const struct repair *repair,
                            const char *filled, struct db_rows **plan)
 {
-    struct db_params params = {0};
     struct db_rows *versions = NULL, *origins = NULL;
     struct buf json, sql;
     enum status status = read_table(db, "hookonce_versions", false, versions_sql, &versions);
@@ -107,16 +102,19 @@ static enum status compare(struct db *db, const char *ending, const struct repai
     for (size_t i = 0; i < migrations_count; i++)
         add_migration(&migrations[i], ending == repair_plan_sql, &json);
     buf_text(&json, "]");
-    db_text(&params, json.data);
-    db_text(&params, versions != NULL ? db_value(versions, 0, 0) : "{}");
-    db_text(&params, filled);
-    db_bool(&params, repair->recreate);
-    db_text(&params, origins != NULL ? db_value(origins, 0, 0) : NULL);
     buf_init(&sql, JSON_MAX);
     buf_format(&sql, "%s%s", repair_catalogue_sql, ending);
     if (status == ST_OK)
-        status = buf_failed(&json) || buf_failed(&sql) ? ST_NOMEM
-                                                       : repair_query(db, sql.data, &params, plan);
+        status =
+            buf_failed(&json) || buf_failed(&sql)
+                ? ST_NOMEM
+                : repair_query(
+                      db, sql.data,
+                      PARAMS(repair, .migrations = TEXT(json.data),
+                             .recorded = TEXT(versions != NULL ? db_value(versions, 0, 0) : "{}"),
+                             .filled = TEXT(filled), .recreate = BOOL(repair->recreate),
+                             .origins = TEXT(origins != NULL ? db_value(origins, 0, 0) : NULL)),
+                      plan);
     buf_release(&sql);
     buf_release(&json);
     db_rows_free(origins);

@@ -1,9 +1,9 @@
 -- The queries of repair.c. They work on the current schema.
 
 -- name: repair_has_table
--- Counts the table $1 if the schema has it; with $2, only if the role may read it.
+-- Counts the table if the schema has it; with $if_readable, only if the role may read it.
 SELECT count(*) FROM pg_class
- WHERE relname = $1 AND relkind = 'r' AND (has_table_privilege(oid, 'SELECT') OR NOT $2)
+ WHERE relname = $table AND relkind = 'r' AND (has_table_privilege(oid, 'SELECT') OR NOT $if_readable)
    AND relnamespace = to_regnamespace(quote_ident(current_schema()))
 
 -- name: repair_prepare
@@ -12,16 +12,19 @@ SELECT count(*) FROM pg_class
 SET LOCAL row_security = off;
 SET LOCAL check_function_bodies = off
 
+-- set: repair $migrations $recorded $filled $recreate $origins
+
 -- name: repair_catalogue
+-- with: repair
 -- Follows schema_objects.sql, and finds the objects of that list in the catalogue. Either repair_intact or repair_plan
 -- completes the statement.
--- $1: the migrations, as [[version, file, [statement, ...]], ...]; only repair_plan needs the statements.
--- $2: the recorded versions.
--- $3: the tables that have rows; null if not known yet. $4: lost tables may be created empty.
--- $5: the number of rows in hookonce_origin; null if the role may not read it.
+-- $migrations: [[version, file, [statement, ...]], ...]; only repair_plan needs the statements.
+-- $recorded: the recorded versions.
+-- $filled: the tables that have rows; null if not known yet. $recreate: lost tables may be created empty.
+-- $origins: the number of rows in hookonce_origin; null if the role may not read it.
 , here AS MATERIALIZED (
-  SELECT to_regnamespace(quote_ident(current_schema()))::oid AS schema, $2::integer[] AS recorded,
-         coalesce($3::text[], '{}') AS filled,
+  SELECT to_regnamespace(quote_ident(current_schema()))::oid AS schema, $recorded::integer[] AS recorded,
+         coalesce($filled::text[], '{}') AS filled,
          -- These tables hold only statistics, logs and caches. Their rows do not count as data.
          '{hookonce_versions,hookonce_origin,hookonce_actions,hookonce_index,hookonce_rates,hookonce_durations,
            hookonce_former_bindings,hookonce_rejections,webhook_answers,webhook_responders,webhook_workers}'::text[] AS bookkeeping
@@ -29,7 +32,7 @@ SET LOCAL check_function_bodies = off
 -- What the migrations create, in any version.
 ), migrations AS MATERIALIZED (
   SELECT (item ->> 0)::integer AS version, substr(split_part(item ->> 1, '.', 1), 5) AS name, item -> 2 AS texts
-    FROM jsonb_array_elements($1::jsonb) AS item
+    FROM jsonb_array_elements($migrations::jsonb) AS item
 ), listed AS MATERIALIZED (
   SELECT row_number() OVER () AS n, * FROM objects
 ), all_relations AS MATERIALIZED (
@@ -63,9 +66,10 @@ SET LOCAL check_function_bodies = off
 )
 
 -- name: repair_intact
+-- with: repair
 -- Whether all migrations are recorded, and every current object is as they left it. repair_plan would then find nothing,
 -- and merely planning that statement takes longer than all of this one.
-SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $5::integer IS DISTINCT FROM 0 AND (
+SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $origins::integer IS DISTINCT FROM 0 AND (
   SELECT bool_and(CASE o.kind
            WHEN 'function' THEN n IN (SELECT n FROM found_functions WHERE same)
            WHEN 'columns' THEN details <@ columns
@@ -83,9 +87,10 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $5::integer IS DIST
   FROM here
 
 -- name: repair_plan
+-- with: repair
 -- An object that is missing or differs is restored by running its statements again.
 -- Returns the obstacle (repair.h), the objects concerned, the script that repairs them or removes the
--- obstacle, the query that yields $3, whether the script creates an object that needs grants, the schema,
+-- obstacle, the query that yields $filled, whether the script creates an object that needs grants, the schema,
 -- and the lines that report the repair.
 
 -- A name such as outbox or invoices proves nothing: the table is hookonce's only if its columns or triggers are.
@@ -224,7 +229,7 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $5::integer IS DIST
     FROM incomplete, state WHERE name NOT IN (TABLE droppable)
   UNION ALL
   SELECT 4, name, NULL FROM state, (SELECT name FROM missing WHERE kind = 'table' UNION ALL TABLE droppable) AS lost
-   WHERE has_data AND name <> ALL (bookkeeping) AND NOT $4
+   WHERE has_data AND name <> ALL (bookkeeping) AND NOT $recreate
 
 -- Stubs under the names of functions that a pending migration creates.
 ), stubs AS MATERIALIZED (
@@ -281,7 +286,7 @@ SELECT recorded @> ARRAY(SELECT version FROM migrations) AND $5::integer IS DIST
     FROM all_relations LEFT JOIN own_tables AS t USING (name)
    WHERE name = 'hookonce_origin' AND all_relations.version IN (TABLE applied)
      AND (t.oid IS NULL OR NOT (SELECT atthasdef FROM pg_attribute WHERE attrelid = t.oid AND attname = 'known_as')
-          OR $5::integer = 0)
+          OR $origins::integer = 0)
 
 -- What this round creates gets the owner of the other tables, and none of a host's default grants.
 ), created (object, catalogue) AS (

@@ -1,14 +1,13 @@
 #include "admin/resend.h"
 
 #include "admin/forwards.h"
+#include "admin/resend.sql.h"
 #include "common/audience.h"
 #include "common/text.h"
 #include "outbox/sink_state.h"
 
 #include <stdarg.h>
 #include <stdio.h>
-
-extern const char resend_beyond_purge_sql[];
 
 static void add(struct resend_notes *notes, bool warns, const char *format, ...) PRINTF_LIKE(3, 4);
 
@@ -69,13 +68,13 @@ static enum status describe_deleted(struct db *db, const struct message_filter *
                                     struct resend_notes *notes)
 {
     const struct conf_sink *sink = conf_sink(filter->conf, filter->sink);
-    struct db_params params = {0};
     int64_t beyond = 0;
-    enum status status;
+    enum status status =
+        db_count(db,
+                 SQL(resend_beyond_purge, .period = TEXT(filter->period),
+                     .takes_messages = BOOL(sink != NULL && sink->forwarded == NULL)),
+                 &beyond);
 
-    db_text(&params, filter->period);
-    db_bool(&params, sink != NULL && sink->forwarded == NULL);
-    status = db_count(db, resend_beyond_purge_sql, &params, &beyond);
     if (beyond > 0)
         add(notes, true,
             "the period begins before the oldest event that purge has kept: "

@@ -2,11 +2,9 @@
 
 #include "admin/events.h"
 #include "admin/forwards.h"
+#include "admin/reviews.sql.h"
 #include "common/audience.h"
 #include "inbox/receipt_codes.h"
-
-extern const char reviews_resolve_sql[], reviews_contradiction_sql[], reviews_source_sql[],
-    reviews_of_event_sql[];
 
 static const struct view_column columns[] = {
     {"id", "id", "id", VIEW_NUMBER},
@@ -22,13 +20,8 @@ static const struct view_column columns[] = {
     {0},
 };
 
-/* The parameters of all views here: $1 endpoint, $2 reason, $3 limit, $4 offset. */
-static const char open_page_sql[] =
-    "  FROM webhook_reviews WHERE resolved_at IS NULL AND :review_filter\n"
-    " ORDER BY created_at, id LIMIT $3 OFFSET $4";
-
 static const struct view open_view = {
-    .columns = columns, .from = open_page_sql, .none = "no open reviews"};
+    .columns = columns, .from = reviews_open_from_sql, .none = "no open reviews"};
 
 /* The summary leaves out the member "advice", which names commands that dashboard users cannot run.
  */
@@ -48,7 +41,7 @@ static const struct view_column brief_columns[] = {
 };
 
 const struct view reviews_brief_view = {
-    .columns = brief_columns, .from = open_page_sql, .none = "no open reviews"};
+    .columns = brief_columns, .from = reviews_open_from_sql, .none = "no open reviews"};
 
 static const struct view_column group_columns[] = {
     [REVIEW_GROUP_ENDPOINT] = {"endpoint", "endpoint", NULL, VIEW_WORD},
@@ -59,8 +52,7 @@ static const struct view_column group_columns[] = {
 
 static const struct view groups_view = {
     .columns = group_columns,
-    .from = "  FROM webhook_reviews WHERE resolved_at IS NULL AND :review_filter\n"
-            " GROUP BY 1, 2 ORDER BY min(created_at), 1, 2 LIMIT $3 OFFSET $4",
+    .from = reviews_groups_from_sql,
 };
 
 static const struct view_column resolved_columns[] = {
@@ -80,10 +72,7 @@ static const struct view_column resolved_columns[] = {
 
 static const struct view resolved_view = {
     .columns = resolved_columns,
-    .from = "  FROM webhook_reviews\n"
-            " WHERE resolved_at IS NOT NULL AND :review_filter\n"
-            " ORDER BY resolved_at DESC, id DESC\n"
-            " LIMIT $3 OFFSET $4",
+    .from = reviews_resolved_from_sql,
     .none = "no resolved reviews",
 };
 
@@ -95,13 +84,11 @@ const struct view *reviews_view(bool resolved)
 static enum status select_page(struct db *db, const struct view *view,
                                const struct review_filter *filter, struct db_rows **rows)
 {
-    struct db_params params = {0};
-
-    db_text(&params, filter->endpoint);
-    db_text(&params, filter->reason);
-    db_int(&params, filter->limit);
-    db_int(&params, filter->offset);
-    return view_select(db, view, &params, rows);
+    return view_select(db, view,
+                       PARAMS(review_list, .endpoint = TEXT(filter->endpoint),
+                              .reason = TEXT(filter->reason), .limit = INT(filter->limit),
+                              .offset = INT(filter->offset)),
+                       rows);
 }
 
 enum status reviews_list(struct db *db, const struct review_filter *filter, struct db_rows **rows)
@@ -117,11 +104,9 @@ enum status reviews_list_brief(struct db *db, const struct review_filter *filter
 
 enum status reviews_of_event(struct db *db, const char *event_id, struct db_rows **rows)
 {
-    static const struct view view = {.columns = brief_columns, .from = reviews_of_event_sql};
-    struct db_params params = {0};
+    static const struct view view = {.columns = brief_columns, .from = SQL_TEXT(reviews_of_event)};
 
-    db_text(&params, event_id);
-    return view_select(db, &view, &params, rows);
+    return view_select(db, &view, PARAMS(reviews_of_event, .event_id = TEXT(event_id)), rows);
 }
 
 static const char subject_sql[] =
@@ -145,16 +130,13 @@ enum status reviews_groups(struct db *db, const struct review_filter *filter, st
 enum status reviews_resolve(struct db *db, int64_t id, struct actor *actor,
                             enum review_result *result)
 {
-    struct db_params params = {0};
     struct db_rows *rows;
     int64_t changed = 0;
     enum status status = audit_begin(db, actor, "");
 
     if (status != ST_OK)
         return status;
-    db_int(&params, id);
-    db_text(&params, actor->note);
-    status = db_query(db, reviews_resolve_sql, &params, &rows);
+    status = db_query(db, SQL(reviews_resolve, .id = INT(id), .note = TEXT(actor->note)), &rows);
     if (status == ST_OK) {
         changed = db_number(rows, 0, 0);
         *result = changed > 0           ? REVIEW_RESOLVED
@@ -184,7 +166,6 @@ static const char *find_obstacle(const struct db_rows *rows)
 
 enum status reviews_replay(struct db *db, int64_t id, struct actor *actor, const char **obstacle)
 {
-    struct db_params params = {0};
     struct db_rows *rows;
     int64_t changed = 0;
     enum status status = audit_begin(db, actor, CODE_REQUEUED);
@@ -192,8 +173,7 @@ enum status reviews_replay(struct db *db, int64_t id, struct actor *actor, const
     *obstacle = NULL;
     if (status != ST_OK)
         return status;
-    db_int(&params, id);
-    status = db_query(db, reviews_contradiction_sql, &params, &rows);
+    status = db_query(db, SQL(reviews_contradiction, .id = INT(id)), &rows);
     if (status == ST_OK)
         *obstacle = find_obstacle(rows);
     if (status == ST_OK && *obstacle == NULL)

@@ -1,27 +1,30 @@
+-- set: review_list $endpoint $reason $limit $offset
+
 -- name: review_filter
--- A part: the review belongs to the endpoint $1 and has the reason $2. Null matches everything.
-(:endpoint_filter AND ($2::text IS NULL OR reason = $2))
+-- with: review_list
+-- A part: the review belongs to the endpoint and has the reason. Null matches everything.
+(:endpoint_filter AND ($reason::text IS NULL OR reason = $reason))
 
 -- name: reviews_resolve
--- Resolves the open review $1 with the note $2, unless it stands for a paused sink. Returns the number of resolved
+-- Resolves the open review $id with a note, unless it stands for a paused sink. Returns the number of resolved
 -- reviews, and whether the review is such a pause.
 WITH resolved AS (
-  UPDATE webhook_reviews SET resolved_at = now(), note = $2
-   WHERE id = $1 AND resolved_at IS NULL AND NOT (provider = 'sink' AND reason = 'sink_paused')
+  UPDATE webhook_reviews SET resolved_at = now(), note = $note
+   WHERE id = $id AND resolved_at IS NULL AND NOT (provider = 'sink' AND reason = 'sink_paused')
   RETURNING 1
 )
 SELECT count(*), EXISTS (SELECT FROM webhook_reviews
-                          WHERE id = $1 AND resolved_at IS NULL AND provider = 'sink' AND reason = 'sink_paused')
+                          WHERE id = $id AND resolved_at IS NULL AND provider = 'sink' AND reason = 'sink_paused')
   FROM resolved
 
 -- name: reviews_contradiction
--- Locks the forward of the open review $1. Returns no row if there is no such review; else whether it is about a
+-- Locks the forward of the open review $id. Returns no row if there is no such review; else whether it is about a
 -- contradiction, the forward's id as an array unless it was purged or erased, and whether it is delivered.
 SELECT provider = 'outbox' AND reason = 'applied_with_error', ids, delivered
   FROM webhook_reviews LEFT JOIN LATERAL (
        SELECT ARRAY[id] AS ids, published_at IS NOT NULL AND sink = ANY (delivered_to) AS delivered FROM outbox
         WHERE idempotency_key = event_id AND redacted IS NOT TRUE FOR UPDATE) AS forward ON true
- WHERE id = $1 AND resolved_at IS NULL
+ WHERE id = $id AND resolved_at IS NULL
 
 -- name: reviews_source
 -- A column: the event that a review is about, or null. The review of a message has the message's id as its event_id.
@@ -32,11 +35,29 @@ CASE provider WHEN 'sink' THEN NULL
               ELSE CASE WHEN reason <> 'reconcile_incomplete' THEN event_id END END
 
 -- name: reviews_of_event
--- The rest of a view's query: the open reviews of the event $1, of its pending variants and of its messages.
+-- The rest of a view's query: the open reviews of the event $event_id, of its pending variants and of its messages.
   FROM webhook_reviews
  WHERE resolved_at IS NULL
-   AND CASE WHEN provider = 'outbox' THEN event_id IN (SELECT :message_key FROM outbox WHERE source_event_id = $1)
+   AND CASE WHEN provider = 'outbox' THEN event_id IN (SELECT :message_key FROM outbox WHERE source_event_id = $event_id)
             WHEN reason = 'variant'
-            THEN id IN (SELECT review_id FROM webhook_variants AS v WHERE v.event_id = $1 AND :variant_undecided)
-            ELSE provider <> 'sink' AND reason <> 'reconcile_incomplete' AND event_id = $1 END
+            THEN id IN (SELECT review_id FROM webhook_variants AS v WHERE v.event_id = $event_id AND :variant_undecided)
+            ELSE provider <> 'sink' AND reason <> 'reconcile_incomplete' AND event_id = $event_id END
  ORDER BY created_at, id LIMIT 100
+
+-- name: reviews_open_from
+-- with: review_list
+-- The FROM clauses of the lists.
+  FROM webhook_reviews WHERE resolved_at IS NULL AND :review_filter
+ ORDER BY created_at, id LIMIT $limit OFFSET $offset
+
+-- name: reviews_groups_from
+-- with: review_list
+  FROM webhook_reviews WHERE resolved_at IS NULL AND :review_filter
+ GROUP BY 1, 2 ORDER BY min(created_at), 1, 2 LIMIT $limit OFFSET $offset
+
+-- name: reviews_resolved_from
+-- with: review_list
+  FROM webhook_reviews
+ WHERE resolved_at IS NOT NULL AND :review_filter
+ ORDER BY resolved_at DESC, id DESC
+ LIMIT $limit OFFSET $offset

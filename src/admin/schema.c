@@ -1,27 +1,12 @@
 /* Applies the migrations, and finds what prevents them. */
 #include "admin/schema.h"
 
+#include "admin/schema.sql.h"
 #include "common/clock.h"
-
-extern const char schema_next_index_sql[], schema_denial_sql[], schema_elsewhere_sql[],
-    schema_missing_sql[], schema_collisions_sql[], schema_unexpected_roles_sql[];
 
 /* Serializes migrations. The key is hookonce's own, so that other programs' migrations do not wait.
  */
 static const char lock_sql[] = "SELECT pg_advisory_xact_lock(7309471201)";
-
-/* Returns the statement that creates the schema $1; no row if it exists. */
-static const char new_schema_sql[] =
-    "SELECT format('CREATE SCHEMA %I', $1) WHERE to_regnamespace(quote_ident($1)) IS NULL";
-
-/* Narrows the search_path to the schema that has the inbox or will get it, so that a name in a
- * migration never finds an application's table. */
-static const char enter_schema_sql[] =
-    "SELECT set_config('search_path', quote_ident(nspname), true)\n"
-    "  FROM pg_namespace\n"
-    " WHERE nspname = coalesce($1, (SELECT nspname FROM pg_class AS c, pg_namespace AS n\n"
-    "                                WHERE c.oid = to_regclass('webhook_inbox')\n"
-    "                                  AND n.oid = relnamespace), current_schema())";
 
 /* These find out whether a migration was applied. Before version 9, migrations were recorded in
  * schema_migrations, a name that other programs use too. */
@@ -38,15 +23,12 @@ static const char has_old_version_sql[] =
 typedef enum status query_fn(struct db *, const char *, const struct db_params *,
                              struct db_rows **);
 
-/* Runs a query with the session's schema as $1. *rows is NULL if the result is no row or null. */
+/* Runs a query with the set "session". *rows is NULL if the result is no row or null. */
 static enum status query_with(query_fn *query, struct db *db, const char *sql,
                               struct db_rows **rows)
 {
-    struct db_params params = {0};
-    enum status status;
+    enum status status = query(db, sql, PARAMS(session, .schema = TEXT(db_schema(db))), rows);
 
-    db_text(&params, db_schema(db));
-    status = query(db, sql, &params, rows);
     if (status == ST_OK && (db_rows_count(*rows) == 0 || db_value(*rows, 0, 0) == NULL)) {
         db_rows_free(*rows);
         *rows = NULL;
@@ -107,7 +89,7 @@ int schema_version(struct db *db)
 static enum status create_schema(struct db *db)
 {
     struct db_rows *rows = NULL;
-    enum status status = db_schema(db) != NULL ? query_schema(db, new_schema_sql, &rows) : ST_OK;
+    enum status status = db_schema(db) != NULL ? query_schema(db, schema_create_sql, &rows) : ST_OK;
 
     if (rows != NULL)
         status = db_script(db, db_value(rows, 0, 0));
@@ -119,7 +101,7 @@ static enum status create_schema(struct db *db)
 static enum status enter_schema(struct db *db)
 {
     struct db_rows *rows;
-    enum status status = query_schema(db, enter_schema_sql, &rows);
+    enum status status = query_schema(db, schema_enter_sql, &rows);
 
     if (status == ST_OK)
         db_rows_free(rows);

@@ -1,5 +1,7 @@
--- The queries of schema.c. They run with the schema gate off, on any schema or none. $1 is always the
+-- The queries of schema.c. They run with the schema gate off, on any schema or none. $schema is the
 -- session's schema (db_set_schema), or null.
+
+-- set: session $schema
 
 -- name: schema_next_index
 -- Returns the next statement towards the indexes that migrations leave out on large tables; null if
@@ -24,13 +26,14 @@ SELECT min(CASE
        LEFT JOIN pg_index ON indexrelid = made
 
 -- name: schema_denial
+-- with: session
 -- Explains why the role may not migrate: who owns the tables, or else who can grant the privilege to
 -- create them. Since PostgreSQL 15, only the database's owner has it in the schema public. The second
 -- column is true if another role owns the tables.
 SELECT CASE
-         WHEN to_regnamespace(quote_ident($1)) IS NULL AND $1 IS NOT NULL
+         WHEN to_regnamespace(quote_ident($schema)) IS NULL AND $schema IS NOT NULL
          THEN format('the role %1$I may not create the schema %2$I. The role %3$I can do it:'
-                     ' CREATE SCHEMA %2$I AUTHORIZATION %1$I', current_user, $1,
+                     ' CREATE SCHEMA %2$I AUTHORIZATION %1$I', current_user, $schema,
                      pg_get_userbyid(datdba))
          WHEN NOT pg_has_role(relowner, 'USAGE')
          THEN format('the tables belong to the role %I: connect as the tables'' owner',
@@ -43,12 +46,13 @@ SELECT CASE
          ELSE format('the role %I lacks the required privileges', current_user) END,
        NOT pg_has_role(relowner, 'USAGE')
   FROM pg_database
-       LEFT JOIN pg_namespace AS n ON nspname = coalesce($1, current_schema())
+       LEFT JOIN pg_namespace AS n ON nspname = coalesce($schema, current_schema())
        LEFT JOIN pg_class AS c ON c.oid = to_regclass('webhook_inbox')
  WHERE datname = current_database()
 
 -- name: schema_elsewhere
--- Lists the schemas that have an inbox, if the session finds none in $1 or, without $1, in the
+-- with: session
+-- Lists the schemas that have an inbox, if the session finds none in $schema or, without $schema, in the
 -- search_path. An inbox is a webhook_inbox with webhook_handlers beside it.
 SELECT string_agg(quote_ident(n.nspname), ', ' ORDER BY n.nspname),
        current_setting('search_path')
@@ -56,24 +60,26 @@ SELECT string_agg(quote_ident(n.nspname), ', ' ORDER BY n.nspname),
  WHERE c.relname = 'webhook_inbox' AND c.relkind IN ('r', 'p') AND c.relpersistence <> 't'
    AND EXISTS (SELECT FROM pg_class AS h
                 WHERE h.relnamespace = n.oid AND h.relname = 'webhook_handlers')
-   AND to_regclass(concat_ws('.', quote_ident($1), 'webhook_inbox')) IS NULL
+   AND to_regclass(concat_ws('.', quote_ident($schema), 'webhook_inbox')) IS NULL
 
 -- name: schema_missing
+-- with: session
 -- Returns the first schema of the search_path if it does not exist: the tables would be created in
 -- another schema, or nowhere.
 SELECT CASE name WHEN '$user' THEN quote_ident(current_user) ELSE first END,
        current_setting('search_path')
   FROM (SELECT btrim(first) AS first, btrim(first, ' "') AS name
           FROM split_part(current_setting('search_path'), ',', 1) AS first) AS path
- WHERE $1 IS NULL AND to_regclass('webhook_inbox') IS NULL
+ WHERE $schema IS NULL AND to_regclass('webhook_inbox') IS NULL
    AND (current_schema() IS NULL OR name <> '$user' AND to_regnamespace(first) IS NULL)
 
 -- name: schema_collisions
+-- with: session
 -- Follows schema_objects.sql. Lists another application's relations that have the name of one of its
 -- tables. Returns no row if the schema already has an inbox.
 SELECT string_agg(quote_ident(relname), ', ' ORDER BY relname), quote_ident(nspname)
   FROM pg_class JOIN pg_namespace AS n ON n.oid = relnamespace
- WHERE nspname = coalesce($1, current_schema())
+ WHERE nspname = coalesce($schema, current_schema())
    AND relname::text IN (SELECT name FROM objects WHERE kind = 'table')
    AND to_regclass(format('%I.webhook_handlers', nspname)) IS NULL
  GROUP BY nspname
@@ -131,3 +137,18 @@ BEGIN
         EXECUTE statement;
     END LOOP;
 END $$;
+
+-- name: schema_create
+-- with: session
+-- Returns the statement that creates the schema; no row if it exists.
+SELECT format('CREATE SCHEMA %I', $schema) WHERE to_regnamespace(quote_ident($schema)) IS NULL
+
+-- name: schema_enter
+-- with: session
+-- Narrows the search_path to the schema that has the inbox or will get it, so that a name in a
+-- migration never finds an application's table.
+SELECT set_config('search_path', quote_ident(nspname), true)
+  FROM pg_namespace
+ WHERE nspname = coalesce($schema, (SELECT nspname FROM pg_class AS c, pg_namespace AS n
+                                WHERE c.oid = to_regclass('webhook_inbox')
+                                  AND n.oid = relnamespace), current_schema())

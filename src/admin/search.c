@@ -1,10 +1,8 @@
 #include "admin/search.h"
 
 #include "admin/events.h"
+#include "admin/search.sql.h"
 #include "admin/word_pattern.h"
-
-extern const char search_found_sql[], search_page_sql[], search_window_sql[], search_invoices_sql[],
-    search_messages_sql[];
 
 enum { WINDOW_BYTES = 6 << 20, WINDOW_IDS = 20000 };
 
@@ -43,14 +41,15 @@ static enum status find_failures(struct db *db, const char *word, struct db_rows
 enum status search_window_find(struct db *db, int64_t until, struct search_window *window)
 {
     char time[EVENTS_TIME_MAX];
-    struct db_params params = {0};
     struct db_rows *rows = NULL;
     enum status status;
 
     *window = (struct search_window){.until = until};
-    db_text(&params, until == 0 ? NULL : events_format_time(until, time));
-    db_int(&params, WINDOW_BYTES);
-    status = view_query(db, search_window_sql, &params, &rows);
+    status = view_query(db,
+                        SQL(search_window,
+                            .until = TEXT(until == 0 ? NULL : events_format_time(until, time)),
+                            .bytes = INT(WINDOW_BYTES)),
+                        &rows);
     if (status == ST_OK && db_rows_count(rows) > 0) {
         window->indexed_until = db_number(rows, 0, 0);
         window->since = db_number(rows, 0, 1);
@@ -59,41 +58,31 @@ enum status search_window_find(struct db *db, int64_t until, struct search_windo
     return status;
 }
 
-/* Runs the search, given its first six parameters. */
-static enum status select_in(struct db *db, const struct search_window *window,
-                             const struct db_params *first, const struct view_column *wanted,
-                             struct db_rows **rows)
-{
-    char since[EVENTS_TIME_MAX], until[EVENTS_TIME_MAX];
-    const struct view view = {.with = search_found_sql, .columns = wanted, .from = search_page_sql};
-    struct db_params params = *first;
-
-    db_text(&params, events_format_time(window == NULL ? 0 : window->since, since));
-    db_text(&params, events_format_time(window == NULL ? 0 : window->until, until));
-    db_int(&params, window == NULL ? INT64_MAX : WINDOW_IDS);
-    return view_select(db, &view, &params, rows);
-}
-
 enum status search_receipts(struct db *db, const struct search_filter *filter,
                             const struct view_column *wanted, struct db_rows **rows)
 {
+    const struct view view = {.with = search_found_sql, .columns = wanted, .from = search_page_sql};
+    const struct search_window *window = filter->window;
+    char since[EVENTS_TIME_MAX], until[EVENTS_TIME_MAX];
     struct word_pattern pattern = {0};
     struct db_rows *failures = NULL;
-    struct db_params params = {0};
     enum status status =
         word_is_address(filter->word) ? word_pattern_init(&pattern, filter->word) : ST_OK;
 
     *rows = NULL;
     if (status == ST_OK)
         status = find_failures(db, filter->word, &failures);
-    db_text(&params, filter->word);
-    db_int(&params, filter->limit);
-    db_int(&params, filter->offset);
-    db_text(&params, pattern.anywhere.data);
-    db_text(&params, pattern.delimited.data);
-    db_text(&params, failures != NULL ? db_value(failures, 0, 0) : NULL);
     if (status == ST_OK)
-        status = select_in(db, filter->window, &params, wanted, rows);
+        status = view_select(
+            db, &view,
+            PARAMS(search, .word = TEXT(filter->word), .limit = INT(filter->limit),
+                   .offset = INT(filter->offset), .anywhere = TEXT(pattern.anywhere.data),
+                   .delimited = TEXT(pattern.delimited.data),
+                   .failures = TEXT(failures != NULL ? db_value(failures, 0, 0) : NULL),
+                   .since = TEXT(events_format_time(window == NULL ? 0 : window->since, since)),
+                   .until = TEXT(events_format_time(window == NULL ? 0 : window->until, until)),
+                   .most_ids = INT(window == NULL ? INT64_MAX : WINDOW_IDS)),
+            rows);
     db_rows_free(failures);
     word_pattern_release(&pattern);
     return status;
@@ -128,10 +117,10 @@ const struct view search_messages_view = {.columns = message_columns, .from = se
 enum status search_related(struct db *db, const struct view *view, const struct buf *ids, int limit,
                            struct db_rows **rows)
 {
-    struct db_params params = {0};
-
     *rows = NULL;
-    db_text(&params, ids->data);
-    db_int(&params, limit);
-    return buf_failed(ids) ? ST_NOMEM : view_select(db, view, &params, rows);
+    return buf_failed(ids)
+               ? ST_NOMEM
+               : view_select(db, view,
+                             PARAMS(search_related, .ids = TEXT(ids->data), .limit = INT(limit)),
+                             rows);
 }

@@ -84,22 +84,26 @@ slices AS NOT MATERIALIZED (
    ORDER BY since DESC, until DESC LIMIT (SELECT most FROM search)
 )
 
+-- set: search $word $limit $offset $anywhere $delimited $failures $since $until $most_ids
+
 -- name: search_found
--- Defines "found": the receipts that contain the word $1, or whose id begins with it; of each kind at least the newest
--- $2 + $3. $4 and $5: the word's patterns. $6: failed deliveries to add, as JSON. $7 and $8: the period of unindexed
--- receipts to read, '' for no limit. $9: the most ids to consider, where speed matters more than completeness.
+-- with: search
+-- Defines "found": the receipts that contain the word, or whose id begins with it; of each kind at least the newest
+-- $limit + $offset. $anywhere and $delimited: the word's patterns. $failures: failed deliveries to add, as JSON. $since
+-- and $until: the period of unindexed receipts to read, '' for no limit. $most_ids: the most ids to consider, where
+-- speed matters more than completeness.
 WITH RECURSIVE search AS NOT MATERIALIZED (
-  SELECT $1::text AS word, $4::text AS anywhere, $5::text AS delimited, $2 + $3 AS most, true AS whole_index,
-         tstzrange(nullif($7, '')::timestamptz, nullif($8, '')::timestamptz) AS times
+  SELECT $word::text AS word, $anywhere::text AS anywhere, $delimited::text AS delimited, $limit + $offset AS most, true AS whole_index,
+         tstzrange(nullif($since, '')::timestamptz, nullif($until, '')::timestamptz) AS times
 ), :search_hits, walk (provider, endpoint, ids, last, step) AS (
-  -- Reads each endpoint's ids from $1 on in the primary key, in growing steps, as long as some have the prefix.
+  -- Reads each endpoint's ids from $word on in the primary key, in growing steps, as long as some have the prefix.
   -- A collation may mix upper and lower case, so the comparison here ignores case.
   SELECT provider, endpoint, ARRAY(SELECT event_id FROM webhook_inbox AS w
-                                    WHERE (w.provider, w.endpoint, event_id) = (p.provider, p.endpoint, $1)), $1::text, 8
+                                    WHERE (w.provider, w.endpoint, event_id) = (p.provider, p.endpoint, $word)), $word::text, 8
     FROM :stored_endpoints AS p
   UNION ALL
   SELECT provider, endpoint, next.*, step * 2 FROM walk AS p, LATERAL (
-    SELECT array_agg(event_id) FILTER (WHERE starts_with(lower(event_id), lower($1))) AS ids,
+    SELECT array_agg(event_id) FILTER (WHERE starts_with(lower(event_id), lower($word))) AS ids,
            max(event_id)
       FROM (SELECT event_id FROM webhook_inbox AS w
              WHERE w.provider = p.provider AND w.endpoint = p.endpoint AND event_id > last
@@ -112,26 +116,26 @@ WITH RECURSIVE search AS NOT MATERIALIZED (
   SELECT provider, endpoint, event_id
     FROM (SELECT provider, endpoint, event_id, received_at FROM webhook_inbox
            ORDER BY received_at DESC FETCH FIRST 20000 ROWS WITH TIES) AS newest
-   WHERE EXISTS (TABLE prefixed OFFSET 10000) AND starts_with(event_id, $1)
-   ORDER BY received_at DESC, event_id LIMIT $2 + $3
+   WHERE EXISTS (TABLE prefixed OFFSET 10000) AND starts_with(event_id, $word)
+   ORDER BY received_at DESC, event_id LIMIT $limit + $offset
 ), near AS MATERIALIZED (
   -- Otherwise the receipts with the prefix are looked up and sorted.
-  SELECT * FROM prefixed WHERE (SELECT count(*) FROM recent) < $2 + $3 LIMIT least($9, 300000)
+  SELECT * FROM prefixed WHERE (SELECT count(*) FROM recent) < $limit + $offset LIMIT least($most_ids, 300000)
 ), too_many AS (
   -- If those are too many, all receipts are read instead, newest first.
   SELECT count(*) = 300000 FROM near
 ), by_id AS (
   TABLE recent
   UNION ALL
-  (SELECT * FROM near WHERE NOT (TABLE too_many) AND starts_with(event_id, $1)
+  (SELECT * FROM near WHERE NOT (TABLE too_many) AND starts_with(event_id, $word)
     ORDER BY (SELECT received_at FROM webhook_inbox
                WHERE (provider, endpoint, event_id) = (near.provider, near.endpoint, near.event_id)) DESC, event_id
-    LIMIT $2 + $3)
+    LIMIT $limit + $offset)
   UNION ALL
   (SELECT provider, endpoint, event_id
      FROM (SELECT provider, endpoint, event_id, received_at FROM webhook_inbox ORDER BY received_at DESC OFFSET 0) AS newest
-    WHERE (TABLE too_many) AND starts_with(event_id, $1)
-    ORDER BY received_at DESC, event_id LIMIT $2 + $3)
+    WHERE (TABLE too_many) AND starts_with(event_id, $word)
+    ORDER BY received_at DESC, event_id LIMIT $limit + $offset)
 ), keys AS (
   TABLE by_id UNION SELECT k.* FROM hits, unnest(providers, endpoints, ids) AS k
 ), found AS (
@@ -140,15 +144,16 @@ WITH RECURSIVE search AS NOT MATERIALIZED (
      WHERE i.provider = keys.provider AND i.endpoint = keys.endpoint AND i.event_id = keys.event_id
      OFFSET 0) AS w -- without OFFSET, PostgreSQL may scan the table and compare each row with all keys
   UNION ALL
-  SELECT * FROM jsonb_populate_recordset(NULL::webhook_inbox, $6::jsonb)
+  SELECT * FROM jsonb_populate_recordset(NULL::webhook_inbox, $failures::jsonb)
 )
 
 -- name: search_page
--- The FROM clause that follows search_found: $2 receipts after the first $3. States are looked up only for this page,
--- and the ledger is read once for all of the page's blanked payloads.
+-- with: search
+-- The FROM clause that follows search_found: $limit receipts after the first $offset. States are looked up only for
+-- this page, and the ledger is read once for all of the page's blanked payloads.
   FROM (
     WITH page AS MATERIALIZED (
-      SELECT * FROM found ORDER BY received_at DESC, event_id LIMIT $2 OFFSET $3
+      SELECT * FROM found ORDER BY received_at DESC, event_id LIMIT $limit OFFSET $offset
     ), blanked AS MATERIALIZED (
       SELECT event_id FROM page WHERE payload = '{}'
     ), booked AS MATERIALIZED (
@@ -166,42 +171,46 @@ WITH RECURSIVE search AS NOT MATERIALIZED (
  ORDER BY received_at DESC, event_id
 
 -- name: search_window
--- Finds how far back from the time $1 a search can go if it reads about $2 bytes of unindexed receipts. Returns the
--- end of the index and the oldest time to read, both in microseconds; no row if the search reaches the index.
+-- Finds how far back from the time $until a search can go if it reads about this many $bytes of unindexed receipts.
+-- Returns the end of the index and the oldest time to read, both in microseconds; no row if the search reaches the index.
 WITH indexed AS (
   SELECT max(until) FROM hookonce_index WHERE has_addresses
 ), unindexed AS NOT MATERIALIZED (
   SELECT received_at, 100 + pg_column_size(payload) + coalesce(pg_column_size(raw_body), 0) AS size FROM webhook_inbox
-   WHERE received_at > coalesce((TABLE indexed), '-infinity') AND received_at < (SELECT coalesce($1::timestamptz, 'infinity'))
+   WHERE received_at > coalesce((TABLE indexed), '-infinity') AND received_at < (SELECT coalesce($until::timestamptz, 'infinity'))
 ), oldest AS (
   SELECT received_at
     FROM (SELECT received_at, sum(size) OVER (ORDER BY received_at DESC ROWS UNBOUNDED PRECEDING) AS total FROM unindexed) AS read
-   WHERE total > $2 LIMIT 1
+   WHERE total > $bytes LIMIT 1
 )
 SELECT (extract(epoch FROM (TABLE indexed)) * 1000000)::bigint, (extract(epoch FROM received_at) * 1000000)::bigint
   FROM oldest WHERE received_at > (SELECT min(received_at) FROM unindexed)
 
+-- set: search_related $ids $limit
+
 -- name: search_invoices
--- A FROM clause: the newest $2 invoices whose id or customer is among the lines of $1, with their ledger entries.
+-- with: search_related
+-- A FROM clause: the newest $limit invoices whose id or customer is among the lines of $ids, with their ledger entries.
 -- Customers are found by a scan, because an index on customer_id would slow down every payment.
-  FROM (SELECT * FROM invoices WHERE id = ANY (string_to_array($1, E'\n'))
+  FROM (SELECT * FROM invoices WHERE id = ANY (string_to_array($ids, E'\n'))
         UNION
-        SELECT * FROM invoices WHERE (customer_id IN (SELECT unnest((SELECT string_to_array($1, E'\n'))))) IS TRUE
-         ORDER BY updated_at DESC LIMIT $2) AS i
+        SELECT * FROM invoices WHERE (customer_id IN (SELECT unnest((SELECT string_to_array($ids, E'\n'))))) IS TRUE
+         ORDER BY updated_at DESC LIMIT $limit) AS i
        LEFT JOIN ledger_entries AS l ON l.invoice_id = i.id
  ORDER BY i.updated_at DESC, i.id, l.id
 
 -- name: search_messages
--- A FROM clause: the newest $2 messages of the events whose ids are the lines of $1. A message is found by its
+-- with: search_related
+-- A FROM clause: the newest $limit messages of the events whose ids are the lines of $ids. A message is found by its
 -- source event, or by a key that begins with "webhook:" and the event's id. Forwards are left out, because their
 -- events show their state.
   FROM :messages_with_state AS o
  WHERE id = ANY (ARRAY(
-         SELECT id FROM outbox WHERE source_event_id = ANY (string_to_array($1, E'\n')) AND sink IS NULL
+         SELECT id FROM outbox WHERE source_event_id = ANY (string_to_array($ids, E'\n')) AND sink IS NULL
          UNION
-         SELECT id FROM unnest(string_to_array($1, E'\n')) AS event,
+         SELECT id FROM unnest(string_to_array($ids, E'\n')) AS event,
                 LATERAL (SELECT id, sink, idempotency_key FROM outbox WHERE idempotency_key >= 'webhook:' || event || ':'
                           ORDER BY idempotency_key LIMIT 5) AS near
           WHERE starts_with(idempotency_key, 'webhook:' || event || ':') AND sink IS NULL
-          ORDER BY id DESC LIMIT $2))
+          ORDER BY id DESC LIMIT $limit))
  ORDER BY o.id DESC

@@ -4,8 +4,7 @@
 #include "common/clock.h"
 #include "common/stop.h"
 
-extern const char search_index_gap_sql[], search_index_add_sql[], search_index_outdated_sql[],
-    search_index_with_word_sql[];
+#include "admin/search_index.sql.h"
 
 enum { STEP_RECEIPTS = 1000, QUICK_STEP_RECEIPTS = 300, STEP_LIMIT_MS = 300000 };
 enum { SINCE, UNTIL, SECONDS_LEFT };
@@ -26,24 +25,19 @@ static enum status begin_writing(struct db *db)
 static enum status add_period(struct db *db, const struct db_rows *periods, int row,
                               bool has_addresses)
 {
-    struct db_params params = {0};
-
-    db_text(&params, db_value(periods, row, SINCE));
-    db_text(&params, db_value(periods, row, UNTIL));
-    db_bool(&params, has_addresses);
-    return sql_execute(db, search_index_add_sql, &params);
+    return sql_execute(db, SQL(search_index_add, .since = TEXT(db_value(periods, row, SINCE)),
+                               .until = TEXT(db_value(periods, row, UNTIL)),
+                               .has_addresses = BOOL(has_addresses)));
 }
 
 static enum status add_step(struct db *db, int receipts, int64_t *left)
 {
-    struct db_params params = {0};
     struct db_rows *gap = NULL;
     enum status status = begin_writing(db);
 
     *left = 0;
-    db_int(&params, receipts);
     if (status == ST_OK)
-        status = sql_query(db, search_index_gap_sql, &params, &gap);
+        status = sql_query(db, SQL(search_index_gap, .receipts = INT(receipts)), &gap);
     if (status == ST_OK && db_rows_count(gap) > 0) {
         *left = db_number(gap, 0, SECONDS_LEFT);
         status = add_period(db, gap, 0, true);
@@ -137,19 +131,19 @@ static const char prune_sql[] =
 
 enum status search_index_prune(struct db *db, int64_t payload_seconds)
 {
-    struct db_params params = {0};
     enum status status = begin_writing(db);
 
     status = db_end(db, status == ST_OK ? db_script(db, prune_sql) : status);
-    db_int(&params, payload_seconds);
-    return status == ST_OK ? rebuild(db, search_index_outdated_sql, &params, true) : status;
+    return status == ST_OK
+               ? rebuild(db, SQL(search_index_outdated, .payload_seconds = INT(payload_seconds)),
+                         true)
+               : status;
 }
 
 enum status search_index_forget(struct db *db, const char *word)
 {
-    struct db_params params = {0};
-
-    db_text(&params, word);
-    db_bool(&params, word_is_address(word));
-    return rebuild(db, search_index_with_word_sql, &params, false);
+    return rebuild(
+        db,
+        SQL(search_index_with_word, .word = TEXT(word), .is_address = BOOL(word_is_address(word))),
+        false);
 }

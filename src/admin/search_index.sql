@@ -3,9 +3,9 @@
 greatest(1, pg_column_size(payload) / 25000)
 
 -- name: search_index_gap
--- The next period that the index lacks, about $1 receipts long by weight: its start, its end, and the seconds that are still
--- missing after it. No row if the index is complete. The last 5 minutes are left out, because their receipts may not
--- be committed yet. Periods end on whole seconds, which earlier releases rely on.
+-- The next period that the index lacks, about as long by weight as this many $receipts: its start, its end, and the
+-- seconds that are still missing after it. No row if the index is complete. The last 5 minutes are left out, because
+-- their receipts may not be committed yet. Periods end on whole seconds, which earlier releases rely on.
 WITH indexed AS (
   SELECT coalesce(date_trunc('second', max(until)) + interval '1 second', '-infinity') AS until
     FROM hookonce_index WHERE has_addresses
@@ -16,15 +16,15 @@ WITH indexed AS (
     FROM (SELECT *, sum(weight) OVER (ORDER BY received_at ROWS UNBOUNDED PRECEDING) AS total
             FROM (SELECT received_at, :search_index_weight AS weight FROM webhook_inbox
                    WHERE received_at >= (TABLE indexed) AND received_at < (TABLE settled) AND isfinite(received_at)
-                   ORDER BY received_at LIMIT $1) AS next) AS weighed
-   WHERE total - weight < $1
+                   ORDER BY received_at LIMIT $receipts) AS next) AS weighed
+   WHERE total - weight < $receipts
 )
 SELECT to_json(since) #>> '{}', to_json(until) #>> '{}',
-       CASE WHEN receipts >= $1 THEN extract(epoch FROM (TABLE settled) - until)::bigint ELSE 0 END
+       CASE WHEN receipts >= $receipts THEN extract(epoch FROM (TABLE settled) - until)::bigint ELSE 0 END
   FROM period WHERE receipts > 0
 
 -- name: search_index_add
--- Indexes the receipts from the time $1 to before $2, with up to 100 receipts in each row. $3: the rows' has_addresses.
+-- Indexes the receipts from the time $since to before $until, with up to 100 receipts in each row.
 -- A row's words are 0, the number of payloads in it, the terms of its receipts (search.sql), and every e-mail address in
 -- them, also percent-encoded or escaped ones.
 WITH receipts AS MATERIALIZED (
@@ -43,7 +43,7 @@ WITH receipts AS MATERIALIZED (
                     ' ', 'g'), ' ')) AS address
             WHERE octet_length(string) > 2 AND string LIKE ANY ('{%@%,%40%,%64;%}') AND with_at LIKE '%@%' AND address LIKE '%_@_%') AS words
     FROM webhook_inbox
-   WHERE received_at >= $1::timestamptz AND received_at < $2::timestamptz
+   WHERE received_at >= $since::timestamptz AND received_at < $until::timestamptz
 ), slices AS MATERIALIZED (
   SELECT *, (sum(weight) OVER (ORDER BY received_at ROWS UNBOUNDED PRECEDING) - 1) / 100 AS slice FROM receipts
 ), terms AS (
@@ -53,7 +53,7 @@ WITH receipts AS MATERIALIZED (
   SELECT slice, unnest(array_remove(words, NULL)) FROM slices
 )
 INSERT INTO hookonce_index (since, until, words, has_addresses)
-SELECT since, until, ARRAY[0, payloads] || hashes, $3
+SELECT since, until, ARRAY[0, payloads] || hashes, $has_addresses
   FROM (SELECT slice, min(received_at) AS since, max(received_at) AS until, count(*) FILTER (WHERE has_payload)::integer AS payloads
           FROM slices GROUP BY slice) AS periods
        LEFT JOIN (SELECT slice, array_agg(:search_term_hash) AS hashes FROM terms WHERE term <> '' GROUP BY slice) AS h USING (slice)
@@ -64,17 +64,17 @@ SELECT DISTINCT to_json(since) #>> '{}', to_json(until + interval '1 microsecond
   FROM hookonce_index WHERE
 
 -- name: search_index_outdated
--- The rows of an earlier release, and those older than $1 seconds that have lost a payload since they were written.
+-- The rows of an earlier release, and those older than $payload_seconds that have lost a payload since they were written.
 :search_index_periods
        has_addresses AND CASE WHEN :search_row_lacks_terms THEN true
-                              WHEN until < now() - make_interval(secs => $1) AND words[2] > 0
+                              WHEN until < now() - make_interval(secs => $payload_seconds) AND words[2] > 0
                               THEN words[2] > (SELECT count(*) FROM webhook_inbox
                                                 WHERE received_at BETWEEN since AND until AND payload <> '{}') END
 
 -- name: search_index_with_word
--- The rows that have the word $1, as a whole or as its terms. $2: the word is an e-mail address.
+-- The rows that have the word, as a whole or as its terms. $is_address: the word is an e-mail address.
 WITH word AS MATERIALIZED (
-  SELECT ARRAY[:search_term_hash] AS whole, CASE WHEN NOT $2 THEN nullif(:search_word_hashes, '{}') END AS terms
-    FROM (SELECT $1::text, lower($1)) AS w (word, term)
+  SELECT ARRAY[:search_term_hash] AS whole, CASE WHEN NOT $is_address THEN nullif(:search_word_hashes, '{}') END AS terms
+    FROM (SELECT $word::text, lower($word)) AS w (word, term)
 )
 :search_index_periods words @> (SELECT whole FROM word) OR words @> (SELECT terms FROM word)

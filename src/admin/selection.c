@@ -1,10 +1,10 @@
 #include "admin/selection.h"
 
+#include "admin/selection.sql.h"
 #include "admin/sql.h"
 
 #include <stdio.h>
 
-extern const char selection_summary_sql[];
 enum { COLUMN_COUNT, COLUMN_KEYS, COLUMN_FINGERPRINT, COLUMN_MISSING };
 
 enum status selection_load(struct db *db, const char *sql, const struct db_params *params,

@@ -1,13 +1,12 @@
 #include "admin/sinks.h"
 
+#include "admin/backlog.sql.h"
+#include "admin/sinks.sql.h"
 #include "admin/sql.h"
 #include "admin/view.h"
 #include "outbox/queue_actions.h"
 
 #include <string.h>
-
-extern const char backlog_measure_sql[], backlog_outbox_sql[], backlog_monitored_outbox_sql[],
-    sinks_backlog_sql[], sinks_libraries_sql[];
 
 enum status sinks_pause(struct db *db, const char *name, struct actor *actor, int64_t *changed)
 {
@@ -75,7 +74,6 @@ static const char sort_again_sql[] = "SET LOCAL enable_sort TO DEFAULT";
 
 static enum status measure_backlog(struct db *db, const char *tenant)
 {
-    struct db_params params = {0};
     int64_t reads_outbox = 0;
     enum status status = db_count(db, reads_outbox_sql, NULL, &reads_outbox);
     const struct sql_part parts[] = {
@@ -88,9 +86,10 @@ static enum status measure_backlog(struct db *db, const char *tenant)
     if (status != ST_OK)
         return status;
     buf_init(&sql, SQL_TEXT_MAX);
-    sql_expand(&sql, backlog_measure_sql, parts);
-    db_text(&params, tenant);
-    status = buf_failed(&sql) ? ST_NOMEM : sql_execute(db, sql.data, &params);
+    sql_expand(&sql, SQL_TEXT(backlog_measure), parts);
+    status = buf_failed(&sql)
+                 ? ST_NOMEM
+                 : sql_execute(db, sql.data, PARAMS(backlog_measure, .tenant = TEXT(tenant)));
     buf_release(&sql);
     return status == ST_OK ? db_script(db, sort_again_sql) : status;
 }

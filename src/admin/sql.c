@@ -1,5 +1,22 @@
 #include "admin/sql.h"
 
+#include "admin/backlog.sql.h"
+#include "admin/erase.sql.h"
+#include "admin/event_state.sql.h"
+#include "admin/events.sql.h"
+#include "admin/events_change.sql.h"
+#include "admin/message_state.sql.h"
+#include "admin/messages.sql.h"
+#include "admin/pause.sql.h"
+#include "admin/purge.sql.h"
+#include "admin/reviews.sql.h"
+#include "admin/search.sql.h"
+#include "admin/search_index.sql.h"
+#include "admin/sql_parts.sql.h"
+#include "admin/timeline.sql.h"
+#include "admin/variants.sql.h"
+#include "outbox/forward/forward.sql.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -53,6 +70,8 @@
     X(backlog_events)                                                                              \
     X(backlog_blocks_real)                                                                         \
     /* erase.sql */                                                                                \
+    X(erase_delimited)                                                                             \
+    X(erase_anywhere)                                                                              \
     X(erase_redacted)                                                                              \
     X(erase_failure_open)                                                                          \
     /* event_state.sql */                                                                          \
@@ -116,9 +135,7 @@
     X(variant_differences)                                                                         \
     X(variant_review_settled)
 
-#define DECLARE(name) extern const char name##_sql[];
-#define ROW(name)     {#name, name##_sql},
-PARTS(DECLARE)
+#define ROW(name) {#name, name##_sql},
 static const struct sql_part shared_parts[] = {PARTS(ROW){0}};
 
 static const char *find_part(const struct sql_part *parts, const char *name, size_t len)

@@ -185,62 +185,71 @@ left(md5(concat_ws(' ', :message_error_source, left(:error_pattern, 100))), 8)
 left(md5(:message_error_source), 8)
 
 
--- Filters. events_bind sets their parameters, and a null one matches everything:
---   $1 endpoint   $2 type   $3 states, separated by spaces   $4 event ids, separated by newlines
---   $5 period, a tstzrange   $6 cause   $7 the event id of a page's cursor
+-- Filters of events and messages. A null one matches everything. $states are separated by spaces, and $ids by newlines.
+-- $period is a tstzrange, and $until_id the event id of a page's cursor.
+-- set: filters $endpoint $type $states $ids $period $cause $until_id
 
 -- name: under_endpoint
--- The row belongs to the endpoint $1, or to one of its tenants.
-(endpoint = $1 OR starts_with(endpoint, $1 || '/'))
+-- with: filters
+-- The row belongs to the endpoint, or to one of its tenants.
+(endpoint = $endpoint OR starts_with(endpoint, $endpoint || '/'))
 
 -- name: endpoint_filter
-($1::text IS NULL OR :under_endpoint)
+-- with: filters
+($endpoint::text IS NULL OR :under_endpoint)
 
 -- name: type_filter
--- In $2, * stands for any text.
-($2::text IS NULL
- OR event_type LIKE replace(replace(replace(replace($2, '\', '\\'), '%', '\%'), '_', '\_'), '*', '%'))
+-- with: filters
+-- In $type, * stands for any text.
+($type::text IS NULL
+ OR event_type LIKE replace(replace(replace(replace($type, '\', '\\'), '%', '\%'), '_', '\_'), '*', '%'))
 
 -- name: period_filter
+-- with: filters
 -- The subqueries parse the period once, instead of for every row.
-($5::text IS NULL
- OR received_at >= (SELECT coalesce(lower($5::tstzrange), '-infinity'))
-    AND received_at < (SELECT coalesce(upper($5::tstzrange), 'infinity'))
-    AND (SELECT NOT isempty($5::tstzrange)))
+($period::text IS NULL
+ OR received_at >= (SELECT coalesce(lower($period::tstzrange), '-infinity'))
+    AND received_at < (SELECT coalesce(upper($period::tstzrange), 'infinity'))
+    AND (SELECT NOT isempty($period::tstzrange)))
 
 -- name: receipt_cause_filter
--- $6 is a key of the failure, or part of its error; the statement handles a null $6. An empty one matches nothing,
--- because it may come from a script's unset variable.
-($6 IN (:receipt_cause, :receipt_broad_cause) OR $6 <> '' AND strpos(lower(last_error), lower($6)) > 0)
+-- with: filters
+-- $cause is a key of the failure, or part of its error; the statement handles a null $cause. An empty one matches
+-- nothing, because it may come from a script's unset variable.
+($cause IN (:receipt_cause, :receipt_broad_cause) OR $cause <> '' AND strpos(lower(last_error), lower($cause)) > 0)
 
 -- name: message_cause_filter
+-- with: filters
 -- The same for a message or a forward.
-($6 IN (:message_cause, :message_broad_cause) OR $6 <> '' AND strpos(lower(last_error), lower($6)) > 0)
+($cause IN (:message_cause, :message_broad_cause) OR $cause <> '' AND strpos(lower(last_error), lower($cause)) > 0)
 
 -- name: event_scope
+-- with: filters
 -- All filters but state and cause, for webhook_inbox or hookonce_receipts. With a cursor, the period ends one
 -- microsecond after the cursor's time, and the events at that time must have a smaller id.
 (:endpoint_filter
- AND ($4::text IS NULL
-      OR event_id = ANY (string_to_array($4, E'\n'))
+ AND ($ids::text IS NULL
+      OR event_id = ANY (string_to_array($ids, E'\n'))
          AND provider = ANY (ARRAY(SELECT provider FROM :stored_endpoints AS e))
          AND endpoint = ANY (ARRAY(SELECT endpoint FROM :stored_endpoints AS e)))
  AND :type_filter
  AND :period_filter
- AND ($7::text IS NULL OR event_id < $7 OR received_at < (SELECT upper($5::tstzrange) - interval '1 microsecond')))
+ AND ($until_id::text IS NULL OR event_id < $until_id OR received_at < (SELECT upper($period::tstzrange) - interval '1 microsecond')))
 
 -- name: finished_filter
--- What the states $3 imply for processed_at. This lets PostgreSQL use the partial index of unprocessed receipts.
-(($3 IS NULL OR string_to_array($3, ' ') && '{processed,ignored}' OR processed_at IS NULL)
- AND ($3 IS NULL OR NOT string_to_array($3, ' ') <@ '{processed,ignored}' OR processed_at IS NOT NULL))
+-- with: filters
+-- What the states imply for processed_at. This lets PostgreSQL use the partial index of unprocessed receipts.
+(($states IS NULL OR string_to_array($states, ' ') && '{processed,ignored}' OR processed_at IS NULL)
+ AND ($states IS NULL OR NOT string_to_array($states, ' ') <@ '{processed,ignored}' OR processed_at IS NOT NULL))
 
 -- name: event_filter
+-- with: filters
 -- All filters, for hookonce_receipts. An event has the causes of its receipt and of all its forwards, although the
 -- view shows only one error.
 (:event_scope
- AND ($3::text IS NULL OR state = ANY (string_to_array($3, ' ')))
+ AND ($states::text IS NULL OR state = ANY (string_to_array($states, ' ')))
  AND :finished_filter
- AND ($6::text IS NULL OR processed_at IS NULL AND (:event_key IN (SELECT unnest((SELECT ARRAY(
+ AND ($cause::text IS NULL OR processed_at IS NULL AND (:event_key IN (SELECT unnest((SELECT ARRAY(
         SELECT :event_key FROM webhook_inbox WHERE processed_at IS NULL AND :receipt_cause_filter
         UNION ALL
         SELECT :event_key FROM hookonce_forwards

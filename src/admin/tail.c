@@ -5,6 +5,7 @@
  * changed are fetched. */
 #include "admin/tail.h"
 
+#include "admin/tail.sql.h"
 #include "common/clock.h"
 #include "common/text.h"
 #include "conf/conf.h"
@@ -17,8 +18,6 @@
 
 enum { POLL_LIMIT_MS = 60000 };
 
-extern const char tail_probe_sql[], tail_checksums_sql[], tail_changed_events_sql[],
-    tail_responses_sql[];
 enum { PROBE_COMMITS, PROBE_OLDEST_XID, PROBE_NEXT_XID, PROBE_TIME };
 
 struct tail {
@@ -166,16 +165,18 @@ enum { MATCHES = EXPORT_PAYLOAD };
 static enum status fetch_seconds(const struct tail *tail, const char *seconds,
                                  struct db_rows **events)
 {
-    struct events_params bound = {0};
     struct buf sql;
     enum status status;
 
     buf_init(&sql, SQL_TEXT_MAX);
     view_add_select(&sql, export_columns, export_columns_count(false));
-    buf_text(&sql, tail_changed_events_sql);
-    events_bind(&bound, &tail->filter);
-    db_text(&bound.params, seconds);
-    status = buf_failed(&sql) ? ST_NOMEM : sql_query(tail->db, sql.data, &bound.params, events);
+    buf_text(&sql, SQL_TEXT(tail_changed_events));
+    status = buf_failed(&sql)
+                 ? ST_NOMEM
+                 : sql_query(tail->db, sql.data,
+                             PARAMS(tail_changed_events, .filters = EVENTS_FILTERS(&tail->filter),
+                                    .seconds = TEXT(seconds)),
+                             events);
     buf_release(&sql);
     return status;
 }
@@ -184,15 +185,16 @@ static enum status fetch_seconds(const struct tail *tail, const char *seconds,
 static enum status fetch_changes(const struct tail *tail, struct db_rows **checksums,
                                  struct db_rows **events)
 {
-    struct events_params bound = {0};
     enum status status = view_begin_snapshot(tail->db);
 
-    events_bind(&bound, &tail->filter);
-    db_text(&bound.params, tail->horizon);
-    db_text(&bound.params,
-            tail->checksums == NULL ? NULL : db_value(tail->checksums, 0, CHECKSUMS));
     if (status == ST_OK)
-        status = sql_query(tail->db, tail_checksums_sql, &bound.params, checksums);
+        status = sql_query(
+            tail->db,
+            SQL(tail_checksums, .filters = EVENTS_FILTERS(&tail->filter),
+                .horizon = TEXT(tail->horizon),
+                .previous =
+                    TEXT(tail->checksums == NULL ? NULL : db_value(tail->checksums, 0, CHECKSUMS))),
+            checksums);
     if (status == ST_OK && db_value(*checksums, 0, CHANGED_SECONDS) != NULL)
         status = fetch_seconds(tail, db_value(*checksums, 0, CHANGED_SECONDS), events);
     db_roll_back(tail->db);
@@ -228,15 +230,17 @@ static enum status report_events(struct tail *tail)
 static enum status fetch_responses(struct tail *tail, struct db_rows **rows)
 {
     const struct events_filter *f = &tail->filter;
-    struct db_params params = {0};
     enum status status;
 
     if (tail->visitor.responses == NULL || tail->counts_denied || f->type != NULL ||
         f->state != NULL || f->cause != NULL)
         return ST_OK;
-    db_text(&params, f->endpoint);
-    db_text(&params, tail->responses == NULL ? NULL : db_value(tail->responses, 0, TAIL_TOTALS));
-    status = view_query(tail->db, tail_responses_sql, &params, rows);
+    status = view_query(
+        tail->db,
+        SQL(tail_responses, .endpoint = TEXT(f->endpoint),
+            .previous =
+                TEXT(tail->responses == NULL ? NULL : db_value(tail->responses, 0, TAIL_TOTALS))),
+        rows);
     tail->counts_denied = status == ST_DB_SCHEMA;
     return tail->counts_denied ? ST_OK : status;
 }

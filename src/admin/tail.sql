@@ -1,3 +1,5 @@
+-- import: admin/sql_parts.sql
+
 -- name: tail_probe
 -- The only statement that a tail runs while nothing commits. It returns:
 --   a text that changes with every commit;
@@ -15,22 +17,23 @@ SELECT concat_ws(' ', snapshot, pg_last_wal_replay_lsn(), pg_postmaster_start_ti
   FROM pg_current_snapshot() AS snapshot
 
 -- name: tail_checksums
+-- with: filters
 -- Computes a checksum for each second that has watched receipts, and for each range of 32 message ids that has deliveries;
--- a range is named by its negative number. $1 to $7: the filters of sql_parts.sql, $8: the horizon, $9: the previous
--- checksums. Returns the new checksums, and the seconds of the events under those that differ.
+-- a range is named by its negative number. Returns the new checksums, and the seconds of the events under those that
+-- differ from the $previous ones.
 WITH watched (bucket, key) AS (
   SELECT floor(date_part('epoch', received_at))::bigint, concat(:event_key, :receipt_state, attempts, last_error)
     FROM webhook_inbox WHERE processed_at IS NULL AND :event_scope
   UNION ALL
   SELECT floor(date_part('epoch', received_at))::bigint, concat(:event_key, ' ', deliveries)
-    FROM webhook_inbox WHERE received_at >= (SELECT $8::timestamptz) AND :event_scope
+    FROM webhook_inbox WHERE received_at >= (SELECT $horizon::timestamptz) AND :event_scope
   UNION ALL
   SELECT -1 - message_id / 32, concat(message_id, :forward_state, attempts, last_error) FROM :queued_deliveries AS d
 ), sums (entry) AS (
   SELECT bucket || ':' || :key_fingerprint FROM watched GROUP BY bucket
 ), changed (bucket) AS MATERIALIZED (
   SELECT DISTINCT split_part(entry, ':', 1)::bigint
-    FROM (SELECT entry FROM (TABLE sums UNION ALL SELECT unnest($9::text[])) AS old_and_new
+    FROM (SELECT entry FROM (TABLE sums UNION ALL SELECT unnest($previous::text[])) AS old_and_new
            GROUP BY entry HAVING count(*) = 1) AS entries
 )
 SELECT ARRAY(TABLE sums), array_agg(second)
@@ -45,10 +48,11 @@ SELECT ARRAY(TABLE sums), array_agg(second)
          WHERE bucket < 0) AS seconds (second)
 
 -- name: tail_changed_events
--- Follows the columns of an export, and reads the events of the seconds $8. An event in another state than the
+-- with: filters
+-- Follows the columns of an export, and reads the events of the given $seconds. An event in another state than the
 -- requested ones must be tracked too, so the whole filter is a column, not a condition.
      , :events_matching AS matches
-  FROM (SELECT e.* FROM unnest($8::float8[]) AS second,
+  FROM (SELECT e.* FROM unnest($seconds::float8[]) AS second,
                LATERAL (SELECT :receipt_columns FROM webhook_inbox
                          WHERE received_at BETWEEN to_timestamp(second) AND to_timestamp(second + 1) - interval '1 microsecond'
                         OFFSET 0) AS w,
@@ -57,8 +61,9 @@ SELECT ARRAY(TABLE sums), array_agg(second)
  ORDER BY received_at, event_id, endpoint
 
 -- name: tail_responses
--- The rejections, failures and duplicates that responders have counted since the previous call. $1: an endpoint, or NULL;
--- $2: the previous totals. The columns are TAIL_* of tail.h. The first row has only the new totals.
+-- with: $endpoint
+-- The rejections, failures and duplicates that responders have counted since the previous call. $endpoint: an endpoint,
+-- or NULL; $previous: the previous totals. The columns are TAIL_* of tail.h. The first row has only the new totals.
 WITH counted AS (
   SELECT concat_ws(' ', date_part('epoch', hour), endpoint, status, reason) AS key, endpoint, status, reason,
          sum(answers) AS total, max(last_at) AS last_at, (array_agg(last_error ORDER BY last_at DESC))[1] AS error
@@ -67,7 +72,7 @@ WITH counted AS (
    GROUP BY hour, endpoint, status, reason
 )
 SELECT to_char(last_at AT TIME ZONE 'UTC', :iso_time_format), endpoint, status, reason, added, error, NULL AS totals
-  FROM counted, LATERAL (SELECT total - coalesce(($2::jsonb ->> key)::bigint, 0)) AS difference (added)
+  FROM counted, LATERAL (SELECT total - coalesce(($previous::jsonb ->> key)::bigint, 0)) AS difference (added)
  WHERE added > 0
 UNION ALL
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, jsonb_object_agg(key, total) FROM counted

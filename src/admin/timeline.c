@@ -2,14 +2,13 @@
 
 #include "admin/attempts.h"
 #include "admin/events.h"
+#include "admin/timeline.sql.h"
 #include "admin/variants.h"
+#include "admin/variants.sql.h"
 #include "common/text.h"
 
 #include <json-c/json_object.h>
 #include <json-c/json_tokener.h>
-
-extern const char timeline_steps_sql[], timeline_forwards_sql[], timeline_attempts_sql[],
-    timeline_finished_sql[], timeline_from_sql[], timeline_subjects_sql[];
 
 /* Scripts rely on the type of each JSON member. So "livemode" ("t" or "f"), "payload" and the times
  * that end in _at are texts, as PostgreSQL writes them. "live", "event", "received" and the like
@@ -55,28 +54,19 @@ const struct view timeline_view = {.columns = columns, .from = timeline_from_sql
 enum status timeline_load(struct db *db, const char *event_id, const char *endpoint, bool for_json,
                           struct db_rows **rows)
 {
-    struct events_params bound = {0};
-
-    events_bind(&bound, &(struct events_filter){.endpoint = endpoint, .ids = event_id});
-    db_bool(&bound.params, for_json);
-    return attempts_select(db, &timeline_view, &bound.params, rows);
+    return attempts_select(db, &timeline_view,
+                           PARAMS(timeline,
+                                  .filters = EVENTS_FILTERS(&(struct events_filter){
+                                      .endpoint = endpoint, .ids = event_id}),
+                                  .for_json = BOOL(for_json)),
+                           rows);
 }
-
-static const char reviews_sql[] =
-    "SELECT id, reason, greatest(extract(epoch FROM now() - created_at), 0)::bigint, resolved_at IS NULL,\n"
-    "       coalesce(note, '')\n"
-    "  FROM webhook_reviews\n"
-    " WHERE :endpoint_filter AND event_id = $2\n"
-    " ORDER BY created_at, id LIMIT 100";
 
 enum status timeline_reviews(struct db *db, const char *event_id, const char *endpoint,
                              struct db_rows **rows)
 {
-    struct db_params params = {0};
-
-    db_text(&params, endpoint);
-    db_text(&params, event_id);
-    return sql_query(db, reviews_sql, &params, rows);
+    return sql_query(
+        db, SQL(timeline_reviews, .endpoint = TEXT(endpoint), .event_id = TEXT(event_id)), rows);
 }
 
 static const char traces_sql[] =
@@ -100,12 +90,12 @@ enum status timeline_has_traces(struct db *db, const char *event_id, bool *yes)
 enum status timeline_subjects(struct db *db, const struct db_rows *receipts, int row,
                               struct db_rows **subjects)
 {
-    struct db_params params = {0};
-
-    db_text(&params, db_value(receipts, row, TIMELINE_PROVIDER));
-    db_text(&params, db_value(receipts, row, TIMELINE_ENDPOINT));
-    db_text(&params, db_value(receipts, row, TIMELINE_EVENT));
-    return db_query(db, timeline_subjects_sql, &params, subjects);
+    return db_query(db,
+                    SQL(timeline_subjects,
+                        .provider = TEXT(db_value(receipts, row, TIMELINE_PROVIDER)),
+                        .endpoint = TEXT(db_value(receipts, row, TIMELINE_ENDPOINT)),
+                        .event_id = TEXT(db_value(receipts, row, TIMELINE_EVENT))),
+                    subjects);
 }
 
 static const char *member(const struct json_object *step, const char *name)

@@ -1,7 +1,10 @@
--- The statements of timeline.c. All but the last are pieces of timeline_view, whose parameters are the filters of
--- sql_parts.sql and $8, which is true for JSON output.
+-- The statements of timeline.c. Those before timeline_subjects are pieces of timeline_view.
+
+-- import: admin/sql_parts.sql
+-- set: timeline filters $for_json
 
 -- name: timeline_from
+-- with: timeline
 -- The receipts i, each with the state e of its event and the time of its next attempt. OFFSET 0 plans the search for
 -- receipts separately: beside the estimated cost of timeline_steps, even a scan of the whole inbox would look cheap.
   FROM (SELECT * FROM webhook_inbox WHERE :event_scope OFFSET 0) AS i,
@@ -47,9 +50,10 @@
 (SELECT :attempts_json FROM :timeline_messages AS m, LATERAL :attempts_of_message AS a)
 
 -- name: timeline_steps
--- A column: all that happened to the receipt i, in order of time, as JSON. In JSON output ($8) a step has no code, so
--- scripts match its wording, which therefore must not change. Otherwise a step has a kind: a word of its own, or the
--- state of its receipt, message or forward; and a repeated error is shown once.
+-- with: timeline
+-- A column: all that happened to the receipt i, in order of time, as JSON. In JSON output ($for_json) a step has no
+-- code, so scripts match its wording, which therefore must not change. Otherwise a step has a kind: a word of its own,
+-- or the state of its receipt, message or forward; and a repeated error is shown once.
 -- The current state of an unsent message (step 7) comes last. It has no time, except in JSON output, where every step
 -- has one: that of its last failure, or else when it was queued. The same goes for a note on omitted attempts (4.1).
 (WITH history AS (
@@ -72,7 +76,7 @@
 ), failures AS (
   -- A series is a run of consecutive attempts with one error, apart from the time that the error says they took.
   SELECT *, count(*) FILTER (WHERE begins) OVER (PARTITION BY message_id, subject ORDER BY position, at, attempt) AS series
-    FROM (SELECT *, $8 OR (attempt - 1, gist) IS DISTINCT FROM (lag(attempt) OVER earlier, lag(gist) OVER earlier) AS begins
+    FROM (SELECT *, $for_json OR (attempt - 1, gist) IS DISTINCT FROM (lag(attempt) OVER earlier, lag(gist) OVER earlier) AS begins
             FROM (SELECT message_id, subject, lease_token AS position, at, attempt, error, detail,
                          concat(destination, regexp_replace(error, 'after [0-9]+ (ms|milliseconds)', '')) AS gist
                     FROM attempts
@@ -94,7 +98,7 @@
                AND endpoint = ANY (ARRAY(SELECT sink FROM hookonce_queue WHERE message_id = m.id) || ''::text))) AS failed_at
     FROM messages AS m WHERE published_at IS NULL
 )
-SELECT json_agg(CASE WHEN $8 THEN json_build_object('at', utc, 'what', concat(what, ': ' || error, ' (' || detail || ')'))
+SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', concat(what, ': ' || error, ' (' || detail || ')'))
                      ELSE json_build_object('at', CASE WHEN step NOT IN (4.1, 7) THEN utc END, 'what', what, 'kind', kind,
                                             'error', error, 'detail', detail) END
                 ORDER BY step = 7, at, step)
@@ -118,9 +122,9 @@ SELECT json_agg(CASE WHEN $8 THEN json_build_object('at', utc, 'what', concat(wh
                CASE state
                  WHEN 'skipped' THEN format('message %s skipped%s', event_type,
                                             ' after delivery to ' || array_to_string(delivered_to, ', '))
-                 WHEN 'published' THEN format(CASE WHEN $8 THEN '%s has %s'
+                 WHEN 'published' THEN format(CASE WHEN $for_json THEN '%s has %s'
                                                    ELSE '%s received %s' END, array_to_string(delivered_to, ', '), event_type)
-                 WHEN 'ignored' THEN format(CASE WHEN $8 THEN 'no sink takes %s'
+                 WHEN 'ignored' THEN format(CASE WHEN $for_json THEN 'no sink takes %s'
                                                  ELSE 'message %s has no destination' END, event_type)
                  ELSE format('%s is not sent yet%s', event_type, ': ' || last_error) END
           FROM messages LEFT JOIN last_failed USING (id) WHERE id NOT IN (SELECT id FROM forwards)
@@ -144,16 +148,16 @@ SELECT json_agg(CASE WHEN $8 THEN json_build_object('at', utc, 'what', concat(wh
                concat('forward to ', sink,
                       CASE state WHEN 'processed' THEN ' delivered' WHEN 'ignored' THEN ' skipped'
                                  WHEN 'working' THEN ' is being sent' WHEN 'resting' THEN ' is dead-lettered'
-                                 WHEN 'failing' THEN CASE WHEN $8 THEN ' is failing' ELSE ' is retrying' END
+                                 WHEN 'failing' THEN CASE WHEN $for_json THEN ' is failing' ELSE ' is retrying' END
                                  ELSE CASE WHEN isfinite(available_at) IS NOT TRUE THEN ' is blocked by an earlier event'
-                                           WHEN $8 THEN ' is waiting' ELSE ' is pending' END END,
+                                           WHEN $for_json THEN ' is waiting' ELSE ' is pending' END END,
                       ', attempt ' || nullif(attempts, 0),
-                      CASE WHEN $8 OR NOT EXISTS (SELECT FROM attempts WHERE message_id = id AND error = last_error)
+                      CASE WHEN $for_json OR NOT EXISTS (SELECT FROM attempts WHERE message_id = id AND error = last_error)
                            THEN ': ' || nullif(last_error, 'skipped') END)
           FROM forwards LEFT JOIN last_failed USING (id)
         UNION ALL
         SELECT i.last_delivery_at, 6, 'duplicate',
-               format(CASE WHEN $8 THEN 'delivered again, %s times by now'
+               format(CASE WHEN $for_json THEN 'delivered again, %s times by now'
                            ELSE 'redelivered, %s deliveries in total' END, i.deliveries)
          WHERE i.deliveries > 1) AS plain
         UNION ALL
@@ -163,11 +167,19 @@ SELECT json_agg(CASE WHEN $8 THEN json_build_object('at', utc, 'what', concat(wh
        to_char(at AT TIME ZONE 'UTC', :iso_time_format) AS utc)
 
 -- name: timeline_subjects
--- What the receipt ($1 provider, $2 endpoint, $3 event id) is about, as pairs of a label and a word to search for.
+-- What the receipt is about, as pairs of a label and a word to search for.
 SELECT label, word
   FROM webhook_inbox, LATERAL (VALUES
        ('customer', coalesce(payload #>> '{data,object,customer,id}', payload #>> '{data,object,customer}',
                              payload #>> '{customer,email}', payload ->> 'email')),
        (coalesce(payload #>> '{data,object,object}', 'object'), payload #>> '{data,object,id}'),
        ('repository', payload #>> '{repository,full_name}')) AS subjects (label, word)
- WHERE (provider, endpoint, event_id) = ($1, $2, $3) AND length(word) BETWEEN 1 AND 255
+ WHERE (provider, endpoint, event_id) = ($provider, $endpoint, $event_id) AND length(word) BETWEEN 1 AND 255
+
+-- name: timeline_reviews
+-- with: $endpoint
+SELECT id, reason, greatest(extract(epoch FROM now() - created_at), 0)::bigint, resolved_at IS NULL,
+       coalesce(note, '')
+  FROM webhook_reviews
+ WHERE :endpoint_filter AND event_id = $event_id
+ ORDER BY created_at, id LIMIT 100

@@ -1,13 +1,12 @@
 #include "admin/variants.h"
 
+#include "admin/variants.sql.h"
 #include "common/audience.h"
 #include "inbox/forward_rules.h"
 #include "provider/field.h"
 
 #include <json-c/json_tokener.h>
 #include <string.h>
-
-extern const char variants_promote_sql[], variants_resolve_reviews_sql[];
 
 enum { SHOWN_MAX = 50, JSON_DEPTH = 4096 };
 
@@ -36,24 +35,18 @@ static const struct view_column brief_columns[] = {
     {0},
 };
 
-static const char page_sql[] = "  FROM webhook_variants AS v\n"
-                               " WHERE :endpoint_filter AND ($2 OR :variant_pending)\n"
-                               " ORDER BY id LIMIT $3 OFFSET $4";
-
 const struct view variants_view = {
-    .columns = columns, .from = page_sql, .spare = "|kind|deliveries|review|"};
-const struct view variants_brief_view = {.columns = brief_columns, .from = page_sql};
+    .columns = columns, .from = SQL_TEXT(variants_from), .spare = "|kind|deliveries|review|"};
+const struct view variants_brief_view = {.columns = brief_columns, .from = SQL_TEXT(variants_from)};
 
 enum status variants_list(struct db *db, const struct view *view,
                           const struct variant_filter *filter, struct db_rows **rows)
 {
-    struct db_params params = {0};
-
-    db_text(&params, filter->endpoint);
-    db_bool(&params, filter->all);
-    db_int(&params, filter->limit);
-    db_int(&params, filter->offset);
-    return view_select(db, view, &params, rows);
+    return view_select(db, view,
+                       PARAMS(variants_from, .endpoint = TEXT(filter->endpoint),
+                              .all = BOOL(filter->all), .limit = INT(filter->limit),
+                              .offset = INT(filter->offset)),
+                       rows);
 }
 
 /* The new event id is the same for a variant and its retries, so the inbox accepts only one. */
@@ -76,17 +69,15 @@ enum status variants_promote(struct db *db, int64_t id, const struct event *even
                              const struct conf_endpoint *endpoint, struct actor *actor,
                              int64_t *count)
 {
-    struct db_params params = {0};
     int64_t forwards;
     enum status status = audit_begin(db, actor, "applied");
 
     if (status != ST_OK)
         return status;
-    db_int(&params, id);
-    db_text(&params, event->id);
-    db_text(&params, event->account);
-    db_bool(&params, event->livemode);
-    status = db_count(db, variants_promote_sql, &params, count);
+    status = db_count(db,
+                      SQL(variants_promote, .id = INT(id), .event_id = TEXT(event->id),
+                          .account = TEXT(event->account), .livemode = BOOL(event->livemode)),
+                      count);
     if (status == ST_OK && *count > 0 && endpoint != NULL && endpoint->forwards.count > 0)
         status = forward_create(db, endpoint, NULL, event->id, &forwards);
     if (status == ST_OK)

@@ -1,18 +1,18 @@
 -- name: variants_promote
--- Stores the variant $1 as a pending event with the id $2, the account $3 and the livemode $4, and marks the variant
+-- Stores the variant $id as a pending event with the given $event_id, $account and $livemode, and marks the variant
 -- and its retries as applied. Returns 0 if that was done before. The request notes when the variant arrived, which is
 -- the place of its forwards in their order.
 WITH marked AS (
-  UPDATE webhook_variants SET applied_as = $2
+  UPDATE webhook_variants SET applied_as = $event_id
    WHERE applied_as IS NULL AND (provider, endpoint, event_id, core_digest)
-       = (SELECT provider, endpoint, event_id, core_digest FROM webhook_variants WHERE id = $1)
+       = (SELECT provider, endpoint, event_id, core_digest FROM webhook_variants WHERE id = $id)
   RETURNING *
 ), receipt AS (
   INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, raw_body, request, account, livemode)
-  SELECT provider, endpoint, $2, event_type, payload, raw_body,
+  SELECT provider, endpoint, $event_id, event_type, payload, raw_body,
          jsonb_build_object('arrived_us', (extract(epoch FROM received_at) * 1000000)::bigint)
-           || coalesce(request, '{}'), $3, $4
-    FROM marked WHERE id = $1
+           || coalesce(request, '{}'), $account, $livemode
+    FROM marked WHERE id = $id
   ON CONFLICT DO NOTHING RETURNING 1
 )
 SELECT count(*) FROM receipt
@@ -66,3 +66,10 @@ END $$
           'request', :shown_request, 'event', v.payload, 'differences', :variant_differences) ORDER BY v.id), '[]')
    FROM webhook_variants AS v
   WHERE (v.provider, v.endpoint, v.event_id) = (i.provider, i.endpoint, i.event_id))
+
+-- name: variants_from
+-- with: $endpoint
+-- The FROM clause of a list.
+  FROM webhook_variants AS v
+ WHERE :endpoint_filter AND ($all OR :variant_pending)
+ ORDER BY id LIMIT $limit OFFSET $offset

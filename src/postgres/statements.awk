@@ -207,7 +207,8 @@ function check_parts(name, holder,    words, needs, n, i, k, part) {
         checked[name, part]
         for (k = split(used[part], needs, " "); k > 0; k--) {
             if (position(name, needs[k]) != position(part, needs[k]))
-                return fail(place[name], name " needs the set with which :" part " gets $" needs[k])
+                return fail(place[name], name " needs a line -- with: that gives $" needs[k] " its position in :" part)
+            used[name] = used[name] " " needs[k]
         }
         check_parts(name, part)
     }
@@ -237,7 +238,7 @@ function check(    names, words, n, i, k, name) {
     for (i = 1; i <= n && !lint; i++) {
         for (k = split(members[names[i]], words, " "); k > 0; k--) {
             if (words[k] ~ /^\$/ && !((names[i], words[k]) in needed))
-                fail(place[names[i]], "no statement uses " words[k] " of the set " names[i])
+                fail(place[names[i]], "no statement uses " words[k] " of " names[i])
         }
     }
 }

@@ -16,7 +16,7 @@ MUTANTS = {
          ["forward/test_once.py::Once::test_the_mark_decides"]),
         ("a swallowed error loses an example's order", [("src/outbox/forward/verdict.c", "a->forward && a->sink->once", "false")],
          ["forward/test_examples.py::Crashes::test_php"]),
-        ("a resend misses what was retrying during the backup", [("src/admin/messages.sql", "OR $15 AND created_at", "OR false AND $15 AND created_at")],
+        ("a resend misses what was retrying during the backup", [("src/admin/messages.sql", "OR $is_resend AND created_at", "OR false AND $is_resend AND created_at")],
          ["forward/test_resend.py::Period::test_all_that_was_unfinished"]),
         ("pause: forwards are sent", [("src/outbox/queue/claim.sql", "hookonce_pauses WHERE", "hookonce_pauses WHERE false AND")],
          ["worker/test_pause.py::Quick::test_forwards"]),
@@ -77,7 +77,7 @@ MUTANTS = {
          ["outbox/test_sink_transport.py::Commands::test_failure_kills_background_jobs"]),
     ),
     4: (
-        ("latest: a resend rewrites the history of an older event", [("src/admin/messages.sql", "CASE WHEN $13 = '' THEN", "CASE WHEN true OR $13 = '' THEN")],
+        ("latest: a resend rewrites the history of an older event", [("src/admin/messages.sql", "CASE WHEN $latest_sinks = '' THEN", "CASE WHEN true OR $latest_sinks = '' THEN")],
          ["forward/test_resend.py::Latest::test_superseded_forwards_keep_their_history"]),
         ("latest: an older event is sent after a newer one", [("src/outbox/forward/verdict.c", "return a->facts.superseded ?", "return false ?")],
          ["forward/test_arrival_order.py::Latest::test_turned_on_with_a_backlog"]),

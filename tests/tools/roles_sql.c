@@ -1,6 +1,8 @@
 /* Prints the generated part of db/roles.sql. */
 #include "admin/privileges.h"
 
+#include "admin/schema.sql.h"
+
 #include <stdio.h>
 
 static void add_role(enum role role, const char *variable, struct buf *sql)

@@ -2,7 +2,7 @@
 -- Each endpoint's responses of the last day, and whether it is unusually silent. There is a row for
 -- each endpoint that had an event within 36 days or is configured. Tenants are added up under their
 -- section. The columns are HEALTH_* of health.h.
--- $1: the configured endpoints, separated by spaces.
+-- $endpoints: the configured endpoints, separated by spaces.
 --
 -- A period without events is compared with the same period in each of the four weeks before, so a quiet
 -- night is normal. A period longer than a week is compared in proportion.
@@ -52,7 +52,7 @@ WITH RECURSIVE began AS (
    GROUP BY 1, 2
 ), quiet AS (
   -- Endpoints without an event for 8 days. The weeks before their last event may lie more than 36 days back.
-  SELECT unnest(string_to_array($1, ' ')) AS name UNION SELECT endpoint FROM recent
+  SELECT unnest(string_to_array($endpoints, ' ')) AS name UNION SELECT endpoint FROM recent
   EXCEPT SELECT endpoint FROM recent WHERE last > now() - interval '8 days'
 ), hours AS MATERIALIZED (
   SELECT * FROM recent
@@ -85,7 +85,7 @@ lasts AS (
   -- Each endpoint's last event, and the first hour that is known.
   SELECT endpoint, max(last) AS last, min(hour) AS first
     FROM (SELECT endpoint, last, hour FROM hours UNION ALL SELECT name, NULL, oldest FROM steady) AS known GROUP BY 1
-  HAVING max(last) > now() - interval '36 days' OR endpoint = ANY (string_to_array($1, ' '))
+  HAVING max(last) > now() - interval '36 days' OR endpoint = ANY (string_to_array($endpoints, ' '))
 ), periods AS (
   -- The current period, which begins with the last event or after the reconciled period; and the gaps of
   -- more than a day that ended within three days.

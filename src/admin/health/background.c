@@ -2,9 +2,9 @@
  * that are killed in the middle of an attempt. */
 #include "rules.h"
 
-enum { DAY_SECONDS = 86400 };
+#include "admin/health/background.sql.h"
 
-extern const char background_schedule_sql[], background_killed_sql[];
+enum { DAY_SECONDS = 86400 };
 
 /* The columns of background_schedule. */
 enum { CRON_AT, DAEMON_AT, MIGRATED_AT };
@@ -75,14 +75,14 @@ static void classify_killed(struct health *h, struct finding *f, const struct db
 
 enum status evaluate_background(struct health *h, struct db *db)
 {
-    struct db_params params = {0};
     struct db_rows *rows;
     enum status status = health_query(h, db, background_schedule_sql, NULL, &rows);
 
     if (status != ST_OK)
         return status;
     evaluate_cron(h, rows);
-    db_bool(&params, h->conf == NULL || h->conf->drain_ms > 0);
-    db_bool(&params, h->sink_count > 0);
-    return rule_run(h, db, background_killed_sql, &params, classify_killed);
+    return rule_run(h, db,
+                    SQL(background_killed, .drains = BOOL(h->conf == NULL || h->conf->drain_ms > 0),
+                        .has_sinks = BOOL(h->sink_count > 0)),
+                    classify_killed);
 }

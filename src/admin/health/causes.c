@@ -1,6 +1,7 @@
 /* Findings about failed events and messages, one for each cause. */
 #include "rules.h"
 
+#include "admin/health/causes.sql.h"
 #include "admin/sql.h"
 #include "admin/view.h"
 #include "common/audience.h"
@@ -23,8 +24,6 @@ enum {
     GROUP_UNCONFIRMED,
     GROUP_NEVER_CONFIRMED
 };
-
-extern const char causes_events_sql[], causes_messages_sql[], causes_group_sql[];
 
 static void add_cause(struct health *h, struct finding *f, const struct db_rows *rows, int row)
 {

@@ -4,6 +4,7 @@
 #include "recent.h"
 #include "rules.h"
 
+#include "admin/health/corrections.sql.h"
 #include "conf/near_miss.h"
 #include "inbox/event_filter.h"
 #include "inbox/forward_rules.h"
@@ -14,10 +15,7 @@
 enum { BINDING_PROVIDER = RULE_COLUMNS, BINDING_TYPE, BINDING_REMOVED, BINDING_SAME_PROVIDER };
 enum { ORIGIN_LIVEMODE = RULE_COLUMNS, ORIGIN_ACCOUNT, ORIGIN_CONTEXT };
 
-extern const char corrections_forwards_sql[], corrections_bindings_sql[],
-    corrections_filtered_sql[];
-
-/* Runs a rule whose query uses :recent. sinks: its $2, or NULL. */
+/* Runs a rule whose query uses :recent. sinks: its $argument, or NULL. */
 static enum status run_on_recent(struct health *h, struct db *db, const char *query,
                                  const struct buf *sinks, rule_classify *classify)
 {

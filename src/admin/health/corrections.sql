@@ -1,14 +1,17 @@
--- The queries of corrections.c. Each result begins with the columns RULE_* of rules.h. Those that use :recent
--- (filters.sql) take its $1. The view hookonce_filtering has only the events that can still be recovered.
+-- The queries of corrections.c. Each result begins with the columns RULE_* of rules.h.
+-- The view hookonce_filtering has only the events that can still be recovered.
+
+-- import: admin/health/filters.sql
 
 -- name: corrections_forwards
+-- with: recent_sample
 -- Counts, by sink and event type, the events that got no forward under an earlier filter of the sink.
 -- One kind of change is left out: if the earlier filter did match some events, and the current one only adds patterns
 -- to it, the operator has extended a working filter, and probably does not want the older events.
--- $2: the sinks, as [{"sink", "section", "filter", "rules"}], with the two JSON texts of inbox/forward_rules.h.
+-- $argument: the sinks, as [{"sink", "section", "filter", "rules"}], with the two JSON texts of inbox/forward_rules.h.
 :recent, sinks AS MATERIALIZED (
   SELECT s.*, CASE WHEN backfilled_filter = s.filter THEN backfilled END AS backfilled
-    FROM jsonb_to_recordset($2) AS s (sink text, section text, filter jsonb, rules jsonb)
+    FROM jsonb_to_recordset($argument) AS s (sink text, section text, filter jsonb, rules jsonb)
          LEFT JOIN hookonce_sinks ON name = sink
 ), earlier AS MATERIALIZED (
   -- The events that met another filter. A backfill's forward is newer than its receipt.
@@ -39,6 +42,7 @@ SELECT sink, floor(extract(epoch FROM min(since)))::bigint, extract(epoch FROM m
      FROM left_out WHERE rules -> 0 ? 'when' GROUP BY sink, provider, endpoint, rules))
 
 -- name: corrections_bindings
+-- with: recent_sample
 -- Ignored events of a type that is bound now, by section and type, paired with each binding that may have been meant for
 -- them: one that has matched nothing, and was not removed before they arrived. Four more columns give that binding's
 -- provider and type, whether it was removed, and whether the provider is the events'.

@@ -1,6 +1,7 @@
 /* Findings about deliveries that left no applied event: failed, rejected, filtered or missing. */
 #include "rules.h"
 
+#include "admin/health/deliveries.sql.h"
 #include "conf/tenant.h"
 #include "reconcile/reconcile.h"
 #include "stats/rejections.h"
@@ -14,9 +15,6 @@ enum { DELIVERY_DELAY = 3600 };
 /* The further columns of deliveries_failed and of deliveries_rejected. */
 enum { FAILED_MISROUTED = RULE_COLUMNS, FAILED_ERROR };
 enum { REJECTED_REASON = RULE_COLUMNS, REJECTED_MISROUTED };
-
-extern const char deliveries_successes_sql[], deliveries_failed_sql[],
-    deliveries_failed_tests_sql[], deliveries_rejected_sql[], deliveries_filtered_sql[];
 
 enum remedy rule_offer_reconcile(const struct health *h, struct finding *f)
 {
@@ -184,15 +182,14 @@ static void evaluate_activity(struct health *h)
 
 enum status evaluate_deliveries(struct health *h, struct db *db)
 {
-    struct db_params params = {0};
     enum status status = rule_run(h, db, deliveries_filtered_sql, NULL, classify_filtered);
 
-    db_int(&params, HEALTH_REJECTED_MIN);
     if (status == ST_OK)
         status = rule_run_parts(h, db, deliveries_successes_sql, deliveries_failed_sql, NULL,
                                 classify_failed);
     if (status == ST_OK)
-        status = rule_run_parts(h, db, deliveries_successes_sql, deliveries_rejected_sql, &params,
+        status = rule_run_parts(h, db, deliveries_successes_sql,
+                                SQL(deliveries_rejected, .threshold = INT(HEALTH_REJECTED_MIN)),
                                 classify_rejected);
     if (status == ST_OK)
         status = rule_run(h, db, deliveries_failed_tests_sql, NULL, classify_failed_tests);

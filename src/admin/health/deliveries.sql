@@ -71,7 +71,7 @@ SELECT endpoint, extract(epoch FROM min(first_at))::bigint, extract(epoch FROM m
 -- name: deliveries_rejected
 -- Anyone can cause a 4xx response, so this selects only those that probably went to the provider, by
 -- endpoint. Two more columns give the latest reason, and whether the deliveries were misrouted (404).
--- $1: the least number of rejections that is reported.
+-- $threshold: the least number of rejections that is reported.
 counted AS (
   SELECT endpoint, hour, status, reason, last_error, answers, coalesce(first_at, last_at) AS first_at, last_at
     FROM webhook_answers
@@ -81,7 +81,7 @@ counted AS (
   -- Successes are not counted by tenant, so a tenant's last success must be read from its receipts.
   -- That is slow, and is done only for the 20 tenants that were rejected last.
   SELECT endpoint FROM counted WHERE strpos(endpoint, '/') > 0 AND last_at > now() - interval '3 days'
-   GROUP BY 1 HAVING sum(answers) >= $1 OR bool_or(reason = 'element_rejected') ORDER BY max(last_at) DESC LIMIT 20
+   GROUP BY 1 HAVING sum(answers) >= $threshold OR bool_or(reason = 'element_rejected') ORDER BY max(last_at) DESC LIMIT 20
 ), errors AS (
   SELECT * FROM counted WHERE strpos(endpoint, '/') = 0 OR endpoint IN (TABLE tenants)
 ), affected AS (
@@ -122,13 +122,13 @@ SELECT DISTINCT ON (endpoint, misrouted)
          -- Some deliveries succeed, as when one of two secrets is wrong: the rejections must be a large
          -- share, recent, and spread over the period.
          WHEN period IS NOT NULL
-         THEN signed >= $1 AND large_share AND interleaved
+         THEN signed >= $threshold AND large_share AND interleaved
               AND last > now() - period / 4 AND last > first + period / 4
          -- A misrouted delivery had a valid signature, so one is enough.
          WHEN misrouted THEN true
-         WHEN signed >= $1 THEN large_share OR last > greatest(first, accepted_at) + interval '1 minute'
+         WHEN signed >= $threshold THEN large_share OR last > greatest(first, accepted_at) + interval '1 minute'
          -- Unsigned requests count if no delivery has succeeded, or if they go on for hours.
-         ELSE total >= $1 AND accepted_at IS NULL OR total >= 3 * $1 AND hours >= $1
+         ELSE total >= $threshold AND accepted_at IS NULL OR total >= 3 * $threshold AND hours >= $threshold
        END
  ORDER BY endpoint, misrouted, total DESC
 

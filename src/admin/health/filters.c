@@ -4,12 +4,11 @@
 #include "recent.h"
 #include "rules.h"
 
+#include "admin/health/filters.sql.h"
 #include "inbox/forward_rules.h"
 
 #include <stdlib.h>
 #include <string.h>
-
-extern const char filters_types_sql[], filters_values_sql[], filters_proven_sql[];
 
 #define DISCARDS_ALL "no event of the endpoint reaches a handler or a forward"
 
@@ -173,7 +172,6 @@ static void evaluate_forward(struct health *h, const struct forward *fw, bool di
 /* For a role that may not read payloads, only a forward proves that a "when" can match. */
 static enum status load_proof(const struct health *h, struct db *db, struct forward *fw)
 {
-    struct db_params params = {0};
     struct buf digests;
     int64_t proven = 0;
     enum status status;
@@ -183,9 +181,11 @@ static enum status load_proof(const struct health *h, struct db *db, struct forw
         return ST_OK;
     buf_init(&digests, INT32_MAX);
     forward_filter_digests(fw->sink, &digests);
-    db_text(&params, fw->sink->name);
-    db_json(&params, digests.data, digests.len);
-    status = buf_failed(&digests) ? ST_NOMEM : db_count(db, filters_proven_sql, &params, &proven);
+    status = buf_failed(&digests) ? ST_NOMEM
+                                  : db_count(db,
+                                             SQL(filters_proven, .sink = TEXT(fw->sink->name),
+                                                 .digests = JSON(digests.data)),
+                                             &proven);
     fw->has_matched = proven > 0;
     buf_release(&digests);
     return status;

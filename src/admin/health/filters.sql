@@ -1,11 +1,15 @@
 -- The queries of filters.c. Those that list arrivals have the columns of arrivals.h. Each reads a bounded number of
--- rows, whatever the size of the inbox. $1: the endpoints' sections, as [{"provider", "name"}].
+-- rows, whatever the size of the inbox.
+
+-- The parameters of a query that uses :recent. $sections: those of the endpoints, as [{"provider", "name"}].
+-- set: recent_sample $sections $argument
 
 -- name: filters_recent
+-- with: recent_sample
 -- The newest 5000 events of 30 days. If there are more, a busy endpoint may have crowded out a quiet one, so some
 -- events of each endpoint are added, and the missed events may go back to the beginning of the 30 days.
 WITH RECURSIVE sections AS (
-  SELECT * FROM jsonb_to_recordset($1) AS s (provider text, name text)
+  SELECT * FROM jsonb_to_recordset($sections) AS s (provider text, name text)
 ), newest AS MATERIALIZED (
   SELECT provider, endpoint, event_id, event_type, received_at, outcome, last_error, test FROM webhook_inbox
    WHERE received_at > now() - interval '30 days' ORDER BY received_at DESC LIMIT 5000
@@ -24,6 +28,7 @@ WITH RECURSIVE sections AS (
 )
 
 -- name: filters_types
+-- with: recent_sample
 -- What arrived, by type: at each endpoint, for each provider, and in the outbox. Also the types that each sink was
 -- forwarded, at any time, and the bindings. An unprocessed event may yet be handled, so it does not count as ignored.
 :recent, messages AS MATERIALIZED (
@@ -43,19 +48,20 @@ WITH RECURSIVE sections AS (
 :tally
 
 -- name: filters_values
--- What the "when" of the sink $2 finds in the newest 100 events of its types: the events that were "selected" and
--- "matched", and unless a real one matched, each "value" by place. $2 is the argument of hookonce_forward, which
+-- with: recent_sample
+-- What the "when" of the sink $argument finds in the newest 100 events of its types: the events that were "selected" and
+-- "matched", and unless a real one matched, each "value" by place. $argument is the argument of hookonce_forward, which
 -- decides what matches. A match is also "unforwarded" if the sink lacks it.
 -- The events of the sink's latest forwards are included, because they may be much older.
 :recent, selected AS MATERIALIZED (
   (SELECT provider, endpoint, event_id, since, received_at, test, false AS forwarded FROM recent
-    WHERE hookonce_matches(lower(event_type), lower(coalesce($2 #>> '{0,types}', '["*"]'))::jsonb)
+    WHERE hookonce_matches(lower(event_type), lower(coalesce($argument #>> '{0,types}', '["*"]'))::jsonb)
     ORDER BY received_at DESC LIMIT 100)
    UNION ALL
   (SELECT source_provider, source_endpoint, source_event_id, created_at, created_at, test, true
      FROM (SELECT id, sink, source_provider, source_endpoint, source_event_id, created_at, test
              FROM outbox ORDER BY id DESC LIMIT 5000) AS messages
-    WHERE sink = $2 #>> '{0,sink}' ORDER BY id DESC LIMIT 10)
+    WHERE sink = $argument #>> '{0,sink}' ORDER BY id DESC LIMIT 10)
 ), events AS MATERIALIZED (
   SELECT selected.*, payload, request, purged FROM selected, LATERAL (
          SELECT payload, request, purged_digest IS NOT NULL OR erased_at IS NOT NULL AS purged FROM webhook_inbox
@@ -64,14 +70,14 @@ WITH RECURSIVE sections AS (
 ), matched AS MATERIALIZED (
   -- One real match settles the question, so the search begins with the forwarded events and ends there.
   SELECT provider, endpoint, event_id, since, received_at, test FROM (SELECT * FROM events ORDER BY test, forwarded DESC OFFSET 0) AS e
-   WHERE purged OR EXISTS (SELECT FROM hookonce_forward(provider, endpoint, ARRAY[event_id], jsonb_set($2, '{0,preview}', 'true')))
+   WHERE purged OR EXISTS (SELECT FROM hookonce_forward(provider, endpoint, ARRAY[event_id], jsonb_set($argument, '{0,preview}', 'true')))
    LIMIT 1
 ), walk (place, since, received_at, test, node, steps) AS (
   -- Follows each path as hookonce_values does, but also returns where it ends early.
   SELECT place, since, received_at, test,
          CASE WHEN in_body THEN payload ELSE to_jsonb(hookonce_place(place, payload, request)) END,
          CASE WHEN in_body THEN hookonce_steps(substr(place, 6)) ELSE '{}' END
-    FROM events, jsonb_object_keys($2 #> '{0,when}') AS place, starts_with(place, 'body:') AS in_body
+    FROM events, jsonb_object_keys($argument #> '{0,when}') AS place, starts_with(place, 'body:') AS in_body
    WHERE NOT forwarded AND NOT EXISTS (SELECT FROM matched WHERE NOT test)
    UNION ALL
   SELECT place, since, received_at, test, child.*
@@ -87,7 +93,7 @@ WITH RECURSIVE sections AS (
    UNION ALL
   SELECT 'unforwarded', '', '', since, received_at, test, false FROM matched AS m
    WHERE (SELECT true FROM outbox
-           WHERE (source_provider, source_endpoint, source_event_id, sink) = (m.provider, m.endpoint, m.event_id, $2 #>> '{0,sink}')
+           WHERE (source_provider, source_endpoint, source_event_id, sink) = (m.provider, m.endpoint, m.event_id, $argument #>> '{0,sink}')
            LIMIT 1) IS NULL
    -- A backfill leaves out a skipped event.
      AND NOT EXISTS (SELECT FROM webhook_inbox
@@ -106,14 +112,14 @@ SELECT kind, name, value, floor(extract(epoch FROM min(since)))::bigint, extract
   FROM arrivals GROUP BY kind, name, value ORDER BY kind, name, count(*) DESC, value
 
 -- name: filters_proven
--- Returns 1 if the current "when" of the sink $1 is known to match something, because the sink's latest forward was
--- made under it. $2: the digests of the sink's current filter.
+-- Returns 1 if the current "when" of the sink is known to match something, because the sink's latest forward was
+-- made under it. $digests: the digests of the sink's current filter.
 -- A receipt records the filter in force at its arrival, but a backfill forwards it later, under a newer filter. The
 -- query therefore compares times: the forward must not be older than the first event that arrived under this "when".
 -- A purged receipt no longer records its filter, so its forward counts as proof, as it does in filters_values.
 WITH latest AS (
   SELECT * FROM (SELECT id, sink, provider, endpoint, event_id, created_at FROM hookonce_forwards ORDER BY id DESC LIMIT 5000) AS f
-   WHERE sink = $1 ORDER BY id DESC LIMIT 1
+   WHERE sink = $sink ORDER BY id DESC LIMIT 1
 ), events AS (
   SELECT provider, endpoint, event_id, created_at AS at FROM latest
    UNION ALL
@@ -122,8 +128,8 @@ WITH latest AS (
 )
 SELECT count(*) FROM latest
  WHERE (created_at < (SELECT at FROM (SELECT * FROM events ORDER BY at OFFSET 0) AS e
-                       WHERE (SELECT filters -> $1 -> 'when' FROM hookonce_filtering AS f
-                               WHERE (f.provider, f.endpoint, f.event_id) = (e.provider, e.endpoint, e.event_id)) = $2::jsonb -> 'when'
+                       WHERE (SELECT filters -> $sink -> 'when' FROM hookonce_filtering AS f
+                               WHERE (f.provider, f.endpoint, f.event_id) = (e.provider, e.endpoint, e.event_id)) = $digests::jsonb -> 'when'
                        LIMIT 1)) IS NOT TRUE
     OR NOT EXISTS (SELECT FROM hookonce_filtering AS f
                     WHERE (f.provider, f.endpoint, f.event_id) = (latest.provider, latest.endpoint, latest.event_id))

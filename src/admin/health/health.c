@@ -1,16 +1,14 @@
 /* Loads a site's figures (health.sql, activity.sql), then runs the rules of rules.h on them. */
 #include "rules.h"
 
+#include "admin/health/activity.sql.h"
+#include "admin/health/health.sql.h"
 #include "admin/schema.h"
 #include "admin/view.h"
 #include "common/clock.h"
 #include "stats/response_counts.h"
 
 enum { NAMES_MAX = 1 << 20 };
-
-extern const char health_session_sql[], health_queues_sql[], health_real_messages_sql[],
-    health_api_versions_sql[], health_responders_sql[], health_event_types_sql[],
-    health_event_states_sql[], health_traffic_sql[], activity_sql[];
 
 void health_init(struct health *health)
 {
@@ -129,17 +127,15 @@ static enum status load_sinks(struct health *h, struct db *db)
 static enum status load_responses(struct health *h, struct db *db)
 {
     int64_t *const responders[] = {&h->responders, &h->gone_seconds, NULL};
-    struct db_params params = {0};
     struct buf names;
     enum status status;
 
     buf_init(&names, NAMES_MAX);
     for (int i = 0; h->conf != NULL && i < h->conf->count; i++)
         buf_format(&names, "%s%s", i > 0 ? " " : "", h->conf->endpoints[i].name);
-    db_text(&params, names.data);
     status = buf_status(&names, ST_NOMEM);
     if (status == ST_OK)
-        status = health_query(h, db, activity_sql, &params, &h->endpoints);
+        status = health_query(h, db, SQL(activity, .endpoints = TEXT(names.data)), &h->endpoints);
     buf_release(&names);
     return status == ST_OK ? load_numbers(h, db, health_responders_sql, responders) : status;
 }
@@ -292,8 +288,5 @@ enum status health_event_states(struct db *db, const struct health *health, stru
 enum status health_traffic(struct db *db, const struct health *health, const char *endpoint,
                            struct db_rows **rows)
 {
-    struct db_params params = {0};
-
-    db_text(&params, endpoint);
-    return query_with_backlog(db, health, health_traffic_sql, &params, rows);
+    return query_with_backlog(db, health, SQL(health_traffic, .tenant = TEXT(endpoint)), rows);
 }

@@ -134,7 +134,7 @@ SELECT coalesce(sum(count) FILTER (WHERE pending), 0),
 -- columns are TRAFFIC_* of health.h. Tenants are added up under their section.
 -- In the bars, the unsent forwards of the sink that lacks the most count as unprocessed events. They are counted in the
 -- hour in which they were queued, which is that of their event except after a backfill or a spool's replay.
--- $1: a tenant that gets a row of its own, or NULL.
+-- $tenant: a tenant that gets a row of its own, or NULL.
 WITH receipts AS (
   SELECT ago, hour.* FROM generate_series(0, 47) AS ago, LATERAL (
          SELECT endpoint, provider, count(*) AS events, sum(deliveries) - count(*) AS repeats,
@@ -148,7 +148,7 @@ WITH receipts AS (
             FROM :backlog_forwards AS f, generate_subscripts(hours, 1) AS n GROUP BY 1, 2, 3, sink) AS sinks
    GROUP BY 1, 2, 3
 ), hours AS (
-  SELECT CASE WHEN endpoint = $1 THEN endpoint ELSE split_part(endpoint, '/', 1) END AS endpoint,
+  SELECT CASE WHEN endpoint = $tenant THEN endpoint ELSE split_part(endpoint, '/', 1) END AS endpoint,
          provider, ago, sum(events) AS events, sum(repeats) AS repeats,
          sum(least(coalesce(events, 0), greatest(unprocessed, unsent))) AS unprocessed
     FROM receipts FULL JOIN forwards USING (ago, endpoint, provider)
@@ -159,7 +159,7 @@ WITH receipts AS (
          string_agg(concat_ws(' ', ago, events, unprocessed), ',') AS bars
     FROM hours GROUP BY 1, 2
 ), backlog AS (
-  SELECT CASE WHEN endpoint = $1 THEN endpoint ELSE split_part(endpoint, '/', 1) END AS endpoint,
+  SELECT CASE WHEN endpoint = $tenant THEN endpoint ELSE split_part(endpoint, '/', 1) END AS endpoint,
          provider, coalesce(sum(count) FILTER (WHERE state <> 'resting'), 0) AS waiting,
          coalesce(sum(count) FILTER (WHERE state = 'resting'), 0) AS dead
     FROM :backlog_events AS totals GROUP BY 1, 2

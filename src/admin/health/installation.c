@@ -3,6 +3,7 @@
 #include "rules.h"
 
 #include "admin/alert_state.h"
+#include "admin/health/installation.sql.h"
 #include "common/audience.h"
 #include "common/clock.h"
 #include "conf/placeholder.h"
@@ -12,9 +13,6 @@
 #include <string.h>
 
 enum { RESTART_SECONDS = 15 }; /* a process that is absent for less may be restarting */
-
-extern const char installation_missing_handlers_sql[], installation_daemons_sql[],
-    installation_outdated_sql[];
 
 /* Returns advice for a failed connection, by SQLSTATE or by status; NULL if there is none. */
 static const char *connection_advice(enum status failure, const char *error)

@@ -2,18 +2,18 @@
  * that hookonce's roles can use all of it. Otherwise an empty result would prove nothing. */
 #include "rules.h"
 
+#include "admin/health/integrity.sql.h"
 #include "admin/privileges.h"
 #include "admin/schema.h"
 #include "admin/sql.h"
 #include "common/audience.h"
+#include "postgres/db_policies.sql.h"
 
 #include <string.h>
 
 /* The further columns of integrity_obstacles, and of integrity_receivers. */
 enum { ADVICE_TEXT = RULE_COLUMNS, OBSTACLE_CRITICAL };
 enum { RECEIVER_NAME = ADVICE_TEXT + 1, RECEIVER_WORKS };
-
-extern const char integrity_subjects_sql[], integrity_obstacles_sql[], integrity_receivers_sql[];
 
 static struct finding unusable(const char *advice)
 {
@@ -43,7 +43,6 @@ static void write_objects(struct buf *lines)
 
 enum status evaluate_obstacles(struct health *h, struct db *db)
 {
-    struct db_params params = {0};
     struct buf with, objects;
     enum status status = ST_NOMEM;
 
@@ -51,11 +50,12 @@ enum status evaluate_obstacles(struct health *h, struct db *db)
     buf_init(&objects, SQL_TEXT_MAX);
     buf_format(&with, "%s%s", integrity_subjects_sql, db_policies_filters_sql);
     write_objects(&objects);
-    db_text(&params, db_tables);
-    db_text(&params, objects.data);
     if (!buf_failed(&with) && !buf_failed(&objects))
-        status =
-            rule_run_parts(h, db, with.data, integrity_obstacles_sql, &params, classify_obstacle);
+        status = rule_run_parts(h, db, with.data,
+                                SQL(integrity_obstacles,
+                                    .integrity = VALUES(integrity, .tables = TEXT(db_tables)),
+                                    .objects = TEXT(objects.data)),
+                                classify_obstacle);
     buf_release(&with);
     buf_release(&objects);
     return status;
@@ -83,15 +83,15 @@ static enum status evaluate_receiver(struct health *h, struct db *db, const stru
 
 static enum status evaluate_receivers(struct health *h, struct db *db)
 {
-    struct db_params params = {0};
     struct db_rows *rows = NULL;
     struct buf sql;
     enum status status;
 
     buf_init(&sql, SQL_TEXT_MAX);
     buf_format(&sql, "%s%s", integrity_subjects_sql, integrity_receivers_sql);
-    db_text(&params, db_tables);
-    status = buf_failed(&sql) ? ST_NOMEM : health_query(h, db, sql.data, &params, &rows);
+    status = buf_failed(&sql) ? ST_NOMEM
+                              : health_query(h, db, sql.data,
+                                             PARAMS(integrity, .tables = TEXT(db_tables)), &rows);
     buf_release(&sql);
     for (int row = 0; status == ST_OK && row < db_rows_count(rows); row++)
         status = evaluate_receiver(h, db, rows, row);

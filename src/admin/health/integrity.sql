@@ -1,16 +1,19 @@
 -- The queries of integrity.c. They read only the catalogue, so every role gets the same result. A statement begins with
 -- integrity_subjects. Each result begins with the columns RULE_* of rules.h, followed by the advice.
 
+-- set: integrity $tables
+
 -- name: integrity_subjects
--- hookonce's schema, its tables $1, and the roles that use them: this session's, the owner, and those of db/roles.sql.
+-- with: integrity
+-- hookonce's schema, its tables, and the roles that use them: this session's, the owner, and those of db/roles.sql.
 -- The latter have privileges on single columns or on single functions, whereas a host's default grants cover all.
 WITH home AS MATERIALIZED (
   SELECT mode() WITHIN GROUP (ORDER BY relnamespace) AS schema, mode() WITHIN GROUP (ORDER BY relowner) AS owner
-    FROM pg_class WHERE oid = ANY (ARRAY(SELECT to_regclass(unnest($1::text[]))))
+    FROM pg_class WHERE oid = ANY (ARRAY(SELECT to_regclass(unnest($tables::text[]))))
   HAVING count(*) FILTER (WHERE starts_with(relname, 'hookonce_')) > 0
 ), tables AS MATERIALIZED (
   SELECT oid, relname, relkind, relrowsecurity, format('%s.%I', schema::regnamespace, relname) AS full_name
-    FROM home, pg_class WHERE relname = ANY ((SELECT $1::name[])::name[]) AND relnamespace = schema
+    FROM home, pg_class WHERE relname = ANY ((SELECT $tables::name[])::name[]) AND relnamespace = schema
 ), function_grants AS MATERIALIZED (
   SELECT proname, grantee FROM home, pg_proc, aclexplode(proacl)
    WHERE proname IN ('webhook_keep_variant', 'hookonce_queue_advance', 'hookonce_hold') AND pronamespace = schema
@@ -40,14 +43,15 @@ WITH home AS MATERIALIZED (
 ),
 
 -- name: integrity_obstacles
+-- with: integrity
 -- Follows db_policies_filters. Whatever makes a statement miss rows without an error. The last column says whether the
 -- finding is critical.
--- $2: the tables, views, sequences and functions that the programs use, as lines KIND|NAME.
+-- $objects: the tables, views, sequences and functions that the programs use, as lines KIND|NAME.
 , filtered AS MATERIALIZED (
   SELECT * FROM filters WHERE NOT complete
 ), shadows AS (
   SELECT DISTINCT split_part(name, '(', 1) AS name, found.schema
-    FROM home, unnest(string_to_array($2, E'\n')) AS line, split_part(line, '|', 2) AS name,
+    FROM home, unnest(string_to_array($objects, E'\n')) AS line, split_part(line, '|', 2) AS name,
          LATERAL (SELECT relnamespace FROM pg_class
                    WHERE oid = CASE WHEN line !~ '^(FUNCTION|$)' THEN to_regclass(name) END
                      AND EXISTS (SELECT FROM pg_class WHERE relname = name::name AND relnamespace = home.schema)
@@ -60,7 +64,7 @@ WITH home AS MATERIALIZED (
 ), displaced AS (
   -- A renamed table keeps the name of its primary key.
   SELECT name, t.full_name AS impostor, renamed, schema::regnamespace AS schema
-    FROM home, unnest($1::text[]) AS name LEFT JOIN tables AS t ON relname = name,
+    FROM home, unnest($tables::text[]) AS name LEFT JOIN tables AS t ON relname = name,
          LATERAL (SELECT min(c.relname::text) FROM pg_class AS i JOIN pg_index ON indexrelid = i.oid
                                               JOIN pg_class AS c ON c.oid = indrelid
                    WHERE i.relname = (name || '_pkey')::name AND i.relnamespace = schema) AS original (renamed)
@@ -129,6 +133,7 @@ WITH home AS MATERIALIZED (
 SELECT 'database', 0, 0, 0, * FROM obstacles
 
 -- name: integrity_receivers
+-- with: integrity
 -- The roles that receive deliveries, and may also work the queues. Such a role needs its privileges even to report a
 -- failure. The detail is what the role lacks to reach the tables at all. Two more columns give its name, and whether it
 -- works the queues. Only the narrow grants of db/roles.sql show that: a responder may have broad ones for its handlers.

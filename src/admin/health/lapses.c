@@ -4,15 +4,13 @@
  * recovered. */
 #include "rules.h"
 
+#include "admin/health/lapses.sql.h"
 #include "conf/near_miss.h"
 #include "inbox/handler.h"
 
 #include <string.h>
 
 enum { LAPSE_SECTION = RULE_COLUMNS, SNAPSHOT_BOUND, THIN_BOUND };
-
-extern const char lapses_recent_sql[], lapses_handlers_sql[], lapses_forwards_sql[],
-    lapses_snapshots_sql[];
 
 static void classify_unhandled(struct health *h, struct finding *f, const struct db_rows *rows,
                                int row)
@@ -92,7 +90,6 @@ static void classify_unforwarded(struct health *h, struct finding *f, const stru
 
 static enum status evaluate_unforwarded(struct health *h, struct db *db)
 {
-    struct db_params params = {0};
     struct buf names;
     bool needed = false;
     enum status status;
@@ -102,11 +99,11 @@ static enum status evaluate_unforwarded(struct health *h, struct db *db)
         buf_format(&names, "%s ", h->conf->sinks[i].name);
         needed = needed || takes_whole_types(&h->conf->sinks[i]);
     }
-    db_text(&params, names.data);
     status = buf_status(&names, ST_NOMEM);
     if (status == ST_OK && needed)
-        status = rule_run_parts(h, db, lapses_recent_sql, lapses_forwards_sql, &params,
-                                classify_unforwarded);
+        status =
+            rule_run_parts(h, db, lapses_recent_sql,
+                           SQL(lapses_forwards, .sinks = TEXT(names.data)), classify_unforwarded);
     buf_release(&names);
     return status;
 }

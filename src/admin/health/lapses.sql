@@ -26,7 +26,7 @@ SELECT section, floor(extract(epoch FROM min(received_at)))::bigint, extract(epo
 -- name: lapses_forwards
 -- Events without a forward to a sink that had already got one of their type. An event that went to a sink which no longer
 -- exists does not count: that may have been the same sink under another name.
--- $1: the names of all sinks, separated by spaces.
+-- $sinks: the names of all sinks, separated by spaces.
 , events AS MATERIALIZED (
   SELECT recent.*, sinks, forwarded_at
     FROM recent, LATERAL (SELECT coalesce(array_agg(sink), '{}') AS sinks, array_agg(created_at) AS forwarded_at
@@ -39,7 +39,7 @@ SELECT section, floor(extract(epoch FROM min(received_at)))::bigint, extract(epo
 SELECT sink, floor(extract(epoch FROM min(received_at)))::bigint, extract(epoch FROM max(received_at))::bigint,
        count(*), event_type, section
   FROM events JOIN routes USING (section, event_type)
- WHERE received_at > since AND has_payload AND sink <> ALL (sinks) AND sinks <@ string_to_array($1, ' ')
+ WHERE received_at > since AND has_payload AND sink <> ALL (sinks) AND sinks <@ string_to_array($sinks, ' ')
  GROUP BY sink, section, event_type ORDER BY 2
 
 -- name: lapses_snapshots

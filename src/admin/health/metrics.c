@@ -1,5 +1,6 @@
 #include "admin/metrics.h"
 
+#include "admin/health/metrics.sql.h"
 #include "admin/response_times.h"
 #include "admin/sql.h"
 #include "admin/view.h"
@@ -8,9 +9,6 @@
 #include <string.h>
 
 enum { LABELS_MAX = 3 };
-
-extern const char metrics_responses_sql[], metrics_receipts_sql[], metrics_reviews_sql[],
-    metrics_table_sizes_sql[], metrics_durations_sql[];
 
 /* A metric and its query, which returns the value first, then the labels in order. */
 struct family {

@@ -4,12 +4,11 @@
 #include "recent.h"
 #include "rules.h"
 
+#include "admin/health/paths.sql.h"
 #include "admin/sql.h"
 #include "common/jsonbuild.h"
 
 #include <string.h>
-
-extern const char paths_order_sql[], paths_order_value_sql[], paths_endpoints_sql[];
 
 enum { REAL = RULE_COLUMNS, KEY, IS_SOLE };
 
@@ -35,7 +34,7 @@ static void classify_order(struct health *h, struct finding *f, const struct db_
                                           "ordered forward shows it a corrected path");
 }
 
-/* Writes $1 of paths_order, and returns whether it lists a sink. */
+/* Writes $sinks of paths_order, and returns whether it lists a sink. */
 static bool list_orders(struct health *h, struct buf *out)
 {
     struct jsonbuild list = {json_object_new_array(), out};
@@ -65,7 +64,6 @@ static enum status query_orders(struct health *h, struct db *db, const struct bu
 {
     const struct sql_part parts[] = {
         {"has_value", h->readable.conditions ? paths_order_value_sql : "m.ordered"}, {0}};
-    struct db_params params = {0};
     int64_t readable = 1;
     enum status status =
         h->readable.conditions ? ST_OK : db_count(db, readable_sql, NULL, &readable);
@@ -74,9 +72,11 @@ static enum status query_orders(struct health *h, struct db *db, const struct bu
     if (status != ST_OK || !readable)
         return status;
     buf_init(&sql, SQL_TEXT_MAX);
-    sql_expand(&sql, paths_order_sql, parts);
-    db_json(&params, sinks->data, sinks->len);
-    status = buf_failed(&sql) ? ST_NOMEM : rule_run(h, db, sql.data, &params, classify_order);
+    sql_expand(&sql, SQL_TEXT(paths_order), parts);
+    status = buf_failed(&sql)
+                 ? ST_NOMEM
+                 : rule_run(h, db, sql.data, PARAMS(paths_order, .sinks = JSON(sinks->data)),
+                            classify_order);
     buf_release(&sql);
     return status;
 }
@@ -156,7 +156,7 @@ static void add_decoded(struct jsonbuild list, const struct conf_endpoint *e)
     }
 }
 
-/* Writes $2 of paths_endpoints, and returns whether it lists a path. */
+/* Writes $argument of paths_endpoints, and returns whether it lists a path. */
 static bool list_paths(const struct health *h, struct buf *out)
 {
     struct jsonbuild list = {json_object_new_array(), out};

@@ -1,13 +1,15 @@
 -- The queries of paths.c. Each returns a row for a path that finds no value in a sample of events: the columns of
 -- rules.h, and the number of real events. The search ends at the first value, so a correct path costs one payload.
 
+-- import: admin/health/filters.sql
+
 -- name: paths_order
--- $1: [{"sink", "place"}]. The sample is the sink's newest 100 forwards. Its newest ordered ones are searched too,
+-- $sinks: [{"sink", "place"}]. The sample is the sink's newest 100 forwards. Its newest ordered ones are searched too,
 -- because only a few events may have the field.
 WITH messages AS MATERIALIZED (
   SELECT id, sink, created_at, test, ordered FROM outbox ORDER BY id DESC LIMIT 5000
 ), unproven AS MATERIALIZED (
-  SELECT * FROM jsonb_to_recordset($1) AS s (sink text, place text)
+  SELECT * FROM jsonb_to_recordset($sinks) AS s (sink text, place text)
    WHERE NOT EXISTS (SELECT FROM ((SELECT * FROM messages WHERE sink = s.sink AND ordered LIMIT 10)
                                    UNION ALL
                                   (SELECT * FROM messages WHERE sink = s.sink LIMIT 100)) AS m
@@ -30,14 +32,15 @@ coalesce((SELECT hookonce_place(s.place, w.payload, w.request) IS NOT NULL
            WHERE o.id = m.id), nullif(m.ordered, false))
 
 -- name: paths_endpoints
--- $2: [{"section", "key", "place", "types", "by_index", "is_sole"}]; the last is only passed on. The sample is 100
+-- with: recent_sample
+-- $argument: [{"section", "key", "place", "types", "by_index", "is_sole"}]; the last is only passed on. The sample is 100
 -- recent events, taken from each type in turn, so that a frequent type does not hide the others.
 :recent, ranked AS MATERIALIZED (
   SELECT *, row_number() OVER (PARTITION BY section, event_type ORDER BY received_at DESC) AS turn FROM recent
    WHERE NOT test ORDER BY turn, received_at DESC
 )
 SELECT section, extract(epoch FROM since)::bigint, extract(epoch FROM latest)::bigint, events, place, events, key, is_sole
-  FROM jsonb_to_recordset($2) AS p (section text, key text, place text, types text, by_index boolean, is_sole boolean),
+  FROM jsonb_to_recordset($argument) AS p (section text, key text, place text, types text, by_index boolean, is_sole boolean),
        LATERAL (
        WITH sample AS MATERIALIZED (
          SELECT received_at, CASE WHEN by_index THEN payload #>> hookonce_steps(substr(place, 6))

@@ -3,6 +3,7 @@
 #include "rules.h"
 
 #include "admin/forward_status.h"
+#include "admin/health/queues.sql.h"
 #include "admin/sql.h"
 #include "common/audience.h"
 #include "outbox/review_reasons.h"
@@ -10,10 +11,6 @@
 
 #include <inttypes.h>
 #include <string.h>
-
-extern const char queues_unsent_forwards_sql[], queues_missing_forward_sql[],
-    queues_unpaused_age_sql[], queues_open_reviews_sql[], queues_unqueued_sql[],
-    queues_tenants_sql[], queues_unrouted_types_sql[];
 
 /* Tells whether the configuration has stopped forwarding from the endpoint, which may be NULL, to
  * the sink. No dispatcher sends such a forward. */
@@ -69,7 +66,6 @@ static void classify_missing(struct health *h, struct finding *f, const struct d
 /* Looks for a sink that filters by event type as if it got forwards, but that no endpoint names. */
 static enum status evaluate_sink(struct health *h, struct db *db, const struct conf_sink *sink)
 {
-    struct db_params params = {0};
     struct buf patterns;
     enum status status;
 
@@ -79,11 +75,11 @@ static enum status evaluate_sink(struct health *h, struct db *db, const struct c
     buf_init(&patterns, INT32_MAX);
     for (int i = 0; i < sink->event_types.count; i++)
         buf_format(&patterns, "%s\n", sink->event_types.of[i]);
-    db_text(&params, sink->name);
-    db_text(&params, patterns.data);
-    status = buf_failed(&patterns)
-                 ? ST_NOMEM
-                 : rule_run(h, db, queues_missing_forward_sql, &params, classify_missing);
+    status = buf_failed(&patterns) ? ST_NOMEM
+                                   : rule_run(h, db,
+                                              SQL(queues_missing_forward, .sink = TEXT(sink->name),
+                                                  .patterns = TEXT(patterns.data)),
+                                              classify_missing);
     buf_release(&patterns);
     return status;
 }
@@ -171,10 +167,8 @@ static void classify_reviews(struct health *h, struct finding *f, const struct d
 
 static enum status evaluate_reviews(struct health *h, struct db *db)
 {
-    struct db_params params = {0};
-
-    db_bool(&params, h->tenant != NULL);
-    return rule_run(h, db, queues_open_reviews_sql, &params, classify_reviews);
+    return rule_run(h, db, SQL(queues_open_reviews, .for_tenant = BOOL(h->tenant != NULL)),
+                    classify_reviews);
 }
 
 static void evaluate_due_events(struct health *h)

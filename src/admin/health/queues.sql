@@ -26,19 +26,19 @@ SELECT name, sum(count), extract(epoch FROM now() - min(sendable_since))::bigint
 -- match recent events that no handler takes. There is no row if a pattern also matches a recent message
 -- or a handled event, because the sink is then meant for messages. Unlike a sink's filter, the match
 -- with events is case-sensitive: Invoice* is meant for InvoicePaid, not for invoice.created.
--- $1: the sink's name. $2: its patterns, one per line.
+-- $patterns: the sink's patterns, one per line.
 WITH patterns AS (
   SELECT replace(replace(replace(replace(p, '\', '\\'), '%', '\%'), '_', '\_'), '*', '%')
-    FROM unnest(string_to_array($2, E'\n')) AS p WHERE p NOT IN ('', '*')
+    FROM unnest(string_to_array($patterns, E'\n')) AS p WHERE p NOT IN ('', '*')
 )
-SELECT $1, floor(extract(epoch FROM min(received_at)))::bigint, extract(epoch FROM max(received_at))::bigint, count(*),
+SELECT $sink, floor(extract(epoch FROM min(received_at)))::bigint, extract(epoch FROM max(received_at))::bigint, count(*),
        min(endpoint)
   FROM (SELECT received_at, endpoint, event_type, outcome, last_error, test FROM webhook_inbox
          WHERE received_at > now() - interval '1 day' ORDER BY received_at DESC LIMIT 1000) AS recent
  WHERE event_type LIKE ANY (ARRAY(TABLE patterns)) AND last_error IS NULL AND NOT test
 HAVING bool_and(outcome = 'ignored')
    AND NOT EXISTS (SELECT FROM (SELECT event_type, sink FROM outbox ORDER BY id DESC LIMIT 1000) AS messages
-                    WHERE coalesce(sink = $1, event_type ILIKE ANY (ARRAY(TABLE patterns))))
+                    WHERE coalesce(sink = $sink, event_type ILIKE ANY (ARRAY(TABLE patterns))))
 
 -- name: queues_unpaused_age
 -- The age in seconds of the oldest message that can be sent, not counting the forwards that a pause
@@ -57,13 +57,13 @@ SELECT 'outbox', 0, 0, 0, string_agg(format('%s of %s', left(event_type, 60), le
 
 -- name: queues_open_reviews
 -- Open reviews by endpoint and reason. A review that mirrors a sink's state or a dead letter is left out,
--- because those have findings of their own. $1: the backlog is one tenant's, so it may lack those dead letters.
+-- because those have findings of their own. $for_tenant: the backlog is one tenant's, so it may lack those dead letters.
 SELECT endpoint, extract(epoch FROM since)::bigint, extract(epoch FROM latest)::bigint, count, reason
   FROM (SELECT endpoint, reason, provider = 'outbox' AS of_message,
                min(created_at) AS since, max(created_at) AS latest, count(*)
           FROM webhook_reviews WHERE resolved_at IS NULL AND provider <> 'sink' GROUP BY 1, 2, 3) AS r
  WHERE CASE WHEN of_message AND reason <> 'applied_with_error'
-            THEN NOT $1 AND NOT EXISTS (SELECT FROM :backlog_messages AS m WHERE state = 'resting')
+            THEN NOT $for_tenant AND NOT EXISTS (SELECT FROM :backlog_messages AS m WHERE state = 'resting')
             WHEN reason IN ('parked', 'attempts_exhausted')
             THEN endpoint NOT IN (SELECT DISTINCT endpoint FROM webhook_inbox
                                    WHERE processed_at IS NULL AND available_at = 'infinity')

@@ -1,11 +1,11 @@
 #include "recent.h"
 
+#include "admin/health/corrections.sql.h"
+#include "admin/health/filters.sql.h"
 #include "admin/sql.h"
 #include "common/jsonbuild.h"
 
-extern const char filters_recent_sql[], filters_tally_sql[], corrections_conditions_sql[];
-
-/* Writes $1: those of count endpoints that have no error. */
+/* Writes $sections: those of count endpoints that have no error. */
 static void list_sections(const struct conf_endpoint *e, int count, struct buf *out)
 {
     struct jsonbuild list = {json_object_new_array(), out};
@@ -31,7 +31,6 @@ enum status recent_query(struct health *h, struct db *db, const char *query,
         {"tally", filters_tally_sql},
         {"meets_conditions", h->readable.conditions ? corrections_conditions_sql : "true"},
         {0}};
-    struct db_params params = {0};
     struct buf sql, sections;
     enum status status = ST_NOMEM;
 
@@ -40,11 +39,11 @@ enum status recent_query(struct health *h, struct db *db, const char *query,
     sql_expand(&sql, query, parts);
     list_sections(only != NULL ? only : h->conf->endpoints, only != NULL ? 1 : h->conf->count,
                   &sections);
-    db_json(&params, sections.data, sections.len);
-    if (argument != NULL)
-        db_json(&params, argument->data, argument->len);
     if (!buf_failed(&sql) && !buf_failed(&sections) && (argument == NULL || !buf_failed(argument)))
-        status = health_query(h, db, sql.data, &params, rows);
+        status = health_query(h, db, sql.data,
+                              PARAMS(recent_sample, .sections = JSON(sections.data),
+                                     .argument = JSON(argument != NULL ? argument->data : NULL)),
+                              rows);
     buf_release(&sql);
     buf_release(&sections);
     return status;

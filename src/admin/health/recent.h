@@ -4,8 +4,8 @@
 
 #include "rules.h"
 
-/* As health_query. only: the endpoint whose events are sampled; NULL: all. argument: the query's
- * $2, a JSON text; NULL if it has none. */
+/* As health_query. only: the endpoint whose events are sampled; NULL: all. argument: a JSON
+ * text for the query; NULL if it has none. */
 enum status recent_query(struct health *h, struct db *db, const char *query,
                          const struct conf_endpoint *only, const struct buf *argument,
                          struct db_rows **rows) MUST_CHECK;

@@ -1,5 +1,6 @@
 #include "admin/response_times.h"
 
+#include "admin/health/response_times.sql.h"
 #include "rules.h"
 
 #include <inttypes.h>
@@ -8,8 +9,6 @@
 /* The columns of response_times_percentiles, and the last two of response_times_slow. */
 enum { ENDPOINT, RESPONSES, SLOW, P50, P95, P99, LONGEST, HISTOGRAM };
 enum { SLOW_AMONG = RULE_DETAIL, SLOW_LONGEST };
-
-extern const char response_times_percentiles_sql[], response_times_slow_sql[];
 
 const char *response_time_text(int64_t ms, char out[TEXT_AGE_MAX])
 {

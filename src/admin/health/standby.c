@@ -3,7 +3,7 @@
  * left. If the client is a backup program or a subscriber, a failover loses acknowledged events. */
 #include "rules.h"
 
-extern const char standby_required_sql[], standby_substitutes_sql[];
+#include "admin/health/standby.sql.h"
 
 /* standby.sql returns these numbers. */
 enum risk {
