@@ -6,6 +6,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/stop.h"
+#include "outbox/dispatch.sql.h"
 #include "outbox/queue/routing.h"
 #include "outbox/queue/sink_queue.h"
 #include "outbox/queue/sweep.h"
@@ -14,8 +15,6 @@
 #include "postgres/wake.h"
 
 #include <stdlib.h>
-
-extern const char dispatch_probe_sql[], dispatch_look_sql[];
 
 enum {
     ROUTING_SHARE = 10, /* while all sinks have work, routing takes a tenth of the time */

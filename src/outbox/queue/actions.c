@@ -1,20 +1,12 @@
 #include "outbox/queue_actions.h"
 
-extern const char queue_lock_sql[], queue_retry_sql[], queue_resend_sql[],
-    queue_resend_to_sink_sql[], queue_forget_resend_sql[], queue_skip_sql[],
-    queue_skip_for_sink_sql[], queue_release_sql[], queue_make_due_sql[];
+#include "outbox/queue/actions.sql.h"
 
-static enum status execute(struct db *db, const char *sql, const char *ids, const char *sink,
-                           const char *note)
+static enum status execute(struct db *db, const char *sql, const struct db_params *params)
 {
-    struct db_params params = {0};
     struct db_rows *rows = NULL;
-    enum status status;
+    enum status status = db_query(db, sql, params, &rows);
 
-    db_text(&params, ids);
-    db_text(&params, sink);
-    db_text(&params, note);
-    status = db_query(db, sql, &params, &rows);
     db_rows_free(rows);
     return status;
 }
@@ -23,16 +15,18 @@ static enum status execute(struct db *db, const char *sql, const char *ids, cons
 static enum status change(struct db *db, const char *const *statements, const char *ids,
                           const char *sink, const char *note)
 {
+    const struct db_params *params =
+        PARAMS(queue_action, .ids = TEXT(ids), .sink = TEXT(sink), .note = TEXT(note));
     enum status status = ST_OK;
 
     for (; status == ST_OK && *statements != NULL; statements++)
-        status = execute(db, *statements, ids, sink, note);
-    return status == ST_OK ? execute(db, queue_release_sql, ids, sink, note) : status;
+        status = execute(db, *statements, params);
+    return status == ST_OK ? execute(db, queue_release_sql, params) : status;
 }
 
 enum status queue_lock(struct db *db, const char *ids)
 {
-    return execute(db, queue_lock_sql, ids, NULL, NULL);
+    return execute(db, SQL(queue_lock, .ids = TEXT(ids)));
 }
 
 enum status queue_retry(struct db *db, const char *ids, const char *sink)
@@ -65,5 +59,5 @@ enum status queue_skip(struct db *db, const char *ids, const char *sink)
 
 enum status queue_make_due(struct db *db, const char *destination)
 {
-    return execute(db, queue_make_due_sql, NULL, destination, NULL);
+    return execute(db, SQL(queue_make_due, .destination = TEXT(destination)));
 }

@@ -1,76 +1,83 @@
--- An operator's changes to the queues.
---   $1 an array of message ids   $2 the sink, or null for all   $3 the note for resolved reviews
--- The array is written as ANY ((SELECT $1::bigint[])::bigint[]), so that it is parsed once and the plan does not depend
+-- An operator's changes to the queues. $ids is an array of message ids, and $sink the only sink to change, or null.
+-- The array is written as ANY ((SELECT $ids::bigint[])::bigint[]), so that it is parsed once and the plan does not depend
 -- on its length.
+-- set: queue_action $ids $sink $note
 
 -- name: queue_lock
-SELECT FROM outbox WHERE id = ANY ((SELECT $1::bigint[])::bigint[]) ORDER BY id FOR UPDATE
+SELECT FROM outbox WHERE id = ANY ((SELECT $ids::bigint[])::bigint[]) ORDER BY id FOR UPDATE
 
 -- name: queue_retry
+-- with: queue_action
 -- Makes unfinished deliveries due, with a fresh count of attempts.
 UPDATE hookonce_queue
    SET attempts = 0, available_at = now(), lease_token = NULL, first_sent_at = NULL
- WHERE message_id = ANY ((SELECT $1::bigint[])::bigint[]) AND ($2::text IS NULL OR sink = $2)
+ WHERE message_id = ANY ((SELECT $ids::bigint[])::bigint[]) AND ($sink::text IS NULL OR sink = $sink)
 
 -- name: queue_resend
+-- with: queue_action
 -- Starts the messages that are in no queue afresh. Clearing published_at queues a forward, and has any other message
 -- routed to all of its sinks again.
 UPDATE outbox
    SET attempts = 0, available_at = now(), first_sent_at = NULL, published_at = NULL,
        delivered_to = CASE WHEN published_at IS NULL THEN delivered_to END,
        last_error = CASE WHEN published_at IS NULL THEN last_error END
- WHERE id = ANY ((SELECT $1::bigint[])::bigint[])
+ WHERE id = ANY ((SELECT $ids::bigint[])::bigint[])
    AND (SELECT true FROM hookonce_queue WHERE message_id = id LIMIT 1) IS NULL
 
 -- name: queue_forget_resend
+-- with: queue_action
 -- The trigger hookonce_message_replayed keeps replay_sinks only if the next statement changes the column, so the value
 -- of an earlier resend is cleared first.
 UPDATE outbox SET replay_sinks = NULL
- WHERE id = ANY ((SELECT $1::bigint[])::bigint[]) AND published_at IS NOT NULL AND replay_sinks IS NOT NULL
+ WHERE id = ANY ((SELECT $ids::bigint[])::bigint[]) AND published_at IS NOT NULL AND replay_sinks IS NOT NULL
 
 -- name: queue_resend_to_sink
--- Like queue_resend, for the messages that are not in the queue of the sink $2. A finished message goes to no other
+-- with: queue_action
+-- Like queue_resend, for the messages that are not in the queue of the sink $sink. A finished message goes to no other
 -- sink, and the deliveries to other sinks stay as they are.
 UPDATE outbox
    SET published_at = NULL,
-       delivered_to = nullif(array_remove(delivered_to, $2), '{}'),
-       skipped_sinks = nullif(array_remove(skipped_sinks, $2), '{}'),
+       delivered_to = nullif(array_remove(delivered_to, $sink), '{}'),
+       skipped_sinks = nullif(array_remove(skipped_sinks, $sink), '{}'),
        replay_sinks = CASE WHEN published_at IS NOT NULL OR replay_sinks IS NOT NULL
-                           THEN array_append(array_remove(replay_sinks, $2), $2) END,
+                           THEN array_append(array_remove(replay_sinks, $sink), $sink) END,
        last_error = CASE WHEN published_at IS NULL THEN last_error END,
        (attempts, available_at, first_sent_at) = (
          SELECT attempts, available_at, first_sent_at WHERE published_at IS NULL AND routing IS NOT NULL
          UNION ALL
          SELECT 0, now(), NULL WHERE published_at IS NOT NULL OR routing IS NULL)
- WHERE id = ANY ((SELECT $1::bigint[])::bigint[])
-   AND (SELECT true FROM hookonce_queue WHERE message_id = id AND sink = $2) IS NULL
+ WHERE id = ANY ((SELECT $ids::bigint[])::bigint[])
+   AND (SELECT true FROM hookonce_queue WHERE message_id = id AND sink = $sink) IS NULL
 
 -- name: queue_skip
+-- with: queue_action
 -- The trigger hookonce_message_changed deletes the deliveries, here and in the next statement.
 UPDATE outbox SET published_at = now(), skipped_at = now(), last_error = 'skipped'
- WHERE id = ANY ((SELECT $1::bigint[])::bigint[])
+ WHERE id = ANY ((SELECT $ids::bigint[])::bigint[])
 
 -- name: queue_skip_for_sink
-UPDATE outbox SET skipped_sinks = array_append(skipped_sinks, $2)
- WHERE id = ANY ((SELECT $1::bigint[])::bigint[])
+-- with: queue_action
+UPDATE outbox SET skipped_sinks = array_append(skipped_sinks, $sink)
+ WHERE id = ANY ((SELECT $ids::bigint[])::bigint[])
 
 -- name: queue_release
+-- with: queue_action
 -- Follows a retry or a skip: resolves the messages' reviews, and lets gone and throttled sinks be tried again.
 -- IS TRUE makes PostgreSQL use a hash, where a join could compare every message with every review.
 WITH changed AS MATERIALIZED (
-  SELECT coalesce(idempotency_key, 'outbox:' || id) FROM outbox WHERE id = ANY ((SELECT $1::bigint[])::bigint[])
+  SELECT coalesce(idempotency_key, 'outbox:' || id) FROM outbox WHERE id = ANY ((SELECT $ids::bigint[])::bigint[])
 ), resolved AS (
-  UPDATE webhook_reviews SET resolved_at = now(), note = $3
-   WHERE provider = 'outbox' AND resolved_at IS NULL AND ($2::text IS NULL OR endpoint IN ($2, ''))
+  UPDATE webhook_reviews SET resolved_at = now(), note = $note
+   WHERE provider = 'outbox' AND resolved_at IS NULL AND ($sink::text IS NULL OR endpoint IN ($sink, ''))
      AND reason <> 'applied_with_error' -- only a replay applies such a forward again
      AND (event_id IN (TABLE changed)) IS TRUE
 )
 UPDATE hookonce_sinks
-   SET gone = false, throttled_until = NULL, error = NULL, message = NULL, resume_note = $3
- WHERE ($2 IS NULL OR split_part(name, '/', 1) = $2) AND (gone OR throttled_until > now())
+   SET gone = false, throttled_until = NULL, error = NULL, message = NULL, resume_note = $note
+ WHERE ($sink IS NULL OR split_part(name, '/', 1) = $sink) AND (gone OR throttled_until > now())
 
 -- name: queue_make_due
--- Ends the delays of the destination $2, SINK or SINK/TENANT. A message that is not routed yet does not record which
+-- Ends the delays of the destination $destination, SINK or SINK/TENANT. A message that is not routed yet does not record which
 -- sink delayed it, so all of those become due.
 WITH unrouted AS (
   UPDATE outbox SET available_at = now()
@@ -78,7 +85,7 @@ WITH unrouted AS (
      AND available_at > now() AND isfinite(available_at)
 )
   UPDATE hookonce_queue SET available_at = now()
-   WHERE sink = split_part($2, '/', 1) AND NOT blocked
+   WHERE sink = split_part($destination, '/', 1) AND NOT blocked
      AND available_at > now() AND isfinite(available_at) AND lease_token IS NULL
      AND (SELECT true FROM outbox
-           WHERE id = message_id AND split_part($2, '/', 2) IN ('', split_part(source_endpoint, '/', 2)) FOR NO KEY UPDATE)
+           WHERE id = message_id AND split_part($destination, '/', 2) IN ('', split_part(source_endpoint, '/', 2)) FOR NO KEY UPDATE)

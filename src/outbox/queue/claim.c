@@ -1,10 +1,9 @@
 #include "claim.h"
 
 #include "common/jsonbuild.h"
+#include "outbox/queue/claim.sql.h"
 #include "postgres/lost_attempts.h"
 #include "sink_queue.h"
-
-extern const char sink_queue_claim_sql[], sink_queue_lost_sql[];
 
 /* A claim that has caught up starts this much before its cursor, because a delivery becomes visible
  * only some time after it is due: when its transaction commits. */
@@ -81,7 +80,6 @@ static void add_lost(struct jsonbuild list, const struct db_rows *rows, int row)
 static void record_lost(struct db *db, const struct outbox_policy *policy, const struct conf *conf,
                         const struct db_rows *rows)
 {
-    struct db_params params = {0};
     struct buf json;
     const struct jsonbuild list = {json_object_new_array(), &json};
     bool any = false;
@@ -94,11 +92,12 @@ static void record_lost(struct db *db, const struct outbox_policy *policy, const
         }
     }
     jsonbuild_finish(list);
-    db_json(&params, json.data, json.len);
-    db_int(&params, policy->lease_seconds);
-    db_text(&params, LOST_ATTEMPT_ERROR);
     if (any && !buf_failed(&json))
-        lost_attempts_record(db, sink_queue_lost_sql, &params, conf->drain_ms > 0);
+        lost_attempts_record(db,
+                             SQL(sink_queue_lost, .attempts = JSON(json.data),
+                                 .lease_seconds = INT(policy->lease_seconds),
+                                 .error = TEXT(LOST_ATTEMPT_ERROR)),
+                             conf->drain_ms > 0);
     buf_release(&json);
 }
 
@@ -106,9 +105,9 @@ enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
                              const struct conf *conf, const struct sink_claim *claims,
                              struct db_rows **rows)
 {
-    struct db_params params = {0};
     struct buf json, sources;
     const struct jsonbuild root = {json_object_new_object(), &json};
+    const struct jsonbuild forwards = {json_object_new_object(), &sources};
     enum status status;
 
     buf_init(&json, INT32_MAX);
@@ -117,16 +116,18 @@ enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
         if (claims[i].demand.most > 0)
             add_claim(root, conf->sinks[i].name, &claims[i]);
         if (conf->sinks[i].forwarded != NULL)
-            buf_format(&sources, "%s %s\n", conf->sinks[i].name, conf->sinks[i].forwarded->name);
+            jsonbuild_text(forwards, conf->sinks[i].name, conf->sinks[i].forwarded->name);
     }
     jsonbuild_finish(root);
-    db_json(&params, json.data, json.len);
-    db_int(&params, policy->lease_seconds);
-    db_int(&params, policy->max_attempts);
-    db_text(&params, sources.data);
+    jsonbuild_finish(forwards);
     status = buf_failed(&json) || buf_failed(&sources)
                  ? ST_NOMEM
-                 : sink_queue_query(db, sink_queue_claim_sql, &params, rows);
+                 : sink_queue_query(db,
+                                    SQL(sink_queue_claim, .sinks = JSON(json.data),
+                                        .forwards = JSON(sources.data),
+                                        .lease_seconds = INT(policy->lease_seconds),
+                                        .max_attempts = INT(policy->max_attempts)),
+                                    rows);
     if (status == ST_OK)
         record_lost(db, policy, conf, *rows);
     buf_release(&sources);

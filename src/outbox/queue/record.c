@@ -5,14 +5,12 @@
 #include "common/jsontext.h"
 #include "common/log.h"
 #include "common/text.h"
+#include "outbox/queue/record.sql.h"
 #include "outbox/review_reasons.h"
 #include "outbox/sink_state.h"
 #include "sink_queue.h"
 
 #include <stdio.h>
-
-extern const char sink_queue_record_delivered_sql[], sink_queue_record_others_sql[],
-    sink_queue_reject_sql[], sink_queue_reject_review_sql[];
 
 enum {
     /* If more results than this time out each by itself, the fault is not theirs. */
@@ -29,18 +27,15 @@ static void add_flag(struct jsonbuild out, const char *name, bool value)
 
 static void add_error(struct jsonbuild out, const struct attempt *a)
 {
-    struct jsonbuild failure;
-
     jsonbuild_text(out, "error", attempt_error(a));
     add_flag(out, "failed_itself", a->result.failed_itself);
     add_flag(out, "unconfirmed", attempt_is_unconfirmed(a));
     if (a->verdict == VERDICT_CONTRADICTORY && !a->sent)
         return; /* the history has the earlier attempt that failed */
-    failure = jsonbuild_add(out, "failure", json_object_new_object());
-    jsonbuild_number(failure, "started_ms_ago", clock_ms() - a->since);
-    jsonbuild_number(failure, "duration_ms", a->ms);
-    jsonbuild_number(failure, "status", a->result.status);
-    jsonbuild_text(failure, "destination", a->result.destination);
+    jsonbuild_number(out, "started_ms_ago", clock_ms() - a->since);
+    jsonbuild_number(out, "duration_ms", a->ms);
+    jsonbuild_number(out, "status", a->result.status);
+    jsonbuild_text(out, "url", a->result.destination);
 }
 
 static void add_unfinished(struct jsonbuild out, const struct attempt *a, const char *outcome,
@@ -76,9 +71,10 @@ static void add_verdict(struct jsonbuild out, const struct attempt *a, int max_a
 static void add_attempt(struct jsonbuild root, const struct attempt *a,
                         const struct outbox_policy *policy)
 {
-    const struct jsonbuild out = jsonbuild_add(root, a->message.token, json_object_new_object());
+    const struct jsonbuild out = jsonbuild_add(root, NULL, json_object_new_object());
 
-    jsonbuild_number(out, "row", a->row);
+    jsonbuild_text(out, "token", a->message.token);
+    jsonbuild_number(out, "id", a->row);
     if (a->state == ATTEMPT_RUNNING)
         add_unfinished(out, a, "running", policy->lease_seconds);
     else if (a->state == ATTEMPT_RETURNED)
@@ -104,7 +100,7 @@ static const char *statement_for(const struct attempt *a)
 static bool write_results(struct buf *json, const char *sql, const struct outbox_policy *policy,
                           const struct attempt *list, const struct attempt *only)
 {
-    const struct jsonbuild root = {json_object_new_object(), json};
+    const struct jsonbuild root = {json_object_new_array(), json};
     bool any = false;
 
     buf_init(json, INT32_MAX);
@@ -146,7 +142,7 @@ static enum status record_batch(struct db *db, const struct outbox_policy *polic
     for (int i = 0; i < KINDS; i++) {
         if (write_results(&json[i], sql[i], policy, list, only))
             statements[count++] = (struct db_statement){sql[i], &params[i]};
-        db_json(&params[i], json[i].data, json[i].len);
+        BIND(&params[i], record, .results = JSON(json[i].data));
         if (buf_failed(&json[i]))
             status = ST_NOMEM;
     }
@@ -168,36 +164,32 @@ static bool must_not_repeat(const struct attempt *a, int max_attempts)
            a->verdict == VERDICT_CONTRADICTORY || attempt_dead_reason(a, max_attempts) != NULL;
 }
 
-static enum status store_rejection(struct db *db, const struct attempt *a, const char *error,
-                                   bool dead, const char *sql)
-{
-    struct db_params params = {0};
-
-    db_int(&params, a->row);
-    db_text(&params, a->message.token);
-    db_text(&params, error);
-    db_int(&params, dead ? -1 : (int64_t)attempt_backoff(a) + 1);
-    db_text(&params, a->sink->name);
-    db_text(&params, attempt_seen(a) ? REVIEW_MAY_BE_THERE : REVIEW_UNDELIVERED);
-    return sink_queue_query(db, sql, &params, NULL);
-}
-
 /* Gives a delivery the database's error in place of its result. */
 static enum status reject(struct db *db, struct attempt *a, int max_attempts)
 {
     char text[2 * SINK_ERROR_MAX], error[SINK_ERROR_MAX];
+    const char *reason = attempt_seen(a) ? REVIEW_MAY_BE_THERE : REVIEW_UNDELIVERED;
     bool dead = must_not_repeat(a, max_attempts);
     enum status status;
 
     snprintf(text, sizeof(text), "%s, but hookonce's database refused to record that: %s",
              attempt_is_delivered(a) ? "delivered" : "not delivered", db_error(db));
     text_clean(error, sizeof(error), text, sizeof(error), 0);
-    status = store_rejection(db, a, error, dead, sink_queue_reject_sql);
+    status = sink_queue_query(db,
+                              SQL(sink_queue_reject, .message = INT(a->row),
+                                  .token = TEXT(a->message.token), .error = TEXT(error),
+                                  .dead = BOOL(dead), .wait = INT((int64_t)attempt_backoff(a) + 1)),
+                              NULL);
     if (status != ST_OK && status != ST_DB_SQL)
         return status;
     a->record = RECORD_REJECTED;
     attempt_log_rejected(a, error);
-    status = dead ? store_rejection(db, a, error, dead, sink_queue_reject_review_sql) : ST_OK;
+    if (dead)
+        status = sink_queue_query(db,
+                                  SQL(sink_queue_reject_review, .message = INT(a->row),
+                                      .sink = TEXT(a->sink->name), .error = TEXT(error),
+                                      .reason = TEXT(reason)),
+                                  NULL);
     return status == ST_DB_SQL ? ST_OK : status;
 }
 

@@ -3,10 +3,8 @@
 #include "common/clock.h"
 #include "common/jsonbuild.h"
 #include "outbox/attempt.h"
+#include "outbox/queue/routing.sql.h"
 #include "sink_queue.h"
-
-extern const char routing_new_sql[], routing_enqueue_sql[], routing_ignored_sql[],
-    routing_refresh_sql[], routing_orphans_sql[], routing_unrouted_sql[], routing_adopt_sql[];
 
 /* FNV-1a, including the final NUL. */
 static uint64_t hash_text(uint64_t hash, const char *text)
@@ -38,25 +36,19 @@ int64_t routing_hash(const struct conf *conf)
     return (int64_t)(hash >> 1 | 1);
 }
 
-/* Runs a counting statement with one more parameter: the names of all sinks, as JSON. */
-static enum status count_with_sinks(struct db *db, const struct conf *conf, const char *sql,
-                                    struct db_params *params, int *count)
+/* Writes the names of all sinks, as JSON. */
+static enum status list_sinks(const struct conf *conf, struct buf *json)
 {
-    struct buf json;
-    const struct jsonbuild root = {json_object_new_array(), &json};
-    enum status status;
+    const struct jsonbuild root = {json_object_new_array(), json};
 
-    buf_init(&json, INT32_MAX);
+    buf_init(json, INT32_MAX);
     for (int i = 0; i < conf->sink_count; i++)
         jsonbuild_text(root, NULL, conf->sinks[i].name);
     jsonbuild_finish(root);
-    db_json(params, json.data, json.len);
-    status = buf_failed(&json) ? ST_NOMEM : sink_queue_count(db, sql, params, count);
-    buf_release(&json);
-    return status;
+    return buf_status(json, ST_NOMEM);
 }
 
-/* The columns of routing_new_sql, with one row for each kind of message. routing_unrouted_sql has
+/* The columns of routing_new, with one row for each kind of message. routing_unrouted has
  * the first two. */
 enum { AGGREGATE_TYPE, EVENT_TYPE, IDS, ALL_FORWARDS, NEWEST };
 
@@ -91,8 +83,7 @@ static void add_kind(struct jsonbuild root, const struct conf *conf, const struc
 static enum status route_kinds(struct db *db, const struct conf *conf, const struct db_rows *kinds,
                                int *count)
 {
-    struct db_params params = {0};
-    struct buf json;
+    struct buf json, names;
     const struct jsonbuild root = {json_object_new_array(), &json};
     enum status status = ST_NOMEM;
 
@@ -100,22 +91,22 @@ static enum status route_kinds(struct db *db, const struct conf *conf, const str
     for (int row = 0; row < db_rows_count(kinds); row++)
         add_kind(root, conf, kinds, row);
     jsonbuild_finish(root);
-    db_json(&params, json.data, json.len);
-    db_int(&params, routing_hash(conf));
-    if (!buf_failed(&json))
-        status = count_with_sinks(db, conf, routing_enqueue_sql, &params, count);
+    if (list_sinks(conf, &names) == ST_OK && !buf_failed(&json))
+        status =
+            sink_queue_count(db,
+                             SQL(routing_enqueue, .kinds = JSON(json.data),
+                                 .hash = INT(routing_hash(conf)), .configured = JSON(names.data)),
+                             count);
+    buf_release(&names);
     buf_release(&json);
     return status;
 }
 
 static enum status log_ignored(struct db *db, const char *ids)
 {
-    struct db_params params = {0};
     struct db_rows *rows;
-    enum status status;
+    enum status status = sink_queue_read(db, SQL(routing_ignored, .ids = TEXT(ids)), &rows);
 
-    db_text(&params, ids);
-    status = sink_queue_read(db, routing_ignored_sql, &params, &rows);
     for (int i = 0; status == ST_OK && i < db_rows_count(rows); i++)
         attempt_log_ignored(db_value(rows, i, 0), db_value(rows, i, 1), db_value(rows, i, 2));
     db_rows_free(rows);
@@ -126,12 +117,11 @@ static enum status find_new(struct db *db, struct routing_cursor *cursor, struct
 {
     bool full = rescan_due(&cursor->rescan, false);
     int64_t began = clock_ms();
-    struct db_params params = {0};
-    enum status status;
+    enum status status = sink_queue_read(
+        db,
+        SQL(routing_new, .most = INT(ROUTING_BATCH), .after_id = INT(full ? 0 : cursor->newest)),
+        kinds);
 
-    db_int(&params, ROUTING_BATCH);
-    db_int(&params, full ? 0 : cursor->newest);
-    status = sink_queue_read(db, routing_new_sql, &params, kinds);
     if (full && status == ST_OK)
         rescan_done(&cursor->rescan, began);
     for (int row = 0; status == ST_OK && row < db_rows_count(*kinds); row++) {
@@ -161,25 +151,27 @@ enum status routing_next(struct db *db, const struct conf *conf, struct routing_
 enum status routing_refresh(struct db *db, const struct conf *conf)
 {
     enum { BATCH = 10000 };
-    struct db_params params = {0};
     enum status status;
     int count;
 
-    db_int(&params, routing_hash(conf));
-    db_int(&params, BATCH);
     do {
         count = 0;
-        status = sink_queue_count(db, routing_refresh_sql, &params, &count);
+        status = sink_queue_count(
+            db, SQL(routing_refresh, .hash = INT(routing_hash(conf)), .most = INT(BATCH)), &count);
     } while (count == BATCH);
     return status;
 }
 
 enum status routing_drop_orphans(struct db *db, const struct conf *conf, int64_t age_ms, int *count)
 {
-    struct db_params params = {0};
+    struct buf names;
+    enum status status = list_sinks(conf, &names);
 
-    db_int(&params, age_ms);
-    return count_with_sinks(db, conf, routing_orphans_sql, &params, count);
+    if (status == ST_OK)
+        status = sink_queue_count(
+            db, SQL(routing_orphans, .age_ms = INT(age_ms), .configured = JSON(names.data)), count);
+    buf_release(&names);
+    return status;
 }
 
 enum status routing_adopt(struct db *db, const struct conf *conf)
@@ -188,12 +180,12 @@ enum status routing_adopt(struct db *db, const struct conf *conf)
     enum status status = sink_queue_read(db, routing_unrouted_sql, NULL, &kinds);
 
     for (int row = 0, count = 0; status == ST_OK && row < db_rows_count(kinds); row++) {
-        struct db_params params = {0};
-
-        db_text(&params, db_value(kinds, row, AGGREGATE_TYPE));
-        db_text(&params, db_value(kinds, row, EVENT_TYPE));
         if (any_takes(conf, kinds, row))
-            status = sink_queue_count(db, routing_adopt_sql, &params, &count);
+            status = sink_queue_count(
+                db,
+                SQL(routing_adopt, .aggregate_type = TEXT(db_value(kinds, row, AGGREGATE_TYPE)),
+                    .event_type = TEXT(db_value(kinds, row, EVENT_TYPE))),
+                &count);
     }
     db_rows_free(kinds);
     return status;

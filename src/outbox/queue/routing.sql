@@ -3,24 +3,23 @@
 -- The notes at the top of sink_queue.sql apply here too.
 
 -- name: routing_new
--- Finds up to $1 messages that need routing, oldest first, grouped by kind.
--- If $2 is not 0, the scan is skipped unless some such message has an id above $2. The scan itself always starts at
+-- Finds up to $most messages that need routing, oldest first, grouped by kind.
+-- If $after_id is not 0, the scan is skipped unless some such message has an id above $after_id. The scan itself always starts at
 -- the beginning, so that no message overtakes one that was committed late.
 SELECT aggregate_type, event_type, array_agg(id), bool_and(sink IS NOT NULL), max(id)
   FROM (SELECT id, aggregate_type, event_type, sink FROM outbox
          WHERE published_at IS NULL AND coalesce(routing, 0) = 0
-           AND ($2 = 0 OR (SELECT min(id) FROM outbox WHERE published_at IS NULL
-                              AND coalesce(routing, 0) = 0 AND id > $2) IS NOT NULL)
-         ORDER BY id LIMIT $1) AS new
+           AND ($after_id = 0 OR (SELECT min(id) FROM outbox WHERE published_at IS NULL
+                              AND coalesce(routing, 0) = 0 AND id > $after_id) IS NOT NULL)
+         ORDER BY id LIMIT $most) AS new
  GROUP BY 1, 2
 
 -- name: routing_enqueue
 -- Adds messages to the queues of their sinks, and returns how many messages were routed.
---   $1 [{ids, sinks}]
---   $2 the routing hash
---   $3 the names of all configured sinks
+--   $kinds [{ids, sinks}]
+--   $configured the names of all configured sinks
 WITH wanted AS MATERIALIZED (
-  SELECT unnest(ids) AS id, sinks FROM jsonb_to_recordset($1) AS kind (ids bigint[], sinks text[])
+  SELECT unnest(ids) AS id, sinks FROM jsonb_to_recordset($kinds) AS kind (ids bigint[], sinks text[])
    -- Dispatchers take turns. Otherwise one with --drain could find all messages locked by another, and exit.
    WHERE (SELECT true FROM pg_advisory_xact_lock('hookonce_queue'::regclass::oid::integer, 18))
 ), candidate AS (
@@ -60,8 +59,8 @@ WITH wanted AS MATERIALIZED (
 ), placed AS MATERIALIZED (
   -- blocked is null if the aggregate has earlier deliveries but none can be locked. The claim then decides.
   SELECT *, CASE WHEN row_number() OVER (PARTITION BY key ORDER BY id) > 1 THEN nullif(attempts <= 0, false)
-                 WHEN (SELECT true FROM hookonce_queue WHERE (order_key, message_id * 1) < (key, id) AND order_key >= key
-                        ORDER BY order_key DESC, message_id * 1 DESC LIMIT 1) IS NULL THEN false
+                 WHEN (SELECT true FROM hookonce_queue WHERE order_key = key AND message_id * 1 < id
+                        ORDER BY message_id * 1 DESC LIMIT 1) IS NULL THEN false
                  WHEN attempts <= 0
                  THEN (SELECT true FROM hookonce_queue WHERE (~order_key) = (~key) AND blocked::integer = 0
                           AND message_id + 0 < id LIMIT 1 FOR SHARE SKIP LOCKED) END AS blocked
@@ -75,34 +74,34 @@ WITH wanted AS MATERIALIZED (
 ), filtered_out AS (
   -- After a change of filters, removes the deliveries to configured sinks that do not take the message.
   DELETE FROM hookonce_queue
-   WHERE message_id = ANY (ARRAY(SELECT id FROM message WHERE NOT queued <@ sinks)) AND $3 ? sink
+   WHERE message_id = ANY (ARRAY(SELECT id FROM message WHERE NOT queued <@ sinks)) AND $configured ? sink
      AND (message_id, sink) NOT IN (SELECT id, unnest(sinks) FROM message)
      AND (lease_token IS NULL OR available_at <= now())
   RETURNING order_key, CASE WHEN follows THEN 0 ELSE message_id END AS after_id, blocked
 )
 SELECT count(*), (SELECT count(*) FROM added),
        (SELECT hookonce_queue_advance(array_agg(order_key), array_agg(after_id)) FROM filtered_out WHERE NOT blocked),
-       hookonce_queue_summarize(array_agg(id), NULL, $2),
+       hookonce_queue_summarize(array_agg(id), NULL, $hash),
        -- Tells hookonce status that a dispatcher has run.
        nextval('outbox_lease_tokens')
   FROM message
 
 -- name: routing_ignored
--- Returns, for the log, those of the messages $1 that no sink took.
+-- Returns, for the log, those of the messages $ids that no sink took.
 SELECT coalesce(idempotency_key, 'outbox:' || id), event_type, aggregate_id FROM outbox
- WHERE id = ANY ($1::bigint[]) AND NOT isfinite(published_at)
+ WHERE id = ANY ($ids::bigint[]) AND NOT isfinite(published_at)
 
 -- name: routing_refresh
--- Has up to $2 unsent messages routed again if their routing hash is not $1, and returns how many. Two ranges stand
--- for "not $1", which no index can find.
+-- Has up to $most unsent messages routed again if their routing hash is not $hash, and returns how many. Two ranges stand
+-- for "not $hash", which no index can find.
 WITH routed AS NOT MATERIALIZED (
   SELECT id, routing FROM outbox WHERE published_at IS NULL AND sink IS NULL AND routing <> 0
 ), stale AS (
   UPDATE outbox SET routing = 0
    WHERE id = ANY (ARRAY(SELECT id FROM outbox
-                          WHERE id = ANY (ARRAY((SELECT id FROM routed WHERE routing < $1 ORDER BY routing)
+                          WHERE id = ANY (ARRAY((SELECT id FROM routed WHERE routing < $hash ORDER BY routing)
                                                 UNION ALL
-                                                (SELECT id FROM routed WHERE routing > $1 ORDER BY routing) LIMIT $2))
+                                                (SELECT id FROM routed WHERE routing > $hash ORDER BY routing) LIMIT $most))
                             AND coalesce(published_at, '-infinity') = '-infinity'
                           ORDER BY id FOR NO KEY UPDATE))
   RETURNING 1)
@@ -119,8 +118,8 @@ SELECT count(*) FROM unqueued
 -- name: routing_orphans
 -- Drops due deliveries to sinks that were removed from the configuration, once no configured sink still needs their
 -- message. Returns how many. A message that no sink received then waits for one that takes it.
---   $1 the milliseconds since this dispatcher started
---   $2 the names of all configured sinks
+--   $age_ms the milliseconds since this dispatcher started
+--   $configured the names of all configured sinks
 -- Forwards are kept. Another dispatcher may have a newer configuration, so the queue of a sink with a delivery in
 -- flight is kept too, and so are messages that were written after this dispatcher started.
 WITH RECURSIVE queued (name) AS (
@@ -130,7 +129,7 @@ WITH RECURSIVE queued (name) AS (
     FROM queued WHERE name IS NOT NULL
 ), removed AS MATERIALIZED (
   SELECT name FROM queued
-   WHERE NOT $2 ? name
+   WHERE NOT $configured ? name
      -- Spares a site that has only forwards the search.
      AND (SELECT true FROM outbox WHERE published_at IS NULL AND sink IS NULL AND routing <> 0 ORDER BY routing LIMIT 1)
      AND (SELECT true FROM hookonce_queue WHERE sink = name AND NOT blocked AND isfinite(available_at)
@@ -141,8 +140,8 @@ WITH RECURSIVE queued (name) AS (
      WHERE sink = name AND NOT blocked AND isfinite(available_at) AND available_at <= now()
        AND (SELECT true FROM outbox
              WHERE id = q.message_id AND sink IS NULL AND replay_sinks IS NULL
-               AND created_at <= now() - $1 * interval '1 millisecond'
-               AND NOT (SELECT bool_or($2 ? sink) FROM hookonce_queue WHERE message_id = q.message_id)
+               AND created_at <= now() - $age_ms * interval '1 millisecond'
+               AND NOT (SELECT bool_or($configured ? sink) FROM hookonce_queue WHERE message_id = q.message_id)
                FOR NO KEY UPDATE SKIP LOCKED)
      LIMIT 1000 FOR UPDATE SKIP LOCKED) AS due
 ), dropped AS (
@@ -170,12 +169,12 @@ WITH RECURSIVE kind AS (
 SELECT aggregate_type, event_type FROM kind
 
 -- name: routing_adopt
--- Makes messages of the aggregate type $1 and event type $2 due that no sink took, and returns how many.
+-- Makes messages of one kind due that no sink took, and returns how many.
 -- There may be years of them, so one call takes a limited number.
 WITH adopted AS (
   UPDATE outbox SET published_at = NULL, available_at = now(), attempts = 0
    WHERE id = ANY (ARRAY(SELECT id FROM outbox
-                          WHERE published_at = 'infinity' AND aggregate_type = $1 AND event_type = $2
+                          WHERE published_at = 'infinity' AND aggregate_type = $aggregate_type AND event_type = $event_type
                           ORDER BY id + 0 LIMIT 10000 FOR NO KEY UPDATE))
   RETURNING 1)
 SELECT count(*) FROM adopted

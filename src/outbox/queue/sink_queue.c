@@ -1,6 +1,6 @@
 #include "sink_queue.h"
 
-extern const char sink_queue_memory_sql[], sink_queue_privileges_sql[];
+#include "outbox/queue/sink_queue.sql.h"
 
 const struct db_limits sink_queue_limits = {
     .statement_ms = 5000, .lock_ms = 2000, .fixed_plan = true};

@@ -1,10 +1,9 @@
 #include "sweep.h"
 
 #include "common/random.h"
+#include "outbox/queue/sweep.sql.h"
 #include "outbox/sink_state.h"
 #include "sink_queue.h"
-
-extern const char sink_queue_held_sql[], sink_queue_sweep_sql[], sink_queue_unblock_sql[];
 
 enum status sink_queue_explain_holds(struct db *db, const struct conf *conf)
 {
@@ -14,13 +13,13 @@ enum status sink_queue_explain_holds(struct db *db, const struct conf *conf)
     for (int i = 0, noted = 0; status == ST_OK && i < holds.count; i++) {
         const struct sink_hold hold = sink_holds_at(&holds, i);
         const struct conf_sink *sink = conf_sink(conf, hold.name);
-        struct db_params params = {0};
         char why[SINK_HOLD_TEXT_MAX];
 
-        db_text(&params, hold.name);
-        db_text(&params, sink_hold_text(&hold, sink != NULL && sink->forwarded != NULL, why));
+        sink_hold_text(&hold, sink != NULL && sink->forwarded != NULL, why);
         if (hold.state != SINK_THROTTLED)
-            status = sink_queue_count(db, sink_queue_held_sql, &params, &noted);
+            status = sink_queue_count(
+                db, SQL(sink_queue_explain, .destination = TEXT(hold.name), .reason = TEXT(why)),
+                &noted);
     }
     sink_holds_release(&holds);
     return status;
@@ -31,22 +30,21 @@ enum status sink_queue_sweep(struct db *db, const struct outbox_policy *policy, 
 {
     static const struct db_limits limits = {
         .statement_ms = 25000, .lock_ms = 2000, .by_index = true};
-    struct db_params params = {0};
     int64_t count = 0;
     enum status status = db_begin(db, &limits);
 
-    db_int(&params, policy->max_attempts);
     if (status == ST_OK)
-        status = db_end(db, db_count(db, sink_queue_sweep_sql, &params, &count));
+        status = db_end(
+            db,
+            db_count(db, SQL(sink_queue_sweep, .max_attempts = INT(policy->max_attempts)), &count));
     *dead = status == ST_OK ? (int)count : 0;
     return status;
 }
 
 enum status sink_queue_unblock(struct db *db, bool thorough)
 {
-    struct db_params params = {0};
-
-    db_int(&params, (int64_t)random_bits());
-    db_int(&params, thorough ? 100000 : 32);
-    return sink_queue_query(db, sink_queue_unblock_sql, &params, NULL);
+    return sink_queue_query(db,
+                            SQL(sink_queue_unblock, .start = INT((int64_t)random_bits()),
+                                .most = INT(thorough ? 100000 : 32)),
+                            NULL);
 }

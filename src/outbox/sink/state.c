@@ -2,12 +2,10 @@
 
 #include "common/jsontext.h"
 #include "common/log.h"
+#include "outbox/sink/state.sql.h"
 
 #include <stdio.h>
 #include <string.h>
-
-extern const char sink_state_list_sql[], sink_state_fail_sql[], sink_state_pause_sql[],
-    sink_state_resume_sql[];
 
 enum { HOLD_NAME, HOLD_PAUSED, HOLD_GONE, HOLD_SINCE, HOLD_NOW, HOLD_SECONDS_LEFT, HOLD_DETAIL };
 
@@ -122,30 +120,21 @@ static enum status change_state(struct db *db, const char *sql, const struct db_
 enum status sink_state_fail(struct db *db, const char *name, const char *error, const char *message,
                             int seconds)
 {
-    struct db_params params = {0};
     int64_t changed;
 
-    db_text(&params, name);
-    db_text(&params, error);
-    db_text(&params, message);
-    db_int(&params, seconds);
-    return change_state(db, sink_state_fail_sql, &params, &changed);
+    return change_state(db,
+                        SQL(sink_state_fail, .name = TEXT(name), .error = TEXT(error),
+                            .message = TEXT(message), .seconds = INT(seconds)),
+                        &changed);
 }
 
 enum status sink_state_pause(struct db *db, const char *name, const char *note, int64_t *changed)
 {
-    struct db_params params = {0};
-
-    db_text(&params, name);
-    db_text(&params, note);
-    return change_state(db, sink_state_pause_sql, &params, changed);
+    return change_state(db, SQL(sink_state_pause, .name = TEXT(name), .note = TEXT(note)), changed);
 }
 
 enum status sink_state_resume(struct db *db, const char *name, const char *note, int64_t *changed)
 {
-    struct db_params params = {0};
-
-    db_text(&params, name);
-    db_text(&params, note);
-    return change_state(db, sink_state_resume_sql, &params, changed);
+    return change_state(db, SQL(sink_state_resume, .name = TEXT(name), .note = TEXT(note)),
+                        changed);
 }

@@ -1,34 +1,22 @@
 """The lock rules of hookonce_queue (db/schema.sql): the dispatcher's statements, interleaved step by step."""
-import json
-import pathlib
-import re
 from concurrent.futures import ThreadPoolExecutor
 
 import hook
 import postgres
 from dispatch_case import put
-
-
-def query(name):
-    queries = "".join(file.read_text() for file in pathlib.Path(hook.ROOT, "src/outbox/queue").glob("*.sql"))
-    text = re.search(r"^-- (?:name|part): %s\n(.*?)(?=^-- (?:name|part): |\Z)" % name, queries, re.M | re.S)[1]
-    return re.sub(r"-- include: (\w+)", lambda match: query(match[1]), text)
-
-
-def statement(name, types, *values):
-    return "PREPARE s (%s) AS %s; EXECUTE s (%s); DEALLOCATE s" % (types, query(name), ", ".join("'%s'" % json.dumps(v) for v in values))
+from queue_statements import claim_values, statement
 
 
 def route(*ids, sinks=("crm",)):
-    return statement("routing_enqueue", "jsonb, bigint, jsonb", [{"ids": ids, "sinks": sinks}], 1, ["crm"])
+    return statement("routing_enqueue", kinds=[{"ids": ids, "sinks": sinks}], hash=1, configured=["crm"])
 
 
 def record(leases):
-    return statement("sink_queue_record_delivered", "jsonb", {token: {"row": row, "outcome": "delivered"} for row, token in leases.items()})
+    return statement("sink_queue_record_delivered", results=[{"token": token, "id": row, "outcome": "delivered"} for row, token in leases.items()])
 
 
 def sweep(max_attempts=100):
-    return statement("sink_queue_sweep", "bigint", max_attempts) + ";" + statement("sink_queue_unblock", "bigint, bigint", 0, 32)
+    return statement("sink_queue_sweep", max_attempts=max_attempts) + ";" + statement("sink_queue_unblock", start=0, most=32)
 
 
 class QueueLocks(hook.Case):
@@ -55,8 +43,7 @@ class QueueLocks(hook.Case):
 
     def claim(self, most=9):
         """Returns {message: lease token}."""
-        wanted = {"crm": {"most": most, "tiers": [{"retries": retries, "most": most} for retries in (False, True)]}}
-        return {int(row[6]): row[1] for row in self.db.sql(statement("sink_queue_claim", "jsonb, bigint, bigint, text", wanted, 3600, 100, "")) if row[6]}
+        return {int(row[6]): row[1] for row in self.db.sql(statement("sink_queue_claim", **claim_values("crm", most))) if row[6]}
 
     def deliver_all(self):
         """Returns the messages of each round. Without a sweep, a lost wake-up shows."""

@@ -1,0 +1,31 @@
+"""The dispatcher's statements (src/outbox/queue/*.sql), to run one at a time."""
+import json
+import pathlib
+import re
+
+import hook
+
+TYPES = {int: "bigint", str: "text", list: "jsonb", dict: "jsonb"}
+
+
+def text_of(name):
+    files = "".join(file.read_text() for file in pathlib.Path(hook.ROOT, "src/outbox/queue").glob("*.sql"))
+    text = re.search(r"^-- (?:name|part): %s\n(.*?)(?=^-- (?:name|part): |\Z)" % name, files, re.M | re.S)[1]
+    return re.sub(r"(?m)^ *-- .*\n", "", re.sub(r"-- include: (\w+)", lambda match: text_of(match[1]), text))
+
+
+def prepared(text, values, prefix=""):
+    """SQL that prepares a statement, executes it with the values of its named parameters, and forgets it."""
+    text = re.sub(r"\$(\w+)", lambda match: "$%d" % (list(values).index(match[1]) + 1), text)
+    literals = ("'%s'" % (value if isinstance(value, str) else json.dumps(value)) for value in values.values())
+    return "PREPARE s (%s) AS %s; %s EXECUTE s (%s); DEALLOCATE s" % (
+        ", ".join(TYPES[type(value)] for value in values.values()), text, prefix, ", ".join(literals))
+
+
+def statement(name, **values):
+    return prepared(text_of(name), values)
+
+
+def claim_values(sink, most):
+    tiers = [{"retries": retries, "most": most} for retries in (False, True)]
+    return {"sinks": {sink: {"most": most, "tiers": tiers}}, "forwards": {}, "lease_seconds": 3600, "max_attempts": 100}
