@@ -81,7 +81,7 @@ MESSAGES = """(SELECT id, aggregate_type, aggregate_id, event_type, idempotency_
                       SELECT attempts, CASE WHEN blocked THEN 'infinity' ELSE available_at END AS available_at, last_error,
                              lease_token, first_sent_at, true AS queued FROM hookonce_queue WHERE message_id = id
                       UNION ALL SELECT attempts, available_at, last_error, lease_token, first_sent_at, false
-                      ORDER BY queued DESC, attempts DESC LIMIT 1) AS d) AS messages"""
+                      ORDER BY queued DESC, attempts DESC, available_at LIMIT 1) AS d) AS messages"""
 SET_DELIVERIES = """
     WITH chosen AS (SELECT id, queued FROM {messages} WHERE published_at IS NULL AND ({where})),
          unrouted AS (UPDATE outbox SET {assignments} WHERE id IN (SELECT id FROM chosen WHERE NOT queued))
