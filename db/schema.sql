@@ -1,4 +1,4 @@
--- The hookonce schema, version 41
+-- The hookonce schema, version 42
 --
 -- This file is for reading: it shows the result of all migrations. To install or upgrade, run hookonce migrate,
 -- which also revokes a host's default grants. Privileges are in roles.sql.
@@ -1166,13 +1166,13 @@ CREATE TABLE hookonce_queue (
     failed_attempt integer,
     -- When a forward's attempts succeeded without a confirmation. Times before first_sent_at do not count.
     unconfirmed_at timestamptz[],
-    -- The destination, as in hookonce_sinks, if the last attempt has failed and no success there has followed.
+    -- The destination, as in hookonce_sinks, whose recovery makes this failed delivery due.
     outage         text,
-    -- With outage: when attempts last rose.
+    -- For 1.2.0.
     counted_at     timestamptz,
-    -- How often it has probed a destination that was down, in a way that may have run the application.
+    -- For 1.2.0.
     probes         smallint,
-    -- How often it was made due because its destination was back.
+    -- Its early retries: how often a sign of recovery has made it due.
     recoveries     smallint,
     PRIMARY KEY (message_id, sink)
 ) WITH (autovacuum_vacuum_scale_factor = 0.02, autovacuum_vacuum_threshold = 1000, vacuum_truncate = off);
@@ -1203,10 +1203,10 @@ CREATE INDEX hookonce_queue_attempted
 CREATE INDEX hookonce_queue_arrival ON hookonce_queue ((order_key # 1), arrived_at, (message_id * 1))
     WHERE blocked AND arrived_at IS NOT NULL;
 
--- Finds the deliveries that wait for a destination, oldest first. "- 0" reserves the index for that look-up.
+-- For 1.2.0.
 CREATE INDEX hookonce_queue_outage ON hookonce_queue (outage, (message_id - 0)) WHERE outage IS NOT NULL;
 
--- Finds them by time. "|| ''" reserves the index for that look-up.
+-- Finds the deliveries that wait for a destination, by time. "|| ''" reserves the index for that look-up.
 CREATE INDEX hookonce_queue_outage_due ON hookonce_queue ((outage || ''), available_at) WHERE outage || '' IS NOT NULL;
 
 -- Follows the routing or the delivery of messages that the caller has locked. Notes which sinks have received a
@@ -1378,10 +1378,14 @@ CREATE TABLE hookonce_sinks (
     library           text,
     -- True once the application has confirmed a forward.
     confirmed         boolean     NOT NULL DEFAULT false,
-    -- The first failure since its last success; null: there is none.
+    -- For 1.2.0.
     failing_since     timestamptz,
-    -- Set while it gets only probes, because it is 'unavailable' or responds only with 'errors'.
+    -- For 1.2.0.
     down              text,
+    -- When it last got a probe, which is an empty GET.
+    probed_at         timestamptz,
+    -- The status code of the last probe that has ended; 0: there was no response.
+    probe_status      smallint,
     PRIMARY KEY (name),
     CHECK (down IN ('unavailable', 'errors'))
 );
@@ -2291,7 +2295,7 @@ INSERT INTO hookonce_versions (version, name) VALUES
     (21, 'pauses'), (22, 'responses'), (23, 'storage'), (24, 'tenants'), (25, 'attempts'), (26, 'forward_queue'),
     (27, 'confirmations'), (28, 'when_lists'), (29, 'store_search'), (30, 'corrections'), (31, 'libraries'),
     (32, 'retired'), (33, 'sites'), (34, 'queue_state'), (35, 'queue_views'), (36, 'costs'), (37, 'attempted'),
-    (38, 'paths'), (39, 'tokens'), (40, 'search_terms'), (41, 'one_state');
+    (38, 'paths'), (39, 'tokens'), (40, 'search_terms'), (41, 'one_state'), (42, 'retries');
 
 -- Only the owner may call these functions, and the roles that roles.sql names.
 REVOKE ALL ON FUNCTION hookonce_advance_sequences, hookonce_binding_removed, hookonce_cascade_forwards,

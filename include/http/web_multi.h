@@ -20,7 +20,7 @@ struct web_multi *web_multi_new(void) MUST_CHECK;
 /* Free all transfers first. NULL is legal. */
 void web_multi_free(struct web_multi *multi);
 
-/* Starts a POST, and copies what the call points to. Returns NULL without memory. */
+/* Starts a request, and copies what the call points to. Returns NULL without memory. */
 struct web_transfer *web_multi_start(struct web_multi *multi,
                                      const struct web_call *call) MUST_CHECK;
 

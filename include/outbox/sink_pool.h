@@ -22,6 +22,7 @@ struct sink_pool;
 
 /* What is sent. Needed only during sink_pool_start, which copies it. */
 struct sink_message {
+    bool probe;        /* an empty GET, which uses only tenant; its result has only a status */
     const char *id;    /* the same in every attempt */
     const char *token; /* the lease's fencing token */
     const char *event_type;

@@ -251,7 +251,8 @@ static const char *attach(struct web_transfer *t, const void *body)
     lib->curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, on_progress);
     lib->curl_easy_setopt(curl, CURLOPT_XFERINFODATA, t);
     lib->curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
-    if (group == NULL || lib->curl_easy_setopt(curl, CURLOPT_COPYPOSTFIELDS, body) != CURLE_OK ||
+    if (group == NULL ||
+        (body != NULL && lib->curl_easy_setopt(curl, CURLOPT_COPYPOSTFIELDS, body) != CURLE_OK) ||
         lib->curl_multi_add_handle(group->curl, curl) != CURLM_OK)
         return "out of memory";
     if (LIST_EMPTY(&multi->running) || t->deadline < multi->next_deadline)

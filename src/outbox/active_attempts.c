@@ -6,6 +6,7 @@
 #include "outbox/forward/forward.h"
 #include "outbox/forward/verdict.h"
 #include "outbox/queue/record.h"
+#include "outbox/queue/recovery.h"
 #include "outbox/queue/sink_queue.h"
 #include "outbox/sink/rate.h"
 
@@ -240,6 +241,15 @@ enum status active_attempts_claim(struct active_attempts *active, int batch, boo
     return status;
 }
 
+void active_attempts_probe(struct active_attempts *active)
+{
+    struct attempt *probes = recovery_probes(active->db, active->conf);
+
+    for (struct attempt *a = probes; a != NULL; a = a->next)
+        attempt_start(a, active->pool);
+    admit(active, probes, false);
+}
+
 int64_t active_attempts_next_change(const struct active_attempts *active, int64_t latest)
 {
     for (int i = 0; i < active->conf->sink_count; i++) {
@@ -263,7 +273,7 @@ void active_attempts_run(struct active_attempts *active, int64_t until)
         a = attempt_collect(active->pool, clock_left(step));
         if (a == NULL && step < until && clock_left(step) == 0 && any_claimed(active))
             continue;
-        if (a == NULL)
+        if (a == NULL || a->message.probe)
             return;
         scheduler = scheduler_of(active, a);
         sink_scheduler_ended(scheduler, a);
@@ -334,7 +344,9 @@ static void retire(struct active_attempts *active, int64_t expired)
                     db_error(active->db)[0] != '\0' ? db_error(active->db) : "its row is locked");
         if (a->verdict == VERDICT_OPEN) /* the facts could not be read */
             a->verdict = verdict_after_sending(a);
-        if (a->state != ATTEMPT_RETURNED && a->record != RECORD_REJECTED)
+        if (a->message.probe)
+            recovery_note_probe(active->db, a);
+        else if (a->state != ATTEMPT_RETURNED && a->record != RECORD_REJECTED)
             attempt_log(a, active->policy->max_attempts);
         sdk_notes_add(&active->notes[a->sink - active->conf->sinks], a);
         if (a->verdict != VERDICT_DELIVERED || !a->unordered) {
@@ -369,13 +381,12 @@ static void recall(struct active_attempts *active)
 {
     struct db_rows *memory = NULL;
 
-    if (clock_left(active->next_recall) > 0 && !active->outages.may_have_ended)
+    if (clock_left(active->next_recall) > 0)
         return;
     if (sink_queue_memory(active->db, &memory) != ST_OK)
         return;
     active->next_recall = clock_ms() + RECALL_EACH_MS;
     sdk_notes_take(active->notes, active->conf, memory);
-    outage_take(&active->outages, memory);
     db_rows_free(memory);
 }
 
@@ -400,7 +411,6 @@ static enum status record_results(struct active_attempts *active)
         status = sink_queue_record(active->db, active->policy, active->list);
     if (status == ST_OK)
         recall(active);
-    outage_note(&active->outages, active->db, active->conf, active->policy, active->list);
     note_renewals(active, began);
     retire(active, began);
     active->unrecorded = has_results(active);

@@ -7,7 +7,6 @@
 #include "outbox/dispatch.h"
 #include "outbox/forward/sdk_notes.h"
 #include "outbox/queue/claim.h"
-#include "outbox/queue/outage.h"
 #include "outbox/sink/scheduler.h"
 
 struct active_attempts {
@@ -18,8 +17,7 @@ struct active_attempts {
     struct sink_scheduler schedulers[CONF_SINKS_MAX]; /* indexed like conf->sinks */
     struct sink_claim claims[CONF_SINKS_MAX];
     struct sdk_notes notes[CONF_SINKS_MAX];
-    struct outages outages;
-    int64_t next_recall;      /* clock_ms from which notes and outages are read again */
+    int64_t next_recall;      /* clock_ms from which notes are read again */
     struct attempt *list;     /* oldest first */
     bool unrecorded;          /* the last active_attempts_record left some results unrecorded */
     bool may_have_successors; /* a result may have made deliveries due; the caller resets this */
@@ -30,6 +28,8 @@ struct active_attempts {
  * sink is left without work, *again if another claim may find more. */
 enum status active_attempts_claim(struct active_attempts *active, int batch, bool *starved,
                                   bool *again) MUST_CHECK;
+/* Starts the probes that are due (queue/recovery.h). They take no slot of their sink. */
+void active_attempts_probe(struct active_attempts *active);
 /* Returns whether active_attempts_claim would query the database. */
 bool active_attempts_have_room(struct active_attempts *active);
 /* Returns the next clock_ms at which a sink may get room without any result, or else latest. */

@@ -59,10 +59,25 @@ struct attempt *attempt_new(const struct db_rows *rows, int row, const struct co
     a->unordered = a->forward && !db_true(rows, row, CLAIM_ORDERED) && sink->order == NULL;
     a->seen_seconds = seen ? db_number(rows, row, CLAIM_SEEN_SECONDS) : -1;
     a->unconfirmed = (int)db_number(rows, row, CLAIM_UNCONFIRMED);
+    a->early_retries = (int)db_number(rows, row, CLAIM_EARLY_RETRIES);
     if (db_value(rows, row, CLAIM_OWN_ERROR) != NULL)
         text_clean(a->own_error, SINK_ERROR_MAX, db_value(rows, row, CLAIM_OWN_ERROR),
                    SINK_ERROR_MAX, 0);
     a->since = clock_ms();
+    return a;
+}
+
+struct attempt *attempt_add_probe(struct attempt *list, const struct conf_sink *sink,
+                                  const char *tenant)
+{
+    struct attempt *a = malloc(sizeof(*a));
+
+    if (a == NULL)
+        return list;
+    *a = (struct attempt){.next = list, .sink = sink, .seen_seconds = -1, .record = RECORD_NONE};
+    snprintf(a->tenant, sizeof(a->tenant), "%s", tenant);
+    a->message =
+        (struct sink_message){.probe = true, .tenant = tenant[0] != '\0' ? a->tenant : NULL};
     return a;
 }
 
@@ -196,10 +211,13 @@ static int retry_after(const struct attempt *a)
     return a->result.retry_after < RETRY_AFTER_MAX ? a->result.retry_after : RETRY_AFTER_MAX;
 }
 
-/* Returns 2 seconds for the first attempt, and twice as many for each further one. */
+/* Returns 2 seconds for the first attempt, and twice as many for each further one that was not
+ * early. */
 static int backoff_seconds(const struct attempt *a, int max)
 {
-    return (int)(backoff_ms(1000, max * INT64_C(1000), a->number) / 1000);
+    int regular = a->number > a->early_retries ? a->number - a->early_retries : 1;
+
+    return (int)(backoff_ms(1000, max * INT64_C(1000), regular) / 1000);
 }
 
 /* Exponential backoff, shortened by a jitter of up to half. The jitter comes from the lease token:

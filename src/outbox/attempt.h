@@ -1,5 +1,5 @@
 /* attempt.h: one attempt to deliver one message to one sink, from its claim until its outcome is
- * recorded. Talks to no database. */
+ * recorded; or a probe (queue/recovery.h), which has no message. Talks to no database. */
 #ifndef HOOKONCE_OUTBOX_ATTEMPT_H
 #define HOOKONCE_OUTBOX_ATTEMPT_H
 
@@ -25,6 +25,7 @@ enum {
     CLAIM_UNCONFIRMED,
     CLAIM_ORDERED,
     CLAIM_LOST_TOKEN, /* of the previous attempt, if that has recorded no result */
+    CLAIM_EARLY_RETRIES,
 };
 
 enum attempt_state {
@@ -66,6 +67,7 @@ struct attempt {
     /* The delivery's past, from the claim. */
     int64_t seen_seconds; /* since an earlier attempt may have reached the sink; -1: none did */
     int unconfirmed;      /* successes without a confirmation */
+    int early_retries;    /* attempts that a sign of recovery has brought forward */
     char own_error[SINK_ERROR_MAX]; /* if the application itself failed the previous attempt; else
                                        "" */
 
@@ -80,8 +82,9 @@ struct attempt {
 
     bool renewing; /* its lease, in the next record */
     bool hold_recorded;
-    /* Set by sink_queue_record. RECORD_REJECTED: the database has refused its result. */
-    enum { RECORD_PENDING, RECORD_DONE, RECORD_LEASE_LOST, RECORD_REJECTED } record;
+    /* Set by sink_queue_record. RECORD_REJECTED: the database has refused its result.
+     * RECORD_NONE: it is a probe. */
+    enum { RECORD_PENDING, RECORD_DONE, RECORD_LEASE_LOST, RECORD_REJECTED, RECORD_NONE } record;
     int64_t
         record_alone_at; /* not 0: recording it has timed out, and is next tried at this clock_ms */
 
@@ -96,6 +99,9 @@ struct attempt {
 /* Copies a row of a claim. Returns NULL without memory. */
 struct attempt *attempt_new(const struct db_rows *rows, int row, const struct conf_sink *sink,
                             int64_t lease_until) MUST_CHECK;
+/* Puts a claimed probe before a list, and returns that; unchanged without memory. */
+struct attempt *attempt_add_probe(struct attempt *list, const struct conf_sink *sink,
+                                  const char *tenant) MUST_CHECK;
 void attempt_free(struct attempt *a);
 
 /* Ends a claimed attempt unsent, with the error "what: cause". */

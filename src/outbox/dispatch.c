@@ -276,7 +276,7 @@ static enum status repair(struct dispatcher *d, bool thorough)
         status = routing_adopt(active->db, active->conf);
     if (status != ST_OK)
         return status;
-    outage_sweep(&active->outages, active->db);
+    active_attempts_probe(active);
     return sink_queue_unblock(active->db, thorough);
 }
 

@@ -52,6 +52,7 @@ class Installation:
         self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self.tls.load_cert_chain(self.cluster.certificate, self.cluster.key)
         self.application, self.api = self.https_server(), self.https_server()
+        self.application.probe_answer = lambda request: 405
         self.host = self.running(self.kind(self.release, self.names, self.cluster.certificate, self.packages))
         self.host.write(self.ca_bundle, self.host.read("home/me/ca.pem"))
         shutil.copy("/bin/busybox", self.host.path("bin"))  # static: a shell and the utilities that the host lacks

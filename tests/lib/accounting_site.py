@@ -43,7 +43,7 @@ EFFECT = {"handler": "INSERT INTO public.effects VALUES (event -> 'data' -> 'obj
 COMMAND = 'body=$(cat) && echo "$HOOKONCE_KEY $body" >> %s/commands'
 
 
-class Application(receiver.Receiver):
+class Application(receiver.Route):
     """.fault(request) takes the place of the route. .applied has the id of the object for each key that took effect."""
 
     def __init__(self, site):

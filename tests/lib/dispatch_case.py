@@ -5,10 +5,10 @@ import subprocess
 import tempfile
 
 import hook
-from receiver import KEY, Receiver
+from receiver import KEY, Route
 
 SECRET = "secret = whsec_" + KEY
-HELD = "gone OR throttled_until IS NOT NULL OR down IS NOT NULL"  # a condition on hookonce_sinks
+HELD = "gone OR throttled_until IS NOT NULL"  # a condition on hookonce_sinks
 
 
 def put(db, aggregate, *types, aggregate_type="Invoice"):
@@ -36,7 +36,7 @@ class Dispatch(hook.Case):
         subprocess.run(["rm", "-rf", self.dir], check=True)
 
     def receiver(self, *args, **more):
-        r = Receiver(*args, **more)
+        r = Route(*args, **more)
         self.addCleanup(r.close)
         return r
 

@@ -2,7 +2,7 @@
 import json
 
 import hook
-from receiver import Receiver
+from receiver import Route
 from scheme_case import Shape
 
 STRIPE = "[endpoint billing]\npath = %s\nprovider = stripe\nsecret = %s\n" % (hook.PATH, hook.SECRET)
@@ -18,7 +18,7 @@ class Forward(Shape):
 
     def setUp(self):
         super().setUp()
-        self.app = Receiver()
+        self.app = Route()
         self.addCleanup(self.app.close)
 
     def sink(self, name, *keys):

@@ -11,12 +11,14 @@ KEY = base64.b64encode(b"a sink's own secret").decode()
 
 class Receiver(http.server.ThreadingHTTPServer):
     """answer(request) gives a code, or (code, headers, body), or None when it has answered, or hung
-    up, by itself. Requests are kept: .path, .headers, .body (bytes)."""
+    up, by itself. Requests are kept: .path, .headers, .body (bytes). Once probe_answer is set, a GET is a dispatcher's probe:
+    it gets that answer, and is kept in probes."""
     daemon_threads = True
     request_queue_size = 128
+    probe_answer = None
 
     def __init__(self, answer=lambda request: 200, tls=None, port=0):
-        self.requests, self.answer, self.lock = [], answer, threading.Lock()
+        self.requests, self.probes, self.answer, self.lock = [], [], answer, threading.Lock()
         super().__init__(("127.0.0.1", port), Handler)
         if tls is not None:
             self.socket = tls.wrap_socket(self.socket, server_side=True)
@@ -38,9 +40,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         request = copy.copy(self)  # a connection has one handler for all its requests
         request.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        is_probe = self.command == "GET" and self.server.probe_answer is not None
         with self.server.lock:
-            self.server.requests.append(request)
-        got = self.server.answer(request)
+            (self.server.probes if is_probe else self.server.requests).append(request)
+        got = (self.server.probe_answer if is_probe else self.server.answer)(request)
         self.close_connection = self.close_connection or request.close_connection
         if got is None:
             return
@@ -63,3 +66,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def log_message(self, *args):
         pass
+
+
+class Route(Receiver):
+    """An application's webhook route, which accepts only POST."""
+
+    def probe_answer(self, request):
+        return 405

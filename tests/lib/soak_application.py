@@ -11,7 +11,7 @@ import threading
 import time
 
 import postgres
-from receiver import Receiver
+from receiver import Route
 
 SINK_TIMEOUT = 2
 CONNECTIONS = 16
@@ -70,5 +70,5 @@ class Application:
 
 
 if __name__ == "__main__":
-    Receiver(Application(sys.argv[1], FAULTS if sys.argv[3:] == ["unreliable"] else {}).respond, port=int(sys.argv[2]))
+    Route(Application(sys.argv[1], FAULTS if sys.argv[3:] == ["unreliable"] else {}).respond, port=int(sys.argv[2]))
     threading.Event().wait()

@@ -10,7 +10,7 @@ SELECT FROM outbox WHERE id = ANY ((SELECT $ids::bigint[])::bigint[]) ORDER BY i
 -- with: queue_action
 -- Makes unfinished deliveries due, with a fresh count of attempts.
 UPDATE hookonce_queue
-   SET attempts = 0, available_at = now(), lease_token = NULL, first_sent_at = NULL
+   SET attempts = 0, available_at = now(), lease_token = NULL, first_sent_at = NULL, outage = NULL, recoveries = NULL
  WHERE message_id = ANY ((SELECT $ids::bigint[])::bigint[]) AND ($sink::text IS NULL OR sink = $sink)
 
 -- name: queue_resend

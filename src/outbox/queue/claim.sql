@@ -84,7 +84,7 @@ WITH held AS (
      LIMIT (options ->> 'most')::integer) AS of_sink
 ), behind AS (
   -- A row that has changed since this statement's snapshot has another ctid, and is left to the next claim.
-  UPDATE hookonce_queue SET blocked = true, attempts = 0, lease_token = NULL
+  UPDATE hookonce_queue SET blocked = true, attempts = 0, lease_token = NULL, outage = NULL, recoveries = NULL
     FROM due WHERE ctid = row_version AND NOT head
   RETURNING message_id
 ), leased AS (
@@ -92,7 +92,8 @@ WITH held AS (
      SET attempts = attempts + 1, available_at = now() + make_interval(secs => $lease_seconds),
          lease_token = nextval('outbox_lease_tokens'), first_sent_at = coalesce(first_sent_at, now())
     FROM due WHERE ctid = row_version AND head
-  RETURNING message_id, sink, lease_token, attempts, first_sent_at, due_at, lost_token, failed_attempt, last_error, unconfirmed_at
+  RETURNING message_id, sink, lease_token, attempts, first_sent_at, due_at, lost_token, failed_attempt, last_error,
+            unconfirmed_at, recoveries
 )
 SELECT key, lease_token, event_type, aggregate_type, aggregate_id,
        CASE WHEN forward THEN '' -- its body is in the receipt
@@ -104,7 +105,7 @@ SELECT key, lease_token, event_type, aggregate_type, aggregate_id,
        -- The past. An attempt whose dispatcher died has left a gap in the numbers. An operator's retry restarts them,
        -- and resets first_sent_at.
        CASE WHEN failed_attempt IS NOT NULL AND attempts IN (1, failed_attempt + 1) THEN coalesce(last_error, 'failed') END,
-       (SELECT count(*) FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at), ordered, lost_token
+       (SELECT count(*) FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at), ordered, lost_token, recoveries
   FROM leased
        JOIN LATERAL (SELECT coalesce(idempotency_key, 'outbox:' || id) AS key, event_type, aggregate_type, aggregate_id,
                             created_at, payload, sink IS NOT NULL AS forward, ordered

@@ -8,9 +8,12 @@
 #include "outbox/queue/record.sql.h"
 #include "outbox/review_reasons.h"
 #include "outbox/sink_state.h"
+#include "recovery.h"
 #include "sink_queue.h"
 
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 enum {
     /* If more results than this time out each by itself, the fault is not theirs. */
@@ -49,7 +52,13 @@ static void add_unfinished(struct jsonbuild out, const struct attempt *a, const 
 static void add_verdict(struct jsonbuild out, const struct attempt *a, int max_attempts)
 {
     const char *reason = attempt_dead_reason(a, max_attempts);
+    bool may_retry_early =
+        a->verdict == VERDICT_FAILED && reason == NULL && a->early_retries < RECOVERY_EARLY_RETRIES;
+    char destination[ATTEMPT_DESTINATION_MAX];
 
+    attempt_destination(a, destination);
+    if (a->sent && (a->verdict == VERDICT_DELIVERED || may_retry_early))
+        jsonbuild_text(out, "destination", destination);
     add_flag(out, "echoed", a->result.echo == ECHO_KEY);
     if (attempt_error(a) != NULL)
         add_error(out, a);
@@ -114,11 +123,17 @@ static bool write_results(struct buf *json, const char *sql, const struct outbox
     return any;
 }
 
-static void note_recorded(struct attempt *list, const struct db_rows *rows)
+static void note_recorded(struct db *db, struct attempt *list, const struct db_rows *rows)
 {
+    enum { TOKENS, SIGNS };
+    char *signs = strdup(db_value(rows, 0, SIGNS) != NULL ? db_value(rows, 0, SIGNS) : "");
+
+    for (char *rest = signs, *name; (name = strsep(&rest, " ")) != NULL && name[0] != '\0';)
+        recovery_sign(db, name);
+    free(signs);
     for (struct attempt *a = list; a != NULL; a = a->next) {
         const char *held = attempt_awaits_record(a)
-                               ? jsontext_member(db_value(rows, 0, 0), a->message.token)
+                               ? jsontext_member(db_value(rows, 0, TOKENS), a->message.token)
                                : NULL;
 
         if (held != NULL)
@@ -150,7 +165,7 @@ static enum status record_batch(struct db *db, const struct outbox_policy *polic
         status = db_batch(db, &sink_queue_limits, statements, count, rows);
     for (int i = 0; i < KINDS; i++) {
         if (rows[i] != NULL)
-            note_recorded(list, rows[i]);
+            note_recorded(db, list, rows[i]);
         db_rows_free(rows[i]);
         buf_release(&json[i]);
     }

@@ -1,4 +1,5 @@
 -- The notes at the top of sink_queue.sql apply here too.
+-- import: outbox/queue/recovery.sql
 --
 -- Two statements record the results of attempts: one for those that were delivered, and one for all others. PostgreSQL
 -- pays for a statement's size at every execution, and most batches need only the first. Both return
@@ -13,6 +14,8 @@
 WITH result AS (
   SELECT * FROM jsonb_to_recordset($results) AS r (
     token bigint, id bigint, outcome text,
+    -- For recovery.h: where it was delivered, or whose recovery makes it due again.
+    destination text,
     -- The forward's key was echoed; no delivery waits for this one.
     echoed boolean, unordered boolean,
     -- For an unfinished delivery: the seconds until it is due again, and whether the sink may have the message.
@@ -41,6 +44,7 @@ FROM set_config('hookonce.confirmed', concat(',', (SELECT string_agg(id || ',', 
 -- name: sink_queue_record_delivered
 -- with: record
 -- Deletes the deliveries, notes in their messages which sinks have them, and unblocks their successors.
+-- The second column lists the destinations for which this is a sign of recovery.
 -- include: record_ours
 , delivered AS (
   DELETE FROM hookonce_queue
@@ -52,13 +56,16 @@ FROM set_config('hookonce.confirmed', concat(',', (SELECT string_agg(id || ',', 
 )
 SELECT
   -- include: record_tokens
-  , (SELECT hookonce_queue_summarize(
+  , (SELECT string_agg(destination, ' ') FROM (SELECT DISTINCT destination FROM ours) AS signs WHERE (
+       -- include: recovery_waiting
+       LIMIT 1) IS NOT NULL),
+    (SELECT hookonce_queue_summarize(
               array_agg(message_id),
               jsonb_object_agg(message_id, sinks) || jsonb_build_object('attempts', jsonb_object_agg(message_id, attempts),
                                                                         'first_sent_at', jsonb_object_agg(message_id, since)))
        FROM by_message),
-  (SELECT hookonce_queue_advance(array_agg(order_key), array_agg(message_id)) FROM delivered
-    WHERE lease_token NOT IN (SELECT token FROM ours WHERE unordered) HAVING count(*) > 0)
+    (SELECT hookonce_queue_advance(array_agg(order_key), array_agg(message_id)) FROM delivered
+      WHERE lease_token NOT IN (SELECT token FROM ours WHERE unordered) HAVING count(*) > 0)
 -- include: record_confirmations
 
 -- name: sink_queue_record_others
@@ -77,13 +84,14 @@ SELECT
   SELECT * FROM ours WHERE outcome IN ('failed', 'dead', 'returned', 'running')
 ), kept AS (
   UPDATE hookonce_queue
-     SET (lease_token, attempts, available_at, first_sent_at, last_error, failed_attempt, unconfirmed_at) = (
+     SET (lease_token, attempts, available_at, first_sent_at, last_error, failed_attempt, unconfirmed_at, outage) = (
          SELECT CASE WHEN outcome = 'running' THEN token END, attempts - (outcome = 'returned')::integer,
                 CASE WHEN outcome = 'dead' THEN 'infinity' ELSE now() + make_interval(secs => wait) END,
                 CASE WHEN seen THEN first_sent_at END, coalesce(error, last_error),
                 CASE WHEN error IS NULL THEN failed_attempt WHEN failed_itself THEN attempts END,
                 nullif(ARRAY(SELECT at FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at
-                             UNION ALL SELECT now() WHERE unconfirmed), '{}')
+                             UNION ALL SELECT now() WHERE unconfirmed), '{}'),
+                destination
            FROM unfinished WHERE token = lease_token)
    WHERE message_id = ANY (ARRAY(SELECT id FROM unfinished)) AND lease_token = ANY (ARRAY(SELECT token FROM unfinished))
 ), failure AS (
@@ -113,13 +121,13 @@ SELECT
 )
 SELECT
   -- include: record_tokens
-  , (SELECT count(*) FROM reviewed)
+  , NULL, (SELECT count(*) FROM reviewed)
 -- include: record_confirmations
 
 -- name: sink_queue_reject
 -- Stands in for a result that the database has refused, for example because of somebody's trigger or constraint.
 UPDATE hookonce_queue
-   SET lease_token = NULL, last_error = $error, failed_attempt = NULL,
+   SET lease_token = NULL, last_error = $error, failed_attempt = NULL, outage = NULL,
        available_at = CASE WHEN $dead THEN 'infinity' ELSE now() + make_interval(secs => $wait) END
  WHERE (SELECT true FROM outbox WHERE id = $message FOR NO KEY UPDATE) AND message_id = $message AND lease_token = $token::bigint
 

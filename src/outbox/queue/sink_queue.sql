@@ -14,9 +14,8 @@
 SELECT name FROM hookonce_sinks WHERE paused_at IS NOT NULL OR gone OR throttled_until > now()
 
 -- name: sink_queue_memory
--- Returns the MEMORY_ columns of sink_queue.h, for the sinks and for the tenants that are failing.
-SELECT name, library, confirmed, failing_since IS NOT NULL FROM hookonce_sinks
- WHERE strpos(name, '/') = 0 OR failing_since IS NOT NULL
+-- Returns the MEMORY_ columns of sink_queue.h.
+SELECT name, library, confirmed FROM hookonce_sinks WHERE strpos(name, '/') = 0
 
 -- name: sink_queue_privileges
 -- Fails unless the role may both claim and record. EXPLAIN checks the privileges and changes nothing.

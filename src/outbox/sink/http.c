@@ -11,12 +11,12 @@
 #include <string.h>
 #include <strings.h>
 
-enum { URL_MAX = 65536 };
+enum { URL_MAX = 65536, PROBE_MAX_MS = 10000 };
 
 struct http_attempt {
     struct sink_request request;
     struct web_transfer *transfer;
-    bool forward;
+    bool forward, probe;
     char key[FORWARD_KEY_LEN + 1];    /* "" unless it is a forward */
     char tenant[CONF_TENANT_MAX + 1]; /* "" unless the forward has one */
 };
@@ -188,6 +188,8 @@ static bool http_advance(struct sink_attempt *a)
     if (response == NULL)
         return false;
     a->result.status = response->code;
+    if (http->probe)
+        return true;
     if (http->key[0] != '\0' && response->code != 0)
         a->result.echo = forward_key_echo(http->key, response->applied);
     if (a->result.echo == ECHO_KEY)
@@ -211,17 +213,22 @@ static const char *http_start(struct sink_attempt *a, const struct sink_message 
 {
     struct http_attempt *http = a->state;
     enum status status = sink_request_init(&http->request, a->sink, message);
-    const struct web_call call = {.url = http->request.url.data,
-                                  .headers = http->request.headers.data,
-                                  .body = message->len > 0 ? message->body : "",
-                                  .len = message->len,
-                                  .timeout_ms = a->sink->timeout_ms,
-                                  .response_max = EXCERPT_BODY_MAX,
-                                  .authorities = a->sink->authorities};
+    struct web_call call = {.url = http->request.url.data,
+                            .headers = http->request.headers.data,
+                            .body = message->len > 0 ? message->body : "",
+                            .len = message->len,
+                            .timeout_ms = a->sink->timeout_ms,
+                            .response_max = EXCERPT_BODY_MAX,
+                            .authorities = a->sink->authorities};
 
     sink_http_destination(a->sink, message->tenant, a->result.destination);
     if (status != ST_OK)
         return status_text(status);
+    http->probe = message->probe;
+    if (http->probe) {
+        call.body = NULL;
+        call.timeout_ms = call.timeout_ms < PROBE_MAX_MS ? call.timeout_ms : PROBE_MAX_MS;
+    }
     http->forward = message->event_id != NULL;
     snprintf(http->key, sizeof(http->key), "%s", message->key != NULL ? message->key : "");
     snprintf(http->tenant, sizeof(http->tenant), "%s",

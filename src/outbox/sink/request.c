@@ -164,9 +164,10 @@ enum status sink_request_init(struct sink_request *request, const struct conf_si
     buf_init_secret(&request->url, TEXT_MAX);
     buf_init_secret(&request->headers, TEXT_MAX);
     add_url(&request->url, sink->policy.url, message->tenant, query);
-    if (sink->policy.secrets.count > 0)
+    if (!message->probe && sink->policy.secrets.count > 0)
         status = sign(request, sink, message);
-    add_headers(request, sink, message);
+    if (!message->probe)
+        add_headers(request, sink, message);
     if (buf_failed(&request->url) || buf_failed(&request->headers))
         return ST_NOMEM;
     return status;

@@ -95,7 +95,7 @@ PURCHASE = ("customer.created", "payment_intent.succeeded", "charge.succeeded", 
 class Month(simulated_site.Case):
     def setUp(self):
         print("ACCOUNTING_SEED=%d" % SEED)
-        self.random, self.app = random.Random(SEED), receiver.Receiver()
+        self.random, self.app = random.Random(SEED), receiver.Route()
         self.site = site = simulated_site.Site(self.clock, "separate")
         self.stripe, self.github = Stripe(self.clock, site.post, "shop"), GitHub(self.clock, site.post, "code")
         self.manual = GitHub(self.clock, site.post, "manual")

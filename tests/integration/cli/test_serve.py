@@ -22,7 +22,7 @@ class Serve(hook.Case):
     def setUp(self):
         super().setUp()
         self.log_in()
-        self.application = receiver.Receiver()
+        self.application = receiver.Route()
         self.addCleanup(self.application.close)
 
     def log_in(self, root=False):

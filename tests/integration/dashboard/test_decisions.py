@@ -6,7 +6,7 @@ import urllib.parse
 import hook
 from action_case import ActionCase
 from dashboard_case import COMMAND_LINE
-from receiver import Receiver
+from receiver import Route
 
 ODD = "evt_odd &#?/+%é"
 REASONS = {"attempts_exhausted", "parked", "message_undelivered", "message_may_be_there", "applied_with_error", "variant", "unidentified",
@@ -40,7 +40,7 @@ class Forms(html.parser.HTMLParser):
 class Decisions(ActionCase):
     def setUp(self):
         super().setUp()
-        self.app = Receiver(self.application)
+        self.app = Route(self.application)
         self.addCleanup(self.app.close)
         self.db.sql("CREATE FUNCTION fails(e jsonb) RETURNS void LANGUAGE plpgsql AS $$ BEGIN RAISE 'no such shop'; END $$;"
                     "CREATE FUNCTION asks(e jsonb) RETURNS void LANGUAGE plpgsql AS $$ BEGIN"

@@ -87,7 +87,7 @@ class Container(unittest.TestCase):
         return response.status, response.word
 
     def test_books_and_forwards_a_payment(self):
-        application = receiver.Receiver()
+        application = receiver.Route()
         self.addCleanup(application.close)
         instance = self.start_and_migrate(self.instance(HOOKONCE_ENDPOINT="billing", HOOKONCE_SECRET=AWKWARD, HOOKONCE_DASHBOARD_PASSWORD=AWKWARD,
                                                         HOOKONCE_FORWARD=application.url + "/stripe?a=$b&c=;d"))

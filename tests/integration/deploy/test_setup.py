@@ -13,7 +13,7 @@ import unittest
 
 import guides
 import hook
-from receiver import Receiver
+from receiver import Route
 
 PROVIDER = "/webhooks/stripe"
 
@@ -110,7 +110,7 @@ class Setup(hook.Case):
 
     def test_forward(self):
         """--forward extends an existing endpoint once, and the printed dispatcher command delivers to the latest URL."""
-        app = Receiver()
+        app = Route()
         self.addCleanup(app.close)
         self.setup("--secret", "env:SECRET")
         before = self.files()

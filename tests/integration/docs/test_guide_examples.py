@@ -105,7 +105,7 @@ class Tasks(GuideCase):
         self.assertEqual(self.db.sql("SELECT email FROM contacts"), [("evt_4@example.org",)])
 
     def test_outbox(self):
-        crm = receiver.Receiver()
+        crm = receiver.Route()
         self.addCleanup(crm.close)
         self.write("hookonce.crm.secret", receiver.KEY)
         self.write("send-receipt", '#!/bin/sh\ncat >>"$0.out"\n')

@@ -22,7 +22,7 @@ def checkout(event_id, event_type, checkout_id, payment_status):
 class Transform(hook.Case):
     def test_one_reshaped_message_for_each_paid_checkout(self):
         handler, sink, shown = guides.blocks("outbox", "Transform a payload")
-        shop = receiver.Receiver()
+        shop = receiver.Route()
         self.addCleanup(shop.close)
         self.db.sql(handler)
         for body in (checkout("evt_1", "completed", "cs_1", "paid"), checkout("evt_2", "async_payment_succeeded", "cs_1", "paid"),

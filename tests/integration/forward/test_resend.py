@@ -2,7 +2,6 @@
 import hook
 from dashboard_case import Program
 from forward_case import STRIPE, Forward, event
-from simulated_time import MINUTE, age
 
 
 class Resend(Forward):
@@ -58,17 +57,17 @@ class Period(Resend):
         self.dispatch()
         self.app.answer = lambda request: 502
         self.arrive("other", n=2)
-        self.arrive("postponed", n=1)
-        for _ in range(3):
-            self.dispatch()
-            age(self.db, MINUTE)
+        self.arrive("waiting", n=1)
+        self.app.probe_answer = lambda request: 502
+        self.db.set_deliveries("attempts = 12")
+        self.dispatch()
         self.resend(self.db.one("SELECT idempotency_key FROM outbox WHERE source_event_id = 'old'"), "--yes")
         self.assertEqual(self.db.count("hookonce_queue", "blocked AND available_at > now() + interval '10 minutes'"), 1)
-        # "old" fails once more, so that "new" ends the outage while "postponed" is still blocked.
+        # "old" fails once more, so that "new" ends the outage while "waiting" is still blocked.
         self.assertIn("old", self.sent())
         self.app.answer = lambda request: 200
         self.arrive("new", n=3)
-        self.assertEqual([name for name in self.sent() if name not in ("other", "new")], ["old", "postponed"])
+        self.assertEqual([name for name in self.sent() if name not in ("other", "new")], ["old", "waiting"])
 
     @hook.slow
     def test_messages_of_handlers_and_a_plain_retry(self):

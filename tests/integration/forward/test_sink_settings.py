@@ -8,7 +8,7 @@ import threading
 
 import hook
 from forward_case import STRIPE, Forward, event
-from receiver import Receiver
+from receiver import Route
 from scheme_case import openssl
 
 NEW_KEY = ("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2")
@@ -26,7 +26,7 @@ class Settings(Forward):
         self.configure("%sforward = %s\n%s\n" % (STRIPE, url or self.app.url, "\n".join(keys)))
 
     def receiver(self, *args, **more):
-        r = Receiver(*args, **more)
+        r = Route(*args, **more)
         self.addCleanup(r.close)
         return r
 

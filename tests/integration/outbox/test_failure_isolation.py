@@ -213,15 +213,16 @@ class Tenants(Forward):
                         "SELECT hookonce_forward('stripe', 'shops/{0}', ARRAY['{1}'], '[{{\"sink\": \"shops\"}}]')".format(tenant, event_id))
 
         self.app.answer = lambda request: 502 if request.path == "/a" else 200
+        self.app.probe_answer = lambda request: 502
         forward("a", "1")
         self.db.sql("UPDATE hookonce_queue SET attempts = 12")
         self.assertEqual(self.sent(), ["1"])
         forward("b", "2")
         self.assertEqual(self.sent(), ["2"])
-        self.assertEqual(self.db.sql("SELECT name FROM hookonce_sinks WHERE down IS NOT NULL")[0][0], "shops/a")
         self.app.answer = lambda request: 200
         forward("a", "3")
         self.assertEqual(self.sent(), ["3", "1"])
+        self.assertEqual([probe.path for probe in self.app.probes], ["/a"])
 
     @hook.slow
     def test_tenant_that_is_down(self):

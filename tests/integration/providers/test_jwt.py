@@ -165,7 +165,7 @@ class Commands(Case):
         self.assertIn("only its provider can sign", self.operator("selftest", "--endpoint", "plaid", url + "/webhooks/plaid").stderr)
 
     def test_endpoint_without_a_secret(self):
-        own, app = tokens.key("ES256"), receiver.Receiver()
+        own, app = tokens.key("ES256"), receiver.Route()
         self.addCleanup(app.close)
         r = self.start(section("algorithm = ES256\npublic_keys = %s\nforward = %s" % (self.file("keys", own.public), app.url)))
         token = tokens.make(own, {})

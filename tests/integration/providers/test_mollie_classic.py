@@ -45,7 +45,7 @@ class MollieClassic(Shape):
         self.assertNotIn(mollie.SECRET, str(self.db.sql("SELECT w::text, encode(raw_body, 'escape') FROM webhook_inbox AS w")))
 
     def test_forward_is_the_original_form(self):
-        route = receiver.Receiver(lambda call: 200)
+        route = receiver.Route(lambda call: 200)
         self.addCleanup(route.close)
         self.configure(self.api.section + "forward = %s/mollie\n" % route.url)
         self.assertAnswer(self.post(), 200)

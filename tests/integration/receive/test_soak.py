@@ -21,7 +21,7 @@ import hook
 import soak_application
 import soak_forwards
 from noting import NOTING, assert_noted_once
-from receiver import KEY, Receiver
+from receiver import KEY, Route
 
 SECONDS = float(os.environ.get("SOAK_SECONDS", "30"))
 SEED = int(os.environ.get("SOAK_SEED", "0")) or random.randrange(1, 10**6)
@@ -137,7 +137,7 @@ class Soak(hook.Case):
             request.server.requests.clear()
             self.got.add(request.headers["webhook-id"])
             return 200 if random.random() < 0.98 else 500
-        receiver = Receiver(answer)
+        receiver = Route(answer)
         self.addCleanup(receiver.close)
         folder = tempfile.TemporaryDirectory(prefix="hooksoak", dir="/var/tmp")  # /tmp may be a tmpfs
         self.addCleanup(folder.cleanup)

@@ -8,7 +8,7 @@ import unittest
 import dispatch_case
 import hook
 from directory_case import ENDPOINT, Directory, read, write
-from receiver import Receiver
+from receiver import Route
 from systemd_units import CONF
 from worker_case import HELD, WAITING, add_receipts, fail_with, processed
 
@@ -204,7 +204,7 @@ class OneFile(Directory):
 
     @hook.slow
     def test_dispatcher_follows_a_sink_secret_and_survives_a_typo(self):
-        receiver = Receiver()
+        receiver = Route()
         self.addCleanup(receiver.close)
         write(self.top + "/token", "first")
         sink = "[sink out]\ntype = http\nurl = %s\n%s\nheader = X-Token: file:%s/token" % (receiver.url, dispatch_case.SECRET, self.top)

@@ -76,7 +76,7 @@ class Release(releases.SideBySide):
             requests[request.path, event].append(key)
             return 500 if event.endswith("7") and len(requests[request.path, event]) == 1 else (200, {"Hookonce-Applied": key}, b"")
 
-        app = receiver.Receiver(confirm)
+        app = receiver.Route(confirm)
         self.addCleanup(app.close)
         with open(self.conf) as f:
             text = re.sub(r"^\[endpoint (billing|later)\]$", r"\g<0>\nforward = \1-app", f.read(), flags=re.M)

@@ -20,7 +20,7 @@ DRAIN = "healthz = on\ndrain = 60s\n"
 
 class Cgi(worker_case.WorkerCase):
     def serve(self, web, at="/etc/hookonce.conf"):
-        sink = receiver.Receiver()
+        sink = receiver.Route()
         self.addCleanup(sink.close)
         self.addCleanup(lambda: self.assertEqual(web.stop(), []))
         section = "\n[sink app]\ntype = http\nurl = %s\nsecret = %s\n" % (sink.url, "whsec_" + "a2V5" * 8)

@@ -111,7 +111,7 @@ class Mollie(Retries):
 
     @hook.slow
     def test_each_sink_gets_one_forward(self):
-        route = receiver.Receiver(lambda call: 200)
+        route = receiver.Route(lambda call: 200)
         self.addCleanup(route.close)
         self.configure(self.api.section + "forward = all\nforward = payments\n[sink all]\ntype = http\nurl = {0}/all\n"
                        "[sink payments]\ntype = http\nurl = {0}/payments\nevent_type = payment\n".format(route.url))

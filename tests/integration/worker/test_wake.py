@@ -12,7 +12,7 @@ import directory_case
 import hook
 import pooler
 from forward_case import STRIPE, Forward, event
-from receiver import Receiver
+from receiver import Route
 from systemd_units import RESPONDER, WORKER, under
 from worker_case import add_receipts, processed
 
@@ -217,7 +217,7 @@ class Sleepers(Forward):
 class Sites(directory_case.Directory):
     def test_only_the_site_is_woken(self):
         """Idle sites are polled once a day, at times that depend on their names: these two not within the first hour."""
-        other, app = self.database(), Receiver()
+        other, app = self.database(), Route()
         self.addCleanup(app.close)
         self.env = hook.environment(HOOKONCE_CONF=self.site("shop", more="forward = " + app.url))
         self.site("blog", other.url)

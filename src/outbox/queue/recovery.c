@@ -1,0 +1,77 @@
+#include "recovery.h"
+
+#include "common/clock.h"
+#include "common/log.h"
+#include "outbox/queue/recovery.sql.h"
+#include "sink_queue.h"
+
+enum {
+    PROBES_VERSION = 42, /* of the schema, which has the probes' columns */
+    PROBES_MAX = 100,    /* at a time; among more destinations, they take turns */
+    BATCH = 1000,
+};
+
+static void report(const struct db *db, enum status status)
+{
+    if (status != ST_OK)
+        log_say("cannot look for signs of recovery, so retries keep their backoff: %s: %s",
+                status_text(status), db_error(db));
+}
+
+void recovery_sign(struct db *db, const char *destination)
+{
+    enum status status;
+    int count = 0, before;
+
+    do {
+        before = count;
+        db_until(db, clock_ms() + SINK_QUEUE_MS);
+        status = sink_queue_count(
+            db, SQL(recovery_bring_forward, .destination = TEXT(destination), .most = INT(BATCH)),
+            &count);
+    } while (count - before == BATCH);
+    if (count > 0)
+        log_say("%s may have recovered: %d retries are due now", destination, count);
+    report(db, status);
+}
+
+struct attempt *recovery_probes(struct db *db, const struct conf *conf)
+{
+    enum { SINK, TENANT };
+    struct attempt *list = NULL;
+    struct db_rows *rows = NULL;
+    struct buf sinks;
+
+    buf_init(&sinks, INT32_MAX);
+    for (int i = 0; i < conf->sink_count; i++) {
+        if (conf->sinks[i].type == SINK_HTTP)
+            buf_format(&sinks, "%s%s", sinks.len > 0 ? " " : "", conf->sinks[i].name);
+    }
+    db_until(db, clock_ms() + SINK_QUEUE_MS);
+    if (sinks.len > 0 && !buf_failed(&sinks) && db_schema_version(db) >= PROBES_VERSION)
+        report(db, sink_queue_query(db,
+                                    SQL(recovery_take_probes, .sinks = TEXT(sinks.data),
+                                        .most = INT(PROBES_MAX)),
+                                    &rows));
+    for (int row = 0; rows != NULL && row < db_rows_count(rows); row++)
+        list = attempt_add_probe(list, conf_sink(conf, db_value(rows, row, SINK)),
+                                 db_value(rows, row, TENANT));
+    db_rows_free(rows);
+    buf_release(&sinks);
+    return list;
+}
+
+void recovery_note_probe(struct db *db, const struct attempt *probe)
+{
+    char destination[ATTEMPT_DESTINATION_MAX];
+    int status = probe->result.status, changed = 0;
+
+    attempt_destination(probe, destination);
+    db_until(db, clock_ms() + SINK_QUEUE_MS);
+    report(db, sink_queue_count(db,
+                                SQL(recovery_store_probe, .destination = TEXT(destination),
+                                    .status = INT(status)),
+                                &changed));
+    if (changed > 0 && status > 0 && status < 500)
+        recovery_sign(db, destination);
+}

@@ -1,0 +1,23 @@
+/* recovery.h: the retry rule. Every delivery keeps its own backoff, and nothing postpones it. A
+ * sign of recovery makes a destination's retries due, at most five times for each delivery. Such an
+ * early retry counts as an attempt, but does not double the backoff.
+ *
+ * A sign is a successful delivery, or a change of the probe's status to one below 500. The probe is
+ * an empty GET, sent about once a minute while retries wait. This module changes only when
+ * deliveries are due, so its failures are logged and cost only time. It sets the deadline of db. */
+#ifndef HOOKONCE_OUTBOX_RECOVERY_H
+#define HOOKONCE_OUTBOX_RECOVERY_H
+
+#include "outbox/attempt.h"
+
+#define RECOVERY_EARLY_RETRIES 5
+
+/* Acts on a sign of recovery at a destination, SINK or SINK/TENANT. */
+void recovery_sign(struct db *db, const char *destination);
+
+/* Returns a list of the probes that are due, as claimed attempts. No other dispatcher gets them. */
+struct attempt *recovery_probes(struct db *db, const struct conf *conf) MUST_CHECK;
+/* Stores the status of a probe that has ended, and acts on a sign. */
+void recovery_note_probe(struct db *db, const struct attempt *probe);
+
+#endif

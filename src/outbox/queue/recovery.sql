@@ -1,0 +1,44 @@
+-- hookonce_queue.outage names the destination whose recovery would make a failed delivery due. record.sql sets it, unless
+-- the delivery has had all its early retries. The notes at the top of sink_queue.sql apply here too.
+-- import: outbox/queue/sink_queue.sql
+
+-- part: recovery_waiting
+-- The deliveries that a sign at "destination" brings forward. One that is due within a minute spends no early retry.
+SELECT ctid FROM hookonce_queue
+ WHERE outage || '' = destination AND available_at > now() + interval '1 minute' AND available_at < 'infinity'
+   AND lease_token IS NULL
+
+-- name: recovery_bring_forward
+-- Returns how many were made due.
+WITH early AS (
+  UPDATE hookonce_queue SET available_at = now(), outage = NULL, recoveries = coalesce(recoveries, 0) + 1
+   WHERE ctid = ANY (ARRAY(SELECT waiting.* FROM (SELECT $destination) AS sign (destination), LATERAL (
+                             -- include: recovery_waiting
+                             LIMIT $most FOR NO KEY UPDATE SKIP LOCKED) AS waiting))
+  RETURNING 1)
+SELECT count(*) FROM early
+
+-- name: recovery_take_probes
+-- Returns the sink and the tenant of the destinations to probe now, among those of the space-separated $sinks. 50 seconds
+-- let each run of a cron job take its turn. waiting finds each destination with one index look-up.
+WITH RECURSIVE waiting (name) AS (
+  SELECT ''
+  UNION ALL
+  SELECT next.* FROM waiting, LATERAL (
+    SELECT outage || '' FROM hookonce_queue WHERE outage || '' > name AND available_at < 'infinity' ORDER BY 1 LIMIT 1) AS next
+)
+INSERT INTO hookonce_sinks AS s (name, probed_at)
+SELECT name, now() FROM waiting
+ WHERE split_part(name, '/', 1) = ANY (string_to_array($sinks, ' ')) AND NOT ARRAY[name, split_part(name, '/', 1)] && ARRAY(
+         -- include: sink_queue_held
+       )
+ ORDER BY (SELECT probed_at FROM hookonce_sinks WHERE name = waiting.name) NULLS FIRST, name LIMIT $most
+    ON CONFLICT (name) DO UPDATE SET probed_at = now() WHERE s.probed_at IS NULL OR s.probed_at <= now() - interval '50 seconds'
+RETURNING split_part(name, '/', 1), split_part(name, '/', 2)
+
+-- name: recovery_store_probe
+-- Returns 1 if the status has changed. So it does at the first probe, which may follow an upgrade during an outage.
+WITH changed AS (
+  UPDATE hookonce_sinks SET probe_status = $status WHERE name = $destination AND probe_status IS DISTINCT FROM $status
+  RETURNING 1)
+SELECT count(*) FROM changed
