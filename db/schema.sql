@@ -1144,7 +1144,7 @@ CREATE TABLE hookonce_queue (
     message_id     bigint        NOT NULL,
     -- A hash of sink and aggregate. Rows with equal keys are sent in order.
     order_key      bigint        NOT NULL,
-    -- The next attempt, or the end of the lease. infinity: dead-lettered.
+    -- The next attempt, or the end of the lease. infinity: dead-lettered. After the year 9000: withheld by a changed filter.
     available_at   timestamptz   NOT NULL,
     -- The fencing token of the dispatcher that is sending it.
     lease_token    bigint,

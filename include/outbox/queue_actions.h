@@ -19,7 +19,7 @@ enum status queue_replay(struct db *db, const char *ids) MUST_CHECK;
 /* Discards deliveries, and unblocks those that wait for them. */
 enum status queue_skip(struct db *db, const char *ids, const char *sink) MUST_CHECK;
 
-/* Ends the delays of all deliveries to a destination, SINK or SINK/TENANT. Locks them itself. */
+/* Ends the backoff of the deliveries to a destination, SINK or SINK/TENANT. Locks them itself. */
 enum status queue_make_due(struct db *db, const char *destination) MUST_CHECK;
 
 #endif

@@ -30,6 +30,7 @@ const char *sink_hold_tenant(const struct sink_hold *hold, const char *sink);
 
 #define SINK_RESUME_HINT    " (hookonce outbox resume restarts it)" /* stored in last_error */
 #define FORWARD_RESUME_HINT " (hookonce forward resume restarts it)"
+#define WITHHELD_ERROR      "the filter of the sink no longer takes this message"
 #define SINK_HOLD_TEXT_MAX  512
 /* Writes and returns why a message waits for a held sink, as valid UTF-8. */
 const char *sink_hold_text(const struct sink_hold *hold, bool is_forward,

@@ -48,6 +48,7 @@ WITH deliveries AS MATERIALIZED (
   SELECT sink, event_type, last_error, test, bool_or(state = 'resting') AS dead, sum(count) AS count, min(since) AS since,
          max(latest) AS latest, max(message_id) AS newest, sum(fingerprint) AS fingerprint
     FROM messages WHERE state = 'resting' OR last_error IS NOT NULL AND (attempts > 0 OR available_at > now())
+                                           AND NOT :delivery_withheld
    GROUP BY 1, 2, 3, 4
 ), by_sink AS (
   SELECT unnest(coalesce(replay_sinks, ARRAY[sink])) AS sink, aggregate_type, finished_sinks,
@@ -56,6 +57,9 @@ WITH deliveries AS MATERIALIZED (
          sum(count) FILTER (WHERE :delivery_state = 'resting') AS dead,
          min(since) FILTER (WHERE available_at < 'infinity') AS since
     FROM deliveries WHERE routing IS NULL GROUP BY deliveries.sink, replay_sinks, 2, 3, 4
+), by_routing AS (
+  SELECT sink, :delivery_withheld AS withheld, count(*), min(since) AS since, max(latest) AS latest
+    FROM deliveries WHERE shared IS NOT NULL AND NOT test GROUP BY 1, 2
 ), by_endpoint AS (
   SELECT provider, endpoint, sink, test, :forward_state AS state, sum(count) AS count, min(first) AS first, min(since) AS since,
          max(latest) AS latest, min(since) FILTER (WHERE available_at < 'infinity') AS sendable_since,
@@ -87,6 +91,7 @@ WITH deliveries AS MATERIALIZED (
 SELECT num_nulls(set_config('hookonce.backlog_messages', (SELECT coalesce(json_agg(t), '[]') FROM by_state AS t)::text, true),
                  set_config('hookonce.backlog_failures', (SELECT coalesce(json_agg(t), '[]') FROM by_error AS t)::text, true),
                  set_config('hookonce.backlog_sinks', (SELECT coalesce(json_agg(t), '[]') FROM by_sink AS t)::text, true),
+                 set_config('hookonce.backlog_routed', (SELECT coalesce(json_agg(t), '[]') FROM by_routing AS t)::text, true),
                  set_config('hookonce.backlog_forwards', (SELECT coalesce(json_agg(t), '[]') FROM by_endpoint AS t)::text, true),
                  set_config('hookonce.backlog_events', (SELECT coalesce(json_agg(t), '[]') FROM by_event AS t)::text, true))
 
@@ -110,6 +115,11 @@ SELECT num_nulls(set_config('hookonce.backlog_messages', (SELECT coalesce(json_a
 (SELECT * FROM json_to_recordset(current_setting('hookonce.backlog_sinks')::json)
                AS totals (sink text, aggregate_type text, event_type text, finished_sinks text, count bigint, failing bigint,
                           dead bigint, since timestamptz))
+
+-- name: backlog_routed
+-- A part: the deliveries of handlers' messages, by sink and :delivery_withheld.
+(SELECT * FROM json_to_recordset(current_setting('hookonce.backlog_routed')::json)
+               AS totals (sink text, withheld boolean, count bigint, since timestamptz, latest timestamptz))
 
 -- name: backlog_forwards
 -- A part: the forwards by endpoint, sink and :forward_state. first is the lowest id. hours has pairs of an age in hours,

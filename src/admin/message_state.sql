@@ -26,6 +26,10 @@ CASE WHEN available_at = 'infinity' THEN CASE WHEN attempts > 0 THEN 'resting' E
      WHEN sending THEN 'sending'
      WHEN attempts > 0 OR last_error IS NOT NULL THEN 'failing' ELSE 'waiting' END
 
+-- name: delivery_withheld
+-- The sink's filter no longer takes the message (outbox/queue/routing.sql).
+(available_at >= '9000-01-01' AND available_at < 'infinity')
+
 -- name: lease_is_valid
 -- A dispatcher is sending this row of hookonce_queue.
 (lease_token IS NOT NULL AND available_at > now() AND isfinite(available_at))
@@ -196,7 +200,8 @@ WITH deliveries AS (
   SELECT o.id, key, coalesce(d.sink, o.sink) AS sink, d.attempts, d.due,
          CASE WHEN d.sink IS NULL THEN o.last_error ELSE d.last_error END AS last_error, coalesce(d.state, o.state) AS state
     FROM :messages_with_state AS o LEFT JOIN LATERAL (
-         SELECT sink, attempts_made AS attempts, nullif(available_at, 'infinity') AS due, last_error, :delivery_state AS state
+         SELECT sink, attempts_made AS attempts, CASE WHEN available_at < '9000-01-01' THEN available_at END AS due,
+                last_error, :delivery_state AS state
            FROM :queued_deliveries AS q WHERE message_id = o.id
          UNION ALL SELECT unnest(delivered_to), NULL, NULL, NULL, 'published'
          UNION ALL SELECT unnest(skipped_sinks), NULL, NULL, NULL, 'skipped') AS d ON true

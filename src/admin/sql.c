@@ -65,6 +65,7 @@
     /* backlog.sql */                                                                              \
     X(backlog_messages)                                                                            \
     X(backlog_failures)                                                                            \
+    X(backlog_routed)                                                                              \
     X(backlog_sinks)                                                                               \
     X(backlog_forwards)                                                                            \
     X(backlog_events)                                                                              \
@@ -114,6 +115,7 @@
     X(message_redacted)                                                                            \
     X(finished_state)                                                                              \
     X(delivery_state)                                                                              \
+    X(delivery_withheld)                                                                           \
     X(lease_is_valid)                                                                              \
     X(queued_deliveries)                                                                           \
     X(deliveries_summary)                                                                          \

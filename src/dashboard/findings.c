@@ -54,6 +54,7 @@ static const struct finding_words {
     [FINDING_FORWARD_MISSING] = {"# event{ was|s were} not forwarded to @", NULL},
     [FINDING_PATH_UNMATCHED] = {"A path in the configuration of @ finds no value", NULL},
     [FINDING_HANDLER_UNMATCHED] = {"# event{|s} on @ reached no handler", NULL},
+    [FINDING_MESSAGES_ORPHANED] = {"# message{|s} to @ cannot be sent", NULL},
     [FINDING_FORWARDS_ORPHANED] = {"# forward{|s} to @ cannot be sent", NULL},
     [FINDING_SINK_PAUSED] = {"Sink @ is paused, with # message{|s} pending", NULL},
     [FINDING_SINK_GONE] = {"Sink @ is gone, with # message{|s} pending", NULL},

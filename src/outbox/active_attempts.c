@@ -79,9 +79,12 @@ static bool collect_demands(struct active_attempts *active, int batch)
     bool any = false;
 
     for (int i = 0; i < active->conf->sink_count; i++) {
-        active->claims[i].demand = serves(active, &active->conf->sinks[i])
-                                       ? sink_scheduler_wants(&active->schedulers[i], batch)
-                                       : (struct sink_demand){0};
+        const struct conf_sink *sink = &active->conf->sinks[i];
+
+        active->claims[i].demand =
+            serves(active, sink) && (sink->forwarded != NULL || !active->rerouting)
+                ? sink_scheduler_wants(&active->schedulers[i], batch)
+                : (struct sink_demand){0};
         any = any || active->claims[i].demand.most > 0;
     }
     return any;

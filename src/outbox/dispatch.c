@@ -40,8 +40,8 @@ struct dispatcher {
     bool looked;    /* the next round follows a look */
     struct routing_cursor routing;
     bool more_to_route;
-    int64_t started, next_route, next_wake; /* clock_ms */
-    int64_t earliest_route;                 /* after a wake-up */
+    int64_t next_route, next_wake; /* clock_ms */
+    int64_t earliest_route;        /* after a wake-up */
 };
 
 /* Returns the status. If it says that the role lacks privileges, asks for them, once. */
@@ -109,7 +109,8 @@ static enum status route(struct dispatcher *d, bool *again)
     db_until(active->db, began + SINK_QUEUE_MS);
     status = routing_next(active->db, active->conf, &d->routing, &count);
     d->more_to_route = count == ROUTING_BATCH;
-    d->earliest_route = began + (clock_ms() - began) * ROUTING_SHARE;
+    active->rerouting &= d->more_to_route || status != ST_OK;
+    d->earliest_route = began + (active->rerouting ? 0 : (clock_ms() - began) * ROUTING_SHARE);
     d->next_route = d->more_to_route ? d->earliest_route : began + active->policy->poll_ms;
     for (int i = 0; count > 0 && i < active->conf->sink_count; i++)
         sink_scheduler_notify(&active->schedulers[i]);
@@ -237,27 +238,22 @@ static enum status check_restore(struct db *db)
     return status;
 }
 
-/* Handles the due deliveries that no claim takes: dead-letters those without attempts left, drops
- * those of removed sinks, and notes in those of held sinks why they wait. Results are recorded
- * first, so that a last attempt that succeeded is not dead-lettered. */
+/* Handles the due deliveries that no claim takes: dead-letters those without attempts left, and
+ * notes in those of held sinks why they wait. Results are recorded first, so that a last attempt
+ * that succeeded is not dead-lettered. */
 static enum status dispatch_sweep(const struct queue *q, int *dead, bool *again)
 {
     struct dispatcher *d = q->self;
     struct active_attempts *active = &d->active;
     int64_t deadline = db_deadline(active->db);
     enum status status = active_attempts_record(active);
-    int dropped = 0;
 
     db_until(active->db, deadline);
     if (status == ST_OK)
         status = sink_queue_sweep(active->db, active->policy, dead);
-    if (status == ST_OK && d->refreshed && !conf_changed(active->conf))
-        status = routing_drop_orphans(active->db, active->conf, clock_ms() - d->started, &dropped);
-    if (dropped > 0)
-        log_say("dropped %d deliveries to sinks that are no longer configured", dropped);
-    else if (status == ST_OK)
+    if (status == ST_OK)
         status = sink_queue_explain_holds(active->db, active->conf);
-    *again = *dead > 0 || dropped > 0;
+    *again = *dead > 0;
     return status;
 }
 
@@ -269,7 +265,7 @@ static enum status repair(struct dispatcher *d, bool thorough)
     enum status status = check_restore(active->db);
 
     if (status == ST_OK && !d->refreshed) {
-        status = routing_refresh(active->db, active->conf);
+        status = routing_refresh(active->db, active->conf, &active->rerouting);
         d->refreshed = status == ST_OK;
     }
     if (status == ST_OK && d->routes)
@@ -320,7 +316,6 @@ struct dispatcher *dispatch_new(const struct outbox_policy *policy, const struct
     d->routes = conf_routes_messages(conf);
     for (int i = 0; i < conf->sink_count; i++)
         sink_scheduler_init(&d->active.schedulers[i], &conf->sinks[i], policy, conf->sink_count);
-    d->started = clock_ms();
     return d;
 }
 

@@ -20,6 +20,8 @@ MUTANTS = {
          ["forward/test_resend.py::Period::test_all_that_was_unfinished"]),
         ("pause: forwards are sent", [("src/outbox/queue/claim.sql", "hookonce_pauses WHERE", "hookonce_pauses WHERE false AND")],
          ["worker/test_pause.py::Quick::test_forwards"]),
+        ("undoing an edit leaves its messages withheld", [("src/outbox/queue/routing.sql", "'9999-01-01' ELSE now() END", "'9999-01-01' ELSE available_at END")],
+         ["outbox/test_edits.py::Edits::test_changed_filter"]),
         ("a forward to hookonce itself counts as delivered", [("src/outbox/sink/http.c", "http->forward && ", "false && ")],
          ["sink_pool/forward_to_hookonce_fails"]),
         ("a receiver's 410 stops one message alone", [("src/outbox/sink/http.c", "result->gone = code == 410;", "")], ["outbox/test_dispatch.py::Failures::test_receiver_wants_no_more"]),
@@ -49,8 +51,6 @@ MUTANTS = {
          ["outbox/test_sink_queues.py::Isolation::test_application_transaction"]),
         ("outbox: a role sends what it cannot record", [("src/outbox/queue/sink_queue.sql", "DELETE FROM hookonce_queue WHERE false", "SELECT")],
          ["worker/test_upkeep.py::Drains::test_a_role_that_cannot_record_never_claims"]),
-        ("outbox: a stale dispatcher drops a new sink's queue", [("src/outbox/queue/routing.sql", "now() - $1", "now() + $1")],
-         ["outbox/test_several_dispatchers.py::StaleDispatcher::test_on_another_host"]),
     ),
     5: (
         ("a public key signs the forward's key", [("src/outbox/forward/key.c", " && policy->scheme->algorithm == ALGORITHM_HMAC", "")],

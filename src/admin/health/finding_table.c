@@ -116,6 +116,8 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
                                 "a list of different values needs an index"},
     [FINDING_FORWARDS_ORPHANED] = {"forwards_orphaned", "unsent", NULL, REMEDY_DISPATCH,
                                    "restore the forward under this name until these are sent"},
+    [FINDING_MESSAGES_ORPHANED] = {"messages_orphaned", "unsent", NULL, REMEDY_DISPATCH,
+                                   "restore the sink under this name until these are sent"},
     [FINDING_SINK_PAUSED] = {"sink_paused", "waiting", NULL, REMEDY_RESUME,
                              "resume the sink when its receiver is ready", .label = "pending",
                              .check_label = "waiting"},

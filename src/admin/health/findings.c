@@ -278,7 +278,7 @@ const char *finding_command(const struct finding *finding, enum remedy remedy,
              shell_quote(arguments[commands[remedy].argument], quoted), typed ? " --type " : "",
              typed ? shell_quote(finding->event_type, type) : "", since ? " --since " : "",
              since ? from : "", until ? " --until " : "", until ? to : "", commands[remedy].suffix);
-    if (remedy == REMEDY_RETRY_FORWARDS)
+    if (remedy == REMEDY_RETRY_FORWARDS || (remedy == REMEDY_SINK_SKIP && finding->cause != NULL))
         add_option(out, "cause", finding->cause);
     if (remedy == REMEDY_OUTBOX_RETRY && finding->sink != NULL)
         add_option(out, "forward", finding_forward(finding, forward));

@@ -43,6 +43,24 @@ static void classify_unsent(struct health *h, struct finding *f, const struct db
     }
 }
 
+/* A section with an error may be the sink's, and has a finding of its own. */
+static void classify_routed(struct health *h, struct finding *f, const struct db_rows *rows,
+                            int row)
+{
+    f->code = FINDING_MESSAGES_ORPHANED;
+    f->severity = severity_of(h->now - f->since, INT64_MIN, h->thresholds.crit_age);
+    f->alternative = REMEDY_SINK_SKIP;
+    if (h->conf != NULL && conf_section_error(h->conf, 0) == NULL &&
+        conf_sink(h->conf, f->subject) == NULL) {
+        findings_add(&h->findings, f, "the sink is no longer configured");
+    } else if (db_number(rows, row, RULE_DETAIL) > 0) {
+        f->count = db_number(rows, row, RULE_DETAIL);
+        f->cause = WITHHELD_ERROR;
+        f->advice = "restore the sink's filter until these are sent";
+        findings_add(&h->findings, f, "the sink's filter no longer takes them");
+    }
+}
+
 static void classify_unqueued(struct health *h, struct finding *f,
                               const struct db_rows *rows UNUSED, int row UNUSED)
 {
@@ -88,6 +106,8 @@ static enum status evaluate_forwarding(struct health *h, struct db *db)
 {
     enum status status = rule_run(h, db, queues_unsent_forwards_sql, NULL, classify_unsent);
 
+    if (status == ST_OK)
+        status = rule_run(h, db, queues_routed_sql, NULL, classify_routed);
     if (status == ST_OK)
         status = rule_run(h, db, queues_unqueued_sql, NULL, classify_unqueued);
     for (int i = 0; status == ST_OK && i < h->sink_count; i++)
@@ -262,7 +282,7 @@ static enum status evaluate_holds(struct health *h, struct db *db)
 static bool delay_is_explained(const struct health *h, enum severity severity)
 {
     static const enum finding_code causes[] = {FINDING_MESSAGES_RETRYING, FINDING_SINK_PAUSED,
-                                               FINDING_SINK_GONE};
+                                               FINDING_SINK_GONE, FINDING_MESSAGES_ORPHANED};
 
     for (size_t i = 0; i < ARRAY_LEN(causes); i++) {
         const struct finding *f = findings_find(&h->findings, causes[i], NULL);

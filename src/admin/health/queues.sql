@@ -7,6 +7,13 @@ SELECT sink, extract(epoch FROM min(since))::bigint, extract(epoch FROM max(late
  WHERE NOT test
  GROUP BY sink, endpoint
 
+-- name: queues_routed
+-- The unsent messages of handlers by sink, and those that its filter withholds. The detail is the number of the latter.
+SELECT sink, extract(epoch FROM min(since))::bigint, extract(epoch FROM max(latest))::bigint, sum(count),
+       sum(count) FILTER (WHERE withheld)
+  FROM :backlog_routed AS r
+ GROUP BY sink
+
 -- name: queues_unqueued
 -- Unsent messages that are marked as routed but are in no queue, as after a trigger was disabled.
 SELECT 'outbox', extract(epoch FROM min(since))::bigint, extract(epoch FROM max(latest))::bigint, sum(count)

@@ -77,15 +77,9 @@ UPDATE hookonce_sinks
  WHERE ($sink IS NULL OR split_part(name, '/', 1) = $sink) AND (gone OR throttled_until > now())
 
 -- name: queue_make_due
--- Ends the delays of the destination $destination, SINK or SINK/TENANT. A message that is not routed yet does not record which
--- sink delayed it, so all of those become due.
-WITH unrouted AS (
-  UPDATE outbox SET available_at = now()
-   WHERE published_at IS NULL AND routing IS NULL AND attempts >= 0
-     AND available_at > now() AND isfinite(available_at)
-)
-  UPDATE hookonce_queue SET available_at = now()
-   WHERE sink = split_part($destination, '/', 1) AND NOT blocked
-     AND available_at > now() AND isfinite(available_at) AND lease_token IS NULL
-     AND (SELECT true FROM outbox
-           WHERE id = message_id AND split_part($destination, '/', 2) IN ('', split_part(source_endpoint, '/', 2)) FOR NO KEY UPDATE)
+-- Ends the backoff of the failed deliveries to a destination, SINK or SINK/TENANT.
+UPDATE hookonce_queue SET available_at = now()
+ WHERE sink = split_part($destination, '/', 1) AND NOT blocked AND isfinite(available_at)
+   AND available_at > now() AND available_at < '9000-01-01' AND attempts > 0 AND lease_token IS NULL
+   AND (SELECT true FROM outbox
+         WHERE id = message_id AND split_part($destination, '/', 2) IN ('', split_part(source_endpoint, '/', 2)) FOR NO KEY UPDATE)

@@ -4,6 +4,7 @@
 #include "common/jsonbuild.h"
 #include "outbox/attempt.h"
 #include "outbox/queue/routing.sql.h"
+#include "outbox/sink_state.h"
 #include "sink_queue.h"
 
 /* FNV-1a, including the final NUL. */
@@ -34,18 +35,6 @@ int64_t routing_hash(const struct conf *conf)
         hash = hash_patterns(hash, &conf->sinks[i].aggregate_types);
     }
     return (int64_t)(hash >> 1 | 1);
-}
-
-/* Writes the names of all sinks, as JSON. */
-static enum status list_sinks(const struct conf *conf, struct buf *json)
-{
-    const struct jsonbuild root = {json_object_new_array(), json};
-
-    buf_init(json, INT32_MAX);
-    for (int i = 0; i < conf->sink_count; i++)
-        jsonbuild_text(root, NULL, conf->sinks[i].name);
-    jsonbuild_finish(root);
-    return buf_status(json, ST_NOMEM);
 }
 
 /* The columns of routing_new, with one row for each kind of message. routing_unrouted has
@@ -85,18 +74,23 @@ static enum status route_kinds(struct db *db, const struct conf *conf, const str
 {
     struct buf json, names;
     const struct jsonbuild root = {json_object_new_array(), &json};
+    const struct jsonbuild configured = {json_object_new_array(), &names};
     enum status status = ST_NOMEM;
 
     buf_init(&json, INT32_MAX);
+    buf_init(&names, INT32_MAX);
+    for (int i = 0; i < conf->sink_count; i++)
+        jsonbuild_text(configured, NULL, conf->sinks[i].name);
+    jsonbuild_finish(configured);
     for (int row = 0; row < db_rows_count(kinds); row++)
         add_kind(root, conf, kinds, row);
     jsonbuild_finish(root);
-    if (list_sinks(conf, &names) == ST_OK && !buf_failed(&json))
-        status =
-            sink_queue_count(db,
-                             SQL(routing_enqueue, .kinds = JSON(json.data),
-                                 .hash = INT(routing_hash(conf)), .configured = JSON(names.data)),
-                             count);
+    if (!buf_failed(&names) && !buf_failed(&json))
+        status = sink_queue_count(
+            db,
+            SQL(routing_enqueue, .kinds = JSON(json.data), .hash = INT(routing_hash(conf)),
+                .configured = JSON(names.data), .withheld = TEXT(WITHHELD_ERROR)),
+            count);
     buf_release(&names);
     buf_release(&json);
     return status;
@@ -148,7 +142,7 @@ enum status routing_next(struct db *db, const struct conf *conf, struct routing_
     return status;
 }
 
-enum status routing_refresh(struct db *db, const struct conf *conf)
+enum status routing_refresh(struct db *db, const struct conf *conf, bool *any)
 {
     enum { BATCH = 10000 };
     enum status status;
@@ -158,19 +152,8 @@ enum status routing_refresh(struct db *db, const struct conf *conf)
         count = 0;
         status = sink_queue_count(
             db, SQL(routing_refresh, .hash = INT(routing_hash(conf)), .most = INT(BATCH)), &count);
+        *any |= count > 0;
     } while (count == BATCH);
-    return status;
-}
-
-enum status routing_drop_orphans(struct db *db, const struct conf *conf, int64_t age_ms, int *count)
-{
-    struct buf names;
-    enum status status = list_sinks(conf, &names);
-
-    if (status == ST_OK)
-        status = sink_queue_count(
-            db, SQL(routing_orphans, .age_ms = INT(age_ms), .configured = JSON(names.data)), count);
-    buf_release(&names);
     return status;
 }
 

@@ -20,12 +20,9 @@ int64_t routing_hash(const struct conf *conf);
 /* Routes up to ROUTING_BATCH new messages, oldest first; *count says how many. */
 enum status routing_next(struct db *db, const struct conf *conf, struct routing_cursor *cursor,
                          int *count) MUST_CHECK;
-/* Has unsent messages routed again, if they were routed under other sinks or filters. */
-enum status routing_refresh(struct db *db, const struct conf *conf) MUST_CHECK;
-/* Drops some deliveries to sinks that are no longer configured, and adds their number to *count.
- * age_ms: how long ago conf was read. */
-enum status routing_drop_orphans(struct db *db, const struct conf *conf, int64_t age_ms,
-                                 int *count) MUST_CHECK;
+/* Has unsent messages routed again, and sets *any, if they were routed under other sinks or
+ * filters. That adds deliveries and withholds others, but removes none. */
+enum status routing_refresh(struct db *db, const struct conf *conf, bool *any) MUST_CHECK;
 /* Makes messages due that no sink took, if conf has a sink for them. */
 enum status routing_adopt(struct db *db, const struct conf *conf) MUST_CHECK;
 

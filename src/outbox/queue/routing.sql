@@ -36,11 +36,11 @@ WITH wanted AS MATERIALIZED (
             WHERE id = wanted.id AND coalesce(published_at, '-infinity') = '-infinity' AND coalesce(routing, 0) = 0
               FOR NO KEY UPDATE SKIP LOCKED) AS o ON true
          LEFT JOIN LATERAL (
-           -- Locks the deliveries that filtered_out deletes.
+           -- Locks the deliveries that refiltered may change.
            SELECT true FROM hookonce_queue AS q
-            WHERE o.routing = 0 AND o.sink IS NULL AND message_id = o.id AND sink <> ALL (sinks)
+            WHERE o.routing = 0 AND o.sink IS NULL AND message_id = o.id
               AND (SELECT true FROM hookonce_queue WHERE message_id = q.message_id AND sink = q.sink
-                      FOR UPDATE SKIP LOCKED) IS NULL LIMIT 1) AS unwanted (busy) ON true
+                      FOR UPDATE SKIP LOCKED) IS NULL LIMIT 1) AS others (busy) ON true
 ), message AS (
   SELECT *, CASE WHEN routing = 0 THEN (SELECT array_agg(sink) FROM hookonce_queue WHERE message_id = id) END AS queued
     FROM candidate WHERE in_order
@@ -71,16 +71,17 @@ WITH wanted AS MATERIALIZED (
     FROM placed
   ON CONFLICT DO NOTHING
   RETURNING 1
-), filtered_out AS (
-  -- After a change of filters, removes the deliveries to configured sinks that do not take the message.
-  DELETE FROM hookonce_queue
-   WHERE message_id = ANY (ARRAY(SELECT id FROM message WHERE NOT queued <@ sinks)) AND $configured ? sink
-     AND (message_id, sink) NOT IN (SELECT id, unnest(sinks) FROM message)
-     AND (lease_token IS NULL OR available_at <= now())
-  RETURNING order_key, CASE WHEN follows THEN 0 ELSE message_id END AS after_id, blocked
+), refiltered AS (
+  -- A delivery is withheld while its sink's filter does not take the message: it is due after the year 9000. One that is
+  -- being sent or dead-lettered stays as it is, and so does one whose sink is not configured, because no claim takes it.
+  UPDATE hookonce_queue
+     SET available_at = CASE WHEN available_at < '9000-01-01' THEN '9999-01-01' ELSE now() END,
+         last_error = CASE WHEN available_at < '9000-01-01' THEN $withheld END, lease_token = NULL, outage = NULL
+   WHERE message_id = ANY (ARRAY(SELECT id FROM message WHERE queued IS NOT NULL)) AND $configured ? sink
+     AND available_at < 'infinity' AND (lease_token IS NULL OR available_at <= now())
+     AND (available_at < '9000-01-01') = ((message_id, sink) NOT IN (SELECT id, unnest(sinks) FROM message))
 )
 SELECT count(*), (SELECT count(*) FROM added),
-       (SELECT hookonce_queue_advance(array_agg(order_key), array_agg(after_id)) FROM filtered_out WHERE NOT blocked),
        hookonce_queue_summarize(array_agg(id), NULL, $hash),
        -- Tells hookonce status that a dispatcher has run.
        nextval('outbox_lease_tokens')
@@ -114,44 +115,6 @@ WITH unqueued AS (
    WHERE published_at IS NULL AND routing <> 0 AND NOT EXISTS (SELECT FROM hookonce_queue WHERE message_id = id)
   RETURNING 1)
 SELECT count(*) FROM unqueued
-
--- name: routing_orphans
--- Drops due deliveries to sinks that were removed from the configuration, once no configured sink still needs their
--- message. Returns how many. A message that no sink received then waits for one that takes it.
---   $age_ms the milliseconds since this dispatcher started
---   $configured the names of all configured sinks
--- Forwards are kept. Another dispatcher may have a newer configuration, so the queue of a sink with a delivery in
--- flight is kept too, and so are messages that were written after this dispatcher started.
-WITH RECURSIVE queued (name) AS (
-  SELECT min(sink) FROM hookonce_queue WHERE NOT blocked AND isfinite(available_at)
-  UNION ALL
-  SELECT (SELECT min(sink) FROM hookonce_queue WHERE NOT blocked AND isfinite(available_at) AND sink > name)
-    FROM queued WHERE name IS NOT NULL
-), removed AS MATERIALIZED (
-  SELECT name FROM queued
-   WHERE NOT $configured ? name
-     -- Spares a site that has only forwards the search.
-     AND (SELECT true FROM outbox WHERE published_at IS NULL AND sink IS NULL AND routing <> 0 ORDER BY routing LIMIT 1)
-     AND (SELECT true FROM hookonce_queue WHERE sink = name AND NOT blocked AND isfinite(available_at)
-                                            AND available_at > now() AND lease_token IS NOT NULL LIMIT 1) IS NULL
-), locked AS MATERIALIZED (
-  SELECT message_id, name FROM removed, LATERAL (
-    SELECT message_id FROM hookonce_queue AS q
-     WHERE sink = name AND NOT blocked AND isfinite(available_at) AND available_at <= now()
-       AND (SELECT true FROM outbox
-             WHERE id = q.message_id AND sink IS NULL AND replay_sinks IS NULL
-               AND created_at <= now() - $age_ms * interval '1 millisecond'
-               AND NOT (SELECT bool_or($configured ? sink) FROM hookonce_queue WHERE message_id = q.message_id)
-               FOR NO KEY UPDATE SKIP LOCKED)
-     LIMIT 1000 FOR UPDATE SKIP LOCKED) AS due
-), dropped AS (
-  DELETE FROM hookonce_queue
-   WHERE message_id = ANY (ARRAY(SELECT message_id FROM locked)) AND ((message_id, sink) IN (TABLE locked)) IS TRUE
-  RETURNING order_key, message_id
-)
-SELECT count(*), hookonce_queue_summarize(array_agg(message_id), NULL, 0),
-       hookonce_queue_advance(array_agg(order_key), array_agg(message_id))
-  FROM dropped
 
 -- name: routing_unrouted
 -- Finds the kinds of the messages that no sink took, with one index look-up for each kind.

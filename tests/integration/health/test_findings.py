@@ -491,6 +491,20 @@ def handler_unmatched(t):
 
 
 @scenario
+def messages_orphaned(t):
+    t.configure(t.sink)
+    t.ok("outbox", "pause", "crm")
+    t.db.sql("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload) VALUES ('Order', '1', 'OrderPaid', '{}')")
+    t.ok("dispatch", "--drain")
+    t.configure(t.sink + "event_type = OrderPiad\n")
+    t.ok("dispatch", "--drain")
+    t.ok("outbox", "resume", "crm")
+    yield "warning"
+    yield t.configure(t.sink)
+    assert_sent(t)
+
+
+@scenario
 def forwards_orphaned(t):
     forward = "forward = crm\n" + t.sink
     t.configure(forward)

@@ -80,7 +80,7 @@ class Recovery(Dispatch):
         self.assertEqual(self.cron() + self.cron(), [])
         causes = subprocess.run([hook.OPERATOR, "causes", "--json"], env=self.env, capture_output=True, text=True).stdout
         command, = (finding["command"] for finding in json.loads(causes) if finding["code"] == "messages_retrying")
-        subprocess.run([hook.OPERATOR, *command.split()[1:], "--yes"], env=self.env, check=True, capture_output=True)
+        subprocess.run([hook.OPERATOR, *command.split(), "--yes"], env=self.env, check=True, capture_output=True)
         self.assertEqual(self.cron(0), [0, 1, 2])
 
     @hook.slow

@@ -192,14 +192,13 @@ class OneSink(Queues):
         self.assertEqual((types(bad), self.db.count("hookonce_queue")), ("AC", 0))
 
     def test_configuration_changes(self):
-        """Unsent messages go to a new sink, and no longer wait for a removed one or a narrowed filter."""
+        """Unsent messages go to a new sink, and wait for a removed one until they are skipped."""
         good, bad = self.dead_for_one_sink()
         new = self.receiver()
-        self.cli("outbox pause bad")
-        self.configure(good=self.http(good), bad=self.http(bad, "event_type = B, C"), new=self.http(new))
-        self.drain()
-        self.assertEqual((types(new), self.published()), ("ABC", 1))
         self.configure(good=self.http(good), new=self.http(new))
+        self.drain()
+        self.assertEqual((types(new), self.published()), ("ABC", 0))
+        self.cli("outbox skip --sink bad --yes")
         self.drain()
         self.assertEqual((types(good), types(bad), types(new), self.published()), ("ABC", "A", "ABC", 3))
 

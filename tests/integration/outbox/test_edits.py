@@ -1,0 +1,80 @@
+"""No edit of the configuration discards a message: it waits, and is reported, until the edit is undone or it is skipped."""
+import json
+import shlex
+import subprocess
+
+import hook
+from dispatch_case import Dispatch, put
+
+
+class Edits(Dispatch):
+    def setUp(self):
+        """The sink mail has received every message. Two aggregates wait for the sink crm."""
+        super().setUp()
+        self.mail, self.crm = self.receiver(), self.receiver(lambda request: 503)
+        self.edit()
+        put(self.db, "1", "Paid", "Sent")
+        put(self.db, "2", "Sent")
+        self.drain()
+        self.crm.answer = lambda request: 200
+
+    def edit(self, *lines, removed=False):
+        self.configure(mail=self.http(self.mail), **({} if removed else {"crm": self.http(self.crm, "concurrency = 1", *lines)}))
+
+    def sent(self):
+        self.crm.requests.clear()
+        self.db.sql("UPDATE hookonce_queue SET available_at = now() WHERE available_at BETWEEN now() AND now() + interval '1 hour'")
+        self.drain()
+        return [body["aggregate_id"] + body["type"] for body in (json.loads(request.body) for request in self.crm.requests)]
+
+    def cli(self, *args):
+        return subprocess.run([hook.OPERATOR, *args], env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
+
+    def finding(self):
+        found = [f for f in json.loads(self.cli("causes", "--json").stdout) if f["code"] == "messages_orphaned"]
+        return found[0] if found else None
+
+    def skip_as_advised(self):
+        run = self.cli(*shlex.split(self.finding()["alternative"]), "--yes")
+        self.assertEqual(run.returncode, 0, run)
+
+    def test_changed_filter(self):
+        self.edit("event_type = Sent")
+        self.assertEqual(self.sent(), ["2Sent"])
+        self.assertEqual((self.finding()["subject"], self.finding()["count"], self.cli("status", "--check").returncode), ("crm", 1, 1))
+        self.cli("outbox", "pause", "crm")
+        self.cli("outbox", "resume", "crm")
+        self.assertEqual(self.sent(), [])
+        self.edit()
+        self.assertEqual((self.sent(), self.finding(), len(self.mail.requests)), (["1Paid", "1Sent"], None, 3))
+
+    @hook.slow
+    def test_skip_takes_only_what_the_filter_withholds(self):
+        self.edit("event_type = Sent")
+        self.sent()
+        self.skip_as_advised()
+        self.assertEqual((self.sent(), self.finding(), self.published()), (["1Sent"], None, 3))
+
+    @hook.slow
+    def test_removed_sink(self):
+        self.edit(removed=True)
+        self.assertEqual((self.sent(), self.finding()["count"]), ([], 3))
+        self.edit()
+        self.assertCountEqual(self.sent(), ["1Paid", "1Sent", "2Sent"])
+
+    @hook.slow
+    def test_removed_sink_is_skipped(self):
+        self.edit(removed=True)
+        self.skip_as_advised()
+        self.assertEqual((self.sent(), self.finding(), self.published(), self.cli("status", "--check").returncode), ([], None, 3, 0))
+
+    @hook.slow
+    def test_filter_holds_for_a_backlog_of_several_batches(self):
+        self.cli("outbox", "pause", "crm")
+        self.db.sql("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload)"
+                    " SELECT 'Order', n, 'Paid', '{}' FROM generate_series(1, 1200) AS n")
+        self.drain()
+        self.cli("outbox", "resume", "crm")
+        self.db.sql("UPDATE hookonce_queue SET available_at = now() - message_id * interval '1 ms'")  # the last to be routed is the first due
+        self.edit("event_type = Sent")
+        self.assertEqual((self.sent(), self.finding()["count"]), (["2Sent"], 1201))
