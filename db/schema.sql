@@ -1144,7 +1144,7 @@ CREATE TABLE hookonce_queue (
     message_id     bigint        NOT NULL,
     -- A hash of sink and aggregate. Rows with equal keys are sent in order.
     order_key      bigint        NOT NULL,
-    -- The next attempt, or the end of the lease. infinity: dead-lettered. After the year 9000: withheld by a changed filter.
+    -- The next attempt, or the end of the lease. infinity: dead-lettered. After the year 9000: withheld by a changed filter. Before 1970: parked while its destination is stopped.
     available_at   timestamptz   NOT NULL,
     -- The fencing token of the dispatcher that is sending it.
     lease_token    bigint,
@@ -2108,7 +2108,8 @@ SELECT message_id, bool_or(sending) AS sending, max(attempts) AS attempts,
        coalesce(min(last_error) FILTER (WHERE available_at = 'infinity' AND attempts > 0),
                 min(last_error) FILTER (WHERE attempts > 0), min(last_error)) AS last_error
   FROM (SELECT message_id, last_error, sending,
-               CASE WHEN blocked AND NOT sending THEN 'infinity' ELSE available_at END AS available_at,
+               CASE WHEN blocked AND NOT sending THEN 'infinity' WHEN available_at < 'epoch' THEN now()
+                    ELSE available_at END AS available_at,
                CASE WHEN blocked AND NOT sending THEN 0 ELSE attempts END AS attempts
           FROM hookonce_queue,
                LATERAL (SELECT lease_token IS NOT NULL AND available_at > now() AND isfinite(available_at)) AS lease (sending)

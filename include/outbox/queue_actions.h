@@ -2,8 +2,8 @@
  * transaction. ids: an array of message ids, which the caller has locked with queue_lock. sink: the
  * only sink to be affected, or NULL for all.
  *
- * A retry or a skip also resolves the messages' reviews, and lets sinks that are gone or throttled
- * be tried again. Paused sinks stay paused. */
+ * A retry or a skip also resolves the messages' reviews, and lets the messages' own destinations be
+ * tried again if they are gone or throttled. Paused ones stay paused. */
 #ifndef HOOKONCE_OUTBOX_QUEUE_ACTIONS_H
 #define HOOKONCE_OUTBOX_QUEUE_ACTIONS_H
 

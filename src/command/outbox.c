@@ -216,8 +216,8 @@ static const struct cmd cmd_outbox_retry = {
     .text = "outbox replay also selects published messages, by ID or by --sink with a period.\n"
             "It resends, with the same keys, all that was unfinished at any time in that\n"
             "period: after restoring a receiver, give the time of its backup as --since.\n"
-            "Redacted messages and superseded forwards are never sent again. Gone or\n"
-            "throttled sinks are tried again; paused sinks stay paused.",
+            "Redacted messages and superseded forwards are never sent again. If their\n"
+            "sinks are gone or throttled, those are tried again; paused sinks stay paused.",
     .options = retry_options,
     .needs = CMD_URL | CMD_DB | CMD_YES | CMD_DRY | CMD_PERIOD,
     .seconds = 300,
@@ -248,8 +248,8 @@ static const struct cmd cmd_outbox_skip = {
     .also = "discard",
     .args = "[ID...]",
     .summary = "discard unsent messages",
-    .text = "Later messages of the same aggregate are then sent. Sinks that are gone or\n"
-            "throttled are tried again; paused sinks stay paused. Messages that no sink takes\n"
+    .text = "Later messages of the same aggregate are then sent. Their own sinks are tried\n"
+            "again if gone or throttled, but not if paused. Messages that no sink takes\n"
             "are skipped only by ID or with --state ignored.",
     .options = skip_options,
     .needs = CMD_URL | CMD_DB | CMD_YES | CMD_DRY | CMD_PERIOD,

@@ -168,7 +168,8 @@ static enum status claim_demands(struct active_attempts *active, struct attempt 
         for (enum tier tier = 0; tier < TIERS; tier++)
             sink_cursor_begin(&active->claims[i].cursors[tier]);
     }
-    status = sink_queue_claim(active->db, active->policy, active->conf, active->claims, &rows);
+    status = sink_queue_claim(active->db, active->policy, active->conf, active->forwards.data,
+                              active->claims, &rows);
     if (status == ST_OK && db_rows_count(rows) > 0 && db_value(rows, 0, CLAIM_ROW) == NULL)
         *again = true;
     else if (status == ST_OK)

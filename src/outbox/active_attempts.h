@@ -14,6 +14,7 @@ struct active_attempts {
     const struct outbox_policy *policy;
     struct sink_pool *pool;
     struct db *db;
+    struct buf forwards;                              /* as for sink_queue_claim */
     struct sink_scheduler schedulers[CONF_SINKS_MAX]; /* indexed like conf->sinks */
     struct sink_claim claims[CONF_SINKS_MAX];
     struct sdk_notes notes[CONF_SINKS_MAX];

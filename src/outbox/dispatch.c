@@ -4,6 +4,7 @@
 
 #include "active_attempts.h"
 #include "common/clock.h"
+#include "common/jsonbuild.h"
 #include "common/log.h"
 #include "common/stop.h"
 #include "outbox/dispatch.sql.h"
@@ -19,6 +20,7 @@
 enum {
     ROUTING_SHARE = 10, /* while all sinks have work, routing takes a tenth of the time */
     RECORD_RETRY_MS = 20,
+    UNPARK_MS = 1000, /* between two checks for resumed destinations, if there is no look */
     WAKE_MS = 4, /* while attempts are running, the least time between two wake-ups that count */
 };
 
@@ -41,6 +43,7 @@ struct dispatcher {
     struct routing_cursor routing;
     bool more_to_route;
     int64_t next_route, next_wake; /* clock_ms */
+    int64_t next_unpark;           /* INT64_MAX: no delivery is known to be parked */
     int64_t earliest_route;        /* after a wake-up */
 };
 
@@ -107,7 +110,7 @@ static enum status route(struct dispatcher *d, bool *again)
     if (began < d->next_route)
         return ST_OK;
     db_until(active->db, began + SINK_QUEUE_MS);
-    status = routing_next(active->db, active->conf, &d->routing, &count);
+    status = routing_next(active->db, active->conf, active->forwards.data, &d->routing, &count);
     d->more_to_route = count == ROUTING_BATCH;
     active->rerouting &= d->more_to_route || status != ST_OK;
     d->earliest_route = began + (active->rerouting ? 0 : (clock_ms() - began) * ROUTING_SHARE);
@@ -126,9 +129,25 @@ static void rewind_cursors(struct dispatcher *d)
         d->active.claims[i] = (struct sink_claim){0};
 }
 
+/* Makes the deliveries of resumed destinations due, however those were resumed. */
+static enum status unpark(struct dispatcher *d, bool *any)
+{
+    enum status status;
+    int count = 0;
+
+    if (clock_ms() < d->next_unpark)
+        return ST_OK;
+    status = sink_queue_unpark(d->active.db, d->active.forwards.data, &count);
+    d->next_unpark = clock_ms() + UNPARK_MS;
+    if (count > 0)
+        rewind_cursors(d);
+    *any |= count > 0;
+    return status;
+}
+
 static enum status dispatch_look(const struct queue *q, struct queue_outlook *outlook)
 {
-    enum { UNROUTED = 2 };
+    enum { UNROUTED = 2, PARKED };
     struct dispatcher *d = q->self;
     struct db_rows *rows;
     enum status status = queue_look_query(q->db, dispatch_look_sql, outlook, &rows);
@@ -136,12 +155,14 @@ static enum status dispatch_look(const struct queue *q, struct queue_outlook *ou
     if (status != ST_OK)
         return explain_denial(d, status);
     d->more_to_route = db_true(rows, 0, UNROUTED);
+    d->next_unpark = db_true(rows, 0, PARKED) ? 0 : INT64_MAX;
     db_rows_free(rows);
+    status = unpark(d, &outlook->due);
     d->next_route = d->more_to_route ? 0 : clock_ms() + d->active.policy->poll_ms;
     outlook->due |= d->more_to_route || d->active.list != NULL;
     d->looked = outlook->due;
     rewind_cursors(d);
-    return outlook->due ? ST_OK : active_attempts_record(&d->active);
+    return status != ST_OK || outlook->due ? status : active_attempts_record(&d->active);
 }
 
 /* Runs a round. To the loop of queue.h, that is a claim of one item; or of none, if nothing is in
@@ -161,6 +182,8 @@ static enum status dispatch_claim(const struct queue *q, int batch, int *count)
         wake(d);
     if (status == ST_OK)
         status = route(d, &again);
+    if (status == ST_OK)
+        status = unpark(d, &again);
     if (status == ST_OK)
         status = active_attempts_claim(active, batch, &starved, &again);
     if (starved && d->more_to_route)
@@ -239,21 +262,24 @@ static enum status check_restore(struct db *db)
 }
 
 /* Handles the due deliveries that no claim takes: dead-letters those without attempts left, and
- * notes in those of held sinks why they wait. Results are recorded first, so that a last attempt
- * that succeeded is not dead-lettered. */
+ * parks those of stopped destinations. Results are recorded first, so that a last attempt that
+ * succeeded is not dead-lettered. */
 static enum status dispatch_sweep(const struct queue *q, int *dead, bool *again)
 {
     struct dispatcher *d = q->self;
     struct active_attempts *active = &d->active;
     int64_t deadline = db_deadline(active->db);
     enum status status = active_attempts_record(active);
+    int parked = 0;
 
     db_until(active->db, deadline);
     if (status == ST_OK)
         status = sink_queue_sweep(active->db, active->policy, dead);
     if (status == ST_OK)
-        status = sink_queue_explain_holds(active->db, active->conf);
-    *again = *dead > 0;
+        status = sink_queue_park(active->db, active->conf, active->forwards.data, &parked);
+    if (parked > 0)
+        d->next_unpark = clock_ms() + UNPARK_MS;
+    *again = *dead > 0 || parked > 0;
     return status;
 }
 
@@ -305,6 +331,17 @@ static const struct queue_kind messages = {
     .finish = dispatch_finish,
 };
 
+static enum status list_forwards(const struct conf *conf, struct buf *out)
+{
+    const struct jsonbuild root = {json_object_new_object(), out};
+
+    buf_init(out, INT32_MAX);
+    for (const struct conf_sink *s = conf->sinks; s < conf->sinks + conf->sink_count; s++)
+        jsonbuild_text(root, s->name, s->forwarded != NULL ? s->forwarded->name : "");
+    jsonbuild_finish(root);
+    return buf_status(out, ST_NOMEM);
+}
+
 struct dispatcher *dispatch_new(const struct outbox_policy *policy, const struct conf *conf,
                                 struct sink_pool *pool, struct db *db)
 {
@@ -316,11 +353,17 @@ struct dispatcher *dispatch_new(const struct outbox_policy *policy, const struct
     d->routes = conf_routes_messages(conf);
     for (int i = 0; i < conf->sink_count; i++)
         sink_scheduler_init(&d->active.schedulers[i], &conf->sinks[i], policy, conf->sink_count);
-    return d;
+    d->next_unpark = INT64_MAX;
+    if (list_forwards(conf, &d->active.forwards) == ST_OK)
+        return d;
+    dispatch_free(d);
+    return NULL;
 }
 
 void dispatch_free(struct dispatcher *d)
 {
+    if (d != NULL)
+        buf_release(&d->active.forwards);
     free(d);
 }
 

@@ -11,17 +11,17 @@ static enum status execute(struct db *db, const char *sql, const struct db_param
     return status;
 }
 
-/* Runs the statements, which end with NULL, and then queue_release_sql. */
+/* Runs queue_release, and then the statements, which end with NULL. */
 static enum status change(struct db *db, const char *const *statements, const char *ids,
                           const char *sink, const char *note)
 {
     const struct db_params *params =
         PARAMS(queue_action, .ids = TEXT(ids), .sink = TEXT(sink), .note = TEXT(note));
-    enum status status = ST_OK;
+    enum status status = execute(db, queue_release_sql, params);
 
     for (; status == ST_OK && *statements != NULL; statements++)
         status = execute(db, *statements, params);
-    return status == ST_OK ? execute(db, queue_release_sql, params) : status;
+    return status;
 }
 
 enum status queue_lock(struct db *db, const char *ids)

@@ -62,19 +62,25 @@ UPDATE outbox SET skipped_sinks = array_append(skipped_sinks, $sink)
 
 -- name: queue_release
 -- with: queue_action
--- Follows a retry or a skip: resolves the messages' reviews, and lets gone and throttled sinks be tried again.
--- IS TRUE makes PostgreSQL use a hash, where a join could compare every message with every review.
-WITH changed AS MATERIALIZED (
-  SELECT coalesce(idempotency_key, 'outbox:' || id) FROM outbox WHERE id = ANY ((SELECT $ids::bigint[])::bigint[])
+-- Precedes a retry or a skip: resolves the messages' reviews, and lets their own destinations be tried again if those are
+-- gone or throttled. IS TRUE makes PostgreSQL use a hash, where a join could compare every message with every review.
+WITH changed AS (
+  SELECT id, coalesce(idempotency_key, 'outbox:' || id) AS key, sink, source_endpoint, published_at, delivered_to, skipped_sinks
+    FROM outbox WHERE id = ANY ((SELECT $ids::bigint[])::bigint[])
 ), resolved AS (
   UPDATE webhook_reviews SET resolved_at = now(), note = $note
    WHERE provider = 'outbox' AND resolved_at IS NULL AND ($sink::text IS NULL OR endpoint IN ($sink, ''))
      AND reason <> 'applied_with_error' -- only a replay applies such a forward again
-     AND (event_id IN (TABLE changed)) IS TRUE
+     AND (event_id IN (SELECT key FROM changed)) IS TRUE
+), destination (name) AS (
+  SELECT unnest(ARRAY[sink, sink || '/' || split_part(source_endpoint, '/', 2)]) FROM changed
+  UNION SELECT $sink FROM changed
+  UNION SELECT unnest(delivered_to || skipped_sinks) FROM changed WHERE published_at IS NOT NULL
+  UNION SELECT sink FROM hookonce_queue WHERE message_id = ANY (ARRAY(SELECT id FROM changed WHERE sink IS NULL))
 )
 UPDATE hookonce_sinks
    SET gone = false, throttled_until = NULL, error = NULL, message = NULL, resume_note = $note
- WHERE ($sink IS NULL OR split_part(name, '/', 1) = $sink) AND (gone OR throttled_until > now())
+ WHERE (gone OR throttled_until > now()) AND ($sink IS NULL OR split_part(name, '/', 1) = $sink) AND name IN (TABLE destination)
 
 -- name: queue_make_due
 -- Ends the backoff of the failed deliveries to a destination, SINK or SINK/TENANT.

@@ -102,35 +102,28 @@ static void record_lost(struct db *db, const struct outbox_policy *policy, const
 }
 
 enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
-                             const struct conf *conf, const struct sink_claim *claims,
-                             struct db_rows **rows)
+                             const struct conf *conf, const char *forwards,
+                             const struct sink_claim *claims, struct db_rows **rows)
 {
-    struct buf json, sources;
+    struct buf json;
     const struct jsonbuild root = {json_object_new_object(), &json};
-    const struct jsonbuild forwards = {json_object_new_object(), &sources};
     enum status status;
 
     buf_init(&json, INT32_MAX);
-    buf_init(&sources, INT32_MAX);
     for (int i = 0; i < conf->sink_count; i++) {
         if (claims[i].demand.most > 0)
             add_claim(root, conf->sinks[i].name, &claims[i]);
-        if (conf->sinks[i].forwarded != NULL)
-            jsonbuild_text(forwards, conf->sinks[i].name, conf->sinks[i].forwarded->name);
     }
     jsonbuild_finish(root);
-    jsonbuild_finish(forwards);
-    status = buf_failed(&json) || buf_failed(&sources)
-                 ? ST_NOMEM
-                 : sink_queue_query(db,
-                                    SQL(sink_queue_claim, .sinks = JSON(json.data),
-                                        .forwards = JSON(sources.data),
-                                        .lease_seconds = INT(policy->lease_seconds),
-                                        .max_attempts = INT(policy->max_attempts)),
-                                    rows);
+    status = buf_failed(&json) ? ST_NOMEM
+                               : sink_queue_query(db,
+                                                  SQL(sink_queue_claim, .sinks = JSON(json.data),
+                                                      .forwards = JSON(forwards),
+                                                      .lease_seconds = INT(policy->lease_seconds),
+                                                      .max_attempts = INT(policy->max_attempts)),
+                                                  rows);
     if (status == ST_OK)
         record_lost(db, policy, conf, *rows);
-    buf_release(&sources);
     buf_release(&json);
     return status;
 }

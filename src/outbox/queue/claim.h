@@ -29,9 +29,10 @@ struct sink_claim {
 };
 
 /* Claims what claims[i] asks for, for each sink of conf that is not held. A row whose CLAIM_ROW is
- * NULL means that more may be due. */
+ * NULL means that more may be due. forwards: JSON, with a member for each sink that names the
+ * endpoint which forwards to it, or is "". */
 enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
-                             const struct conf *conf, const struct sink_claim *claims,
-                             struct db_rows **rows) MUST_CHECK;
+                             const struct conf *conf, const char *forwards,
+                             const struct sink_claim *claims, struct db_rows **rows) MUST_CHECK;
 
 #endif

@@ -16,9 +16,9 @@ CASE WHEN q.follows
      ) END IS NULL
 
 -- part: claim_is_after_cursor
--- The tier is read from its cursor on, or from its newest delivery.
+-- The tier is read from its cursor on, or from its newest delivery. Parked deliveries (sweep.sql) are due before 1970.
 (available_at, message_id) > (
-  greatest('-infinity', timestamptz 'epoch' + tier.due_us * interval '1 microsecond',
+  greatest('epoch', timestamptz 'epoch' + tier.due_us * interval '1 microsecond',
            CASE WHEN tier.caught_up THEN now() - interval '5 seconds' END,
            (SELECT available_at FROM hookonce_queue
              WHERE tier.newest AND sink = wanted.name AND NOT blocked AND isfinite(available_at)
@@ -65,7 +65,7 @@ SELECT q.ctid AS row_version, head, available_at AS due_at, lease_token AS lost_
 -- Leases due deliveries, and blocks those that turn out to have an earlier delivery in their aggregate.
 --   $sinks     {sink: {most, tiers: [{retries, most, newest, and the members of its struct sink_cursor}]}}
 --              A tier has the sink's untried deliveries or its retries. Tiers are read in order until the sink has its most.
---   $forwards  {sink: the endpoint that forwards to it}
+--   $forwards  {sink: the endpoint that forwards to it, or ""}
 -- Returns the CLAIM_ columns of attempt.h, or a single row of nulls if deliveries were blocked but none was leased.
 WITH held AS (
   -- include: sink_queue_held

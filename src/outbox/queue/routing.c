@@ -69,29 +69,23 @@ static void add_kind(struct jsonbuild root, const struct conf *conf, const struc
     }
 }
 
-static enum status route_kinds(struct db *db, const struct conf *conf, const struct db_rows *kinds,
-                               int *count)
+static enum status route_kinds(struct db *db, const struct conf *conf, const char *forwards,
+                               const struct db_rows *kinds, int *count)
 {
-    struct buf json, names;
+    struct buf json;
     const struct jsonbuild root = {json_object_new_array(), &json};
-    const struct jsonbuild configured = {json_object_new_array(), &names};
     enum status status = ST_NOMEM;
 
     buf_init(&json, INT32_MAX);
-    buf_init(&names, INT32_MAX);
-    for (int i = 0; i < conf->sink_count; i++)
-        jsonbuild_text(configured, NULL, conf->sinks[i].name);
-    jsonbuild_finish(configured);
     for (int row = 0; row < db_rows_count(kinds); row++)
         add_kind(root, conf, kinds, row);
     jsonbuild_finish(root);
-    if (!buf_failed(&names) && !buf_failed(&json))
-        status = sink_queue_count(
-            db,
-            SQL(routing_enqueue, .kinds = JSON(json.data), .hash = INT(routing_hash(conf)),
-                .configured = JSON(names.data), .withheld = TEXT(WITHHELD_ERROR)),
-            count);
-    buf_release(&names);
+    if (!buf_failed(&json))
+        status = sink_queue_count(db,
+                                  SQL(routing_enqueue, .kinds = JSON(json.data),
+                                      .hash = INT(routing_hash(conf)), .forwards = JSON(forwards),
+                                      .withheld = TEXT(WITHHELD_ERROR)),
+                                  count);
     buf_release(&json);
     return status;
 }
@@ -125,15 +119,15 @@ static enum status find_new(struct db *db, struct routing_cursor *cursor, struct
     return status;
 }
 
-enum status routing_next(struct db *db, const struct conf *conf, struct routing_cursor *cursor,
-                         int *count)
+enum status routing_next(struct db *db, const struct conf *conf, const char *forwards,
+                         struct routing_cursor *cursor, int *count)
 {
     struct db_rows *kinds;
     enum status status = find_new(db, cursor, &kinds);
 
     *count = 0;
     if (status == ST_OK && db_rows_count(kinds) > 0)
-        status = route_kinds(db, conf, kinds, count);
+        status = route_kinds(db, conf, forwards, kinds, count);
     for (int row = 0; status == ST_OK && *count > 0 && row < db_rows_count(kinds); row++) {
         if (!db_true(kinds, row, ALL_FORWARDS) && !any_takes(conf, kinds, row))
             status = log_ignored(db, db_value(kinds, row, IDS));

@@ -17,9 +17,10 @@ struct routing_cursor {
 
 /* Returns the value for outbox.routing, never 0: a hash of what conf_sink_takes depends on. */
 int64_t routing_hash(const struct conf *conf);
-/* Routes up to ROUTING_BATCH new messages, oldest first; *count says how many. */
-enum status routing_next(struct db *db, const struct conf *conf, struct routing_cursor *cursor,
-                         int *count) MUST_CHECK;
+/* Routes up to ROUTING_BATCH new messages, oldest first; *count says how many. forwards: as for
+ * sink_queue_claim. */
+enum status routing_next(struct db *db, const struct conf *conf, const char *forwards,
+                         struct routing_cursor *cursor, int *count) MUST_CHECK;
 /* Has unsent messages routed again, and sets *any, if they were routed under other sinks or
  * filters. That adds deliveries and withholds others, but removes none. */
 enum status routing_refresh(struct db *db, const struct conf *conf, bool *any) MUST_CHECK;

@@ -17,7 +17,7 @@ SELECT aggregate_type, event_type, array_agg(id), bool_and(sink IS NOT NULL), ma
 -- name: routing_enqueue
 -- Adds messages to the queues of their sinks, and returns how many messages were routed.
 --   $kinds [{ids, sinks}]
---   $configured the names of all configured sinks
+--   $forwards as in claim.sql
 WITH wanted AS MATERIALIZED (
   SELECT unnest(ids) AS id, sinks FROM jsonb_to_recordset($kinds) AS kind (ids bigint[], sinks text[])
    -- Dispatchers take turns. Otherwise one with --drain could find all messages locked by another, and exit.
@@ -77,7 +77,7 @@ WITH wanted AS MATERIALIZED (
   UPDATE hookonce_queue
      SET available_at = CASE WHEN available_at < '9000-01-01' THEN '9999-01-01' ELSE now() END,
          last_error = CASE WHEN available_at < '9000-01-01' THEN $withheld END, lease_token = NULL, outage = NULL
-   WHERE message_id = ANY (ARRAY(SELECT id FROM message WHERE queued IS NOT NULL)) AND $configured ? sink
+   WHERE message_id = ANY (ARRAY(SELECT id FROM message WHERE queued IS NOT NULL)) AND $forwards ? sink
      AND available_at < 'infinity' AND (lease_token IS NULL OR available_at <= now())
      AND (available_at < '9000-01-01') = ((message_id, sink) NOT IN (SELECT id, unnest(sinks) FROM message))
 )

@@ -5,8 +5,12 @@
 
 #include "outbox/dispatch.h"
 
-/* Writes the reason for the hold into the due deliveries of paused and gone sinks. */
-enum status sink_queue_explain_holds(struct db *db, const struct conf *conf) MUST_CHECK;
+/* Moves some due deliveries of stopped destinations out of the claims' way, and writes the reason
+ * into them. forwards: as for sink_queue_claim. Adds their number to *count. */
+enum status sink_queue_park(struct db *db, const struct conf *conf, const char *forwards,
+                            int *count) MUST_CHECK;
+/* The reverse, for all destinations that are no longer stopped. Sets the deadline. */
+enum status sink_queue_unpark(struct db *db, const char *forwards, int *count) MUST_CHECK;
 
 /* Dead-letters the deliveries whose process died during their last attempt; *dead counts them. */
 enum status sink_queue_sweep(struct db *db, const struct outbox_policy *policy,

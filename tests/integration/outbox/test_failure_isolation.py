@@ -205,6 +205,40 @@ class Tenants(Forward):
         self.cli("outbox", "resume", "shops/a")
         self.assertEqual(sorted(self.sent()), ["1", "2"])
 
+    def stops(self):
+        return [row[0] for row in self.db.sql("SELECT name FROM hookonce_sinks WHERE gone OR throttled_until > now() ORDER BY 1")]
+
+    def test_action_lifts_only_its_own_stop(self):
+        self.app.answer = lambda request: 410
+        self.deliver(event("1"), path="/a")
+        self.deliver(event("2"), path="/b")
+        self.db.sql("INSERT INTO hookonce_sinks (name, gone, throttled_until) VALUES ('other', true, NULL), ('slow', false, 'tomorrow')")
+        for action in ("retry", "1"), ("forward", "retry", "--forward", "shops/a"), ("skip", "1", "--note", "x"):
+            self.sent()
+            self.assertEqual(self.stops(), ["other", "shops/a", "shops/b", "slow"], action)
+            self.cli(*action, "--yes")
+            self.assertEqual(self.stops(), ["other", "shops/b", "slow"], action)
+
+    @hook.slow
+    def test_parked_backlog_follows_every_kind_of_resume(self):
+        """Also if another tenant stays stopped, and in the order of the events."""
+        stop = "INSERT INTO hookonce_sinks (name, %s) VALUES ('%s', %s)"
+        self.db.sql(stop % ("gone", "shops/b", "true"))
+        self.deliver(event("b"), path="/b")
+        for n, (hold, resume) in enumerate((
+                (stop % ("gone", "shops/a", "true"), "UPDATE webhook_reviews SET resolved_at = now() WHERE endpoint = 'shops/a'"),
+                (stop % ("throttled_until", "shops/a", "now() + '1 hour'"), "UPDATE hookonce_sinks SET throttled_until = now()"),
+                (stop % ("paused_at", "shops", "now()"), "UPDATE hookonce_sinks SET paused_at = NULL"),
+                ("INSERT INTO hookonce_pauses (endpoint, paused_by) VALUES ('shops/a', 'anna')", "DELETE FROM hookonce_pauses"))):
+            events = ["%d-%d" % (n, i) for i in range(2)]
+            for name in events:
+                self.deliver(event(name), path="/a")
+            self.db.sql("DELETE FROM hookonce_sinks WHERE name <> 'shops/b';" + hold)
+            self.assertEqual((self.sent(), self.db.count("hookonce_queue", "available_at < 'epoch'")), ([], 3), hold)
+            self.assertEqual(self.db.count("hookonce_forwards", "state = 'waiting' AND available_at = now()"), 3)
+            self.db.sql(resume)
+            self.assertEqual(self.sent(), events, hold)
+
     @hook.slow
     def test_each_tenant_has_its_own_outage(self):
         def forward(tenant, event_id):

@@ -8,7 +8,7 @@ from queue_statements import claim_values, statement
 
 
 def route(*ids, sinks=("crm",)):
-    return statement("routing_enqueue", kinds=[{"ids": ids, "sinks": sinks}], hash=1, configured=["crm"], withheld="x")
+    return statement("routing_enqueue", kinds=[{"ids": ids, "sinks": sinks}], hash=1, forwards={"crm": ""}, withheld="x")
 
 
 def record(leases):

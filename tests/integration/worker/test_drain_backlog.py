@@ -40,9 +40,8 @@ class IdleDrain(hook.Case):
         self.assertFlat(self.site.grow)
 
     def test_paused_sink(self):
-        """Each drain notes the pause in a thousand more deliveries."""
         self.db.sql("INSERT INTO hookonce_sinks (name, paused_at) VALUES ('app', now())")
-        self.assertFlat(self.grow_due, settling_drains=5)
+        self.assertFlat(self.grow_due, settling_drains=1)
 
     def test_removed_sink(self):
         self.assertFlat(lambda size: (self.grow_due(size), self.db.sql("UPDATE hookonce_queue SET sink = 'former'")))
