@@ -1,4 +1,4 @@
--- The hookonce schema, version 42
+-- The hookonce schema, version 43
 --
 -- This file is for reading: it shows the result of all migrations. To install or upgrade, run hookonce migrate,
 -- which also revokes a host's default grants. Privileges are in roles.sql.
@@ -1174,6 +1174,12 @@ CREATE TABLE hookonce_queue (
     probes         smallint,
     -- Its early retries: how often a sign of recovery has made it due.
     recoveries     smallint,
+    -- The end of a new forward's delay.
+    delayed_until  timestamptz,
+    -- The earliest delayed_until of this forward and of those that it has superseded.
+    first_due_at   timestamptz,
+    -- An operator has chosen to send this forward, so those up to this id do not supersede it.
+    overrules      bigint,
     PRIMARY KEY (message_id, sink)
 ) WITH (autovacuum_vacuum_scale_factor = 0.02, autovacuum_vacuum_threshold = 1000, vacuum_truncate = off);
 
@@ -1432,7 +1438,7 @@ CREATE TRIGGER hookonce_sink_to_review AFTER INSERT OR UPDATE OR DELETE ON hooko
 -- Writes the missing forwards of stored receipts, in the order of event_ids, and returns the event id of each new
 -- forward. With "preview": true it writes nothing, and returns the ids that pass the filters.
 -- sinks: [{"sink": "deploy", "types": ["push"], "when": {"body:ref": ["refs/heads/main"]},
---          "order": "body:repository.id", "latest": true}]
+--          "order": "body:repository.id", "latest": true, "time": "body:created", "delay_ms": 5000}]
 CREATE FUNCTION hookonce_forward(provider text, endpoint text, event_ids text[], sinks jsonb) RETURNS SETOF text
 LANGUAGE plpgsql SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 #variable_conflict use_column
@@ -1495,10 +1501,10 @@ BEGIN
                     pg_advisory_xact_lock(730947122, hashtext(current_schema || ':' || target || ':' || matching.aggregates[1]));
         END IF;
 
-        -- The setting makes the trigger hookonce_enqueue add the forwards to the sink's queue. A responder may read
-        -- only the key of a message, so the event id is cut out of that. The key of an event with a recurring id
-        -- ends in the time of this occurrence, because a restore or a purge makes the inbox use the id again.
-        setting := set_config('hookonce.forwarding', CASE WHEN matching.any_ordered THEN 'ordered' ELSE 'unordered' END, true);
+        -- The setting makes the trigger hookonce_enqueue add the forwards to the sink's queue, with this delay. A responder
+        -- may read only the key of a message, so the event id is cut out of that. The key of an event with a recurring
+        -- id ends in the time of this occurrence, because a restore or a purge makes the inbox use the id again.
+        setting := set_config('hookonce.forwarding', coalesce(rule ->> 'delay_ms', '0'), true);
         key_suffix := concat_ws(':', '', $1, $2, 'to', target);
         RETURN QUERY
         INSERT INTO outbox (sink, aggregate_type, aggregate_id, event_type, payload, idempotency_key,
@@ -1513,6 +1519,7 @@ BEGIN
         setting := set_config('hookonce.forwarding', '', true);
 
         IF FOUND AND rule @> '{"latest": true}' THEN
+            setting := set_config('hookonce.event_time', coalesce(rule ->> 'time', ''), true);
             -- Each site's function has its own type of argument, so an untyped NULL would match them all.
             PERFORM hookonce_supersede(NULL::hookonce_applied, target, aggregate)
                FROM unnest(matching.aggregates) AS aggregate GROUP BY aggregate;
@@ -1580,8 +1587,12 @@ CREATE TABLE hookonce_arrivals (
     message_id bigint      NOT NULL,
     -- As in hookonce_queue.
     order_key  bigint      NOT NULL,
-    -- Forwards with equal times are ordered by id.
+    -- Forwards with equal times are ordered by id. Under latest, hookonce_order_by_time may move it back.
     arrived_at timestamptz NOT NULL,
+    -- Under latest: the endpoint's event_time from which event_us was read. Null: it has not been read.
+    time_place text,
+    -- When the event happened by the provider's clock, in microseconds since 1970. Null: unknown.
+    event_us   bigint,
     PRIMARY KEY (message_id)
 );
 
@@ -1663,9 +1674,15 @@ LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enab
 DECLARE
     -- An assignment, because it costs less than PERFORM.
     path text := set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true);
+    delay interval;
 BEGIN
     IF TG_OP = 'INSERT' THEN
         PERFORM hookonce_enqueue_forwards(ARRAY(SELECT ROW(f.*)::outbox FROM forwards AS f WHERE routing = 1));
+        IF current_setting('hookonce.forwarding') <> '0' THEN
+            delay := current_setting('hookonce.forwarding')::integer * interval '1 millisecond';
+            UPDATE hookonce_queue SET available_at = available_at + delay, delayed_until = now() + delay, first_due_at = now() + delay
+             WHERE message_id = ANY (ARRAY(SELECT id FROM forwards));
+        END IF;
         RETURN NULL;
     END IF;
     -- A forward that was finished before schema version 26 shows only by its arrival that it is ordered.
@@ -1673,6 +1690,10 @@ BEGIN
     PERFORM hookonce_enqueue_forwards(ARRAY[NEW::outbox])
       WHERE (NEW.sink = ANY (NEW.delivered_to || NEW.skipped_sinks)) IS NOT TRUE
         AND NOT EXISTS (SELECT FROM hookonce_queue WHERE message_id = NEW.id);
+    -- The setting says that an operator has chosen these messages one by one.
+    IF OLD.skipped_at IS NOT NULL AND current_setting('hookonce.chosen', true) = 'on' THEN
+        UPDATE hookonce_queue SET overrules = (SELECT max(message_id) FROM hookonce_arrivals) WHERE message_id = NEW.id;
+    END IF;
     PERFORM hookonce_queue_summarize(ARRAY[NEW.id], NULL, 1);
     RETURN NULL;
 END $$;
@@ -1788,33 +1809,113 @@ BEGIN
     RETURN FOUND;
 END $$;
 
--- For latest = on: skips the superseded forwards of an aggregate, except one that is being sent or applied. Its rule
--- is the programs' forward_superseded, word for word. anchor is always null; its type tells the function which schema
--- the tables are in.
+-- Returns the time at a place of a receipt, in microseconds since 1970; null if it is missing, unreadable or implausible.
+CREATE FUNCTION hookonce_event_time(place text, payload jsonb, request jsonb, received_at timestamptz) RETURNS bigint
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+    date_time CONSTANT text := '^([0-9]{4}-[0-9]{2}-[0-9]{2}[T ]|([a-z]{3}, )?[0-9]{1,2} [a-z]{3} [0-9]{4} )'
+                               || '[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{1,12})?';
+    written text := hookonce_place(place, payload, request);
+    us      numeric;
+BEGIN
+    -- Since 2001, seconds have 10 digits, milliseconds 13, microseconds 16 and nanoseconds 19.
+    IF written ~ '^[0-9]{10}([0-9]{3}){0,3}(\.[0-9]{1,30})?$' THEN
+        us := concat(written, 'e', 16 - length(split_part(written, '.', 1)))::numeric;
+    ELSIF written ~* (date_time || ' ?(Z|UTC|GMT|[+-][0-9]{2}(:?[0-9]{2})?)$') THEN
+        us := extract(epoch FROM written::timestamptz) * 1000000;
+    ELSIF written ~* (date_time || '$') AND place ~* '(utc|gmt)$' THEN -- a local time would run backwards once a year
+        us := extract(epoch FROM written::timestamp) * 1000000;
+    END IF;
+    -- An earlier time is a placeholder, such as 0. A later one would supersede the events that follow it.
+    RETURN CASE WHEN us BETWEEN 1e15 AND extract(epoch FROM received_at + interval '5 minutes') * 1000000 THEN us END;
+EXCEPTION WHEN data_exception THEN -- such as 30 February
+    RETURN NULL;
+END $$;
+
+-- Reads the times of an aggregate's recent events from a place, which may be 'off'. Then moves the older events that
+-- arrived after the newest one to just before it, so that all that goes by hookonce_arrivals agrees on the newest.
+CREATE FUNCTION hookonce_order_by_time(key bigint, unsent bigint[], place text) RETURNS void
+LANGUAGE plpgsql SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    -- An earlier call has left the newest event last. The margin is for those that no call has read from this place.
+    recent bigint[] := unsent || ARRAY(SELECT message_id FROM hookonce_arrivals WHERE order_key = key
+                                        ORDER BY arrived_at DESC, message_id * 1 DESC LIMIT 20);
+    newest hookonce_arrivals;
+BEGIN
+    IF place IS NULL THEN -- the programs of 1.2.0 name none
+        place := coalesce((SELECT time_place FROM hookonce_arrivals WHERE message_id = ANY (recent) AND time_place IS NOT NULL
+                            ORDER BY message_id + 0 DESC LIMIT 1), 'off');
+    END IF;
+    UPDATE hookonce_arrivals
+       SET time_place = place,
+           event_us = (SELECT (SELECT hookonce_event_time(place, w.payload, request, received_at) FROM webhook_inbox AS w
+                                WHERE (provider, endpoint, event_id) = (source_provider, source_endpoint, source_event_id))
+                         FROM outbox WHERE id = message_id)
+     WHERE message_id = ANY (ARRAY(SELECT message_id FROM hookonce_arrivals
+                                    WHERE message_id = ANY (recent) AND coalesce(time_place, 'off') <> place FOR UPDATE SKIP LOCKED));
+    IF place = 'off' THEN
+        RETURN;
+    END IF;
+
+    SELECT * INTO newest FROM hookonce_arrivals WHERE message_id = ANY (recent) AND time_place = place AND event_us IS NOT NULL
+     ORDER BY event_us DESC, arrived_at DESC, message_id DESC LIMIT 1;
+    UPDATE hookonce_arrivals SET arrived_at = newest.arrived_at - interval '1 microsecond'
+     WHERE message_id = ANY (ARRAY(SELECT message_id FROM hookonce_arrivals
+                                    WHERE order_key = key AND arrived_at >= newest.arrived_at
+                                      AND time_place = place AND event_us < newest.event_us FOR UPDATE SKIP LOCKED));
+END $$;
+
+-- The rule of latest = on: a newer event of the forward's aggregate has arrived, whether or not that has been sent.
+-- attempted: an attempt has just ended, and its result is not recorded yet.
+CREATE FUNCTION hookonce_superseded(forward bigint, attempted boolean DEFAULT false) RETURNS boolean
+LANGUAGE plpgsql STABLE SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
+BEGIN
+    RETURN (
+      SELECT true
+        FROM hookonce_arrivals AS own
+             LEFT JOIN LATERAL (SELECT overrules, first_due_at <= now() AND last_error IS NULL AND NOT attempted AS is_overdue
+                                  FROM hookonce_queue WHERE message_id = forward LIMIT 1) AS delivery ON true,
+             LATERAL (
+             SELECT FROM hookonce_arrivals AS later
+              WHERE later.order_key = own.order_key AND (later.arrived_at, later.message_id * 1) > (own.arrived_at, forward)
+                -- A time counts only against one from the same place, and an arrival only between events without a time.
+                AND (later.time_place = own.time_place AND later.event_us >= own.event_us
+                     OR own.event_us IS NULL AND (later.event_us IS NULL OR own.time_place IS NULL))
+                -- Skipping the newer event gives the turn back to the forwards that were written before it.
+                AND (later.message_id + 0 < forward OR (SELECT skipped_at IS NULL FROM outbox WHERE id = later.message_id))
+                AND later.message_id + 0 > coalesce(overrules, 0)
+                -- Otherwise nothing would be sent for as long as events follow each other within the delay.
+                AND (is_overdue AND (SELECT delayed_until > now() FROM hookonce_queue WHERE message_id = later.message_id LIMIT 1)) IS NOT TRUE
+              ORDER BY later.arrived_at DESC, later.message_id * 1 DESC LIMIT 1) AS newer
+       WHERE own.message_id = forward) IS TRUE;
+END $$;
+
+-- For latest = on: skips the superseded forwards of an aggregate, except one that is being sent or applied. The setting
+-- hookonce.event_time has the place of the events' time. anchor is always null; its type tells the function which
+-- schema the tables are in.
 CREATE FUNCTION hookonce_supersede(anchor hookonce_applied, sink text, aggregate_id text) RETURNS void
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
 #variable_conflict use_column
 DECLARE
-    older bigint[];
+    older     bigint[];
+    first_due timestamptz;
+    unsent    bigint[];
 BEGIN
     PERFORM set_config('search_path', format('pg_catalog, %s, pg_temp', typnamespace::regnamespace), true)
        FROM pg_type WHERE oid = pg_typeof(anchor);
+    unsent := ARRAY(SELECT id FROM outbox
+                     WHERE published_at IS NULL AND aggregate_type = 'forward:' || $2 AND aggregate_id = $3 AND sink = $2);
+    PERFORM hookonce_order_by_time(hookonce_order_key($2, $3), unsent, nullif(current_setting('hookonce.event_time', true), ''));
     older := ARRAY(
         SELECT id FROM outbox
-         WHERE id = ANY (ARRAY(SELECT id FROM outbox
-                                WHERE published_at IS NULL AND aggregate_type = 'forward:' || $2 AND aggregate_id = $3 AND sink = $2))
-           AND coalesce(published_at, '-infinity') = '-infinity'
+         WHERE id = ANY (unsent) AND coalesce(published_at, '-infinity') = '-infinity'
            AND (SELECT true FROM hookonce_queue WHERE message_id = id AND lease_token IS NOT NULL AND available_at > now()) IS NULL
-           AND (SELECT true FROM hookonce_arrivals AS own, LATERAL (
-                       SELECT FROM hookonce_arrivals AS later
-                        WHERE later.order_key = own.order_key AND (later.arrived_at, later.message_id * 1) > (own.arrived_at, own.message_id)
-                          AND (later.message_id + 0 < own.message_id OR (SELECT skipped_at IS NULL FROM outbox WHERE id = later.message_id))
-                        ORDER BY later.arrived_at DESC, later.message_id * 1 DESC LIMIT 1) AS newer
-                 WHERE own.message_id = id) IS TRUE
+           AND hookonce_superseded(id)
            FOR UPDATE SKIP LOCKED);
     IF older = '{}' THEN
         RETURN;
     END IF;
+    first_due := (SELECT min(first_due_at) FROM hookonce_queue WHERE message_id = ANY (older));
     -- A statement of its own sees the leases and the marks that were committed just before the locks were taken.
     WITH ended AS (
         UPDATE outbox
@@ -1829,6 +1930,13 @@ BEGIN
     UPDATE webhook_reviews SET resolved_at = now(), note = 'superseded by a newer event'
      WHERE provider = 'outbox' AND endpoint IN ('', $2) AND event_id = ANY (ARRAY(SELECT * FROM ended))
        AND resolved_at IS NULL;
+    IF first_due IS NOT NULL THEN
+        UPDATE hookonce_queue SET first_due_at = first_due WHERE message_id = ANY (ARRAY(
+            SELECT message_id FROM hookonce_queue
+             WHERE message_id = ANY (unsent) AND first_due_at > first_due
+               AND (SELECT true FROM outbox WHERE id = message_id FOR NO KEY UPDATE SKIP LOCKED)
+               FOR NO KEY UPDATE SKIP LOCKED));
+    END IF;
 END $$;
 
 
@@ -2296,7 +2404,7 @@ INSERT INTO hookonce_versions (version, name) VALUES
     (21, 'pauses'), (22, 'responses'), (23, 'storage'), (24, 'tenants'), (25, 'attempts'), (26, 'forward_queue'),
     (27, 'confirmations'), (28, 'when_lists'), (29, 'store_search'), (30, 'corrections'), (31, 'libraries'),
     (32, 'retired'), (33, 'sites'), (34, 'queue_state'), (35, 'queue_views'), (36, 'costs'), (37, 'attempted'),
-    (38, 'paths'), (39, 'tokens'), (40, 'search_terms'), (41, 'one_state'), (42, 'retries');
+    (38, 'paths'), (39, 'tokens'), (40, 'search_terms'), (41, 'one_state'), (42, 'retries'), (43, 'event_times');
 
 -- Only the owner may call these functions, and the roles that roles.sql names.
 REVOKE ALL ON FUNCTION hookonce_advance_sequences, hookonce_binding_removed, hookonce_cascade_forwards,

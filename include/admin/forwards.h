@@ -23,6 +23,10 @@
  * separated by spaces. conf may be NULL; the dispatcher then skips what is superseded. */
 const char *forwards_latest_sinks(const struct conf *conf, char out[FORWARDS_LATEST_MAX]);
 
+/* Says that the operator has named the messages of this transaction. No event that is stored by
+ * now then supersedes the skipped forwards that it sends again. */
+enum status forwards_overrule_latest(struct db *db) MUST_CHECK;
+
 /* What a resend does to finished forwards. */
 struct forwards_resend {
     int64_t marked;    /* marked as applied by hookonce_once, so not sent again */

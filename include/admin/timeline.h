@@ -16,6 +16,7 @@ enum {
     TIMELINE_PAYLOAD,
     TIMELINE_REQUEST,
     TIMELINE_VARIANTS, /* for variants_describe */
+    TIMELINE_SKIPPED,  /* the number of skipped forwards, which a retry of the event's id sends */
 };
 
 /* The columns, for printing. */

@@ -78,6 +78,7 @@ struct conf_endpoint {
     bool spools;     /* uses the spool, if there is one */
 
     struct conf_forwards forwards;
+    const char *event_time; /* the place of the provider's time, or CONF_TIME_OFF; NULL: unknown */
     bool builtin_handlers;
 
     /* What the provider expects of a response. The file overrides the provider's defaults. */
@@ -122,6 +123,7 @@ struct conf_conditions {
 };
 
 #define CONF_ORDER_ALL "all" /* order = all: all events form one sequence */
+#define CONF_TIME_OFF  "off" /* event_time = off: latest goes by arrival */
 
 enum conf_sink_type { SINK_UNSET, SINK_HTTP, SINK_EXEC, SINK_STDOUT };
 
@@ -176,6 +178,7 @@ struct conf_sink {
     struct conf_conditions when;
     const char *order; /* a place, or CONF_ORDER_ALL; NULL: any order */
     bool latest, once;
+    int delay_ms; /* from storing a forward until its first attempt */
     enum conf_sign_url sign_url;
 };
 
@@ -378,6 +381,8 @@ bool conf_has_sink(const struct conf *conf, enum conf_sink_type type);
 bool conf_routes_messages(const struct conf *conf) MUST_CHECK;
 /* Returns whether a configuration, which may be NULL, has sinks and all of them take forwards. */
 bool conf_only_forwards(const struct conf *conf) MUST_CHECK;
+/* Returns whether a forward has the key "delay". */
+bool conf_has_delay(const struct conf *conf) MUST_CHECK;
 /* Returns whether a usable endpoint forwards events of a type. Ignores the key "when". */
 bool conf_forwards_type(const struct conf_endpoint *endpoint, const char *event_type) MUST_CHECK;
 /* Returns the sink with a name, which may be SINK/TENANT; NULL if there is none, or for NULL. */

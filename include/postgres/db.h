@@ -23,6 +23,8 @@
 
 /* The oldest schema version that these programs work on: that of the previous release. */
 #define DB_SCHEMA_OLDEST 40
+/* The version from which latest goes by the provider's time, and delay has an effect. */
+#define DB_SCHEMA_EVENT_TIMES 43
 
 struct db;
 struct db_rows; /* a result's rows; freed by the caller with db_rows_free */
@@ -85,6 +87,9 @@ bool db_require_schema(struct db *db, bool required);
  * DB_SCHEMA_OLDEST. It is known after the session's first transaction; before that, and for a role
  * that may not read it, DB_SCHEMA_OLDEST is returned. */
 int db_schema_version(const struct db *db);
+/* Asks for the version again if the known one is lower than wanted. In an open transaction, the
+ * version stays that of its beginning. */
+enum status db_refresh_schema_version(struct db *db, int wanted) MUST_CHECK;
 /* Makes the gate check the next transaction too, so that a session notices a migration. */
 void db_recheck_schema(struct db *db);
 /* While the gate is on, a statement also fails with ST_DB_SCHEMA if it names one of hookonce's

@@ -1,6 +1,7 @@
 #include "admin/backfill.h"
 
 #include "admin/backfill.sql.h"
+#include "admin/sql.h"
 #include "common/clock.h"
 #include "inbox/forward_rules.h"
 #include "inbox/receipt_codes.h"
@@ -25,11 +26,14 @@ enum status backfill_select(struct db *db, struct backfill *backfill)
     forward_rules(backfill->sink->forwarded, backfill->sink, &backfill->rules);
     if (buf_failed(&backfill->rules))
         return ST_NOMEM;
-    status = db_query(db,
-                      SQL(backfill_select,
-                          .backfill_sink = bind_sink(backfill, backfill->sink->forwarded->name),
-                          .period = TEXT(backfill->period), .keys = TEXT(backfill->keys)),
-                      &backfill->batches);
+    status = db_refresh_schema_version(db, DB_SCHEMA_EVENT_TIMES);
+    if (status != ST_OK)
+        return status;
+    status = sql_query(db,
+                       SQL(backfill_select,
+                           .backfill_sink = bind_sink(backfill, backfill->sink->forwarded->name),
+                           .period = TEXT(backfill->period), .keys = TEXT(backfill->keys)),
+                       &backfill->batches);
     if (status != ST_OK)
         return status;
     backfill->missing = db_number(backfill->batches, 0, MISSING);

@@ -18,13 +18,15 @@ WITH stored AS MATERIALIZED (
          (SELECT true FROM outbox
            WHERE (source_provider, source_endpoint, source_event_id, sink) = ($provider, endpoint, event_id, $rules #>> '{0,sink}')
            LIMIT 1) IS TRUE AS forwarded,
-         CASE WHEN $rules -> 0 ? 'latest' THEN hookonce_place($rules #>> '{0,order}', payload, request) END AS series
-    FROM webhook_inbox
+         CASE WHEN $rules -> 0 ? 'latest' THEN hookonce_place($rules #>> '{0,order}', payload, request) END AS series,
+         CASE WHEN time_place <> 'off' THEN :event_time END AS event_us
+    FROM webhook_inbox, (SELECT $rules #>> '{0,time}') AS rule (time_place)
    WHERE provider = $provider AND (endpoint = $endpoint OR starts_with(endpoint, $endpoint || '/')) AND received_at >= lower($period::tstzrange)
      AND ($rules -> 0 ? 'latest' OR received_at < coalesce(upper($period::tstzrange), 'infinity'))
 ), matching AS (
   SELECT *, series IS NOT NULL
-            AND row_number() OVER (PARTITION BY endpoint, series ORDER BY arrived_at DESC, forwarded DESC, event_id DESC) > 1 AS superseded
+            AND row_number() OVER (PARTITION BY endpoint, series, event_us IS NULL
+                                   ORDER BY event_us DESC, arrived_at DESC, forwarded DESC, event_id DESC) > 1 AS superseded
     FROM stored
    WHERE forwarded OR endpoint || ' ' || event_id IN (
            SELECT endpoint || ' ' || hookonce_forward($provider, endpoint, array_agg(event_id), jsonb_set($rules, '{0,preview}', 'true'))

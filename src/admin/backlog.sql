@@ -14,16 +14,18 @@
 
 -- name: backlog_measure
 -- $tenant: a tenant's endpoint, to count only its forwards; or null. ago is a message's age in whole hours, up to 48.
+-- In all results, a delayed forward counts as created at the end of its delay, or now.
 WITH deliveries AS MATERIALIZED (
   -- A row stands for all deliveries that no total tells apart, and takes its message_id from the newest. A message that
   -- may have several deliveries is "shared", and stays apart, because they decide its state together.
-  SELECT max(id) AS message_id, min(id) AS first, count(*), min(created_at) AS since, max(created_at) AS latest,
+  SELECT max(id) AS message_id, min(id) AS first, count(*), min(waits_since) AS since, max(waits_since) AS latest,
          sum(hashtextextended(id::text, 0)) FILTER (WHERE attempts > 0 OR last_error IS NOT NULL OR shared IS NOT NULL) AS fingerprint,
          max(available_at) AS available_at, max(attempts) AS attempts, sending, last_error, sink, shared, provider, endpoint,
          event_type, test, unqueued IS NULL AS queued, unqueued[1]::bigint AS routing, unqueued[2] AS aggregate_type,
          unqueued[3] AS finished_sinks, unqueued[4]::text[] AS replay_sinks, ago,
          array_agg(id) FILTER (WHERE shared IS NULL) AS ids, array_agg(:event_hash) FILTER (WHERE shared IS NULL) AS events
-    FROM (SELECT id, coalesce(q.sink, o.sink) AS sink, provider, endpoint, event_id, event_type, test, created_at, sending,
+    FROM (SELECT id, coalesce(q.sink, o.sink) AS sink, provider, endpoint, event_id, event_type, test, sending,
+                 CASE WHEN delay_end > now() THEN now() ELSE coalesce(delay_end, created_at) END AS waits_since,
                  :message_progress,
                  CASE WHEN o.sink IS NULL THEN message_id END AS shared,
                  48 - width_bucket(created_at, ARRAY(SELECT generate_series(now() - interval '48 hours',

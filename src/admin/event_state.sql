@@ -32,6 +32,10 @@ CASE WHEN available_at = 'infinity' THEN CASE WHEN attempts > 0 THEN 'resting' E
      WHEN attempts > 0 THEN CASE WHEN last_error IS NULL THEN 'working' ELSE 'failing' END
      WHEN last_error IS NOT NULL AND available_at > now() THEN 'failing' ELSE 'waiting' END
 
+-- name: forward_delayed
+-- This row of hookonce_forwards waits for the end of its delay.
+(state = 'waiting' AND available_at > now() AND available_at < '9000-01-01')
+
 -- name: unsent_forwards
 -- A relation of all unsent forwards, in one pass over the queue; message_state.sql explains the FULL JOIN. The view
 -- looks a forward up in the queue only if its state is selected, here for the rare forward that is in no queue.

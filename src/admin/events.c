@@ -71,7 +71,8 @@ static const struct view_column columns[] = {
     {"greatest(extract(epoch FROM now() - received_at), 0)::bigint", "age_seconds", "age",
      VIEW_AGE},
     {"received_at", "received_at", "received", VIEW_TIME},
-    {"last_error", "last_error", "last error", VIEW_LINE},
+    {"last_error", "last_error", NULL, VIEW_LINE},
+    {events_remark_sql, NULL, "last error", VIEW_LINE},
     {0},
 };
 

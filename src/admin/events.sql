@@ -114,3 +114,10 @@ SELECT count(*) FROM (SELECT FROM hookonce_receipts WHERE :event_filter LIMIT $m
 -- with: $endpoint
 SELECT string_agg(DISTINCT split_part(endpoint, '/', 1), ', ') FROM :stored_endpoints AS e
 HAVING NOT coalesce(bool_or(:under_endpoint), false)
+
+-- name: events_remark
+-- A column for people: the last error of the event i, or else the delay that it waits for.
+coalesce(last_error, (SELECT 'delayed for another ' || date_trunc('second', min(available_at) - now() + '0.999999 s')
+                        FROM hookonce_forwards AS f
+                       WHERE i.state = 'waiting' AND :forward_delayed
+                         AND (f.provider, f.endpoint, f.event_id) = (i.provider, i.endpoint, i.event_id)))

@@ -217,7 +217,9 @@ enum status events_select(struct db *db, const struct conf *conf, struct events_
     change->receipts = change->selection.count;
     if (status != ST_OK || change->handler_only)
         return status;
-    status = query_forwards(db, change);
+    status = db_refresh_schema_version(db, DB_SCHEMA_EVENT_TIMES);
+    if (status == ST_OK)
+        status = query_forwards(db, change);
     if (status == ST_OK)
         status = count_risks(db, conf, change);
     if (status == ST_OK && change->action == EVENTS_RETRY_IGNORED && conf != NULL)
@@ -298,7 +300,9 @@ static enum status write_forwards(struct db *db, const struct events_change *cha
     const struct db_rows *rows = change->forwards.rows, *filtered = change->forwards.filtered;
     enum status status = ST_OK;
 
-    if (change->forwards.count > 0)
+    if (change->forwards.count > 0 && change->filter.ids != NULL)
+        status = forwards_overrule_latest(db);
+    if (status == ST_OK && change->forwards.count > 0)
         status = change_forwards(db, change->action, db_value(rows, 0, FORWARD_IDS),
                                  db_value(rows, 0, REPLAY_IDS), receipts, changed);
     if (status == ST_OK && filtered != NULL && db_rows_count(filtered) > 0)

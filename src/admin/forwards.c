@@ -18,6 +18,12 @@ const char *forwards_latest_sinks(const struct conf *conf, char out[FORWARDS_LAT
     return out;
 }
 
+/* The trigger hookonce_enqueue_again reads the setting. */
+enum status forwards_overrule_latest(struct db *db)
+{
+    return db_script(db, "SET LOCAL hookonce.chosen = on");
+}
+
 enum status forwards_count_resend(struct db *db, const char *ids, struct forwards_resend *counts)
 {
     struct db_rows *rows;

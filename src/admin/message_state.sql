@@ -34,9 +34,13 @@ CASE WHEN available_at = 'infinity' THEN CASE WHEN attempts > 0 THEN 'resting' E
 -- A dispatcher is sending this row of hookonce_queue.
 (lease_token IS NOT NULL AND available_at > now() AND isfinite(available_at))
 
+-- name: delay_end
+-- Only the backlog needs this column, which the schema of 1.2.0 lacks. sinks.c replaces the part for it.
+NULL::timestamptz
+
 -- name: queued_deliveries
 -- A relation of the unfinished deliveries. A blocked one is never due, and shows no attempts. A parked one is due.
-(SELECT message_id, sink, last_error, first_sent_at, :lease_is_valid AS sending, attempts AS attempts_made,
+(SELECT message_id, sink, last_error, first_sent_at, :lease_is_valid AS sending, attempts AS attempts_made, :delay_end AS delay_end,
         CASE WHEN blocked AND NOT :lease_is_valid THEN 'infinity' WHEN available_at < 'epoch' THEN now()
              ELSE available_at END AS available_at,
         CASE WHEN blocked AND NOT :lease_is_valid THEN 0 ELSE attempts END AS attempts

@@ -136,6 +136,8 @@ static enum status query_init(struct query *query, struct db *db,
     enum status status = find_kinds(db, filter, parts,
                                     PARAMS(messages_kinds, .message_list = values), &query->kinds);
 
+    if (status == ST_OK && action != NULL)
+        status = db_refresh_schema_version(db, DB_SCHEMA_EVENT_TIMES);
     values.kinds = TEXT(query->kinds.data);
     query->params = (struct db_params){0};
     BIND(&query->params, messages_filter, .message_list = values);
@@ -302,6 +304,8 @@ enum status messages_change(struct db *db, enum message_action action,
     if (status != ST_OK)
         return status;
     status = queue_lock(db, selection->keys);
+    if (status == ST_OK && filter->ids != NULL)
+        status = forwards_overrule_latest(db);
     if (status == ST_OK)
         status =
             load(db, &actions[action], filter, messages_selected_sql, selection->keys, &locked);

@@ -28,10 +28,12 @@
 -- with: message_list
 -- A part: the message "id" is a finished forward that must not be sent again, because its sink is one of those with
 -- latest = on, $latest_sinks, and a newer event has arrived. An unfinished one is left to the dispatcher, which ends it.
+-- An operator can send a skipped one by naming it in $ids.
 CASE WHEN $latest_sinks = '' THEN false
      ELSE (SELECT :forward_superseded FROM (SELECT id) AS message
             WHERE EXISTS (SELECT FROM outbox AS o
                            WHERE o.id = message.id AND o.published_at IS NOT NULL
+                             AND NOT (:can_overrule AND $ids IS NOT NULL AND o.skipped_at IS NOT NULL)
                              AND o.sink = ANY (string_to_array($latest_sinks, ' ')))) IS TRUE END
 
 -- name: messages_excluded

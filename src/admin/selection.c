@@ -21,7 +21,7 @@ enum status selection_load(struct db *db, const char *sql, const struct db_param
     snprintf(ids_parameter, sizeof(ids_parameter), "$%d", all.count);
     buf_init(&text, SQL_TEXT_MAX);
     sql_expand(&text, selection_summary_sql, parts);
-    status = buf_failed(&text) ? ST_NOMEM : db_query(db, text.data, &all, &selection->rows);
+    status = buf_failed(&text) ? ST_NOMEM : sql_query(db, text.data, &all, &selection->rows);
     buf_release(&text);
     if (status != ST_OK)
         return status;

@@ -78,6 +78,7 @@ static enum status measure_backlog(struct db *db, const char *tenant)
     enum status status = db_count(db, reads_outbox_sql, NULL, &reads_outbox);
     const struct sql_part parts[] = {
         {"sourced_outbox", reads_outbox != 0 ? backlog_outbox_sql : backlog_monitored_outbox_sql},
+        {"delay_end", ":delayed_until"},
         {0}};
     struct buf sql;
 

@@ -1,5 +1,7 @@
 #include "admin/sql.h"
 
+#include "outbox/forward/forward.sql.h"
+
 #include "admin/backlog.sql.h"
 #include "admin/erase.sql.h"
 #include "admin/event_state.sql.h"
@@ -80,6 +82,7 @@
     X(receipt_columns)                                                                             \
     X(event_of_receipt)                                                                            \
     X(forward_state)                                                                               \
+    X(forward_delayed)                                                                             \
     X(unsent_forwards)                                                                             \
     X(event_hash)                                                                                  \
     /* events.sql */                                                                               \
@@ -117,6 +120,7 @@
     X(delivery_state)                                                                              \
     X(delivery_withheld)                                                                           \
     X(lease_is_valid)                                                                              \
+    X(delay_end)                                                                                   \
     X(queued_deliveries)                                                                           \
     X(deliveries_summary)                                                                          \
     X(queued_messages)                                                                             \
@@ -128,8 +132,6 @@
     X(attempted_deliveries)                                                                        \
     X(message_rows)                                                                                \
     X(messages_with_state)                                                                         \
-    /* outbox/forward/forward.sql */                                                               \
-    X(forward_superseded)                                                                          \
     /* messages.sql */                                                                             \
     X(message_superseded)                                                                          \
     X(messages_filter)                                                                             \
@@ -139,6 +141,19 @@
 
 #define ROW(name) {#name, name##_sql},
 static const struct sql_part shared_parts[] = {PARTS(ROW){0}};
+
+/* The parts that sql_expand_for adds. Each has a stand-in for the schema of 1.2.0. */
+static const struct sql_part current_parts[] = {
+    {"forward_superseded", "hookonce_superseded(id)"},
+    {"can_overrule", "true"},
+    {"event_time", "hookonce_event_time(time_place, payload, request, received_at)"},
+    {"delayed_until", "delayed_until"},
+    {0}};
+static const struct sql_part schema_40_parts[] = {{"forward_superseded", forward_superseded_40_sql},
+                                                  {"can_overrule", "false"},
+                                                  {"event_time", "NULL::bigint"},
+                                                  {"delayed_until", "NULL::timestamptz"},
+                                                  {0}};
 
 static const char *find_part(const struct sql_part *parts, const char *name, size_t len)
 {
@@ -169,6 +184,12 @@ void sql_expand(struct buf *out, const char *sql, const struct sql_part *extra)
         sql = name + len;
     }
     buf_text(out, sql);
+}
+
+void sql_expand_for(const struct db *db, struct buf *out, const char *sql)
+{
+    sql_expand(out, sql,
+               db_schema_version(db) < DB_SCHEMA_EVENT_TIMES ? schema_40_parts : current_parts);
 }
 
 const char *sql_expand_constant(const char *sql)
@@ -208,7 +229,7 @@ enum status sql_query(struct db *db, const char *sql, const struct db_params *pa
 
     *rows = NULL;
     buf_init(&text, SQL_TEXT_MAX);
-    sql_expand(&text, sql, NULL);
+    sql_expand_for(db, &text, sql);
     status = buf_failed(&text) ? ST_NOMEM : db_query(db, text.data, params, rows);
     buf_release(&text);
     return status;
@@ -221,7 +242,7 @@ enum status sql_count(struct db *db, const char *sql, const struct db_params *pa
     enum status status;
 
     buf_init(&text, SQL_TEXT_MAX);
-    sql_expand(&text, sql, NULL);
+    sql_expand_for(db, &text, sql);
     status = buf_failed(&text) ? ST_NOMEM : db_count(db, text.data, params, count);
     buf_release(&text);
     return status;

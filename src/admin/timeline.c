@@ -43,6 +43,7 @@ static const struct view_column columns[] = {
     [TIMELINE_PAYLOAD] = {"jsonb_pretty(payload)", "payload", "payload", VIEW_TEXT},
     [TIMELINE_REQUEST] = {":shown_request", "request", "request", VIEW_JSON},
     [TIMELINE_VARIANTS] = {variants_json_sql, "variants", "variants", VIEW_JSON},
+    [TIMELINE_SKIPPED] = {timeline_skipped_sql, "skipped_forwards", NULL, VIEW_NUMBER},
     {"payload", "event", NULL, VIEW_JSON},
     {timeline_forwards_sql, "forwards", NULL, VIEW_JSON},
     {timeline_attempts_sql, "failed_attempts", NULL, VIEW_JSON},

@@ -33,6 +33,11 @@
            FROM hookonce_forwards
           WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id)) AS f)
 
+-- name: timeline_skipped
+-- A column: the number of the skipped or superseded forwards of the receipt i that can still be sent.
+(SELECT count(*) FROM hookonce_forwards
+  WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id) AND state = 'ignored' AND redacted IS NOT TRUE)
+
 -- name: timeline_messages
 -- A part: a relation of the messages and forwards of the receipt i.
 (
@@ -150,7 +155,8 @@ SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', co
                                  WHEN 'working' THEN ' is being sent' WHEN 'resting' THEN ' is dead-lettered'
                                  WHEN 'failing' THEN CASE WHEN $for_json THEN ' is failing' ELSE ' is retrying' END
                                  ELSE CASE WHEN isfinite(available_at) IS NOT TRUE THEN ' is blocked by an earlier event'
-                                           WHEN $for_json THEN ' is waiting' ELSE ' is pending' END END,
+                                           WHEN $for_json THEN ' is waiting'
+                                           WHEN :forward_delayed THEN ' is delayed' ELSE ' is pending' END END,
                       ', attempt ' || nullif(attempts, 0),
                       CASE WHEN $for_json OR NOT EXISTS (SELECT FROM attempts WHERE message_id = id AND error = last_error)
                            THEN ': ' || nullif(last_error, 'skipped') END)

@@ -217,6 +217,7 @@ static void print_one(const struct provider *p)
     print_text("Defaults:", buf_failed(&text) ? NULL : text.data);
     buf_release(&text);
     print_text("Recurring:", endpoint(p)->recurring);
+    print_text("Event time:", endpoint(p)->event_time);
     print_text("Note:", p->preset->note);
     print_unsigned_parts(scheme_shown(p));
     print_text("Evidence:", evidence_texts[p->preset->evidence]);
@@ -273,6 +274,7 @@ static void add_retries(struct jsonbuild to, const struct conf_endpoint *e)
     add_seconds(to, "tolerance", e->policy.tolerance);
     jsonbuild_number(to, "outage_status", conf_failure_code(e, 503));
     jsonbuild_text(to, "recurring", e->recurring);
+    jsonbuild_text(to, "event_time", e->event_time);
     add_seconds(to, "duplicate_window", e->duplicate_window);
 }
 

@@ -1,4 +1,5 @@
 /* hookonce show: one event's details, timeline, payload and failed deliveries. */
+#include "admin/audit.h"
 #include "admin/failures.h"
 #include "admin/timeline.h"
 #include "admin/variants.h"
@@ -129,6 +130,20 @@ static void print_request(const char *stored)
     original_each_withheld(stored, print_withheld, NULL);
 }
 
+/* Prints the command that sends the event's skipped forwards. */
+static void print_how_to_send(const struct db_rows *rows, int row)
+{
+    struct actor retry = {.command = "hookonce retry --ignored"};
+
+    if (db_number(rows, row, TIMELINE_SKIPPED) == 0)
+        return;
+    if (db_rows_count(rows) > 1)
+        actor_append(&retry, "endpoint", db_value(rows, row, TIMELINE_ENDPOINT));
+    actor_append(&retry, NULL, db_value(rows, row, TIMELINE_EVENT));
+    printf("%-13s", "send anyway");
+    print_clean(retry.command);
+}
+
 static void print_receipt(const struct db_rows *rows, int row)
 {
     for (int i = 0; i < TIMELINE_REQUEST; i++) {
@@ -141,6 +156,7 @@ static void print_receipt(const struct db_rows *rows, int row)
         if (i == TIMELINE_STEPS) {
             puts("");
             timeline_steps(value, print_step, NULL);
+            print_how_to_send(rows, row);
             continue;
         }
         if (i == TIMELINE_PAYLOAD && !blank)

@@ -340,6 +340,44 @@ static void note_signed_url(struct conf_reader *r, const struct conf_endpoint *e
     }
 }
 
+/* Returns whether all the events that a forward takes have the same type. */
+static bool takes_one_type(const struct conf_sink *sink)
+{
+    const struct scheme_place *type = sink->forwarded->policy.scheme->type;
+
+    if (type[0].where != NULL && type[1].where == NULL && strncmp(type[0].where, "is:", 3) == 0)
+        return true;
+    return sink->event_types.count == 1 && strchr(sink->event_types.of[0], '*') == NULL;
+}
+
+static void note_about_latest(struct conf_reader *r, const struct conf_sink *sink, const char *text)
+{
+    char note[CONF_ERROR_MAX];
+
+    snprintf(note, sizeof(note), "latest = on for forward \"%s\" %s", sink->name, text);
+    conf_note(r, sink->lines[conf_key_find(CONF_SINK, "latest")], note);
+}
+
+/* Warns where latest = on may discard an event that the route needs. */
+static void note_latest(struct conf_reader *r, const struct conf_sink *sink)
+{
+    if (sink->lines[conf_key_find(CONF_SINK, "order")] == 0)
+        note_about_latest(
+            r, sink,
+            "has no order, so an event supersedes those of all other objects too: "
+            "set order = body:PATH to the object's id; order = all removes this note");
+    if (!takes_one_type(sink))
+        note_about_latest(r, sink,
+                          "acts across event types, so an update can supersede a payment: if the "
+                          "route acts on the type, give each type a forward of its own with "
+                          "event_type");
+    if (sink->forwarded->event_time == NULL)
+        note_about_latest(r, sink,
+                          "has no event time, so an older event that arrives late supersedes a "
+                          "newer one: set event_time = body:PATH or header:NAME in the endpoint; "
+                          "event_time = off removes this note");
+}
+
 static void note_refused_context(struct conf_reader *r, const struct conf_endpoint *e)
 {
     const char *rest = e->context, *place;
@@ -365,4 +403,8 @@ void conf_note_requests(struct conf_reader *r, const struct conf_endpoint *e)
         return;
     note_unsigned(r, e);
     note_signed_url(r, e);
+    for (int i = 0; i < e->forwards.count; i++) {
+        if (e->forwards.sinks[i]->latest)
+            note_latest(r, e->forwards.sinks[i]);
+    }
 }

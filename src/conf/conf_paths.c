@@ -93,7 +93,7 @@ static const struct {
     const char *keys;
     path_finder *find;
 } layouts[] = {
-    {"signature timestamp each challenge order", in_place},
+    {"signature timestamp each challenge order event_time", in_place},
     {"id previous_id type", in_rule},
     {"signed", in_template},
     {"retry_changes", in_words},

@@ -218,6 +218,15 @@ bool conf_routes_messages(const struct conf *conf)
     return false;
 }
 
+bool conf_has_delay(const struct conf *conf)
+{
+    for (int i = 0; i < conf->sink_count; i++) {
+        if (conf->sinks[i].delay_ms > 0)
+            return true;
+    }
+    return false;
+}
+
 bool conf_only_forwards(const struct conf *conf)
 {
     return conf != NULL && conf->sink_count > 0 && !conf_routes_messages(conf);

@@ -454,13 +454,17 @@ static void show_when(const struct conf_target *t, struct buf *out)
         buf_format(out, "%s%s %s", i == 0 ? "" : "\nwhen = ", all->of[i].place, all->of[i].pattern);
 }
 
+/* Like read_place, for a value that is nothing but a place, or else the given word. */
+static bool read_place_or(const char *word, const char *value, char place[SCHEME_PLACE_MAX])
+{
+    return (read_place(value, place) || strcmp(value, word) == 0) && strlen(place) == strlen(value);
+}
+
 static const char *set_order(struct conf_target *t, const char *value)
 {
     char place[SCHEME_PLACE_MAX];
 
-    if (strcmp(value, CONF_ORDER_ALL) == 0)
-        return conf_set_text(t, &t->sink->order, value);
-    if (!read_place(value, place) || strlen(place) != strlen(value))
+    if (!read_place_or(CONF_ORDER_ALL, value, place))
         return "must be body:PATH, header:NAME, query:NAME or all";
     return conf_set_text(t, &t->sink->order, place);
 }
@@ -469,6 +473,22 @@ static void show_order(const struct conf_target *t, struct buf *out)
 {
     buf_text(out, t->sink->order == NULL ? "" : t->sink->order);
 }
+
+static const char *set_event_time(struct conf_target *t, const char *value)
+{
+    char place[SCHEME_PLACE_MAX];
+
+    if (!read_place_or(CONF_TIME_OFF, value, place))
+        return "must be body:PATH, header:NAME, query:NAME or off";
+    return conf_set_text(t, &t->endpoint->event_time, place);
+}
+
+static void show_event_time(const struct conf_target *t, struct buf *out)
+{
+    buf_text(out, t->endpoint->event_time == NULL ? "" : t->endpoint->event_time);
+}
+
+enum { DELAY_MAX_MS = 21 * 86400000 };
 
 static const struct conf_word signed_urls[] = {{"endpoint", SIGN_URL_ENDPOINT},
                                                {"sink", SIGN_URL_SINK},
@@ -480,6 +500,8 @@ const struct conf_key conf_forward_keys[] = {
      .help = "where the events are sent: a URL, or the name of a section"},
     {CONF_ENDPOINT, "builtin_handlers", CONF_SWITCH, IN_ENDPOINT(builtin_handlers), "on",
      .of = OF_STRIPE, .wrong = "must be on or off", .help = "run the built-in invoice handlers"},
+    {CONF_ENDPOINT, "event_time", .set = set_event_time, .show = show_event_time,
+     .help = "location of the time at which an event happened, for latest"},
     {CONF_SINK, "when", .of_forward = true, .repeats = true, .set = set_when, .show = show_when,
      .help = "forward only events with this value: body:PATH VALUE"},
     {CONF_SINK, "order", .of_forward = true, .set = set_order, .show = show_order,
@@ -490,6 +512,9 @@ const struct conf_key conf_forward_keys[] = {
      .help = "whose URL is signed, for providers that sign it: endpoint or forward"},
     {CONF_SINK, "latest", CONF_SWITCH, IN_SINK(latest), "off", .of_forward = true,
      .wrong = "must be on or off", .help = "a newer event supersedes unsent forwards"},
+    {CONF_SINK, "delay", CONF_TIME, IN_SINK(delay_ms), "off", 0, DELAY_MAX_MS, .of_forward = true,
+     .wrong = "must be off, or a time from 1ms to 21d",
+     .help = "how long a new forward waits for its first attempt"},
     {CONF_SINK, "once", CONF_SWITCH, IN_SINK(once), "off", .of_forward = true,
      .wrong = "must be on or off", .help = "the application must confirm each forward"},
 };

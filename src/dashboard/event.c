@@ -143,6 +143,22 @@ static void add_outlook(struct page *p, const struct shown *e, const char *error
     ui_row_end(&p->html);
 }
 
+static void offer_skipped(struct page *p, const struct shown *e)
+{
+    ui_row(&p->html, TONE_PLAIN, NULL, "A forward was skipped");
+    html_element(&p->html, "small",
+                 "If it was superseded, sending it may overwrite a newer state.");
+    ui_row_actions(&p->html);
+    if (p->changes) {
+        page_form(p, "");
+        page_hidden(p, "id", e->receipt);
+        page_hidden(p, "ignored", "1");
+        page_button(p, "retry", "Send anyway", false);
+        buf_text(&p->html, "</form>\n");
+    }
+    ui_row_end(&p->html);
+}
+
 static void add_timeline(struct page *p, const struct shown *e)
 {
     struct step_list list = {&p->html, column(e, TIMELINE_ERROR)};
@@ -151,6 +167,8 @@ static void add_timeline(struct page *p, const struct shown *e)
     buf_text(&p->html, "<ol>");
     timeline_steps(column(e, TIMELINE_STEPS), add_step, &list);
     buf_text(&p->html, "</ol>\n");
+    if (db_number(e->rows, e->row, TIMELINE_SKIPPED) > 0)
+        offer_skipped(p, e);
     if (has_outlook(e))
         add_outlook(p, e, list.last_error);
     ui_card_end(&p->html);

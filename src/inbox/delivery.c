@@ -105,7 +105,7 @@ enum status delivery_split(struct delivery *d)
 /* Appends the record of original.h, with the headers that the sinks filter or order by. */
 static void add_original(struct delivery *d, struct buf *out)
 {
-    const char *places[CONF_SINKS_MAX * (CONF_PATTERNS_MAX + 1) + 1] = {NULL}, **next = places;
+    const char *places[CONF_SINKS_MAX * (CONF_PATTERNS_MAX + 2) + 1] = {NULL}, **next = places;
 
     for (int i = 0; i < d->endpoint->forwards.count; i++) {
         const struct conf_sink *sink = d->endpoint->forwards.sinks[i];
@@ -114,6 +114,8 @@ static void add_original(struct delivery *d, struct buf *out)
             *next++ = sink->when.of[n].place;
         if (sink->order != NULL)
             *next++ = sink->order;
+        if (sink->latest && d->endpoint->event_time != NULL)
+            *next++ = d->endpoint->event_time;
     }
     buf_text(out, ",\"original\":");
     d->lacks_envelope = !original_record(

@@ -22,6 +22,8 @@ static void add_conditions(struct jsonbuild rule, const struct conf_conditions *
 
 static void add_rule(struct jsonbuild rule, const struct conf_sink *sink)
 {
+    const char *event_time = sink->forwarded->event_time;
+
     jsonbuild_text(rule, "sink", sink->name);
     if (sink->event_types.count > 0) {
         struct jsonbuild types = jsonbuild_add(rule, "types", json_object_new_array());
@@ -33,8 +35,12 @@ static void add_rule(struct jsonbuild rule, const struct conf_sink *sink)
         add_conditions(rule, &sink->when);
     if (sink->order != NULL)
         jsonbuild_text(rule, "order", sink->order);
-    if (sink->latest)
+    if (sink->latest) {
         jsonbuild_add(rule, "latest", json_object_new_boolean(true));
+        jsonbuild_text(rule, "time", event_time != NULL ? event_time : CONF_TIME_OFF);
+    }
+    if (sink->delay_ms > 0)
+        jsonbuild_add(rule, "delay_ms", json_object_new_int(sink->delay_ms));
 }
 
 void forward_rules(const struct conf_endpoint *endpoint, const struct conf_sink *only,

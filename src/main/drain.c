@@ -5,6 +5,7 @@
 #include "common/confine.h"
 #include "common/digest.h"
 #include "common/log.h"
+#include "common/stop.h"
 #include "outbox/dispatch.h"
 #include "sites/breaker.h"
 #include "worker/worker.h"
@@ -15,6 +16,9 @@ enum { CONNECT_MS = 1000, TIMEOUT_MAX_MS = 60000 /* for a sink */ };
 /* Each delivery starts a drain, so none lingers for a sink with a low rate: that is left to cron.
  */
 enum { PATIENCE_MS = 250 };
+
+/* While a drain waits for a delayed forward, it looks for other work at this interval. */
+enum { AWAIT_MS = 250 };
 
 /* Batches are small, so that a process that the host kills loses few attempts. */
 static const struct claim_policy receipts = {
@@ -44,17 +48,17 @@ static struct sink_pool *own_pool(void)
     return pool;
 }
 
-static enum status drain_queue(struct queue queue, int64_t until)
+static enum status drain_queue(struct queue queue, int64_t until, int64_t *next_due)
 {
     struct queue_heartbeat heartbeat = {.running = false};
 
     queue.frequent = true;
     queue.heartbeat = &heartbeat;
     queue.until_ms = until;
-    return queue_drain(&queue, NULL);
+    return queue_drain(&queue, next_due);
 }
 
-static enum status send_messages(struct site *site, int64_t until)
+static enum status send_messages(struct site *site, int64_t until, int64_t *next_due)
 {
     struct outbox_policy policy = outbox_policy_default;
     struct dispatcher *dispatcher;
@@ -68,7 +72,7 @@ static enum status send_messages(struct site *site, int64_t until)
     dispatcher = dispatch_new(&policy, site->conf, own_pool(), site->db);
     if (dispatcher == NULL)
         return ST_NOMEM;
-    status = drain_queue(dispatch_queue(dispatcher), until);
+    status = drain_queue(dispatch_queue(dispatcher), until, next_due);
     dispatch_free(dispatcher);
     return status;
 }
@@ -89,24 +93,45 @@ uint64_t drain_key(const struct site *site)
            digest_quick(schema != NULL ? schema : "");
 }
 
-void drain_queues(struct site *site)
+/* *next_due: the clock_ms at which another message is due; unchanged if none are sent. */
+static enum status drain_once(struct site *site, int64_t until, int64_t *next_due)
 {
+    const bool sends = sends_messages(site);
     struct claim_policy policy = receipts;
     struct worker worker;
     enum status status;
-    int64_t until;
-    bool sends;
+
+    policy.keys = (struct retry_keys){site->conf, .loaded = true};
+    status = drain_queue(worker_queue(&worker, &policy, site->db),
+                         sends ? clock_half(until) : until, NULL);
+    return status == ST_OK && sends ? send_messages(site, until, next_due) : status;
+}
+
+/* Pauses and returns true if a delayed forward may become due before the drain ends. It would
+ * otherwise wait for the next delivery or for cron. */
+static bool await_delay(const struct conf *conf, int64_t next_due, int64_t until)
+{
+    const int left = clock_left(next_due);
+
+    if (next_due >= until || !conf_has_delay(conf))
+        return false;
+    (void)!stop_wait(-1, left > 0 && left < AWAIT_MS ? left : AWAIT_MS);
+    return !stop_requested() && clock_left(until) > 0;
+}
+
+void drain_queues(struct site *site)
+{
+    int64_t until, next_due = INT64_MAX;
+    enum status status;
 
     db_until(site->db, clock_ms() + CONNECT_MS);
     status = db_ready(site->db);
     until = clock_ms() + site->conf->drain_ms;
-    sends = sends_messages(site);
-    policy.keys = (struct retry_keys){site->conf, .loaded = true};
-    if (status == ST_OK)
-        status = drain_queue(worker_queue(&worker, &policy, site->db),
-                             sends ? clock_half(until) : until);
-    if (status == ST_OK && sends)
-        status = send_messages(site, until);
+    if (status == ST_OK) {
+        do
+            status = drain_once(site, until, &next_due);
+        while (status == ST_OK && await_delay(site->conf, next_due, until));
+    }
     if (status != ST_OK && status != site->drained) /* a lasting failure is logged once */
         log_say("after the response: %s: %s", status_text(status), db_error(site->db));
     site->drained = status;

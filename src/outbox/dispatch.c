@@ -291,6 +291,8 @@ static enum status repair(struct dispatcher *d, bool thorough)
     enum status status = check_restore(active->db);
 
     if (status == ST_OK && !d->refreshed) {
+        if (conf_has_delay(active->conf) && db_schema_version(active->db) < DB_SCHEMA_EVENT_TIMES)
+            log_say("delay has no effect on this schema version: run hookonce migrate");
         status = routing_refresh(active->db, active->conf, &active->rerouting);
         d->refreshed = status == ST_OK;
     }

@@ -156,6 +156,19 @@ static void add_decoded(struct jsonbuild list, const struct conf_endpoint *e)
     }
 }
 
+static void add_event_time(struct jsonbuild list, const struct conf_endpoint *e)
+{
+    const struct use use = {e, "event_time", .is_sole = true};
+
+    for (int i = 0; e->event_time != NULL && i < e->forwards.count; i++) {
+        if (e->forwards.sinks[i]->latest && strcmp(e->event_time, CONF_TIME_OFF) != 0 &&
+            is_own(&use, e->event_time)) {
+            add_use(list, &use, e->event_time);
+            return;
+        }
+    }
+}
+
 /* Writes $argument of paths_endpoints, and returns whether it lists a path. */
 static bool list_paths(const struct health *h, struct buf *out)
 {
@@ -173,6 +186,8 @@ static bool list_paths(const struct health *h, struct buf *out)
         }
         add_rules(list, (struct use){e, "previous_id", .is_sole = false}, e->own.older_id);
         add_decoded(list, e);
+        if (h->schema_version >= DB_SCHEMA_EVENT_TIMES)
+            add_event_time(list, e);
     }
     any = list.node == NULL || json_object_array_length(list.node) > 0;
     jsonbuild_finish(list);
@@ -191,8 +206,14 @@ static void classify_path(struct health *h, struct finding *f, const struct db_r
     if (strcmp(key, "id") == 0)
         f->advice = "compare the path with a stored event, and correct it; keep what now "
                     "gives the id as previous_id, so that redeliveries stay duplicates";
-    findings_add(&h->findings, f, "the path %s of the key %s has found no value",
-                 db_value(rows, row, RULE_DETAIL) + strlen(BODY), key);
+    if (strcmp(key, "event_time") == 0)
+        findings_add(
+            &h->findings, f,
+            "%s of the key event_time has found no readable time, so latest goes by arrival",
+            db_value(rows, row, RULE_DETAIL));
+    else
+        findings_add(&h->findings, f, "the path %s of the key %s has found no value",
+                     db_value(rows, row, RULE_DETAIL) + strlen(BODY), key);
 }
 
 static enum status evaluate_endpoints(struct health *h, struct db *db)

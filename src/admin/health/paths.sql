@@ -43,13 +43,14 @@ SELECT section, extract(epoch FROM since)::bigint, extract(epoch FROM latest)::b
   FROM jsonb_to_recordset($argument) AS p (section text, key text, place text, types text, by_index boolean, is_sole boolean),
        LATERAL (
        WITH sample AS MATERIALIZED (
-         SELECT received_at, CASE WHEN by_index THEN payload #>> hookonce_steps(substr(place, 6))
+         SELECT received_at, CASE WHEN key = 'event_time' THEN (SELECT :event_time::text FROM (SELECT place) AS given (time_place))
+                                  WHEN by_index THEN payload #>> hookonce_steps(substr(place, 6))
                                   ELSE hookonce_place(place, payload, NULL) END IS NOT NULL AS has_value
            FROM (SELECT * FROM ranked
                   WHERE section = p.section
                     AND (types IS NULL OR hookonce_matches(event_type, to_jsonb(string_to_array(types, ' '))))
                   LIMIT 100) AS e,
-                LATERAL (SELECT payload FROM webhook_inbox
+                LATERAL (SELECT payload, request FROM webhook_inbox
                           WHERE (provider, endpoint, event_id) = (e.provider, e.endpoint, e.event_id) AND payload <> '{}'
                          OFFSET 0) AS stored)
        SELECT min(received_at) AS since, max(received_at) AS latest, count(*) AS events FROM sample

@@ -74,7 +74,7 @@ static enum status build_sample(const struct route *route, struct trial_key *tri
 
     write_sample_id(route, id);
     status = sample_write(route->options.provider, signing.policy->scheme, signing.type, id,
-                          route->started, false, &body, &signing.form);
+                          route->started, NULL, false, &body, &signing.form);
     signing.body = body.data;
     signing.len = body.len;
     if (status == ST_OK)

@@ -45,7 +45,9 @@ static void fill_member(struct json_object *event, const char *path, const char 
         fill_member(field_step(event, &step), rest, value);
 }
 
-void sample_fill(struct json_object *event, const struct scheme_place *places, const char *value)
+/* As sample_fill, but leaves the place "kept" alone, which may be NULL. */
+static void fill_except(struct json_object *event, const struct scheme_place *places,
+                        const char *value, const char *kept)
 {
     char one[SCHEME_PLACE_MAX], part[SCHEME_PLACE_MAX];
     const char *next, *end;
@@ -57,10 +59,15 @@ void sample_fill(struct json_object *event, const struct scheme_place *places, c
         snprintf(one, sizeof(one), "%.*s", (int)len, place);
         snprintf(part, sizeof(part), "%.*s",
                  (int)(end == NULL ? strlen(value) : (size_t)(end - value)), value);
-        if (strncmp(one, "body:", 5) == 0)
+        if (strncmp(one, "body:", 5) == 0 && (kept == NULL || strcmp(one, kept) != 0))
             fill_member(event, one + 5, part);
         value = end == NULL ? value : end + 1;
     }
+}
+
+void sample_fill(struct json_object *event, const struct scheme_place *places, const char *value)
+{
+    fill_except(event, places, value, NULL);
 }
 
 enum status sample_add_secret(const struct scheme_signing *signing, struct buf *out)
@@ -227,7 +234,7 @@ void sample_headers(const char *provider, int64_t time, struct buf *lines)
 
 /* Adds the id and the type to the JSON, if the provider sends them in the body. */
 static enum status complete_event(const struct scheme *scheme, const char *type, const char *id,
-                                  bool indented, struct buf *body)
+                                  const char *time_place, bool indented, struct buf *body)
 {
     int layout = indented ? JSON_C_TO_STRING_PRETTY : JSON_C_TO_STRING_PLAIN;
     struct json_object *event = buf_failed(body) ? NULL : json_tokener_parse(body->data);
@@ -238,7 +245,7 @@ static enum status complete_event(const struct scheme *scheme, const char *type,
     if (json_object_is_type(event, json_type_object)) {
         if (strncmp(first_place(scheme->id, id), "content", 7) !=
             0) /* its members are data, not ids */
-            sample_fill(event, scheme->id, id);
+            fill_except(event, scheme->id, id, time_place);
         sample_fill(event, scheme->type, type);
         if (strncmp(first_place(scheme->id, id), "body:", 5) != 0)
             json_object_object_add(event, "sample",
@@ -252,12 +259,14 @@ static enum status complete_event(const struct scheme *scheme, const char *type,
 }
 
 enum status sample_write(const char *provider, const struct scheme *scheme, const char *type,
-                         const char *id, int64_t time, bool indented, struct buf *out, bool *form)
+                         const char *id, int64_t time, const char *time_place, bool indented,
+                         struct buf *out, bool *form)
 {
     const char *body = find_body(provider, type);
 
     buf_init(out, BODY_MAX);
     fill_in(body, id, time, out);
     *form = strchr("{[", body[0]) == NULL;
-    return *form ? buf_status(out, ST_NOMEM) : complete_event(scheme, type, id, indented, out);
+    return *form ? buf_status(out, ST_NOMEM)
+                 : complete_event(scheme, type, id, time_place, indented, out);
 }

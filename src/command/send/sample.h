@@ -56,9 +56,9 @@ struct json_object *sample_wrap(const struct scheme *scheme, struct json_object 
 
 /* Writes an event of the type to out, which the caller releases. An event to send must not be
  * indented, because some SDKs serialize the JSON again before they verify it. *form: out is a form.
- * ST_NOMEM. */
+ * time_place keeps its time even if it is a part of the event's id; it may be NULL. ST_NOMEM. */
 enum status sample_write(const char *provider, const struct scheme *scheme, const char *type,
-                         const char *id, int64_t time, bool indented, struct buf *out,
-                         bool *form) MUST_CHECK;
+                         const char *id, int64_t time, const char *time_place, bool indented,
+                         struct buf *out, bool *form) MUST_CHECK;
 
 #endif

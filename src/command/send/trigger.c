@@ -98,6 +98,10 @@ static void warn_minimal(const struct trigger *t)
 static enum status trigger(const struct command *c, struct trigger *t)
 {
     struct scheme scheme = *t->signer.policy.scheme;
+    const struct conf_endpoint *e =
+        t->signer.endpoint != NULL ? t->signer.endpoint : &t->signer.conf->endpoints[0];
+    /* With --id, a second event must be a duplicate, even if its time is a part of its id. */
+    const char *time_place = c->value[ID] == NULL ? e->event_time : NULL;
     bool print = c->value[PRINT] != NULL, form;
     struct buf body, url;
     enum status status;
@@ -106,7 +110,8 @@ static enum status trigger(const struct command *c, struct trigger *t)
         warn_minimal(t);
     if (print)
         scheme.each = NULL; /* handlers get no list around the event */
-    status = sample_write(t->provider, &scheme, t->type, t->id, clock_wall(), print, &body, &form);
+    status = sample_write(t->provider, &scheme, t->type, t->id, clock_wall(), time_place, print,
+                          &body, &form);
     buf_init(&url, 4096);
     if (status == ST_OK && print)
         fwrite(body.data, 1, body.len, stdout);

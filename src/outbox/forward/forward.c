@@ -36,12 +36,17 @@ static enum status read_forwards(struct db *db, const struct attempt *list,
         latest |= a->sink->latest;
     }
     status = buf_status(&ids, ST_INTERNAL);
+    if (status == ST_OK && latest)
+        status = db_refresh_schema_version(db, DB_SCHEMA_EVENT_TIMES);
     if (status == ST_OK && ids.len > 0)
-        status = sink_queue_read(db,
-                                 SQL(forward_messages, .ids = TEXT(ids.data),
-                                     .with_receipts = BOOL(state == ATTEMPT_CLAIMED),
-                                     .any_lists = BOOL(lists), .any_latest = BOOL(latest)),
-                                 rows);
+        status =
+            sink_queue_read(db,
+                            db_schema_version(db) < DB_SCHEMA_EVENT_TIMES ? forward_messages_40_sql
+                                                                          : forward_messages_sql,
+                            PARAMS(forward_batch, .ids = TEXT(ids.data),
+                                   .with_receipts = BOOL(state == ATTEMPT_CLAIMED),
+                                   .any_lists = BOOL(lists), .any_latest = BOOL(latest)),
+                            rows);
     buf_release(&ids);
     return status;
 }

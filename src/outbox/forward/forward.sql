@@ -1,10 +1,10 @@
 -- forward_messages and forward_receipt begin with the same five columns of a receipt, from which request.c builds the
 -- request. The payload is read only if the raw body is missing, or if it may hold a list of which the event is one element.
 
--- name: forward_superseded
--- A part, about the forward "id" of a sink with latest = on: a newer event of its aggregate has arrived, whether or not
--- that has been sent. Skipping the newer one gives the turn back to the forwards that were written before it.
--- hookonce_supersede has the same words, because a responder may not read these tables.
+-- set: forward_batch $ids $with_receipts $any_lists $any_latest
+
+-- name: forward_superseded_40
+-- Only for the schema of 1.2.0: stands in for hookonce_superseded(id), and goes by arrival alone.
 (SELECT true FROM hookonce_arrivals AS own, LATERAL (
         SELECT FROM hookonce_arrivals AS later
          WHERE later.order_key = own.order_key AND (later.arrived_at, later.message_id * 1) > (own.arrived_at, own.message_id)
@@ -12,7 +12,7 @@
          ORDER BY later.arrived_at DESC, later.message_id * 1 DESC LIMIT 1) AS newer
   WHERE own.message_id = id) IS TRUE
 
--- name: forward_messages
+-- part: forward_columns
 -- Returns a row for each forward in $ids, a comma-separated list of message ids, in that order: the receipt, its
 -- endpoint, the forward's Hookonce-Key, and the members of struct forward_facts.
 -- $any_lists: some of the endpoints split lists. $any_latest: some of the sinks have latest = on.
@@ -24,14 +24,27 @@ SELECT w.event_id, w.event_type, w.request, encode(w.raw_body, 'hex'),
        -- which differ if the event is received again after a restore.
        CASE WHEN $with_receipts THEN encode(sha256(convert_to(concat_ws(' ', o.idempotency_key, o.payload ->> 'replay'), 'UTF8')), 'hex') END,
        (SELECT true FROM hookonce_applied WHERE message = o.id),
-       $any_latest AND
-       -- include: forward_superseded
+
+-- part: forward_from
   FROM unnest(string_to_array($ids, ',')::bigint[]) WITH ORDINALITY AS given (message, n)
   LEFT JOIN LATERAL (SELECT * FROM outbox WHERE id = given.message OFFSET 0) AS o ON true
   LEFT JOIN LATERAL (SELECT * FROM webhook_inbox
                       WHERE $with_receipts AND provider = source_provider AND endpoint = source_endpoint
                         AND event_id = source_event_id OFFSET 0) AS w ON true
  ORDER BY n
+
+-- name: forward_messages
+-- with: forward_batch
+-- include: forward_columns
+       $any_latest AND hookonce_superseded(id, attempted => NOT $with_receipts)
+-- include: forward_from
+
+-- name: forward_messages_40
+-- with: forward_batch
+-- include: forward_columns
+       $any_latest AND
+-- include: forward_superseded_40
+-- include: forward_from
 
 -- name: forward_receipt
 SELECT event_id, event_type, request, encode(raw_body, 'hex'),

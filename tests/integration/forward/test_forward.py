@@ -195,7 +195,7 @@ class Selection(Forward):
         self.assertEqual(sorted(self.sent()), ["new", "other"])
         self.assertEqual(self.forwards("skipped_at IS NOT NULL"), ["broken", "old"])
         self.cli("retry", "--ignored", "old", "--yes")
-        self.assertEqual(self.sent(), [])
+        self.assertEqual(self.sent(), ["old"])
         self.assertEqual(self.db.count("webhook_reviews", "resolved_at IS NULL"), 0)
 
     @hook.slow

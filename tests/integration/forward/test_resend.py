@@ -110,11 +110,13 @@ class Latest(Resend):
     @hook.slow
     def test_skipping_the_newer_one_gives_the_turn_back(self):
         self.forward("latest = on")
-        self.arrive("older", "newer")
-        self.assertIn("1 excluded: superseded", self.operator("retry", "--ignored", "older", "--yes", env=hook.environment()).stderr)
+        self.deliver(event("older", "order.created"))
+        self.arrive("newer")
+        older = "--state", "skipped", "--type", "order.created", "--since", "1d", "--yes"
+        self.assertIn("1 excluded: superseded", self.resend(*older))
         self.assertEqual(self.forwards("published_at IS NULL"), ["newer"])
         self.cli("outbox", "skip", "--yes")
-        self.cli("retry", "--ignored", "older", "--yes")
+        self.resend(*older)
         self.assertEqual(self.sent(), ["older"])
 
 

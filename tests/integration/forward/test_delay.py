@@ -1,0 +1,145 @@
+"""delay postpones a forward's first attempt."""
+import re
+import subprocess
+import time
+
+import hook
+import simulated_time
+from forward_case import STRIPE, Forward, event
+from simulated_time import HOUR, MINUTE
+
+
+class Case(Forward):
+    def sent_after(self, seconds):
+        simulated_time.age(self.db, seconds)
+        return self.sent()
+
+
+class Delay(Case):
+    def test_first_attempt_waits(self):
+        self.forward("delay = 1h")
+        self.deliver(event("1"))
+        self.assertEqual(self.sent_after(59 * MINUTE), [])
+        for command in ["list"], ["show", "1"]:
+            self.assertIn("delayed", self.cli(*command))
+        self.assertEqual(self.sent_after(MINUTE), ["1"])
+        self.cli("forward", "replay", "--forward", "app", "--since", "1d", "--yes")
+        self.assertEqual(self.sent(), ["1"])
+
+    def test_values(self):
+        for value in "5", "-1s", "22d", "soon":
+            self.assertIn("delay must be off, or a time", self.refused(STRIPE + "forward = %s\ndelay = %s\n" % (self.app.url, value)))
+        self.assertIn("delay applies only to forwarded events", self.refused(STRIPE + "delay = 5s\n"))
+
+    @hook.slow
+    def test_only_its_own_forward(self):
+        self.configure(STRIPE + "forward = slow\nforward = app\n" + self.sink("slow", "delay = 1h") + self.sink("app"))
+        self.deliver(event("1"))
+        self.assertEqual([request.path for request in self.dispatch()], ["/app"])
+
+    @hook.slow
+    def test_order(self):
+        """Each event waits for its own delay, not for the sum, and none overtakes after the key has changed."""
+        self.forward("delay = 1h", "order = all")
+        self.deliver(event("1"))
+        self.deliver(event("2"))
+        simulated_time.age(self.db, 30 * MINUTE)
+        self.deliver(event("3"))
+        self.forward("order = all")
+        self.deliver(event("4"))
+        self.assertEqual([self.sent_after(seconds) for seconds in (0, 30 * MINUTE, 30 * MINUTE)], [[], ["1", "2"], ["3", "4"]])
+
+    @hook.slow
+    def test_operator(self):
+        """A resume does not end the delay, and a retry does not repeat it."""
+        self.forward("delay = 1h")
+        self.deliver(event("1"))
+        for verb in "pause", "resume":
+            self.cli("forward", verb, "app")
+            self.assertEqual(self.sent(), [])
+        self.app.answer = lambda request: 500
+        self.assertEqual(self.sent_after(HOUR), ["1"])
+        self.cli("retry", "1", "--yes")
+        self.assertEqual(self.sent(), ["1"])
+
+    @hook.slow
+    def test_backfill(self):
+        self.configure(STRIPE)
+        self.deliver(event("1"), "ignored")
+        simulated_time.age(self.db, 2 * HOUR)
+        self.forward("delay = 1h")
+        self.cli("forward", "app", "--since", "1d", "--yes")
+        self.assertEqual([self.sent_after(0), self.sent_after(HOUR)], [[], ["1"]])
+
+    @hook.slow
+    def test_age_counts_from_the_end_of_the_delay(self):
+        def ages():
+            return {float(age) for age in re.findall(r"(?m)^hookonce_(?:sink_)?unsent_seconds\S* (\S+)$", self.operator("status", "--prometheus").stdout)}
+
+        self.forward("delay = 2d", "order = body:thing")
+        self.deliver(event("first"))
+        self.sent_after(48 * HOUR)
+        for name in "12":
+            self.deliver(event(name, thing=1))
+        self.assertEqual(self.sent_after(47 * HOUR), [])
+        self.assertEqual(self.operator("status", "--check").returncode, 0, self.operator("causes").stdout)
+        self.assertEqual(ages(), {0})
+        simulated_time.age(self.db, 2 * HOUR)
+        self.assertIn("messages_overdue", self.operator("status", "--json").stdout)
+        self.assertTrue(HOUR <= max(ages()) < 2 * HOUR, ages())
+
+
+@hook.slow
+class Latest(Case):
+    def setUp(self):
+        super().setUp()
+        self.forward("delay = 1h", "order = all", "latest = on")
+
+    def test_burst_becomes_one_forward(self):
+        for name in "123":
+            self.deliver(event(name))
+            self.assertEqual(self.sent_after(10 * MINUTE), [])
+        self.assertEqual([self.sent_after(40 * MINUTE), self.sent_after(10 * MINUTE)], [[], ["3"]])
+
+    def test_steady_changes_do_not_starve(self):
+        sent = []
+        for n in range(12):
+            self.deliver(event(str(n)))
+            sent += self.sent_after(25 * MINUTE)
+        self.assertEqual((sent, self.sent_after(HOUR)), (["2", "5", "8"], ["11"]))
+
+    def test_failed_forward_does_not_block_a_delayed_one(self):
+        self.deliver(event("1"))
+        simulated_time.age(self.db, HOUR)
+        self.deliver(event("2"))
+        self.app.answer = lambda request: 500
+        self.assertEqual(self.sent("--max-attempts", "1"), ["1"])
+        self.assertEqual(self.sent_after(HOUR), ["2"])
+
+
+@hook.slow
+class Processes(Case):
+    """Each sends the forward by itself, and not before its time."""
+
+    def assertSentLater(self, deliver):
+        began, attempts = time.time(), []
+        self.app.answer = lambda request: attempts.append(time.time()) or 200
+        deliver(event("1"))
+        hook.wait_for(lambda: self.forwards("published_at IS NOT NULL"), hook.PATIENCE)
+        self.assertGreaterEqual(attempts[0] - began, 1)
+
+    def test_daemon(self):
+        self.forward("delay = 1s")
+        daemon = subprocess.Popen([hook.OPERATOR, "dispatch"], env=self.env, stderr=subprocess.DEVNULL)
+        self.addCleanup(lambda: (daemon.terminate(), daemon.wait()))
+        self.assertSentLater(self.deliver)
+
+    def test_drain_under_cgi(self):
+        self.forward("delay = 1s", top="drain = 60s")
+        self.assertSentLater(self.deliver)
+
+    def test_drain_under_fastcgi(self):
+        """The delay outlasts the time for which an unused drainer is kept."""
+        self.forward("delay = 4s", top="drain = 60s")
+        responder = self.responder()
+        self.assertSentLater(lambda body: self.assertAnswer(responder.request(hook.signed(body), body), 200, "accepted"))

@@ -1,0 +1,252 @@
+"""latest = on never discards the newer state: the provider's time decides, and arrival breaks ties."""
+import itertools
+import json
+import shutil
+import tempfile
+import time
+
+import guides
+import hook
+import presets
+from forward_case import STRIPE, Forward, event
+from receiver import Receiver
+from scheme_case import b64, mac
+
+LATEST = "order = all", "latest = on"
+NOW = int(time.time())
+
+
+class Case(Forward):
+    def arrive(self, name, seconds_ago=None, **members):
+        self.deliver(event(name, **members, **({} if seconds_ago is None else {"created": NOW - seconds_ago})))
+
+    def store(self, name, created, arrived=None, **rule):
+        """Stores and forwards an event as a responder does. Without time in the rule, as one of 1.2.0 does."""
+        self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, processed_at, request)"
+                    " VALUES ('stripe', 'billing', '{0}', 't', '{1}', now(), '{2}');"
+                    "SELECT hookonce_forward('stripe', 'billing', '{{{0}}}', '{3}')".format(
+                        name, json.dumps({"created": created, "object": name[0]}), json.dumps({"arrived_us": arrived * 10 ** 6} if arrived else {}),
+                        json.dumps([{"sink": "app", "order": "body:object", "latest": True, **rule}])))
+
+    def unsent(self):
+        return self.forwards("published_at IS NULL")
+
+
+class Rule(Case):
+    def test_any_order_of_storing_and_arrival(self):
+        """Each object gets three events, of which the last two share the newest time."""
+        times, expected = (NOW - 30, NOW - 20, NOW - 20), []
+        orders = list(itertools.permutations(range(3)))
+        for n, (stored, arrivals) in enumerate(itertools.product(orders, orders)):
+            name = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJ"[n] + "%d"
+            for i in stored:
+                self.store(name % i, times[i], NOW - 10 + arrivals[i], time="body:created")
+            expected.append(name % max(1, 2, key=arrivals.__getitem__))
+        self.assertEqual(self.unsent(), expected)
+        # The dispatchers of 1.2.0 go by the order of hookonce_arrivals alone.
+        self.assertEqual(self.forwards("id IN (SELECT DISTINCT ON (order_key) message_id FROM hookonce_arrivals"
+                                       " ORDER BY order_key, arrived_at DESC, message_id DESC)"), expected)
+        self.forward("order = body:object", "latest = on")
+        self.assertCountEqual(self.sent(), expected)
+
+    def test_older_event_after_the_newer_one_was_delivered(self):
+        self.forward(*LATEST)
+        self.arrive("newer", 60)
+        self.assertEqual(self.sent(), ["newer"])
+        self.arrive("older", 120)
+        self.assertEqual((self.sent(), self.forwards("skipped_at IS NOT NULL")), ([], ["older"]))
+
+    def test_event_without_a_usable_time_supersedes_only_its_like(self):
+        for created, name in zip((None, "soon", 0, NOW + 3600, [NOW]), "abcde"):
+            for i, value in enumerate((NOW - 20, created, created, NOW - 10)):
+                self.store(name + str(i), value, time="body:created")
+        self.assertEqual(self.unsent(), [name + i for name in "abcde" for i in "23"])
+        self.store("a4", None, time="body:created")
+        self.forward("order = body:object", "latest = on")
+        self.assertEqual([name for name in self.sent() if name[0] == "a"], ["a3", "a4"])
+
+    def test_events_of_the_previous_release(self):
+        self.store("a1", NOW - 20)
+        self.store("a0", NOW - 30, time="body:created")
+        self.store("b1", NOW - 20, time="body:created")
+        self.store("b0", NOW - 30)
+        self.store("c0", NOW - 30)
+        self.store("c1", NOW - 20, time="body:created")
+        self.assertEqual(self.unsent(), ["a1", "b1", "c1"])
+
+    @hook.slow
+    def test_changed_key(self):
+        """Times from two places are never compared."""
+        self.forward(*LATEST, endpoint="event_time = body:sent")
+        self.arrive("1", 300, sent=NOW)
+        self.forward(*LATEST)
+        self.arrive("2", 200, sent=NOW - 100)
+        self.arrive("0", 400, sent=NOW)
+        self.assertEqual(self.unsent(), ["2"])
+        self.forward(*LATEST, endpoint="event_time = off")
+        self.arrive("last", 500)
+        self.assertEqual(self.sent(), ["last"])
+
+    @hook.slow
+    def test_order_alone_goes_by_arrival(self):
+        self.forward("order = all")
+        self.arrive("newer", 60)
+        self.arrive("older", 120)
+        self.assertEqual(self.sent(), ["newer", "older"])
+
+
+@hook.slow
+class Sources(Case):
+    def test_reconcile_after_a_retry_of_an_older_event(self):
+        missed = json.loads(event("cancelled", object="event", created=NOW - 1800))
+        api = Receiver(lambda r: (200, {}, json.dumps({"data": [missed], "has_more": False}).encode()) if "/v1/" in r.path else 403)
+        self.addCleanup(api.close)
+        self.forward(*LATEST, endpoint="api = %s\napi_key = rk_test_1" % api.url)
+        self.arrive("active", 3600)
+        self.cli("reconcile", "billing", "--since", "1d", "--type", "order.paid")
+        self.assertEqual(self.sent(), ["cancelled"])
+
+    def test_spool(self):
+        directory = tempfile.mkdtemp(dir="/var/tmp")
+        self.addCleanup(shutil.rmtree, directory, True)
+        url, self.db.url = self.db.url, "host=%s dbname=none" % hook.NOWHERE
+        self.forward(*LATEST, top="spool = " + directory)
+        self.deliver(event("newer", created=NOW - 60), "spooled")
+        self.db.url = url
+        self.forward(*LATEST)
+        self.arrive("older", 120)
+        self.forward(*LATEST, top="spool = " + directory)
+        self.cli("worker", "--drain")
+        self.assertEqual([request.headers["Hookonce-Event-Id"] for request in self.app.requests], ["newer"])
+
+    def test_backfill(self):
+        self.configure(STRIPE)
+        for name, members in ("newer", {"created": NOW - 60}), ("older", {"created": NOW - 120}), ("timeless", {}):
+            self.deliver(event(name, **members), "ignored")
+        self.forward(*LATEST)
+        self.assertIn("1 excluded: superseded", self.cli("forward", "app", "--since", "1h", "--yes"))
+        self.assertEqual(self.sent(), ["newer", "timeless"])
+
+    def test_resend(self):
+        self.forward(*LATEST, endpoint="event_time = off")
+        for name, seconds_ago in ("1", 60), ("0", 120):
+            self.arrive(name, seconds_ago)
+            self.assertEqual(self.sent(), [name])
+        self.forward(*LATEST)
+        self.arrive("late", 90)
+        self.cli("forward", "replay", "--forward", "app", "--since", "1h", "--yes")
+        self.assertEqual(self.sent(), ["1"])
+
+    def test_header_is_kept_without_context(self):
+        self.configure("[endpoint shop]\npath = /shop\nprovider = shopify\nsecret = k\ncontext = off\nforward = %s\n%s\n"
+                       % (self.app.url, "\n".join(LATEST)))
+        for name, fraction in ("newer", "200000000"), ("older", "100000000"):
+            body = json.dumps({"note": name}).encode()
+            headers = {"X-Shopify-Hmac-Sha256": b64(mac("k", body)), "X-Shopify-Topic": "orders/updated", "X-Shopify-Webhook-Id": name,
+                       "X-Shopify-Triggered-At": "2025-01-01T00:00:00.%sZ" % fraction}
+            self.assertAnswer(hook.cgi(self.env, hook.variables(body, path="/shop", headers=headers), body), 200, "accepted")
+        self.assertEqual([json.loads(request.body)["note"] for request in self.dispatch()], ["newer"])
+
+    def test_elements_of_a_list(self):
+        self.configure("[endpoint crm]\npath = /c\nprovider = hmac\nsecret = k\nheader = X-Sign\neach = body:events\nid = body:id\n"
+                       "type = is:change\nevent_time = body:at\nforward = %s\n%s\n" % (self.app.url, "\n".join(LATEST)))
+        body = json.dumps({"events": [{"id": str(n), "at": NOW * 1000 - n} for n in (*range(30, 0, -1), *range(31, 60))]}).encode()
+        self.assertAnswer(hook.cgi(self.env, hook.variables(body, path="/c", headers={"X-Sign": mac("k", body).hex()}), body), 200)
+        self.assertEqual(self.sent(), ["1"])
+
+
+class Operator(Case):
+    def test_send_a_superseded_event(self):
+        self.forward(*LATEST)
+        self.arrive("newer", 60)
+        self.arrive("older", 120)
+        self.assertIn("hookonce retry --ignored older", self.cli("show", "older"))
+        self.cli("forward", "replay", "--state", "skipped", "--forward", "app", "--since", "1h", "--yes")
+        self.assertEqual(self.unsent(), ["newer"])
+        self.cli("retry", "--ignored", "older", "--yes")
+        self.arrive("oldest", 180)
+        self.assertEqual(self.sent(), ["older", "newer"])
+
+    @hook.slow
+    def test_by_message_id_after_the_newer_one(self):
+        """A failure does not end the operator's choice, but a newer event does."""
+        self.forward(*LATEST)
+        self.arrive("older", 120)
+        self.arrive("newer", 60)
+        self.assertEqual(self.sent(), ["newer"])
+        self.cli("forward", "replay", "--state", "skipped", "webhook:older:stripe:billing:to:app", "--yes")
+        self.app.answer = lambda request: 500
+        self.assertEqual((self.sent(), self.unsent()), (["older"], ["older"]))
+        self.arrive("newest", 30)
+        self.assertEqual(self.unsent(), ["newest"])
+
+
+class Times(Case):
+    def read(self, place, payload, request=None):
+        return self.db.one("SELECT coalesce(hookonce_event_time('%s', $json$%s$json$, '%s', now()), -1)"
+                           % (place, json.dumps(payload), json.dumps(request)))
+
+    def test_forms(self):
+        at = 1735689600 * 10 ** 6
+        readable = [(1735689600, 0), ("1735689600", 0), (1735689600.25, 250000), (1735689600250, 250000), (1735689600000007, 7),
+                    (1735689600000007000, 7), ("2025-01-01T00:00:00Z", 0), ("2025-01-01t00:00:00.000007000z", 7),
+                    ("2025-01-01T05:30:00+05:30", 0), ("2024-12-31T19:00:00.250-0500", 250000), ("2025-01-01 00:00:00 UTC", 0),
+                    ("2025-01-01 01:00:00 +0100", 0), ("2025-01-01 00:00:00+00", 0), ("Wed, 01 Jan 2025 00:00:00 GMT", 0)]
+        unreadable = [None, True, "", 0, 7, -1735689600, 17356896000, 9999999999, 1e300, "1" * 5000, "NaN", "now", "infinity", {}, [1735689600],
+                      "2025-01-01", "2025-01-01T00:00:00", "2025-02-30T00:00:00Z", "2025-01-01T00:00:00+99:00", "01 Abc 2025 00:00:00 GMT",
+                      "0001-01-01T00:00:00Z", "0000-00-00T00:00:00Z", "1970-01-01T00:00:00Z", "9999-12-31T23:59:59Z", "2025-01-01T00:00:00 EST"]
+        self.db.sql("SET timezone = 'Asia/Tokyo'; SET datestyle = 'German, DMY'")
+        for value, expected in [(value, at + us) for value, us in readable] + [(value, -1) for value in unreadable]:
+            with self.subTest(value):
+                self.assertEqual(int(self.read("body:at", {"at": value})), expected)
+        self.assertEqual(int(self.read("body:atUtc", {"atUtc": "2025-01-01T00:00:00"})), at)
+
+    @hook.slow
+    def test_every_sample_has_the_time_that_its_preset_names(self):
+        rows = [row for row in guides.providers() if row.get("event_time")]
+        self.assertLessEqual({"stripe", "shopify", "paddle"}, {row["provider"] for row in rows})
+        for row in rows:
+            provider, place = row["provider"], row["event_time"].lower() if row["event_time"].startswith("header:") else row["event_time"]
+            for kind in presets.run("trigger", provider)[1].splitlines():
+                with self.subTest((provider, kind)):
+                    began, payload, request = int(time.time()), *self.sample(row, kind)
+                    if (provider, kind[:3]) != ("wix", "App"):  # Wix's older events have no time
+                        self.assertGreaterEqual(int(self.read(place, payload, request)), (began - 1) * 10 ** 6)
+
+    def sample(self, row, kind):
+        """Returns the payload and the request context of a sample's receipt."""
+        if row["event_time"].startswith("header:"):
+            presets.run("trigger", row["provider"], kind, "--secret", "k", "--url", self.app.url)
+            return {}, {"headers": {name.lower(): value for name, value in self.app.requests[-1].headers.items()}}
+        return json.loads(presets.run("trigger", "--print", row["provider"], kind)[1]), None
+
+    @hook.slow
+    def test_path_without_a_readable_time_is_reported(self):
+        self.forward(*LATEST, endpoint="event_time = body:local")
+        for name in "123":
+            self.arrive(name, 60, local="2025-01-01 12:00:00")
+        self.dispatch()
+        self.assertIn("local of the key event_time has found no readable time", self.operator("causes").stdout)
+        self.forward(*LATEST, endpoint="event_time = body:created")
+        self.assertNotIn("event_time", self.operator("causes").stdout)
+
+
+class Warnings(Case):
+    def warnings(self, provider, *keys):
+        self.configure("[endpoint e]\npath = /e\nprovider = %s\nsecret = whsec_k\nforward = %s\nlatest = on\n%s\n" % (provider, self.app.url, "\n".join(keys)))
+        text = self.cli("config")
+        return [word for word in ("has no order", "across event types", "has no event time") if word in text]
+
+    def test_config(self):
+        self.assertEqual(self.warnings("github"), ["has no order", "across event types", "has no event time"])
+        self.assertEqual(self.warnings("github", "order = all", "event_type = push", "event_time = off"), [])
+        self.assertEqual(self.warnings("github", "order = all", "event_type = push", "event_time = body:repository.pushed_at"), [])
+        for types in "a, b", "a.*":
+            self.assertEqual(self.warnings("stripe", "order = body:id", "event_type = " + types), ["across event types"])
+        for value in "created", "body:", "body:a b", "all":
+            self.assertIn("event_time must be body:PATH", self.refused(STRIPE + "event_time = %s\n" % value))
+
+    @hook.slow
+    def test_doctor(self):
+        self.warnings("github")
+        self.assertRegex(" ".join(self.operator("doctor").stdout.split()), "has no order.*across event types.*has no event time")
