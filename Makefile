@@ -85,7 +85,7 @@ SUBMAKE = $(MAKE) --no-print-directory -s $(if $(filter -j%,$(MAKEFLAGS)),,-j$(s
 OBJ = $(patsubst %,$(B)/%.o,$(1))
 TEST_OBJ = $(patsubst tests/%.c,$(B)/%.o,$(wildcard tests/unit/*.c tests/unit/*/*.c)) # they mirror the sources
 
-.PHONY: all run test test-slow test-all test-boot slow-deps test-programs hosting dist faults unit soak fuzz coverage matrix debian mutants bench lint check-format check-headers check-layers check-man check-scripts check-mutants check-types check-php check-ruby check-javascript check-tidy check-paths check-words asan \
+.PHONY: all run test test-slow test-all test-boot slow-deps test-programs hosting dist faults unit soak fuzz coverage matrix debian mutants bench lint check-format check-headers check-layers check-man check-sql check-scripts check-mutants check-types check-php check-ruby check-javascript check-tidy check-paths check-words asan \
 	install uninstall deb clean deps test-deps lint-deps help
 .DELETE_ON_ERROR:
 # No built-in rule is used, and searching them for every file takes most of an up-to-date build's time.
@@ -391,7 +391,7 @@ $(B)/empty.fcgi: tests/bench/empty.c
 $(B)/connect: tests/bench/connect.c
 	$(CC) $(ALL_CPPFLAGS) $(PQ_CFLAGS) $(JSON_CFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $^ $(FCGI_LIBS) $(LIBS) -lpq
 
-CHECKS = check-roles check-format check-headers check-layers check-man check-tidy check-paths check-scripts \
+CHECKS = check-roles check-format check-headers check-layers check-man check-sql check-tidy check-paths check-scripts \
 	check-mutants check-types check-php check-ruby check-javascript check-words
 
 lint: lint-deps ## run the style checks and static analysis
@@ -438,6 +438,10 @@ check-format:
 
 check-man:
 	mandoc -T lint -W warning $(MAN)
+
+# Parameters have names, except in the receive statement, whose positions are an interface for handlers in C.
+check-sql:
+	@awk -v lint=1 -f src/postgres/statements.awk $(filter-out src/inbox/receive.sql src/inbox/handler_%,$(call in_src,sql))
 
 # Every header compiles alone.
 check-headers:

@@ -18,9 +18,6 @@ enum {
     PARAM_OLDER_ID = 31
 };
 
-/* The effect of the built-in handlers, and the only one that is written for batches too. */
-extern const char invoice_effect_sql[];
-
 /* What the statement is to do with an event. */
 enum action {
     ACTION_APPLY,            /* run its handler; without one, ignore it */

@@ -97,8 +97,8 @@ void db_recheck_schema(struct db *db);
  * that only for the bindings: its other statements write, so PostgreSQL rejects what a policy
  * forbids. db_set_receiver marks such a session. */
 void db_set_receiver(struct db *db);
-/* The names of hookonce's tables as an SQL array, and a part of a query (db_policies.sql). */
-extern const char db_tables[], db_policies_filters_sql[];
+/* The names of hookonce's tables as an SQL array. */
+extern const char db_tables[];
 /* Returns the schema that comes first, NULL when none was set. */
 const char *db_schema(const struct db *db);
 /* Ends the session without waiting; NULL is legal. */

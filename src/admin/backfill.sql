@@ -4,9 +4,9 @@
 -- name: backfill_select
 -- with: backfill_sink
 -- Finds the events that lack a forward. $endpoint names a section, and $keys are event keys or null.
--- The first row has the counts, the period until now, and how many of the events
--- other sinks have received; each further row is a batch of one endpoint's event
--- ids, in order of arrival. For a sink with "latest = on", the counts say beforehand how many events are superseded,
+-- The first row has the counts, the period until now, and how many of the events other sinks have received; each
+-- further row is a batch of one endpoint's event ids, in order of arrival.
+-- For a sink with "latest = on", the counts say beforehand how many events are superseded,
 -- and these are left out. That takes the events after the period too.
 WITH stored AS MATERIALIZED (
   SELECT endpoint, event_id, event_type, received_at,

@@ -1,6 +1,6 @@
 #include "duplicates.h"
 
-extern const char receive_duplicate_sql[], receive_redelivery_sql[];
+#include "inbox/receive.sql.h"
 
 /* Each has a statement of its own: in a join with arrays, the planner would choose the lock order.
  */

@@ -4,6 +4,8 @@
 #include "inbox/statement.h"
 #include "provider/field.h"
 
+#include "inbox/handler_invoice.sql.h"
+
 #include <string.h>
 
 /* Reads the customer's id. The customer is null, an id, or the object (expanded, or deleted). */

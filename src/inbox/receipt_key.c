@@ -4,6 +4,7 @@
 #include "common/jsonquote.h"
 #include "common/log.h"
 #include "inbox/event_filter.h"
+#include "inbox/receipt_keys.sql.h"
 #include "inbox/receive.h"
 #include "inbox/recurring_key.h"
 #include "inbox/refetch.h"
@@ -14,8 +15,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-extern const char receipt_keys_sql[];
 
 enum { INDEX, KEY, PREVIOUS_KEY, TYPE, STORED_PAYLOAD, PAYLOAD, SAME_DIGEST };
 
@@ -94,7 +93,6 @@ static enum status take_key(struct delivery *d, int row)
 static enum status look_up(struct db *db, struct delivery *d, struct buf *events)
 {
     static const struct db_limits until_deadline = {.by_index = true};
-    struct db_params params = {0};
     enum status status;
 
     delivery_forget_keys(d);
@@ -102,13 +100,14 @@ static enum status look_up(struct db *db, struct delivery *d, struct buf *events
     buf_text(events, "]");
     if (d->keys == NULL || buf_failed(events))
         return ST_NOMEM;
-    db_text(&params, d->endpoint->policy.scheme->provider);
-    db_text(&params, d->endpoint->name);
-    db_json(&params, events->data, events->len);
-    db_int(&params, conf_duplicate_window(d->endpoint));
-    db_int(&params, d->spooled_ms + clock_ms() - d->began);
-    db_int(&params, d->signature.age);
-    status = db_transaction(db, &until_deadline, receipt_keys_sql, &params, &d->key_rows);
+    status =
+        db_transaction(db, &until_deadline,
+                       SQL(receipt_keys, .provider = TEXT(d->endpoint->policy.scheme->provider),
+                           .endpoint = TEXT(d->endpoint->name), .events = JSON(events->data),
+                           .window_seconds = INT(conf_duplicate_window(d->endpoint)),
+                           .age_ms = INT(d->spooled_ms + clock_ms() - d->began),
+                           .signature_seconds = INT(d->signature.age)),
+                       &d->key_rows);
     for (int row = 0; status == ST_OK && row < db_rows_count(d->key_rows); row++)
         status = take_key(d, row);
     return status;
@@ -201,7 +200,6 @@ enum status recurring_key(struct db *db, const struct db_limits *limits,
                           const struct missed_event *missed, char *key, size_t room)
 {
     struct db_limits by_index = *limits;
-    struct db_params params = {0};
     struct db_rows *rows = NULL;
     struct buf events;
     enum status status = ST_NOMEM;
@@ -211,14 +209,15 @@ enum status recurring_key(struct db *db, const struct db_limits *limits,
     buf_text(&events, "[{\"recurs\":1");
     add_member("id", missed->id, &events);
     buf_text(&events, "}]");
-    db_text(&params, missed->section->policy.scheme->provider);
-    db_text(&params, missed->endpoint);
-    db_json(&params, events.data, events.len);
-    db_int(&params, conf_duplicate_window(missed->section) + missed->age_ms / 1000);
-    db_int(&params, missed->age_ms % 1000);
-    db_int(&params, 0);
     if (!buf_failed(&events))
-        status = db_transaction(db, &by_index, receipt_keys_sql, &params, &rows);
+        status = db_transaction(
+            db, &by_index,
+            SQL(receipt_keys, .provider = TEXT(missed->section->policy.scheme->provider),
+                .endpoint = TEXT(missed->endpoint), .events = JSON(events.data),
+                .window_seconds =
+                    INT(conf_duplicate_window(missed->section) + missed->age_ms / 1000),
+                .age_ms = INT(missed->age_ms % 1000), .signature_seconds = INT(0)),
+            &rows);
     if (status == ST_OK)
         snprintf(key, room, "%s", db_value(rows, 0, KEY));
     db_rows_free(rows);

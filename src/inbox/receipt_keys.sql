@@ -1,22 +1,21 @@
--- Chooses keys: $1 provider, $2 endpoint, $3 the events, $4 the duplicate window in seconds, $5 the
--- milliseconds since the delivery arrived, $6 the age of its signature in seconds, so that a
--- replay falls into its original's window.
+-- Chooses the keys of $events. $window_seconds is the duplicate window, and $age_ms the age of the delivery.
+-- $signature_seconds, the age of its signature, lets a replay fall into its original's window.
 --
 -- The occurrences of a recurring id have the keys ID, ID~0000000002 and so on. Each one's window
 -- starts when it arrived, however long it then waited in the spool. An occurrence that was spooled
 -- for a schema before version 13 has the key ID@SECONDS of its arrival.
 WITH clock AS (
-  SELECT arrived - make_interval(secs => $4 + greatest($6, 0)) AS earliest,
-         arrived + make_interval(secs => $4 + 60) AS latest -- a receipt is written after its arrival
-    FROM (SELECT now() - $5 * interval '1 millisecond') AS delivery (arrived)
+  SELECT arrived - make_interval(secs => $window_seconds + greatest($signature_seconds, 0)) AS earliest,
+         arrived + make_interval(secs => $window_seconds + 60) AS latest -- a receipt is written after its arrival
+    FROM (SELECT now() - $age_ms * interval '1 millisecond') AS delivery (arrived)
 ), given AS (
   SELECT *, CASE WHEN octet_length(id) <= 244 THEN id
                  ELSE encode(sha256(convert_to(id, 'UTF8')), 'hex') END AS stem
-    FROM jsonb_to_recordset($3) AS e (n integer, id text, recurs boolean, type text, previous text,
+    FROM jsonb_to_recordset($events) AS e (n integer, id text, recurs boolean, type text, previous text,
                                       previous_expires boolean, body text)
 ), inbox AS NOT MATERIALIZED (
   SELECT event_id, event_type, payload, received_at, request, purged_digest
-    FROM webhook_inbox AS w WHERE provider = $1 AND endpoint = $2
+    FROM webhook_inbox AS w WHERE provider = $provider AND endpoint = $endpoint
 )
 SELECT n,
        CASE WHEN NOT recurs THEN id ELSE (

@@ -29,7 +29,7 @@
 -- A user's handler in C adds its own WITH queries. It may use any name but bound, written, receipt
 -- and those that begin with hookonce_.
 --
--- Parameters:
+-- Parameters go by position, because those of a handler in C are documented that way:
 --   $1 provider, $10 rules for redeliveries and forwards (these two are never arrays)
 --   $2 endpoint, $3 event id, $4 type, $5 payload, $6 exact bytes, $7 account, $8 livemode,
 --   $9 request context

@@ -1,21 +1,14 @@
 #include "inbox/statement.h"
 
 #include "common/buf.h"
+#include "inbox/handler_invoice.sql.h"
+#include "inbox/receive.sql.h"
 
 #include <ctype.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-extern const char receive_given_sql[], receive_given_list_sql[], receive_bound_sql[],
-    receive_binding_sql[], receive_patterns_sql[], receive_matches_end_sql[],
-    receive_most_specific_sql[], receive_binding_end_sql[], receive_any_binding_sql[],
-    receive_state_sql[], receive_insert_sql[], receive_unless_older_sql[],
-    receive_on_conflict_sql[], receive_row_for_effect_sql[], receive_insert_end_sql[],
-    receive_update_sql[], receive_receipt_sql[], receive_receipt_unless_bound_sql[],
-    receive_park_sql[], receive_result_sql[], receive_lock_order_sql[], receive_call_sql[],
-    receive_forward_sql[], receive_request_of_element_sql[];
 
 /* The columns of the result. */
 enum { EVENT_ID, OUTCOME };

@@ -4,12 +4,10 @@
 #include "db_gate.h"
 #include "db_policies.h"
 #include "db_prepared.h"
+#include "postgres/db.sql.h"
 
 #include <stdio.h>
 #include <string.h>
-
-extern const char db_settings_sql[], db_by_index_sql[], db_fixed_plan_sql[], db_schema_sql[],
-    db_own_schema_sql[], db_before_commit_sql[], db_output_settings_sql[];
 
 /* Lifts the role's time limit for a session's first statements, which read the server's catalogue
  * and may take longer. */
@@ -76,14 +74,13 @@ static void round_trip_init(struct round_trip *t, const struct db *db,
     t->count = 0; /* the steps are too many to clear each time */
     t->limits = t->schema = t->gate[0] = t->gate[1] = (struct db_params){0};
     t->gate_rows = NULL;
-    db_text(&t->schema, db->schema);
+    BIND(&t->schema, site, .schema = TEXT(db->schema));
     snprintf(t->statement_ms, sizeof(t->statement_ms), "%d", statement_ms(db, limits));
     snprintf(t->lock_ms, sizeof(t->lock_ms), "%d", limits->lock_ms);
-    db_text(&t->limits, t->statement_ms);
-    db_text(&t->limits, t->lock_ms);
-    db_int(&t->limits, db->marker);
-    db_text(&t->limits, db->path[0] != '\0' ? db->path : NULL);
-    db_int(&t->limits, gate_watched_table(db));
+    BIND(&t->limits, transaction, .statement_ms = TEXT(t->statement_ms),
+         .lock_ms = TEXT(t->lock_ms), .marker = INT(db->marker),
+         .path = TEXT(db->path[0] != '\0' ? db->path : NULL),
+         .watched_table = INT(gate_watched_table(db)));
 }
 
 static const char *settings_sql(const struct db_limits *limits)

@@ -1,20 +1,22 @@
 -- The statements of db.c, most of which it adds to every transaction. All settings are local to the
 -- transaction, because a pooler hands the session to other clients in between.
 
+-- set: transaction $statement_ms $lock_ms $marker $path $watched_table
+-- set: site $schema
+
 -- part: db_settings_begin
--- Follows BEGIN. $1: the statement timeout and $2: the lock timeout, in milliseconds. $3: the random
--- key by which db_abandon.c finds this backend. $4: the connection string's search_path, or null.
--- $5: see gate_watched_table.
+-- Follows BEGIN. $marker: the random key by which db_abandon.c finds this backend. $path: the
+-- connection string's search_path, or null. $watched_table: see gate_watched_table.
 -- Every statement and column costs time in each transaction, so num_nulls gathers all calls in one.
 -- Names are qualified, because the search_path may still be another program's.
 SELECT pg_catalog.num_nulls(
   -- Another program may have changed these two in the session. NULL restores the value that
-  -- connection string, role and database give; a pooler may have dropped the first, hence $4.
+  -- connection string, role and database give; a pooler may have dropped the first, hence $path.
   pg_catalog.set_config('role', NULL, true),
-  pg_catalog.set_config('search_path', $4, true),
-  pg_catalog.set_config('statement_timeout', $1, true),
-  pg_catalog.set_config('idle_in_transaction_session_timeout', $1, true),
-  pg_catalog.set_config('lock_timeout', $2, true),
+  pg_catalog.set_config('search_path', $path, true),
+  pg_catalog.set_config('statement_timeout', $statement_ms, true),
+  pg_catalog.set_config('idle_in_transaction_session_timeout', $statement_ms, true),
+  pg_catalog.set_config('lock_timeout', $lock_ms, true),
   pg_catalog.set_config('standard_conforming_strings', 'on', true),
   -- PostgreSQL before 17 lacks this setting.
   CASE WHEN NOT pg_catalog.current_setting('transaction_timeout', true) OPERATOR(pg_catalog.=) '0'
@@ -24,9 +26,9 @@ SELECT pg_catalog.num_nulls(
   CASE WHEN pg_catalog.current_setting('client_connection_check_interval', true) OPERATOR(pg_catalog.=) '0'
         AND pg_catalog.textlike(pg_catalog.version(), '%linux%')
        THEN pg_catalog.set_config('client_connection_check_interval', '1000', true) END,
-  pg_catalog.pg_try_advisory_xact_lock_shared($3),
+  pg_catalog.pg_try_advisory_xact_lock_shared($marker),
   -- The invalid value raises an error, after which db_policies.c reads the policies.
-  CASE WHEN pg_catalog.row_security_active($5::pg_catalog.oid)
+  CASE WHEN pg_catalog.row_security_active($watched_table::pg_catalog.oid)
        THEN pg_catalog.set_config('row_security', 'newly enabled', true) END,
   -- The response follows COMMIT, so COMMIT must wait for the disk and for a synchronous standby,
   -- whatever the database or the role is set to.
@@ -34,6 +36,7 @@ SELECT pg_catalog.num_nulls(
        THEN pg_catalog.set_config('synchronous_commit', 'on', true) END
 
 -- name: db_settings
+-- with: transaction
 -- include: db_settings_begin
 )
 
@@ -42,6 +45,7 @@ SELECT pg_catalog.num_nulls(
 , pg_catalog.set_config('jit', 'off', true)
 
 -- name: db_by_index
+-- with: transaction
 -- The settings for db_limits.by_index. A plan that was cached while a table was small
 -- would scan it until the next ANALYZE, however much it grows. jit is off, because the inflated cost
 -- of an unavoidable sequential scan would trigger it.
@@ -50,6 +54,7 @@ SELECT pg_catalog.num_nulls(
 )
 
 -- name: db_fixed_plan
+-- with: transaction
 -- The settings for db_limits.fixed_plan. With bitmap scans off too, an ORDER BY that an index serves
 -- needs no sort.
 -- include: db_settings_begin
@@ -58,24 +63,26 @@ SELECT pg_catalog.num_nulls(
 , pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', true))
 
 -- name: db_schema
--- Puts hookonce's schema $1 first in search_path. webhook_call switches to hookonce.path, in which the
--- application's schemas come first, so that a handler finds its own tables. In both paths, $1 precedes
+-- with: site
+-- Puts hookonce's schema first in search_path. webhook_call switches to hookonce.path, in which the
+-- application's schemas come first, so that a handler finds its own tables. In both paths, $schema precedes
 -- any schema with another site, and so hides that site's functions and tables.
-SELECT set_config('hookonce.path', CASE WHEN site IS NULL THEN concat_ws(', ', path, quote_ident($1))
+SELECT set_config('hookonce.path', CASE WHEN site IS NULL THEN concat_ws(', ', path, quote_ident($schema))
          ELSE concat_ws(', ', (SELECT string_agg(quote_ident(earlier), ', ')
                                  FROM unnest((current_schemas(false))[:array_position(current_schemas(false), site) - 1])
-                                      AS earlier), quote_ident($1), path) END, true),
-       set_config('search_path', concat_ws(', ', quote_ident($1), path), true)
+                                      AS earlier), quote_ident($schema), path) END, true),
+       set_config('search_path', concat_ws(', ', quote_ident($schema), path), true)
   FROM (SELECT nullif(current_setting('search_path'), '') AS path,
                (pg_identify_object_as_address('pg_catalog.pg_class'::regclass, to_regclass('hookonce_versions'), 0)
                ).object_names[1]::name AS site) AS given
 
 -- name: db_own_schema
+-- with: site
 -- The same for db_require_inbox: the cast fails if the schema has no inbox. Unlike the schema
 -- gate this runs in every transaction, because a site's schema may be dropped at any time, and its
 -- events would then go to the next inbox in the search_path.
 -- include: db_schema
- WHERE (quote_ident($1) || '.webhook_inbox')::regclass IS NOT NULL
+ WHERE (quote_ident($schema) || '.webhook_inbox')::regclass IS NOT NULL
 
 -- name: db_before_commit
 -- Restores two settings that a handler may have changed: COMMIT must be durable, and a warning is

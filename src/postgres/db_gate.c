@@ -3,12 +3,10 @@
 #include "common/audience.h"
 #include "common/digest.h"
 #include "db_policies.h"
+#include "postgres/db_gate.sql.h"
 
 #include <stdio.h>
 #include <string.h>
-
-extern const char db_gate_installed_sql[], db_gate_unsecured_sql[],
-    db_gate_bindings_unsecured_sql[], db_gate_version_sql[], db_gate_catalogue_sql[];
 
 enum { INBOX, HANDLERS, VERSION }; /* the first columns of the version check */
 
@@ -77,9 +75,9 @@ static struct db_step first_step(const struct gate *gate, struct db_params *para
     if (gate->receiver)
         return (struct db_step){.sql = db_gate_bindings_unsecured_sql,
                                 .on_result = policies_notice};
-    db_text(params, db_tables);
+    BIND(params, db_gate_unsecured, .tables = TEXT(db_tables));
     return (struct db_step){
-        .sql = db_gate_unsecured_sql, .params = params, .on_result = policies_notice};
+        .sql = SQL_TEXT(db_gate_unsecured), .params = params, .on_result = policies_notice};
 }
 
 int64_t gate_watched_table(const struct db *db)
@@ -92,7 +90,7 @@ size_t gate_steps(const struct db *db, struct db_step *steps,
 {
     if (db->gate.off || db->gate.passed)
         return 0;
-    db_int(&params[1], DB_SCHEMA_OLDEST);
+    BIND(&params[1], gate, .oldest = INT(DB_SCHEMA_OLDEST));
     steps[0] = first_step(&db->gate, &params[0]);
     steps[1] = (struct db_step){
         .sql = db->gate.by_catalogue ? db_gate_catalogue_sql : db_gate_version_sql,

@@ -7,11 +7,11 @@
 SELECT 'webhook_inbox'::regclass
 
 -- name: db_gate_unsecured
--- The same, but also fails with 22P02 if row-level security applies to one of the tables $1, for this role or for the
+-- The same, but also fails with 22P02 if row-level security applies to one of the tables, for this role or for the
 -- owner of the views.
 SELECT 'webhook_inbox'::regclass,
        CASE WHEN EXISTS (SELECT FROM pg_class
-                          WHERE oid = ANY (ARRAY(SELECT to_regclass(unnest($1::text[]))))
+                          WHERE oid = ANY (ARRAY(SELECT to_regclass(unnest($tables::text[]))))
                             AND relrowsecurity AND (relforcerowsecurity OR row_security_active(oid)))
             THEN 'row-level security is enabled: hookonce reads the policies' ELSE '0' END::integer
 
@@ -21,8 +21,11 @@ SELECT 'webhook_inbox'::regclass,
        CASE WHEN row_security_active(to_regclass('webhook_handlers'))
             THEN 'row-level security is enabled: hookonce reads the policies' ELSE '0' END::integer
 
+-- set: gate $oldest
+
 -- name: db_gate_version
--- Fails unless version $1 or a later one was applied. Before version 9 the table had another name,
+-- with: gate
+-- Fails unless version $oldest or a later one was applied. Before version 9 the table had another name,
 -- so the search_path might find another installation's. Naming a recent column of the inbox rules
 -- that out, and is cheaper than comparing the two tables' schemas.
 -- Fails with 22003 (out of range) if the table shows no row: after a dump without data, or under
@@ -32,7 +35,7 @@ SELECT 'webhook_inbox'::regclass,
 SELECT concat(current_database(), ' ', (SELECT encode(timestamptz_send(min(applied_at)), 'hex')
                                           FROM hookonce_versions)),
        to_regclass('webhook_handlers')::oid,
-       CASE WHEN EXISTS (SELECT FROM hookonce_versions WHERE version >= $1)
+       CASE WHEN EXISTS (SELECT FROM hookonce_versions WHERE version >= $oldest)
             THEN (SELECT max(version)::text FROM hookonce_versions)
             WHEN EXISTS (SELECT FROM hookonce_versions) THEN 'the schema is too old: run hookonce migrate'
             ELSE '9999999999' END::integer,

@@ -2,14 +2,13 @@
 
 #include "common/buf.h"
 #include "common/clock.h"
+#include "postgres/db_policies.sql.h"
 
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
 enum { REFRESH_MS = 1000, SQL_MAX = 8192 };
-
-extern const char db_policies_access_sql[], db_policies_test_sql[];
 
 const char db_tables[] =
     "{hookonce_actions,hookonce_applied,hookonce_arrivals,hookonce_attempts,hookonce_durations,"
@@ -39,15 +38,19 @@ enum status policies_notice(struct db *db, enum status status, struct db_rows **
  * policy is complete. */
 static enum status make_test(struct db *db, policies_query *query, struct db_rows **test)
 {
-    struct db_params params = {0};
     struct buf sql;
     enum status status;
 
     buf_init(&sql, SQL_MAX);
-    buf_format(&sql, "%s%s%s", db_policies_access_sql, db_policies_filters_sql,
+    buf_format(&sql, "%s%s%s", SQL_TEXT(db_policies_access), db_policies_filters_sql,
                db_policies_test_sql);
-    db_text(&params, db->gate.receiver ? "{webhook_handlers}" : db_tables);
-    status = buf_failed(&sql) ? ST_NOMEM : query(db, sql.data, &params, test);
+    status =
+        buf_failed(&sql)
+            ? ST_NOMEM
+            : query(db, sql.data,
+                    PARAMS(db_policies_access,
+                           .tables = TEXT(db->gate.receiver ? "{webhook_handlers}" : db_tables)),
+                    test);
     buf_release(&sql);
     return status;
 }

@@ -1,10 +1,10 @@
 -- What row-level security lets a role do. db_policies.c joins these three parts. The health check uses the second one.
 
 -- name: db_policies_access
--- The tables $1 as this session reaches them: directly, or through a view, which reads them as its owner.
+-- The tables as this session reaches them: directly, or through a view, which reads them as its owner.
 WITH tables AS (
   SELECT oid, relname, relnamespace FROM pg_class
-   WHERE oid = ANY (ARRAY(SELECT to_regclass(unnest($1::text[])))) AND relrowsecurity
+   WHERE oid = ANY (ARRAY(SELECT to_regclass(unnest($tables::text[])))) AND relrowsecurity
 ), access (name, relation, role) AS (
   SELECT relname, oid, to_regrole(quote_ident(current_user))::oid FROM tables
    UNION

@@ -1,6 +1,7 @@
 #include "heartbeat.h"
 
 #include "common/clock.h"
+#include "postgres/heartbeat.sql.h"
 #include "upkeep.h"
 
 #include <stdio.h>
@@ -11,8 +12,6 @@ enum {
     GRACE_MS = 2 * EACH_MS, /* so that a heartbeat may wait for the next poll */
     WRITE_MS = 1000,
 };
-
-extern const char heartbeat_prepare_sql[], heartbeat_write_sql[];
 
 /* Returns whether the statement has succeeded with a row. */
 static bool run(struct db *db, const char *sql, const struct db_params *params)
@@ -29,27 +28,20 @@ static bool run(struct db *db, const char *sql, const struct db_params *params)
 /* Returns whether the role may write heartbeats. */
 static bool prepare(struct queue_heartbeat *beat, struct db *db)
 {
-    struct db_params params = {0};
-
     if (beat->backend == db_backend_pid(db) && clock_left(beat->next_check) > 0)
         return true;
     beat->backend = db_backend_pid(db);
-    db_int(&params, beat->backend);
-    beat->next_check =
-        run(db, heartbeat_prepare_sql, &params) ? clock_ms() + UPKEEP_SECONDS * 1000 : 0;
+    beat->next_check = run(db, SQL(heartbeat_prepare, .login_pid = INT(beat->backend)))
+                           ? clock_ms() + UPKEEP_SECONDS * 1000
+                           : 0;
     return beat->next_check != 0;
 }
 
 static void write_row(struct db *db, const char *queue, const char *process, bool daemon,
                       int64_t alive_ms)
 {
-    struct db_params params = {0};
-
-    db_text(&params, queue);
-    db_text(&params, process);
-    db_bool(&params, daemon);
-    db_int(&params, alive_ms);
-    (void)run(db, heartbeat_write_sql, &params);
+    (void)run(db, SQL(heartbeat_write, .queue = TEXT(queue), .process = TEXT(process),
+                      .daemon = BOOL(daemon), .alive_ms = INT(alive_ms)));
 }
 
 /* alive_ms: how long the process counts as running without another heartbeat. */

@@ -1,20 +1,20 @@
 -- The heartbeats of workers and dispatchers (heartbeat.h).
 
 -- name: heartbeat_prepare
--- Returns a row if the role may write heartbeats. $1: the backend's pid, as reported at login.
+-- Returns a row if the role may write heartbeats. $login_pid: the backend's pid, as reported at login.
 -- webhook_worker_status also counts sessions by the two names below, for every site in the database,
 -- and even after a pooler's client has left. So behind a pooler, where the pids differ, and in a
 -- database with several inboxes, this statement renames the session.
 SELECT CASE WHEN name IN ('hookonce worker', 'hookonce dispatch')
-             AND (pg_backend_pid() <> $1 OR (SELECT count(*) FROM pg_class WHERE relname = 'webhook_inbox') > 1)
+             AND (pg_backend_pid() <> $login_pid OR (SELECT count(*) FROM pg_class WHERE relname = 'webhook_inbox') > 1)
             THEN set_config('application_name', name || ' (heartbeat)', false) END
   FROM current_setting('application_name') AS name
  WHERE has_table_privilege('webhook_workers', 'INSERT')
 
 -- name: heartbeat_write
--- Writes a heartbeat: $1 queue, $2 process, $3 daemon, $4 milliseconds for which it counts as running.
+-- Writes a heartbeat, with which the process counts as running for $alive_ms.
 -- The commit waits for neither the disk nor a standby.
 INSERT INTO webhook_workers (queue, process, daemon, seen_at, alive_until)
-SELECT $1, $2, $3, now(), now() + $4 * interval '1 millisecond'
+SELECT $queue, $process, $daemon, now(), now() + $alive_ms * interval '1 millisecond'
   FROM set_config('synchronous_commit', 'off', true)
     ON CONFLICT (queue, process) DO UPDATE SET seen_at = excluded.seen_at, alive_until = excluded.alive_until

@@ -1,8 +1,7 @@
 #include "postgres/lost_attempts.h"
 
 #include "common/clock.h"
-
-extern const char lost_attempts_process_sql[];
+#include "postgres/lost_attempts.sql.h"
 
 void lost_attempts_record(struct db *db, const char *sql, const struct db_params *params,
                           bool drain)
@@ -14,13 +13,13 @@ void lost_attempts_record(struct db *db, const char *sql, const struct db_params
     enum status status = db_transaction(db, &limits, sql, params, &leases);
 
     for (int row = 0; status == ST_OK && row < db_rows_count(leases); row++) {
-        struct db_params lease = {0};
         struct db_rows *none = NULL;
 
-        db_text(&lease, drain ? "killed with drain" : "killed");
-        db_text(&lease, db_value(leases, row, 0));
-        db_text(&lease, db_value(leases, row, 1));
-        status = db_transaction(db, &limits, lost_attempts_process_sql, &lease, &none);
+        status = db_transaction(
+            db, &limits,
+            SQL(lost_attempts_process, .kind = TEXT(drain ? "killed with drain" : "killed"),
+                .since = TEXT(db_value(leases, row, 0)), .until = TEXT(db_value(leases, row, 1))),
+            &none);
         db_rows_free(none);
     }
     db_rows_free(leases);

@@ -104,7 +104,6 @@ function read(file,    name, line, number, where, words, n, i, status) {
     if (file in defined)
         return
     defined[file] = ""
-    sources = sources " " file
     name = file
     gsub(/.*\/|\.sql$/, "", name)
     while ((status = getline line <file) > 0) {
@@ -179,8 +178,11 @@ function write(source,    base, header, guard, words, n, i, name) {
     print "/* Generated from " source ". */" >(base ".c")
     printf "/* Generated from %s. */\n#ifndef %s\n#define %s\n#include \"postgres/db_named.h\"\n", source, guard, guard >header
     n = split(imports[source], words, " ")
-    for (i = 1; i <= n; i++)
+    printf "" >(base ".d")
+    for (i = 1; i <= n; i++) {
         print "#include \"" words[i] ".h\"" >header
+        print header " " base ".c: " out "/" words[i] ".h\n" out "/" words[i] ".h:" >(base ".d")
+    }
     n = split(defined[source], words, " ")
     for (i = 1; i <= n; i++) {
         name = words[i]
@@ -194,7 +196,6 @@ function write(source,    base, header, guard, words, n, i, name) {
             write_struct(name, header)
     }
     print "#endif" >header
-    print header " " base ".c:" sources "\n" sources ":" >(base ".d")
 }
 
 # A part that is inserted at run time is already numbered, so the statement must have the same positions.

@@ -8,6 +8,7 @@
 #include "common/clock.h"
 #include "common/digest.h"
 #include "common/jsonpath.h"
+#include "reconcile/list_account.sql.h"
 
 #include <string.h>
 
@@ -141,8 +142,6 @@ static enum status read_webhooks(struct reconcile *r, bool *proven)
 
 enum { SAMPLE_ID, SAMPLE_CREATED, SAMPLE_PARTNER };
 
-extern const char list_samples_sql[];
-
 /* A few events that the endpoint has received. */
 struct samples {
     struct db_rows *rows;
@@ -152,14 +151,12 @@ struct samples {
 
 static enum status read_samples(struct reconcile *r, int64_t before, struct samples *s)
 {
-    struct db_params params = {0};
-
-    reconcile_bind(r, &params);
-    db_int(&params, reconcile_oldest_listed(r));
-    db_int(&params, before);
-    db_text(&params, r->provider->list->created);
-    db_text(&params, r->provider->list->partner);
-    return reconcile_query(r, list_samples_sql, &params, &s->rows);
+    return reconcile_query(r,
+                           SQL(list_samples, .reconciled = reconcile_bind(r),
+                               .since = INT(reconcile_oldest_listed(r)), .before = INT(before),
+                               .created_member = TEXT(r->provider->list->created),
+                               .partner_path = TEXT(r->provider->list->partner)),
+                           &s->rows);
 }
 
 static enum status visit_sample(struct list_walk *walk, const char *id, const char *item)

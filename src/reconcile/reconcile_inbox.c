@@ -6,13 +6,11 @@
 #include "common/clock.h"
 #include "inbox/handler.h"
 #include "inbox/statement.h"
+#include "reconcile/reconcile_inbox.sql.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-extern const char reconcile_compare_given_sql[], reconcile_compare_result_sql[],
-    reconcile_seen_types_sql[], reconcile_usual_version_sql[];
 
 enum { DB_MS = 120000 /* a month of receipts may be read */ };
 
@@ -28,10 +26,10 @@ enum status reconcile_query(struct reconcile *r, const char *sql, const struct d
     return status == ST_OK ? ST_OK : reconcile_fail(r, status, "%s", db_error(r->db));
 }
 
-void reconcile_bind(const struct reconcile *r, struct db_params *params)
+struct reconciled_values reconcile_bind(const struct reconcile *r)
 {
-    db_text(params, r->endpoint->policy.scheme->provider);
-    db_text(params, r->endpoint->name);
+    return VALUES(reconciled, .provider = TEXT(r->endpoint->policy.scheme->provider),
+                  .endpoint = TEXT(r->endpoint->name));
 }
 
 /* The rows of reconcile_seen_types_sql. */
@@ -42,15 +40,14 @@ struct reconcile_seen_types {
 
 static enum status read_seen_types(struct reconcile *r)
 {
-    struct db_params params = {0};
     struct db_rows *rows = NULL;
     enum status status;
 
     if (r->seen_types != NULL)
         return ST_OK;
-    reconcile_bind(r, &params);
-    db_int(&params, r->since);
-    status = reconcile_query(r, reconcile_seen_types_sql, &params, &rows);
+    status = reconcile_query(
+        r, SQL(reconcile_seen_types, .reconciled = reconcile_bind(r), .since = INT(r->since)),
+        &rows);
     if (status != ST_OK)
         return status;
     r->seen_types = malloc(sizeof(*r->seen_types));
@@ -182,27 +179,25 @@ enum status reconcile_compare(struct reconcile *r, struct provider_event *events
 {
     struct json_object *json = as_json(r, events, count);
     const char *sql;
-    struct db_params params = {0};
     struct db_rows *rows = NULL;
     struct buf types, others;
     enum status status;
-    size_t len;
-    const char *text = json_object_to_json_string_length(json, JSON_C_TO_STRING_PLAIN, &len);
+    const char *text = json_object_to_json_string_ext(json, JSON_C_TO_STRING_PLAIN);
 
     buf_init(&types, 65536);
     types_in_c(r->endpoint->policy.scheme->provider, &types);
     buf_init(&others, 65536);
     other_hooks(r, &others);
-    db_json(&params, text, len);
-    reconcile_bind(r, &params);
-    db_text(&params, r->type);
-    db_bool(&params, r->all);
-    db_text(&params, types.data == NULL ? "" : types.data);
-    db_text(&params, others.data == NULL ? "" : others.data);
     sql = statement_with_binding(reconcile_compare_given_sql, reconcile_compare_result_sql);
     status = sql == NULL || buf_failed(&types) || buf_failed(&others)
                  ? reconcile_fail(r, ST_NOMEM, "out of memory")
-                 : reconcile_query(r, sql, &params, &rows);
+                 : reconcile_query(
+                       r, sql,
+                       PARAMS(compared, .reconciled = reconcile_bind(r), .events = JSON(text),
+                              .type = TEXT(r->type), .all = BOOL(r->all),
+                              .types_in_c = TEXT(types.data == NULL ? "" : types.data),
+                              .other_endpoints = TEXT(others.data == NULL ? "" : others.data)),
+                       &rows);
     for (int i = 0; status == ST_OK && i < db_rows_count(rows); i++)
         status = classify_missing(r, &events[(int)db_number(rows, i, 0)],
                                   db_value(rows, i, 1)[0] == 't');
@@ -253,7 +248,6 @@ enum status reconcile_unreadable(struct reconcile *r, const char *id)
 
 enum status reconcile_check_version(struct reconcile *r, const struct provider_event *event)
 {
-    struct db_params params = {0};
     struct db_rows *rows = NULL;
     const char *usual;
     enum status status;
@@ -261,9 +255,10 @@ enum status reconcile_check_version(struct reconcile *r, const struct provider_e
     if (event->version[0] == '\0')
         return ST_OK;
     if (r->usual_version[0] == '\0') {
-        reconcile_bind(r, &params);
-        db_int(&params, r->since);
-        status = reconcile_query(r, reconcile_usual_version_sql, &params, &rows);
+        status = reconcile_query(
+            r,
+            SQL(reconcile_usual_version, .reconciled = reconcile_bind(r), .since = INT(r->since)),
+            &rows);
         if (status != ST_OK)
             return status;
         usual = db_value(rows, 0, 0);

@@ -125,8 +125,8 @@ enum status reconcile_account_for(struct reconcile *r, enum status status) MUST_
 /* Runs a query, and reconnects first if the session was lost during a long wait. */
 enum status reconcile_query(struct reconcile *r, const char *sql, const struct db_params *params,
                             struct db_rows **rows) MUST_CHECK;
-/* Adds two parameters: provider and endpoint. */
-void reconcile_bind(const struct reconcile *r, struct db_params *params);
+/* Returns the parameters that every statement has: provider and endpoint. */
+struct reconciled_values reconcile_bind(const struct reconcile *r);
 /* Sets the state of each event. */
 enum status reconcile_compare(struct reconcile *r, struct provider_event *events,
                               int count) MUST_CHECK;

@@ -4,8 +4,7 @@
 #include "common/audience.h"
 #include "common/clock.h"
 #include "common/stop.h"
-
-extern const char reconcile_receipts_sql[], reconcile_gap_sql[], reconcile_record_sql[];
+#include "reconcile/reconcile_period.sql.h"
 
 /* Seconds since 1970; 0: none. */
 struct history {
@@ -22,13 +21,10 @@ static const char *since_advice(void)
 
 static enum status read_receipts(struct reconcile *r, struct history *h)
 {
-    struct db_params params = {0};
     struct db_rows *rows = NULL;
-    enum status status;
+    enum status status = reconcile_query(
+        r, SQL(reconcile_receipts, .reconciled = reconcile_bind(r), .since = INT(r->since)), &rows);
 
-    reconcile_bind(r, &params);
-    db_int(&params, r->since);
-    status = reconcile_query(r, reconcile_receipts_sql, &params, &rows);
     if (status == ST_OK) {
         *h = (struct history){db_number(rows, 0, 0), db_number(rows, 0, 1), db_number(rows, 0, 2),
                               db_number(rows, 0, 4), db_number(rows, 0, 5)};
@@ -41,14 +37,13 @@ static enum status read_receipts(struct reconcile *r, struct history *h)
 
 static enum status refine_gap(struct reconcile *r, struct history *h)
 {
-    struct db_params params = {0};
     struct db_rows *rows = NULL;
-    enum status status;
+    enum status status = reconcile_query(r,
+                                         SQL(reconcile_gap, .reconciled = reconcile_bind(r),
+                                             .last_receipt = INT(h->gap != 0 ? h->gap : r->since),
+                                             .oldest_listed = INT(reconcile_oldest_listed(r))),
+                                         &rows);
 
-    reconcile_bind(r, &params);
-    db_int(&params, h->gap != 0 ? h->gap : r->since);
-    db_int(&params, reconcile_oldest_listed(r));
-    status = reconcile_query(r, reconcile_gap_sql, &params, &rows);
     if (status == ST_OK)
         h->gap = db_number(rows, 0, 0);
     db_rows_free(rows);
@@ -190,16 +185,15 @@ enum status reconcile_record(struct reconcile *r)
     int64_t now = clock_wall();
     int64_t from = reconcile_covered_from(r), until = r->until < now ? r->until : now;
     bool partial = r->dry_run || r->type != NULL || r->unlisted || stop_requested();
-    struct db_params params = {0};
     struct db_rows *rows = NULL;
     enum status status;
 
     if (!r->may_record || r->unused || partial || r->failed > 0 || r->ambiguous > 0 || from > until)
         return ST_OK;
-    reconcile_bind(r, &params);
-    db_int(&params, from);
-    db_int(&params, until);
-    status = reconcile_query(r, reconcile_record_sql, &params, &rows);
+    status = reconcile_query(r,
+                             SQL(reconcile_record, .reconciled = reconcile_bind(r),
+                                 .from = INT(from), .until = INT(until)),
+                             &rows);
     db_rows_free(rows);
     return status;
 }

@@ -7,12 +7,10 @@
 #include "common/clock.h"
 #include "common/stop.h"
 #include "common/text.h"
+#include "reconcile/reconcile_shortfall.sql.h"
 
 #include <inttypes.h>
 #include <string.h>
-
-extern const char reconcile_accepted_sql[], reconcile_open_review_sql[],
-    reconcile_clear_reviews_sql[];
 
 enum { SUBJECT_MAX = 320, TEXT_MAX = 1024 };
 
@@ -39,39 +37,34 @@ static void write_advice(const struct reconcile *r, const struct shortfall *s, c
                  s->type != NULL ? "'" : "", s->advice);
 }
 
-/* params has the first five parameters. */
 static enum status open_review(struct reconcile *r, const struct shortfall *s,
-                               struct db_params *params)
+                               struct shortfall_values shortfall)
 {
     char error[TEXT_MAX], advice[TEXT_MAX];
 
     text_clean(error, sizeof(error), s->error, sizeof(error), 0);
     write_advice(r, s, advice);
-    db_text(params, s->type);
-    db_text(params, error);
-    db_text(params, advice);
-    db_bool(params, s->whole_period);
-    return execute(r, reconcile_open_review_sql, params);
+    return execute(r, SQL(reconcile_open_review, .shortfall = shortfall, .type = TEXT(s->type),
+                          .error = TEXT(error), .advice = TEXT(advice),
+                          .whole_period = BOOL(s->whole_period)));
 }
 
 enum status reconcile_shortfall(struct reconcile *r, const struct shortfall *s)
 {
-    struct db_params params = {0};
     struct db_rows *rows = NULL;
     char subject[SUBJECT_MAX];
+    const struct shortfall_values shortfall =
+        VALUES(shortfall, .reconciled = reconcile_bind(r), .subject = TEXT(subject),
+               .from = INT(s->from), .until = INT(s->until));
     enum status status;
 
     snprintf(subject, sizeof(subject), "reconcile.%s%s%s", s->name, s->type != NULL ? ":" : "",
              s->type != NULL ? s->type : "");
     buf_format(&r->subjects, "%s\n", subject);
-    reconcile_bind(r, &params);
-    db_text(&params, subject);
-    db_int(&params, s->from);
-    db_int(&params, s->until);
-    status = reconcile_query(r, reconcile_accepted_sql, &params, &rows);
+    status = reconcile_query(r, SQL(reconcile_accepted, .shortfall = shortfall), &rows);
     if (status == ST_OK && (s->is_failure || !db_true(rows, 0, 0))) {
         r->shortfalls++;
-        status = r->dry_run ? ST_OK : open_review(r, s, &params);
+        status = r->dry_run ? ST_OK : open_review(r, s, shortfall);
     }
     db_rows_free(rows);
     return status;
@@ -167,15 +160,13 @@ static void report_failure(struct reconcile *r, enum status status)
 
 static enum status clear_reviews(struct reconcile *r)
 {
-    struct db_params params = {0};
-
-    reconcile_bind(r, &params);
-    db_int(&params, reconcile_covered_from(r));
-    db_int(&params, r->until);
-    db_text(&params, r->type);
-    db_int(&params, reconcile_oldest_listed(r));
-    db_text(&params, r->subjects.len > 0 ? r->subjects.data : "");
-    return buf_failed(&r->subjects) ? ST_NOMEM : execute(r, reconcile_clear_reviews_sql, &params);
+    return buf_failed(&r->subjects)
+               ? ST_NOMEM
+               : execute(r, SQL(reconcile_clear_reviews, .reconciled = reconcile_bind(r),
+                                .from = INT(reconcile_covered_from(r)), .until = INT(r->until),
+                                .type = TEXT(r->type),
+                                .oldest_listed = INT(reconcile_oldest_listed(r)),
+                                .subjects = TEXT(r->subjects.len > 0 ? r->subjects.data : "")));
 }
 
 enum status reconcile_account_for(struct reconcile *r, enum status status)

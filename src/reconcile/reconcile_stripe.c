@@ -11,6 +11,7 @@
 #include "common/stop.h"
 #include "inbox/receipt.h"
 #include "provider/field.h"
+#include "reconcile/reconcile_stripe.sql.h"
 #include "worker/worker.h"
 
 #include <inttypes.h>
@@ -18,8 +19,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-extern const char reconcile_parked_sql[], reconcile_store_object_sql[];
 
 enum { PAGE = 100, DB_MS = 30000 };
 
@@ -420,7 +419,6 @@ static enum status not_stored(struct reconcile *r, enum status status)
 
 static enum status store_object(struct reconcile *r, const char *event_id, const struct buf *body)
 {
-    struct db_params params = {0};
     struct db_rows *rows = NULL;
     struct buf fixed;
     enum status status;
@@ -431,17 +429,14 @@ static enum status store_object(struct reconcile *r, const char *event_id, const
         buf_release(&fixed);
         return reconcile_fail(r, ST_REFUSED, "the provider's response is not JSON");
     }
-    db_text(&params, r->endpoint->policy.scheme->provider);
-    db_text(&params, r->endpoint->name);
-    db_text(&params, event_id);
-    if (fixed.len > 0)
-        db_json(&params, fixed.data, fixed.len);
-    else
-        db_json(&params, body->data, body->len);
     db_until(r->db, clock_ms() + DB_MS);
     status = db_ready(r->db);
     if (status == ST_OK)
-        status = db_query(r->db, reconcile_store_object_sql, &params, &rows);
+        status = db_query(r->db,
+                          SQL(reconcile_store_object, .reconciled = reconcile_bind(r),
+                              .event_id = TEXT(event_id),
+                              .object = JSON(fixed.len > 0 ? fixed.data : body->data)),
+                          &rows);
     db_rows_free(rows);
     buf_release(&fixed);
     return status == ST_OK ? ST_OK : not_stored(r, status);
@@ -481,20 +476,19 @@ static enum status fetch_object(struct reconcile *r, const struct db_rows *rows,
 /* Fetches the objects that parked events wait for, then processes all receipts that are due. */
 static enum status fetch_objects(struct reconcile *r)
 {
-    struct db_params params = {0};
     struct db_rows *rows = NULL;
     struct claim_policy policy = claim_policy_default;
     struct worker worker;
     struct queue queue;
     enum status status;
 
-    db_text(&params, r->endpoint->policy.scheme->provider);
-    db_text(&params, r->endpoint->name);
-    db_text(&params, PARK_WANTS_OBJECT);
     db_until(r->db, clock_ms() + DB_MS);
     status = db_ready(r->db);
     if (status == ST_OK)
-        status = db_query(r->db, reconcile_parked_sql, &params, &rows);
+        status = db_query(r->db,
+                          SQL(reconcile_parked, .reconciled = reconcile_bind(r),
+                              .reason = TEXT(PARK_WANTS_OBJECT)),
+                          &rows);
     if (status != ST_OK)
         return reconcile_fail(r, status, "%s", db_error(r->db));
     for (int i = 0; status == ST_OK && i < db_rows_count(rows) && !stop_requested(); i++)

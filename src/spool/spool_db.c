@@ -1,13 +1,12 @@
 #include "spool/spool_db.h"
 
 #include "common/clock.h"
+#include "spool/spool_db.sql.h"
 
 #include <stdio.h>
 #include <unistd.h>
 
 enum { NAME_LEN = CONF_PATH_MAX + 80, CLOCK_SLACK_US = 20000 };
-
-extern const char spool_db_arrival_sql[], spool_db_report_sql[], spool_db_depths_sql[];
 
 static enum status execute(struct db *db, const char *sql, const struct db_params *params)
 {
@@ -41,13 +40,9 @@ enum status spool_db_check(struct db *db, int64_t *clock_offset_us)
 enum status spool_db_note_arrival(struct db *db, const struct conf_endpoint *endpoint,
                                   const char *ids, int64_t arrived_us)
 {
-    struct db_params params = {0};
-
-    db_text(&params, endpoint->policy.scheme->provider);
-    db_text(&params, endpoint->name);
-    db_text(&params, ids);
-    db_int(&params, arrived_us);
-    return execute(db, spool_db_arrival_sql, &params);
+    return execute(db, SQL(spool_db_arrival, .provider = TEXT(endpoint->policy.scheme->provider),
+                           .endpoint = TEXT(endpoint->name), .event_ids = TEXT(ids),
+                           .arrived_us = INT(arrived_us)));
 }
 
 static const char *name_spool(const char *path, char name[NAME_LEN])
@@ -61,23 +56,19 @@ static const char *name_spool(const char *path, char name[NAME_LEN])
 
 enum status spool_db_report(struct db *db, const char *path, const struct spool_usage *usage)
 {
-    struct db_params params = {0};
     char name[NAME_LEN];
 
-    db_text(&params, name_spool(path, name));
-    db_int(&params, usage->files);
-    db_int(&params, usage->bytes);
-    db_int(&params, usage->oldest_seconds);
-    db_int(&params, usage->failing);
-    db_int(&params, usage->bad);
-    return execute(db, spool_db_report_sql, &params);
+    return execute(db, SQL(spool_db_report, .spool = TEXT(name_spool(path, name)),
+                           .files = INT(usage->files), .bytes = INT(usage->bytes),
+                           .oldest_seconds = INT(usage->oldest_seconds),
+                           .failing = INT(usage->failing), .bad = INT(usage->bad)));
 }
 
 enum status spool_db_depths(struct db *db, const char *path, struct db_rows **rows)
 {
-    struct db_params params = {0};
     char name[NAME_LEN];
 
-    db_text(&params, path == NULL ? NULL : name_spool(path, name));
-    return db_query(db, spool_db_depths_sql, &params, rows);
+    return db_query(
+        db, SQL(spool_db_depths, .own_spool = TEXT(path == NULL ? NULL : name_spool(path, name))),
+        rows);
 }

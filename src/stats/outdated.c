@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/text.h"
+#include "stats/outdated.sql.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -9,8 +10,6 @@
 #include <unistd.h>
 
 enum { WRITE_MS = 2000, RENEW_MS = 30000, VALID_MS = 3 * RENEW_MS };
-
-extern const char outdated_write_sql[];
 
 static void change(struct outdated *report, const char *text)
 {
@@ -44,20 +43,19 @@ int outdated_due_ms(const struct outdated *report)
 enum status outdated_write(struct outdated *report, struct db *db)
 {
     int64_t deadline = db_deadline(db);
-    struct db_params params = {0};
     struct db_rows *rows = NULL;
     enum status status;
 
     if (outdated_due_ms(report) > 0)
         return ST_OK;
     report->next = clock_ms() + RENEW_MS;
-    db_text(&params, report->stored);
-    db_text(&params, report->current);
-    db_int(&params, VALID_MS);
     db_until(db, clock_ms() + WRITE_MS);
     status = db_denied(db) ? ST_DB_DENIED : db_ready(db); /* hosts ban clients that keep trying */
     if (status == ST_OK)
-        status = db_query(db, outdated_write_sql, &params, &rows);
+        status = db_query(db,
+                          SQL(outdated_write, .stored = TEXT(report->stored),
+                              .current = TEXT(report->current), .valid_ms = INT(VALID_MS)),
+                          &rows);
     if (status == ST_OK)
         memcpy(report->stored, report->current, sizeof(report->stored));
     db_rows_free(rows);

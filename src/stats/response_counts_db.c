@@ -6,6 +6,7 @@
 #include "common/jsonbuild.h"
 #include "common/log.h"
 #include "inbox/recurring_key.h"
+#include "stats/response_counts_db.sql.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -16,9 +17,6 @@ enum {
     PROCESS_NAME_MAX = 96,
     OPEN_FAILURES_MAX = 10000, /* unresolved rows of webhook_failures */
 };
-
-extern const char response_counts_add_sql[], response_counts_heartbeat_sql[],
-    failed_events_add_sql[], failed_events_settle_sql[];
 
 static const struct db_limits limits = {.lock_ms = 200};
 
@@ -40,18 +38,14 @@ static int64_t age_ms(int64_t time_ms)
 static void bind_failed_event(struct db_params *params, const struct failed_event *event,
                               bool has_room)
 {
-    db_text(params, event->provider);
-    db_text(params, event->response.endpoint);
-    db_text(params, event->id);
-    db_text(params, event->type);
-    db_text(params, event->response.reason);
-    db_text(params, event->response.error);
-    db_int(params, age_ms(event->response.first * 1000));
-    db_int(params, age_ms(failed_event_ms(event)));
-    db_int(params, event->response.count);
-    db_bool(params, has_room);
-    db_bool(params, event->response.test);
-    db_int(params, failed_event_ms(event));
+    BIND(params, failed_events_add, .provider = TEXT(event->provider),
+         .endpoint = TEXT(event->response.endpoint), .event_id = TEXT(event->id),
+         .event_type = TEXT(event->type), .reason = TEXT(event->response.reason),
+         .error = TEXT(event->response.error),
+         .first_age_ms = INT(age_ms(event->response.first * 1000)),
+         .last_age_ms = INT(age_ms(failed_event_ms(event))), .count = INT(event->response.count),
+         .has_room = BOOL(has_room), .test = BOOL(event->response.test),
+         .last_ms = INT(failed_event_ms(event)));
 }
 
 static bool has_random_id(const struct failed_event *event)
@@ -112,7 +106,7 @@ static enum status write_last_events(struct record_list *events, int count, stru
 
     for (int i = 0; i < count; i++) {
         bind_failed_event(&params[i], &all[events->count - 1 - i], *open + i < OPEN_FAILURES_MAX);
-        statements[i] = (struct db_statement){failed_events_add_sql, &params[i]};
+        statements[i] = (struct db_statement){SQL_TEXT(failed_events_add), &params[i]};
     }
     status = db_batch(db, &limits, statements, count, rows);
     for (int i = 0; i < count; i++) {
@@ -223,8 +217,8 @@ static void describe_rejection(struct jsonbuild item, const struct record_list *
 
 /* Binds a list as a JSON array with an object for each record, or as NULL if it is empty. The
  * caller checks and releases json. */
-static void bind_list(struct db_params *params, struct buf *json, const struct record_list *list,
-                      void (*describe)(struct jsonbuild, const struct record_list *, int))
+static struct db_arg bind_list(struct buf *json, const struct record_list *list,
+                               void (*describe)(struct jsonbuild, const struct record_list *, int))
 {
     buf_init(json, SIZE_MAX - 1);
     if (list->count > 0) {
@@ -234,7 +228,7 @@ static void bind_list(struct db_params *params, struct buf *json, const struct r
             describe(jsonbuild_add(array, NULL, json_object_new_object()), list, i);
         jsonbuild_finish(array);
     }
-    db_text(params, json->data);
+    return TEXT(json->data);
 }
 
 /* Names the counting process: "HOST 4711", or "HOST cgi" for plain CGI. */
@@ -268,18 +262,19 @@ static enum status write_responses(const struct response_counts *counts, struct 
 
     name_process(process, owner);
     if (has_heartbeat(owner)) {
-        db_text(&heartbeat, process);
-        db_bool(&heartbeat, owner == COUNTS_EXITING);
-        db_int(&heartbeat, owner == COUNTS_EXITING ? 0 : counts->heartbeat_delay_ms);
-        statements[count++] = (struct db_statement){response_counts_heartbeat_sql, &heartbeat};
+        BIND(&heartbeat, response_counts_heartbeat, .process = TEXT(process),
+             .exits = BOOL(owner == COUNTS_EXITING),
+             .delay_ms = INT(owner == COUNTS_EXITING ? 0 : counts->heartbeat_delay_ms));
+        statements[count++] =
+            (struct db_statement){SQL_TEXT(response_counts_heartbeat), &heartbeat};
     }
     if (counts->responses.count > 0) {
-        db_text(&add, process);
-        bind_list(&add, &responses, &counts->responses, describe_count);
-        bind_list(&add, &durations, &counts->durations, describe_bucket);
-        bind_list(&add, &rejections, &counts->rejections, describe_rejection);
-        db_int(&add, REJECTIONS_KEPT);
-        statements[count++] = (struct db_statement){response_counts_add_sql, &add};
+        BIND(&add, response_counts_add, .process = TEXT(process),
+             .responses = bind_list(&responses, &counts->responses, describe_count),
+             .durations = bind_list(&durations, &counts->durations, describe_bucket),
+             .rejections = bind_list(&rejections, &counts->rejections, describe_rejection),
+             .rejections_kept = INT(REJECTIONS_KEPT));
+        statements[count++] = (struct db_statement){SQL_TEXT(response_counts_add), &add};
     }
     if (!buf_failed(&responses) && !buf_failed(&durations) && !buf_failed(&rejections))
         status = db_batch(db, &limits, statements, count, rows);

@@ -4,15 +4,15 @@
 -- name: response_counts_add
 -- Adds response counts, response times and samples of rejected requests. Each process has rows of
 -- its own, so that no responder waits for another.
--- $1 the process's name; $2 counts, $3 histogram buckets and $4 samples, each a JSON array or NULL;
--- $5 how many samples to keep for each endpoint and kind.
+-- $responses, $durations and $rejections are JSON arrays, or NULL. $rejections_kept: how many
+-- samples to keep for each endpoint and kind.
 WITH counted AS (
   INSERT INTO webhook_answers AS a
          (hour, endpoint, process, status, reason, answers, last_at, last_error, first_at, test)
   SELECT date_trunc('hour', now() - last_age, 'UTC'), endpoint,
-         $1 || CASE WHEN test THEN ' test' ELSE '' END,
+         $process || CASE WHEN test THEN ' test' ELSE '' END,
          status, reason, responses, now() - last_age, nullif(error, ''), now() - first_age, test
-    FROM jsonb_to_recordset($2::jsonb)
+    FROM jsonb_to_recordset($responses::jsonb)
          AS c (endpoint text, test boolean, status int, reason text, error text, responses bigint,
                first_age interval, last_age interval)
       ON CONFLICT (hour, endpoint, process, status, reason) DO UPDATE
@@ -24,9 +24,9 @@ WITH counted AS (
 ), timed AS (
   INSERT INTO hookonce_durations AS d
          (hour, endpoint, process, test, bucket_ms, responses, slow, total_ms, max_ms, first_at, last_at)
-  SELECT date_trunc('hour', now() - last_age, 'UTC'), endpoint, $1, test, bucket_ms,
+  SELECT date_trunc('hour', now() - last_age, 'UTC'), endpoint, $process, test, bucket_ms,
          responses, slow, total_ms, max_ms, now() - first_age, now() - last_age
-    FROM jsonb_to_recordset($3::jsonb)
+    FROM jsonb_to_recordset($durations::jsonb)
          AS b (endpoint text, test boolean, bucket_ms int, responses bigint, slow bigint,
                total_ms bigint, max_ms bigint, first_age interval, last_age interval)
       ON CONFLICT (hour, endpoint, process, test, bucket_ms) DO UPDATE
@@ -36,14 +36,14 @@ WITH counted AS (
          max_ms = greatest(d.max_ms, excluded.max_ms),
          last_at = greatest(d.last_at, excluded.last_at)
 )
-SELECT hookonce_keep_rejections($4::jsonb, $5)
+SELECT hookonce_keep_rejections($rejections::jsonb, $rejections_kept)
 
 -- name: response_counts_heartbeat
 -- Records that a supervised responder is running, or that it exits.
--- $1 the process's name; $2 whether it exits; $3 the milliseconds by which idle_poll postpones the
--- next heartbeat. This heartbeat is dated ahead by as much, so that no health check misses the next.
+-- $delay_ms: the milliseconds by which idle_poll postpones the next heartbeat.
+-- This heartbeat is dated ahead by as much, so that no health check misses the next.
 INSERT INTO webhook_responders (process, seen_at, ended_at)
-VALUES ($1, now() + $3 * interval '1 millisecond', CASE WHEN $2 THEN now() END)
+VALUES ($process, now() + $delay_ms * interval '1 millisecond', CASE WHEN $exits THEN now() END)
     ON CONFLICT (process) DO UPDATE
    SET seen_at = excluded.seen_at, ended_at = excluded.ended_at
 
@@ -52,23 +52,21 @@ VALUES ($1, now() + $3 * interval '1 millisecond', CASE WHEN $2 THEN now() END)
 -- no room, a new event is counted in the overflow row of its section. An event that an operator has
 -- skipped stays resolved, but a resolved row that stands for several events is opened again. A test
 -- event's row has resolved_at = '-infinity', so that it never counts as a failure.
--- $1 provider, $2 endpoint, $3 event id, $4 event type, $5 reason, $6 error, $7 and $8 the ages of the
--- first and the last failure in milliseconds, $9 the number of failures, $10 whether there is room
--- for a new row, $11 whether it is a test event, $12 the last failure in milliseconds since 1970.
--- $12 is used if the clocks agree: an age is too small by the time that this statement was under
--- way, so a prompt retry could seem to precede the failure.
+-- $first_age_ms and $last_age_ms: the ages of the first and the last failure.
+-- $last_ms: the last failure, since 1970. It is used if the clocks agree: an age is too small by the
+-- time that this statement was under way, so a prompt retry could seem to precede the failure.
 INSERT INTO webhook_failures AS f
        (provider, endpoint, event_id, event_type, reason, last_error, first_at, last_at, deliveries, resolved_at)
-SELECT $1,
-       CASE WHEN fits THEN $2 ELSE split_part($2, '/', 1) END,
-       CASE WHEN fits THEN $3 ELSE 'hookonce.overflow' END,
-       CASE WHEN fits THEN $4 ELSE 'unknown' END,
-       $5, nullif($6, ''),
-       least(now() - $7 * interval '1 millisecond', last_at), last_at,
-       $9, CASE WHEN $11 THEN timestamptz '-infinity' END
-  FROM (SELECT $10 OR $11 OR EXISTS (SELECT FROM webhook_failures
-                                      WHERE (provider, endpoint, event_id) = ($1, $2, $3))) AS room (fits),
-       (SELECT now() - $8 * interval '1 millisecond', to_timestamp($12 / 1000.0)) AS clocks (by_age, by_host),
+SELECT $provider,
+       CASE WHEN fits THEN $endpoint ELSE split_part($endpoint, '/', 1) END,
+       CASE WHEN fits THEN $event_id ELSE 'hookonce.overflow' END,
+       CASE WHEN fits THEN $event_type ELSE 'unknown' END,
+       $reason, nullif($error, ''),
+       least(now() - $first_age_ms * interval '1 millisecond', last_at), last_at,
+       $count, CASE WHEN $test THEN timestamptz '-infinity' END
+  FROM (SELECT $has_room OR $test OR EXISTS (SELECT FROM webhook_failures
+                                      WHERE (provider, endpoint, event_id) = ($provider, $endpoint, $event_id))) AS room (fits),
+       (SELECT now() - $last_age_ms * interval '1 millisecond', to_timestamp($last_ms / 1000.0)) AS clocks (by_age, by_host),
        LATERAL (SELECT CASE WHEN by_host BETWEEN by_age - interval '1 second' AND by_age THEN by_host ELSE by_age END) AS l (last_at)
     ON CONFLICT (event_id, endpoint, provider) DO UPDATE
    SET reason = excluded.reason,
@@ -81,7 +79,7 @@ SELECT $1,
        resolved_at = CASE WHEN f.resolved_at IS NULL THEN NULL
                           WHEN f.resolved_at = '-infinity' OR f.event_id = 'hookonce.overflow' OR right(f.event_id, 1) = '*'
                           THEN excluded.resolved_at ELSE f.resolved_at END
-RETURNING deliveries = $9 AND NOT $11
+RETURNING deliveries = $count AND NOT $test
 
 -- name: failed_events_settle
 -- Resolves the failed events that have got a receipt since, and counts them. purge runs this as one

@@ -4,6 +4,7 @@
 #include "inbox/pipeline.h"
 #include "inbox/receive.h"
 #include "postgres/lost_attempts.h"
+#include "worker/claim.sql.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,26 +30,21 @@ static const struct db_limits claim_limits = {
  * not wait longer. A slower receipt gets more time when it is processed alone. */
 static const struct db_limits batch_limits = {.statement_ms = CLAIM_SHORT_MS, .lock_ms = 50};
 
-extern const char claim_next_given_sql[], claim_next_result_sql[], claim_receipt_sql[],
-    claim_payload_sql[], claim_retry_later_sql[], claim_release_sql[], claim_dead_letter_sql[],
-    claim_sweep_sql[], claim_lost_sql[];
-
 /* The columns of a claim. */
 enum { PROVIDER, ENDPOINT, EVENT_ID, EVENT_TYPE, PAYLOAD, ATTEMPTS, HAS_C_HANDLER, DUE_AT };
 enum { FUNCTION = DUE_AT + 1, SHARES_TRANSACTION, MAY_HAVE_FAILED, KEYS_USED };
 
-/* Sets $1 to $3 to the receipt's key. */
-static void bind_key(struct db_params *params, const struct claims *claims, int i)
+static struct receipt_key_values bind_key(const struct claims *claims, int i)
 {
-    for (int column = PROVIDER; column <= EVENT_ID; column++)
-        db_text(params, db_value(claims->rows, i, column));
+    return VALUES(receipt_key, .provider = TEXT(db_value(claims->rows, i, PROVIDER)),
+                  .endpoint = TEXT(db_value(claims->rows, i, ENDPOINT)),
+                  .event_id = TEXT(db_value(claims->rows, i, EVENT_ID)));
 }
 
-/* Sets $1 to $3 to the receipt's key, and $4 to the claimed attempt. */
-static void bind_claim(struct db_params *params, const struct claims *claims, int i)
+static struct receipt_claim_values bind_claim(const struct claims *claims, int i)
 {
-    bind_key(params, claims, i);
-    db_int(params, claim_attempts(claims, i));
+    return VALUES(receipt_claim, .receipt_key = bind_key(claims, i),
+                  .attempt = INT(claim_attempts(claims, i)));
 }
 
 /* Claiming */
@@ -69,20 +65,19 @@ static enum status claim_listed(struct db *db, const struct claim_policy *policy
                                 struct due_list *due, struct claims *claims)
 {
     const char *sql = statement_with_binding(claim_next_given_sql, claim_next_result_sql);
-    struct db_params params = {0};
     enum status status = ST_NOMEM;
     struct buf types, keys;
 
     list_built_in(&types);
     buf_init(&keys, LIST_MAX);
     due_list_peek(due, policy->batch + SPARE_KEYS, &keys);
-    db_int(&params, policy->lease_seconds);
-    db_int(&params, policy->max_attempts);
-    db_int(&params, policy->batch);
-    db_text(&params, types.data);
-    db_json(&params, keys.data, keys.len);
     if (sql != NULL && !buf_failed(&types) && !buf_failed(&keys))
-        status = db_transaction(db, &claim_limits, sql, &params, &claims->rows);
+        status = db_transaction(db, &claim_limits, sql,
+                                PARAMS(claim_next, .lease_seconds = INT(policy->lease_seconds),
+                                       .max_attempts = INT(policy->max_attempts),
+                                       .batch = INT(policy->batch), .types_in_c = TEXT(types.data),
+                                       .keys = JSON(keys.data)),
+                                &claims->rows);
     buf_release(&types);
     buf_release(&keys);
     if (status != ST_OK)
@@ -113,15 +108,15 @@ static void record_if_lost(struct db *db, const struct claim_policy *policy,
                            const struct claims *claims)
 {
     const struct conf *conf = policy->keys.conf;
-    struct db_params params = {0};
 
     if (claims->count == 0 || claim_attempts(claims, 0) == 1)
         return;
-    bind_claim(&params, claims, 0);
-    db_text(&params, db_value(claims->rows, 0, DUE_AT));
-    db_int(&params, policy->lease_seconds);
-    db_text(&params, LOST_ATTEMPT_ERROR);
-    lost_attempts_record(db, claim_lost_sql, &params, conf != NULL && conf->drain_ms > 0);
+    lost_attempts_record(db,
+                         SQL(claim_lost, .receipt_claim = bind_claim(claims, 0),
+                             .due_at = TEXT(db_value(claims->rows, 0, DUE_AT)),
+                             .lease_seconds = INT(policy->lease_seconds),
+                             .error = TEXT(LOST_ATTEMPT_ERROR)),
+                         conf != NULL && conf->drain_ms > 0);
 }
 
 enum status claim_next(struct db *db, const struct claim_policy *policy, struct due_list *due,
@@ -143,15 +138,14 @@ enum status claim_next(struct db *db, const struct claim_policy *policy, struct 
 enum status claim_receipt(struct db *db, const struct claim_policy *policy,
                           const struct receipt *receipt, struct claims *claims)
 {
-    struct db_params params = {0};
     enum status status;
 
     memset(claims, 0, sizeof(*claims));
-    db_text(&params, receipt->provider);
-    db_text(&params, receipt->endpoint);
-    db_text(&params, receipt->event->id);
-    db_int(&params, policy->lease_seconds);
-    status = db_transaction(db, &claim_limits, claim_receipt_sql, &params, &claims->rows);
+    status = db_transaction(
+        db, &claim_limits,
+        SQL(claim_receipt, .provider = TEXT(receipt->provider), .endpoint = TEXT(receipt->endpoint),
+            .event_id = TEXT(receipt->event->id), .lease_seconds = INT(policy->lease_seconds)),
+        &claims->rows);
     if (status == ST_OK)
         claims->count = db_rows_count(claims->rows);
     return status;
@@ -206,21 +200,18 @@ void claim_release(struct db *db, const struct claim_policy *policy, const struc
                    int i)
 {
     for (int count; i < claims->count; i++) {
-        struct db_params params = {0};
-
-        bind_claim(&params, claims, i);
-        db_text(&params, db_value(claims->rows, i, DUE_AT));
-        if (commit(db, &policy->limits, claim_release_sql, &params, &count) != ST_OK)
+        if (commit(db, &policy->limits,
+                   SQL(claim_release, .receipt_claim = bind_claim(claims, i),
+                       .due_at = TEXT(db_value(claims->rows, i, DUE_AT))),
+                   &count) != ST_OK)
             return; /* the receipts are due again when the lease ends */
     }
 }
 
 enum status claim_sweep(struct db *db, const struct claim_policy *policy, int *dead_lettered)
 {
-    struct db_params params = {0};
-
-    db_int(&params, policy->max_attempts);
-    return commit(db, &claim_limits, claim_sweep_sql, &params, dead_lettered);
+    return commit(db, &claim_limits, SQL(claim_sweep, .max_attempts = INT(policy->max_attempts)),
+                  dead_lettered);
 }
 
 /* Processing one claim */
@@ -276,14 +267,13 @@ static enum status apply_claim(struct db *db, const struct claim_policy *policy,
     bool recalls = db_true(claims->rows, i, MAY_HAVE_FAILED);
     struct receive_result applied = {0};
     struct db_rows *stored = NULL;
-    struct db_params key = {0};
     struct event event = {0};
     struct receipt receipt;
     enum status status = ST_OK;
 
-    bind_key(&key, claims, i);
     if (payload == NULL || (recalls && has_protocol(claims, i)))
-        status = db_transaction(db, &policy->limits, claim_payload_sql, &key, &stored);
+        status = db_transaction(db, &policy->limits,
+                                SQL(claim_payload, .receipt_key = bind_key(claims, i)), &stored);
     if (status == ST_OK)
         status =
             restore(claims, i, stored != NULL ? db_value(stored, 0, 0) : payload, &event, &receipt);
@@ -302,17 +292,21 @@ static void record_failure(struct db *db, const struct claim_policy *policy,
                            const struct claims *claims, int i, struct work_result *result)
 {
     bool was_last = claim_attempts(claims, i) >= policy->max_attempts;
-    struct db_params params = {0};
     int reviews;
 
     if (db_ready(db) != ST_OK)
         return;
-    bind_claim(&params, claims, i);
-    db_text(&params, result->error);
-    if (!was_last)
-        db_int(&params, receive_backoff_us(claim_attempts(claims, i)));
-    (void)!commit(db, &policy->limits, was_last ? claim_dead_letter_sql : claim_retry_later_sql,
-                  &params, &reviews);
+    if (was_last)
+        (void)!commit(db, &policy->limits,
+                      SQL(claim_dead_letter, .receipt_claim = bind_claim(claims, i),
+                          .error = TEXT(result->error)),
+                      &reviews);
+    else
+        (void)!commit(db, &policy->limits,
+                      SQL(claim_retry_later, .receipt_claim = bind_claim(claims, i),
+                          .error = TEXT(result->error),
+                          .backoff_us = INT(receive_backoff_us(claim_attempts(claims, i)))),
+                      &reviews);
     result->dead_lettered = reviews > 0;
 }
 

@@ -5,21 +5,26 @@
 -- condition in that form, so PostgreSQL uses the primary key, whatever the statistics say about a
 -- backlog.
 
+-- set: claim_next $lease_seconds $max_attempts $batch $types_in_c $keys
+-- set: receipt_key $provider $endpoint $event_id
+-- set: receipt_claim receipt_key $attempt
+
 -- name: claim_next_given
--- Claims the first receipts that are still due among the keys $5: counts the attempt and takes a
--- lease. $1 lease in seconds, $2 most attempts, $3 how many, $4 the types with a handler in C.
+-- with: claim_next
+-- Claims the first receipts that are still due among the keys: counts the attempt and takes a
+-- lease. $batch: how many. $types_in_c: the types with a handler in C.
 -- A receipt that failed before is claimed alone, so that a crash counts against no other receipt.
 -- may_have_failed spares the other receipts the query of retry.sql.
 -- receive_binding and claim_next_result follow this part.
 WITH due AS (
     SELECT w.*, place
-      FROM jsonb_array_elements($5) WITH ORDINALITY AS listed (key, place), LATERAL (
+      FROM jsonb_array_elements($keys) WITH ORDINALITY AS listed (key, place), LATERAL (
            SELECT provider, endpoint, event_id, attempts, available_at FROM webhook_inbox
             WHERE provider = key ->> 0 AND endpoint = key ->> 1 AND event_id = key ->> 2
               AND coalesce(processed_at, 'infinity') = 'infinity'
-              AND available_at <= now() AND attempts < $2
+              AND available_at <= now() AND attempts < $max_attempts
               FOR UPDATE SKIP LOCKED) AS w
-     ORDER BY place LIMIT $3
+     ORDER BY place LIMIT $batch
 ), first AS (
     SELECT * FROM due ORDER BY place LIMIT 1
 ), picked AS (
@@ -28,11 +33,11 @@ WITH due AS (
      WHERE due.place = first.place OR first.attempts = 0 AND due.attempts = 0
 ), hookonce_given AS (
     UPDATE webhook_inbox AS w
-       SET attempts = w.attempts + 1, available_at = now() + make_interval(secs => $1)
+       SET attempts = w.attempts + 1, available_at = now() + make_interval(secs => $lease_seconds)
       FROM picked
      WHERE (w.provider, w.endpoint, w.event_id) = (picked.provider, picked.endpoint, picked.event_id)
     RETURNING picked.*, w.event_type, w.payload, w.attempts,
-              w.provider || ' ' || w.event_type = ANY (string_to_array($4, ','))
+              w.provider || ' ' || w.event_type = ANY (string_to_array($types_in_c, ','))
               AND w.request -> 'builtin_handlers' IS NULL AS has_c_handler,
               w.last_error IS NOT NULL OR w.event_type = 'unknown'
               OR EXISTS (SELECT FROM webhook_reviews AS r
@@ -41,6 +46,7 @@ WITH due AS (
 )
 
 -- name: claim_next_result
+-- with: claim_next
 -- Only handlers in C need the payload, and only a small one comes with the claim. Its stored size,
 -- which may be compressed, is known without reading it. The last column counts the keys that need
 -- no further look; if nothing was claimed, one row has only that column.
@@ -52,17 +58,17 @@ SELECT provider, endpoint, event_id, event_type,
        attempts, has_c_handler, to_json(due_at) #>> '{}', handler, shared_transaction,
        may_have_failed, used
   FROM (SELECT coalesce(min(place) FILTER (WHERE place NOT IN (SELECT place FROM picked)) - 1,
-                        max(place), jsonb_array_length($5))
+                        max(place), jsonb_array_length($keys))
           FROM due) AS keys (used)
        LEFT JOIN bound ON true
  ORDER BY place
 
 -- name: claim_receipt
--- Claims the receipt with the key $1 to $3 for $4 seconds, if it has had no attempt or is held by
--- a pause. The columns are those of claim_next_result.
+-- Claims the receipt, if it has had no attempt or is held by a pause.
+-- The columns are those of claim_next_result.
 UPDATE webhook_inbox AS w
-   SET attempts = attempts + 1, available_at = now() + make_interval(secs => $4)
- WHERE (provider, endpoint, event_id) = ($1, $2, $3)
+   SET attempts = attempts + 1, available_at = now() + make_interval(secs => $lease_seconds)
+ WHERE (provider, endpoint, event_id) = ($provider, $endpoint, $event_id)
    AND coalesce(processed_at, 'infinity') = 'infinity'
    AND (attempts = 0 OR available_at >= '9000-01-01' AND isfinite(available_at))
 RETURNING provider, endpoint, event_id, event_type, payload, attempts,
@@ -73,42 +79,47 @@ RETURNING provider, endpoint, event_id, event_type, payload, attempts,
                      OFFSET 0)
 
 -- name: claim_lost
--- Adds the attempt before $4 to the history with the error $7, unless it has recorded an error of its own. Its lease of
--- $6 seconds ended at $5. Returns the row for lost_attempts.h.
+-- with: receipt_claim
+-- Adds the attempt before this one to the history with the error, unless it has recorded an error of its own. Its lease
+-- of $lease_seconds ended at $due_at. Returns the row for lost_attempts.h.
 INSERT INTO hookonce_history (provider, endpoint, event_id, at, attempt, what)
-SELECT provider, endpoint, event_id, greatest($5::timestamptz - make_interval(secs => $6), received_at, last.at), $4 - 1, $7
+SELECT provider, endpoint, event_id, greatest($due_at::timestamptz - make_interval(secs => $lease_seconds), received_at, last.at), $attempt - 1, $error
   FROM webhook_inbox
        LEFT JOIN (SELECT at, attempt FROM hookonce_history
-                   WHERE (provider, endpoint, event_id) = ($1, $2, $3) AND attempt IS NOT NULL
+                   WHERE (provider, endpoint, event_id) = ($provider, $endpoint, $event_id) AND attempt IS NOT NULL
                    ORDER BY at DESC, attempt DESC LIMIT 1) AS last ON true
- WHERE (provider, endpoint, event_id) = ($1, $2, $3)
+ WHERE (provider, endpoint, event_id) = ($provider, $endpoint, $event_id)
    -- Without a history, an error is the delivery's own, that of attempt 1; or else the history was purged.
-   AND $4 - 1 <> coalesce(last.attempt, CASE WHEN last_error IS NULL THEN 0 WHEN $4 <= 3 THEN 1 END)
-RETURNING to_json(at) #>> '{}', $5
+   AND $attempt - 1 <> coalesce(last.attempt, CASE WHEN last_error IS NULL THEN 0 WHEN $attempt <= 3 THEN 1 END)
+RETURNING to_json(at) #>> '{}', $due_at
 
 -- name: claim_payload
+-- with: receipt_key
 -- Reads a payload that was too large for the claim. A receipt that is gone needs none.
 SELECT coalesce((SELECT payload FROM webhook_inbox
-                  WHERE (provider, endpoint, event_id) = ($1, $2, $3)), '{}')
+                  WHERE (provider, endpoint, event_id) = ($provider, $endpoint, $event_id)), '{}')
 
 -- name: claim_retry_later
--- Records the error $5 of the attempt $4, and schedules the next one $6 microseconds from now. Like
+-- with: receipt_claim
+-- Records the error of the attempt, and schedules the next one $backoff_us from now. Like
 -- the next two statements, it changes nothing if another worker has claimed the receipt since.
-UPDATE webhook_inbox SET last_error = $5, available_at = now() + $6 * interval '1 microsecond'
- WHERE (provider, endpoint, event_id) = ($1, $2, $3) AND attempts = $4
+UPDATE webhook_inbox SET last_error = $error, available_at = now() + $backoff_us * interval '1 microsecond'
+ WHERE (provider, endpoint, event_id) = ($provider, $endpoint, $event_id) AND attempts = $attempt
    AND coalesce(processed_at, 'infinity') = 'infinity'
 
 -- name: claim_release
--- Undoes the claim that counted the attempt $4, and restores the receipt's place in the queue, $5.
-UPDATE webhook_inbox SET attempts = attempts - 1, available_at = $5::timestamptz
- WHERE (provider, endpoint, event_id) = ($1, $2, $3) AND attempts = $4
+-- with: receipt_claim
+-- Undoes the claim that counted the attempt, and restores the receipt's place in the queue, $due_at.
+UPDATE webhook_inbox SET attempts = attempts - 1, available_at = $due_at::timestamptz
+ WHERE (provider, endpoint, event_id) = ($provider, $endpoint, $event_id) AND attempts = $attempt
    AND coalesce(processed_at, 'infinity') = 'infinity'
 
 -- name: claim_dead_letter
--- Dead-letters a receipt with a review, after its last attempt $4 failed with the error $5.
+-- with: receipt_claim
+-- Dead-letters a receipt with a review, after its last attempt failed with the error.
 WITH dead_letter AS (
-    UPDATE webhook_inbox SET available_at = 'infinity', last_error = $5
-     WHERE (provider, endpoint, event_id) = ($1, $2, $3) AND attempts = $4
+    UPDATE webhook_inbox SET available_at = 'infinity', last_error = $error
+     WHERE (provider, endpoint, event_id) = ($provider, $endpoint, $event_id) AND attempts = $attempt
        AND coalesce(processed_at, 'infinity') = 'infinity'
     RETURNING provider, endpoint, event_id, attempts, last_error
 )
@@ -121,10 +132,10 @@ SELECT provider, endpoint, event_id, 'attempts_exhausted',
 RETURNING 1
 
 -- name: claim_sweep
--- Dead-letters the receipts whose worker died during their last attempt. $1 most attempts.
+-- Dead-letters the receipts whose worker died during their last attempt.
 WITH abandoned AS (
     SELECT provider, endpoint, event_id FROM webhook_inbox
-     WHERE processed_at IS NULL AND available_at <= now() AND attempts >= $1
+     WHERE processed_at IS NULL AND available_at <= now() AND attempts >= $max_attempts
        FOR UPDATE SKIP LOCKED
 ), dead_letters AS (
     UPDATE webhook_inbox AS w

@@ -1,10 +1,10 @@
 #include "worker/due_list.h"
 
 #include "common/clock.h"
+#include "worker/due_list.sql.h"
 
 enum { KEYS_MIN = 400, KEYS_MAX = 16000 };
 
-extern const char due_list_sql[];
 enum { KEY, SINCE };
 
 /* With stale statistics, a bitmap scan would read and sort the whole backlog. */
@@ -23,18 +23,13 @@ enum status due_list_read(struct due_list *due, struct db *db, const struct db_l
     bool full = !due->polling || rescan_due(&due->rescan, false);
     int wanted = keys_wanted(due);
     int64_t began = clock_ms();
-    struct db_params params = {0};
-    const struct db_statement statements[] = {{plan_sql, NULL}, {due_list_sql, &params}};
+    const struct db_statement statements[] = {
+        {plan_sql, NULL},
+        {SQL(due_list, .max_attempts = INT(max_attempts), .limit = INT(wanted),
+             .since = full ? INT_NULL : INT(due->since))}};
     struct db_rows *results[] = {NULL, NULL};
-    enum status status;
+    enum status status = db_batch(db, limits, statements, 2, results);
 
-    db_int(&params, max_attempts);
-    db_int(&params, wanted);
-    if (full)
-        db_int_null(&params);
-    else
-        db_int(&params, due->since);
-    status = db_batch(db, limits, statements, 2, results);
     if (status != ST_OK)
         return status;
     if (full)

@@ -2,12 +2,11 @@
 
 #include "conf/tenant.h"
 #include "inbox/refetch.h"
+#include "worker/retry.sql.h"
 
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-
-extern const char retry_recall_sql[];
 
 enum { PARKED_ERROR, HAD_HANDLER };
 
@@ -36,15 +35,14 @@ static enum failed_step recall_step(const char *error, struct receipt *receipt, 
 enum status retry_recall(struct db *db, const struct db_limits *limits, struct receipt *receipt,
                          struct event *event, enum failed_step *step)
 {
-    struct db_params params = {0};
     struct db_rows *rows;
     enum status status;
     bool found;
 
-    db_text(&params, receipt->provider);
-    db_text(&params, receipt->endpoint);
-    db_text(&params, event->id);
-    status = db_transaction(db, limits, retry_recall_sql, &params, &rows);
+    status = db_transaction(db, limits,
+                            SQL(retry_recall, .provider = TEXT(receipt->provider),
+                                .endpoint = TEXT(receipt->endpoint), .event_id = TEXT(event->id)),
+                            &rows);
     found = status == ST_OK && db_rows_count(rows) > 0;
     if (found)
         receipt->had_handler = db_true(rows, 0, HAD_HANDLER);

@@ -2,10 +2,9 @@
 
 #include "common/clock.h"
 #include "common/log.h"
+#include "worker/worker.sql.h"
 
 #include <inttypes.h>
-
-extern const char worker_look_sql[], worker_probe_sql[];
 
 static enum status worker_look(const struct queue *q, struct queue_outlook *outlook)
 {

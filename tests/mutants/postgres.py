@@ -28,7 +28,7 @@ MUTANTS = {
         ("an abandoned backend keeps its locks", [("src/postgres/db_abandon.c", "pg_terminate_backend(pid)", "pid")], ["database/test_timeouts.py::Abandoned::test_least_privilege"]),
     ),
     2: (
-        ("the search_path is the one that another program left", [("src/postgres/db.sql", "pg_catalog.set_config('search_path', $4, true)", "$4")],
+        ("the search_path is the one that another program left", [("src/postgres/db.sql", "pg_catalog.set_config('search_path', $path, true)", "$path")],
          ["database/test_connections.py::Pooler::test_left_by_another_program"]),
     ),
     7: (
@@ -55,9 +55,9 @@ MUTANTS = {
          ["worker/test_heartbeats.py::Heartbeats::test_two_schemas"]),
     ),
     10: (
-        ("programs write to a schema that is too old", [("src/postgres/db_gate.sql", "WHERE version >= $1", "WHERE version >= $1 - 1")],
+        ("programs write to a schema that is too old", [("src/postgres/db_gate.sql", "WHERE version >= $oldest", "WHERE version >= $oldest - 1")],
          ["upgrade/test_older_schemas.py::Schema29::test_spool_migrate_replay"]),
-        ("the schema gate rejects a later schema", [("src/postgres/db_gate.sql", "WHERE version >= $1", "WHERE version = $1")], ["db_gate/old_schema_runs_nothing"]),
+        ("the schema gate rejects a later schema", [("src/postgres/db_gate.sql", "WHERE version >= $oldest", "WHERE version = $oldest")], ["db_gate/old_schema_runs_nothing"]),
         ("the purge role passes the schema gate", [("src/postgres/db_gate.sql", "hookonce_binding_removed", "hookonce_hold")],
          ["upgrade/test_older_schemas.py::Schema29::test_role_that_may_not_read_the_version"]),
         ("one site's schema version counts for another", [("src/postgres/db_session.c", "moved.gate = db->gate;", "")], ["db_gate/result_does_not_move_with_the_connection"]),

@@ -2,7 +2,7 @@
 
 MUTANTS = {
     2: (
-        ("reconcile asks for what another endpoint has", [("src/reconcile/reconcile_inbox.sql", "w.endpoint = ANY (ARRAY(SELECT name FROM endpoints))", "w.endpoint = $3")],
+        ("reconcile asks for what another endpoint has", [("src/reconcile/reconcile_inbox.sql", "w.endpoint = ANY (ARRAY(SELECT name FROM endpoints))", "w.endpoint = $endpoint")],
          ["cli/test_reconcile.py::NeverTwice::test_renamed_endpoint"]),
         ("all that Stripe lists was sent to this endpoint", [("src/reconcile/reconcile_inbox.c", "if (r->subscriptions == NULL)", "if (true)")],
          ["cli/test_reconcile.py::NeverTwice::test_other_endpoints"]),

@@ -4,7 +4,7 @@ MUTANTS = {
     6: (
         ("a worker does not look whether another one was faster", [("src/inbox/receive.sql", "WHEN w.processed_at IS NOT NULL THEN false", "")],
          ["claim/two_on_one_receipt"]),
-        ("the lease of a dead worker never ends", [("src/worker/claim.sql", "available_at = now() + make_interval(secs => $1)", "available_at = 'infinity'")],
+        ("the lease of a dead worker never ends", [("src/worker/claim.sql", "w.attempts + 1, available_at = now() +", "w.attempts + 1, available_at = timestamptz 'infinity' +")],
          ["worker/test_worker.py::Worker::test_killed_in_the_handler"]),
     ),
     7: (

@@ -93,6 +93,24 @@ def compiles(name, text, flags):
     return subprocess.run(compiler, cwd=ROOT, input=text, text=True).returncode == 0
 
 
+def keeps_parameters(name, text):
+    """Whether a .sql file of src still builds with this text: each parameter must remain in use."""
+    with tempfile.TemporaryDirectory() as folder:
+        files = [path for path in glob.glob("src/**/*.sql", root_dir=ROOT, recursive=True) if not path.startswith(("src/doc/", "src/sdk/"))]
+        for path in files:
+            os.makedirs(os.path.dirname(os.path.join(folder, path)), exist_ok=True)
+            shutil.copy(os.path.join(ROOT, path), os.path.join(folder, path))
+        awk = ["awk", "-f", ROOT + "/src/postgres/statements.awk"]
+
+        def declarations():
+            subprocess.run([*awk, "-v", "out=src", name], cwd=folder, check=True)
+            return sorted(pathlib.Path(folder, name + ".h").read_text().splitlines())
+
+        before = declarations()
+        write({name: text}, folder)
+        return subprocess.run(awk + files, cwd=folder).returncode == 0 and declarations() == before
+
+
 def replaced_by(name, old):
     """The later migration that replaces or drops the function in which an edit lies, which then has no effect."""
     texts = {path: (pathlib.Path(ROOT) / path).read_text() for path in sorted(glob.glob("db/0*.sql", root_dir=ROOT))}
@@ -113,6 +131,8 @@ def check():
             sys.exit("tests/tools/mutants.py: this mutant edits a function that %s replaces: %s" % (later, what))
         if not all(compiles(name, text, flags) for name, text in edit(edits, ROOT)[1].items() if name.endswith(".c")):
             sys.exit("tests/tools/mutants.py: this mutant does not compile: " + what)
+        if not all(keeps_parameters(name, text) for name, text in edit(edits, ROOT)[1].items() if re.fullmatch(r"src/(?!sdk/|doc/).*\.sql", name)):
+            sys.exit("tests/tools/mutants.py: this mutant removes a statement's last use of a parameter: " + what)
 
 
 def select(words):

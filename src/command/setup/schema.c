@@ -4,6 +4,7 @@
 
 #include "cli/cmd.h"
 #include "cli/migrate.h"
+#include "command/setup/schema.sql.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,8 +14,6 @@
 #define SHARED_WARNING                                                                             \
     "warning: hookonce's tables will be beside the application's, where its migration tool may "   \
     "drop them (see \"Share a database with an application\" in the database guide). "
-
-extern const char setup_schema_sql[];
 
 enum { NAME, REMEDY }; /* columns of setup_schema_sql */
 
