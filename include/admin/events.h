@@ -24,10 +24,10 @@ struct events_filter {
     const char *until_id; /* a cursor: also the events at until whose id is smaller */
 };
 
-/* Returns the values of the set "filters" of sql_parts.sql, which point into filter and period. */
+/* Returns the values of the set "filters" of sql_parts.sql, which point into filter and period.
+ * period has EVENTS_PERIOD_MAX bytes; gcc 11 warns wrongly if the declaration says so. */
 enum { EVENTS_PERIOD_MAX = 2 * EVENTS_TIME_MAX + 4 };
-struct filters_values events_bind(const struct events_filter *filter,
-                                  char period[EVENTS_PERIOD_MAX]);
+struct filters_values events_bind(const struct events_filter *filter, char *period);
 /* The same with a period that lives until the end of the enclosing block. */
 #define EVENTS_FILTERS(...) events_bind(__VA_ARGS__, (char[EVENTS_PERIOD_MAX]){0})
 

@@ -44,8 +44,7 @@ const char *events_format_time(int64_t time, char out[EVENTS_TIME_MAX])
     return out;
 }
 
-struct filters_values events_bind(const struct events_filter *filter,
-                                  char period[EVENTS_PERIOD_MAX])
+struct filters_values events_bind(const struct events_filter *filter, char *period)
 {
     bool cursor = filter->until != 0 && filter->until_id != NULL;
     bool empty = filter->until != 0 && filter->since > filter->until;

@@ -53,8 +53,7 @@ static const char *extra_kind(const struct events_change *change)
     return change->action == EVENTS_RETRY ? NULL : "finished";
 }
 
-static struct change_values bind_change(const struct events_change *change,
-                                        char period[EVENTS_PERIOD_MAX])
+static struct change_values bind_change(const struct events_change *change, char *period)
 {
     static const char *const states[] = {
         [EVENTS_RETRY] = NULL,         [EVENTS_RETRY_IGNORED] = "ignored",
