@@ -1,4 +1,4 @@
--- The hookonce schema, version 43
+-- The hookonce schema, version 44
 --
 -- This file is for reading: it shows the result of all migrations. To install or upgrade, run hookonce migrate,
 -- which also revokes a host's default grants. Privileges are in roles.sql.
@@ -1392,6 +1392,8 @@ CREATE TABLE hookonce_sinks (
     probed_at         timestamptz,
     -- The status code of the last probe that has ended; 0: there was no response.
     probe_status      smallint,
+    -- A short digest of the URL or command that the responses in this row came from; null: not known yet.
+    route             integer,
     PRIMARY KEY (name),
     CHECK (down IN ('unavailable', 'errors'))
 );
@@ -2404,7 +2406,8 @@ INSERT INTO hookonce_versions (version, name) VALUES
     (21, 'pauses'), (22, 'responses'), (23, 'storage'), (24, 'tenants'), (25, 'attempts'), (26, 'forward_queue'),
     (27, 'confirmations'), (28, 'when_lists'), (29, 'store_search'), (30, 'corrections'), (31, 'libraries'),
     (32, 'retired'), (33, 'sites'), (34, 'queue_state'), (35, 'queue_views'), (36, 'costs'), (37, 'attempted'),
-    (38, 'paths'), (39, 'tokens'), (40, 'search_terms'), (41, 'one_state'), (42, 'retries'), (43, 'event_times');
+    (38, 'paths'), (39, 'tokens'), (40, 'search_terms'), (41, 'one_state'), (42, 'retries'), (43, 'event_times'),
+    (44, 'routes');
 
 -- Only the owner may call these functions, and the roles that roles.sql names.
 REVOKE ALL ON FUNCTION hookonce_advance_sequences, hookonce_binding_removed, hookonce_cascade_forwards,

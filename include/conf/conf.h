@@ -68,6 +68,7 @@ struct conf_forwards {
 struct conf_endpoint {
     const char *name;    /* stored in the column "endpoint" of receipts */
     const char *wrong;   /* why the endpoint is unusable, with file and line; or NULL */
+    bool inaccessible;   /* wrong is about a variable or a permission that another user may have */
     const char *path;    /* "*" matches every path; NULL: missing, which is an error */
     const char *section; /* the name without its /TENANT part */
     bool has_tenants;    /* if so, only each tenant's copy has secrets (tenant.h) */
@@ -149,9 +150,13 @@ struct conf_sink {
     const char *name;
     const char *kind;  /* the word in its section's header: "sink" or "forward" */
     const char *wrong; /* as in struct conf_endpoint */
+    bool inaccessible; /* likewise */
     enum conf_sink_type type;
     struct scheme_policy policy; /* for http: the URL and the secrets, of which the first signs */
     const char *command;         /* for exec */
+    /* Identifies its URL, without a user and password, or its command. The digest is too short to
+     * reveal a token in them. 0 if secrets were not read, or after an error. */
+    int route;
     int timeout_ms;
     int concurrency;        /* limit on concurrent attempts in one process */
     bool concurrency_given; /* false: concurrency is the default */
@@ -310,9 +315,21 @@ bool conf_reads_secret(const struct conf_endpoint *e, const char *real_path) MUS
 bool conf_endpoint_files_ok(const struct conf_endpoint *e, char error[CONF_ERROR_MAX]) MUST_CHECK;
 bool conf_sink_files_ok(const struct conf_sink *sink, char error[CONF_ERROR_MAX]) MUST_CHECK;
 /* Returns the first error in a sink, or in a section of unknown kind, which may be a misspelled
- * sink; NULL if there is none. While there is one, no message may be sent: it would count as
- * delivered although one sink never received it. */
+ * sink; NULL if there is none. */
 const char *conf_sink_error(const struct conf *conf) MUST_CHECK;
+/* Returns whether handlers' messages may be routed. They wait while there is no sink, or while one
+ * that may take them has an error: they would count as delivered although it never got them. */
+bool conf_can_route(const struct conf *conf) MUST_CHECK;
+/* Returns whether messages may be sent to a sink. A forward depends on no other sink. */
+bool conf_sink_is_usable(const struct conf_sink *sink) MUST_CHECK;
+/* Returns whether a configuration, which may be NULL, has such a sink. */
+bool conf_can_dispatch(const struct conf *conf) MUST_CHECK;
+
+/* Whose secrets a running program uses. */
+enum { CONF_USES_ENDPOINTS = 1, CONF_USES_SINKS = 2 };
+/* Returns why a running program keeps old instead of next: an error in a section that had none.
+ * NULL if there is no such error. An inaccessible secret counts only if the program uses it. */
+const char *conf_new_error(const struct conf *old, const struct conf *next, int uses) MUST_CHECK;
 
 /* Returns the endpoint for a request path, ignoring a final slash; NULL if there is none. A fixed
  * segment takes precedence over {tenant} and {secret}, from left to right, and "*" comes last. If
@@ -387,6 +404,11 @@ bool conf_has_delay(const struct conf *conf) MUST_CHECK;
 bool conf_forwards_type(const struct conf_endpoint *endpoint, const char *event_type) MUST_CHECK;
 /* Returns the sink with a name, which may be SINK/TENANT; NULL if there is none, or for NULL. */
 const struct conf_sink *conf_sink(const struct conf *conf, const char *name);
+/* Returns the index of the sink that succeeds one of an earlier configuration: it has that name, or
+ * else a new name and that route. -1 if there is none. */
+int conf_sink_heir(const struct conf *conf, const struct conf_sink *earlier) MUST_CHECK;
+/* Returns a hash of the usable sinks' names and routes. */
+uint64_t conf_routes_hash(const struct conf *conf) MUST_CHECK;
 /* Returns what people are told that a sink is: "forward" if an endpoint forwards to it, else, and
  * for NULL, "sink". */
 const char *conf_sink_noun(const struct conf_sink *sink);

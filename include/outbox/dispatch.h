@@ -24,6 +24,11 @@ extern const struct outbox_policy outbox_policy_default;
 /* The arguments must outlive the dispatcher. Returns NULL without memory, or if pool is NULL. */
 struct dispatcher *dispatch_new(const struct outbox_policy *policy, const struct conf *conf,
                                 struct sink_pool *pool, struct db *db) MUST_CHECK;
+/* Gives a new dispatcher the attempts of one whose loop has ended, and frees that one. Both must
+ * have the same pool and inbox. The attempts go on with the configuration that they began with. */
+void dispatch_inherit(struct dispatcher *d, struct dispatcher *previous);
+/* Returns whether d, which may be NULL, has an attempt that began with conf (NULL: with any). */
+bool dispatch_uses(const struct dispatcher *d, const struct conf *conf) MUST_CHECK;
 /* NULL is legal. */
 void dispatch_free(struct dispatcher *d);
 

@@ -4,6 +4,7 @@
 #ifndef HOOKONCE_OUTBOX_SINK_STATE_H
 #define HOOKONCE_OUTBOX_SINK_STATE_H
 
+#include "conf/conf.h"
 #include "postgres/db.h"
 
 /* A sink that is held for several reasons has the first of them. */
@@ -50,9 +51,14 @@ struct sink_hold sink_holds_find(const struct sink_holds *holds, const char *nam
 /* Frees the list, which may be loaded again. */
 void sink_holds_release(struct sink_holds *holds);
 
-/* Throttles a sink for some seconds or, with 0, marks it as gone. A sink that is gone stays so. */
-enum status sink_state_fail(struct db *db, const char *name, const char *error, const char *message,
-                            int seconds) MUST_CHECK;
+/* Throttles a sink for some seconds or, with 0, marks it as gone. A sink that is gone stays so.
+ * Nothing changes if the sink no longer has the route that has asked for this. */
+enum status sink_state_fail(struct db *db, const char *name, int route, const char *error,
+                            const char *message, int seconds, int64_t *changed) MUST_CHECK;
+/* Stores the sinks' routes, and forgets what earlier ones have shown. No transaction may be open.
+ */
+#define SINK_ROUTES_VERSION 44 /* of the schema, which this needs */
+enum status sink_state_store_routes(struct db *db, const struct conf *conf) MUST_CHECK;
 /* *changed is 0 if the sink is paused already. note may be NULL. */
 enum status sink_state_pause(struct db *db, const char *name, const char *note,
                              int64_t *changed) MUST_CHECK;

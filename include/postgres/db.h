@@ -90,6 +90,8 @@ int db_schema_version(const struct db *db);
 /* Asks for the version again if the known one is lower than wanted. In an open transaction, the
  * version stays that of its beginning. */
 enum status db_refresh_schema_version(struct db *db, int wanted) MUST_CHECK;
+/* Returns whether two sessions are known to reach the same inbox: each after a transaction. */
+bool db_same_inbox(const struct db *a, const struct db *b) MUST_CHECK;
 /* Makes the gate check the next transaction too, so that a session notices a migration. */
 void db_recheck_schema(struct db *db);
 /* While the gate is on, a statement also fails with ST_DB_SCHEMA if it names one of hookonce's

@@ -53,9 +53,9 @@ struct queue_kind {
     const char *probe_sql;
     /* For a kind that keeps work or state between claims, else NULL; the session may be lost. wait
      * takes the place of sleeping: it returns early when fd (-1: none) is readable, and does not
-     * read it. finish completes the work when the loop ends. */
+     * read it. finish completes the work when the loop ends, unless another loop continues it. */
     void (*wait)(const struct queue *q, int fd, int ms);
-    void (*finish)(const struct queue *q);
+    void (*finish)(const struct queue *q, bool continued);
 };
 
 /* A process's heartbeats for one queue. Zeroed, one is due. */
@@ -78,6 +78,8 @@ struct queue_observer {
     bool (*interrupts)(void *self);
     void (*claimed)(void *self); /* before work begins; may be NULL */
     void *self;
+    /* Returns whether another loop follows, which takes over the work in flight. May be NULL. */
+    bool (*continues)(void *self);
 };
 
 struct queue {

@@ -1,5 +1,6 @@
 /* Validates the sinks, reads their secrets, and links each endpoint to the sinks that it forwards
  * to. */
+#include "common/digest.h"
 #include "conf/placeholder.h"
 #include "conf_keys.h"
 #include "provider/request_context.h"
@@ -94,6 +95,26 @@ static void check_misnamed(struct conf_reader *r, const struct conf_sink *sink)
     }
 }
 
+/* Sets sink->route. A URL's password is left out: it may be weak, and a new one is no new route. */
+static void identify_route(struct conf_reader *r, struct conf_sink *sink)
+{
+    const char *text = sink->type == SINK_HTTP   ? sink->policy.url
+                       : sink->type == SINK_EXEC ? sink->command
+                                                 : "";
+    const char *host = sink->type == SINK_HTTP ? strstr(text, "://") + strlen("://") : text;
+    const char *rest = sink->type == SINK_HTTP ? host + strcspn(host, "/?#") : text;
+    unsigned char digest[DIGEST_MAX];
+    struct digest_part parts[2] = {{text, (size_t)(host - text)}};
+
+    while (rest > host && rest[-1] != '@')
+        rest--;
+    parts[1] = (struct digest_part){rest, strlen(rest)};
+    if (digest_hmac(DIGEST_SHA256, "route", strlen("route"), parts, 2, digest) != ST_OK)
+        r->target.conf->starved = true;
+    else
+        sink->route = (digest[0] & 0x7f) << 24 | digest[1] << 16 | digest[2] << 8 | digest[3] | 1;
+}
+
 void conf_check_sink(struct conf_reader *r, struct conf_sink *sink)
 {
     bool http = sink->type == SINK_HTTP;
@@ -127,6 +148,8 @@ void conf_check_sink(struct conf_reader *r, struct conf_sink *sink)
         conf_read_secrets(r, sink->kind, sink->name, &sink->written, &sink->policy);
     if (conf_reader_ok(r) && http && !scheme_can_sign(&sink->policy))
         reject(r, sink, ": a public key cannot sign: use a shared secret");
+    if (conf_reader_ok(r))
+        identify_route(r, sink);
 }
 
 static struct conf_sink *find_sink(struct conf *conf, const char *name)

@@ -2,6 +2,7 @@
  * errors. A path may contain the placeholders {tenant} and, as its last segment, {secret}. */
 #include "conf/conf.h"
 
+#include "common/digest.h"
 #include "conf/tenant.h"
 #include "conf_keys.h"
 
@@ -188,6 +189,67 @@ const char *conf_sink_error(const struct conf *conf)
     return wrong;
 }
 
+bool conf_can_route(const struct conf *conf)
+{
+    for (const struct conf_sink *s = conf->sinks; s < conf->sinks + conf->sink_count; s++) {
+        if (s->wrong != NULL && s->forwarded == NULL && strcmp(s->kind, "sink") == 0)
+            return false;
+    }
+    return conf->sink_count > 0 && conf->unknown == NULL;
+}
+
+bool conf_sink_is_usable(const struct conf_sink *sink)
+{
+    return sink->wrong == NULL && (sink->forwarded != NULL || conf_can_route(sink->conf));
+}
+
+bool conf_can_dispatch(const struct conf *conf)
+{
+    for (int i = 0; conf != NULL && i < conf->sink_count; i++) {
+        if (conf_sink_is_usable(&conf->sinks[i]))
+            return true;
+    }
+    return false;
+}
+
+static bool endpoint_fails(const struct conf_endpoint *e, int uses)
+{
+    return e->wrong != NULL && (!e->inaccessible || (uses & CONF_USES_ENDPOINTS) != 0);
+}
+
+static bool sink_fails(const struct conf_sink *sink, int uses)
+{
+    return sink->wrong != NULL && (!sink->inaccessible || (uses & CONF_USES_SINKS) != 0);
+}
+
+/* Counts the failing sections of a name. Duplicates share one, as do sections of unknown kind. */
+static int count_failing(const struct conf *conf, const char *name, bool sinks, int uses)
+{
+    int count = 0;
+
+    for (int i = 0; !sinks && i < conf->count; i++)
+        count +=
+            endpoint_fails(&conf->endpoints[i], uses) && strcmp(conf->endpoints[i].name, name) == 0;
+    for (int i = 0; sinks && i < conf->sink_count; i++)
+        count += sink_fails(&conf->sinks[i], uses) && strcmp(conf->sinks[i].name, name) == 0;
+    return count;
+}
+
+const char *conf_new_error(const struct conf *old, const struct conf *next, int uses)
+{
+    for (const struct conf_endpoint *e = next->endpoints; e < next->endpoints + next->count; e++) {
+        if (endpoint_fails(e, uses) &&
+            count_failing(next, e->name, false, uses) > count_failing(old, e->name, false, uses))
+            return e->wrong;
+    }
+    for (const struct conf_sink *s = next->sinks; s < next->sinks + next->sink_count; s++) {
+        if (sink_fails(s, uses) &&
+            count_failing(next, s->name, true, uses) > count_failing(old, s->name, true, uses))
+            return s->wrong;
+    }
+    return old->alerts.wrong == NULL ? next->alerts.wrong : NULL;
+}
+
 const char *conf_section_error(const struct conf *conf, int n)
 {
     for (int i = 0; i < conf->count; i++) {
@@ -239,6 +301,26 @@ const struct conf_sink *conf_sink(const struct conf *conf, const char *name)
             return &conf->sinks[i];
     }
     return NULL;
+}
+
+int conf_sink_heir(const struct conf *conf, const struct conf_sink *earlier)
+{
+    const struct conf_sink *heir = conf_sink(conf, earlier->name);
+
+    for (const struct conf_sink *s = conf->sinks; s < conf->sinks + conf->sink_count; s++) {
+        if (heir == NULL && s->route == earlier->route && conf_sink(earlier->conf, s->name) == NULL)
+            heir = s;
+    }
+    return heir != NULL ? (int)(heir - conf->sinks) : -1;
+}
+
+uint64_t conf_routes_hash(const struct conf *conf)
+{
+    uint64_t hash = 0;
+
+    for (const struct conf_sink *s = conf->sinks; s < conf->sinks + conf->sink_count; s++)
+        hash += conf_sink_is_usable(s) ? digest_quick(s->name) * (uint64_t)s->route : 0;
+    return hash;
 }
 
 const char *conf_sink_noun(const struct conf_sink *sink)

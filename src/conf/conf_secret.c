@@ -72,6 +72,15 @@ const char *conf_read_file(const char *path, enum conf_holds holds, struct buf *
     return problem;
 }
 
+/* Call this before the error about a value that another user or process may be able to read. */
+static void note_inaccessible(struct conf_reader *r)
+{
+    if (conf_reader_ok(r) && r->target.endpoint != NULL)
+        r->target.endpoint->inaccessible = true;
+    else if (conf_reader_ok(r) && r->target.sink != NULL)
+        r->target.sink->inaccessible = true;
+}
+
 static bool read_secret_file(struct conf_reader *r, const char *what, enum conf_holds holds,
                              const struct conf_secret *written, size_t max, struct buf *text)
 {
@@ -83,6 +92,9 @@ static bool read_secret_file(struct conf_reader *r, const char *what, enum conf_
 
     found = conf_absolute_path(path, absolute);
     file = found ? fopen(absolute, "r") : NULL;
+    /* ~/ depends on the user */
+    if (found && file == NULL && (errno == EACCES || path[0] == '~'))
+        note_inaccessible(r);
     if (found)
         conf_track_file(r->target.conf, absolute, file);
     if (file == NULL) {
@@ -134,6 +146,7 @@ bool conf_resolve_as(struct conf_reader *r, const char *what, enum conf_holds ho
         value = strncmp(name, "HTTP_", 5) == 0 ? NULL : conf_variable(r->lookup, name);
         conf_track_variable(r->target.conf, name, value);
         if (value == NULL) {
+            note_inaccessible(r);
             conf_error(r, written->line,
                        "%s: environment variable %s is not set: set it for the web server, or use "
                        "file:PATH",

@@ -28,13 +28,12 @@ static const struct claim_policy receipts = {
     .limits = {.statement_ms = 4000, .lock_ms = 1000},
 };
 
-/* Returns whether the drain also sends messages. It does not if there is no sink, or if one is
- * invalid, is of type stdout (this process has no standard output), or runs a command that this
+/* Returns whether the drain also sends messages. It does not if no sink is usable, or if one
+ * is of type stdout (this process has no standard output), or runs a command that this
  * process may not run. */
 static bool sends_messages(const struct site *site)
 {
-    return site->conf->sink_count > 0 && !conf_has_sink(site->conf, SINK_STDOUT) &&
-           conf_sink_error(site->conf) == NULL &&
+    return conf_can_dispatch(site->conf) && !conf_has_sink(site->conf, SINK_STDOUT) &&
            !(conf_has_sink(site->conf, SINK_EXEC) && is_confined());
 }
 

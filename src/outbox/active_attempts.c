@@ -19,6 +19,17 @@ static struct sink_scheduler *scheduler_of(struct active_attempts *active, const
     return &active->schedulers[a->sink - active->conf->sinks];
 }
 
+void active_attempts_count_inherited(struct active_attempts *active)
+{
+    for (int i = 0; i < active->conf->sink_count; i++) {
+        active->schedulers[i].inherited = 0;
+        for (const struct attempt *a = active->list; a != NULL; a = a->next)
+            active->schedulers[i].inherited += a->inherited && a->state == ATTEMPT_RUNNING &&
+                                               !a->message.probe &&
+                                               conf_sink_heir(active->conf, a->sink) == i;
+    }
+}
+
 static bool any_claimed(const struct active_attempts *active)
 {
     for (int i = 0; i < active->conf->sink_count; i++) {
@@ -66,11 +77,12 @@ bool active_attempts_are_stalled(const struct active_attempts *active)
            !any_in_state(active, ATTEMPT_CLAIMED);
 }
 
-/* Returns whether the policy allows sending to the sink. */
+/* Returns whether the configuration and the policy allow sending to the sink. */
 static bool serves(const struct active_attempts *active, const struct conf_sink *sink)
 {
-    return active->policy->timeout_max_ms == 0 ||
-           sink->timeout_ms <= active->policy->timeout_max_ms;
+    int max_ms = active->policy->timeout_max_ms;
+
+    return conf_sink_is_usable(sink) && (max_ms == 0 || sink->timeout_ms <= max_ms);
 }
 
 /* Fills in what each sink wants; returns whether any wants something. */
@@ -277,7 +289,9 @@ void active_attempts_run(struct active_attempts *active, int64_t until)
         a = attempt_collect(active->pool, clock_left(step));
         if (a == NULL && step < until && clock_left(step) == 0 && any_claimed(active))
             continue;
-        if (a == NULL || a->message.probe)
+        if (a != NULL && a->inherited)
+            active_attempts_count_inherited(active);
+        if (a == NULL || a->message.probe || a->inherited)
             return;
         scheduler = scheduler_of(active, a);
         sink_scheduler_ended(scheduler, a);
@@ -352,9 +366,10 @@ static void retire(struct active_attempts *active, int64_t expired)
             recovery_note_probe(active->db, a);
         else if (a->state != ATTEMPT_RETURNED && a->record != RECORD_REJECTED)
             attempt_log(a, active->policy->max_attempts);
-        sdk_notes_add(&active->notes[a->sink - active->conf->sinks], a);
+        sdk_notes_add(active->notes, active->conf, a);
         if (a->verdict != VERDICT_DELIVERED || !a->unordered) {
-            sink_scheduler_notify(scheduler_of(active, a));
+            if (!a->inherited)
+                sink_scheduler_notify(scheduler_of(active, a));
             active->may_have_successors = true;
         }
         *link = a->next;
@@ -376,7 +391,7 @@ static void note_renewals(struct active_attempts *active, int64_t began)
 static void store_notes(struct active_attempts *active, bool last)
 {
     for (int i = 0; i < active->conf->sink_count; i++)
-        sdk_notes_store(&active->notes[i], active->db, active->conf->sinks[i].name, last);
+        sdk_notes_store(&active->notes[i], active->db, &active->conf->sinks[i], last);
 }
 
 /* Reads what other dispatchers have found out about the sinks, which matters only for results.
@@ -430,12 +445,12 @@ enum status active_attempts_record(struct active_attempts *active)
     return status;
 }
 
-void active_attempts_finish(struct active_attempts *active, int64_t until)
+void active_attempts_finish(struct active_attempts *active, int64_t until, bool continued)
 {
     int64_t last_ran = clock_ms();
 
     offer(active, true);
-    while (active->list != NULL) {
+    while (active->list != NULL && !continued) {
         if (any_in_state(active, ATTEMPT_RUNNING)) {
             active_attempts_run(active, clock_ms() + QUEUE_POLL_MS);
             last_ran = clock_ms();

@@ -49,7 +49,9 @@ void active_attempts_refill(struct active_attempts *active);
 enum status active_attempts_record(struct active_attempts *active) MUST_CHECK;
 /* Waits for the running attempts and records all results. Retries the recording while the leases
  * last; after until (clock_ms) or a request to stop, only for the policy's grace_ms. No attempt is
- * left on return. */
-void active_attempts_finish(struct active_attempts *active, int64_t until);
+ * left on return, unless another dispatcher continues them: then it waits for nothing. */
+void active_attempts_finish(struct active_attempts *active, int64_t until, bool continued);
+/* Tells the schedulers how many inherited attempts are running. */
+void active_attempts_count_inherited(struct active_attempts *active);
 
 #endif

@@ -62,6 +62,7 @@ struct attempt {
     int number;     /* from 1 */
     bool forward;   /* outbox.sink is set */
     bool unordered; /* a forward that is alone in its aggregate, so no delivery waits for it */
+    bool inherited; /* it began under an earlier configuration, to which sink belongs */
     enum attempt_state state;
 
     /* The delivery's past, from the claim. */

@@ -38,6 +38,7 @@ struct dispatcher {
     struct active_attempts active;
     bool warned;    /* the log has asked for privileges */
     bool refreshed; /* routing_refresh has run */
+    bool stored;    /* the database has the sinks' URLs and commands */
     bool routes;    /* a sink takes the messages that handlers write */
     bool looked;    /* the next round follows a look */
     struct routing_cursor routing;
@@ -104,13 +105,14 @@ static enum status route(struct dispatcher *d, bool *again)
 {
     struct active_attempts *active = &d->active;
     int64_t began = clock_ms();
-    int count;
-    enum status status;
+    int count = 0;
+    enum status status = ST_OK;
 
     if (began < d->next_route)
         return ST_OK;
     db_until(active->db, began + SINK_QUEUE_MS);
-    status = routing_next(active->db, active->conf, active->forwards.data, &d->routing, &count);
+    if (conf_can_route(active->conf))
+        status = routing_next(active->db, active->conf, active->forwards.data, &d->routing, &count);
     d->more_to_route = count == ROUTING_BATCH;
     active->rerouting &= d->more_to_route || status != ST_OK;
     d->earliest_route = began + (active->rerouting ? 0 : (clock_ms() - began) * ROUTING_SHARE);
@@ -246,9 +248,9 @@ static void dispatch_wait(const struct queue *q, int fd, int ms)
     (void)!stop_wait(fd, clock_left(until));
 }
 
-static void dispatch_finish(const struct queue *q)
+static void dispatch_finish(const struct queue *q, bool continued)
 {
-    active_attempts_finish(&((struct dispatcher *)q->self)->active, q->until_ms);
+    active_attempts_finish(&((struct dispatcher *)q->self)->active, q->until_ms, continued);
 }
 
 static enum status check_restore(struct db *db)
@@ -283,17 +285,33 @@ static enum status dispatch_sweep(const struct queue *q, int *dead, bool *again)
     return status;
 }
 
-/* The routing is refreshed only once, or dispatchers with different configurations would keep
- * undoing each other's. */
+/* Tried at each upkeep until it succeeds, which may need a migration. Sending does not wait. */
+static void store_routes(struct dispatcher *d)
+{
+    struct db *db = d->active.db;
+
+    if (db_refresh_schema_version(db, SINK_ROUTES_VERSION) != ST_OK ||
+        db_schema_version(db) < SINK_ROUTES_VERSION)
+        return;
+    d->stored = sink_state_store_routes(db, d->active.conf) == ST_OK;
+    if (!d->stored)
+        log_say("cannot record the sinks' URLs and commands (%s)", db_error(db));
+}
+
+/* The routing and the routes are stored only once, or dispatchers with different configurations
+ * would keep undoing each other's. */
 static enum status repair(struct dispatcher *d, bool thorough)
 {
     struct active_attempts *active = &d->active;
     enum status status = check_restore(active->db);
 
+    if (status == ST_OK && !d->stored)
+        store_routes(d);
     if (status == ST_OK && !d->refreshed) {
         if (conf_has_delay(active->conf) && db_schema_version(active->db) < DB_SCHEMA_EVENT_TIMES)
             log_say("delay has no effect on this schema version: run hookonce migrate");
-        status = routing_refresh(active->db, active->conf, &active->rerouting);
+        if (conf_can_route(active->conf))
+            status = routing_refresh(active->db, active->conf, &active->rerouting);
         d->refreshed = status == ST_OK;
     }
     if (status == ST_OK && d->routes)
@@ -352,7 +370,7 @@ struct dispatcher *dispatch_new(const struct outbox_policy *policy, const struct
     if (d == NULL)
         return NULL;
     d->active = (struct active_attempts){.conf = conf, .policy = policy, .pool = pool, .db = db};
-    d->routes = conf_routes_messages(conf);
+    d->routes = conf_routes_messages(conf) && conf_can_route(conf);
     for (int i = 0; i < conf->sink_count; i++)
         sink_scheduler_init(&d->active.schedulers[i], &conf->sinks[i], policy, conf->sink_count);
     d->next_unpark = INT64_MAX;
@@ -360,6 +378,24 @@ struct dispatcher *dispatch_new(const struct outbox_policy *policy, const struct
         return d;
     dispatch_free(d);
     return NULL;
+}
+
+void dispatch_inherit(struct dispatcher *d, struct dispatcher *previous)
+{
+    d->active.list = previous->active.list;
+    for (struct attempt *a = d->active.list; a != NULL; a = a->next)
+        a->inherited = true;
+    active_attempts_count_inherited(&d->active);
+    dispatch_free(previous);
+}
+
+bool dispatch_uses(const struct dispatcher *d, const struct conf *conf)
+{
+    const struct attempt *a = d != NULL ? d->active.list : NULL;
+
+    while (a != NULL && conf != NULL && a->sink->conf != conf)
+        a = a->next;
+    return a != NULL;
 }
 
 void dispatch_free(struct dispatcher *d)
@@ -379,6 +415,7 @@ struct queue dispatch_queue(struct dispatcher *d)
                           .turn_fd = -1,
                           .wake_fd = -1,
                           .drain = true,
-                          .upkeep_hash = (uint64_t)routing_hash(d->active.conf),
+                          .upkeep_hash = (uint64_t)routing_hash(d->active.conf) ^
+                                         conf_routes_hash(d->active.conf),
                           .until_ms = INT64_MAX};
 }

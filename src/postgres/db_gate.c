@@ -100,3 +100,8 @@ size_t gate_steps(const struct db *db, struct db_step *steps,
     };
     return DB_GATE_STEPS;
 }
+
+bool db_same_inbox(const struct db *a, const struct db *b)
+{
+    return a->gate.inbox != 0 && a->gate.inbox == b->gate.inbox;
+}

@@ -36,8 +36,10 @@ void queue_pass_turn(const struct queue *q)
 
 void queue_finish(const struct queue *q)
 {
+    const struct queue_observer *o = q->observer;
+
     if (q->kind->finish != NULL)
-        q->kind->finish(q);
+        q->kind->finish(q, o != NULL && o->continues != NULL && o->continues(o->self));
 }
 
 static enum status connect_for(const struct queue *q, int for_ms)

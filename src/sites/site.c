@@ -234,26 +234,10 @@ enum status site_load(struct sites *sites, const struct conf_lookup *lookup, str
     return use_conf(sites, site, conf, NULL);
 }
 
-/* Returns whether a configuration has an error in the section [endpoint NAME]. */
-static bool endpoint_is_invalid(const struct conf *conf, const char *name)
+/* A responder uses the sinks' secrets only if it sends messages after its responses. */
+static int secrets_used(const struct conf *conf)
 {
-    bool wrong = false;
-
-    for (int i = 0; i < conf->count; i++)
-        wrong |= conf->endpoints[i].wrong != NULL && strcmp(conf->endpoints[i].name, name) == 0;
-    return wrong;
-}
-
-/* Returns the first error in a section that was valid in the old configuration; NULL: none. */
-static const char *find_new_error(const struct conf *old, const struct conf *conf)
-{
-    for (int i = 0; i < conf->count; i++) {
-        const struct conf_endpoint *e = &conf->endpoints[i];
-
-        if (e->wrong != NULL && !endpoint_is_invalid(old, e->name))
-            return e->wrong;
-    }
-    return conf_sink_error(old) == NULL ? conf_sink_error(conf) : NULL;
+    return CONF_USES_ENDPOINTS | (conf->drain_ms > 0 ? CONF_USES_SINKS : 0);
 }
 
 /* Logs in to the database of a changed configuration. The caller frees *db. */
@@ -261,20 +245,16 @@ static enum status try_login(struct slot *slot, const struct conf *conf, struct 
                              char error[CONF_ERROR_MAX])
 {
     int64_t began = clock_ms();
-    enum status status = ST_NOMEM;
+    enum status status;
 
     *db = conf_session(conf, NULL);
-    if (*db != NULL) {
+    if (*db != NULL)
         db_until(*db, began + backoff_ms(LOGIN_MS, LOGIN_MAX_MS, slot->login_timeouts));
-        status = db_ready(*db);
-    }
+    status = conf_try_login(*db, conf->source, error);
     if (status == ST_DB_TIMEOUT) {
         slot->login_timeouts++;
         slot->next_file_check = clock_ms() + LOGIN_PAUSE * (clock_ms() - began);
     }
-    if (status != ST_OK)
-        snprintf(error, CONF_ERROR_MAX, "%s: cannot log in to the new database: %s", conf->source,
-                 *db != NULL ? db_error(*db) : status_text(status));
     return status;
 }
 
@@ -301,12 +281,12 @@ void site_refresh(struct sites *sites, const struct conf_lookup *lookup, struct 
         site_close(site);
         return;
     }
-    new_error = status == ST_OK ? find_new_error(site->conf, conf) : NULL;
+    new_error = status == ST_OK ? conf_new_error(site->conf, conf, secrets_used(conf)) : NULL;
     if (new_error != NULL) {
         snprintf(error, sizeof(error), "%s", new_error);
         status = ST_CONF;
     }
-    if (status == ST_OK && strcmp(conf->database, site->conf->database) != 0)
+    if (status == ST_OK && !conf_same_session(conf, site->conf))
         status = try_login(slot, conf, &db, error);
     if (status != ST_OK) {
         log_once(site, error, " (the previous configuration stays in effect)");

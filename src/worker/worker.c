@@ -134,7 +134,7 @@ static enum status worker_sweep(const struct queue *q, int *dead_lettered, bool 
     return claim_sweep(q->db, worker->policy, dead_lettered);
 }
 
-static void worker_finish(const struct queue *q)
+static void worker_finish(const struct queue *q, bool continued UNUSED)
 {
     due_list_release(&((struct worker *)q->self)->due);
 }

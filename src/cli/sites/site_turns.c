@@ -363,7 +363,7 @@ static void wait_for_turns(struct turns *t, int ms)
 }
 
 /* Rescans the directory. Changed sites become due at once, and turns that use an outdated file are
- * stopped. */
+ * stopped, except those with work, which watch the file themselves. */
 static void scan(struct turns *t)
 {
     bool failed = !site_list_scan(t->list, t->directory);
@@ -379,7 +379,7 @@ static void scan(struct turns *t)
             s->due = clock_ms();
     }
     for (struct site_process *p = t->pool.of; p < t->pool.of + t->pool.count; p++) {
-        if (p->site->schedule->removed || p->site->schedule->changed)
+        if (p->site->schedule->removed || (p->site->schedule->changed && !can_yield(p)))
             site_process_stop(p);
     }
 }

@@ -73,7 +73,7 @@ static void add_fastcgi(struct serve *s, const char *name, const char *program, 
 /* These parts depend on the migration, or on a configuration that may be edited later. */
 static void add_wanted_parts(struct serve *s)
 {
-    if (s->dispatcher == NULL && s->conf->sink_count > 0 && conf_sink_error(s->conf) == NULL)
+    if (s->dispatcher == NULL && conf_can_dispatch(s->conf))
         s->dispatcher = add(s, (struct part){"dispatcher",
                                              {{s->hookonce, "dispatch"}, .output = STDOUT_FILENO},
                                              .kind = PART_ESSENTIAL});

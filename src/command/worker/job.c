@@ -8,36 +8,13 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* Returns the current configuration, because responders also spool for endpoints that were added
- * after the worker started. */
-static const struct conf *current_conf(struct worker_spool *w)
-{
-    static const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
-    const struct conf *last = w->reloaded != NULL ? w->reloaded : w->conf;
-    char error[CONF_ERROR_MAX];
-    struct conf *conf;
-
-    if (!conf_changed(last))
-        return last;
-    if (conf_load(w->conf->source, &lookup, &conf, error) != ST_OK) {
-        conf_free(conf);
-        return last;
-    }
-    conf_free(w->reloaded);
-    w->reloaded = conf;
-    return conf;
-}
-
 static void replay(const struct queue *q)
 {
     struct worker_spool *w = q->self;
     int left = clock_left(db_deadline(q->db));
 
     if (clock_left(w->replay.next) == 0) {
-        const struct conf *conf = current_conf(w);
-
-        if (conf_same_session(conf, w->conf)) /* else the files belong to another database */
-            (void)spool_replay_step(&w->replay, conf, q->db);
+        (void)spool_replay_step(&w->replay, w->conf, q->db);
         db_until(q->db, clock_ms() + left);
     }
 }
@@ -57,20 +34,19 @@ static enum status replay_and_look(const struct queue *q, struct queue_outlook *
 
     replay(q);
     status = w->receipts->look(q, outlook);
-    if (w->replay.next < outlook->next_due && spool_replay_pending(current_conf(w)))
+    if (w->replay.next < outlook->next_due && spool_replay_pending(w->conf))
         outlook->next_due = w->replay.next;
     return status;
 }
 
-struct queue worker_spool_queue(struct worker_spool *w, const struct job *job, bool replays,
-                                struct db *db)
+struct queue worker_spool_queue(struct worker_spool *w, const struct job *job, bool replays)
 {
     const struct conf *conf = job->conf;
     struct queue queue;
 
     *w = (struct worker_spool){.conf = conf, .policy = job->receipts};
     w->policy.keys.conf = conf;
-    queue = worker_queue(&w->worker, &w->policy, db);
+    queue = worker_queue(&w->worker, &w->policy, job->db);
     if (!replays || conf == NULL || conf->spool.path == NULL)
         return queue;
     w->receipts = queue.kind;
@@ -79,11 +55,6 @@ struct queue worker_spool_queue(struct worker_spool *w, const struct job *job, b
     w->kind.claim = replay_and_claim;
     queue.kind = &w->kind;
     return queue;
-}
-
-bool job_can_dispatch(const struct conf *conf)
-{
-    return conf != NULL && conf->sink_count > 0 && conf_sink_error(conf) == NULL;
 }
 
 int job_idle_poll(const struct job *job)
@@ -111,7 +82,8 @@ static int own_lock(int fd)
     return fd < 0 ? -1 : open(path, O_RDWR | O_CLOEXEC);
 }
 
-static enum status run_queue(const struct job *job, struct queue queue, int64_t until_ms)
+static enum status run_queue(const struct job *job, struct queue queue, bool drain,
+                             int64_t until_ms)
 {
     struct queue_heartbeat heartbeat = {.running = true};
     enum status status;
@@ -121,7 +93,7 @@ static enum status run_queue(const struct job *job, struct queue queue, int64_t 
     queue.turn_fd = job_idle_poll(job) == 0 ? own_lock(job->lock_fd) : -1;
     queue.wake_fd = job->wake_fd;
     queue.processes = job->processes;
-    queue.drain = job->drain;
+    queue.drain = drain;
     queue.idle_poll_ms = job_idle_poll(job);
     queue.until_ms = until_ms;
     queue.observer = job->observer;
@@ -133,47 +105,73 @@ static enum status run_queue(const struct job *job, struct queue queue, int64_t 
     return status;
 }
 
-static enum status work_receipts(const struct job *job, struct db *db, int64_t until_ms)
+/* Each loop has a new dispatcher. The pool keeps its connections to the sinks. */
+enum status job_message_queue(struct job *job, struct queue *queue)
+{
+    struct dispatcher *d;
+
+    if (job->pool == NULL)
+        job->pool = sink_pool_new();
+    d = dispatch_new(&job->messages, job->conf, job->pool, job->db);
+    if (d == NULL)
+        return ST_NOMEM;
+    if (job->dispatcher != NULL)
+        dispatch_inherit(d, job->dispatcher);
+    job->dispatcher = d;
+    *queue = dispatch_queue(d);
+    return ST_OK;
+}
+
+bool job_is_sending(const struct job *job)
+{
+    return dispatch_uses(job->dispatcher, NULL);
+}
+
+enum status job_send_messages(struct job *job)
+{
+    struct queue queue;
+    enum status status = job_message_queue(job, &queue);
+
+    if (status != ST_OK)
+        return status;
+    return run_queue(job, queue, job->drain || !conf_can_dispatch(job->conf), job->until_ms);
+}
+
+/* Does nothing while attempts are running, because their leases must be renewed. */
+static enum status replay_and_work(const struct job *job, int64_t until_ms)
 {
     struct worker_spool worker;
-    struct queue queue = worker_spool_queue(&worker, job, !job->drain, db);
-    enum status status;
 
-    status = run_queue(job, queue, until_ms);
-    conf_free(worker.reloaded);
-    return status;
-}
-
-enum status job_send_messages(const struct job *job, struct db *db)
-{
-    struct sink_pool *pool = sink_pool_new();
-    struct dispatcher *dispatcher = dispatch_new(&job->messages, job->conf, pool, db);
-    enum status status =
-        dispatcher == NULL ? ST_NOMEM : run_queue(job, dispatch_queue(dispatcher), job->until_ms);
-
-    dispatch_free(dispatcher);
-    sink_pool_free(pool);
-    return status;
-}
-
-static enum status replay_and_work(const struct job *job, struct db *db, int64_t until_ms)
-{
+    if (job_is_sending(job))
+        return ST_OK;
     if (job->replays_all && job->conf != NULL)
-        spool_replay_all(job->conf, db, clock_half(until_ms));
-    return work_receipts(job, db, until_ms);
+        spool_replay_all(job->conf, job->db, clock_half(until_ms));
+    return run_queue(job, worker_spool_queue(&worker, job, !job->drain), job->drain, until_ms);
 }
 
-enum status job_run(const struct job *job, struct db *db)
+enum status job_run(struct job *job)
 {
     /* a backlog of receipts must not keep messages waiting */
     bool shared = job->works && job->dispatches && job->until_ms != INT64_MAX;
     enum status status = ST_OK;
 
     if (job->works)
-        status = replay_and_work(job, db, shared ? clock_half(job->until_ms) : job->until_ms);
-    if (status == ST_OK && job->dispatches)
-        status = job_send_messages(job, db);
+        status = replay_and_work(job, shared ? clock_half(job->until_ms) : job->until_ms);
+    if (status == ST_OK && (job->dispatches || job_is_sending(job)))
+        status = job_send_messages(job);
     if (status == ST_OK && shared) /* uses the time that sending has left */
-        status = replay_and_work(job, db, job->until_ms);
+        status = replay_and_work(job, job->until_ms);
     return status;
+}
+
+void job_finish(struct job *job)
+{
+    struct queue queue;
+
+    if (job_is_sending(job) && job_message_queue(job, &queue) == ST_OK)
+        queue.kind->finish(&queue, false);
+    dispatch_free(job->dispatcher);
+    sink_pool_free(job->pool);
+    job->dispatcher = NULL;
+    job->pool = NULL;
 }

@@ -1,4 +1,4 @@
-/* job.h: the work of hookonce worker or dispatch for one configuration, in one process. */
+/* job.h: the work of hookonce worker or dispatch in one process. */
 #ifndef HOOKONCE_COMMAND_WORKER_JOB_H
 #define HOOKONCE_COMMAND_WORKER_JOB_H
 
@@ -9,6 +9,8 @@
 
 struct job {
     const struct conf *conf; /* NULL with --database alone */
+    /* The same file with every secret that this process can read; may be NULL. See reload.h. */
+    const struct conf *whole_conf;
     const char *url;
     const struct conf *url_source;
     struct claim_policy receipts;
@@ -23,10 +25,12 @@ struct job {
     int wake_fd;                           /* of wake_open; -1: none */
     int processes;                         /* that share the two */
     const struct queue_observer *observer; /* may be NULL */
+
+    struct db *db;
+    struct sink_pool *pool;        /* NULL until messages are sent */
+    struct dispatcher *dispatcher; /* of the latest loop; likewise */
 };
 
-/* Returns whether a configuration, which may be NULL, has sinks and all are valid. */
-bool job_can_dispatch(const struct conf *conf) MUST_CHECK;
 /* Returns the longest pause of an idle process in milliseconds; 0: none is set. */
 int job_idle_poll(const struct job *job);
 /* Returns a session that is not connected yet; NULL without memory. */
@@ -34,8 +38,14 @@ struct db *job_session(const struct job *job) MUST_CHECK;
 
 /* Run the job's queues, or only that of its messages, as queue_run does. Database errors are
  * reported. */
-enum status job_run(const struct job *job, struct db *db) MUST_CHECK;
-enum status job_send_messages(const struct job *job, struct db *db) MUST_CHECK;
+enum status job_run(struct job *job) MUST_CHECK;
+enum status job_send_messages(struct job *job) MUST_CHECK;
+/* Makes the queue of messages for one loop, which takes over the attempts of the previous one. */
+enum status job_message_queue(struct job *job, struct queue *queue) MUST_CHECK;
+/* Returns whether attempts are in flight: during a loop, or after one that a reload has ended. */
+bool job_is_sending(const struct job *job) MUST_CHECK;
+/* Completes such attempts, and frees the dispatcher and the pool. */
+void job_finish(struct job *job);
 
 /* A queue of receipts that also replays the spool between claims. */
 struct worker_spool {
@@ -43,14 +53,12 @@ struct worker_spool {
     struct claim_policy policy;
     const struct queue_kind *receipts;
     struct queue_kind kind;
-    const struct conf *conf; /* the worker's own */
-    struct conf *reloaded;   /* NULL until the file changes; the caller frees it */
+    const struct conf *conf;
     struct spool_replay replay;
 };
 
 /* Returns the queue; w must outlive it. Unless replays is set and the job's configuration has a
  * spool, nothing is replayed. */
-struct queue worker_spool_queue(struct worker_spool *w, const struct job *job, bool replays,
-                                struct db *db);
+struct queue worker_spool_queue(struct worker_spool *w, const struct job *job, bool replays);
 
 #endif

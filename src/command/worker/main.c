@@ -110,6 +110,7 @@ static enum status start_job(const struct command *c, struct job *job)
 {
     int64_t jobs = c->number[JOBS];
     enum status status = read_policy(c, job);
+    struct conf *whole;
 
     job->conf = c->conf;
     job->url = c->url;
@@ -120,13 +121,21 @@ static enum status start_job(const struct command *c, struct job *job)
         status = cmd_fail(
             ST_CONF, "%s has no sink: add forward = URL to an endpoint, or a section [sink NAME]",
             job->conf->source);
-    if (job->dispatches && conf_sink_error(job->conf) != NULL)
+    if (job->dispatches && job->conf->sink_count > 0 && !conf_can_dispatch(job->conf))
         status = ST_CONF; /* cmd_conf has said why */
-    if (job->works && job->drain && job_can_dispatch(job->conf))
+    if (job->works && job->drain && conf_can_dispatch(job->conf))
         job->dispatches = true;
     if (status == ST_OK && job->dispatches && jobs > 1 && conf_has_sink(job->conf, SINK_STDOUT))
         status = cmd_fail(ST_USAGE, STDOUT_NEEDS_ONE_JOB);
-    return status == ST_OK ? run_jobs(job, jobs) : status;
+    if (status != ST_OK)
+        return status;
+    job->whole_conf = whole = job->conf != NULL ? reload_read_whole(job->conf) : NULL;
+    status = run_jobs(job, jobs);
+    conf_free(whole);
+    /* cron must report the sink that got nothing */
+    return status == ST_OK && !job->works && job->drain && conf_sink_error(job->conf) != NULL
+               ? ST_CONF
+               : status;
 }
 
 static enum status start_sites(struct command *c)

@@ -3,7 +3,9 @@
 #include "cli/cmd.h"
 #include "common/clock.h"
 #include "common/stop.h"
+#include "common/trusted_path.h"
 #include "postgres/wake.h"
+#include "reload.h"
 
 #include <poll.h>
 #include <sys/stat.h>
@@ -20,7 +22,7 @@ struct turn {
     struct job job;
     const struct site_turn *given;
     struct site_result *result;
-    struct db *db;
+    struct reload *reload;
     struct queue_observer observer;
     struct queue_heartbeat heartbeat;
     struct wake_pace pace;
@@ -50,12 +52,39 @@ static void enter(struct turn *t, enum site_phase phase)
     site_progress(phase, longest_step(&t->job));
 }
 
+/* After a change, the next turn starts afresh. But it cannot start while attempts are running, so a
+ * turn that has some reloads the files itself, if they are still its user's. */
+static bool must_reload(struct turn *t)
+{
+    char why[TRUSTED_PATH_WHY_MAX];
+
+    return conf_changed(t->job.conf) &&
+           (!job_is_sending(&t->job) || !trusted_path(t->given->path, geteuid(), why) ||
+            reload_has_change(t->reload));
+}
+
+static bool continues(void *self)
+{
+    const struct turn *t = self;
+
+    return reload_keeps_inbox(t->reload);
+}
+
+/* Returns whether the turn goes on with changed files. */
+static bool reloaded(struct turn *t)
+{
+    if (!job_is_sending(&t->job) || !reload_apply(t->reload))
+        return false;
+    t->outdated = false;
+    return true;
+}
+
 static bool is_outdated(void *self)
 {
     struct turn *t = self;
 
     if (!t->outdated && clock_left(t->next_check) == 0) {
-        t->outdated = conf_changed(t->job.conf);
+        t->outdated = must_reload(t);
         t->next_check = clock_ms() + CHECK_MS;
         enter(t, t->phase);
     }
@@ -67,7 +96,7 @@ static void note_work(void *self)
     struct turn *t = self;
 
     if (!t->result->worked)
-        db_set_prepare(t->db, t->job.conf->prepare);
+        db_set_prepare(t->job.db, t->job.conf->prepare);
     t->result->worked = true;
     t->worked_at = clock_ms();
     if (t->phase != SITE_WORKING)
@@ -88,13 +117,15 @@ static enum status drain_site(struct turn *t)
     t->job.replays_all = false;
     if (t->job.works && t->given->number == 0) {
         site_progress(SITE_CONNECTED, 0);
-        spool_replay_all(t->job.conf, t->db, clock_half(t->job.until_ms));
+        spool_replay_all(t->job.conf, t->job.db, clock_half(t->job.until_ms));
         enter(t, SITE_CONNECTED);
     }
     if (t->job.works && t->job.dispatches && t->given->number % 2 == 1)
-        status = job_send_messages(&t->job, t->db);
+        status = job_send_messages(&t->job);
     if (status == ST_OK)
-        status = job_run(&t->job, t->db);
+        status = job_run(&t->job);
+    while (status == ST_OK && reloaded(t))
+        status = job_run(&t->job);
     t->result->more = must_end(t);
     return status;
 }
@@ -118,11 +149,12 @@ static enum status poll_queue(struct turn *t, struct queue queue, bool *over)
     (void)wake_take(queue.wake_fd);
     status = queue_drain(&queue, &next_due);
     if (status != ST_OK)
-        return cmd_db_fail(t->db, status);
+        return cmd_db_fail(t->job.db, status);
     /* lets the parent hear of the site's next work */
-    t->result->moved |= wake_listen(queue.wake_fd, t->db, queue.kind->name);
+    t->result->moved |= wake_listen(queue.wake_fd, t->job.db, queue.kind->name);
     if (t->woken)
         wake_pace_count(&t->pace, t->worked_at != worked_at);
+    t->result->more = false;
     if (must_end(t))
         t->result->more = t->phase == SITE_WORKING || t->outdated;
     else if (t->result->worked && clock_ms() - t->worked_at < LINGER_MS)
@@ -146,47 +178,46 @@ static void linger(struct turn *t)
 static enum status poll_receipts(struct turn *t)
 {
     struct worker_spool worker;
-    struct queue queue = worker_spool_queue(&worker, &t->job, true, t->db);
+    struct queue queue = worker_spool_queue(&worker, &t->job, true);
     enum status status;
 
     for (bool over;; linger(t)) {
-        if (!db_denied(t->db) && spool_replay_pending(t->job.conf))
+        if (!db_denied(t->job.db) && spool_replay_pending(t->job.conf))
             note_work(t);
         status = poll_queue(t, queue, &over);
         if (over)
             break;
     }
-    conf_free(worker.reloaded);
     return status;
 }
 
-/* A dispatcher lasts for one drain; the pool keeps its connections to the sinks. */
 static enum status poll_messages(struct turn *t)
 {
-    struct sink_pool *pool = sink_pool_new();
-    enum status status;
+    for (;;) {
+        struct queue queue;
+        bool over = true;
+        enum status status = job_message_queue(&t->job, &queue);
 
-    for (bool over = true;; linger(t)) {
-        struct dispatcher *d = dispatch_new(&t->job.messages, t->job.conf, pool, t->db);
-
-        status = d == NULL ? ST_NOMEM : poll_queue(t, dispatch_queue(d), &over);
-        dispatch_free(d);
-        if (over || status != ST_OK)
-            break;
+        if (status == ST_OK)
+            status = poll_queue(t, queue, &over);
+        if (status == ST_OK && reloaded(t))
+            continue;
+        if (over)
+            return status;
+        linger(t);
     }
-    sink_pool_free(pool);
-    return status;
 }
 
 static enum status connect_and_work(struct turn *t)
 {
     enum status status;
 
-    db_set_prepare(t->db, false); /* until there is work: most turns end after a few statements */
-    db_until(t->db, clock_ms() + SITE_CONNECT_MS);
-    status = db_ready(t->db);
+    db_set_prepare(t->job.db,
+                   false); /* until there is work: most turns end after a few statements */
+    db_until(t->job.db, clock_ms() + SITE_CONNECT_MS);
+    status = db_ready(t->job.db);
     if (status != ST_OK)
-        return cmd_db_fail(t->db, status);
+        return cmd_db_fail(t->job.db, status);
     stop_install();
     t->next_check = clock_ms() + CHECK_MS;
     if (!t->given->last)
@@ -201,9 +232,11 @@ static enum status choose_queues(struct job *job)
 {
     if (job->works && !job->drain)
         return ST_OK;
-    job->dispatches = job_can_dispatch(job->conf) && !conf_has_sink(job->conf, SINK_STDOUT);
-    if (conf_sink_error(job->conf) != NULL)
+    job->dispatches = conf_can_dispatch(job->conf) && !conf_has_sink(job->conf, SINK_STDOUT);
+    if (conf_sink_error(job->conf) != NULL && !job->dispatches)
         return job->works ? ST_OK : cmd_fail(ST_CONF, "no messages are sent: a sink is invalid");
+    if (conf_sink_error(job->conf) != NULL && !job->works && job->drain)
+        return cmd_fail(ST_CONF, "some messages are not sent: a sink is invalid");
     if (conf_has_sink(job->conf, SINK_STDOUT))
         return cmd_fail(ST_CONF, "no messages are sent: a sink of type stdout needs "
                                  "hookonce dispatch with this site's file");
@@ -223,10 +256,10 @@ static enum status work_site(struct turn *t)
         return chosen;
     t->heartbeat = (struct queue_heartbeat){
         .running = true, .daemon_pid = (int)getppid(), .pause_ms = t->result->next_ms};
-    t->db = job_session(&t->job);
-    status = t->db == NULL ? ST_NOMEM : connect_and_work(t);
-    db_free(t->db);
-    return status != ST_OK || (t->job.works && t->result->more) ? status : chosen;
+    t->reload = reload_new(&t->job);
+    status = t->reload == NULL ? ST_NOMEM : connect_and_work(t);
+    reload_free(t->reload);
+    return status != ST_OK || t->result->more ? status : chosen;
 }
 
 static void wait_until_settled(const char *path)
@@ -252,7 +285,7 @@ static enum status run_turn(void *job, const struct site_turn *given, struct sit
     status = cmd_conf(given->path, CONF_SINKS_SECRETS, &conf);
     if (status != ST_OK)
         return status;
-    t.observer = (struct queue_observer){is_outdated, note_work, &t};
+    t.observer = (struct queue_observer){is_outdated, note_work, &t, continues};
     t.job.observer = &t.observer;
     t.job.conf = conf;
     status = work_site(&t);

@@ -25,7 +25,9 @@ void sdk_notes_take(struct sdk_notes *notes, const struct conf *conf, const stru
     for (int i = 0; i < conf->sink_count; i++) {
         notes[i].has_stored = notes[i].confirms_stored = false;
         for (int row = 0; row < db_rows_count(memory); row++) {
-            if (strcmp(db_value(memory, row, MEMORY_NAME), conf->sinks[i].name) == 0)
+            if (strcmp(db_value(memory, row, MEMORY_NAME), conf->sinks[i].name) == 0 &&
+                (db_value(memory, row, MEMORY_ROUTE) == NULL ||
+                 db_number(memory, row, MEMORY_ROUTE) == conf->sinks[i].route))
                 take_row(&notes[i], memory, row);
         }
     }
@@ -42,33 +44,45 @@ static enum status load(struct sdk_notes *notes, struct db *db, const struct con
     return status;
 }
 
+/* Returns the notes of an attempt's route; NULL if a reload has replaced or removed that. */
+static struct sdk_notes *notes_of(struct sdk_notes *notes, const struct conf *conf,
+                                  const struct attempt *a)
+{
+    const struct conf_sink *sink = a->inherited ? conf_sink(conf, a->sink->name) : a->sink;
+
+    return sink != NULL && sink->route == a->sink->route ? &notes[sink - conf->sinks] : NULL;
+}
+
 enum status sdk_notes_recall(struct sdk_notes *notes, struct db *db, const struct conf *conf,
                              struct attempt *list)
 {
     enum status status = ST_OK;
     bool loaded = false;
 
-    for (const struct attempt *a = list; a != NULL; a = a->next)
-        notes[a->sink - conf->sinks].confirms |= attempt_is_confirmed(a);
+    for (const struct attempt *a = list; a != NULL; a = a->next) {
+        if (attempt_is_confirmed(a) && notes_of(notes, conf, a) != NULL)
+            notes_of(notes, conf, a)->confirms = true;
+    }
     for (struct attempt *a = list; status == ST_OK && a != NULL; a = a->next) {
-        const struct sdk_notes *of_sink = &notes[a->sink - conf->sinks];
+        const struct sdk_notes *known = notes_of(notes, conf, a);
 
         if (!a->sink->once || !a->result.delivered || attempt_is_confirmed(a))
             continue;
-        if (!of_sink->confirms && !loaded) { /* another dispatcher may have seen a confirmation */
+        if (known != NULL && !known->confirms && !loaded) { /* another dispatcher may know more */
             status = load(notes, db, conf);
             loaded = true;
         }
-        a->facts.sink_never_confirmed = !of_sink->confirms;
+        a->facts.sink_never_confirmed = known == NULL || !known->confirms;
     }
     return status;
 }
 
-void sdk_notes_add(struct sdk_notes *notes, const struct attempt *a)
+void sdk_notes_add(struct sdk_notes *all, const struct conf *conf, const struct attempt *a)
 {
+    struct sdk_notes *notes = notes_of(all, conf, a);
     char reported[SDK_REPORT_MAX];
 
-    if (a->result.echo != ECHO_KEY || a->sink->type != SINK_HTTP)
+    if (notes == NULL || a->result.echo != ECHO_KEY || a->sink->type != SINK_HTTP)
         return;
     notes->latest = a->result.report;
     sdk_report_format(&notes->latest, reported);
@@ -90,11 +104,12 @@ static enum status run(struct db *db, const char *sql, const struct db_params *p
     return status;
 }
 
-static enum status store_library(struct sdk_notes *notes, struct db *db, const char *sink)
+static enum status store_library(struct sdk_notes *notes, struct db *db,
+                                 const struct conf_sink *sink)
 {
     const char *library = sdk_report_format(&notes->latest, notes->stored);
-    enum status status =
-        run(db, SQL(sdk_notes_library, .sink = TEXT(sink), .library = TEXT(library)));
+    enum status status = run(db, SQL(sdk_notes_library, .sink = TEXT(sink->name),
+                                     .route = INT(sink->route), .library = TEXT(library)));
 
     notes->has_stored = status == ST_OK;
     notes->confirms_stored |= status == ST_OK;
@@ -102,19 +117,21 @@ static enum status store_library(struct sdk_notes *notes, struct db *db, const c
     return status;
 }
 
-static enum status store_confirms(struct sdk_notes *notes, struct db *db, const char *sink)
+static enum status store_confirms(struct sdk_notes *notes, struct db *db,
+                                  const struct conf_sink *sink)
 {
-    enum status status = run(db, SQL(sdk_notes_confirmed, .sink = TEXT(sink)));
+    enum status status =
+        run(db, SQL(sdk_notes_confirmed, .sink = TEXT(sink->name), .route = INT(sink->route)));
 
     notes->confirms_stored = status == ST_OK;
     return status;
 }
 
-static enum status open_review(struct sdk_notes *notes, struct db *db, const char *sink)
+static enum status open_review(struct sdk_notes *notes, struct db *db, const struct conf_sink *sink)
 {
     enum status status =
-        run(db, SQL(sdk_notes_no_rollback, .sink = TEXT(sink), .reason = TEXT(REVIEW_NO_ROLLBACK),
-                    .message = INT(notes->no_rollback_row)));
+        run(db, SQL(sdk_notes_no_rollback, .sink = TEXT(sink->name), .route = INT(sink->route),
+                    .reason = TEXT(REVIEW_NO_ROLLBACK), .message = INT(notes->no_rollback_row)));
 
     if (status == ST_OK)
         notes->no_rollback_row = 0;
@@ -126,7 +143,8 @@ static bool is_unstored(const struct sdk_notes *notes)
     return notes->changed || (notes->confirms && !notes->confirms_stored);
 }
 
-void sdk_notes_store(struct sdk_notes *notes, struct db *db, const char *sink, bool last)
+void sdk_notes_store(struct sdk_notes *notes, struct db *db, const struct conf_sink *sink,
+                     bool last)
 {
     enum status status = ST_OK;
 
@@ -141,7 +159,7 @@ void sdk_notes_store(struct sdk_notes *notes, struct db *db, const char *sink, b
     if (status == ST_OK && is_unstored(notes))
         status = store_confirms(notes, db, sink);
     if (status != ST_OK && !notes->warned)
-        log_say("cannot record what the library of forward %s reports: %s: %s", sink,
+        log_say("cannot record what the library of forward %s reports: %s: %s", sink->name,
                 status_text(status), db_error(db));
     notes->warned = status != ST_OK;
     notes->next_store = clock_ms() + STORE_EACH_MS;

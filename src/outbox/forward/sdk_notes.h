@@ -23,8 +23,8 @@ struct sdk_notes {
 /* Takes the rows of sink_queue_memory; notes is indexed like the sinks of conf. */
 void sdk_notes_take(struct sdk_notes *notes, const struct conf *conf, const struct db_rows *memory);
 
-/* Takes note of an ended attempt's confirmation, if it has one. */
-void sdk_notes_add(struct sdk_notes *notes, const struct attempt *a);
+/* Takes note of an ended attempt's confirmation, if it has one. all: like notes above. */
+void sdk_notes_add(struct sdk_notes *all, const struct conf *conf, const struct attempt *a);
 
 /* Sets facts.sink_never_confirmed in the unconfirmed successes of a list. notes as above. */
 enum status sdk_notes_recall(struct sdk_notes *notes, struct db *db, const struct conf *conf,
@@ -33,6 +33,7 @@ enum status sdk_notes_recall(struct sdk_notes *notes, struct db *db, const struc
 /* Stores the notes, if there are any. Unless this is the last call, they wait for a few seconds
  * after the previous write, because a sink's servers may have different libraries. Notes that
  * cannot be stored are kept. Sets the deadline of db. */
-void sdk_notes_store(struct sdk_notes *notes, struct db *db, const char *sink, bool last);
+void sdk_notes_store(struct sdk_notes *notes, struct db *db, const struct conf_sink *sink,
+                     bool last);
 
 #endif

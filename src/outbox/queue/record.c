@@ -271,16 +271,18 @@ enum status sink_queue_hold(struct db *db, const struct attempt *a)
     int seconds = attempt_hold_seconds(a);
     bool gone = seconds == HOLD_GONE_SECONDS;
     char name[ATTEMPT_DESTINATION_MAX];
+    int64_t changed;
     enum status status;
 
     attempt_destination(a, name);
-    status = sink_state_fail(db, name, a->result.error, a->message.id, gone ? 0 : seconds);
-    if (status == ST_OK && gone && a->sink->forwarded != NULL)
+    status = sink_state_fail(db, name, a->sink->route, a->result.error, a->message.id,
+                             gone ? 0 : seconds, &changed);
+    if (changed > 0 && gone && a->sink->forwarded != NULL)
         log_say(
             "forward %s is stopped: the application responded with 410 Gone. Its events wait for "
             "hookonce forward resume %s",
             name, name);
-    else if (status == ST_OK && gone)
+    else if (changed > 0 && gone)
         log_say("sink %s is stopped: the receiver responded with 410 Gone. Its messages wait for "
                 "hookonce outbox resume %s",
                 name, name);

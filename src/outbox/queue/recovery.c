@@ -44,7 +44,7 @@ struct attempt *recovery_probes(struct db *db, const struct conf *conf)
 
     buf_init(&sinks, INT32_MAX);
     for (int i = 0; i < conf->sink_count; i++) {
-        if (conf->sinks[i].type == SINK_HTTP)
+        if (conf->sinks[i].type == SINK_HTTP && conf_sink_is_usable(&conf->sinks[i]))
             buf_format(&sinks, "%s%s", sinks.len > 0 ? " " : "", conf->sinks[i].name);
     }
     db_until(db, clock_ms() + SINK_QUEUE_MS);
@@ -69,8 +69,8 @@ void recovery_note_probe(struct db *db, const struct attempt *probe)
     attempt_destination(probe, destination);
     db_until(db, clock_ms() + SINK_QUEUE_MS);
     report(db, sink_queue_count(db,
-                                SQL(recovery_store_probe, .destination = TEXT(destination),
-                                    .status = INT(status)),
+                                SQL(recovery_store_probe, .sink = TEXT(destination),
+                                    .route = INT(probe->sink->route), .status = INT(status)),
                                 &changed));
     if (changed > 0 && status > 0 && status < 500)
         recovery_sign(db, destination);

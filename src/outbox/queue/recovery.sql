@@ -1,6 +1,7 @@
 -- hookonce_queue.outage names the destination whose recovery would make a failed delivery due. record.sql sets it, unless
 -- the delivery has had all its early retries. The notes at the top of sink_queue.sql apply here too.
 -- import: outbox/queue/sink_queue.sql
+-- import: outbox/sink/route.sql
 
 -- part: recovery_waiting
 -- The deliveries that a sign at "destination" brings forward. One that is due within a minute spends no early retry.
@@ -39,6 +40,7 @@ RETURNING split_part(name, '/', 1), split_part(name, '/', 2)
 -- name: recovery_store_probe
 -- Returns 1 if the status has changed. So it does at the first probe, which may follow an upgrade during an outage.
 WITH changed AS (
-  UPDATE hookonce_sinks SET probe_status = $status WHERE name = $destination AND probe_status IS DISTINCT FROM $status
+  UPDATE hookonce_sinks SET probe_status = $status WHERE name = $sink AND probe_status IS DISTINCT FROM $status AND
+  -- include: same_route
   RETURNING 1)
 SELECT count(*) FROM changed

@@ -15,7 +15,7 @@ SELECT name FROM hookonce_sinks WHERE paused_at IS NOT NULL OR gone OR throttled
 
 -- name: sink_queue_memory
 -- Returns the MEMORY_ columns of sink_queue.h.
-SELECT name, library, confirmed FROM hookonce_sinks WHERE strpos(name, '/') = 0
+SELECT name, library, confirmed, to_jsonb(s) ->> 'route' FROM hookonce_sinks AS s WHERE strpos(name, '/') = 0
 
 -- name: sink_queue_privileges
 -- Fails unless the role may both claim and record. EXPLAIN checks the privileges and changes nothing.

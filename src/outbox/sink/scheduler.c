@@ -129,7 +129,8 @@ static int room(struct sink_scheduler *scheduler, int64_t now)
 {
     bool open = scheduler->responsive ||
                 (scheduler->slots_used > 0 && now - scheduler->busy_since >= PROBE_MS);
-    int window = open ? scheduler->sink->concurrency : 1;
+    int taken = scheduler->overtaken_max == 0 ? scheduler->inherited : 0; /* of a strict limit */
+    int window = (int)lesser(open ? INT32_MAX : 1, scheduler->sink->concurrency - taken);
 
     release_overtaken(scheduler, now);
     if (scheduler->slots_used < window)

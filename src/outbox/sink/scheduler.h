@@ -36,8 +36,9 @@ struct tier_state {
 struct sink_scheduler {
     const struct conf_sink *sink;
     const struct outbox_policy *policy;
-    int claimed; /* attempts that wait for a slot */
-    int retries; /* that are claimed or running */
+    int claimed;   /* attempts that wait for a slot */
+    int retries;   /* that are claimed or running */
+    int inherited; /* running attempts that began before a reload */
 
     struct attempt *slots[CONF_CONCURRENCY_MAX]; /* the running attempts that count, oldest first */
     int slots_used;

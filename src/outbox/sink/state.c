@@ -1,7 +1,11 @@
 #include "outbox/sink_state.h"
 
+#include "common/jsonbuild.h"
 #include "common/jsontext.h"
 #include "common/log.h"
+#include "outbox/queue/sink_queue.h"
+#include "outbox/review_reasons.h"
+#include "outbox/sink/route.sql.h"
 #include "outbox/sink/state.sql.h"
 
 #include <stdio.h>
@@ -117,15 +121,36 @@ static enum status change_state(struct db *db, const char *sql, const struct db_
     return status;
 }
 
-enum status sink_state_fail(struct db *db, const char *name, const char *error, const char *message,
-                            int seconds)
+enum status sink_state_fail(struct db *db, const char *name, int route, const char *error,
+                            const char *message, int seconds, int64_t *changed)
 {
-    int64_t changed;
-
     return change_state(db,
-                        SQL(sink_state_fail, .name = TEXT(name), .error = TEXT(error),
-                            .message = TEXT(message), .seconds = INT(seconds)),
-                        &changed);
+                        SQL(sink_state_fail, .sink = TEXT(name), .route = INT(route),
+                            .error = TEXT(error), .message = TEXT(message),
+                            .seconds = INT(seconds)),
+                        changed);
+}
+
+enum status sink_state_store_routes(struct db *db, const struct conf *conf)
+{
+    struct buf json;
+    const struct jsonbuild routes = {json_object_new_object(), &json};
+    enum status status = ST_NOMEM;
+
+    buf_init(&json, INT32_MAX);
+    for (int i = 0; i < conf->sink_count; i++) {
+        if (conf_sink_is_usable(&conf->sinks[i]))
+            jsonbuild_number(routes, conf->sinks[i].name, conf->sinks[i].route);
+    }
+    jsonbuild_finish(routes);
+    if (!buf_failed(&json))
+        status = sink_queue_query(db,
+                                  SQL(route_store, .routes = JSON(json.data),
+                                      .reason = TEXT(REVIEW_NO_ROLLBACK),
+                                      .note = TEXT("its URL or command has changed")),
+                                  NULL);
+    buf_release(&json);
+    return status;
 }
 
 enum status sink_state_pause(struct db *db, const char *name, const char *note, int64_t *changed)

@@ -1,5 +1,7 @@
 -- The state of sinks in hookonce_sinks. Each change returns one row for each sink that it changed.
 
+-- import: outbox/sink/route.sql
+
 -- name: sink_state_list
 -- Lists the held sinks, with the HOLD_ columns of state.c.
 SELECT name, paused_at IS NOT NULL, gone,
@@ -12,9 +14,10 @@ SELECT name, paused_at IS NOT NULL, gone,
  ORDER BY name
 
 -- name: sink_state_fail
--- Throttles the sink for $seconds or, if that is 0, marks it as gone.
+-- Throttles $sink for $seconds or, if that is 0, marks it as gone. $message is the id of the message that got $error.
 INSERT INTO hookonce_sinks AS s (name, error, message, gone, throttled_until, failed_at)
-VALUES ($name, $error, $message, $seconds = 0, now() + make_interval(secs => nullif($seconds, 0)), now())
+SELECT $sink, $error, $message, $seconds = 0, now() + make_interval(secs => nullif($seconds, 0)), now() WHERE
+-- include: same_route
 ON CONFLICT (name) DO UPDATE
   SET error = $error, message = $message, gone = excluded.gone,
       throttled_until = CASE WHEN $seconds > 0 THEN greatest(s.throttled_until, excluded.throttled_until) END,

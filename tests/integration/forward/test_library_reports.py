@@ -71,7 +71,7 @@ class Reports(health_case.Case):
 
     def test_only_a_change_runs_a_statement(self):
         self.db.sql("CREATE TABLE writes ()")
-        self.before_writes("INSERT INTO writes DEFAULT VALUES")
+        self.before_writes("INSERT INTO writes SELECT WHERE current_query() ~ 'confirmed = true'")
         for library, writes in (None, 0), ("", 1), ("", 1), (CURRENT, 2), (CURRENT + "; deferred-jobs", 2), (None, 2):
             self.confirm(library)
             self.assertEqual(self.db.count("writes"), writes, library)
@@ -121,7 +121,7 @@ class Reports(health_case.Case):
         self.configure(command)
         self.confirm(None)
         self.assertEqual(self.db.count("hookonce_forwards", "applied_at IS NOT NULL"), 2)
-        self.assertEqual((self.stored(), self.codes()), (["mine/1; middleware"], []))
+        self.assertEqual((self.stored(), self.codes()), ([""], []))
 
     @hook.slow
     def test_last_of_quick_changes_is_stored(self):
