@@ -11,6 +11,7 @@ import receiver
 import releases
 import senders
 from releases import NEW
+from simulated_time import HOUR, MINUTE, age
 
 
 @hook.slow
@@ -65,6 +66,29 @@ class Release(releases.SideBySide):
         hook.wait_for(lambda: self.db.count("pg_locks", "relation = 'outbox'::regclass AND NOT granted"), 60)
         claim.run("UPDATE outbox SET last_error = NULL WHERE false; COMMIT")
         self.assertEqual(migration.wait(), 0)
+
+    def test_upgrade_during_an_outage(self):
+        """The release has postponed the backlog. The application returns during the upgrade, before the first probe."""
+        app = receiver.Route(lambda request: 502)
+        self.addCleanup(app.close)
+        with open(self.conf) as f:
+            text = f.read().replace("[endpoint billing]", "[endpoint billing]\nforward = " + app.url)
+        with open(self.conf, "w") as f:
+            f.write(text)
+        events = ["down_%d" % n for n in range(5)]
+        for name in events:
+            body = hook.event(name, "thing.changed", {"id": name})
+            self.assertEqual(hook.cgi(self.env, hook.signed(body, path="/billing"), body, program=self.programs.responder).status, 200)
+        for seconds in MINUTE, MINUTE, HOUR, MINUTE:
+            age(self.db, seconds)
+            self.call("dispatch", "--drain")
+        self.assertGreaterEqual(self.db.count("hookonce_queue", "sink = 'billing' AND available_at > now() + interval '30 minutes'"), 3)
+        self.run_new("dispatch", "--drain")
+        self.migrate()
+        app.answer, app.requests = lambda request: 200, []
+        age(self.db, MINUTE)
+        self.run_new("dispatch", "--drain")
+        self.assertCountEqual([request.headers["Hookonce-Event-Id"] for request in app.requests], events)
 
     def test_upgrade_under_load(self):
         """Processes of both releases take deliveries, work and send while migrate runs, without roles.sql. Every payment is
