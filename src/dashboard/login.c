@@ -11,7 +11,8 @@
 #include <strings.h>
 #include <unistd.h>
 
-#define VARIABLE "HOOKONCE_USERS"
+#define VARIABLE   "HOOKONCE_USERS"
+#define CRON_USERS "/.hookonce.users" /* the password file that hookonce/cron creates */
 #define GUIDE                                                                                      \
     "see the dashboard guide (guides/dashboard.md, or src/doc/dashboard.md in the source tree)."
 
@@ -73,6 +74,14 @@ static void read_directive(const char *line, struct htaccess *found)
         found->users[0] = '\0';
 }
 
+/* Only the web server may be able to read a file that the user has made. The file of the cron job
+ * counts even while it is missing, as it is after a request for a new password. */
+static bool is_own_file(const char *users)
+{
+    return ends_with(users, CRON_USERS) ||
+           (ends_with(users, "hookonce.users") && access(users, R_OK) == 0);
+}
+
 static void read_htaccess(const char *program, struct htaccess *found)
 {
     bool denies = false, admits = false, has_sections = false;
@@ -95,7 +104,7 @@ static void read_htaccess(const char *program, struct htaccess *found)
     }
     fclose(file);
     found->closed = denies && !admits;
-    if (!ends_with(found->users, "hookonce.users") || access(found->users, R_OK) != 0)
+    if (!is_own_file(found->users))
         found->users[0] = '\0';
 }
 
@@ -166,6 +175,6 @@ const struct login_refusal *login_check(const struct http_request *request, stru
     else
         refusal = check_password(path, credentials, login);
     login->owns_account =
-        refusal == NULL && ends_with(path, "/.hookonce.users") && strcmp(login->name, "admin") == 0;
+        refusal == NULL && ends_with(path, CRON_USERS) && strcmp(login->name, "admin") == 0;
     return refusal;
 }

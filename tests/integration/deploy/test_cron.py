@@ -105,6 +105,8 @@ class Account(unittest.TestCase):
         self.assertEqual(self.statuses("admin:pw", self.login()), [401, 200])
         (self.root / ".htaccess").write_text("<Files *>\n%s</Files>\n" % self.other_login())  # overrides the dashboard's
         self.assertEqual(self.statuses("admin:pw"), [401])
+        (self.home / ".hookonce.users").unlink()  # for a new password
+        self.assertEqual(self.statuses("admin:pw"), [500])
 
     def test_a_control_panel_s_login_stays(self):
         text = self.htaccess.read_text() + self.other_login()
