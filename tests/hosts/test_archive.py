@@ -6,6 +6,7 @@ import os
 import pathlib
 import re
 import shutil
+import socket
 import ssl
 import subprocess
 import tarfile
@@ -14,11 +15,12 @@ import unittest
 
 from aiosmtpd.controller import Controller
 
+import guides
 import hook
 from bare_host import BareHost
 from host import APACHE, Cluster, Host, MODULES, NAME, Names, SITE
 from receiver import Receiver
-from servers import plain
+from servers import chunks, plain
 
 CONF = "home/me/.hookonce.conf"
 WITHOUT_CGI = [module for module in MODULES if module != "cgid"]
@@ -256,6 +258,18 @@ class PhpAlone(Installation, unittest.TestCase):
             "AddHandler php .php", "Options +ExecCGI\nAddHandler fcgid-script .php\nFcgidWrapper /home/me/php/run .php")
         self.shell("mkdir php; cp hookonce/hookonce.php public_html")
         self.host.write("home/me/php/run", "#!/bin/sh\nexec /usr/bin/php-cgi8.4\n", mode=0o755)
-        # Apache hides the password from this kind of PHP, for which the guide has a line.
-        guide = self.host.read("home/me/hookonce/guides/shared-hosting.md")
-        self.host.write("home/me/public_html/.htaccess", re.search(r"(?m)^SetEnvIf Authorization .*\n", guide)[0])
+        lines, = guides.blocks("shared-hosting", "Hosts without cgi-bin")
+        self.host.write("home/me/public_html/.htaccess", lines + "LimitRequestBody 20000\n")  # the site's own limit
+
+    def check_server(self):
+        """The site's limit cuts no body. Nothing would show that in unsigned text that comes in chunks."""
+        conf, text = self.host.read(CONF), b"x" * 70000 + b"END"
+        self.host.write(CONF, "[endpoint text]\npath = /webhooks/text\nprovider = hmac\nsigned = none\nheader = X-Token\n"
+                        "secret = %s\nid = digest\ntype = is:t\n" % hook.SECRET, "a")
+        head = ("POST /hookonce.php/webhooks/text HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Type: text/plain\r\n"
+                "X-Token: %s\r\nTransfer-Encoding: chunked\r\n\r\n" % hook.SECRET)
+        with socket.create_connection(("127.0.0.1", self.port), hook.PATIENCE) as s, s.makefile("rb") as response:
+            s.sendall(head.encode() + chunks(text))
+            self.assertEqual(plain(hook.Answer(response.read())).word, "ignored")
+        self.assertEqual(self.db.count("webhook_inbox", "endpoint = 'text' AND payload::text LIKE '%xEND%'"), 1)
+        self.host.write(CONF, conf)
