@@ -95,8 +95,9 @@ verify() {
 }
 
 # The document root may have any name, and lie up to three levels below the home directory.
+# Some hosts have cgi-bin beside it.
 prepare_web() {
-    for directory in */*/hookonce */*/*/hookonce */*/*/*/hookonce; do
+    for directory in cgi-bin/hookonce */*/hookonce */*/*/hookonce */*/*/*/hookonce; do
         [ -f "$directory/hookonce-page.cgi" ] || continue
         directory=./$directory
         make_runnable "${directory%/*}" "${directory%/*}/hookonce.fcgi" "$directory" "$directory/hookonce-page.cgi"

@@ -113,6 +113,12 @@ class Account(unittest.TestCase):
         self.htaccess.write_text(text)
         self.assertEqual((self.cron(), self.htaccess.read_text(), self.statuses("admin:pw")), ("", text, [200]))
 
+    def test_cgi_bin_beside_the_document_root(self):
+        programs = (self.root / "cgi-bin").rename(self.home / "cgi-bin")
+        self.cron()
+        self.assertEqual([program.stat().st_mode & 0o777 for program in programs.rglob("*cgi")], [0o755] * 2)
+        self.assertIn('AuthUserFile "%s/.hookonce.users"' % self.home, (programs / "hookonce/.htaccess").read_text())
+
     def test_hourly_runs_purge_and_check(self):
         self.cron(now=1000)
         self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, received_at, processed_at, outcome)"
