@@ -8,7 +8,7 @@ MUTANTS = {
          ["inbox/a_failure_leaves_nothing"]),
         ("a recurring id is a duplicate for ever", [("src/inbox/receipt_keys.sql", "WHEN NOT recurs THEN", "WHEN true THEN")],
          ["receive/test_event_keys.py::Recurring::test_window"]),
-        ("a new occurrence gets a used key", [("src/inbox/receipt_key.c", "status = note_occurrences(db, d);", "status = note_occurrences(db, &(struct delivery){.occurrences_noted = true});")],
+        ("a new occurrence gets a used key", [("src/inbox/receipt_key.c", "status = note_occurrences(d);", "status = note_occurrences(&(struct delivery){.occurrences_noted = true});")],
          ["forward/test_recurring_keys.py::RecurringKeys::test_lost_occurrence"]),
         ("the duplicate window starts at the spool's replay", [("src/inbox/receipt_keys.sql", "'spooled_ms'", "'none'")],
          ["receive/test_event_keys.py::Recurring::test_spool"]),

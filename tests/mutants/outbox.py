@@ -4,7 +4,7 @@ MUTANTS = {
     1: (
         ('a wrong echo confirms a forward', [('src/outbox/forward/key.c', 'strncasecmp(applied, key, FORWARD_KEY_LEN) != 0', '0')],
          ['forward/test_marks.py::Keys::test_wrong_echoes']),
-        ('a replay keeps its key', [('db/034_queue_state.sql', "IF OLD.sink = ANY (OLD.delivered_to)", "IF false")],
+        ('a replay keeps its key', [('db/041_one_state.sql', "IF OLD.sink = ANY (OLD.delivered_to)", "IF false")],
          ['forward/test_marks.py::Keys::test_only_a_replay_changes_the_key']),
         ("a mark hides the route's failure", [('src/outbox/forward/verdict.c', 'a->result.failed_itself ?', 'false ?')],
          ['forward/test_marks.py::Contradictions::test_mark_beside_a_failure']),
@@ -18,7 +18,7 @@ MUTANTS = {
          ["forward/test_examples.py::Crashes::test_php"]),
         ("a resend misses what was retrying during the backup", [("src/admin/messages.sql", "OR $is_resend AND created_at", "OR false AND $is_resend AND created_at")],
          ["forward/test_resend.py::Period::test_all_that_was_unfinished"]),
-        ("pause: forwards are sent", [("src/outbox/queue/claim.sql", "hookonce_pauses WHERE", "hookonce_pauses WHERE false AND")],
+        ("pause: forwards are sent", [("src/outbox/queue/claim.sql", "ON endpoint = value", "ON false")],
          ["worker/test_pause.py::Quick::test_forwards"]),
         ("undoing an edit leaves its messages withheld", [("src/outbox/queue/routing.sql", "'9999-01-01' ELSE now() END", "'9999-01-01' ELSE available_at END")],
          ["outbox/test_edits.py::Edits::test_changed_filter"]),
@@ -27,7 +27,7 @@ MUTANTS = {
         ("a receiver's 410 stops one message alone", [("src/outbox/sink/http.c", "result->gone = code == 410;", "")], ["outbox/test_dispatch.py::Failures::test_receiver_wants_no_more"]),
     ),
     2: (
-        ('a resend changes the key', [('db/034_queue_state.sql', "current_setting('hookonce.replaying', true) = 'on'", "true")],
+        ('a resend changes the key', [('db/041_one_state.sql', "current_setting('hookonce.replaying', true) = 'on'", "true")],
          ['forward/test_marks.py::Keys::test_only_a_replay_changes_the_key']),
         ('unconfirmed successes are not counted', [('src/outbox/queue/record.sql', 'now() WHERE unconfirmed', 'now() WHERE false')],
          ['forward/test_marks.py::Unconfirmed::test_third_success_is_dead_lettered']),
@@ -81,7 +81,7 @@ MUTANTS = {
          ["forward/test_resend.py::Latest::test_superseded_forwards_keep_their_history"]),
         ("latest: an older event is sent after a newer one", [("src/outbox/forward/verdict.c", "return a->facts.superseded ?", "return false ?")],
          ["forward/test_arrival_order.py::Latest::test_turned_on_with_a_backlog"]),
-        ("latest: a newer event overlaps an open transaction", [("src/outbox/queue/record.sql", "WHERE outcome <> 'superseded' OR", "WHERE true OR")],
+        ("latest: a newer event overlaps an open transaction", [("src/outbox/queue/record.sql", "result.id FOR UPDATE", "result.id FOR NO KEY UPDATE")],
          ["forward/test_arrival_order.py::Latest::test_open_transaction_is_not_superseded"]),
     ),
     7: (
