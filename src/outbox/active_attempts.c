@@ -398,15 +398,9 @@ static void store_notes(struct active_attempts *active, bool last)
  * After a failure, the next result tries again. */
 static void recall(struct active_attempts *active)
 {
-    struct db_rows *memory = NULL;
-
-    if (clock_left(active->next_recall) > 0)
-        return;
-    if (sink_queue_memory(active->db, &memory) != ST_OK)
-        return;
-    active->next_recall = clock_ms() + RECALL_EACH_MS;
-    sdk_notes_take(active->notes, active->conf, memory);
-    db_rows_free(memory);
+    if (clock_left(active->next_recall) == 0 &&
+        sdk_notes_load(active->notes, active->db, active->conf) == ST_OK)
+        active->next_recall = clock_ms() + RECALL_EACH_MS;
 }
 
 /* Without a connection, a result is kept even after its lease has ended. It can still be recorded

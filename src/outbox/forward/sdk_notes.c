@@ -10,6 +10,7 @@
 #include <string.h>
 
 enum { STORE_EACH_MS = 5000 };
+enum { MEMORY_NAME, MEMORY_LIBRARY, MEMORY_CONFIRMED, MEMORY_ROUTE }; /* of sdk_notes_stored */
 
 static void take_row(struct sdk_notes *notes, const struct db_rows *rows, int row)
 {
@@ -20,27 +21,21 @@ static void take_row(struct sdk_notes *notes, const struct db_rows *rows, int ro
         snprintf(notes->stored, sizeof(notes->stored), "%s", db_value(rows, row, MEMORY_LIBRARY));
 }
 
-void sdk_notes_take(struct sdk_notes *notes, const struct conf *conf, const struct db_rows *memory)
+enum status sdk_notes_load(struct sdk_notes *notes, struct db *db, const struct conf *conf)
 {
-    for (int i = 0; i < conf->sink_count; i++) {
+    struct db_rows *rows;
+    enum status status = sink_queue_read(db, sdk_notes_stored_sql, NULL, &rows);
+
+    for (int i = 0; status == ST_OK && i < conf->sink_count; i++) {
         notes[i].has_stored = notes[i].confirms_stored = false;
-        for (int row = 0; row < db_rows_count(memory); row++) {
-            if (strcmp(db_value(memory, row, MEMORY_NAME), conf->sinks[i].name) == 0 &&
-                (db_value(memory, row, MEMORY_ROUTE) == NULL ||
-                 db_number(memory, row, MEMORY_ROUTE) == conf->sinks[i].route))
-                take_row(&notes[i], memory, row);
+        for (int row = 0; row < db_rows_count(rows); row++) {
+            if (strcmp(db_value(rows, row, MEMORY_NAME), conf->sinks[i].name) == 0 &&
+                (db_value(rows, row, MEMORY_ROUTE) == NULL ||
+                 db_number(rows, row, MEMORY_ROUTE) == conf->sinks[i].route))
+                take_row(&notes[i], rows, row);
         }
     }
-}
-
-static enum status load(struct sdk_notes *notes, struct db *db, const struct conf *conf)
-{
-    struct db_rows *memory;
-    enum status status = sink_queue_memory(db, &memory);
-
-    if (status == ST_OK)
-        sdk_notes_take(notes, conf, memory);
-    db_rows_free(memory);
+    db_rows_free(rows);
     return status;
 }
 
@@ -69,7 +64,7 @@ enum status sdk_notes_recall(struct sdk_notes *notes, struct db *db, const struc
         if (!a->sink->once || !a->result.delivered || attempt_is_confirmed(a))
             continue;
         if (known != NULL && !known->confirms && !loaded) { /* another dispatcher may know more */
-            status = load(notes, db, conf);
+            status = sdk_notes_load(notes, db, conf);
             loaded = true;
         }
         a->facts.sink_never_confirmed = known == NULL || !known->confirms;

@@ -20,8 +20,9 @@ struct sdk_notes {
     bool warned;             /* the log has reported a failure */
 };
 
-/* Takes the rows of sink_queue_memory; notes is indexed like the sinks of conf. */
-void sdk_notes_take(struct sdk_notes *notes, const struct conf *conf, const struct db_rows *memory);
+/* Reads what is stored, also by other dispatchers. notes is indexed like the sinks of conf. */
+enum status sdk_notes_load(struct sdk_notes *notes, struct db *db,
+                           const struct conf *conf) MUST_CHECK;
 
 /* Takes note of an ended attempt's confirmation, if it has one. all: like notes above. */
 void sdk_notes_add(struct sdk_notes *all, const struct conf *conf, const struct attempt *a);

@@ -1,5 +1,8 @@
 -- import: outbox/sink/route.sql
 
+-- name: sdk_notes_stored
+SELECT name, library, confirmed, to_jsonb(s) ->> 'route' FROM hookonce_sinks AS s WHERE strpos(name, '/') = 0
+
 -- name: sdk_notes_library
 INSERT INTO hookonce_sinks AS s (name, library, confirmed) SELECT $sink, $library, true WHERE
 -- include: same_route

@@ -1,8 +1,7 @@
 #include "outbox/restore.h"
 
+#include "outbox/queue/routing.sql.h"
 #include "sink_queue.h"
-
-extern const char routing_requeue_sql[];
 
 static const char may_adopt_sql[] =
     "SELECT (has_table_privilege('hookonce_origin', 'SELECT')\n"

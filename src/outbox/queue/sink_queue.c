@@ -45,11 +45,6 @@ enum status sink_queue_count(struct db *db, const char *sql, const struct db_par
     return status;
 }
 
-enum status sink_queue_memory(struct db *db, struct db_rows **rows)
-{
-    return sink_queue_read(db, sink_queue_memory_sql, NULL, rows);
-}
-
 enum status sink_queue_check_privileges(struct db *db)
 {
     return sink_queue_query(db, sink_queue_privileges_sql, NULL, NULL);

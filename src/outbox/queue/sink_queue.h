@@ -25,10 +25,6 @@ enum status sink_queue_read(struct db *db, const char *sql, const struct db_para
 enum status sink_queue_count(struct db *db, const char *sql, const struct db_params *params,
                              int *count) MUST_CHECK;
 
-/* Reads what the database remembers of each sink. The caller frees *rows. */
-enum { MEMORY_NAME, MEMORY_LIBRARY, MEMORY_CONFIRMED, MEMORY_ROUTE };
-enum status sink_queue_memory(struct db *db, struct db_rows **rows) MUST_CHECK;
-
 /* Changes nothing. ST_DB_SCHEMA: the role may not use the queues. */
 enum status sink_queue_check_privileges(struct db *db) MUST_CHECK;
 

@@ -13,10 +13,6 @@
 -- The destinations that get no messages.
 SELECT name FROM hookonce_sinks WHERE paused_at IS NOT NULL OR gone OR throttled_until > now()
 
--- name: sink_queue_memory
--- Returns the MEMORY_ columns of sink_queue.h.
-SELECT name, library, confirmed, to_jsonb(s) ->> 'route' FROM hookonce_sinks AS s WHERE strpos(name, '/') = 0
-
 -- name: sink_queue_privileges
 -- Fails unless the role may both claim and record. EXPLAIN checks the privileges and changes nothing.
 EXPLAIN

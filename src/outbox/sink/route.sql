@@ -26,8 +26,8 @@ WITH wanted (sink, route) AS (
    WHERE ctid = ANY (ARRAY(
            SELECT q.ctid FROM moved JOIN hookonce_queue AS q USING (sink)
             WHERE EXISTS (SELECT FROM hookonce_sinks WHERE split_part(name, '/', 1) = moved.sink AND (gone OR throttled_until > now()))
-              AND NOT blocked AND isfinite(available_at) AND available_at > now() AND attempts > 0 AND lease_token IS NULL
-              FOR NO KEY UPDATE OF q SKIP LOCKED))
+              AND NOT blocked AND isfinite(available_at) AND available_at > now() AND available_at < '9000-01-01'
+              AND attempts > 0 AND lease_token IS NULL FOR NO KEY UPDATE OF q SKIP LOCKED))
 )
 UPDATE webhook_reviews SET resolved_at = now(), note = $note
  WHERE provider = 'sink' AND endpoint IN (SELECT sink FROM moved) AND reason = $reason AND resolved_at IS NULL
