@@ -85,6 +85,10 @@ MUTANTS = {
          ["forward/test_arrival_order.py::Latest::test_open_transaction_is_not_superseded"]),
     ),
     7: (
+        ("reload: running attempts stop the claims", [("src/postgres/queue.c", "&& o->continues(o->self)", "&& false")],
+         ["forward/test_reload.py::RunningAttempts::test_a_dispatcher"]),
+        ("reload: a command runs twice at once", [("src/outbox/sink/scheduler.c", "? scheduler->inherited : 0", "? 0 : 0")],
+         ["forward/test_reload.py::RunningAttempts::test_a_dispatcher"]),
         ("outbox: one refused result stalls every sink", [("src/outbox/queue/record.c", "if (split && !may_concern_one_result(db, status))", "if (split)")],
          ["outbox/test_unrecordable.py::Unrecordable::test_confirmed_delivery_is_retried"]),
         ("recovery: a success is no sign", [("src/outbox/queue/record.c", "recovery_sign(db, name);", "(void)db;")],
@@ -119,6 +123,8 @@ MUTANTS = {
          ["outbox/test_sink_queues.py::OneSink::test_skip"]),
     ),
     9: (
+        ("route: a new URL inherits what the old one has shown", [("src/outbox/sink/route.sql", "s.route <> wanted.route", "false")],
+         ["forward/test_reload.py::Routes::test_a_confirmation"]),
         ("library: no-rollback is confirmed silently", [("src/outbox/forward/sdk_notes.c", "notes->no_rollback_row = a->row;", "notes->no_rollback_row = 0;")],
          ["forward/test_library_reports.py::Reports::test_no_rollback_stays_until_it_is_resolved"]),
         ("library: a resolved no_rollback never reopens", [("src/outbox/forward/sdk_notes.sql", "reason = $reason AND resolved_at IS NULL", "reason = $reason")],
