@@ -38,10 +38,10 @@ enum {
 };
 enum status variants_get(struct db *db, int64_t id, struct db_rows **row) MUST_CHECK;
 /* Stores a variant as the pending event given, with the forwards of endpoint (may be NULL). *count
- * is 0 if it was already applied. */
+ * is 0 if it was already applied; *forwards is the number of forwards that were queued. */
 enum status variants_promote(struct db *db, int64_t id, const struct event *event,
                              const struct conf_endpoint *endpoint, struct actor *actor,
-                             int64_t *count) MUST_CHECK;
+                             int64_t *count, int64_t *forwards) MUST_CHECK;
 
 /* Resolves the reviews that have no pending variant left, in the open transaction. */
 enum status variants_resolve_reviews(struct db *db) MUST_CHECK;

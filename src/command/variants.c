@@ -60,7 +60,7 @@ static enum status check_endpoint(struct command *c, const struct receipt *recei
 }
 
 /* Processes the new receipt here, since an endpoint in mode sync may have no worker. */
-static enum status run_handler(struct db *db, const struct receipt *receipt)
+static enum status run_handler(struct db *db, const struct receipt *receipt, bool forwarded)
 {
     struct claims claims;
     struct work_result result = {.outcome = OUTCOME_ACCEPTED};
@@ -68,6 +68,8 @@ static enum status run_handler(struct db *db, const struct receipt *receipt)
 
     if (status == ST_OK && claims.count > 0)
         status = process_claimed(db, &claim_policy_default, &claims, 0, &result);
+    if (forwarded && result.outcome == OUTCOME_IGNORED) /* as in the response to a delivery */
+        result.outcome = OUTCOME_ACCEPTED;
     print_outcome(receipt->event->id,
                   status != ST_OK     ? "stored; a worker must retry it"
                   : claims.count == 0 ? "stored; a worker has claimed it, or its endpoint is paused"
@@ -80,7 +82,7 @@ static enum status run_handler(struct db *db, const struct receipt *receipt)
 static enum status apply_receipt(struct command *c, int64_t id, const struct receipt *receipt,
                                  const char *note)
 {
-    int64_t count = 0;
+    int64_t count = 0, forwards;
     const struct conf_endpoint *endpoint = NULL;
     struct conf_endpoint named;
     enum status status = check_endpoint(c, receipt, &endpoint);
@@ -93,10 +95,11 @@ static enum status apply_receipt(struct command *c, int64_t id, const struct rec
         named.name = receipt->endpoint;
         endpoint = &named;
     }
-    status = variants_promote(c->db, id, receipt->event, endpoint, cmd_actor(c, note), &count);
+    status = variants_promote(c->db, id, receipt->event, endpoint, cmd_actor(c, note), &count,
+                              &forwards);
     if (status == ST_OK && count == 0)
         print_outcome(receipt->event->id, "already applied");
-    return status == ST_OK && count > 0 ? run_handler(c->db, receipt) : status;
+    return status == ST_OK && count > 0 ? run_handler(c->db, receipt, forwards > 0) : status;
 }
 
 static enum status apply_row(struct command *c, int64_t id, const struct db_rows *row,
