@@ -1,43 +1,49 @@
-"""One random history of the queue: what providers, applications, dispatchers and the operator do, checked against queue_model."""
+"""One random history of the queue: what providers, applications, dispatchers and the operator do. queue_checks.py judges it."""
 import copy
+import itertools
 import random
-import time
+from math import inf
 
-import queue_site
-from queue_application import CONFIRMED, DOWN, Echoing, Sharing
+from queue_application import OUTAGES, Echoing, Plain, Response, Sharing
+from queue_checks import DEFAULT_MAX_ATTEMPTS, CheckedSite
 from queue_model import Event
+from queue_site import EVENT_TYPE, FORWARDS, MESSAGE_TYPES
 from simulated_time import HOUR, MINUTE
 
-STEPS = 26
+STEPS = 20
+DRAINS = 24  # a history that has had so many begins no further episode, which keeps it cheap
 AGGREGATES = "abc"
-FINISHED = ("processed", "ignored")  # states in the view hookonce_forwards
-FEW_ATTEMPTS = ("--max-attempts", "4")  # so that a short history has dead letters
+NEW = ("accepted", "processed")  # outcomes of a delivery
+BACKOFFS = (1, 1, 1, 1, 1, 1, 2, 3, 5)  # minutes: drains at these intervals retry a new message each time
 
 
-class History(queue_site.Site):
-    """Each step is a method, which does nothing if it does not apply. Of hookonce's state, only the documented view
-    hookonce_forwards is read: for the operator's choices, and to check what was discarded or redacted."""
-    WEIGHTS = {"live_events": 20, "spooled_event": 4, "unrouted_event": 4, "redelivery": 3, "replay_spool": 3, "backfill": 3,
-               "drain": 16, "two_dispatchers": 5, "killed_dispatcher": 4, "event_during_drain": 4, "late_commits": 8, "outage": 1,
-               "pause_or_resume": 4, "retry": 5, "skip": 4, "needless_resend": 2, "purge": 2,
-               "back_up_applications": 5, "restore_application": 7, "back_up_inbox": 3, "restore_inbox": 4}
+class History(CheckedSite):
+    """Each step is a method, which does nothing if it does not apply. The seed also chooses the site, and leaves out some kinds of
+    steps, so that the others meet more often."""
+    WEIGHTS = {"live_events": 20, "drain": 14}
+    OPTIONAL = {"spooled_event": 4, "unrouted_event": 4, "redelivery": 2, "replay_spool": 3, "backfill": 3,
+                "missed_event": 5, "late_delivery": 4, "reconcile": 3,
+                "two_dispatchers": 5, "killed_dispatcher": 4, "event_during_drain": 4, "daemon": 4, "late_commits": 6,
+                "outage": 5, "bad_events": 4, "endless_failure": 0.4,
+                "edit_or_undo": 8, "pause_or_resume": 4, "retry": 5, "skip": 4, "send_discarded": 2, "needless_resend": 2, "purge": 2,
+                "back_up_applications": 4, "restore_application": 7, "back_up_inbox": 3, "restore_inbox": 6}
 
     def __init__(self, clock, seed):
-        self.seed, self.random = seed, random.Random(seed)
-        kinds = [Echoing, Sharing, self.random.choice((Echoing, Sharing))]
-        self.random.shuffle(kinds)
-        self.apps = {policy: kind(policy, self) for policy, kind in zip(queue_site.POLICIES, kinds)}
-        self.unrouted = self.random.choice(list(self.apps.values()))
-        super().__init__(clock, self.unrouted.name)
-        self.events, self.stored, self.spooled, self.redacted = {}, [], [], set()
+        self.random = chance = random.Random(seed)
+        kinds = dict(zip(FORWARDS, chance.sample([Plain, Plain, Echoing, Echoing, Sharing, Sharing], 3)))
+        super().__init__(clock, seed, tenants=chance.choice((("",), ("",), ("acme", "zeta"))), kinds=kinds,
+                         delays={sink: 5 * (chance.random() < 0.07) for sink in FORWARDS}, unrouted=chance.choice(list(FORWARDS)),
+                         has_handler=chance.random() < 0.5, max_attempts=chance.choice((4, DEFAULT_MAX_ATTEMPTS, DEFAULT_MAX_ATTEMPTS)))
+        self.weights = {**self.WEIGHTS, **{name: weight for name, weight in self.OPTIONAL.items() if chance.random() < 0.7}}
+        self.shuffles = chance.random() < 0.6
+        self.spooled, self.drains = {}, 0
         self.app_backup = self.inbox_backup = None
         self.resends = []  # the commands since the inbox's backup, whose restore forgets them
-        self.response = self.interruption = self.racing = None
-        self.note(", ".join("%s: %s" % (name, type(app).__name__) for name, app in self.apps.items()))
+        self.note(", ".join("%s: %s%s" % (name, type(app).__name__, " with a delay" * (app.schedule.delay > 0)) for name, app in self.apps.items()))
 
     def play(self):
         """Raises an AssertionError with the seed and the history."""
-        names = self.random.choices(list(self.WEIGHTS), self.WEIGHTS.values(), k=STEPS)
+        names = self.random.choices(list(self.weights), self.weights.values(), k=STEPS)
         try:
             for number, name in enumerate(["back_up_applications", "live_events", *names, "settle"]):
                 self.random = random.Random("%d %d" % (self.seed, number))  # timing in one step must not change the later ones
@@ -45,224 +51,338 @@ class History(queue_site.Site):
                 self.note(name)
                 getattr(self, name)()
                 self.observe()
-                assert not self.faults, "\n".join(self.faults)
+                assert not self.faults, "the model is contradicted"
         except Exception as error:
-            raise AssertionError("MODEL_SEED=%d: %s\n\n%s" % (self.seed, error, "\n".join(self.log))) from error
-
-    def disconnect(self):
-        for app in self.apps.values():
-            app.close()
-        super().disconnect()
-
-    # What hookonce says
-
-    def forwards(self, where="true"):
-        rows = self.db.sql("SELECT sink, event_id FROM hookonce_forwards WHERE %s ORDER BY 1, 2" % where)
-        return [(self.apps[sink], self.events[event]) for sink, event in rows]
+            raise AssertionError("\n".join(["MODEL_SEED=%d, in %s: %s" % (self.seed, name, error), *self.faults, "", *self.log])) from error
 
     def unfinished(self):
-        return self.forwards("state NOT IN %s" % (FINISHED,))
+        self.read_states()
+        return [(app, event) for app in self.apps.values() for event in app.unfinished]
 
-    def observe(self):
-        """When a forward is superseded or redacted depends on timing, so the model only says whether that is allowed."""
-        superseded = [(app, event) for app, event in self.forwards("state = 'ignored'") if event not in app.model.discarded]
-        for app, event in superseded:
-            if not app.model.outdated(event):
-                app.report(["%r is discarded, although nothing newer has arrived" % (event,)])
-        for app, event in superseded:
-            app.model.discard(event)
-        for app, event in self.forwards("redacted"):
-            if event in app.model.owed(app.applied):
-                app.report(["%r is redacted before it was applied" % (event,)])
-            app.model.redact(event)
-            self.redacted.add(event)
+    # The provider
 
-    # Arrivals
+    def create_events(self, count, aggregates=AGGREGATES):
+        """Returns them in the order of their delivery. Some share a second, but nothing arrives in that second."""
+        events = []
+        for i in range(count):
+            if i == 0 or self.random.random() < 0.75:
+                self.clock.advance(2)
+                created = int(self.clock.now())
+            events.append(Event(len(self.events) + 1, self.random.choice(aggregates), self.random.choice(self.tenants), created))
+            self.events[repr(events[-1])] = events[-1]
+        self.clock.advance(2)
+        self.note("  created: " + ", ".join("%r at %d %s" % (event, event.created - self.began, event.tenant) for event in events))
+        return self.random.sample(events, count) if self.shuffles else events
 
-    def new_event(self, aggregate=None):
-        event = Event(len(self.events) + 1, aggregate or self.random.choice(AGGREGATES))
-        self.events[repr(event)] = event
-        return event
+    def missing(self):
+        return [event for event in self.events.values() if event not in self.stored]
 
-    def store(self, event, without=None):
-        self.stored.append(event)
-        for app in self.apps.values():
-            if app is not without:
-                app.model.forward(event)
-
-    def arrive(self, event):
-        self.store(event)
-        self.deliver(event, "accepted")
+    def arrive(self, *events):
+        for event in events:
+            self.store(event, self.clock.now())
+            self.deliver(event, NEW)
 
     def live_events(self):
-        for _ in range(self.random.randint(1, 4)):
-            self.arrive(self.new_event())
+        self.arrive(*self.create_events(self.random.randint(1, 4)))
 
     def redelivery(self):
-        self.deliver(self.random.choice(self.stored), "duplicate")
+        self.deliver(self.random.choice(list(self.stored)), ["duplicate"])
+
+    def missed_event(self):
+        self.create_events(1)
+
+    def late_delivery(self):
+        if self.missing():
+            self.arrive(self.random.choice(self.missing()))
+
+    def reconcile(self):
+        """A fetched event counts as having arrived at the end of the second in which it was created."""
+        for tenant in self.tenants:
+            missing = [event for event in self.missing() if event.tenant == tenant]
+            if missing:
+                self.operate("reconcile", "billing" + (tenant and "/" + tenant), "--since", self.timestamp(self.began), "--type", EVENT_TYPE)
+            for event in missing:
+                self.store(event, event.created + 1)
 
     def spooled_event(self):
-        self.spooled.append(self.new_event())
-        self.deliver(self.spooled[-1], "spooled", "spooling")
+        event, = self.create_events(1)
+        self.spooled[event] = self.clock.now()
+        self.deliver(event, ["spooled"], "spooling")
 
     def replay_spool(self):
         """The worker also sends what is due."""
         if self.spooled:
-            for event in self.spooled:
+            for event, arrival in self.spooled.items():
                 if event not in self.stored:
-                    self.store(event)
-            self.spooled = []
-            self.dispatch(command="worker", conf="spool")
+                    self.store(event, arrival)
+            self.spooled = {}
+            self.dispatch("worker", conf="spool", flaky=True)
 
     def unrouted_event(self):
-        self.store(self.new_event(), without=self.unrouted)
-        self.deliver(self.stored[-1], "accepted", "unrouted")
+        event, = self.create_events(1)
+        self.store(event, self.clock.now(), without=self.unrouted)
+        self.deliver(event, NEW, "unrouted")
 
     def backfill(self):
-        missed = [event for event in self.stored if event not in self.unrouted.model.forwards and event not in self.redacted]
-        for event in missed:
-            self.unrouted.model.forward(event)
+        missed = [event for event in self.stored if event not in self.app_of(self.unrouted, event).model.arrivals and event not in self.redacted]
         if missed:
-            self.run("forward", self.unrouted.name, "--since", "30d", "--yes")
+            self.run("forward", self.unrouted, "--since", self.timestamp(self.began), "--yes")
+        for event in missed:
+            self.forward(self.app_of(self.unrouted, event), event)
 
-    # Dispatchers and applications
-
-    def serve(self, sink, event_id, key):
-        app, event = self.apps[sink], self.events[event_id]
-        response = self.response or app.choose(event)
-        self.note("    %s gets %r: commits %s, responds %s, echo %s" % (sink, event, response.when or "never", response.status, response.echo))
-        headers = app.serve(event, key, response)
-        interruption, self.interruption = self.interruption, None
-        if interruption:
-            interruption(event)
-        return response.status, headers
-
-    def dispatch(self, *options, response=None, interruption=None, **more):
-        """response: the same for all requests. interruption(event) is called before the first response."""
-        self.response, self.interruption = response, interruption
-        super().dispatch(*options, **more)
-        self.racing = None
-        for app in self.apps.values():
-            app.end_dispatch()
+    # Dispatchers
 
     def drain(self):
-        self.dispatch(*FEW_ATTEMPTS, response=self.random.choice((None, None, None, CONFIRMED)))
+        self.dispatch(flaky=self.random.random() < 0.75)
+
+    def cron(self, *intervals):
+        for minutes in intervals:
+            self.clock.advance(minutes * MINUTE)
+            self.dispatch()
+            self.drains += 1
 
     def two_dispatchers(self):
-        self.dispatch(*FEW_ATTEMPTS, processes=2)
+        self.dispatch(flaky=True, processes=2)
 
     def killed_dispatcher(self):
-        """The dispatcher is killed with one of its first requests in flight. Its unrecorded results do not count."""
+        """The dispatcher is killed with one of its first requests in flight."""
         def kill_after(requests):
             if requests > 0:
-                self.interruption = lambda _: kill_after(requests - 1)
+                self.interruption = lambda: kill_after(requests - 1)
             else:
                 self.note("    the dispatcher is killed")
-                self.dispatchers[0].kill()
+                self.processes[0].kill()
         requests = self.random.randrange(6)
-        self.dispatch(*FEW_ATTEMPTS, interruption=lambda _: kill_after(requests))
-        self.forget_unconfirmed()
+        self.dispatch(flaky=True, interruption=lambda: kill_after(requests))
 
     def event_during_drain(self):
-        self.racing = self.new_event()
-        event = self.racing
-        self.dispatch(*FEW_ATTEMPTS, interruption=lambda _: self.arrive(event))
+        event, = self.create_events(1)
+        self.dispatch(flaky=True, racing=[event], interruption=lambda: self.arrive(event))
         if event not in self.stored:
             self.arrive(event)
+
+    def daemon(self):
+        """Events arrive before and after a reload. In some runs, the daemon's first request gets no response until the end."""
+        def reload():
+            self.await_daemon()
+            self.edited_during_run = True
+            self.edit_configuration()
+            self.serve_until(lambda: "reloaded the configuration" in self.printed(), "the reload")
+            self.arrive(*after)
+            self.await_daemon()
+        self.late_commits()
+        before, after = self.create_events(2), self.create_events(2)
+        with self.dispatching("dispatch", flaky=self.random.random() < 0.5, racing=before + after, interruption=self.random.choice((None, reload))):
+            self.arrive(*before)
+            self.await_daemon()
+            self.interruption = None
+            if not self.edited_during_run:
+                reload()
+            self.processes[0].terminate()
+
+    # Applications
 
     def late_commits(self):
         for app in self.apps.values():
             app.commit_late_work()
 
     def outage(self):
-        """The backlog of a pure outage follows within two minutes, under cron, whether or not a new event comes."""
-        self.settle()
+        """Some applications fail in one way or in several, perhaps with false signs of recovery. A new event may follow."""
+        if self.drains >= DRAINS:
+            return
+        self.late_commits()
+        apps = self.random.sample(list(self.apps.values()), self.random.randint(1, len(self.apps)))
+        changes = self.random.choice((0, 0.3))
+        self.set_outage(apps, self.random.choice(OUTAGES))
         self.live_events()
-        for _ in range(9):
-            self.dispatch(response=DOWN)
-            self.clock.advance(self.random.choice((10 * MINUTE, HOUR)))
-        self.dispatch(response=DOWN)
-        if self.random.random() < 0.5:
+        for minutes in BACKOFFS + self.random.choice(((), (10,), (10, 20, 60))):
+            self.cron(minutes)
+            if self.random.random() < changes:
+                self.set_outage(apps, self.random.choice(OUTAGES))
+        for i in range(self.random.choice((0, 0, 0, 4, 12))):
+            self.set_outage(apps, self.random.choice([outage for outage in OUTAGES if (outage.get >= 500) == i % 2]))
+            self.cron(1)
+        self.set_outage(list(self.apps.values()), None)
+        if self.random.random() < 0.4:
             self.live_events()
-        self.run_cron_for_two_minutes("two minutes after an outage")
+        if "daemon" in self.weights and self.random.random() < 0.3:
+            self.clock.advance(MINUTE)
+            self.daemon()
+        self.cron(1, 1)
 
-    def run_cron_for_two_minutes(self, when):
-        for _ in range(2):
-            if self.unfinished():
-                self.clock.advance(MINUTE)
-                self.dispatch(response=CONFIRMED)
-        self.observe()
-        for app, event in self.unfinished():
-            app.report(["%r is unfinished %s" % (event, when)])
-        for app in self.apps.values():
-            app.report("%r is missing %s" % (event, when) for event in app.model.owed(app.applied))
+    def fail(self, events, errors):
+        for app, event in itertools.product(self.apps.values(), events):
+            app.failures[event] = iter(errors)
+
+    def bad_events(self):
+        """Some events keep failing, after their side effect or without one. Good events arrive beside them, and may fail once."""
+        if self.drains >= DRAINS:
+            return
+        self.late_commits()
+        bad = self.create_events(self.random.choice((1, 3, 5)), "vwxyz")
+        self.fail(bad, itertools.repeat(Response(self.random.choice(("now", None)), self.random.choice((500, 500, 502, 404)))))
+        self.arrive(*bad)
+        traffic = self.random.choice((0, 0.2, 0.8))
+        for _ in range(14):
+            if self.random.random() < traffic:
+                good = self.create_events(1)
+                self.fail(good, [Response(None, 500)] * self.random.randint(0, 1))
+                self.arrive(*good)
+            self.cron(1)
+        if self.random.random() < 0.5:
+            self.fail(bad, ())
+
+    def endless_failure(self):
+        """An event fails for longer than the attempt limit allows."""
+        self.late_commits()
+        bad = self.create_events(1, "u")
+        self.fail(bad, itertools.repeat(Response(None, 500)))
+        self.arrive(*bad)
+        self.cron(*[61] * (self.max_attempts + 2))
 
     def settle(self):
         """The applications are healthy from now on, and the operator retries the dead letters: the queue must drain."""
+        self.fail(self.events.values(), ())
+        self.undo_edit()
         self.replay_spool()
+        self.arrive(*self.missing())
         self.backfill()
         self.late_commits()
-        for app in self.apps.values():
-            if app.paused or app.gone:
-                self.resume(app)
-        self.clock.advance(2 * HOUR)
+        for sink in sorted({app.sink for app in self.stopped()}):
+            self.resume(sink)
+        self.cron(120)
         if self.unfinished():
-            self.dispatch(response=CONFIRMED)
-        if self.forwards("state = 'resting'"):
-            self.operate("outbox", "retry", "--state", "dead-lettered", "--yes")
-        self.run_cron_for_two_minutes("in the end")
+            self.retry_events(self.unfinished(), "--state", "dead-lettered", states=["resting"])
+        for _ in range(2):
+            if self.unfinished():
+                self.cron(1)
+        for app, event in self.unfinished():
+            app.report(["%r is unfinished in the end" % (event,)])
+        for app in self.apps.values():
+            app.report("%r is missing in the end" % (event,) for event in app.model.owed(app.applied))
+        for app in self.subscribers:
+            app.report("%r has no message" % (event,) for event in self.stored if event not in app.model.arrivals)
 
     # The operator
-
-    def forget_unconfirmed(self):
-        for app in self.apps.values():
-            app.unconfirmed.clear()
 
     def operate(self, *args):
         """A command would wait for the applications' open transactions."""
         self.late_commits()
-        self.forget_unconfirmed()
+        for app in self.apps.values():
+            app.unconfirmed.clear()
         self.run(*args)
 
-    def pause(self, app):
-        if not app.paused:
-            self.run("outbox", "pause", app.name)
-        app.paused = True
+    def edited(self):
+        return [app for app in self.subscribers if self.filters[app.sink] != MESSAGE_TYPES]
 
-    def resume(self, app):
-        self.run("outbox", "resume", app.name)
-        app.paused = app.gone = False
+    def edit_configuration(self):
+        """Undoes the last edit, or else removes a sink or mistypes its filter. Without such sinks, only a comment changes."""
+        if self.edited():
+            app, = self.edited()
+            self.filters[app.sink] = MESSAGE_TYPES
+            app.schedule.release()
+        elif self.subscribers:
+            self.filters[self.random.choice(self.subscribers).sink] = self.random.choice((None, None, ("Even", "Odf"), ("Evem", "Odd"), ("Evem",)))
+        self.note("  the configuration is saved, with the filters %s" % self.filters)
+        self.save_configuration()
+
+    def edit_or_undo(self):
+        if self.edited():
+            self.undo_edit()
+        elif self.subscribers:
+            self.edit_configuration()
+            self.drain()
+
+    def undo_edit(self):
+        """Until then, the messages that wait because of the edit must fail the health check."""
+        for app in self.edited():
+            if any(not self.takes(app, event) for event in app.model.owed(app.applied)):
+                self.run("status", "--check", expected=(1, 2))
+            self.edit_configuration()
+
+    def configured(self):
+        return [app for app in self.apps.values() if app not in self.edited()]
+
+    def stopped(self):
+        return [app for app in self.configured() if app.schedule.paused or app.schedule.free_from == inf]
+
+    def pause(self, sink):
+        apps = [app for app in self.apps.values() if app.sink == sink and not app.schedule.paused]
+        if apps:
+            self.run("outbox", "pause", sink)
+        for app in apps:
+            app.schedule.paused = True
+
+    def resume(self, name):
+        """name: a sink, or one tenant's part of a sink that is not paused."""
+        self.operate("outbox", "resume", name)
+        for app in self.apps.values():
+            if name in (app.sink, app.name):
+                app.schedule.paused = False
+                app.schedule.resume(self.clock.now())
 
     def pause_or_resume(self):
-        held = [app for app in self.apps.values() if app.paused or app.gone]
-        if held:
-            self.resume(held[0])
+        if self.stopped():
+            app = self.stopped()[0]
+            self.resume(app.sink if app.schedule.paused else app.name)
         else:
-            self.pause(self.random.choice(list(self.apps.values())))
+            self.pause(self.random.choice(self.configured()).sink)
+
+    def selector(self, app, event):
+        """The arguments that select one delivery."""
+        if app in self.subscribers:
+            return repr(event), "--sink", app.sink
+        return self.db.sql("SELECT idempotency_key FROM outbox WHERE sink = '%s' AND source_event_id = '%r'" % (app.sink, event))[0]
+
+    def retry_events(self, deliveries, *args, states=("failing", "resting")):
+        """Runs a retry that concerns no other deliveries than these. Only their destinations may lose a stop."""
+        failed = [(app, event) for app, event in deliveries if app.unfinished[event] in states]
+        self.operate("outbox", "retry", *args, "--yes")
+        for app, event in deliveries:
+            app.schedule.restart(event, self.clock.now(), surely=(app, event) in failed)
+            app.schedule.lift_hold(self.clock.now(), surely=(app, event) in failed)
 
     def retry(self):
-        failed = self.forwards("state IN ('failing', 'resting') AND NOT sending")
+        """Retries everything, one destination, or one forward."""
+        self.late_commits()
+        unfinished = self.unfinished()
+        failed = [(app, event) for app, event in unfinished if app.unfinished[event] in ("failing", "resting")]
         if failed:
-            self.operate("outbox", "retry", "--yes", *self.random.choice(((), ("--sink", self.random.choice(failed)[0].name))))
+            app, event = self.random.choice(failed)
+            self.retry_events(*self.random.choice(((unfinished,), ([(app, other) for other in app.unfinished], "--sink", app.name),
+                                                   ([(app, event)], *self.selector(app, event)))))
 
     def skip(self):
         self.late_commits()
-        candidates = [(app, event) for app, event in self.unfinished() if event not in app.applied]
+        candidates = [(app, event) for app, event in self.unfinished() if event not in app.applied and event in app.model.wanted]
         if candidates:
             app, event = self.random.choice(candidates)
-            self.operate("outbox", "skip", "webhook:%r:stripe:billing:to:%s" % (event, app.name), "--yes")
+            self.operate("outbox", "skip", *self.selector(app, event), "--yes")
             app.model.discard(event)
+            app.schedule.lift_hold(self.clock.now(), surely=True)
 
-    def now(self):
-        return time.strftime("%Y-%m-%d %H:%M:%SZ", time.gmtime(self.clock.now()))
+    def send_discarded(self):
+        """The operator names a forward that was skipped or superseded."""
+        self.late_commits()
+        candidates = [(app, event) for app in self.routes for event in sorted(app.model.discarded - self.redacted) if event not in app.applied]
+        if candidates:
+            app, event = self.random.choice(candidates)
+            self.operate("outbox", "replay", "--state", "skipped", *self.selector(app, event), "--yes")
+            app.model.send_anyway(event)
+            app.ever_named.add(event)
+            app.schedule.restart(event, self.clock.now(), surely=True)
+            app.schedule.lift_hold(self.clock.now(), surely=True)
 
     def resend(self, app, *period):
         self.operate("outbox", "replay", "--sink", app.name, *period, "--yes")
         app.model.resend()
+        for event in app.model.arrivals:
+            app.schedule.restart(event, self.clock.now(), surely=False)
+        app.schedule.lift_hold(self.clock.now(), surely=False)
         self.resends.append((app, period))
 
     def needless_resend(self):
-        self.resend(self.random.choice(list(self.apps.values())), "--since", "30d")
+        self.resend(self.random.choice(self.routes), "--since", self.timestamp(self.began))
 
     def purge(self):
         self.operate("purge", "--payload", self.random.choice(("1m", "1h")))
@@ -270,51 +390,61 @@ class History(queue_site.Site):
     # Restores
 
     def back_up_applications(self):
-        self.app_backup = self.now(), {app: (list(app.applied), set(app.marks)) for app in self.apps.values() if isinstance(app, Echoing)}
+        self.app_backup = self.timestamp(), {app: (list(app.applied), set(app.marks)) for app in self.routes if isinstance(app, Echoing)}
 
     def restore_application(self):
         """Under latest, the restored application may get new events before the operator resends the lost period."""
         since, contents = self.app_backup
+        if not contents:
+            return
         app = self.random.choice(list(contents))
-        pauses = app.name != "latest" or self.random.random() < 0.4
-        period = ("--since", since) + (() if pauses else ("--until", self.now()))
+        pauses = app.sink != "latest" or self.random.random() < 0.4
+        period = ("--since", since) + (() if pauses else ("--until", self.timestamp()))
         if pauses:
-            self.pause(app)
+            self.pause(app.sink)
         self.note("  %s is restored, with %s" % (app.name, contents[app][0]))
         app.applied, app.marks = copy.deepcopy(contents[app])
+        wanted, app.model.wanted = app.model.wanted, app.model.wanted & set(app.unfinished)  # the others wait for the resend
         self.clock.advance(2 * HOUR if not pauses else MINUTE)
         if not pauses or self.random.random() < 0.3:
             self.live_events()
-            self.dispatch(*FEW_ATTEMPTS, response=CONFIRMED)
-            self.observe()
+            self.cron(1)
+        app.model.wanted |= wanted - app.model.discarded - self.redacted
         self.resend(app, *period)
         if pauses:
-            self.resume(app)
+            self.resume(app.sink)
 
     def back_up_inbox(self):
-        """The spool is emptied first: a redelivery would make a spooled event newer than those that overtook it."""
-        self.replay_spool()
+        self.undo_edit()
         self.late_commits()
         self.observe()
         self.dump_database()
         self.resends = []
-        self.inbox_backup = copy.deepcopy((self.stored, self.redacted, [(app.model, app.paused, app.gone, app.applied) for app in self.apps.values()]))
+        self.inbox_backup = copy.deepcopy((self.stored, self.redacted, [(app.model, app.schedule, app.applied) for app in self.apps.values()]))
 
     def restore_inbox(self):
-        """Before any dispatcher starts, the provider redelivers, and the operator repeats the backfill and the resends."""
+        """Follows backup.md. The responders run before the missing events are fetched, so the provider's retries and new events
+        come first. Before any dispatcher starts, the operator repeats the backfill and the resends."""
         if not self.inbox_backup:
-            return self.back_up_inbox()
+            self.back_up_inbox()
+            self.live_events()
+            self.drain()
+        self.undo_edit()
         self.late_commits()
         self.restore_database()
-        self.stored, self.redacted, sinks = copy.deepcopy(self.inbox_backup)
-        for app, state in zip(self.apps.values(), sinks):
-            app.model, app.paused, app.gone, applied = state
+        self.stored, self.redacted, destinations = copy.deepcopy(self.inbox_backup)
+        for app, state in zip(self.apps.values(), destinations):
+            app.model, app.schedule, applied = state
+            app.schedule.release()
             if isinstance(app, Sharing):
                 app.applied = applied
-        self.operate("migrate")
-        for event in self.events.values():
-            if event not in self.stored:
-                self.arrive(event)
+        self.create_events(self.random.randint(0, 3))
+        self.clock.advance(self.random.choice((MINUTE, HOUR)))
+        self.operate("migrate", "--restored")
+        self.arrive(*self.random.sample(self.missing(), self.random.randint(0, len(self.missing()))))
+        if self.random.random() < 0.5:
+            self.live_events()
+        self.reconcile()
         self.backfill()
         resends, self.resends = self.resends, []
         for app, period in resends:

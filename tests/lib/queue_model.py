@@ -1,13 +1,13 @@
-"""The reference model of one sink's forwards: which events the application must get, may get, and in which order.
-It knows nothing of attempts, leases or backoff. Its rules are those of forwarding.md, exactly-once.md and outbox.md."""
+"""The reference model of one destination: which events its application must get, may get, and in which order. It knows nothing
+of attempts, leases or backoff, which queue_schedule.py has. Its rules are those of forwarding.md, exactly-once.md and outbox.md."""
 import collections
 
 
-class Event(collections.namedtuple("Event", "arrival aggregate")):
-    """Events compare by their first arrival."""
+class Event(collections.namedtuple("Event", "number aggregate tenant created")):
+    """`created` is the provider's time, in whole seconds. A handler's message is known by its event too."""
 
     def __repr__(self):
-        return "evt_%d_%s" % self
+        return "evt_%d_%s" % self[:2]
 
 
 class Model:
@@ -15,17 +15,26 @@ class Model:
 
     def __init__(self, policy):
         self.policy = policy  # unordered, order or latest
-        self.forwards = []  # in the order in which they were written
+        self.arrivals = {}  # by event: when it arrived, and how many were queued before it
         self.wanted = set()  # the application must end up with these, unless they are outdated
-        self.discarded = set()  # skipped or superseded: never sent again
+        self.discarded = set()  # skipped or superseded: not sent again, unless the operator names them
+        self.named = {}  # by unfinished event: how many were queued when the operator named it
 
-    def forward(self, event):
-        self.forwards.append(event)
-        self.wanted.add(event)
+    def queue(self, event, arrival):
+        self.arrivals[event] = arrival, len(self.arrivals)
 
     def discard(self, event):
         self.discarded.add(event)
         self.wanted.discard(event)
+        self.finish(event)
+
+    def send_anyway(self, event):
+        self.discarded.remove(event)
+        self.wanted.add(event)
+        self.named[event] = len(self.arrivals)
+
+    def finish(self, event):
+        self.named.pop(event, None)
 
     def redact(self, event):
         self.wanted.discard(event)
@@ -34,29 +43,42 @@ class Model:
         """A resend leaves out what is outdated at that moment, even if the newer event is skipped afterwards."""
         self.wanted = {event for event in self.wanted if not self.outdated(event)}
 
-    def outdated(self, event, unknown=None):
-        """Under latest, a later arrival outdates an event, sent or not, unless it was written after the event and then discarded."""
-        written = self.forwards.index
+    def precedes(self, first, second):
+        """order goes by arrival. latest goes by the provider's time, and arrival breaks ties."""
+        if self.policy == "unordered" or (first.aggregate, first.tenant) != (second.aggregate, second.tenant):
+            return False
+        if self.policy == "latest" and first.created != second.created:
+            return first.created < second.created
+        return self.arrivals[first] < self.arrivals[second]
+
+    def outdated(self, event, racing=()):
+        """Under latest, a newer event outdates an event, sent or not, unless it was queued after the event and then discarded,
+        or before the operator named the event."""
         return self.policy == "latest" and any(
-            written(later) < written(event) or later not in self.discarded and not self.outdated(later, unknown)
-            for later in self.forwards if later.aggregate == event.aggregate and later > event and later != unknown)
+            position < self.arrivals[event][1] or newer not in self.discarded and not self.outdated(newer, racing)
+            for newer, (_, position) in self.arrivals.items()
+            if self.precedes(event, newer) and newer not in racing and position >= self.named.get(event, 0))
+
+    def may_be_superseded(self, event):
+        """An event that the operator has named may yield to any newer one that is queued after that, even to an outdated one."""
+        queued_since = list(self.arrivals)[self.named.get(event, len(self.arrivals)):]
+        return self.outdated(event) or self.policy == "latest" and any(self.precedes(event, newer) for newer in queued_since)
 
     def owed(self, applied):
         return sorted(event for event in self.wanted if event not in applied and not self.outdated(event))
 
-    def faults_of_request(self, event, applied, unknown):
-        """`unknown` is an event that has arrived while the dispatcher may already have claimed this one."""
+    def faults_of_request(self, event, applied, racing):
+        """`racing` has the events that have arrived while the dispatcher may already have claimed this one, or are still delayed."""
         if event in self.discarded:
             yield "%r is sent, although it was skipped or superseded" % (event,)
-        if self.outdated(event, unknown):
+        if self.outdated(event, racing):
             yield "%r is sent, although a newer event has arrived" % (event,)
         for earlier in self.owed(applied) if self.policy == "order" else ():
-            if earlier.aggregate == event.aggregate and earlier < event:
+            if self.precedes(earlier, event):
                 yield "%r is sent before %r" % (event, earlier)
 
     def faults_of_effect(self, event, applied):
-        if event in applied:
-            yield "%r is applied twice" % (event,)
+        """Ties are left out, because their events may arrive in another order after a restore."""
         for newer in applied if self.policy == "latest" else ():
-            if newer.aggregate == event.aggregate and newer > event:
+            if newer.aggregate == event.aggregate and newer.created > event.created:
                 yield "%r overwrites the newer state of %r" % (event, newer)

@@ -1,29 +1,82 @@
-"""The real programs, on a simulated clock, for the queue's model test: one endpoint that forwards to the sinks of POLICIES."""
+"""The real programs, on a simulated clock, for the queue's model test: one endpoint that forwards to the sinks of FORWARDS, and
+a handler whose messages go to MESSAGE_SINKS. Each sink has a port of its own, and so has the provider's API."""
 import http.server
+import json
 import os
 import pathlib
 import select
 import shutil
+import socket
 import subprocess
 import tempfile
+import time
 
 import hook
 
-POLICIES = {"unordered": "", "order": "order = body:data.object.id", "latest": "order = body:data.object.id\nlatest = on"}  # by the sink's name
+FORWARDS = {"unordered": "", "order": "order = body:data.object.id", "latest": "order = body:data.object.id\nlatest = on"}  # by the sink's name
+MESSAGE_SINKS = ("crm", "audit")
+MESSAGE_TYPES = ("Even", "Odd")  # by the event's number
+EVENT_TYPE = "customer.subscription.updated"
+HANDLER = """
+    CREATE FUNCTION announce(event jsonb, receipt jsonb) RETURNS void LANGUAGE sql AS $$
+        INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload, idempotency_key)
+        VALUES ('Subscription', concat(receipt ->> 'tenant', event #>> '{data,object,id}'), event #>> '{data,object,message}', '{}', event ->> 'id')
+    $$;
+    INSERT INTO webhook_handlers (provider, event_type, handler) VALUES ('stripe', '%s', 'announce(jsonb,jsonb)')""" % EVENT_TYPE
+
+
+def message_type(event):
+    return MESSAGE_TYPES[event.number % 2]
+
+
+def body_of(event):
+    return hook.event(repr(event), EVENT_TYPE, {"id": event.aggregate, "message": message_type(event)}, created=event.created)
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
     """Takes one request on each connection."""
 
+    def respond(self, status, headers={}, body=b""):
+        lines = "".join("%s: %s\r\n" % header for header in {"Content-Length": len(body), **headers}.items())
+        self.wfile.write(("HTTP/1.0 %d x\r\n%s\r\n" % (status, lines)).encode() + body)
+
+
+class Route(Handler):
     def do_POST(self):
-        self.rfile.read(int(self.headers["Content-Length"]))
-        status, headers = self.server.site.serve(self.path[1:], self.headers["Hookonce-Event-Id"], self.headers["Hookonce-Key"])
+        assert "Content-Length" in self.headers, "a POST without an event: %s" % self.headers.items()
+        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        status, headers = self.server.site.serve(self.path[1:], body["id"], self.headers["Hookonce-Key"])
         if status is not None:
-            self.wfile.write(("HTTP/1.0 %d x\r\nContent-Length: 0\r\n%s\r\n" % (status, "".join("%s: %s\r\n" % h for h in headers.items()))).encode())
+            self.respond(status, headers)
+
+    def do_GET(self):
+        self.respond(self.server.site.serve_probe(self.path[1:], self.headers))
+
+
+class Api(Handler):
+    """Stripe's list of events, newest first. The API key ends with the tenant's name."""
+
+    def do_GET(self):
+        tenant = self.headers["Authorization"].rpartition("_")[2]
+        events = [event for event in self.server.site.events.values() if event.tenant == tenant and self.path.startswith("/v1/events")]
+        self.respond(200, body=json.dumps({"object": "list", "has_more": False, "data": [json.loads(body_of(e)) for e in reversed(events)]}).encode())
 
 
 class Server(http.server.HTTPServer):
     request_queue_size = 256
+
+    def __init__(self, site, handler):
+        super().__init__(("127.0.0.1", hook.free_port()), handler)
+        self.site, self.refuses, self.url = site, False, "http://127.0.0.1:%d" % self.server_port
+
+    def refuse(self, refuses):
+        """The socket stays bound, and without SO_REUSEADDR, so that no other test can take its port."""
+        self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, not refuses)
+        if not refuses:
+            self.server_activate()
+        elif not self.refuses:
+            self.socket.shutdown(socket.SHUT_RD)
+        self.refuses = refuses
 
     def handle_error(self, request, client_address):
         """Passes on all but the lost connections of a killed dispatcher."""
@@ -34,88 +87,138 @@ class Server(http.server.HTTPServer):
 
 
 class Site:
-    """A subclass has serve(sink, event id, key), which returns a status and headers. It is called only during dispatch().
-    Besides "conf" there are three configurations: "spooling" has a spool and no database, "spool" has both, and
-    "unrouted" does not forward to the sink `unrouted`."""
+    """A subclass has .events by their ids, serve(destination, event id, key), which returns a status and headers, and
+    serve_probe(destination, headers), which returns a status. They are called only while the test waits for a program.
 
-    def __init__(self, clock, unrouted):
+    Commands and dispatchers read the configuration "conf", which the operator edits. "responder" is the same without edits,
+    "spooling" has a spool and no database, "spool" has both, and "unrouted" lacks one forward."""
+
+    def __init__(self, clock, tenants, forwards, unrouted, has_handler):
+        """tenants: their names, or only "". forwards: further keys for each of FORWARDS."""
         self.clock, self.began, self.log, self.faults = clock, clock.advance_to_monday(), [], []
-        self.db, self.dump, self.responder, self.dispatchers = hook.Database(), None, None, []
+        self.db, self.dump, self.responder, self.processes = hook.Database(), None, None, []
         self.dir = pathlib.Path(tempfile.mkdtemp(dir="/var/tmp"))  # a spool must not be on a tmpfs
-        self.server = Server(("127.0.0.1", 0), Handler)
-        self.server.site = self
-        spool = "spool = %s/files" % self.dir
-        self.configure("conf", self.db.url, "", POLICIES)
-        self.configure("spooling", "host=%s dbname=none" % hook.NOWHERE, spool, POLICIES)
-        self.configure("spool", self.db.url, spool, POLICIES)
-        self.configure("unrouted", self.db.url, "", [name for name in POLICIES if name != unrouted])
+        self.tenants, self.forward_keys = tenants, forwards
+        self.filters = dict.fromkeys(MESSAGE_SINKS if has_handler else (), MESSAGE_TYPES)  # None: the sink is removed
+        self.servers = {sink: Server(self, Route) for sink in (*forwards, *self.filters)}
+        self.api = Server(self, Api)
+        if has_handler:
+            self.db.sql(HANDLER)
+        for tenant in tenants:
+            self.write((tenant or "billing") + ".secret", hook.SECRET + tenant)
+            self.write((tenant or "billing") + ".key", "rk_live_" + tenant)
+        self.configure("responder", self.db.url)
+        self.configure("spooling", "host=%s dbname=none" % hook.NOWHERE, spools=True)
+        self.configure("unrouted", self.db.url, without=unrouted)
+        self.save_configuration()
 
     def close(self):
-        for process in self.dispatchers:
+        for process in self.processes:
             process.kill()
             process.wait()
         self.disconnect()
-        self.server.server_close()
+        for server in (self.api, *self.servers.values()):
+            server.server_close()
         for db in filter(None, (self.db, self.dump)):
             db.close()
         shutil.rmtree(self.dir, True)
 
-    def configure(self, name, database, keys, sinks):
-        text = "database = %s\n%s\n[endpoint billing]\npath = %s\nprovider = stripe\nsecret = %s\n" % (database, keys, hook.PATH, hook.SECRET)
-        text += "".join("forward = %s\n" % sink for sink in sinks)
-        text += "".join("[sink %s]\nurl = http://127.0.0.1:%d/%s\nonce = on\ntimeout = 3m\n%s\n" % (sink, self.server.server_port, sink, POLICIES[sink]) for sink in sinks)
-        (self.dir / name).touch(0o600)
-        (self.dir / name).write_text(text)
+    def write(self, name, text):
+        (self.dir / "new").touch(0o600)
+        (self.dir / "new").write_text(text)
+        (self.dir / "new").rename(self.dir / name)
 
-    def environment(self, conf="conf"):
+    def configure(self, name, database, spools=False, without=None):
+        tenant = "{tenant}" if any(self.tenants) else ""
+        files = "file:%s/%s" % (self.dir, tenant or "billing")
+        forwards = [sink for sink in FORWARDS if sink != without]
+        lines = ["# saved at %f" % self.clock.now(), "database = " + database, "spool = %s/files" % self.dir if spools else "",
+                 "[endpoint billing]", "path = " + self.path(tenant), "provider = stripe", "secret = %s.secret" % files,
+                 "api = " + self.api.url, "api_key = %s.key" % files, *("forward = " + sink for sink in forwards)]
+        for sink in forwards:
+            lines += ["[sink %s]" % sink, "url = %s/%s%s" % (self.servers[sink].url, sink, tenant and "/" + tenant), "timeout = 3m",
+                      FORWARDS[sink], *self.forward_keys[sink]]
+        for sink, types in self.filters.items():
+            if types:
+                lines += ["[sink %s]" % sink, "type = http", "url = %s/%s" % (self.servers[sink].url, sink), "timeout = 3m",
+                          "secret = " + "c2VjcmV0" * 5, "idempotency_window = off", "event_type = " + ", ".join(types)]
+        self.write(name, "\n".join(lines) + "\n")
+
+    def save_configuration(self):
+        self.configure("conf", self.db.url)
+        self.configure("spool", self.db.url, spools=True)
+
+    @staticmethod
+    def path(tenant):
+        return hook.PATH + (tenant and "/" + tenant)
+
+    def environment(self, conf):
         return hook.environment(HOOKONCE_CONF=str(self.dir / conf), TMPDIR=str(self.dir), **self.clock.env)
 
     def note(self, text):
         minutes, seconds = divmod(int(self.clock.now() - self.began), 60)
         self.log.append("%02d:%02d:%02d  %s" % (*divmod(minutes, 60), seconds, text.rstrip().replace("\n", "\n" + 14 * " ")))
 
-    def deliver(self, event, outcome, conf="conf"):
-        body = hook.event(repr(event), "customer.subscription.updated", {"id": event.aggregate})
-        variables = hook.signed(body, t=int(self.clock.now()))
-        if conf == "conf":
-            self.responder = self.responder or hook.Responder(self.environment())
+    def timestamp(self, at=None):
+        return time.strftime("%Y-%m-%d %H:%M:%SZ", time.gmtime(at or self.clock.now()))
+
+    def deliver(self, event, outcomes, conf="responder"):
+        body = body_of(event)
+        variables = hook.signed(body, hook.SECRET + event.tenant, int(self.clock.now()), path=self.path(event.tenant))
+        if conf == "responder":
+            self.responder = self.responder or hook.Responder(self.environment(conf))
             response = self.responder.request(variables, body)
         else:
             response = hook.cgi(self.environment(conf), variables, body)
         self.note("  %r is delivered: %s" % (event, response.word))
-        if (response.status, response.word) != (200, outcome):
-            self.faults.append("%r should be %s: %r" % (event, outcome, response))
+        if response.status != 200 or response.word not in outcomes:
+            self.faults.append("%r should be %s: %r" % (event, " or ".join(outcomes), response))
 
-    def run(self, *args):
-        run = subprocess.run([hook.OPERATOR, *args], env=self.environment(), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                             stderr=subprocess.STDOUT, text=True, timeout=hook.PATIENCE)
-        self.note("  $ hookonce %s\n%s" % (" ".join(args), run.stdout))
-        if run.returncode != 0:
-            self.faults.append("hookonce %s exits with %d" % (" ".join(args), run.returncode))
+    # Commands
 
-    def dispatch(self, *options, processes=1, command="dispatch", conf="conf"):
-        """Serves the requests of so many drains, until they have ended and the database has seen that."""
-        self.note("  $ hookonce %s --drain %s%s" % (command, " ".join(options), " (twice at once)" * (processes > 1)))
-        with tempfile.TemporaryFile("w+") as output:
-            self.dispatchers = [subprocess.Popen([hook.OPERATOR, command, "--drain", "--max-time", "20s", *options], env=self.environment(conf),
-                                                 stdout=output, stderr=output) for _ in range(processes)]
-            self.serve_until_exit()
-            codes = [process.wait() for process in self.dispatchers]
-            if any(code not in (0, -9) for code in codes):
-                output.seek(0)
-                self.faults.append("the dispatchers exit with %s: %s" % (codes, output.readlines()[-3:]))
-        if -9 in codes:
-            hook.wait_for(lambda: not self.db.count("pg_stat_activity", "datname = current_database() AND state = 'active' AND pid <> pg_backend_pid()"))
+    def start(self, *args, conf="conf", processes=1):
+        self.note("  $ hookonce %s%s" % (" ".join(args), " (twice at once)" * (processes > 1)))
+        with open(self.dir / "output", "w") as output:
+            self.processes = [subprocess.Popen([hook.OPERATOR, *args], env=self.environment(conf), stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+                              for _ in range(processes)]
 
-    def serve_until_exit(self):
-        running = [os.pidfd_open(process.pid) for process in self.dispatchers]
-        while ready := select.select([self.server, *running], [], [], hook.PATIENCE if running else 0)[0]:
-            if self.server in ready:
-                self.server.handle_request()
-            else:
+    def printed(self):
+        return (self.dir / "output").read_text()
+
+    def listeners(self):
+        return [server for server in (self.api, *self.servers.values()) if not server.refuses]
+
+    def serve_until_exit(self, expected=(0,)):
+        """Returns the exit statuses, once the processes have ended and the database has seen that."""
+        running = [os.pidfd_open(process.pid) for process in self.processes]
+        while ready := select.select([*self.listeners(), *running], [], [], hook.PATIENCE if running else 0)[0]:
+            if ready[0] in running:
                 running.remove(ready[0])
                 os.close(ready[0])
-        assert not running, "a drain hangs"
+            else:
+                ready[0].handle_request()
+        assert not running, "the command hangs"
+        codes = [process.wait() for process in self.processes]
+        if any(code not in expected for code in codes):
+            self.faults.append("hookonce %s exits with %s: %s" % (self.processes[0].args[1], codes, self.printed().splitlines()[-3:]))
+        if -9 in codes:
+            hook.wait_for(lambda: not self.db.count("pg_stat_activity", "datname = current_database() AND state = 'active' AND pid <> pg_backend_pid()"))
+        return codes
+
+    def serve_until(self, test, what):
+        def served():
+            while ready := select.select(self.listeners(), [], [], 0)[0]:
+                ready[0].handle_request()
+            assert self.processes[0].poll() is None, "the daemon has ended: %s" % self.printed().splitlines()[-3:]
+            return test()
+        hook.wait_for(served, what=what)
+
+    def run(self, *args, expected=(0,)):
+        self.start(*args)
+        self.serve_until_exit(expected)
+        self.note("    " + self.printed())
+
+    # Backups
 
     def disconnect(self):
         if self.responder:

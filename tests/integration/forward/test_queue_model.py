@@ -1,5 +1,6 @@
-"""Guarantees 1, 2 and 7 for forwards: in random histories of the queue, each application ends up with what the reference
-model says (tests/lib/queue_model.py), and the queue drains. MODEL_SEED=7 repeats one history; MODEL_SEEDS=1-200 plays many."""
+"""Guarantees 1, 2 and 7 for forwards and messages: in random histories of the queue, each application gets what the reference model
+says (tests/lib/queue_model.py), when the retry rule says (queue_schedule.py), and the queue drains. MODEL_SEED=7 repeats one
+history; MODEL_SEEDS=1-200 plays many."""
 import contextlib
 import os
 
@@ -9,7 +10,9 @@ import hook
 import simulated_time
 from queue_history import History
 
-SEEDS = "1,7,9"  # with B set to a build of 1.1.0, these find an outdated resend, a stalled dispatcher and an incomplete resend
+# With B set to a build of 1.2.0, 11 finds a newer state that is discarded after a restore, 159 a message that an edit drops, and
+# 198 a bad event that runs too often beside a good one that is postponed. 195 has tenants, outages and a daemon.
+SEEDS = "11,159,195,198"
 
 
 def seeds():

@@ -1,0 +1,204 @@
+"""A site of the queue's model test with its applications. It tells their models what happens, and checks every dispatcher's run."""
+import contextlib
+import re
+
+import queue_site
+from queue_application import Plain
+from queue_schedule import DELIVERED, REFUSED, Attempt
+
+DEFAULT_MAX_ATTEMPTS = 100
+DRAIN_SECONDS = 20
+PACED_FAILURES = 40  # after so many at a sink, the pacing of a dead receiver may end a drain or throttle a tenant
+FINISHED = ("processed", "ignored")  # states in the view hookonce_forwards
+FAILED_ATTEMPT = re.compile(r"sink=(\w+) outcome=(?:failed|rests) message=\S*?(evt_\d+_\w)")
+
+
+class CheckedSite(queue_site.Site):
+    """Of hookonce's state, the checks read only what is finished, in the view hookonce_forwards and the table outbox. A refused
+    connection reaches no application, so those attempts are taken from the dispatcher's log."""
+
+    def __init__(self, clock, seed, tenants, kinds, delays, unrouted, has_handler, max_attempts):
+        """kinds and delays: each forward's class of application, and its delay in seconds."""
+        keys = {sink: ["once = on"] * kind.once + ["delay = %ds" % delays[sink]] * (delays[sink] > 0) for sink, kind in kinds.items()}
+        super().__init__(clock, tenants, keys, unrouted, has_handler)
+        self.seed, self.max_attempts, self.unrouted = seed, max_attempts, unrouted
+        self.routes = [kind(self, sink, tenant, sink, delays[sink]) for sink, kind in kinds.items() for tenant in tenants]
+        self.subscribers = [Plain(self, sink, "", "order") for sink in self.filters]
+        self.apps = {app.name: app for app in self.routes + self.subscribers}
+        self.events, self.stored, self.redacted = {}, {}, set()  # stored has each event's time of arrival
+        self.marking_sinks = set()
+        self.flaky, self.interruption, self.racing, self.edited_during_run = False, None, (), False
+
+    def disconnect(self):
+        for app in self.apps.values():
+            app.close()
+        super().disconnect()
+
+    # What the inbox is given
+
+    def store(self, event, arrival, without=None):
+        self.stored[event] = arrival
+        for app in self.routes:
+            if app.tenant == event.tenant and app.sink != without:
+                self.forward(app, event)
+
+    def forward(self, app, event):
+        app.queue(event, self.stored[event])
+        app.model.wanted.add(event)
+
+    def takes(self, app, event):
+        return app in self.routes or queue_site.message_type(event) in (self.filters[app.sink] or ())
+
+    def route_messages(self):
+        """The first dispatcher to see a message decides which sinks must get it. Others may get it when an edit is undone."""
+        for event, _ in self.messages():
+            for app in self.subscribers:
+                if event not in app.model.arrivals:
+                    app.queue(event, 0)
+                    if self.takes(app, event):
+                        app.model.wanted.add(event)
+
+    # What hookonce says
+
+    def messages(self):
+        """The handler's messages in the order in which it wrote them, and whether each is finished."""
+        rows = self.db.sql("SELECT idempotency_key, isfinite(published_at) FROM outbox WHERE sink IS NULL ORDER BY id") if self.subscribers else ()
+        return [(self.events[key], finished == "t") for key, finished in rows]
+
+    def read_states(self):
+        """Sets each application's .unfinished, and returns the rows of all forwards."""
+        rows = self.db.sql("SELECT sink, event_id, CASE WHEN sending THEN 'sending' ELSE state END, redacted FROM hookonce_forwards ORDER BY event_id")
+        forwards = [(self.app_of(sink, self.events[name]), self.events[name], state, redacted == "t") for sink, name, state, redacted in rows]
+        for app in self.routes:
+            app.unfinished = {event: state for owner, event, state, _ in forwards if owner is app and state not in FINISHED}
+        unfinished = [event for event, finished in self.messages() if not finished]
+        for app in self.subscribers:
+            app.unfinished = {event: "unknown" for event in unfinished
+                              if event in app.model.arrivals and event not in app.model.discarded and app.schedule.states[event] != {DELIVERED}}
+        return forwards
+
+    def app_of(self, sink, event):
+        return self.apps.get(sink) or self.apps[sink + "/" + event.tenant]
+
+    def observe(self):
+        """When a forward is superseded or redacted depends on timing, so the model only says whether that is allowed."""
+        forwards = self.read_states()
+        superseded = [(app, event) for app, event, state, _ in forwards if state == "ignored" and event not in app.model.discarded]
+        for app, event in superseded:
+            if not app.model.may_be_superseded(event):
+                app.report(["%r is discarded, although nothing newer has arrived" % (event,)])
+        for app, event in superseded:
+            app.model.discard(event)
+        for app, event, state, redacted in forwards:
+            if state == "processed":
+                app.model.finish(event)
+            if redacted:
+                if event in app.model.owed(app.applied):
+                    app.report(["%r is redacted before it was applied" % (event,)])
+                app.model.redact(event)
+                self.redacted.add(event)
+
+    def check_nothing_is_dropped(self):
+        for app in self.apps.values():
+            app.report("%r is dropped: it was not applied, and no longer waits" % (event,) for event in app.model.owed(app.applied) if event not in app.unfinished)
+
+    def ready(self, app):
+        """The events that nothing but their schedule keeps from being sent to this application."""
+        if not app.schedule.is_open(app.run):
+            return []
+        return [event for event in app.unfinished
+                if event in app.model.wanted and self.takes(app, event) and not app.is_busy_with(event)
+                and not any(app.model.precedes(earlier, event) for earlier in app.unfinished)]
+
+    # Requests
+
+    def serve(self, destination, event_id, key):
+        app, event = self.apps[destination], self.events[event_id]
+        if event not in app.model.arrivals:
+            self.route_messages()
+        if app is not self.app_of(app.sink, event) or not self.takes(app, event) and not self.edited_during_run:
+            app.report(["%r is sent, although this destination does not take it" % (event,)])
+        response = app.choose(event, self.flaky)
+        self.note("    %s gets %r: commits %s, responds %s, echo %s%s" % (
+            destination, event, response.when or "never", response.status, response.echo, ", with Retry-After" * (response.retry_after > 0)))
+        headers = app.serve(event, key, response)
+        interruption, self.interruption = self.interruption, None
+        if interruption:
+            interruption()
+        return response.status, headers
+
+    def serve_probe(self, destination, headers):
+        app = self.apps[destination]
+        self.note("    %s is probed: responds %d" % (destination, app.run.probe_status))
+        if int(headers["Content-Length"] or 0) or any(name in headers for name in ("Transfer-Encoding", "Hookonce-Event-Id", "Hookonce-Key", "Idempotency-Key")):
+            app.report(["a probe carries an event: %s" % headers.keys()])
+        app.run.probes.append(self.clock.now())
+        return app.run.probe_status
+
+    def set_outage(self, apps, outage):
+        """A sink's tenants share a port, so it refuses connections for all of them or for none."""
+        self.note("  %s: %s" % (", ".join(app.name for app in apps), outage or "up"))
+        for sink in {app.sink for app in apps}:
+            refuses = outage is not None and outage.post == REFUSED
+            for app in self.apps.values():
+                if app.sink == sink and (app in apps or refuses or self.servers[sink].refuses):
+                    app.outage = outage
+            self.servers[sink].refuse(refuses)
+
+    # Dispatchers
+
+    @contextlib.contextmanager
+    def dispatching(self, *args, flaky=False, interruption=None, racing=(), **more):
+        """Starts dispatchers, and checks their run when they have ended. flaky: the applications respond at random.
+        interruption() is called before the first response. racing: the events that will arrive meanwhile."""
+        self.flaky, self.interruption, self.racing, self.edited_during_run = flaky, interruption, racing, False
+        self.route_messages()
+        self.read_states()
+        for app in self.apps.values():
+            app.begin_run()
+        began = self.clock.now()
+        self.start(*args, *(("--max-attempts", str(self.max_attempts)) if self.max_attempts != DEFAULT_MAX_ATTEMPTS else ()), **more)
+        yield
+        killed = -9 in self.serve_until_exit(expected=(0, -9))
+        self.end_run(killed, complete="--drain" in args and not killed and self.clock.now() < began + DRAIN_SECONDS)
+        self.interruption, self.racing = None, ()
+
+    def end_run(self, killed, complete):
+        ended = self.clock.now()
+        for sink, name in FAILED_ATTEMPT.findall(self.printed()):
+            if self.servers[sink].refuses:
+                app = self.app_of(sink, self.events[name])
+                self.note("    %s refuses %s" % (app.name, name))
+                app.run.attempts[self.events[name]].append(Attempt(app.run.began, ended, "failed", REFUSED, 0))
+        self.route_messages()
+        self.observe()
+        self.check_nothing_is_dropped()
+        for app in self.apps.values():
+            failures = sum(attempt.result == "failed" for other in self.apps.values() if other.sink == app.sink for attempt in other.run.all_attempts())
+            app.run.ended, app.run.killed, app.run.complete = ended, killed, complete and failures < PACED_FAILURES
+            app.end_run(self.ready(app))
+        for app in self.routes:
+            for event in app.unfinished:
+                app.schedule.is_unfinished(event)
+
+    def dispatch(self, command="dispatch", **more):
+        with self.dispatching(command, "--drain", "--max-time", "%ds" % DRAIN_SECONDS, **more):
+            pass
+
+    def await_daemon(self):
+        """Serves the daemon until it has tried all that is due by now, or that its probe must bring forward."""
+        self.route_messages()
+        now = self.clock.now()
+
+        def is_due(app, event):
+            schedule = app.schedule
+            return schedule.is_overdue(event, now) or (schedule.probe_would_be_sign(app.run) and schedule.owes_probe(app.run, [event], self.clock.now()))
+
+        def is_done():
+            self.read_states()
+            late[:] = ["%r to %s" % (event, app.name) for app in self.apps.values() for event in self.ready(app) if event not in app.run.attempts and is_due(app, event)]
+            return not late and not self.db.count("outbox", "published_at IS NULL AND coalesce(routing, 0) = 0")
+        late = []
+        session = "datname = current_database() AND application_name = 'hookonce dispatch' AND backend_start > to_timestamp(%f)" % self.routes[0].run.began
+        self.serve_until(lambda: self.db.count("pg_stat_activity", session), "the daemon to start")
+        self.serve_until(is_done, late)
