@@ -1834,33 +1834,42 @@ EXCEPTION WHEN data_exception THEN -- such as 30 February
     RETURN NULL;
 END $$;
 
--- Reads the times of an aggregate's recent events from a place, which may be 'off'. Then moves the older events that
--- arrived after the newest one to just before it, so that all that goes by hookonce_arrivals agrees on the newest.
-CREATE FUNCTION hookonce_order_by_time(key bigint, unsent bigint[], place text) RETURNS void
+-- The same for the event of a forward. The place may be 'off'.
+CREATE FUNCTION hookonce_forward_time(arrival hookonce_arrivals, place text) RETURNS bigint LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    IF place = 'off' OR place = arrival.time_place THEN
+        RETURN CASE WHEN place <> 'off' THEN arrival.event_us END;
+    END IF;
+    RETURN (SELECT (SELECT hookonce_event_time(place, w.payload, request, received_at) FROM webhook_inbox AS w
+                     WHERE (provider, endpoint, event_id) = (source_provider, source_endpoint, source_event_id))
+              FROM outbox WHERE id = arrival.message_id);
+END $$;
+
+-- Notes the times of an aggregate's recent events. Then moves the older events that arrived after the newest one to
+-- just before it, so that all that goes by hookonce_arrivals agrees on the newest. Returns the place that it has used.
+CREATE FUNCTION hookonce_order_by_time(key bigint, unsent bigint[], INOUT place text)
 LANGUAGE plpgsql SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
-    -- An earlier call has left the newest event last. The margin is for those that no call has read from this place.
-    recent bigint[] := unsent || ARRAY(SELECT message_id FROM hookonce_arrivals WHERE order_key = key
-                                        ORDER BY arrived_at DESC, message_id * 1 DESC LIMIT 20);
+    recent bigint[];
     newest hookonce_arrivals;
 BEGIN
+    IF place = 'off' THEN
+        RETURN;
+    END IF;
+    -- An earlier call has left the newest event last. The margin is for those that no call has read from this place.
+    recent := unsent || ARRAY(SELECT message_id FROM hookonce_arrivals WHERE order_key = key
+                               ORDER BY arrived_at DESC, message_id * 1 DESC LIMIT 20);
     IF place IS NULL THEN -- the programs of 1.2.0 name none
         place := coalesce((SELECT time_place FROM hookonce_arrivals WHERE message_id = ANY (recent) AND time_place IS NOT NULL
                             ORDER BY message_id + 0 DESC LIMIT 1), 'off');
     END IF;
-    UPDATE hookonce_arrivals
-       SET time_place = place,
-           event_us = (SELECT (SELECT hookonce_event_time(place, w.payload, request, received_at) FROM webhook_inbox AS w
-                                WHERE (provider, endpoint, event_id) = (source_provider, source_endpoint, source_event_id))
-                         FROM outbox WHERE id = message_id)
+    UPDATE hookonce_arrivals AS a SET time_place = place, event_us = hookonce_forward_time(a, place)
      WHERE message_id = ANY (ARRAY(SELECT message_id FROM hookonce_arrivals
                                     WHERE message_id = ANY (recent) AND coalesce(time_place, 'off') <> place FOR UPDATE SKIP LOCKED));
-    IF place = 'off' THEN
-        RETURN;
-    END IF;
-
-    SELECT * INTO newest FROM hookonce_arrivals WHERE message_id = ANY (recent) AND time_place = place AND event_us IS NOT NULL
-     ORDER BY event_us DESC, arrived_at DESC, message_id DESC LIMIT 1;
+    SELECT * INTO newest
+      FROM (SELECT * FROM hookonce_arrivals WHERE message_id = ANY (recent) AND time_place = place AND event_us IS NOT NULL
+             ORDER BY event_us DESC, arrived_at DESC, message_id DESC OFFSET 0) AS timed
+     WHERE (SELECT last_error IS DISTINCT FROM 'superseded by a newer event' FROM outbox WHERE id = message_id) LIMIT 1;
     UPDATE hookonce_arrivals SET arrived_at = newest.arrived_at - interval '1 microsecond'
      WHERE message_id = ANY (ARRAY(SELECT message_id FROM hookonce_arrivals
                                     WHERE order_key = key AND arrived_at >= newest.arrived_at
@@ -1868,28 +1877,37 @@ BEGIN
 END $$;
 
 -- The rule of latest = on: a newer event of the forward's aggregate has arrived, whether or not that has been sent.
--- attempted: an attempt has just ended, and its result is not recorded yet.
-CREATE FUNCTION hookonce_superseded(forward bigint, attempted boolean DEFAULT false) RETURNS boolean
+-- place: the endpoint's event_time. attempted: an attempt has just ended, and its result is not recorded yet.
+CREATE FUNCTION hookonce_superseded(forward bigint, place text, attempted boolean DEFAULT false) RETURNS boolean
 LANGUAGE plpgsql STABLE SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    own      hookonce_arrivals := (SELECT a FROM hookonce_arrivals AS a WHERE message_id = forward);
+    own_us   bigint := hookonce_forward_time(own, place);
+    since    timestamptz := own.arrived_at;
+    delivery record;
 BEGIN
-    RETURN (
-      SELECT true
-        FROM hookonce_arrivals AS own
-             LEFT JOIN LATERAL (SELECT overrules, first_due_at <= now() AND last_error IS NULL AND NOT attempted AS is_overdue
-                                  FROM hookonce_queue WHERE message_id = forward LIMIT 1) AS delivery ON true,
-             LATERAL (
-             SELECT FROM hookonce_arrivals AS later
-              WHERE later.order_key = own.order_key AND (later.arrived_at, later.message_id * 1) > (own.arrived_at, forward)
-                -- A time counts only against one from the same place, and an arrival only between events without a time.
-                AND (later.time_place = own.time_place AND later.event_us >= own.event_us
-                     OR own.event_us IS NULL AND (later.event_us IS NULL OR own.time_place IS NULL))
-                -- Skipping the newer event gives the turn back to the forwards that were written before it.
-                AND (later.message_id + 0 < forward OR (SELECT skipped_at IS NULL FROM outbox WHERE id = later.message_id))
-                AND later.message_id + 0 > coalesce(overrules, 0)
-                -- Otherwise nothing would be sent for as long as events follow each other within the delay.
-                AND (is_overdue AND (SELECT delayed_until > now() FROM hookonce_queue WHERE message_id = later.message_id LIMIT 1)) IS NOT TRUE
-              ORDER BY later.arrived_at DESC, later.message_id * 1 DESC LIMIT 1) AS newer
-       WHERE own.message_id = forward) IS TRUE;
+    SELECT overrules, first_due_at <= now() AND last_error IS NULL AND NOT attempted AS is_overdue
+      INTO delivery FROM hookonce_queue WHERE message_id = forward;
+    -- Unless hookonce_order_by_time has placed this forward, a newer event may have arrived before it.
+    IF own_us IS NOT NULL AND own.time_place IS DISTINCT FROM place THEN
+        since := (SELECT min(arrived_at) FROM (SELECT arrived_at FROM hookonce_arrivals WHERE order_key = own.order_key AND arrived_at <= since
+                                                ORDER BY arrived_at DESC LIMIT 20) AS earlier);
+    END IF;
+    RETURN EXISTS (
+        SELECT FROM (SELECT message_id, arrived_at, hookonce_forward_time(a, place) AS event_us FROM hookonce_arrivals AS a
+                      WHERE order_key = own.order_key AND arrived_at >= since
+                        AND message_id + 0 <> forward AND message_id + 0 > coalesce(delivery.overrules, 0)
+                      ORDER BY arrived_at DESC OFFSET 0) AS other
+         -- A time counts only against a time, and an arrival only between events without one or with the same.
+         WHERE (event_us IS NULL) = (own_us IS NULL)
+           AND (coalesce(event_us, 0), arrived_at, message_id) > (coalesce(own_us, 0), own.arrived_at, forward)
+           -- Skipping the newer event gives the turn back to the forwards that were written before it. An event that was
+           -- itself superseded, perhaps by another event_time, has no turn to keep.
+           AND (SELECT skipped_at IS NULL OR id < forward AND last_error IS DISTINCT FROM 'superseded by a newer event'
+                  FROM outbox WHERE id = other.message_id)
+           -- Otherwise nothing would be sent for as long as events follow each other within the delay.
+           AND (delivery.is_overdue
+                AND (SELECT delayed_until > now() FROM hookonce_queue WHERE message_id = other.message_id LIMIT 1)) IS NOT TRUE);
 END $$;
 
 -- For latest = on: skips the superseded forwards of an aggregate, except one that is being sent or applied. The setting
@@ -1902,17 +1920,18 @@ DECLARE
     older     bigint[];
     first_due timestamptz;
     unsent    bigint[];
+    place     text;
 BEGIN
     PERFORM set_config('search_path', format('pg_catalog, %s, pg_temp', typnamespace::regnamespace), true)
        FROM pg_type WHERE oid = pg_typeof(anchor);
     unsent := ARRAY(SELECT id FROM outbox
                      WHERE published_at IS NULL AND aggregate_type = 'forward:' || $2 AND aggregate_id = $3 AND sink = $2);
-    PERFORM hookonce_order_by_time(hookonce_order_key($2, $3), unsent, nullif(current_setting('hookonce.event_time', true), ''));
+    place := hookonce_order_by_time(hookonce_order_key($2, $3), unsent, nullif(current_setting('hookonce.event_time', true), ''));
     older := ARRAY(
         SELECT id FROM outbox
          WHERE id = ANY (unsent) AND coalesce(published_at, '-infinity') = '-infinity'
            AND (SELECT true FROM hookonce_queue WHERE message_id = id AND lease_token IS NOT NULL AND available_at > now()) IS NULL
-           AND hookonce_superseded(id)
+           AND hookonce_superseded(id, place)
            FOR UPDATE SKIP LOCKED);
     IF older = '{}' THEN
         RETURN;

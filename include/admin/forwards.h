@@ -18,9 +18,9 @@
 #define FORWARDS_SUPERSEDED_NOTE                                                                   \
     "%" PRId64 " excluded: superseded by a newer event, for a forward with latest = on"
 
-#define FORWARDS_LATEST_MAX (CONF_SINKS_MAX * (CONF_ENDPOINT_MAX + 1) + 1)
-/* Writes and returns the parameter of :message_superseded: the sinks that have latest = on,
- * separated by spaces. conf may be NULL; the dispatcher then skips what is superseded. */
+#define FORWARDS_LATEST_MAX (CONF_SINKS_MAX * (CONF_NAME_MAX + SCHEME_PLACE_MAX + 2) + 1)
+/* Writes and returns the parameter of :message_superseded: a line "SINK TIME_PLACE" for each
+ * sink that has latest = on. conf may be NULL; the dispatcher then skips what is superseded. */
 const char *forwards_latest_sinks(const struct conf *conf, char out[FORWARDS_LATEST_MAX]);
 
 /* Says that the operator has named the messages of this transaction. No event that is stored by

@@ -12,8 +12,9 @@ const char *forwards_latest_sinks(const struct conf *conf, char out[FORWARDS_LAT
     out[0] = '\0';
     for (int i = 0; conf != NULL && i < conf->sink_count; i++) {
         if (conf->sinks[i].latest)
-            len += (size_t)snprintf(out + len, FORWARDS_LATEST_MAX - len, "%.*s ",
-                                    CONF_ENDPOINT_MAX, conf->sinks[i].name);
+            len +=
+                (size_t)snprintf(out + len, FORWARDS_LATEST_MAX - len, "%.*s %s\n", CONF_NAME_MAX,
+                                 conf->sinks[i].name, conf_time_place(&conf->sinks[i]));
     }
     return out;
 }

@@ -114,7 +114,7 @@ SELECT CASE WHEN $cause::text IS NOT NULL OR string_to_array($states, ' ') <@ '{
 --   $older           the minimum age in seconds
 --   $default_states  the states to use if $states is null
 --   $keys            those of a selection
---   $latest_sinks    the sinks with latest = on, separated by spaces
+--   $latest_sinks    as written by forwards_latest_sinks
 -- set: message_list filters $latest_sinks $older $default_states $limit $offset $keys $sink $kinds $tenant $is_resend $only_forwards
 
 -- name: message_rows

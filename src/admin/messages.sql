@@ -30,11 +30,11 @@
 -- latest = on, $latest_sinks, and a newer event has arrived. An unfinished one is left to the dispatcher, which ends it.
 -- An operator can send a skipped one by naming it in $ids.
 CASE WHEN $latest_sinks = '' THEN false
-     ELSE (SELECT :forward_superseded FROM (SELECT id) AS message
-            WHERE EXISTS (SELECT FROM outbox AS o
-                           WHERE o.id = message.id AND o.published_at IS NOT NULL
-                             AND NOT (:can_overrule AND $ids IS NOT NULL AND o.skipped_at IS NOT NULL)
-                             AND o.sink = ANY (string_to_array($latest_sinks, ' ')))) IS TRUE END
+     ELSE (SELECT :forward_superseded
+             FROM (SELECT id AS wanted) AS message, outbox AS o,
+                  substring($latest_sinks, '(?n)^' || o.sink || ' (.+)$') AS time_place
+            WHERE o.id = wanted AND o.published_at IS NOT NULL AND time_place IS NOT NULL
+              AND NOT (:can_overrule AND $ids IS NOT NULL AND o.skipped_at IS NOT NULL)) IS TRUE END
 
 -- name: messages_excluded
 -- with: message_list

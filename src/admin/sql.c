@@ -144,7 +144,7 @@ static const struct sql_part shared_parts[] = {PARTS(ROW){0}};
 
 /* The parts that sql_expand_for adds. Each has a stand-in for the schema of 1.2.0. */
 static const struct sql_part current_parts[] = {
-    {"forward_superseded", "hookonce_superseded(id)"},
+    {"forward_superseded", "hookonce_superseded(id, time_place)"},
     {"can_overrule", "true"},
     {"event_time", "hookonce_event_time(time_place, payload, request, received_at)"},
     {"delayed_until", "delayed_until"},

@@ -22,8 +22,6 @@ static void add_conditions(struct jsonbuild rule, const struct conf_conditions *
 
 static void add_rule(struct jsonbuild rule, const struct conf_sink *sink)
 {
-    const char *event_time = sink->forwarded->event_time;
-
     jsonbuild_text(rule, "sink", sink->name);
     if (sink->event_types.count > 0) {
         struct jsonbuild types = jsonbuild_add(rule, "types", json_object_new_array());
@@ -37,7 +35,7 @@ static void add_rule(struct jsonbuild rule, const struct conf_sink *sink)
         jsonbuild_text(rule, "order", sink->order);
     if (sink->latest) {
         jsonbuild_add(rule, "latest", json_object_new_boolean(true));
-        jsonbuild_text(rule, "time", event_time != NULL ? event_time : CONF_TIME_OFF);
+        jsonbuild_text(rule, "time", conf_time_place(sink));
     }
     if (sink->delay_ms > 0)
         jsonbuild_add(rule, "delay_ms", json_object_new_int(sink->delay_ms));

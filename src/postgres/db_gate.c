@@ -28,16 +28,6 @@ void db_recheck_schema(struct db *db)
     db->gate.passed = false;
 }
 
-enum status db_refresh_schema_version(struct db *db, int wanted)
-{
-    int64_t one;
-
-    if (db_schema_version(db) >= wanted)
-        return ST_OK;
-    db_recheck_schema(db);
-    return db_count(db, "SELECT 1", NULL, &one);
-}
-
 static bool failed_with(const struct db *db, const char *sqlstate)
 {
     return strncmp(db->error, sqlstate, 5) == 0;

@@ -72,8 +72,7 @@ static void add_outdated_schema(struct health *h, enum severity severity)
 /* Reports the keys of a forward that have no effect before a migration. */
 static void add_ineffective_keys(struct health *h, const struct conf_sink *sink)
 {
-    const char *time = sink->latest ? sink->forwarded->event_time : NULL;
-    const bool timed = time != NULL && strcmp(time, CONF_TIME_OFF) != 0;
+    const bool timed = sink->latest && strcmp(conf_time_place(sink), CONF_TIME_OFF) != 0;
     const struct finding f = {
         .code = FINDING_SCHEMA_OUTDATED, .severity = SEVERITY_WARNING, .subject = sink->name};
 

@@ -23,9 +23,10 @@ static enum status read_forwards(struct db *db, const struct attempt *list,
 {
     bool lists = false, latest = false;
     enum status status;
-    struct buf ids;
+    struct buf ids, places;
 
     buf_init(&ids, INT32_MAX);
+    buf_init(&places, INT32_MAX);
     for (const struct attempt *a = list; a != NULL; a = a->next) {
         const struct conf_endpoint *e = a->sink->forwarded;
 
@@ -33,9 +34,10 @@ static enum status read_forwards(struct db *db, const struct attempt *list,
             continue;
         buf_format(&ids, "%s%" PRId64, ids.len == 0 ? "" : ",", a->row);
         lists |= e != NULL && e->wrong == NULL && e->policy.scheme->each != NULL;
+        buf_format(&places, "%s ", a->sink->latest ? conf_time_place(a->sink) : "");
         latest |= a->sink->latest;
     }
-    status = buf_status(&ids, ST_INTERNAL);
+    status = buf_failed(&places) ? ST_NOMEM : buf_status(&ids, ST_INTERNAL);
     if (status == ST_OK && latest)
         status = db_refresh_schema_version(db, DB_SCHEMA_EVENT_TIMES);
     if (status == ST_OK && ids.len > 0)
@@ -45,9 +47,10 @@ static enum status read_forwards(struct db *db, const struct attempt *list,
                                                                           : forward_messages_sql,
                             PARAMS(forward_batch, .ids = TEXT(ids.data),
                                    .with_receipts = BOOL(state == ATTEMPT_CLAIMED),
-                                   .any_lists = BOOL(lists), .any_latest = BOOL(latest)),
+                                   .any_lists = BOOL(lists), .time_places = TEXT(places.data)),
                             rows);
     buf_release(&ids);
+    buf_release(&places);
     return status;
 }
 
@@ -55,7 +58,7 @@ static enum status read_forwards(struct db *db, const struct attempt *list,
 static void take_facts(struct attempt *a, const struct db_rows *rows, int row)
 {
     a->facts.marked |= db_true(rows, row, FORWARD_MARKED);
-    a->facts.superseded |= a->sink->latest && db_true(rows, row, FORWARD_SUPERSEDED);
+    a->facts.superseded |= db_true(rows, row, FORWARD_SUPERSEDED);
 }
 
 static void prepare(struct attempt *a, const struct db_rows *rows, int row)

@@ -1,10 +1,10 @@
 -- forward_messages and forward_receipt begin with the same five columns of a receipt, from which request.c builds the
 -- request. The payload is read only if the raw body is missing, or if it may hold a list of which the event is one element.
 
--- set: forward_batch $ids $with_receipts $any_lists $any_latest
+-- set: forward_batch $ids $with_receipts $any_lists $time_places
 
 -- name: forward_superseded_40
--- Only for the schema of 1.2.0: stands in for hookonce_superseded(id), and goes by arrival alone.
+-- Only for the schema of 1.2.0: stands in for hookonce_superseded for the forward "id", and goes by arrival alone.
 (SELECT true FROM hookonce_arrivals AS own, LATERAL (
         SELECT FROM hookonce_arrivals AS later
          WHERE later.order_key = own.order_key AND (later.arrived_at, later.message_id * 1) > (own.arrived_at, own.message_id)
@@ -15,7 +15,8 @@
 -- part: forward_columns
 -- Returns a row for each forward in $ids, a comma-separated list of message ids, in that order: the receipt, its
 -- endpoint, the forward's Hookonce-Key, and the members of struct forward_facts.
--- $any_lists: some of the endpoints split lists. $any_latest: some of the sinks have latest = on.
+-- $any_lists: some of the endpoints split lists. $time_places: for each forward, its conf_time_place if it has
+-- latest = on, and a space.
 SELECT w.event_id, w.event_type, w.request, encode(w.raw_body, 'hex'),
        CASE WHEN w.raw_body IS NULL THEN nullif(w.payload, '{}')
             WHEN $any_lists THEN w.payload END,
@@ -26,7 +27,8 @@ SELECT w.event_id, w.event_type, w.request, encode(w.raw_body, 'hex'),
        (SELECT true FROM hookonce_applied WHERE message = o.id),
 
 -- part: forward_from
-  FROM unnest(string_to_array($ids, ',')::bigint[]) WITH ORDINALITY AS given (message, n)
+  FROM unnest(string_to_array($ids, ',')::bigint[], string_to_array(left($time_places, -1), ' '))
+       WITH ORDINALITY AS given (message, place, n)
   LEFT JOIN LATERAL (SELECT * FROM outbox WHERE id = given.message OFFSET 0) AS o ON true
   LEFT JOIN LATERAL (SELECT * FROM webhook_inbox
                       WHERE $with_receipts AND provider = source_provider AND endpoint = source_endpoint
@@ -36,13 +38,13 @@ SELECT w.event_id, w.event_type, w.request, encode(w.raw_body, 'hex'),
 -- name: forward_messages
 -- with: forward_batch
 -- include: forward_columns
-       $any_latest AND hookonce_superseded(id, attempted => NOT $with_receipts)
+       CASE WHEN place <> '' THEN hookonce_superseded(id, place, attempted => NOT $with_receipts) END
 -- include: forward_from
 
 -- name: forward_messages_40
 -- with: forward_batch
 -- include: forward_columns
-       $any_latest AND
+       place <> '' AND
 -- include: forward_superseded_40
 -- include: forward_from
 

@@ -24,6 +24,7 @@ EXEMPT = {
     "hookonce_origin": "known_as",
     "hookonce_pauses": "endpoint",
     "hookonce_signatures": "digest events",
+    "hookonce_arrivals": "time_place",
     "hookonce_rates": "sink",
     "hookonce_sinks": "name backfilled_filter library down",
     "hookonce_versions": "name",

@@ -18,4 +18,4 @@ class Superseded(Program):
         self.assertIn("Send anyway", page.texts)
         self.assertIn(("input", {"type": "hidden", "name": "ignored", "value": "1"}), page.seen)
         self.do(deed="retry", id="billing older", ignored="1")
-        self.assertEqual(self.db.sql("SELECT state, hookonce_superseded(id) FROM hookonce_forwards"), [("waiting", "f")] * 2)
+        self.assertEqual(self.db.sql("SELECT state, hookonce_superseded(id, 'off') FROM hookonce_forwards"), [("waiting", "f")] * 2)

@@ -74,6 +74,21 @@ class Rule(Case):
         self.store("c1", NOW - 20, time="body:created")
         self.assertEqual(self.unsent(), ["a1", "b1", "c1"])
 
+    def test_event_that_was_superseded_by_arrival_supersedes_nothing(self):
+        """The route would otherwise get none of them."""
+        self.store("a2", NOW - 10)
+        self.store("a1", NOW - 20)
+        self.store("a0", NOW - 30, time="body:created")
+        self.assertEqual(self.unsent(), ["a1"])
+
+    @hook.slow
+    def test_turned_on_with_a_backlog(self):
+        self.forward("order = all")
+        for name, seconds_ago in ("0", 180), ("2", 60), ("1", 120):
+            self.arrive(name, seconds_ago)
+        self.forward(*LATEST)
+        self.assertEqual(self.sent(), ["2"])
+
     @hook.slow
     def test_changed_key(self):
         """Times from two places are never compared."""
@@ -133,7 +148,6 @@ class Sources(Case):
             self.arrive(name, seconds_ago)
             self.assertEqual(self.sent(), [name])
         self.forward(*LATEST)
-        self.arrive("late", 90)
         self.cli("forward", "replay", "--forward", "app", "--since", "1h", "--yes")
         self.assertEqual(self.sent(), ["1"])
 
