@@ -4,6 +4,9 @@
 -- The roles' privileges on the table cover the new columns.
 ALTER TABLE hookonce_sinks ADD probed_at timestamptz, ADD probe_status smallint;
 
+-- Where 1.2.0 has postponed a backlog, any response below 500 to the first probe ends the wait.
+UPDATE hookonce_sinks SET probe_status = 0 WHERE down IS NOT NULL;
+
 CREATE OR REPLACE VIEW hookonce_queued AS
 SELECT message_id, bool_or(sending) AS sending, max(attempts) AS attempts,
        coalesce(max(available_at) FILTER (WHERE sending),

@@ -1390,7 +1390,7 @@ CREATE TABLE hookonce_sinks (
     down              text,
     -- When it last got a probe, which is an empty GET.
     probed_at         timestamptz,
-    -- The status code of the last probe that has ended; 0: there was no response.
+    -- The status code of the last probe that has ended; 0: there was no response, or the URL is new.
     probe_status      smallint,
     -- A short digest of the URL or command that the responses in this row came from; null: not known yet.
     route             integer,

@@ -265,7 +265,7 @@ WITH objects (kind, name, since, until, statements, details) AS (VALUES
 ('view', 'hookonce_filtering', 30, 40, '{30.6}', '{}'),
 ('view', 'hookonce_filtering', 40, NULL, '{40.2}', '{}'),
 ('view', 'hookonce_queued', 35, 42, '{35.2}', '{}'),
-('view', 'hookonce_queued', 42, NULL, '{42.2}', '{}'),
+('view', 'hookonce_queued', 42, NULL, '{42.3}', '{}'),
 ('view', 'hookonce_forwards', 19, 26, '{19.14}', '{}'),
 ('view', 'hookonce_forwards', 26, 27, '{26.27}', '{}'),
 ('view', 'hookonce_forwards', 27, 35, '{27.6}', '{}'),

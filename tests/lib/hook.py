@@ -524,9 +524,10 @@ class Case(unittest.TestCase):
         return cgi(self.env, signed(body, secret, t, **more), body, argv)
 
     def hold_retries(self):
-        """Extends a sink's backoff of seconds to ten minutes, so that a stall causes no extra attempt."""
+        """Extends a sink's backoff of seconds to ten minutes, so that a stall causes no extra attempt. Like the short backoff,
+        it gets no early retry."""
         self.db.sql("CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS"
-                    " $$ BEGIN NEW.available_at := now() + interval '10 min'; RETURN NEW; END $$;"
+                    " $$ BEGIN NEW.available_at := now() + interval '10 min'; NEW.outage := NULL; RETURN NEW; END $$;"
                     "CREATE TRIGGER hold BEFORE UPDATE ON hookonce_queue FOR EACH ROW WHEN (OLD.lease_token IS NOT NULL AND NEW.lease_token IS NULL"
                     " AND NEW.available_at > now() AND NEW.available_at < now() + interval '1 min') EXECUTE FUNCTION hold()")
 

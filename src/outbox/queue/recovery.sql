@@ -38,9 +38,12 @@ SELECT name, now() FROM waiting
 RETURNING split_part(name, '/', 1), split_part(name, '/', 2)
 
 -- name: recovery_store_probe
--- Returns 1 if the status has changed. So it does at the first probe, which may follow an upgrade during an outage.
+-- Returns 1 if the status has changed. The first probe shows a change only if a waiting delivery has got no response
+-- from the application. The query sees the row as it was before the update.
 WITH changed AS (
   UPDATE hookonce_sinks SET probe_status = $status WHERE name = $sink AND probe_status IS DISTINCT FROM $status AND
   -- include: same_route
   RETURNING 1)
-SELECT count(*) FROM changed
+SELECT count(*) FROM changed, hookonce_sinks
+ WHERE name = $sink
+   AND (probe_status IS NOT NULL OR (SELECT true FROM hookonce_queue WHERE outage || '' = $sink AND failed_attempt IS NULL LIMIT 1))

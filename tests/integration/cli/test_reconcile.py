@@ -676,6 +676,7 @@ class GitHub(Case):
     def start(self, pages):
         self.pages, self.asked, self.times, self.trouble, self.listed = pages, [], [], {}, 0
         self.hub = self.receiver(self.answer)
+        self.hub.probe_answer = None
         self.configure_api(self.hub, "github", path="/repos/o/r/hooks/1")
         self.had("ping", 3 * DAY, provider="github")
 
@@ -722,6 +723,7 @@ class GitHub(Case):
     def test_bad_next_page(self):
         self.start([[]])
         other = self.receiver(self.answer)
+        other.probe_answer = None
         for host in (self.hub.url, other.url):
             self.trouble = {"list": [(200, {"Link": '<%s/deliveries?cursor=0>; rel="next"' % host}, b"[]")] * 2}
             self.assertIn("list is incomplete", self.run_(code=1)[1])

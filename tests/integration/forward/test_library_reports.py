@@ -132,11 +132,11 @@ class Reports(health_case.Case):
         self.assertEqual(self.stored(), [CURRENT])
 
     @hook.slow
-    def test_schema_30_and_its_roles(self):
+    def test_schema_40_and_its_roles(self):
         """A running dispatcher, with the privileges that it got before the migration."""
         self.db = hook.Database(migrate=False)
         self.addCleanup(self.db.close)
-        for path in sorted(glob.glob(hook.ROOT + "/db/0*.sql"))[:30]:
+        for path in sorted(glob.glob(hook.ROOT + "/db/0*.sql"))[:40]:
             with open(path) as f:
                 self.db.sql(f.read())
         role = self.role()[1]
@@ -156,4 +156,5 @@ class Reports(health_case.Case):
             hook.wait_for(lambda: self.db.count("hookonce_forwards", "state = 'processed'") == sent, hook.PATIENCE)
         self.ok("migrate", "--database", self.db.url)
         self.pay()
-        hook.wait_for(lambda: self.stored() == ["mine/1; middleware"], hook.PATIENCE)
+        hook.wait_for(lambda: self.db.count("hookonce_forwards", "state = 'processed'") == 5, hook.PATIENCE)
+        self.assertEqual(self.stored(), ["mine/1; middleware"])

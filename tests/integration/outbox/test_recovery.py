@@ -84,6 +84,15 @@ class Recovery(Dispatch):
         self.assertEqual(self.cron(0), [0, 1, 2])
 
     @hook.slow
+    def test_first_probe_is_a_sign_only_after_no_response(self):
+        for answer, sent in (502, [0]), (500, []):
+            self.begin(1, answer)
+            self.db.set_deliveries("attempts = 12")
+            self.cron()
+            self.respond(200)
+            self.assertEqual((self.cron(), len(self.app.probes)), (sent, 1), answer)
+
+    @hook.slow
     def test_another_error_is_no_sign(self):
         self.begin(1, 502, 502)
         self.fail_for_hours()

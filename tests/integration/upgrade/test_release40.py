@@ -69,7 +69,8 @@ class Release(releases.SideBySide):
 
     def test_upgrade_during_an_outage(self):
         """The release has postponed the backlog. The application returns during the upgrade, before the first probe."""
-        app = receiver.Route(lambda request: 502)
+        app = receiver.Route(lambda request: 500)
+        app.probe_answer = lambda request: app.answer(request)
         self.addCleanup(app.close)
         with open(self.conf) as f:
             text = f.read().replace("[endpoint billing]", "[endpoint billing]\nforward = " + app.url)

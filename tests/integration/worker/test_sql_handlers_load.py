@@ -36,6 +36,10 @@ class Bound(WorkerCase):
         """SQLSTATE and message are in the log and in last_error; mended, the event is applied."""
         self.db.sql(note("picky", "RAISE EXCEPTION 'no such order' USING ERRCODE = 'OR001';") + bind("*", "picky(jsonb)"))
         self.assertAnswer(self.send(thing(1)), 200, "accepted")
+        self.db.sql("CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS"  # or a stall would let the drain retry it
+                    " $$ BEGIN NEW.available_at := now() + interval '10 min'; RETURN NEW; END $$;"
+                    "CREATE TRIGGER hold BEFORE UPDATE ON webhook_inbox FOR EACH ROW"
+                    " WHEN (OLD.last_error IS NULL AND NEW.last_error IS NOT NULL) EXECUTE FUNCTION hold()")
         self.assertIn('failed=handler_failed', self.worker("--drain"))
         attempts, error = self.receipt("attempts, last_error")
         self.assertEqual(attempts, "1")
