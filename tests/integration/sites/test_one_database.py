@@ -37,12 +37,12 @@ class OneDatabase(Forward):
         self.db.sql("CREATE SCHEMA blog")
         self.install("blog", ours)
         self.install("public", theirs)
-        for sql in (POISON, HANDLER) if ours is None else (HANDLER, POISON):  # binding needs schema version 33
+        for sql in POISON, HANDLER:
             self.db.sql(sql)
 
-    def drive(self, latest):
+    def drive(self):
         self.configure("schema = blog\n" + STRIPE + "forward = app\nforward = ordered\n" + self.sink("crm", "secret = whsec_" + "A" * 32)
-                       + self.sink("app", "order = body:n", "latest = " + latest, "when = body:n 1")
+                       + self.sink("app", "order = body:n", "latest = on", "when = body:n 1")
                        + self.sink("ordered", "order = body:n", "event_type = order.*"))
         for name in "evt_1", "evt_2":
             self.deliver(event(name, n=1))
@@ -61,10 +61,10 @@ class OneDatabase(Forward):
         self.assertEqual(self.db.counts("orders", "blog.outbox WHERE sink IS NULL", "blog.outbox WHERE published_at IS NULL"), [3, 3, 0])
         self.assertEqual(self.db.counts("public.outbox", "public.webhook_reviews", "public.hookonce_queue"), [0, 0, 0])
 
-    def check(self, ours, theirs, latest="on"):
+    def check(self, ours, theirs):
         offset = hook.log_size()
         self.install_both(ours, theirs)
-        self.drive(latest)
+        self.drive()
         self.assertEqual([line for line in hook.error_lines(offset) if "other site" in line or "not unique" in line], [])
 
     def test_same_version(self):
@@ -74,5 +74,4 @@ class OneDatabase(Forward):
         self.check(None, 30)
 
     def test_other_site_is_newer(self):
-        """latest = on needs schema version 33 here."""
-        self.check(30, None, latest="off")
+        self.check(40, None)
