@@ -44,6 +44,7 @@ class Plain:
         self.applied, self.requests, self.unconfirmed = [], collections.Counter(), collections.Counter()
         self.outage, self.failures = None, {}  # by event: an iterator of the errors that it gets
         self.delayed_until, self.ever_named = {}, set()
+        self.unfiltered = set()  # messages that a changed filter need not hold back
         self.unfinished = {}  # by event: the state that hookonce gives it
 
     def report(self, faults):

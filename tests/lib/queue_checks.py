@@ -4,7 +4,7 @@ import re
 
 import queue_site
 from queue_application import Plain
-from queue_schedule import DELIVERED, REFUSED, Attempt
+from queue_schedule import DELIVERED, LEASE, REFUSED, Attempt
 
 DEFAULT_MAX_ATTEMPTS = 100
 DRAIN_SECONDS = 20
@@ -27,7 +27,7 @@ class CheckedSite(queue_site.Site):
         self.apps = {app.name: app for app in self.routes + self.subscribers}
         self.events, self.stored, self.redacted = {}, {}, set()  # stored has each event's time of arrival
         self.marking_sinks = set()
-        self.flaky, self.interruption, self.racing, self.edited_during_run = False, None, (), False
+        self.flaky, self.interruption, self.racing, self.leased_until = False, None, (), 0
 
     def disconnect(self):
         for app in self.apps.values():
@@ -116,7 +116,7 @@ class CheckedSite(queue_site.Site):
         app, event = self.apps[destination], self.events[event_id]
         if event not in app.model.arrivals:
             self.route_messages()
-        if app is not self.app_of(app.sink, event) or not self.takes(app, event) and not self.edited_during_run:
+        if app is not self.app_of(app.sink, event) or not self.takes(app, event) and event not in app.unfiltered:
             app.report(["%r is sent, although this destination does not take it" % (event,)])
         response = app.choose(event, self.flaky)
         self.note("    %s gets %r: commits %s, responds %s, echo %s%s" % (
@@ -151,7 +151,7 @@ class CheckedSite(queue_site.Site):
     def dispatching(self, *args, flaky=False, interruption=None, racing=(), **more):
         """Starts dispatchers, and checks their run when they have ended. flaky: the applications respond at random.
         interruption() is called before the first response. racing: the events that will arrive meanwhile."""
-        self.flaky, self.interruption, self.racing, self.edited_during_run = flaky, interruption, racing, False
+        self.flaky, self.interruption, self.racing = flaky, interruption, racing
         self.route_messages()
         self.read_states()
         for app in self.apps.values():
@@ -165,6 +165,8 @@ class CheckedSite(queue_site.Site):
 
     def end_run(self, killed, complete):
         ended = self.clock.now()
+        if killed:
+            self.leased_until = ended + LEASE
         for sink, name in FAILED_ATTEMPT.findall(self.printed()):
             if self.servers[sink].refuses:
                 app = self.app_of(sink, self.events[name])

@@ -163,11 +163,13 @@ class History(CheckedSite):
 
     def daemon(self):
         """Events arrive before and after a reload. In some runs, the daemon's first request gets no response until the end."""
+        def has_reloaded():
+            return "reloaded the configuration" in self.printed()
+
         def reload():
             self.await_daemon()
-            self.edited_during_run = True
             self.edit_configuration()
-            self.serve_until(lambda: "reloaded the configuration" in self.printed(), "the reload")
+            self.serve_until(has_reloaded, "the reload")
             self.arrive(*after)
             self.await_daemon()
         self.late_commits()
@@ -176,7 +178,7 @@ class History(CheckedSite):
             self.arrive(*before)
             self.await_daemon()
             self.interruption = None
-            if not self.edited_during_run:
+            if not has_reloaded():
                 reload()
             self.processes[0].terminate()
 
@@ -276,13 +278,17 @@ class History(CheckedSite):
         return [app for app in self.subscribers if self.filters[app.sink] != MESSAGE_TYPES]
 
     def edit_configuration(self):
-        """Undoes the last edit, or else removes a sink or mistypes its filter. Without such sinks, only a comment changes."""
+        """Undoes the last edit, or else removes a sink or mistypes its filter. Without such sinks, only a comment changes.
+        A filter does not hold back a message that a daemon or a killed dispatcher has claimed."""
         if self.edited():
             app, = self.edited()
             self.filters[app.sink] = MESSAGE_TYPES
             app.schedule.release()
         elif self.subscribers:
-            self.filters[self.random.choice(self.subscribers).sink] = self.random.choice((None, None, ("Even", "Odf"), ("Evem", "Odd"), ("Evem",)))
+            app = self.random.choice(self.subscribers)
+            self.filters[app.sink] = self.random.choice((None, None, ("Even", "Odf"), ("Evem", "Odd"), ("Evem",)))
+            self.read_states()
+            app.unfiltered = set(app.unfinished if self.racing or self.leased_until > self.clock.now() else ())
         self.note("  the configuration is saved, with the filters %s" % self.filters)
         self.save_configuration()
 
@@ -339,6 +345,7 @@ class History(CheckedSite):
         failed = [(app, event) for app, event in deliveries if app.unfinished[event] in states]
         self.operate("outbox", "retry", *args, "--yes")
         for app, event in deliveries:
+            app.unfiltered.add(event)
             app.schedule.restart(event, self.clock.now(), surely=(app, event) in failed)
             app.schedule.lift_hold(self.clock.now(), surely=(app, event) in failed)
 
