@@ -79,8 +79,6 @@ class Case(dashboard_case.Program):
     def respond(self, request):
         """Plays the sink and Stripe's API."""
         url = urllib.parse.urlsplit(request.path)
-        if url.path == "/sink" and request.command == "GET":
-            return 405
         if url.path == "/sink" and self.library is not None:
             return self.sink_status, {"Hookonce-Applied": request.headers["Hookonce-Key"], "Hookonce-Library": self.library}, b""
         if url.path == "/sink":

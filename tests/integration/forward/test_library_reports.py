@@ -145,7 +145,7 @@ class Reports(health_case.Case):
         self.conf = self.env["HOOKONCE_CONF"] = self.write("")  # its name follows the database's
         self.configure("forward = crm\n" + self.sink, database=self.db.url.replace("user=postgres", "user=" + role))
         self.assertNotIn("cannot record", self.confirm("mine/1; middleware; no-rollback"))
-        self.assertCountEqual(self.codes(), ["schema_outdated", "no_rollback"])
+        self.assertCountEqual(self.codes(), ["schema_outdated", "no_rollback", "middleware_unsigned"])
         self.assertIn('endpoint?name=billing">crm</a>', self.ask("outbox", env=self.env).body.decode())
 
         dispatcher = subprocess.Popen([hook.OPERATOR, "dispatch"], env=self.env, stderr=subprocess.DEVNULL)

@@ -100,7 +100,9 @@ class Keys(Marks):
                 ('echo "Hookonce-Applied: $HOOKONCE_KEY" >&2', "failing", []),
                 ('echo "$HOOKONCE_KEY"', "failing", []),
                 ('echo "Hookonce-Applied: $HOOKONCE_KEY" && exit 3', "processed", ["applied_with_error"]))):
-            self.configure("%sforward = app\n[sink app]\ntype = exec\nonce = on\ncommand = %s\n" % (STRIPE, command))
+            with open(self.dir + "/route", "w") as script:  # another command would be a route that has never confirmed
+                script.write(command)
+            self.configure("%sforward = app\n[sink app]\ntype = exec\nonce = on\ncommand = sh %s\n" % (STRIPE, script.name))
             self.deliver(event("evt_%d" % n))
             self.dispatch()
             self.assertEqual(self.db.one("SELECT state FROM hookonce_forwards WHERE event_id = 'evt_%d'" % n), state, command)

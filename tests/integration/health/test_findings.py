@@ -496,9 +496,9 @@ def messages_orphaned(t):
     t.ok("outbox", "pause", "crm")
     t.db.sql("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload) VALUES ('Order', '1', 'OrderPaid', '{}')")
     t.ok("dispatch", "--drain")
-    t.configure(t.sink + "event_type = OrderPiad\n")
-    t.ok("dispatch", "--drain")
     t.ok("outbox", "resume", "crm")
+    t.configure()
+    t.ok("dispatch", "--drain")
     yield "warning"
     yield t.configure(t.sink)
     assert_sent(t)

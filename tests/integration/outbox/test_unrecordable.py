@@ -47,9 +47,11 @@ class Unrecordable(Forward):
         self.begin(confirm, "once = on")
         self.refuse("outbox", "UPDATE", "NEW.id = 2")
         self.dispatch()
-        self.assertOnlyBadIs("resting")
+        self.assertOnlyBadIs("failing")
         self.deliver(event("evt_5"))
-        self.assertEqual(self.sent(), ["evt_5"])
+        self.db.set_deliveries("available_at = now()")
+        self.assertCountEqual(self.sent(), ["evt_5", "evt_bad"])
+        self.assertOnlyBadIs("failing")
 
     @hook.slow
     def test_history(self):
