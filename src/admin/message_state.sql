@@ -41,7 +41,8 @@ NULL::timestamptz
 -- name: queued_deliveries
 -- A relation of the unfinished deliveries. A blocked one is never due, and shows no attempts. A parked one is due.
 (SELECT message_id, sink, last_error, first_sent_at, :lease_is_valid AS sending, attempts AS attempts_made, :delay_end AS delay_end,
-        CASE WHEN blocked AND NOT :lease_is_valid THEN 'infinity' WHEN available_at < 'epoch' THEN now()
+        CASE WHEN blocked AND NOT :lease_is_valid AND NOT :delivery_withheld THEN 'infinity'
+             WHEN available_at < 'epoch' THEN now()
              ELSE available_at END AS available_at,
         CASE WHEN blocked AND NOT :lease_is_valid THEN 0 ELSE attempts END AS attempts
    FROM hookonce_queue)

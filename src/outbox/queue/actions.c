@@ -13,10 +13,11 @@ static enum status execute(struct db *db, const char *sql, const struct db_param
 
 /* Runs queue_release, and then the statements, which end with NULL. */
 static enum status change(struct db *db, const char *const *statements, const char *ids,
-                          const char *sink, const char *note)
+                          const char *sink, bool resends)
 {
     const struct db_params *params =
-        PARAMS(queue_action, .ids = TEXT(ids), .sink = TEXT(sink), .note = TEXT(note));
+        PARAMS(queue_action, .ids = TEXT(ids), .sink = TEXT(sink),
+               .note = TEXT(resends ? "sent again" : "skipped"), .resends = BOOL(resends));
     enum status status = execute(db, queue_release_sql, params);
 
     for (; status == ST_OK && *statements != NULL; statements++)
@@ -37,8 +38,7 @@ enum status queue_retry(struct db *db, const char *ids, const char *sink)
     /* The queue's statistics are stale, and a scan would compare each row with each id. */
     enum status status = db_script(db, "SET LOCAL enable_seqscan = off; SET LOCAL jit = off");
 
-    return status == ST_OK ? change(db, sink == NULL ? for_all : for_one, ids, sink, "sent again")
-                           : status;
+    return status == ST_OK ? change(db, sink == NULL ? for_all : for_one, ids, sink, true) : status;
 }
 
 /* The trigger hookonce_message_replayed reads the setting. */
@@ -54,7 +54,7 @@ enum status queue_skip(struct db *db, const char *ids, const char *sink)
     const char *const statements[] = {sink == NULL ? queue_skip_sql : queue_skip_for_sink_sql,
                                       NULL};
 
-    return change(db, statements, ids, sink, "skipped");
+    return change(db, statements, ids, sink, false);
 }
 
 enum status queue_make_due(struct db *db, const char *destination)

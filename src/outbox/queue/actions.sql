@@ -1,17 +1,18 @@
 -- An operator's changes to the queues. $ids is an array of message ids, and $sink the only sink to change, or null.
 -- The array is written as ANY ((SELECT $ids::bigint[])::bigint[]), so that it is parsed once and the plan does not depend
 -- on its length.
--- set: queue_action $ids $sink $note
+-- set: queue_action $ids $sink $note $resends
 
 -- name: queue_lock
 SELECT FROM outbox WHERE id = ANY ((SELECT $ids::bigint[])::bigint[]) ORDER BY id FOR UPDATE
 
 -- name: queue_retry
 -- with: queue_action
--- Makes unfinished deliveries due, with a fresh count of attempts.
+-- Makes unfinished deliveries due, with a fresh count of attempts. What a filter withholds stays so.
 UPDATE hookonce_queue
    SET attempts = 0, available_at = now(), lease_token = NULL, first_sent_at = NULL, outage = NULL, recoveries = NULL
  WHERE message_id = ANY ((SELECT $ids::bigint[])::bigint[]) AND ($sink::text IS NULL OR sink = $sink)
+   AND (available_at < '9000-01-01' OR available_at = 'infinity')
 
 -- name: queue_resend
 -- with: queue_action
@@ -63,7 +64,8 @@ UPDATE outbox SET skipped_sinks = array_append(skipped_sinks, $sink)
 -- name: queue_release
 -- with: queue_action
 -- Precedes a retry or a skip: resolves the messages' reviews, and lets their own destinations be tried again if those are
--- gone or throttled. IS TRUE makes PostgreSQL use a hash, where a join could compare every message with every review.
+-- gone or throttled. A skip that names no sink ends only a stop that the message has caused.
+-- IS TRUE makes PostgreSQL use a hash, where a join could compare every message with every review.
 WITH changed AS (
   SELECT id, coalesce(idempotency_key, 'outbox:' || id) AS key, sink, source_endpoint, published_at, delivered_to, skipped_sinks
     FROM outbox WHERE id = ANY ((SELECT $ids::bigint[])::bigint[])
@@ -81,6 +83,7 @@ WITH changed AS (
 UPDATE hookonce_sinks
    SET gone = false, throttled_until = NULL, error = NULL, message = NULL, resume_note = $note
  WHERE (gone OR throttled_until > now()) AND ($sink IS NULL OR split_part(name, '/', 1) = $sink) AND name IN (TABLE destination)
+   AND ($resends OR $sink IS NOT NULL OR message IN (SELECT key FROM changed))
 
 -- name: queue_make_due
 -- Ends the backoff of the failed deliveries to a destination, SINK or SINK/TENANT.

@@ -112,6 +112,12 @@ static bool shadows_key(const char *name)
     return strcasecmp(name, "Hookonce_Key") == 0 || strcasecmp(name, "Hookonce_Signature") == 0;
 }
 
+/* A probe must reach the right site, but gets no credentials: the route should reject it. */
+static bool selects_site(const char *name)
+{
+    return strcasecmp(name, "Host") == 0 || strcasecmp(name, "X-Forwarded-Proto") == 0;
+}
+
 static void add_headers(struct sink_request *r, const struct conf_sink *sink,
                         const struct sink_message *m)
 {
@@ -130,9 +136,11 @@ static void add_headers(struct sink_request *r, const struct conf_sink *sink,
 
         h = (struct sink_header){custom->name, custom->value, (int)strlen(custom->name),
                                  (int)strlen(custom->value)};
-        if (m->key == NULL || !shadows_key(custom->name))
+        if (m->probe ? selects_site(custom->name) : m->key == NULL || !shadows_key(custom->name))
             add_header(r, &h);
     }
+    if (m->probe)
+        return;
     for (const char *lines = m->headers; sink_headers_next(&lines, &h);) {
         if (!sink_header_is_reserved(&h))
             add_header(r, &h);
@@ -166,8 +174,7 @@ enum status sink_request_init(struct sink_request *request, const struct conf_si
     add_url(&request->url, sink->policy.url, message->tenant, query);
     if (!message->probe && sink->policy.secrets.count > 0)
         status = sign(request, sink, message);
-    if (!message->probe)
-        add_headers(request, sink, message);
+    add_headers(request, sink, message);
     if (buf_failed(&request->url) || buf_failed(&request->headers))
         return ST_NOMEM;
     return status;

@@ -498,7 +498,6 @@ def messages_orphaned(t):
     t.ok("dispatch", "--drain")
     t.ok("outbox", "resume", "crm")
     t.configure()
-    t.ok("dispatch", "--drain")
     yield "warning"
     yield t.configure(t.sink)
     assert_sent(t)

@@ -56,6 +56,15 @@ class Edits(Dispatch):
         self.assertEqual((self.sent(), self.finding(), self.published()), (["1Sent"], None, 3))
 
     @hook.slow
+    def test_blocked_messages_are_withheld_too(self):
+        self.edit("event_type = Other")
+        self.sent()
+        codes = [f["code"] for f in json.loads(self.cli("causes", "--json").stdout)]
+        self.assertEqual((self.finding()["count"], "messages_retrying" in codes), (3, False))
+        self.cli("outbox", "retry", "--yes")
+        self.assertEqual(self.sent(), [])
+
+    @hook.slow
     def test_removed_sink(self):
         self.edit(removed=True)
         self.assertEqual((self.sent(), self.finding()["count"]), ([], 3))

@@ -220,6 +220,12 @@ class Tenants(Forward):
             self.assertEqual(self.stops(), ["other", "shops/b", "slow"], action)
 
     @hook.slow
+    def test_skip_lifts_no_stop_that_another_event_has_caused(self):
+        self.hold_tenant(410)
+        self.cli("skip", "2", "--state", "pending", "--note", "x", "--yes")
+        self.assertEqual((self.stops(), self.sent()), (["shops/a"], []))
+
+    @hook.slow
     def test_parked_backlog_follows_every_kind_of_resume(self):
         """Also if another tenant stays stopped, and in the order of the events."""
         stop = "INSERT INTO hookonce_sinks (name, %s) VALUES ('%s', %s)"

@@ -21,7 +21,7 @@ class Recovery(Dispatch):
         self.db.empty("outbox", "hookonce_sinks")
         self.app = self.receiver()
         self.respond(answer, probe_answer)
-        self.configure(crm=self.http(self.app, "concurrency = 1", "idempotency_window = 30d", "header = X-Token: t0ken"))
+        self.configure(crm=self.http(self.app, "concurrency = 1", "idempotency_window = 30d", "header = X-Token: t0ken", "header = Host: crm.example"))
         self.add(*range(messages))
 
     def add(self, *numbers):
@@ -55,6 +55,7 @@ class Recovery(Dispatch):
         self.assertIn("crm may have recovered: 4 retries are due now", self.log)
         for probe in self.app.probes:
             self.assertEqual((probe.path, probe.body, sorted(probe.headers)), ("/hook", b"", ["Accept", "Host", "User-Agent"]))
+            self.assertEqual(probe.headers["Host"], "crm.example")
 
     def test_success_is_a_sign(self):
         self.begin(2, 500)
