@@ -20,9 +20,8 @@ struct active_attempts {
     struct sdk_notes notes[CONF_SINKS_MAX];
     int64_t next_recall;  /* clock_ms from which notes are read again */
     struct attempt *list; /* oldest first */
-    bool rerouting;       /* an edit of the filters has not reached every message: only forwards are
-                             claimed */
-    bool unrecorded;      /* the last active_attempts_record left some results unrecorded */
+    int rerouting;   /* not 0 while an edit is applied to the queues: only forwards are claimed */
+    bool unrecorded; /* the last active_attempts_record left some results unrecorded */
     bool may_have_successors; /* a result may have made deliveries due; the caller resets this */
     int64_t close_at; /* clock_ms from which claimed attempts are returned instead of started */
 };

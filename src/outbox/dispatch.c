@@ -114,7 +114,8 @@ static enum status route(struct dispatcher *d, bool *again)
     if (conf_can_route(active->conf))
         status = routing_next(active->db, active->conf, active->forwards.data, &d->routing, &count);
     d->more_to_route = count == ROUTING_BATCH;
-    active->rerouting &= d->more_to_route || status != ST_OK;
+    if (status == ST_OK && !d->more_to_route)
+        active->rerouting = 0;
     d->earliest_route = began + (active->rerouting ? 0 : (clock_ms() - began) * ROUTING_SHARE);
     d->next_route = d->more_to_route ? d->earliest_route : began + active->policy->poll_ms;
     for (int i = 0; count > 0 && i < active->conf->sink_count; i++)
@@ -253,16 +254,6 @@ static void dispatch_finish(const struct queue *q, bool continued)
     active_attempts_finish(&((struct dispatcher *)q->self)->active, q->until_ms, continued);
 }
 
-static enum status check_restore(struct db *db)
-{
-    bool advanced;
-    enum status status = restore_detect(db, &advanced);
-
-    if (advanced)
-        log_say(RESTORE_NOTICE);
-    return status;
-}
-
 /* Handles the due deliveries that no claim takes: dead-letters those without attempts left, and
  * parks those of stopped destinations. Results are recorded first, so that a last attempt that
  * succeeded is not dead-lettered. */
@@ -303,8 +294,11 @@ static void store_routes(struct dispatcher *d)
 static enum status repair(struct dispatcher *d, bool thorough)
 {
     struct active_attempts *active = &d->active;
-    enum status status = check_restore(active->db);
+    bool restored;
+    enum status status = restore_detect(active->db, &restored);
 
+    if (restored)
+        log_say(RESTORE_NOTICE);
     if (status == ST_OK && !d->stored)
         store_routes(d);
     if (status == ST_OK && !d->refreshed) {

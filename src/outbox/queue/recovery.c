@@ -8,7 +8,6 @@
 enum {
     PROBES_VERSION = 42, /* of the schema, which has the probes' columns */
     PROBES_MAX = 100,    /* at a time; among more destinations, they take turns */
-    BATCH = 1000,
 };
 
 static void report(const struct db *db, enum status status)
@@ -20,19 +19,14 @@ static void report(const struct db *db, enum status status)
 
 void recovery_sign(struct db *db, const char *destination)
 {
-    enum status status;
-    int count = 0, before;
+    int count = 0;
 
-    do {
-        before = count;
-        db_until(db, clock_ms() + SINK_QUEUE_MS);
-        status = sink_queue_count(
-            db, SQL(recovery_bring_forward, .destination = TEXT(destination), .most = INT(BATCH)),
-            &count);
-    } while (count - before == BATCH);
+    report(db, sink_queue_repeat(db,
+                                 SQL(recovery_bring_forward, .destination = TEXT(destination),
+                                     .most = INT(SINK_QUEUE_BATCH)),
+                                 &count));
     if (count > 0)
         log_say("%s may have recovered: %d retries are due now", destination, count);
-    report(db, status);
 }
 
 struct attempt *recovery_probes(struct db *db, const struct conf *conf)

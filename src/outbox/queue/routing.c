@@ -136,19 +136,11 @@ enum status routing_next(struct db *db, const struct conf *conf, const char *for
     return status;
 }
 
-enum status routing_refresh(struct db *db, const struct conf *conf, bool *any)
+enum status routing_refresh(struct db *db, const struct conf *conf, int *count)
 {
-    enum { BATCH = 10000 };
-    enum status status;
-    int count;
-
-    do {
-        count = 0;
-        status = sink_queue_count(
-            db, SQL(routing_refresh, .hash = INT(routing_hash(conf)), .most = INT(BATCH)), &count);
-        *any |= count > 0;
-    } while (count == BATCH);
-    return status;
+    return sink_queue_repeat(
+        db, SQL(routing_refresh, .hash = INT(routing_hash(conf)), .most = INT(SINK_QUEUE_BATCH)),
+        count);
 }
 
 enum status routing_adopt(struct db *db, const struct conf *conf)

@@ -21,9 +21,9 @@ int64_t routing_hash(const struct conf *conf);
  * sink_queue_claim. */
 enum status routing_next(struct db *db, const struct conf *conf, const char *forwards,
                          struct routing_cursor *cursor, int *count) MUST_CHECK;
-/* Has unsent messages routed again, and sets *any, if they were routed under other sinks or
- * filters. That adds deliveries and withholds others, but removes none. */
-enum status routing_refresh(struct db *db, const struct conf *conf, bool *any) MUST_CHECK;
+/* Has unsent messages routed again, and adds them to *count, if they were routed under other sinks
+ * or filters. That adds deliveries and withholds others, but removes none. */
+enum status routing_refresh(struct db *db, const struct conf *conf, int *count) MUST_CHECK;
 /* Makes messages due that no sink took, if conf has a sink for them. */
 enum status routing_adopt(struct db *db, const struct conf *conf) MUST_CHECK;
 

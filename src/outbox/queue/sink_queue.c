@@ -1,5 +1,6 @@
 #include "sink_queue.h"
 
+#include "common/clock.h"
 #include "outbox/queue/sink_queue.sql.h"
 
 const struct db_limits sink_queue_limits = {
@@ -42,6 +43,20 @@ enum status sink_queue_count(struct db *db, const char *sql, const struct db_par
     if (status == ST_OK)
         *count += (int)db_number(rows, 0, 0);
     db_rows_free(rows);
+    return status;
+}
+
+enum status sink_queue_repeat(struct db *db, const char *sql, const struct db_params *params,
+                              int *count)
+{
+    enum status status;
+    int before;
+
+    do {
+        before = *count;
+        db_until(db, clock_ms() + SINK_QUEUE_MS);
+        status = sink_queue_count(db, sql, params, count);
+    } while (*count - before == SINK_QUEUE_BATCH);
     return status;
 }
 

@@ -24,6 +24,10 @@ enum status sink_queue_read(struct db *db, const char *sql, const struct db_para
 /* Like sink_queue_query, for a statement whose first value is a count, which is added to *count. */
 enum status sink_queue_count(struct db *db, const char *sql, const struct db_params *params,
                              int *count) MUST_CHECK;
+/* Repeats such a statement while it counts SINK_QUEUE_BATCH rows. Sets the deadline each time. */
+#define SINK_QUEUE_BATCH 1000
+enum status sink_queue_repeat(struct db *db, const char *sql, const struct db_params *params,
+                              int *count) MUST_CHECK;
 
 /* Changes nothing. ST_DB_SCHEMA: the role may not use the queues. */
 enum status sink_queue_check_privileges(struct db *db) MUST_CHECK;

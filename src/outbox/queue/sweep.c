@@ -1,13 +1,10 @@
 #include "sweep.h"
 
-#include "common/clock.h"
 #include "common/jsonbuild.h"
 #include "common/random.h"
 #include "outbox/queue/sweep.sql.h"
 #include "outbox/sink_state.h"
 #include "sink_queue.h"
-
-enum { BATCH = 1000 };
 
 enum status sink_queue_park(struct db *db, const struct conf *conf, const char *forwards,
                             int *count)
@@ -31,7 +28,7 @@ enum status sink_queue_park(struct db *db, const struct conf *conf, const char *
     if (status == ST_OK && !buf_failed(&json))
         status = sink_queue_count(db,
                                   SQL(sink_queue_park, .forwards = JSON(forwards),
-                                      .reasons = JSON(json.data), .most = INT(BATCH)),
+                                      .reasons = JSON(json.data), .most = INT(SINK_QUEUE_BATCH)),
                                   count);
     buf_release(&json);
     sink_holds_release(&holds);
@@ -40,16 +37,9 @@ enum status sink_queue_park(struct db *db, const struct conf *conf, const char *
 
 enum status sink_queue_unpark(struct db *db, const char *forwards, int *count)
 {
-    enum status status;
-    int before;
-
-    do {
-        before = *count;
-        db_until(db, clock_ms() + SINK_QUEUE_MS);
-        status = sink_queue_count(
-            db, SQL(sink_queue_unpark, .forwards = JSON(forwards), .most = INT(BATCH)), count);
-    } while (*count - before == BATCH);
-    return status;
+    return sink_queue_repeat(
+        db, SQL(sink_queue_unpark, .forwards = JSON(forwards), .most = INT(SINK_QUEUE_BATCH)),
+        count);
 }
 
 /* Not prepared: the planner must know the limit to see that hookonce_queue_retried covers it. */
