@@ -45,6 +45,12 @@ class CheckedSite(queue_site.Site):
     def forward(self, app, event):
         app.queue(event, self.stored[event])
         app.model.wanted.add(event)
+        self.yield_to_leases(app, [event])
+
+    def yield_to_leases(self, app, events):
+        """Events that are queued late cannot precede one that a killed dispatcher has sent, while its lease lasts."""
+        if self.clock.now() < self.leased_until:
+            app.model.ahead |= {sent for sent, state in app.unfinished.items() if state == "sending" and any(app.model.precedes(e, sent) for e in events)}
 
     def takes(self, app, event):
         return app in self.routes or queue_site.message_type(event) in (self.filters[app.sink] or ())

@@ -377,12 +377,14 @@ class History(CheckedSite):
             self.operate("outbox", "replay", "--state", "skipped", *self.selector(app, event), "--yes")
             app.model.send_anyway(event)
             app.ever_named.add(event)
+            self.yield_to_leases(app, [event])
             app.schedule.restart(event, self.clock.now(), surely=True)
             app.schedule.lift_hold(self.clock.now(), surely=True)
 
     def resend(self, app, *period):
         self.operate("outbox", "replay", "--sink", app.name, *period, "--yes")
         app.model.resend()
+        self.yield_to_leases(app, app.model.arrivals)
         for event in app.model.arrivals:
             app.schedule.restart(event, self.clock.now(), surely=False)
         app.schedule.lift_hold(self.clock.now(), surely=False)
@@ -445,6 +447,7 @@ class History(CheckedSite):
             app.schedule.release()
             if isinstance(app, Sharing):
                 app.applied = applied
+        self.read_states()
         self.create_events(self.random.randint(0, 3))
         self.clock.advance(self.random.choice((MINUTE, HOUR)))
         self.operate("migrate", "--restored")

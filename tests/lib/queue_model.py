@@ -18,6 +18,7 @@ class Model:
         self.arrivals = {}  # by event: when it arrived, and how many were queued before it
         self.wanted = set()  # the application must end up with these, unless they are outdated
         self.discarded = set()  # skipped or superseded: not sent again, unless the operator names them
+        self.ahead = set()  # these were being sent when another event was queued, which therefore cannot precede them
         self.named = {}  # by unfinished event: how many were queued when the operator named it
 
     def queue(self, event, arrival):
@@ -35,6 +36,7 @@ class Model:
 
     def finish(self, event):
         self.named.pop(event, None)
+        self.ahead.discard(event)
 
     def redact(self, event):
         self.wanted.discard(event)
@@ -73,7 +75,7 @@ class Model:
             yield "%r is sent, although it was skipped or superseded" % (event,)
         if self.outdated(event, racing):
             yield "%r is sent, although a newer event has arrived" % (event,)
-        for earlier in self.owed(applied) if self.policy == "order" else ():
+        for earlier in self.owed(applied) if self.policy == "order" and event not in self.ahead else ():
             if self.precedes(earlier, event):
                 yield "%r is sent before %r" % (event, earlier)
 
