@@ -243,6 +243,8 @@ enum status active_attempts_claim(struct active_attempts *active, int batch, boo
     struct attempt *claimed = NULL;
     enum status status;
 
+    if (active->owes_probe)
+        active_attempts_probe(active);
     db_until(active->db, clock_ms() + SINK_QUEUE_MS);
     status = apply_rates(active, NULL);
     if (status != ST_OK || !collect_demands(active, batch))
@@ -261,6 +263,7 @@ void active_attempts_probe(struct active_attempts *active)
 {
     struct attempt *probes = recovery_probes(active->db, active->conf);
 
+    active->owes_probe = false;
     for (struct attempt *a = probes; a != NULL; a = a->next)
         attempt_start(a, active->pool);
     admit(active, probes, false);
@@ -366,6 +369,8 @@ static void retire(struct active_attempts *active, int64_t expired)
             recovery_note_probe(active->db, a);
         else if (a->state != ATTEMPT_RETURNED && a->record != RECORD_REJECTED)
             attempt_log(a, active->policy->max_attempts);
+        active->owes_probe |= !a->message.probe && a->verdict == VERDICT_FAILED &&
+                              attempt_backoff(a) > RECOVERY_LONG_BACKOFF;
         sdk_notes_add(active->notes, active->conf, a);
         if (a->verdict != VERDICT_DELIVERED || !a->unordered) {
             if (!a->inherited)

@@ -3,14 +3,16 @@
  * early retry counts as an attempt, but does not double the backoff.
  *
  * A sign is a successful delivery, or a change of the probe's status to one below 500. The probe is
- * an empty GET, sent about once a minute while retries wait. This module changes only when
- * deliveries are due, so its failures are logged and cost only time. It sets the deadline of db. */
+ * an empty GET, sent after a failure with a long backoff, and then once a minute while it lasts.
+ * This module changes only when deliveries are due, so its failures are logged and cost only time.
+ * It sets the deadline of db. */
 #ifndef HOOKONCE_OUTBOX_RECOVERY_H
 #define HOOKONCE_OUTBOX_RECOVERY_H
 
 #include "outbox/attempt.h"
 
 #define RECOVERY_EARLY_RETRIES 5
+#define RECOVERY_LONG_BACKOFF  60 /* seconds, as in recovery.sql */
 
 /* Acts on a sign of recovery at a destination, SINK or SINK/TENANT. */
 void recovery_sign(struct db *db, const char *destination);

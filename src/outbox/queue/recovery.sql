@@ -21,29 +21,28 @@ SELECT count(*) FROM early
 
 -- name: recovery_take_probes
 -- Returns the sink and the tenant of the destinations to probe now, among those of the space-separated $sinks. 50 seconds
--- let each run of a cron job take its turn. waiting finds each destination with one index look-up.
-WITH RECURSIVE waiting (name) AS (
+-- let each run of a cron job take its turn. failing finds each destination with one index look-up.
+WITH RECURSIVE failing (destination) AS (
   SELECT ''
   UNION ALL
-  SELECT next.* FROM waiting, LATERAL (
-    SELECT outage || '' FROM hookonce_queue WHERE outage || '' > name AND available_at < 'infinity' ORDER BY 1 LIMIT 1) AS next
+  SELECT next.* FROM failing, LATERAL (
+    SELECT outage || '' FROM hookonce_queue WHERE outage || '' > destination ORDER BY 1 LIMIT 1) AS next
 )
 INSERT INTO hookonce_sinks AS s (name, probed_at)
-SELECT name, now() FROM waiting
+SELECT name, now() FROM failing, concat(destination) AS name
  WHERE split_part(name, '/', 1) = ANY (string_to_array($sinks, ' ')) AND NOT ARRAY[name, split_part(name, '/', 1)] && ARRAY(
          -- include: sink_queue_held
-       )
- ORDER BY (SELECT probed_at FROM hookonce_sinks WHERE name = waiting.name) NULLS FIRST, name LIMIT $most
+       ) AND (
+         -- include: recovery_waiting
+         LIMIT 1) IS NOT NULL
+ ORDER BY (SELECT probed_at FROM hookonce_sinks WHERE name = destination) NULLS FIRST, name LIMIT $most
     ON CONFLICT (name) DO UPDATE SET probed_at = now() WHERE s.probed_at IS NULL OR s.probed_at <= now() - interval '50 seconds'
 RETURNING split_part(name, '/', 1), split_part(name, '/', 2)
 
 -- name: recovery_store_probe
--- Returns 1 if the status has changed. The first probe shows a change only if a waiting delivery has got no response
--- from the application. The query sees the row as it was before the update.
+-- Returns 1 if the status differs from an earlier one. The query sees the row as it was before the update.
 WITH changed AS (
   UPDATE hookonce_sinks SET probe_status = $status WHERE name = $sink AND probe_status IS DISTINCT FROM $status AND
   -- include: same_route
   RETURNING 1)
-SELECT count(*) FROM changed, hookonce_sinks
- WHERE name = $sink
-   AND (probe_status IS NOT NULL OR (SELECT true FROM hookonce_queue WHERE outage || '' = $sink AND failed_attempt IS NULL LIMIT 1))
+SELECT count(probe_status) FROM changed, hookonce_sinks WHERE name = $sink

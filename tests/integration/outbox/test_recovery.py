@@ -41,8 +41,6 @@ class Recovery(Dispatch):
     def fail_for_hours(self, attempts=12):
         """With the default, each message then has a backoff of at least half an hour."""
         self.cron()
-        self.db.sql("UPDATE hookonce_queue SET available_at = now() + interval '1 minute'")
-        self.cron(0)  # the first probe
         self.db.sql("UPDATE hookonce_queue SET attempts = %d" % attempts)
         self.cron(HOUR)
 
@@ -85,13 +83,16 @@ class Recovery(Dispatch):
         self.assertEqual(self.cron(0), [0, 1, 2])
 
     @hook.slow
-    def test_first_probe_is_a_sign_only_after_no_response(self):
-        for answer, sent in (502, [0]), (500, []):
-            self.begin(1, answer)
-            self.db.set_deliveries("attempts = 12")
-            self.cron()
-            self.respond(200)
-            self.assertEqual((self.cron(), len(self.app.probes)), (sent, 1), answer)
+    def test_first_probe_follows_the_first_long_backoff(self):
+        """It is no sign, even if the events get no response. It also replaces the status from before this outage."""
+        self.begin(1, 502)
+        self.assertEqual((set(self.cron() + self.cron()), self.app.probes), ({0}, []))
+        self.db.set_deliveries("attempts = 12")
+        self.assertEqual((self.cron(HOUR), len(self.app.probes)), ([0], 1))
+        self.respond(500, 500)
+        self.assertEqual(self.cron(HOUR), [0])
+        self.respond(200)
+        self.assertEqual(self.cron(), [0])
 
     @hook.slow
     def test_another_error_is_no_sign(self):
@@ -151,8 +152,8 @@ class Recovery(Dispatch):
         self.app.probes.clear()
         self.cron(MINUTE, "--jobs", "3")
         self.assertEqual(len(self.app.probes), 1)
-        self.cron(HOUR, "--max-attempts", "14")
         self.app.probes.clear()
+        self.cron(HOUR, "--max-attempts", "14")
         self.cron()
         self.assertEqual((self.db.count("hookonce_messages", "state = 'resting'"), self.app.probes), (2, []))
 
