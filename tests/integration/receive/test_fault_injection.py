@@ -16,6 +16,9 @@ FAULTY = hook.BUILD + "-faults"
 ACTIONS = ("kill", "cut", "refuse", "stop", "restart")
 # The worker and the dispatcher have so many points that each gets only one of these actions, unless FAULT_POINTS=all.
 IN_TURN = () if os.environ.get("FAULT_POINTS") == "all" else ("cut", "stop", "restart")
+# The tables with due times: a key, and the condition on unfinished rows.
+WAITING = (("webhook_inbox", "event_id", "processed_at IS NULL"), ("outbox", "id", "published_at IS NULL AND routing IS NULL"),
+           ("hookonce_queue", "message_id", "true"))
 SETTINGS = ("SET LOCAL", "SET CONSTRAINTS", "SELECT set_config", "SELECT pg_catalog.num_nulls")  # statements that write nothing
 CONF = """database = %s
 [endpoint billing]
@@ -235,15 +238,15 @@ class Faults(hook.Case):
 
     def time_passes(self):
         """Leases and waits are over; rows that a stopped process holds are left alone."""
-        for table, key, open_ in (("webhook_inbox", "event_id", "processed_at"), ("outbox", "id", "published_at")):
-            self.db.sql("UPDATE %s SET available_at = now() WHERE %s IN (SELECT %s FROM %s WHERE %s IS NULL"
+        for table, key, open_ in WAITING:
+            self.db.sql("UPDATE %s SET available_at = now() WHERE %s IN (SELECT %s FROM %s WHERE %s"
                         " AND available_at > now() AND available_at < 'infinity' FOR UPDATE SKIP LOCKED)"
                         % (table, key, key, table, open_))
 
     def set_aside(self):
         """Leaves to settle what earlier runs did not finish: each run has the same work, and the same points."""
-        for table, open_ in (("webhook_inbox", "processed_at"), ("outbox", "published_at")):
-            self.db.sql("UPDATE %s SET available_at = now() + interval '1 day' WHERE %s IS NULL AND available_at < 'infinity'"
+        for table, _, open_ in WAITING:
+            self.db.sql("UPDATE %s SET available_at = now() + interval '1 day' WHERE %s AND available_at < 'infinity'"
                         % (table, open_))
 
     def settle(self):
