@@ -112,10 +112,9 @@ class Drains(Logged):
                          [("attempts_exhausted", "2"), ("message_undelivered", "1")])
 
     def test_a_success_ends_an_outage_without_the_upkeep(self):
-        self.hold_retries()
         self.app.answer = lambda request: 502
         self.send("evt_1")
-        self.db.sql("UPDATE hookonce_sinks SET down = 'unavailable'")
+        self.db.set_deliveries("available_at = now() + interval '10 minutes'")
         self.app.answer = lambda request: 200
         self.send("evt_2")
         self.assertEqual(self.forwards("published_at IS NOT NULL"), ["evt_1", "evt_2"])
