@@ -55,8 +55,10 @@ enum status sdk_notes_recall(struct sdk_notes *notes, struct db *db, const struc
     bool loaded = false;
 
     for (const struct attempt *a = list; a != NULL; a = a->next) {
-        if (attempt_is_confirmed(a) && notes_of(notes, conf, a) != NULL)
-            notes_of(notes, conf, a)->confirms = true;
+        struct sdk_notes *known = notes_of(notes, conf, a);
+
+        if (known != NULL && attempt_is_confirmed(a))
+            known->confirms = true;
     }
     for (struct attempt *a = list; status == ST_OK && a != NULL; a = a->next) {
         const struct sdk_notes *known = notes_of(notes, conf, a);
