@@ -23,9 +23,9 @@ BEGIN
     IF written ~ '^[0-9]{10}([0-9]{3}){0,3}(\.[0-9]{1,30})?$' THEN
         us := concat(written, 'e', 16 - length(split_part(written, '.', 1)))::numeric;
     ELSIF written ~* (date_time || ' ?(Z|UTC|GMT|[+-][0-9]{2}(:?[0-9]{2})?)$') THEN
-        us := extract(epoch FROM written::timestamptz) * 1000000;
+        us := (extract(epoch FROM written::timestamptz) * 1000000)::bigint;
     ELSIF written ~* (date_time || '$') AND place ~* '(utc|gmt)$' THEN -- a local time would run backwards once a year
-        us := extract(epoch FROM written::timestamp) * 1000000;
+        us := (extract(epoch FROM written::timestamp) * 1000000)::bigint;
     END IF;
     -- An earlier time is a placeholder, such as 0. A later one would supersede the events that follow it.
     RETURN CASE WHEN us BETWEEN 1e15 AND extract(epoch FROM received_at + interval '5 minutes') * 1000000 THEN us END;

@@ -176,7 +176,7 @@ WITH objects (kind, name, since, until, statements, details) AS (VALUES
 ('function', 'hookonce_enqueue_ordered(bigint, text, bigint, text, text, text)', 34, 41, '{34.15}', '{private,md5=96227f7123c3a19048b2ad24f251069f,enable_seqscan=off,jit=off,plan_cache_mode=force_generic_plan}'),
 ('function', 'hookonce_enqueue_ordered(bigint, text, bigint, text, text, text)', 41, NULL, '{41.5}', '{private,md5=53e9a3e1aa4eae502b2fd95bcb447983,enable_seqscan=off,jit=off,plan_cache_mode=force_generic_plan}'),
 ('function', 'hookonce_erased_key()', 17, NULL, '{17.3}', '{private,definer,md5=302318c9008cb9b0a3eed3bbfad79071,"search_path=pg_catalog, pg_temp"}'),
-('function', 'hookonce_event_time(text, jsonb, jsonb, timestamp with time zone)', 43, NULL, '{43.8}', '{stable,md5=3b7fac07df7435ea6c741236534f8093}'),
+('function', 'hookonce_event_time(text, jsonb, jsonb, timestamp with time zone)', 43, NULL, '{43.8}', '{stable,md5=c15cf2b162496c13a7d0fc1edb23ea26}'),
 ('function', 'hookonce_forget()', 13, NULL, '{13.13}', '{private,definer,md5=6454ddca5e2d1c5621c63cf159039e42,"search_path=pg_catalog, pg_temp"}'),
 ('function', 'hookonce_forget_arrival()', 26, NULL, '{26.17}', '{private,definer,md5=3a40d4c51e5652060150ba60d61acf8b,"search_path=pg_catalog, pg_temp",enable_seqscan=off}'),
 ('function', 'hookonce_forget_attempts()', 25, NULL, '{25.4}', '{private,definer,md5=90fef5e3575262e3635a49c6880109bc,"search_path=pg_catalog, pg_temp",enable_seqscan=off,jit=off}'),
