@@ -182,7 +182,7 @@ class Schedule:
             backoff = min(HOUR, 2 ** (attempts - state.recoveries))
             least = MINUTE if attempt.status == 410 else attempt.retry_after
             yield State(attempts, state.recoveries, attempt.first + max(backoff / 2, least), run.ended + max(backoff, least),
-                        attempt.result == "failed" and not least)
+                        attempt.result == "failed")  # a sign moves it even after a Retry-After, which holds its destination
 
     def leased(self, state, run):
         """The attempt was counted, and has no result."""

@@ -222,7 +222,8 @@ class Tenants(Forward):
     @hook.slow
     def test_skip_lifts_no_stop_that_another_event_has_caused(self):
         self.hold_tenant(410)
-        self.cli("skip", "2", "--state", "pending", "--note", "x", "--yes")
+        self.db.set_deliveries("attempts = 1", "source_event_id = '2'")
+        self.cli("skip", "2", "--note", "x", "--yes")
         self.assertEqual((self.stops(), self.sent()), (["shops/a"], []))
 
     @hook.slow
