@@ -38,7 +38,7 @@ class Application:
     marks = "webhook_marks"
     errors_unseen = ()
     sees_body = True
-    exempt = {}
+    exempt, lacks, refuses = {}, {}, {}
 
     def __init__(self, database):
         self.database, self.port = database, hook.free_port()

@@ -18,6 +18,7 @@ An adapter is a subclass of stack_apps.Application. Its install() creates webhoo
     sees_body       False for a middleware that cannot get the raw body, and so does not compare its digest
     marks           the table of marks, if webhook_marks is only a view of it
     exempt          {name of a test: the reason why it cannot apply}
+    lacks, refuses  see tests/lib/stack_behaviours.py, which also describes the events that bring their own work
 
 The application gets APP_DATABASE, PORT, STRIPE_WEBHOOK_SECRET and HOOKONCE_SECRET, which has white space around it.
 The first start also gets MIGRATE. A request during the set-up needs stack_signer.headers(). The application must outlive
@@ -50,6 +51,7 @@ import hook
 import stack_signer
 from example_apps import checkout, orders
 from forward_case import STRIPE, Forward
+from stack_behaviours import Behaviours
 from stack_case import server, tearDownModule  # noqa: F401
 from stack_crashes import Crashes
 from stack_signer import KEY, SECRET
@@ -321,6 +323,10 @@ class ApplyTheEvent(Adapter):
         self.assertEqual(self.store.sql("SELECT id FROM webhook_marks"), [(KEY,)])
 
 
+class OrdinaryCode(Behaviours, Adapter):
+    pass
+
+
 class BehindHookonce(Crashes, Adapter):
     def test_crashes(self):
         self.set_up_hookonce()
@@ -404,11 +410,13 @@ class OnMariaDB(Adapter):
         self.assertGreaterEqual(response.result().status, 500)
         self.assertStored(0, 1)
 
-    def test_failed_work_that_has_committed_leaves_no_mark(self):
+    def test_failed_work_that_has_committed_waits_for_the_operator(self):
+        """A retry would repeat the committed part, and a confirmation would lose the rest."""
         self.assertOutcome(self.post("truncate"), 5)
-        self.assertEqual(self.store.sql("SELECT id FROM webhook_marks"), [])
-        self.store.sql("DELETE FROM orders")
-        self.assertConfirmed(self.post(""))
+        self.assertOutcome(self.post(""), 5)
+        self.assertStored(1, 2)
+        self.store.sql("DELETE FROM webhook_marks WHERE id = '%s-unfinished'" % KEY[:53])
+        self.assertDuplicate(self.post())
 
     def test_an_implicit_commit_fails_the_request(self):
         """The work has succeeded, so the retry must not repeat it."""
@@ -441,6 +449,24 @@ class OnPostgreSQL(Adapter):
         self.assertStored(1, 0)
 
 
+class WithFewPrivileges(Adapter):
+    def test_a_role_that_can_only_read_and_insert_marks(self):
+        """On MariaDB, the rows that it cannot delete stay beside the mark."""
+        account, tables = ("shop@'%'", "orders customers scratch") if self.store.driver == "mysql" else ("shop", "orders orders_id_seq customers scratch")
+        self.alter("CREATE USER " + account, "DROP OWNED BY shop; " * (self.store.driver == "pgsql") + "DROP USER " + account)
+        self.addCleanup(self.shop.kill)
+        self.store.sql("GRANT SELECT, INSERT ON %s TO %s" % (self.stack.marks, account))
+        for table in tables.split():
+            self.store.sql("GRANT ALL ON %s TO %s" % (table, account))
+        self.restart(APP_DATABASE=self.store.url.replace(self.store.user + "@", "shop@"), APP_USER="shop")
+        for _ in range(2):
+            self.assertOutcome(self.post(), 2, KEY)
+            self.assertEqual(orders(self.store), ["cs"])
+        if self.store.driver == "mysql":
+            self.assertOutcome(self.post("truncate", OTHER_KEY), 5)
+            self.assertOutcome(self.post("", OTHER_KEY), 5)
+
+
 class OncePerLanguage(Crashes, Adapter):
     def test_a_replay_is_applied_again(self):
         self.set_up_hookonce()
@@ -469,8 +495,10 @@ def suites(stack, kind, adapters):
     middleware = stack.method == "middleware"
     first = EVERYTHING or kind is stack.databases[0]
     if first or (middleware and kind is stack.databases[1]):
-        yield ApplyTheEvent
+        yield from (ApplyTheEvent, OrdinaryCode)
         yield from {"mysql": [MiddlewareOnMariaDB if middleware else OnMariaDB], "pgsql": [OnPostgreSQL], "sqlite": []}[kind.driver]
+        if kind.driver != "sqlite":
+            yield WithFewPrivileges
     if first:
         yield from (AcceptTheKeyInAMiddleware if middleware else AcceptTheKey, BehindHookonce)
         if EVERYTHING or stack is next(other for other in adapters if (other.library, other.method) == (stack.library, stack.method)):
