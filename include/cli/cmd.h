@@ -39,6 +39,7 @@ struct cmd_option {
     const char *also;  /* an alias, which cannot be abbreviated; may be NULL */
     const char *newer; /* like also, but shown in place of name, which scripts still use */
     bool exact;        /* cannot be abbreviated, so that older options' abbreviations stay valid */
+    bool repeatable;   /* its values are in c->repeated; at most one option of a command */
 };
 
 /* Returns the name under which help and errors show an option. */
@@ -60,6 +61,14 @@ enum cmd_needs {
 #define CMD_OPTIONS_MAX 16 /* a command's own options */
 #define CMD_COMMON_MAX  10 /* options that a command's needs bring */
 #define CMD_ALL         (CMD_OPTIONS_MAX + CMD_COMMON_MAX)
+
+#define CMD_REPEATS_MAX 100
+
+/* The values of a repeatable option, in the order of the command line. */
+struct cmd_values {
+    const char *of[CMD_REPEATS_MAX];
+    int count;
+};
 
 struct command;
 struct cmd {
@@ -91,7 +100,8 @@ struct command {
     const struct cmd *cmd;
     const char *value[CMD_ALL]; /* by the option's place in the table; "": a switch; NULL: absent */
     int64_t number[CMD_ALL];    /* the value as the option's kind says, or the default */
-    int count;                  /* arguments after the options */
+    struct cmd_values repeated;
+    int count; /* arguments after the options */
     char **args;
     bool aliased;             /* called by a name in cmd->also */
     bool helped;              /* --help was printed: nothing is left to do */

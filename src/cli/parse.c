@@ -146,6 +146,7 @@ static enum status find_directory(struct command *c)
 struct line {
     const struct cmd_option *options[CMD_ALL];
     const char *values[CMD_ALL];
+    struct cmd_values repeated;
     int count;
     bool help;
 };
@@ -280,12 +281,19 @@ static const char *next_option(int argc, char **argv)
     return "";
 }
 
-static void set_value(struct line *line, int place, const char *value)
+static enum status set_value(struct line *line, int place, const char *value)
 {
-    if (line->values[place] != NULL && strcmp(line->values[place], value) != 0)
+    const struct cmd_option *o = line->options[place];
+
+    if (o->repeatable && line->repeated.count == CMD_REPEATS_MAX)
+        return cmd_fail(ST_USAGE, "--%s can be given at most %d times", o->name, CMD_REPEATS_MAX);
+    if (o->repeatable)
+        line->repeated.of[line->repeated.count++] = value;
+    else if (line->values[place] != NULL && strcmp(line->values[place], value) != 0)
         (void)cmd_fail(ST_OK, "--%s is given more than once: only the last value is used",
-                       cmd_option_name(line->options[place]));
+                       cmd_option_name(o));
     line->values[place] = value;
+    return ST_OK;
 }
 
 /* Reads the options, and leaves the arguments from argv[optind] on. */
@@ -313,7 +321,8 @@ static enum status read_line(const struct cmd *cmd, int argc, char **argv, struc
         if (place < 0)
             return cmd_fail(ST_USAGE, "%s %s: see hookonce %s --help", word,
                             got == ':' ? "needs a value" : "is not a valid option", cmd->name);
-        set_value(line, place, optarg != NULL ? optarg : "");
+        if (set_value(line, place, optarg != NULL ? optarg : "") != ST_OK)
+            return ST_USAGE;
     }
 }
 
@@ -341,6 +350,7 @@ static enum status assign_values(const struct line *line, struct command *c)
         if (strcmp(name, "database") == 0 && take_database(c, &c->value[place]) != ST_OK)
             return ST_CONF;
     }
+    c->repeated = line->repeated;
     return options_read(c, options);
 }
 

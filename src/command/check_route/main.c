@@ -1,13 +1,15 @@
 /* hookonce check-route: tests whether an application's route applies a forward exactly once. */
 #include "checks.h"
+#include "command/send/overrides.h"
 
-enum { URL, COUNT, SECRET, ENDPOINT, ID, EVENT, SINK };
+enum { URL, COUNT, SECRET, ENDPOINT, ID, SET, EVENT, SINK };
 static const struct cmd_option options[] = {
     [URL] = {"url", "URL", "the route, on a development or staging server"},
     [COUNT] = {"count", "COMMAND", "shell command that prints the number of effects"},
     [SECRET] = {"secret", "SECRET", "value, env:NAME or file:PATH (default: the endpoint's)"},
     [ENDPOINT] = {"endpoint", "NAME", "endpoint to sign for (default: the provider's first)"},
     [ID] = {"id", "ID", "id of the first sample event (default: new)"},
+    [SET] = OVERRIDES_OPTION,
     [EVENT] = {"event", "ID", "send this stored event instead of samples"},
     [SINK] = {"sink", "NAME", "with --event: use this forward's URL, secret and headers",
               .newer = "forward"},
@@ -21,9 +23,10 @@ static enum status check_route_check(struct command *c)
                                   "hookonce check-route --help");
     if (c->value[EVENT] != NULL && c->count > 0)
         return cmd_fail(ST_USAGE, "check-route takes either a provider and a type, or --event");
-    if (c->value[EVENT] != NULL && (c->value[SECRET] != NULL || c->value[ID] != NULL))
+    if (c->value[EVENT] != NULL &&
+        (c->value[SECRET] != NULL || c->value[ID] != NULL || c->value[SET] != NULL))
         return cmd_fail(ST_USAGE,
-                        "--secret and --id apply only to samples: omit them with --event");
+                        "--secret, --id and --set apply only to samples: omit them with --event");
     if (c->value[EVENT] == NULL && c->value[SINK] != NULL)
         return cmd_fail(ST_USAGE, "--forward needs --event ID");
     if (c->value[URL] == NULL && c->value[SINK] == NULL)
@@ -40,7 +43,8 @@ static enum status check_route_run(struct command *c)
                                         .provider = c->count > 0 ? c->args[0] : NULL,
                                         .type = c->count > 1 ? c->args[1] : NULL,
                                         .secret = c->value[SECRET],
-                                        .id = c->value[ID]};
+                                        .id = c->value[ID],
+                                        .overrides = &c->repeated};
     struct counter counter = {.command = c->value[COUNT]};
     struct route route;
     int64_t before = 0;

@@ -69,19 +69,24 @@ static enum status build_sample(const struct route *route, struct trial_key *tri
                                      .headers = route->signer.route_headers.data,
                                      .forged = forged,
                                      .test = true};
+    const struct sample_event event = {.provider = route->options.provider,
+                                       .type = signing.type,
+                                       .id = id,
+                                       .scheme = signing.policy->scheme,
+                                       .time = route->started,
+                                       .overrides = route->options.overrides};
     enum status status;
     struct buf body;
 
     write_sample_id(route, id);
-    status = sample_write(route->options.provider, signing.policy->scheme, signing.type, id,
-                          route->started, NULL, false, &body, &signing.form);
+    status = sample_write(&event, &body, &signing.form);
     signing.body = body.data;
     signing.len = body.len;
     if (status == ST_OK)
         status = signer_request(route->url.data, &signing, trial, out);
     buf_release(&body);
-    return status == ST_OK
-               ? ST_OK
+    return status == ST_OK || status == ST_USAGE
+               ? status
                : cmd_fail(status, "could not build the request: %s", status_text(status));
 }
 

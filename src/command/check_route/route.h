@@ -14,6 +14,7 @@ struct route_options {
     struct stored_options stored; /* without event_id, only its url and endpoint apply */
     const char *provider, *type, *secret;
     const char *id; /* of the first sample; NULL: a new one */
+    const struct cmd_values *overrides;
 };
 
 /* Releasing a zeroed struct is legal. */

@@ -1,6 +1,7 @@
 #include "sample.h"
 
 #include "conf/preset.h"
+#include "overrides.h"
 #include "provider/elements.h"
 #include "provider/field.h"
 
@@ -12,7 +13,7 @@
 #include <strings.h>
 #include <time.h>
 
-enum { BODY_MAX = 16384, HEADER_MAX = 256 };
+enum { BODY_MAX = 16 << 20 /* more than a command line can add */, HEADER_MAX = 256 };
 
 /* Returns the first place that applies to every type, or to the given one. */
 static const char *first_place(const struct scheme_place *places, const char *type)
@@ -232,41 +233,41 @@ void sample_headers(const char *provider, int64_t time, struct buf *lines)
     }
 }
 
-/* Adds the id and the type to the JSON, if the provider sends them in the body. */
-static enum status complete_event(const struct scheme *scheme, const char *type, const char *id,
-                                  const char *time_place, bool indented, struct buf *body)
+/* Adds the id and the type to the JSON, if the provider sends them in the body, and then the user's
+ * values. */
+static enum status complete_event(const struct sample_event *e, struct buf *body)
 {
-    int layout = indented ? JSON_C_TO_STRING_PRETTY : JSON_C_TO_STRING_PLAIN;
+    int layout = e->indented ? JSON_C_TO_STRING_PRETTY : JSON_C_TO_STRING_PLAIN;
     struct json_object *event = buf_failed(body) ? NULL : json_tokener_parse(body->data);
+    const char *id_place = first_place(e->scheme->id, e->id);
+    bool is_object = json_object_is_type(event, json_type_object);
+    enum status status;
 
     buf_release(body);
     if (event == NULL)
         return ST_NOMEM;
-    if (json_object_is_type(event, json_type_object)) {
-        if (strncmp(first_place(scheme->id, id), "content", 7) !=
-            0) /* its members are data, not ids */
-            fill_except(event, scheme->id, id, time_place);
-        sample_fill(event, scheme->type, type);
-        if (strncmp(first_place(scheme->id, id), "body:", 5) != 0)
-            json_object_object_add(event, "sample",
-                                   json_object_new_string(id)); /* makes each body unique */
-        event = sample_wrap(scheme, event);
+    if (is_object) {
+        if (strncmp(id_place, "content", 7) != 0) /* its members are data, not ids */
+            fill_except(event, e->scheme->id, e->id, e->time_place);
+        sample_fill(event, e->scheme->type, e->type);
+        if (strncmp(id_place, "body:", 5) != 0) /* makes each body unique */
+            json_object_object_add(event, "sample", json_object_new_string(e->id));
     }
+    status = overrides_apply(e->overrides, event);
+    if (is_object)
+        event = sample_wrap(e->scheme, event);
     buf_text(body, json_object_to_json_string_ext(event, layout | JSON_C_TO_STRING_NOSLASHESCAPE));
-    buf_text(body, indented ? "\n" : "");
+    buf_text(body, e->indented ? "\n" : "");
     json_object_put(event);
-    return buf_status(body, ST_NOMEM);
+    return status == ST_OK ? buf_status(body, ST_NOMEM) : status;
 }
 
-enum status sample_write(const char *provider, const struct scheme *scheme, const char *type,
-                         const char *id, int64_t time, const char *time_place, bool indented,
-                         struct buf *out, bool *form)
+enum status sample_write(const struct sample_event *e, struct buf *out, bool *form)
 {
-    const char *body = find_body(provider, type);
+    const char *body = find_body(e->provider, e->type);
 
     buf_init(out, BODY_MAX);
-    fill_in(body, id, time, out);
+    fill_in(body, e->id, e->time, out);
     *form = strchr("{[", body[0]) == NULL;
-    return *form ? buf_status(out, ST_NOMEM)
-                 : complete_event(scheme, type, id, time_place, indented, out);
+    return *form ? overrides_apply_to_form(e->overrides, out) : complete_event(e, out);
 }

@@ -10,6 +10,7 @@
 #ifndef HOOKONCE_SAMPLE_H
 #define HOOKONCE_SAMPLE_H
 
+#include "cli/cmd.h"
 #include "common/buf.h"
 #include "common/compiler.h"
 #include "provider/scheme_sign.h"
@@ -54,11 +55,19 @@ enum status sample_add_secret(const struct scheme_signing *signing, struct buf *
  * Takes ownership of the event. */
 struct json_object *sample_wrap(const struct scheme *scheme, struct json_object *event) MUST_CHECK;
 
-/* Writes an event of the type to out, which the caller releases. An event to send must not be
- * indented, because some SDKs serialize the JSON again before they verify it. *form: out is a form.
- * time_place keeps its time even if it is a part of the event's id; it may be NULL. ST_NOMEM. */
-enum status sample_write(const char *provider, const struct scheme *scheme, const char *type,
-                         const char *id, int64_t time, const char *time_place, bool indented,
-                         struct buf *out, bool *form) MUST_CHECK;
+struct sample_event {
+    const char *provider, *type, *id;
+    const struct scheme *scheme;
+    int64_t time;
+    const char *time_place; /* keeps its time even if it is a part of the id; may be NULL */
+    const struct cmd_values *overrides;
+    /* An event to send must not be indented, because some SDKs serialize the JSON again before
+     * they verify it. */
+    bool indented;
+};
+
+/* Writes the event to out, which the caller releases. *form: out is a form. ST_USAGE: an override
+ * does not fit, which is reported on stderr. ST_NOMEM. */
+enum status sample_write(const struct sample_event *e, struct buf *out, bool *form) MUST_CHECK;
 
 #endif

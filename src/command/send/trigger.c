@@ -1,5 +1,6 @@
 #include "cli/cmd.h"
 #include "common/clock.h"
+#include "overrides.h"
 #include "sample.h"
 #include "signer.h"
 
@@ -8,12 +9,13 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { URL, SECRET, ENDPOINT, ID, PRINT };
+enum { URL, SECRET, ENDPOINT, ID, SET, PRINT };
 static const struct cmd_option options[] = {
     [URL] = {"url", "URL", "target (default: the endpoint's URL)"},
     [SECRET] = {"secret", "SECRET", "value, env:NAME or file:PATH (default: the endpoint's)"},
     [ENDPOINT] = {"endpoint", "NAME", "endpoint to send to (default: the provider's first)"},
     [ID] = {"id", "ID", "event id; reuse one to send a duplicate (default: new)"},
+    [SET] = OVERRIDES_OPTION,
     [PRINT] = {"print", NULL, "print the event instead of sending it"},
     {0},
 };
@@ -100,9 +102,16 @@ static enum status trigger(const struct command *c, struct trigger *t)
     struct scheme scheme = *t->signer.policy.scheme;
     const struct conf_endpoint *e =
         t->signer.endpoint != NULL ? t->signer.endpoint : &t->signer.conf->endpoints[0];
-    /* With --id, a second event must be a duplicate, even if its time is a part of its id. */
-    const char *time_place = c->value[ID] == NULL ? e->event_time : NULL;
     bool print = c->value[PRINT] != NULL, form;
+    /* With --id, a second event must be a duplicate, even if its time is a part of its id. */
+    const struct sample_event event = {.provider = t->provider,
+                                       .type = t->type,
+                                       .id = t->id,
+                                       .scheme = &scheme,
+                                       .time = clock_wall(),
+                                       .time_place = c->value[ID] == NULL ? e->event_time : NULL,
+                                       .overrides = &c->repeated,
+                                       .indented = print};
     struct buf body, url;
     enum status status;
 
@@ -110,8 +119,7 @@ static enum status trigger(const struct command *c, struct trigger *t)
         warn_minimal(t);
     if (print)
         scheme.each = NULL; /* handlers get no list around the event */
-    status = sample_write(t->provider, &scheme, t->type, t->id, clock_wall(), time_place, print,
-                          &body, &form);
+    status = sample_write(&event, &body, &form);
     buf_init(&url, 4096);
     if (status == ST_OK && print)
         fwrite(body.data, 1, body.len, stdout);
@@ -148,7 +156,7 @@ static enum status trigger_run(struct command *c)
 static enum status trigger_check(struct command *c)
 {
     if (c->count == 1)
-        cmd_ignored(c, "url secret endpoint id print config", "without a TYPE");
+        cmd_ignored(c, "url secret endpoint id set print config", "without a TYPE");
     return c->count == 1 || c->count == 2
                ? ST_OK
                : cmd_fail(ST_USAGE, "trigger needs a provider: see hookonce trigger --help");

@@ -5,6 +5,7 @@ import pathlib
 import tempfile
 import time
 import unittest
+import urllib.parse
 
 import guides
 import hook
@@ -14,10 +15,10 @@ from scheme_case import b64, mac
 
 
 class Requests(unittest.TestCase):
-    def trigger(self, provider, kind):
+    def trigger(self, provider, kind, *options):
         self.app = Receiver()
         self.addCleanup(self.app.close)
-        code, _, err = presets.run("trigger", provider, kind, "--secret", "k", "--url", self.app.url + "/route")
+        code, _, err = presets.run("trigger", provider, kind, "--secret", "k", "--url", self.app.url + "/route", *options)
         self.assertEqual(code, 0, err)
         return self.app.requests[0]
 
@@ -34,6 +35,34 @@ class Requests(unittest.TestCase):
         self.assertEqual(request.headers["X-HubSpot-Signature-v3"], b64(mac("k", b"POST%s/route%s%s" % (self.app.url.encode(), request.body, stamp.encode()))))
         self.assertEqual(request.headers["X-HubSpot-Signature"], hashlib.sha256(b"k" + request.body).hexdigest())
         self.assertEqual([event["subscriptionType"] for event in json.loads(request.body)], ["deal.creation"])
+
+    def test_set(self):
+        values = {"data.object.id": ("1042", "1042"), "data.object.amount_total": ("12345678901234567890123", 12345678901234567890123),
+                  "data.object.currency": ("null", None), "data.object.new.text": ('a="b" {id} \u00e9', 'a="b" {id} \u00e9'), "data.object.new.zip": ("007", "007"),
+                  "data.object.new.quoted": ('"42"', "42"), "data.object.new.empty": ("", ""), "data.object.new.two": ("1 2", "1 2"),
+                  "body:data.object.new.lines": ('[{"n": 1}, {"n": 2}]', [{"n": 1, "paid": True}, {"n": 3, "paid": True}])}
+        options = ["%s=%s" % (path, given) for path, (given, _) in values.items()] + ["data.object.new.lines.-1.n=3", "data.object.new.lines.paid=true"]
+        request = self.trigger("stripe", "checkout.session.completed", *("--set=" + option for option in options))
+        for path, (_, expected) in values.items():
+            value = json.loads(request.body)
+            for name in path.removeprefix("body:").split("."):
+                value = value[name]
+            self.assertEqual(value, expected, path)
+        stamp, signature = (element.split("=")[1] for element in request.headers["Stripe-Signature"].split(",")[:2])
+        self.assertEqual(signature, mac("k", b"%s.%s" % (stamp.encode(), request.body)).hex())
+
+    def test_set_in_a_list_and_in_a_form(self):
+        event, = json.loads(self.trigger("hubspot", "deal.creation", "--set", "portalId=7").body)
+        self.assertEqual(event["portalId"], 7)
+        form = urllib.parse.parse_qs(self.trigger("twilio", "call.completed", "--set", "To=+1 & 2", "--set", "a[b]=c").body.decode())
+        self.assertEqual((form["To"], form["a[b]"], form["From"]), (["+1 & 2"], ["c"], ["+15550101"]))
+
+    def test_set_names_its_mistakes(self):
+        for options, message in ((["id"], "PATH=VALUE"), (["=1"], "empty path"), (["id.x=1"], "before x is not an object"), (["id=\udcff"], "UTF-8"),
+                                 (["l=[1]", "l.1=2"], "no element 1"), (["l=[]", "l.a=2"], "list is empty"), (["a=1"] * 101, "at most 100")):
+            code, out, err = presets.run("trigger", "--print", "stripe", "invoice.paid", *("--set=" + option for option in options))
+            self.assertEqual((code, out), (2, ""), options)
+            self.assertIn(message, err)
 
     def test_missing_sample_is_reported(self):
         self.assertEqual(presets.run("trigger", "--print", "stripe", "invoice.paid")[2], "")
