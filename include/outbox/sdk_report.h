@@ -16,6 +16,8 @@ enum sdk_flag {
     SDK_DEFERRED_JOBS = 1 << 3,
     SDK_NO_ROLLBACK = 1 << 4,
     SDK_ERRORS_UNSEEN = 1 << 5,
+    SDK_FAILED_AFTER_COMMIT = 1 << 6,
+    SDK_SECOND_CALL = 1 << 7,
 };
 
 struct sdk_report {
@@ -33,6 +35,9 @@ struct sdk_report sdk_report_parse(const char *header) MUST_CHECK;
 const char *sdk_report_format(const struct sdk_report *report, char out[SDK_REPORT_MAX]);
 /* The same for people: "laravel/1.2.0 (middleware, signed)", or "an unnamed library". */
 const char *sdk_report_describe(const struct sdk_report *report, char out[SDK_REPORT_MAX]);
+
+/* Returns the failure that the flags report beside a confirmation, with its remedy; or NULL. */
+const char *sdk_report_failure(const struct sdk_report *report) MUST_CHECK;
 
 /* Returns whether the library has no name, or is one of src/sdk in a version below SDK_VERSION. */
 bool sdk_report_is_outdated(const struct sdk_report *report) MUST_CHECK;

@@ -12,15 +12,20 @@ static const struct {
     const char *name;
     enum sdk_flag flag;
 } flags[] = {
-    {"function", SDK_FUNCTION},       {"middleware", SDK_MIDDLEWARE},
-    {"signed", SDK_SIGNED},           {"deferred-jobs", SDK_DEFERRED_JOBS},
-    {"no-rollback", SDK_NO_ROLLBACK}, {"errors-unseen", SDK_ERRORS_UNSEEN},
+    {"function", SDK_FUNCTION},
+    {"middleware", SDK_MIDDLEWARE},
+    {"signed", SDK_SIGNED},
+    {"deferred-jobs", SDK_DEFERRED_JOBS},
+    {"no-rollback", SDK_NO_ROLLBACK},
+    {"errors-unseen", SDK_ERRORS_UNSEEN},
+    {"failed-after-commit", SDK_FAILED_AFTER_COMMIT},
+    {"second-call", SDK_SECOND_CALL},
 };
 
 /* The names under which the libraries of src/sdk report. */
-static const char *const shipped[] = {"active-record", "django",   "laravel",  "node",
-                                      "pdo",           "psycopg",  "psycopg2", "rails",
-                                      "sqlalchemy",    "supabase", "wordpress"};
+static const char *const shipped[] = {"active-record", "django",     "doctrine", "laravel",
+                                      "node",          "pdo",        "psycopg",  "psycopg2",
+                                      "rails",         "sqlalchemy", "supabase", "wordpress"};
 
 static bool is_library(const char *word, size_t len)
 {
@@ -89,6 +94,15 @@ const char *sdk_report_describe(const struct sdk_report *report, char out[SDK_RE
         return write_setup(report, " (", ", ", ")", out);
     snprintf(out, SDK_REPORT_MAX, "an unnamed library");
     return out;
+}
+
+const char *sdk_report_failure(const struct sdk_report *report)
+{
+    if (report->flags & SDK_SECOND_CALL)
+        return "the route called once() again, and that call's work did not run: do all work in one call";
+    if (report->flags & SDK_FAILED_AFTER_COMMIT)
+        return "a job or callback failed after the commit: see the application's log";
+    return NULL;
 }
 
 static bool is_shipped(const char *name, size_t len)

@@ -206,6 +206,11 @@ static bool http_advance(struct sink_attempt *a)
     if (a->result.delivered && a->sink->once && a->result.echo != ECHO_KEY &&
         response->body.len > 0)
         quote_response(a, response, a->result.error);
+    if (sdk_report_failure(&a->result.report) != NULL) {
+        a->result.failed_itself = true;
+        snprintf(a->result.error, SINK_ERROR_MAX, "HTTP %d: %s", response->code,
+                 sdk_report_failure(&a->result.report));
+    }
     return true;
 }
 

@@ -134,6 +134,16 @@ class Contradictions(Marks):
         self.cli("review", "replay", self.review())
         self.assertEqual((self.db.count("hookonce_applied"), self.attempt(lambda request: 200), self.reviews()), (0, 1, []))
 
+    def test_a_failure_that_the_library_reports(self):
+        def flagged(code, flag):
+            return lambda request: (code, {"Hookonce-Applied": request.headers["Hookonce-Key"], "Hookonce-Library": "django/1.2.0; function; " + flag}, b"")
+        for code, flag, error in (200, "failed-after-commit", "HTTP 200: a job or callback failed"), (500, "second-call", "HTTP 500: the route called once() again"):
+            self.db.sql("DELETE FROM webhook_inbox; DELETE FROM webhook_reviews")
+            self.forward("once = on")
+            self.deliver(event("evt_1"))
+            self.assertEqual(self.attempt(flagged(code, flag)) + self.attempt(echo()), 1)
+            self.assertContradiction(error)
+
     @hook.slow
     def test_who_failed(self):
         for once in "on", "off":
