@@ -24,6 +24,7 @@
 
 #define CONF_ENDPOINTS_MAX   64
 #define CONF_CONCURRENCY_MAX 256
+#define CONF_CONCURRENCY     16 /* the default, except for a command */
 #define CONF_SINKS_MAX       16
 #define CONF_CHANNELS_MAX    8
 #define CONF_PATTERNS_MAX    16

@@ -10,7 +10,7 @@
 #include <ctype.h>
 #include <string.h>
 
-enum { HOUR = 3600, HTTP_WINDOW = 23 * HOUR, CONCURRENCY = 16 };
+enum { HOUR = 3600, HTTP_WINDOW = 23 * HOUR };
 
 /* Records an error about a whole section. problem follows the section's name. */
 static void reject(struct conf_reader *r, const struct conf_sink *sink, const char *problem)
@@ -138,7 +138,7 @@ void conf_check_sink(struct conf_reader *r, struct conf_sink *sink)
     if (sink->lines[conf_key_find(CONF_SINK, "idempotency_window")] == 0)
         sink->window = http && sink->forwarded == NULL ? HTTP_WINDOW : 0;
     if (sink->concurrency == 0)
-        sink->concurrency = sink->type == SINK_EXEC ? 1 : CONCURRENCY;
+        sink->concurrency = sink->type == SINK_EXEC ? 1 : CONF_CONCURRENCY;
     check_http_keys(r, sink);
     if (r->lookup->need == CONF_NO_SECRETS)
         return;

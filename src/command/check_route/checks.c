@@ -1,6 +1,5 @@
 #include "checks.h"
 
-#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -11,12 +10,15 @@ struct run {
     struct counter *counter;
     struct sdk_report sdk; /* the library, with the flags of all its responses */
     bool pair_unproven;
+    bool rolls_back; /* the forced rollback has held, so a burst changes nothing */
     int failures;
+    long double unit; /* by which one event changes the count */
 
     /* Of the current check. */
     const char *name;
-    struct reply replies[ROUTE_AT_ONCE_MAX];
-    int64_t added; /* effects; 0 if they are not counted */
+    struct reply replies[CONF_CONCURRENCY_MAX];
+    long double added; /* to the count; 0 if there is none */
+    char counted[64];
     enum verdict verdict;
 };
 
@@ -39,11 +41,22 @@ PRINTF_LIKE(3, 4) static void say(struct run *run, enum verdict verdict, const c
 }
 
 /* Returns what was counted, as the end of the line of a check that holds. */
-static const char *counted(const struct run *run)
+static const char *counted(struct run *run)
 {
     if (run->counter == NULL)
         return "";
-    return run->added == 0 ? ", no effect" : ", 1 effect";
+    if (run->added == 0)
+        return ", no effect";
+    snprintf(run->counted, sizeof(run->counted), ", 1 effect of %+.12Lg", run->added);
+    return run->added == 1 ? ", 1 effect" : run->counted;
+}
+
+/* Allows for the rounding of a floating-point column, but not for a difference between integers. */
+static bool is_one_effect(const struct run *run)
+{
+    long double error = run->added - run->unit;
+
+    return error * error < 0.25L && error * error <= run->unit * run->unit * 1e-6L;
 }
 
 static bool is_confirmed(const struct reply *reply)
@@ -170,11 +183,11 @@ static enum status check_rollback(struct run *run)
         say(run, FAILS, "the route writes to a table that cannot roll back: convert it to InnoDB");
     else if (run->added != 0)
         say(run, FAILS,
-            "the count changed by %+" PRId64
-            ", so a retry would repeat the effect: write through the library's transaction, not through another connection or pool",
+            "the count changed by %+.12Lg, so a retry would repeat the effect: write through the library's transaction, not through another connection or pool",
             run->added);
     else
         say(run, HOLDS, "rolled back%s", counted(run));
+    run->rolls_back = run->verdict == HOLDS;
     return ST_OK;
 }
 
@@ -198,16 +211,14 @@ static enum status check_event(struct run *run)
 
     if (status != ST_OK)
         return status;
-    if (!is_confirmed(run->replies))
+    run->unit = run->added;
+    if (sdk_report_failure(&run->replies->sdk) != NULL)
+        say(run, FAILS, "%s", sdk_report_failure(&run->replies->sdk));
+    else if (!is_confirmed(run->replies))
         say_unconfirmed(run, run->replies);
     else if (run->counter != NULL && run->added == 0)
         say(run, FAILS,
             "confirmed without an effect: check that --count counts this event and that it is new to the application; then remove duplicate checks outside the database, and let errors fail the route");
-    else if (run->counter != NULL && run->added != 1)
-        say(run, FAILS,
-            "the count changed by %+" PRId64
-            ": --count must count one effect for each event, and nothing else may change it meanwhile",
-            run->added);
     else
         say(run, HOLDS, "confirmed%s", counted(run));
     return ST_OK;
@@ -221,8 +232,7 @@ static enum status check_duplicate(struct run *run)
         return status;
     if (run->added != 0)
         say(run, FAILS,
-            "the count changed by %+" PRId64
-            ": do all of the work inside the library's transaction, and check that the id of webhook_marks is its primary key",
+            "the count changed by %+.12Lg: do all of the work inside the library's transaction, and check that the id of webhook_marks is its primary key",
             run->added);
     else if (!is_confirmed(run->replies))
         say(run, FAILS, "not confirmed (%s): respond to a known key with 2xx and Hookonce-Applied",
@@ -250,21 +260,35 @@ static enum status explain_no_effect(struct run *run)
     return status;
 }
 
+/* A first event may also create what later ones share, such as a customer, and a doubled pair would
+ * then look like it. So any change other than 1 is measured again, with the next event. */
+static enum status measure_unit(struct run *run)
+{
+    enum status status;
+
+    run->route->event++;
+    status = send(run, REQUEST_ORDINARY, 1, true);
+    if (run->added != 0)
+        run->unit = run->added;
+    run->added = 0;
+    return status;
+}
+
 /* One request of the pair may fail, as after a lock timeout: hookonce would retry it. */
 static enum status check_pair(struct run *run)
 {
     const struct reply *a = &run->replies[0], *b = &run->replies[1];
-    enum status status;
+    enum status status = run->counter != NULL && run->unit != 1 ? measure_unit(run) : ST_OK;
 
     run->route->event++;
-    status = send(run, REQUEST_ORDINARY, 2, true);
+    if (status == ST_OK)
+        status = send(run, REQUEST_ORDINARY, 2, true);
     if (status != ST_OK)
         return status;
-    if (run->added != 0 && run->added != 1)
+    if (run->added != 0 && !is_one_effect(run))
         say(run, FAILS,
-            "the count changed by %+" PRId64
-            ": insert the mark before the work, without looking for it first, and make its id the primary key",
-            run->added);
+            "the count changed by %+.12Lg instead of %+.12Lg: if each event has the same effect, insert the mark before the work, without looking for it first, and make its id the primary key",
+            run->added, run->unit);
     else if (!is_confirmed(a) && (a->success || !is_confirmed(b)))
         say_unconfirmed(run, a);
     else if (!is_confirmed(b) && b->success)
@@ -276,14 +300,65 @@ static enum status check_pair(struct run *run)
     return ST_OK;
 }
 
+/* Whether a server has declined a request because it is busy, and so has not run the route. */
+static bool is_declined(const struct reply *reply)
+{
+    return reply->code == 429 || reply->code == 503 || reply->code == 508;
+}
+
+/* The events are rolled back, so that the burst leaves no data behind. */
+static enum status check_burst(struct run *run)
+{
+    const struct reply *failure = NULL;
+    int size = run->route->concurrency, failed = 0, declined = 0;
+    enum status status;
+
+    if (!run->rolls_back) {
+        say(run, UNTRIED, "the forced rollback must hold first");
+        return ST_OK;
+    }
+    status = route_burst(run->route, run->replies);
+    for (int i = 0; i < size && status == ST_OK; i++) {
+        declined += is_declined(&run->replies[i]);
+        if (!run->replies[i].rolled_back && !is_declined(&run->replies[i])) {
+            failure = &run->replies[i];
+            failed++;
+        }
+    }
+    /* A route that hangs may hold locks for which the count would wait. */
+    if (status == ST_OK && failure == NULL && run->counter != NULL)
+        status = counter_read(run->counter, &run->added);
+    if (status != ST_OK)
+        return status;
+    if (failure != NULL)
+        say(run, FAILS,
+            "%d of %d events at once failed (%s), as in a deadlock: upgrade the library, use no second connection inside the work and lock rows in one order, or lower the forward's concurrency",
+            failed, size, failure->text);
+    else if (run->added != 0)
+        say(run, FAILS,
+            "the count changed by %+.12Lg: concurrent requests must not share a connection",
+            run->added);
+    else if (declined > 0)
+        say(run, WARNS,
+            "the server was too busy for %d of %d events at once: hookonce would retry them; consider a lower concurrency for the forward",
+            declined, size);
+    else
+        say(run, HOLDS, "%d at once, rolled back%s", size, counted(run));
+    return ST_OK;
+}
+
 static const struct {
     const char *name;
     enum status (*run)(struct run *run);
     bool needs_previous; /* is skipped unless the check before it holds */
 } checks[CHECKS_COUNT] = {
-    {"bad signature", check_bad_signature, false}, {"forged key", check_forged_key, false},
-    {"forced rollback", check_rollback, false},    {"the event", check_event, false},
-    {"its duplicate", check_duplicate, true},      {"concurrent pair", check_pair, true},
+    {"bad signature", check_bad_signature, false},
+    {"forged key", check_forged_key, false},
+    {"forced rollback", check_rollback, false},
+    {"the event", check_event, false},
+    {"its duplicate", check_duplicate, true},
+    {"concurrent pair", check_pair, true},
+    {"burst", check_burst, true},
 };
 
 static bool has_jobs(const struct run *run)
@@ -329,7 +404,7 @@ enum status checks_run(struct route *route, struct counter *counter)
         run.added = 0;
         if (run.verdict == FAILS)
             route->event++;
-        if (checks[i].needs_previous && run.verdict != HOLDS)
+        if (checks[i].needs_previous && (run.verdict == FAILS || run.verdict == UNTRIED))
             say(&run, UNTRIED, "the check above must hold first");
         else
             status = checks[i].run(&run);

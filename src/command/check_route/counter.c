@@ -4,7 +4,6 @@
 #include "common/clock.h"
 #include "common/text.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,23 +11,24 @@
 
 enum { OUTPUT_MAX = 256, SHOWN_COLUMNS = 60, POLL_MS = 250, AWAIT_MS = 5000, SETTLE_MS = 500 };
 
-static bool read_number(const char *text, int64_t *number)
+static bool read_number(const char *text, long double *number)
 {
     static const char space[] = " \t\r\n";
+    static const long double limit = INT64_MAX; /* beyond it, a change of 1 can get lost */
+    size_t len;
     char *end;
 
     text += strspn(text, space);
-    if (!isdigit((unsigned char)*text))
-        return false;
-    errno = 0;
-    *number = strtoll(text, &end, 10);
-    return errno == 0 && *number <= INT64_MAX / 4 && end[strspn(end, space)] == '\0';
+    len = strspn(text, "0123456789+-.eE");
+    *number = strtold(text, &end);
+    return len > 0 && end == text + len && end[strspn(end, space)] == '\0' && *number >= -limit &&
+           *number <= limit;
 }
 
-enum status counter_read(struct counter *counter, int64_t *added)
+enum status counter_read(struct counter *counter, long double *added)
 {
     char output[OUTPUT_MAX] = "", shown[OUTPUT_MAX];
-    int64_t total;
+    long double total;
     FILE *pipe;
     size_t len;
     int ended;
@@ -47,7 +47,7 @@ enum status counter_read(struct counter *counter, int64_t *added)
         text_clean(shown, sizeof(shown), output, SHOWN_COLUMNS, 0);
         return cmd_fail(ST_REFUSED,
                         "the command of --count printed \"%s\": it must print only a number, as "
-                        "psql -At and mysql -N do",
+                        "psql -At and mysql -N do, and 0 for an empty sum",
                         shown);
     }
     *added += total - counter->total;
@@ -55,7 +55,7 @@ enum status counter_read(struct counter *counter, int64_t *added)
     return ST_OK;
 }
 
-enum status counter_await(struct counter *counter, int64_t *added)
+enum status counter_await(struct counter *counter, long double *added)
 {
     int64_t deadline = clock_ms() + AWAIT_MS;
     enum status status = counter_read(counter, added);
@@ -68,7 +68,7 @@ enum status counter_await(struct counter *counter, int64_t *added)
     return status;
 }
 
-enum status counter_settle(struct counter *counter, int64_t *added)
+enum status counter_settle(struct counter *counter, long double *added)
 {
     int64_t deadline = clock_ms() + (counter->late ? AWAIT_MS : SETTLE_MS);
 

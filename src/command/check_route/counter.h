@@ -6,22 +6,21 @@
 #include "common/compiler.h"
 #include "common/status.h"
 #include <stdbool.h>
-#include <stdint.h>
 
 struct counter {
     const char *command;
-    int64_t total; /* what the command printed last */
-    bool late;     /* an expected effect has appeared only after the response */
+    long double total; /* what the command printed last */
+    bool late;         /* an expected effect has appeared only after the response */
 };
 
-/* Runs the command, and adds the effects since the last run to *added. ST_REFUSED: it failed, or
- * did not print one whole number. */
-enum status counter_read(struct counter *counter, int64_t *added) MUST_CHECK;
+/* Runs the command, and adds the change since the last run to *added. ST_REFUSED: it failed, or
+ * did not print one number. */
+enum status counter_read(struct counter *counter, long double *added) MUST_CHECK;
 
 /* Like counter_read, but gives a job some seconds to have the first effect. */
-enum status counter_await(struct counter *counter, int64_t *added) MUST_CHECK;
+enum status counter_await(struct counter *counter, long double *added) MUST_CHECK;
 
 /* Like counter_read, after a pause in which work that outlasts the response can end. */
-enum status counter_settle(struct counter *counter, int64_t *added) MUST_CHECK;
+enum status counter_settle(struct counter *counter, long double *added) MUST_CHECK;
 
 #endif

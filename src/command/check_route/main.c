@@ -5,7 +5,7 @@
 enum { URL, COUNT, SECRET, ENDPOINT, ID, SET, EVENT, SINK };
 static const struct cmd_option options[] = {
     [URL] = {"url", "URL", "the route, on a development or staging server"},
-    [COUNT] = {"count", "COMMAND", "shell command that prints the number of effects"},
+    [COUNT] = {"count", "COMMAND", "shell command that prints a count or a balance"},
     [SECRET] = {"secret", "SECRET", "value, env:NAME or file:PATH (default: the endpoint's)"},
     [ENDPOINT] = {"endpoint", "NAME", "endpoint to sign for (default: the provider's first)"},
     [ID] = {"id", "ID", "id of the first sample event (default: new)"},
@@ -47,7 +47,7 @@ static enum status check_route_run(struct command *c)
                                         .overrides = &c->repeated};
     struct counter counter = {.command = c->value[COUNT]};
     struct route route;
-    int64_t before = 0;
+    long double before = 0;
     enum status status = route_open(c, &given, &route);
 
     if (status == ST_OK &&
@@ -67,10 +67,9 @@ const struct cmd cmd_check_route = {
     .name = "check-route",
     .args = "[PROVIDER TYPE]",
     .summary = "test how an application's route handles keys and retries",
-    .text =
-        "Tries a bad signature, a forged key, a forced rollback, the event, its duplicate and a\n"
-        "concurrent pair. The route really runs, so use a development or staging server.\n"
-        "Only --count shows whether the effect is protected. Exits with 0 if all checks hold.",
+    .text = "Tries a bad signature, a forged key, a forced rollback, the event, its duplicate, a\n"
+            "concurrent pair and a burst. The route really runs, so use a development server.\n"
+            "Only --count shows whether the effect is protected. Exits with 0 if all checks hold.",
     .options = options,
     .needs = CMD_CONFIG | CMD_YES,
     .check = check_route_check,

@@ -2,14 +2,30 @@
 
 #include "command/send/sample.h"
 #include "common/clock.h"
+#include "conf/route_url.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <unistd.h>
 
 enum { URL_MAX = 4096, ID_MAX = 112, TIMEOUT_MS = 60000, WAIT_MS = 1000 };
+enum { SILENCE_MS = 10000, SILENCE_FACTOR = 3 }; /* times the slowest response, plus SILENCE_MS */
+
+struct request {
+    struct signed_call call;
+    struct trial_key trial;
+    struct web_transfer *transfer;
+};
+
+static int concurrency_of(const struct conf_endpoint *endpoint, const char *url)
+{
+    const struct conf_sink *sink = endpoint != NULL ? route_url_nearest_sink(endpoint, url) : NULL;
+
+    return sink != NULL ? sink->concurrency : CONF_CONCURRENCY;
+}
 
 static enum status open_samples(const struct command *c, struct route *route)
 {
@@ -21,6 +37,8 @@ static enum status open_samples(const struct command *c, struct route *route)
         status = signer_target_url(&route->signer, o->stored.url, &route->url);
     if (status == ST_OK)
         route->key_secrets = signer_key_secrets(&route->signer, route->url.data);
+    if (status == ST_OK)
+        route->concurrency = concurrency_of(route->signer.endpoint, route->url.data);
     route->conf = route->signer.conf;
     return status;
 }
@@ -38,6 +56,11 @@ enum status route_open(struct command *c, const struct route_options *options, s
     status = stored_open(c, &options->stored, &route->stored);
     route->conf = c->conf;
     route->key_secrets = route->stored.key_secrets;
+    if (status == ST_OK)
+        route->concurrency =
+            options->stored.sink != NULL
+                ? route->stored.target.concurrency
+                : concurrency_of(route->stored.target.forwarded, options->stored.url);
     return status;
 }
 
@@ -113,61 +136,114 @@ static bool says_rolled_back(const char *header)
     return strncasecmp(header + strspn(header, " \t"), word, strlen(word)) == 0;
 }
 
-static enum status read_reply(const struct route *route, const struct signed_call *request,
-                              struct web_response *response, const char *key, struct reply *reply)
+static enum status read_reply(const struct route *route, const struct request *request,
+                              struct reply *reply)
 {
+    struct web_response *response = web_transfer_response(request->transfer);
     char line[EXCERPT_MAX];
 
-    if (response->code == 0)
-        return cmd_fail(ST_REFUSED, "the route did not respond: %s", response->error);
+    *reply = (struct reply){.code = 0};
+    if (response == NULL || response->code == 0) {
+        snprintf(reply->text, sizeof(reply->text), "%.*s", EXCERPT_MAX,
+                 response == NULL ? "no response" : response->error);
+        return ST_OK;
+    }
     if (trial_key_met_endpoint(response))
         return cmd_fail(ST_REFUSED, "hookonce itself responded: use the application's URL");
     *reply = (struct reply){.code = response->code,
                             .success = conf_sink_succeeds(&route->stored.target, response->code),
-                            .echo = forward_key_echo(key, response->applied),
+                            .echo = forward_key_echo(request->trial.key, response->applied),
                             .rolled_back = says_rolled_back(response->trial),
                             .sdk = sdk_report_parse(response->library)};
-    signed_call_quote(request, response, line);
+    signed_call_quote(&request->call, response, line);
     snprintf(reply->text, sizeof(reply->text), "HTTP %d%s%s", reply->code,
              line[0] != '\0' ? ": " : "", line);
     return ST_OK;
 }
 
-static enum status post(const struct route *route, const struct signed_call *request,
-                        const char *key, int count, struct reply *replies)
+static enum status prepare(const struct route *route, enum route_request kind,
+                           struct request *request)
 {
-    const struct web_call call = signed_call_web(request, TIMEOUT_MS);
-    struct web_transfer *transfers[ROUTE_AT_ONCE_MAX] = {NULL};
+    char subject[32];
+    enum status status;
+
+    snprintf(subject, sizeof(subject), "%d.%d", route->event, route->key);
+    request->trial = (struct trial_key){.subject = subject, .conf = route->conf};
+    status = build(route, kind, &request->trial, &request->call);
+    request->trial.subject = NULL;
+    return status;
+}
+
+/* Returns when all have ended, or none has for silence_ms. */
+static void await(struct route *route, const struct request *requests, int count,
+                  int64_t silence_ms)
+{
+    int64_t deadline = clock_ms() + silence_ms;
+
+    for (int left = count; left > 0 && clock_left(deadline) > 0;) {
+        int before = left;
+
+        web_multi_wait(route->web, NULL, 0, WAIT_MS);
+        left = 0;
+        for (int i = 0; i < count; i++)
+            left += web_transfer_response(requests[i].transfer) == NULL;
+        if (left < before)
+            deadline = clock_ms() + silence_ms;
+    }
+}
+
+/* burst: each request is another event. Otherwise all are the current one. */
+static enum status post(struct route *route, enum route_request kind, int count, bool burst,
+                        struct reply *replies)
+{
+    struct request *requests = calloc((size_t)count, sizeof(*requests));
+    int64_t silence_ms = burst ? SILENCE_MS + SILENCE_FACTOR * route->slowest_ms : TIMEOUT_MS;
+    int timeout_ms = burst ? count * TIMEOUT_MS : TIMEOUT_MS; /* a route may serve one at a time */
     enum status status = ST_OK;
 
+    if (requests == NULL)
+        return cmd_fail(ST_NOMEM, "out of memory");
+    for (int i = 0; i < count; i++)
+        signed_call_init(&requests[i].call);
     for (int i = 0; i < count && status == ST_OK; i++) {
-        transfers[i] = web_multi_start(route->web, &call);
-        if (transfers[i] == NULL)
+        route->event += burst;
+        status = prepare(route, kind, &requests[i]);
+    }
+    for (int i = 0; i < count && status == ST_OK; i++) {
+        const struct web_call call = signed_call_web(&requests[i].call, timeout_ms);
+
+        requests[i].transfer = web_multi_start(route->web, &call);
+        if (requests[i].transfer == NULL)
             status = cmd_fail(ST_NOMEM, "out of memory");
     }
-    for (int i = 0; i < count && status == ST_OK; i++) {
-        while (web_transfer_response(transfers[i]) == NULL)
-            web_multi_wait(route->web, NULL, 0, WAIT_MS);
-        status = read_reply(route, request, web_transfer_response(transfers[i]), key, &replies[i]);
+    if (status == ST_OK)
+        await(route, requests, count, silence_ms);
+    for (int i = 0; i < count; i++) {
+        if (status == ST_OK)
+            status = read_reply(route, &requests[i], &replies[i]);
+        web_transfer_free(requests[i].transfer);
+        signed_call_release(&requests[i].call);
     }
-    for (int i = 0; i < count; i++)
-        web_transfer_free(transfers[i]);
+    free(requests);
     return status;
 }
 
 enum status route_send(struct route *route, enum route_request kind, int count,
                        struct reply *replies)
 {
-    char subject[32];
-    struct trial_key trial = {.subject = subject, .conf = route->conf};
-    struct signed_call request;
-    enum status status;
+    int64_t began = clock_ms();
+    enum status status = post(route, kind, count, false, replies);
 
-    snprintf(subject, sizeof(subject), "%d.%d", route->event, route->key);
-    signed_call_init(&request);
-    status = build(route, kind, &trial, &request);
-    if (status == ST_OK)
-        status = post(route, &request, trial.key, count, replies);
-    signed_call_release(&request);
+    if (clock_ms() - began > route->slowest_ms)
+        route->slowest_ms = clock_ms() - began;
+    for (int i = 0; i < count && status == ST_OK; i++) {
+        if (replies[i].code == 0)
+            status = cmd_fail(ST_REFUSED, "the route did not respond: %s", replies[i].text);
+    }
     return status;
+}
+
+enum status route_burst(struct route *route, struct reply *replies)
+{
+    return post(route, REQUEST_ROLLBACK, route->concurrency, true, replies);
 }

@@ -8,8 +8,6 @@
 #include "http/web_multi.h"
 #include "outbox/sdk_report.h"
 
-#define ROUTE_AT_ONCE_MAX 2
-
 struct route_options {
     struct stored_options stored; /* without event_id, only its url and endpoint apply */
     const char *provider, *type, *secret;
@@ -26,8 +24,10 @@ struct route {
     struct buf url;
     struct secrets key_secrets; /* borrowed */
     struct web_multi *web;
-    int64_t started; /* the samples' time */
-    int event, key;  /* the numbers of the current ones; a stored event is always the same */
+    int64_t started;    /* the samples' time */
+    int concurrency;    /* how many forwards the dispatcher would send at once */
+    int64_t slowest_ms; /* of the responses so far */
+    int event, key;     /* the numbers of the current ones; a stored event is always the same */
 };
 
 enum route_request {
@@ -39,7 +39,7 @@ enum route_request {
 };
 
 struct reply {
-    int code;
+    int code; /* 0: there was no response, which only a burst reports */
     bool success;
     enum forward_echo echo;
     bool rolled_back; /* the library says that it has rolled a trial back */
@@ -55,5 +55,9 @@ void route_release(struct route *route);
  * response, or hookonce itself responded. */
 enum status route_send(struct route *route, enum route_request kind, int count,
                        struct reply *replies) MUST_CHECK;
+
+/* Sends route->concurrency further events at once, each with its own key and a forced rollback.
+ * Stops waiting when the route has been silent for much longer than any response has taken. */
+enum status route_burst(struct route *route, struct reply *replies) MUST_CHECK;
 
 #endif

@@ -11,7 +11,7 @@ from forward_case import Forward, event
 from marking_route import Route
 from receiver import KEY
 
-CHECKS = ["bad signature", "forged key", "forced rollback", "the event", "its duplicate", "concurrent pair"]
+CHECKS = ["bad signature", "forged key", "forced rollback", "the event", "its duplicate", "concurrent pair", "burst"]
 SAMPLE = "stripe", "checkout.session.completed"
 
 
@@ -29,7 +29,7 @@ class CheckRoute(Forward):
         self.route = self.app.answer = route(self.effects)
         run = self.command(*(what or SAMPLE), "--url", self.app.url, "--yes", *(("--count", "wc -l <" + self.effects) if count else ()))
         lines = {name.strip(): word + " " + text for word, name, text in re.findall(r"^(ok|warning|FAILED|skipped) +(.{16}) (.*)", run.stdout, re.M)}
-        self.assertEqual(list(lines)[:6], CHECKS, run)
+        self.assertEqual(list(lines)[:7], CHECKS, run)
         self.assertEqual(run.returncode, int("FAILED" in run.stdout), run)
         self.proven = "exactly once" in run.stdout + run.stderr
         self.assertFalse(self.proven and (run.returncode != 0 or not count), run)
@@ -56,7 +56,8 @@ class Basics(CheckRoute):
 
     def test_a_broken_count_sends_nothing(self):
         for command, message in (("exit 3", "failed"), ("true", "only a number"), ("echo count; echo 1", "only a number"), ("echo 1 2", "only a number"),
-                                 ("printf '\\033[2J'", r'printed "\?\[2J"'), ("yes", "only a number"), ("echo " + "9" * 30, "only a number")):
+                                 ("printf '\\033[2J'", r'printed "\?\[2J"'), ("yes", "only a number"), ("echo " + "9" * 30, "only a number"),
+                                 ("echo nan", "only a number"), ("echo 0x10", "only a number"), ("echo 1.2.3", "only a number"), ("echo 7,00", "only a number")):
             run = self.command(*SAMPLE, "--url", self.app.url, "--yes", "--count", command)
             self.assertEqual((run.returncode, self.app.requests), (1, []), command)
             self.assertRegex(run.stderr, message)
@@ -142,17 +143,15 @@ class Failures(CheckRoute):
                 if request.body not in self.seen:
                     super().work(request)
 
-        class Twice(Route):
-            def work(self, request):
-                super().work(request)
-                super().work(request)
-
         class Unconfirmed(Route):
             def confirm(self, key):
                 return 200
         self.assertFailsOnly(RemembersInMemory, "the event", "without an effect.*outside the database")
-        self.assertFailsOnly(Twice, "the event", r"\+2")
         self.assertFailsOnly(Unconfirmed, "the event", "not confirmed.*return its headers")
+
+    def test_a_failure_beside_the_confirmation(self):
+        for flag, remedy in ("second-call", "in one call"), ("failed-after-commit", "after the commit"):
+            self.assertFailsOnly(type("Flagged", (Route,), {"library": Route.library + "; " + flag}), "the event", remedy)
 
     def test_a_duplicate_is_applied_or_refused(self):
         class Again(Route):
@@ -187,7 +186,18 @@ class Failures(CheckRoute):
         class BothYield(LooksFirst):
             def overlap(self, request):
                 pass
+
+        class FirstEventAddsMore(LooksFirst):
+            """The doubled pair changes the count by as much as the first event."""
+            def __call__(self, request):
+                return Route.__call__(self, request) if len(self.marks) < 2 else super().__call__(request)
+
+            def work(self, request):
+                if not self.effects.read_text():
+                    super().work(request)
+                super().work(request)
         self.assertFailsOnly(LooksFirst, "concurrent pair", r"\+2.*primary key")
+        self.assertFailsOnly(FirstEventAddsMore, "concurrent pair", r"\+2 instead of \+1")
         self.assertFailsOnly(BothYield, "concurrent pair", "without an effect")
 
     def test_routes_without_a_current_library(self):
@@ -217,6 +227,59 @@ class Failures(CheckRoute):
             def transaction(self, request, key):
                 return 500, {}, b"no such table \x1b[2J%s\nok       the event"
         self.assertRegex(self.check(Broken)["the event"], r"^FAILED .*500: no such table \[2J%s ok the event\).*--event")
+
+
+@hook.slow
+class Amounts(CheckRoute):
+    def balance(self, expression):
+        """The balance is an expression of NR, the number of effects."""
+        self.app.answer = Route(self.effects)
+        return self.command(*SAMPLE, "--url", self.app.url, "--yes", "--count", "awk 'END { %s }' %s" % (expression, self.effects))
+
+    def test_any_constant_effect(self):
+        for expression, change in (("print 500 * NR", "+500"), ("print -7 - NR", "-1"), ('printf "%.2f", 7 + NR / 100', "+0.01"),
+                                   ('printf "%.17g", 1000.1 - 19.99 * NR', "-19.99"), ('printf "%.3e", NR * 2e6', "+2000000")):
+            run = self.balance(expression)
+            self.assertEqual(run.returncode, 0, run)
+            self.assertIn("concurrent pair  confirmed, 1 effect of %s\n" % change, run.stdout)
+
+    def test_an_effect_that_varies(self):
+        self.assertRegex(self.balance("print 5000 * NR + (NR == 3)").stdout, r"FAILED +concurrent pair .*\+5001 instead of \+5000")
+
+    def test_set(self):
+        self.assertEqual(self.check(Route, *SAMPLE, "--set", "data.object.customer=cus_mine"), {})
+        self.assertEqual({json.loads(request.body)["data"]["object"]["customer"] for request in self.app.requests}, {"cus_mine"})
+
+
+@hook.slow
+class Bursts(CheckRoute):
+    def crowded(self, size, outcome):
+        """A route that holds each trial after the pair until size of them have arrived, and then responds with outcome(request)."""
+        together = threading.Barrier(size, timeout=hook.PATIENCE)
+
+        class Crowded(Route):
+            def __call__(self, request):
+                if len(self.marks) < 2 or "Hookonce-Trial" not in request.headers:
+                    return super().__call__(request)
+                return (together.wait() == 0 and outcome(request)) or super().__call__(request)
+        return Crowded
+
+    def test_its_size_is_the_forwards(self):
+        for lines, size in ("", 16), ("concurrency = 40", 40):
+            self.forward(lines)
+            self.app.requests.clear()
+            self.assertEqual(self.check(self.crowded(size, lambda request: None)), {})
+            burst = self.app.requests[-size:]
+            self.assertEqual((len({request.body for request in burst}), len({request.headers["Hookonce-Key"] for request in burst})), (size, size))
+
+    def test_a_route_that_hangs_or_fails(self):
+        ended = threading.Event()
+        self.addCleanup(ended.set)
+        self.assertFailsOnly(self.crowded(16, lambda request: ended.wait() and 500), "burst", r"1 of 16 .*no response.*deadlock")
+        self.assertFailsOnly(self.crowded(16, lambda request: (500, {}, b"pool timeout")), "burst", r"1 of 16 .*pool timeout")
+
+    def test_a_busy_server(self):
+        self.assertRegex(self.check(self.crowded(16, lambda request: 503))["burst"], "^warning .*too busy for 1 of 16")
 
 
 @hook.slow
