@@ -1,4 +1,4 @@
-"""Runs the files that make sdk builds for PDO and Laravel under PHP's built-in server.
+"""Runs the files that make sdk builds for PDO, Doctrine and Laravel under PHP's built-in server.
 
 The applications behave as stack_apps.py describes. Their route, tests/data/stacks/php_route.php, has these further modes:
 
@@ -30,6 +30,8 @@ def guide(page, heading):
 
 
 class Php(Application):
+    lacks = {"parallel": "a PHP request has one thread", "pool read": "each PHP process has a connection of its own"}
+
     def install(self):
         self.env.update(APP_DIRECTORY=str(self.directory), PHP_CLI_SERVER_WORKERS="4")
         shutil.copy(SOURCES / "php_route.php", self.directory)
@@ -51,11 +53,13 @@ class Php(Application):
 
 
 class Pdo(Php):
-    source, file = "pdo_app.php", "php/OncePDO.php"
+    source, files = "pdo_app.php", ("php/once.php", "php/OncePDO.php")
+    lacks = {**Php.lacks, "invalid": "PDO has no models", "close": "a PDO cannot be closed", "after commit": "PDO has no callbacks"}
 
     def set_up(self):
         db = self.database
-        self.copy(self.file, ".")
+        for name in self.files:
+            self.copy(name, ".")
         db.sql((EXAMPLES / "php/webhook_marks.sql").read_text())
         place = "host=%s;port=%d;dbname=%s" % (db.host, db.port, db.name) if db.host else db.name
         self.env.update(APP_DSN="%s:%s" % (db.driver, place), APP_USER=db.user or "")
@@ -64,6 +68,15 @@ class Pdo(Php):
 class SilentPdo(Pdo):
     """Errors are return values, as they were by default before PHP 8."""
     variables = {"SILENT": "1"}
+
+
+class Doctrine(Pdo):
+    source, files = "doctrine_app.php", ("php/once.php",)
+    lacks = {**Php.lacks, "after commit": "Doctrine has no such callbacks"}
+
+    def set_up(self):
+        super().set_up()
+        shutil.copy(SOURCES / "doctrine_model.php", self.directory)
 
 
 class Laravel(Php):

@@ -1,11 +1,11 @@
-"""The adapters of src/sdk/php for the conformance suite. Each application has only the one file that a user would copy."""
+"""The adapters of src/sdk/php for the conformance suite. Each application has only the files that a user would copy."""
 import php_apps
 from app_databases import MariaDB, PostgreSQL, SQLite
 
 
 class PdoFunction(php_apps.Pdo):
     method, library, databases = "function", "pdo", (SQLite, MariaDB, PostgreSQL)
-    file = "php/once.php"
+    files = ("php/once.php",)
 
 
 class SilentPdoFunction(PdoFunction):
@@ -16,6 +16,17 @@ class SilentPdoFunction(PdoFunction):
 
 class PdoMiddleware(php_apps.Pdo):
     method, library, databases = "middleware", "pdo", (PostgreSQL, MariaDB, SQLite)
+    exempt = {"test_stray_rollback": "it does nothing, as in autocommit; test_php_middlewares.py compares the rows"}
+
+
+class DoctrineDbal(php_apps.Doctrine):
+    method, library, databases = "function", "pdo", (MariaDB, PostgreSQL, SQLite)
+    lacks = {**php_apps.Doctrine.lacks, "invalid": "DBAL has no models"}
+
+
+class DoctrineOrm(php_apps.Doctrine):
+    method, library, databases = "function", "pdo", (PostgreSQL, MariaDB, SQLite)
+    variables = {"ORM": "1"}
 
 
 class LaravelFunction(php_apps.Laravel):
@@ -27,4 +38,4 @@ class LaravelMiddleware(php_apps.Laravel):
     method, library, databases = "middleware", "laravel", (MariaDB, SQLite, PostgreSQL)
 
 
-ADAPTERS = [PdoFunction, SilentPdoFunction, PdoMiddleware, LaravelFunction, LaravelMiddleware]
+ADAPTERS = [PdoFunction, SilentPdoFunction, PdoMiddleware, DoctrineDbal, DoctrineOrm, LaravelFunction, LaravelMiddleware]

@@ -1,7 +1,6 @@
 """Mutants of src/sdk/php. The PDO files are built from the shared classes, and the Laravel file has its own copies."""
 FORWARD = "src/sdk/php/src/Forward.php"
 GUARD = "src/sdk/php/src/Guard.php"
-TRANSACTION = "src/sdk/php/src/Transaction.php"
 PDO = "src/sdk/php/src/OncePDO.php"
 LARAVEL = "src/sdk/php/src/Laravel/ApplyOnce.php"
 CONFORMANCE = "sdk/test_conformance.py::php_"
@@ -17,26 +16,34 @@ MUTANTS = {
          [MIDDLEWARES + "PdoPostgreSQL::test_a_status_header_alone"]),
         ("PDO ignores a swallowed error", [(GUARD, "$result === false && $this->noteError(", "false && $this->noteError(")],
          [CONFORMANCE + "SilentPdoFunction_MariaDB::test_a_caught_error_is_not_confirmed_silently"]),
-        ("PDO ignores an error in a subclass's method", [(TRANSACTION, "$this->guard->noteException($error);", "")], [FUNCTION + "test_the_methods_of_a_subclass"]),
-        ("PHP does not read the mark back", [(FORWARD, "if (!$this->isMarked()) {", "if (false) {")],
+        ("PDO ignores an error in a subclass's method", [(GUARD, "$caller ? null : $error", "null")], [FUNCTION + "test_the_methods_of_a_subclass"]),
+        ("PHP does not read the mark back", [(FORWARD, "if (!$mark['exists']) {", "if (false) {")],
          [CONFORMANCE + "PdoFunction_SQLite::test_the_mark_is_read_back"]),
-        ("PHP keeps a mark that failed work has committed", [(FORWARD, "$hasEnded && !$hasDeadlocked", "false")],
-         [CONFORMANCE + "SilentPdoFunction_MariaDB::test_failed_work_that_has_committed_leaves_no_mark"]),
+        ("PHP confirms work that has committed only a part", [(FORWARD, "if ($mark['isUnfinished']) {", "if (false) {")],
+         [FUNCTION + "test_a_script_that_commits"]),
+        ("PHP skips a second call", [(FORWARD, "$request !== null && $first->request === $request", "false")],
+         [CONFORMANCE + "PdoFunction_SQLite::test_second_call"]),
+        ("PDO hides a second call that the route has caught", [(FORWARD, 'header("$header; second-call");', "")],
+         [CONFORMANCE + "PdoFunction_SQLite::test_second_call_that_is_caught"]),
+        ("Laravel 8 drops the callbacks of a committed block", [(LARAVEL, "$record->level = min($record->level, $this->db->transactionLevel());", "")],
+         [IN_LARAVEL + "Jobs::test_a_rollback_keeps_the_callbacks_of_an_earlier_block"]),
         ("Laravel commits after an error status", [(LARAVEL, "return $response->isSuccessful() ? self::commit(", "return true ? self::commit(")],
          [MIDDLEWARES + "LaravelSQLite::test_failures_are_retried"]),
-        ("Laravel hides a failed enqueue", [(LARAVEL, "if ($confirmation === []) {", "if (true) {")],
+        ("Laravel hides a failed enqueue", [(LARAVEL, "$this->error ??= $error;", "")],
          [IN_LARAVEL + "Jobs::test_a_failed_enqueue_is_reported_as_committed"]),
         ("Laravel queues a job before the commit", [(LARAVEL, "self::setAfterCommit($queue, $isOutside)", "self::setAfterCommit($queue, false)")],
          [IN_LARAVEL + "Jobs::test_a_job_on_another_connection_waits_for_the_commit"]),
     ),
     2: (
-        ("PHP runs the work for a key that it has seen", [(FORWARD, "if ($inserted !== 1) {", "if (false) {")],
+        ("PHP runs the work for a key that it has seen", [(FORWARD, "if (!$isNew) {", "if (false) {")],
          [CONFORMANCE + "PdoFunction_SQLite::test_a_duplicate_runs_no_work"]),
-        ("PHP deletes the mark of a concurrent duplicate", [(FORWARD, " && $this->readMark() === $this->ownMark", "")],
-         [FUNCTION + "test_a_failed_attempt_keeps_the_mark_of_a_duplicate"]),
-        ("PHP commits a trial", [(FORWARD, "if ($this->isTrial && $this->hasSavepoint) {", "if (false) {")],
+        ("PDO keeps what a helper has rolled back", [(GUARD, "$isCommit || $this->send('ROLLBACK TO SAVEPOINT hookonce_work');", "")],
+         [CONFORMANCE + "PdoFunction_SQLite::test_helper_rolls_back"]),
+        ("PDO runs a statement after the work", [(GUARD, "!$this->isActive && $this->endsWithWork", "false")],
+         [FUNCTION + "test_the_transaction_ends_with_the_work"]),
+        ("PHP commits a trial", [(FORWARD, "if ($this->isTrial && $this->hasWork) {", "if (false) {")],
          [CONFORMANCE + "PdoFunction_SQLite::test_a_trial_is_rolled_back"]),
-        ("Laravel continues after SQLite's rollback", [(LARAVEL, "$this->mayHaveRolledBack && $this->sqliteHasRolledBack()", "false")],
+        ("Laravel continues after SQLite's rollback", [(LARAVEL, "$this->mayHaveEnded && $this->sqliteHasEnded()", "false")],
          [MIDDLEWARES + "LaravelSQLite::test_a_duplicate_key_that_ends_the_transaction"]),
     ),
     5: (
@@ -46,7 +53,7 @@ MUTANTS = {
          [IN_LARAVEL + "Use::test_the_secret_survives_a_cached_configuration"]),
     ),
     9: (
-        ("Laravel hides after-commit callbacks", [(LARAVEL, "$this->jobs->reportCallbacks();", "")],
+        ("Laravel hides after-commit callbacks", [(LARAVEL, "$this->jobs->watchCallbacks();", "")],
          [IN_LARAVEL + "Jobs::test_after_commit_callbacks_are_reported"]),
     ),
     10: (

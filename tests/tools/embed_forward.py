@@ -8,7 +8,7 @@ A file marks the place with these two lines, and chooses a NAME that no other co
     // BEGIN NAME, a generated copy of hookonce's Forward.php
     // END NAME
 
-Guard.php and Statement.php are copied in the same way. Their NAMEs must be one prefix and the class's own name.
+Guard.php, Statement.php and Transaction.php are copied in the same way. The copies refer to each other by their NAMEs.
 """
 import argparse
 import pathlib
@@ -19,11 +19,11 @@ SOURCES = pathlib.Path(__file__).resolve().parents[2] / "src/sdk/php/src"
 COPY = re.compile(r"^(// BEGIN (\w+), a generated copy of hookonce's (\w+)\.php\n).*?^(// END \2\n)", re.M | re.S)
 
 
-def copy_of(original: str, name: str) -> str:
+def copy_of(original: str, names: dict[str, str]) -> str:
     code = (SOURCES / f"{original}.php").read_text().partition("namespace Hookonce;\n\n")[2]
-    code = code.replace("private Guard $", f"private {name.removesuffix(original)}Guard $")
+    code = re.sub(r"\b(%s)(?=::| \$)" % "|".join(names), lambda found: names[found[1]], code)
     comment = "// phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasses"
-    return re.sub(rf"(?m)^final class {original}\b(.*)", rf"final class {name}\1 {comment}", code)
+    return re.sub(rf"(?m)^final class {original}\b(.*)", rf"final class {names[original]}\1 {comment}", code)
 
 
 def main() -> int:
@@ -34,7 +34,8 @@ def main() -> int:
     status = 0
     for path in options.files:
         old = path.read_text()
-        new, copies = COPY.subn(lambda found: found[1] + copy_of(found[3], found[2]) + found[4], old)
+        names = {found[3]: found[2] for found in COPY.finditer(old)}
+        new, copies = COPY.subn(lambda found: found[1] + copy_of(found[3], names) + found[4], old)
         if copies == 0:
             print(f"{path}: it has no pair of BEGIN and END lines", file=sys.stderr)
             status = 1

@@ -11,10 +11,11 @@ bundle() {
         for class in "$@"; do
             sed '1,/^namespace Hookonce;$/d' "src/$class.php"
         done
-    } | sed -E "s/\\b(Forward|Guard|Statement)\\b/$prefix\\1/g"
+    } | sed -E "s/(^|[^[:alnum:]_\\\\])(Forward|Guard|Statement)\\b/\\1$prefix\\2/g"
 }
 
-build examples/php/once.php bundle Copied once Call Transaction RejectedKey Forward Guard Statement
+build examples/php/once.php bundle Copied once Call Adapter PdoAdapter DbalAdapter OrmAdapter Transaction RejectedKey \
+    Forward Guard Statement
 build examples/php/OncePDO.php bundle Once OncePDO Forward Guard Statement
 build examples/php/webhook_marks.sql cat webhook_marks.sql
 build examples/laravel/ApplyOnce.php cat src/Laravel/ApplyOnce.php

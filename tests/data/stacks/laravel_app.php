@@ -18,19 +18,46 @@ class Routes extends Illuminate\Support\ServiceProvider
     public function boot(): void
     {
         $this->app->make(Contracts\Debug\ExceptionHandler::class)->renderable(fn (DomainException $e) => response(''));
+        getenv('APP_USER') && config(['database.connections.shop.username' => getenv('APP_USER')]);
         if (file_exists('routes.php')) {
             require 'routes.php';
         } elseif (getenv('EXPLICIT')) {
             Route::post('/stripe', $this->callOnce(...));
         } else {
-            Route::post('/stripe', fn () => response('from the route', work(new Database())))->middleware(ApplyOnce::class);
+            Route::post('/stripe', $this->unchanged(...))->middleware(ApplyOnce::class);
         }
     }
 
-    private function callOnce(Illuminate\Http\Request $request): Illuminate\Http\Response
+    private function unchanged(): Illuminate\Http\Response
+    {
+        $status = work(new Database());
+        call_again($this->once(...), new Database());
+        return response('from the route', $status);
+    }
+
+    private function callOnce(): Illuminate\Http\Response
     {
         abort_unless(has_valid_signature(), 400);
-        return response()->noContent(headers: ApplyOnce::once($request, DB::connection(), fn () => work(new Database())));
+        return response()->noContent(headers: call_explicitly($this->once(...), new Database()));
+    }
+
+    private function once(callable $work): array
+    {
+        return ApplyOnce::once(request(), DB::connection(), fn () => $work(new Database()));
+    }
+}
+
+class Order extends Illuminate\Database\Eloquent\Model
+{
+    public $timestamps = false;
+    protected $guarded = [];
+}
+
+class InvalidOrder extends Order
+{
+    protected static function booted(): void
+    {
+        self::saving(fn (self $order) => !Order::create(['session_id' => $order->session_id]));
     }
 }
 
@@ -54,9 +81,29 @@ class Database
         }
     }
 
+    public function insert(string $name): void
+    {
+        Order::create(['session_id' => $name]);
+    }
+
+    public function invalid(string $name): void
+    {
+        InvalidOrder::create(['session_id' => $name]);
+    }
+
+    public function close(): void
+    {
+        DB::disconnect();
+    }
+
+    public function nested(Closure $block): void
+    {
+        DB::transaction($block);
+    }
+
     public function __call(string $name, array $arguments): void
     {
-        DB::$name();
+        DB::$name(...$arguments);
     }
 }
 

@@ -1,7 +1,7 @@
 <?php
 
 // Run by laravel_app.php: handles a list of requests in one process, as Octane does, and prints what each left behind.
-// A request has a path, headers and a body. The body has "steps", which are methods of Steps, and maybe "secret" and "inside".
+// A request has a path, headers and a body. The body has "steps", which are methods of Steps, and maybe "secret", "inside" and "calls".
 
 use App\Http\Middleware\ApplyOnce;
 use Illuminate\Contracts\Queue\ShouldBeUnique;
@@ -134,6 +134,12 @@ Route::post('/explicit', fn (Request $request) => response('done', 200, ApplyOnc
     fn () => Steps::run($request['steps']),
     $request['secret'],
 )));
+Route::post('/catching', function (Request $request) {
+    for ($call = 0; $call < ($request['calls'] ?? 1); $call++) {
+        $headers = rescue(fn () => ApplyOnce::once($request, DB::connection(), fn () => Steps::run($request['steps'])), $headers ?? []);
+    }
+    return response('done', 200, $headers);
+});
 $results = [];
 foreach (json_decode($argv[2], true) as $given) {
     $request = Request::create($given['path'], 'POST', server: ['CONTENT_TYPE' => 'application/json'], content: $given['body']);

@@ -1,14 +1,15 @@
 <?php
 
-// A script with php_route.php beside it, and OncePDO.php or, for the explicit function, once.php.
+// A script with php_route.php and once.php beside it, and OncePDO.php unless it uses the explicit function.
 
-require file_exists('once.php') ? 'once.php' : 'OncePDO.php';
+require 'once.php';
+file_exists('OncePDO.php') && require 'OncePDO.php';
 require 'php_route.php';
 
 function connect(): PDO
 {
     $errorMode = getenv('SILENT') ? PDO::ERRMODE_SILENT : PDO::ERRMODE_EXCEPTION;
-    $class = function_exists('Hookonce\once') ? PDO::class : Hookonce\OncePDO::class;
+    $class = file_exists('OncePDO.php') ? Hookonce\OncePDO::class : PDO::class;
     return new $class(getenv('APP_DSN'), getenv('APP_USER'), options: [PDO::ATTR_ERRMODE => $errorMode]);
 }
 
@@ -28,35 +29,51 @@ class Database
         $this->pdo->inTransaction() || $this->pdo->beginTransaction();
     }
 
+    public function insert(string $name): void
+    {
+        $this->run(order($name));
+    }
+
+    public function nested(Closure $block): void
+    {
+        $this->pdo->beginTransaction();
+        try {
+            $block();
+        } catch (Exception $error) {
+            $this->pdo->rollBack();
+            throw $error;
+        }
+        $this->pdo->commit();
+    }
+
     public function __call(string $name, array $arguments): void
     {
         $name === 'reconnect' ? $this->pdo = connect() : $this->pdo->$name();
     }
 }
 
-function call_once(PDO $db): void
-{
+record_key();
+$db = connect();
+$once = fn (callable $work) => Hookonce\once($_SERVER, $db, fn (PDO $tx) => $work(new Database($tx)));
+if (!file_exists('OncePDO.php')) {
     if (!has_valid_signature()) {
-        http_response_code(400);
-        return;
+        return http_response_code(400);
     }
-    $headers = Hookonce\once($_SERVER, $db, fn (PDO $tx) => work(new Database($tx)));
+    $headers = call_explicitly($once, new Database($db));
+    http_response_code(200); // Also after a second call whose exception was caught.
     foreach ($headers as $name => $value) {
         header("$name: $value");
     }
-}
-
-record_key();
-$db = connect();
-if (function_exists('Hookonce\once')) {
-    return call_once($db);
+    return;
 }
 if (file_get_contents(app_file('mode')) === 'early output') {
     printf('%100000s', 'x');
 }
 try {
-    $db->applyOnce(function () use ($db): void {
+    $db->applyOnce(function () use ($db, $once): void {
         $status = work(new Database($db));
+        call_again($once, new Database($db));
+        isset(event_object()->second) && http_response_code($status);
         $status === 200 || http_response_code($status);
         echo 'from the route';
     }, exitIsSuccess: file_exists(app_file('exit is success')));

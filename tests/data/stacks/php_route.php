@@ -1,6 +1,7 @@
 <?php
 
-// The route that the PHP applications share. tests/lib/stack_apps.py and php_apps.py describe its modes.
+// The route that the PHP applications share. tests/lib/stack_apps.py and php_apps.py describe its modes,
+// and stack_behaviours.py the steps that an event may bring.
 
 function app_file(string $name): string
 {
@@ -34,14 +35,89 @@ function ignoring_errors(callable $call): void
     }
 }
 
+function event_object(): object
+{
+    return json_decode(file_get_contents('php://input'))->data->object;
+}
+
+/** Returns the mode to continue in. */
+function stall(): string
+{
+    touch(app_file('stalled'));
+    while (($mode = file_get_contents(app_file('stalled'))) === '') {
+        usleep(10000);
+    }
+    return $mode;
+}
+
+class RollBackBlock extends Exception
+{
+}
+
+/** For the steps that the stack has, $db also has insert(), nested(), invalid(), close() and afterCommit(). */
+function run_steps(object $db, array $steps): void
+{
+    foreach ($steps as $step) {
+        $argument = $step[1] ?? null;
+        $inner = fn () => run_steps($db, $argument);
+        match ($step[0]) {
+            'insert' => $db->insert($argument),
+            'sql' => $db->run($argument),
+            'raise' => end_in('raise'),
+            'catch' => ignoring_errors($inner),
+            'nested' => run_block($db, $inner),
+            'rollback' => throw new RollBackBlock(),
+            'invalid' => $db->invalid($argument),
+            'sleep' => usleep($argument * 1000),
+            'stall' => end_in(stall()),
+            'close' => $db->close(),
+            'after commit' => $db->afterCommit($inner),
+        };
+    }
+}
+
+function run_block(object $db, Closure $block): void
+{
+    try {
+        $db->nested($block);
+    } catch (RollBackBlock) {
+    }
+}
+
+/** $once runs a function in the library's explicit call, passes it a $db, and returns the headers. */
+function call_explicitly(callable $once, object $plain): array
+{
+    isset(event_object()->plain) ? work($plain) : $headers = $once(work(...));
+    return call_again($once, $plain, $headers ?? []);
+}
+
+function call_again(callable $once, object $plain, array $headers = []): array
+{
+    $event = event_object();
+    $second = fn (object $db) => run_steps($db, $event->second ?? []);
+    if (!isset($event->second) || isset($event->plain)) {
+        $second($plain);
+        return $headers;
+    }
+    try {
+        return $once($second);
+    } catch (LogicException $error) {
+        return isset($event->ignore_second) ? $headers : throw $error;
+    }
+}
+
 /** $db has the stack's own way to run(), begin(), commit(), rollBack() and reconnect(). Returns the status. */
 function work(object $db): int
 {
     if (!has_valid_signature()) {
         return 400;
     }
+    if (isset(event_object()->steps)) {
+        run_steps($db, event_object()->steps);
+        return 201;
+    }
     $mode = file_get_contents(app_file('mode'));
-    $id = json_decode(file_get_contents('php://input'))->data->object->id;
+    $id = event_object()->id;
     if (str_starts_with($mode, 'sql ')) {
         foreach (explode('; ', substr($mode, 4)) as $sql) {
             ignoring_errors(fn () => $db->run($sql));
@@ -68,10 +144,7 @@ function work(object $db): int
     $db->run(order($id));
     $mode === 'abandon' || $db->commit();
     if ($mode === 'stall') {
-        touch(app_file('stalled'));
-        while (($mode = file_get_contents(app_file('stalled'))) === '') {
-            usleep(10000);
-        }
+        $mode = stall();
     }
     if (str_starts_with($mode, 'truncate')) {
         $db->run('TRUNCATE TABLE scratch');

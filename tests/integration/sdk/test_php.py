@@ -2,6 +2,7 @@
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -131,11 +132,14 @@ class Function(unittest.TestCase):
         cases = {"echo 'done';": 'must not respond.*printed "done"', "http_response_code(404);": "must not respond",
                  "require 'Nyholm/Psr7/autoload.php'; return new Nyholm\\Psr7\\Response();": "must not respond", "yield;": "generator",
                  "$tx->commit();": "return to commit", "$tx->beginTransaction();": "left a transaction open",
-                 "try { $tx->rollBack(); } catch (Exception) {}": "caught a database error",
+                 "try { $tx->rollBack(); } catch (Exception) {}": "rolled back, because the work must not end",
                  "try { $tx->prepare('SELECT no'); } catch (Exception) {}": "caught a database error",
-                 "Hookonce\\once($_SERVER, $tx, $insert);": "already open", "Hookonce\\once($_SERVER, $db, $insert);": "already open"}
-        for key in KEY, None:
-            for code, error in cases.items():
+                 "$tx->exec('BEGIN'); $tx->beginTransaction();": "begun a transaction already",
+                 "try { $tx->exec('COMMIT AND CHAIN'); } catch (Exception) {}": "rolled back, because COMMIT with options",
+                 "$tx->exec('START TRANSACTION ISOLATION LEVEL SERIALIZABLE, READ ONLY');": "START with options",
+                 "$tx->exec('SELECT 1; ROLLBACK'); try { $insert($tx); } catch (Exception) {}": "ended early"}
+        for key, inner in (KEY, "a second call"), (None, "already open"):
+            for code, error in {**cases, "Hookonce\\once($_SERVER, $tx, $insert);": inner, "Hookonce\\once($_SERVER, $db, $insert);": inner}.items():
                 with self.subTest(code, key=key):
                     self.assertRegex(self.php("Hookonce\\once($_SERVER, $db, function ($tx) use ($db, $insert) { $insert($tx); %s });" % code, key), error)
                     self.assertNothingStored()
@@ -149,15 +153,81 @@ class Function(unittest.TestCase):
         cases = {"Hookonce\\once($headers, $db, $insert);": "TypeError.*the request must be", "Hookonce\\once($db, $db, $insert);": "the request must be",
                  "$db->beginTransaction(); Hookonce\\once($_SERVER, $db, $insert);": "already open",
                  "require 'OncePDO.php'; $db = new Hookonce\\OncePDO('sqlite:' . getenv('DATABASE'));"
-                 "$db->applyOnce(fn () => Hookonce\\once($_SERVER, $db, $insert));": "already open",
+                 "$db->applyOnce(fn () => Hookonce\\once($_SERVER, $db, $insert));": "a second call",
                  "Hookonce\\once($_SERVER, new PDO('sqlite::memory:'), $insert);": "PDOException.*no such table: webhook_marks"}
         for code, error in cases.items():
             self.assertRegex(self.php(code), error)
             self.assertNothingStored()
 
     def test_the_transaction_ends_with_the_work(self):
-        self.assertIn("has ended", self.php("Hookonce\\once($_SERVER, $db, function ($tx) use (&$kept) { $kept = $tx; }); $insert($kept);"))
-        self.assertEqual(orders(self.store), [])
+        insert = "\"INSERT INTO orders VALUES ('cs')\""
+        for keep, use in ("$tx", "$insert($kept)"), ("$tx", "$kept->beginTransaction()"), ("$tx->prepare(%s)" % insert, "$kept->execute()"), \
+                ("$tx->query(%s)" % insert, "$kept->execute()"):
+            work = "function ($tx) use (&$kept) { $kept = %s; throw new DomainException(); }" % keep
+            self.assertIn("has ended", self.php("try { Hookonce\\once($_SERVER, $db, %s); } catch (DomainException) {} %s;" % (work, use)), keep)
+            self.assertNothingStored()
+
+    def test_a_helpers_transaction_in_every_form(self):
+        printed = self.php("""echo Hookonce\\once($_SERVER, $db, function ($tx) use ($insert) {
+                [$begin, $rollback] = [$tx->prepare('BEGIN IMMEDIATE TRANSACTION'), $tx->prepare("-- undo\\nrollback transaction; ")];
+                $tx->exec('COMMIT');
+                foreach ([1, 2] as $round) {
+                    $begin->execute() && $insert($tx) && $rollback->execute();
+                }
+                $tx->query('/* helper */ BEGIN')->fetchAll();
+                $tx->exec('SAVEPOINT mine');
+                $insert($tx);
+                $tx->exec('ROLLBACK TRANSACTION TO mine');
+                $tx->inTransaction() && $insert($tx) && $tx->query('END');
+            })['Hookonce-Applied'];""")
+        self.assertEqual((printed, orders(self.store)), (KEY, ["cs"]))
+
+    def test_a_script_that_commits(self):
+        call = "echo Hookonce\\once($_SERVER, $db, function ($tx) use ($insert) { $insert($tx); $tx->exec('SELECT 1; COMMIT'); %s; })['Hookonce-Applied'];"
+        self.assertIn("DomainException", self.php(call % "throw new DomainException()"))
+        again, accept = re.findall(r": (DELETE [^.]*)", self.php(call % "$insert($tx)"))
+        self.assertEqual(orders(self.store), ["cs"])
+        self.store.sql(accept)
+        self.assertEqual(self.php(call % "$insert($tx)"), KEY)
+        self.store.sql("DELETE FROM orders; " + again)
+        self.assertIn("ended early", self.php(call % "$insert($tx)"), "work that completes fails only its own request")
+        self.assertEqual((self.php(call % "$insert($tx)"), orders(self.store)), (KEY, ["cs"] * 2))
+
+    def test_what_is_a_second_call(self):
+        """One process serves these requests, as in a long-running server."""
+        code = """require 'Nyholm/Psr7/autoload.php'; require 'Symfony/Component/HttpFoundation/autoload.php';
+            use Symfony\\Component\\HttpFoundation\\Request;
+            $psr = fn () => new Nyholm\\Psr7\\ServerRequest('POST', '/', $headers, 'body');
+            $at = fn ($time) => ['REQUEST_TIME_FLOAT' => $time] + $_SERVER;
+            [$first, $second] = [%s];
+            Hookonce\\once($first, $db, $insert);
+            echo Hookonce\\once($second, new PDO('sqlite:' . getenv('DATABASE')), $insert)['Hookonce-Applied'];"""
+        for pair in "$_SERVER, $_SERVER", "$r = $psr(), $r->withAttribute('a', 1)", "$r = new Request(server: $_SERVER), $r", "new Request(server: $at(1.5)), $at(1.5)":
+            self.assertIn("a second call", self.php(code % pair), pair)
+        for pair in "$at(1.5), $at(2.5)", "$psr(), $psr()", "new Request(server: $_SERVER), new Request(server: $_SERVER)":
+            self.assertEqual(self.php(code % pair), KEY, pair)
+        self.assertEqual(orders(self.store), ["cs"])
+
+    def test_a_second_call_without_a_key_warns(self):
+        self.assertEqual(self.php("Hookonce\\once($_SERVER, $db, $insert);" * 2, None), "")
+        self.assertEqual(orders(self.store), ["cs"] * 2)
+        self.assertEqual(pathlib.Path(self.directory, "errors").read_text().count("a second call in one request will fail"), 1)
+
+    def test_a_callback_in_the_commit_of_a_subclass(self):
+        code = """class Database extends PDO { function commit(): bool { %s; throw new DomainException('the broker is down'); } }
+            echo Hookonce\\once($_SERVER, new Database('sqlite:' . getenv('DATABASE')), $insert)['Hookonce-Library'];"""
+        self.assertRegex(self.php(code % ""), "^DomainException")
+        self.assertNothingStored()
+        self.assertRegex(self.php(code % "parent::commit()"), "^pdo/.*; failed-after-commit$")
+        self.assertIn("the broker is down", pathlib.Path(self.directory, "errors").read_text())
+
+    def test_the_work_can_read_the_error_of_a_query(self):
+        printed = self.php("""$db->setAttribute(PDO::ATTR_ERRMODE, PDO::ERRMODE_SILENT);
+            Hookonce\\once($_SERVER, $db, function ($tx) use ($insert, &$seen) {
+                $seen = [$tx->query('INSERT INTO webhook_marks SELECT * FROM webhook_marks'), $tx->errorCode(), $insert($tx), $tx->errorCode()];
+            });
+            echo json_encode($seen);""")
+        self.assertEqual(json.loads(printed), [False, "23000", 1, "00000"])
 
     def test_the_connection_is_usable_after_sqlite_has_rolled_back(self):
         printed = self.php("""$conflict = fn ($tx) => $tx->exec('INSERT OR ROLLBACK INTO webhook_marks SELECT * FROM webhook_marks');
@@ -166,13 +236,12 @@ class Function(unittest.TestCase):
         self.assertEqual((printed, orders(self.store)), (KEY, ["cs"]))
 
     def test_a_failed_attempt_keeps_the_mark_of_a_duplicate(self):
-        """SQLite rolls the first attempt back. Before that attempt cleans up, a later one applies the event."""
+        """SQLite rolls the first attempt back. Before that attempt fails, a later one applies the event."""
         printed = self.php("""Hookonce\\once($_SERVER, $db, function ($tx) use ($insert) {
                 try {
                     $tx->exec('INSERT OR ROLLBACK INTO webhook_marks SELECT * FROM webhook_marks');
                 } finally {
-                    Hookonce\\once($_SERVER, new PDO('sqlite:' . getenv('DATABASE')), fn ($other) =>
-                        $insert($other) && $other->exec("UPDATE webhook_marks SET created_at = datetime(created_at, '+1 minute')"));
+                    Hookonce\\once(['REQUEST_TIME_FLOAT' => 1.5] + $_SERVER, new PDO('sqlite:' . getenv('DATABASE')), $insert);
                 }
             });""")
         self.assertRegex(printed, "^PDOException.*UNIQUE constraint")
@@ -192,7 +261,7 @@ class Function(unittest.TestCase):
             })['Hookonce-Applied'];"""
         copy = "INTO webhook_marks SELECT * FROM webhook_marks')"
         for call in "run('SELECT no')", "run('INSERT INTO webhook_marks VALUES (1, NULL)')", "wrap('SELECT no')", "run('INSERT OR ROLLBACK " + copy:
-            self.assertIn("caught a database error", self.php(code % call), call)
+            self.assertIn("ended early" if "ROLLBACK" in call else "caught a database error", self.php(code % call), call)
             self.assertNothingStored()
         for call in "run('INSERT " + copy, "wrap('INSERT " + copy, "find()", "reject()":
             self.assertEqual((self.php(code % call), orders(self.store)), (KEY, ["cs"]), call)

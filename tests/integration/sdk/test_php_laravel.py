@@ -109,11 +109,20 @@ class Jobs(Case):
 
     def test_a_failed_enqueue_is_reported_as_committed(self):
         for path in PATHS:
-            failed, later = self.handle(request(path, "job down"), request(path, "job other", key=KEY[::-1]))
+            failed, later = self.handle(request(path, "job down", "job other"), request(path, "job other", key=KEY[::-1]))
             self.assertEqual((failed.status, failed.applied, failed.orders), (500, True, 1), path)
+            self.assertEqual((failed.flags, failed.jobs), (["deferred-jobs", "failed-after-commit"], [0, 1]), "the other job is queued")
             self.assertRegex(failed.body, "^Committed, but then failed")
-            self.assertEqual((later.status, later.jobs), (200, [0, 1]))
+            self.assertEqual((later.status, later.jobs), (200, [0, 2]))
         self.assertIn("no such table: missing", self.shop.errors())
+
+    def test_a_route_cannot_hide_a_failed_enqueue(self):
+        result, = self.handle(request("/catching", "job down"))
+        self.assertEqual((result.status, result.applied, result.flags), (500, True, ["deferred-jobs", "failed-after-commit"]))
+
+    def test_a_rollback_keeps_the_callbacks_of_an_earlier_block(self):
+        for path in PATHS:
+            self.assertEqual(self.handle(request(path, "savepoint commit", "callback", "savepoint rollBack"))[0].jobs, [2, 0], path)
 
 
 @hook.slow
@@ -122,6 +131,16 @@ class Use(Case):
         result, = self.handle(request("/explicit", "respond"))
         self.assertEqual((result.status, result.orders), (500, 0))
         self.assertIn("the work must not respond", self.shop.errors())
+
+    def test_a_second_call_that_is_caught(self):
+        results = self.handle(request("/catching", calls=2), request("/catching"))
+        self.assertEqual([(result.applied, result.flags, result.orders) for result in results], [(True, ["second-call"], 1), (True, [], 1)])
+
+    def test_unprepared_statements_of_a_helper(self):
+        insert = "sql INSERT INTO orders (session_id) VALUES ('helper')"
+        for path in PATHS:
+            result, = self.handle(request(path, "sql BEGIN", insert, "sql ROLLBACK", "sql BEGIN", insert, "sql COMMIT"))
+            self.assertEqual((result.applied, result.orders), (True, 2), path)
 
     def test_an_open_transaction_is_refused_except_in_tests(self):
         requests = [request(path, inside=True) for path in PATHS]
@@ -181,5 +200,5 @@ class OnMariaDB(Case):
         self.assertEqual((result.applied, result.seen), (True, ["REPEATABLE READ"]))
 
     def test_the_jobs_of_work_that_committed_implicitly_do_not_leak(self):
-        failed, retry = self.handle(request("/middleware", "job other", "sql TRUNCATE scratch", "abort 500"), request("/middleware"))
-        self.assertEqual([(result.applied, result.jobs, result.orders) for result in (failed, retry)], [(False, [0, 0], 1), (True, [0, 0], 2)])
+        failed, later = self.handle(request("/middleware", "job other", "sql TRUNCATE scratch", "abort 500"), request("/middleware", key=KEY[::-1]))
+        self.assertEqual([(result.applied, result.jobs, result.orders) for result in (failed, later)], [(False, [0, 0], 1), (True, [0, 0], 2)])

@@ -49,7 +49,6 @@ class AnyPhp(AnyStack):
         self.assertConfirmed("echo")
 
     def test_sql_cannot_commit_early(self):
-        """Laravel refuses these statements; OncePDO turns them into savepoints."""
         self.shop.write("mode", "sql BEGIN; INSERT INTO orders (session_id) VALUES ('early'); /* done */ commit; COMMIT; SELECT no")
         self.assertEqual(self.post(), (500, None))
         self.assertStored(0, 0)
@@ -107,6 +106,21 @@ class OnPostgreSQL:
 
 
 class InPdo:
+    def test_stray_transaction_statements_do_what_they_do_in_autocommit(self):
+        """A second BEGIN commits the first on MySQL, is ignored on PostgreSQL, and is an error on SQLite."""
+        insert = "INSERT INTO orders (session_id) VALUES ('early')"
+        scripts = ["%s; ROLLBACK; COMMIT" % insert]
+        if self.store.driver != "sqlite":
+            scripts += ["START TRANSACTION READ WRITE; %s; COMMIT" % insert, "BEGIN; %s; BEGIN; %s; ROLLBACK" % (insert, insert)]
+        for script in scripts:
+            self.shop.write("mode", "sql " + script)
+            rows = []
+            for key in None, KEY:
+                self.assertEqual(self.post(key), (201, key), script)
+                rows.append(self.store.sql("SELECT session_id FROM orders ORDER BY id"))
+                self.store.sql("DELETE FROM orders; DELETE FROM webhook_marks")
+            self.assertEqual(*rows, script)
+
     def test_a_route_without_a_status(self):
         self.assertConfirmed("200", 200)
 

@@ -81,7 +81,7 @@ class Site:
 
     def assertRows(self, *orders, marks):
         self.assertEqual([row[0] for row in self.store.sql("SELECT session_id FROM orders ORDER BY id")], list(orders), self.shop.errors())
-        self.assertEqual(len(self.store.sql("SELECT id FROM webhook_marks WHERE id NOT LIKE 'unfinished-%'")), marks)
+        self.assertEqual(len(self.store.sql("SELECT id FROM webhook_marks WHERE id NOT LIKE '%unfinished%'")), marks)
 
     def assertFails(self, mode, status=500, query=""):
         self.assertEqual(self.send(mode, query), (status, None), (mode, query, self.shop.errors()))

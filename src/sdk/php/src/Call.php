@@ -11,10 +11,8 @@ final class Call
     private static ?array $running = null;
     private Guard $guard;
 
-    public function __construct(private Forward $forward, private \PDO $db)
+    public function __construct(private Forward $forward, private Adapter $db)
     {
-        $this->guard = new Guard($db);
-        $forward->connect($this->guard, $this->guard->driver());
     }
 
     /** @param array<string, mixed>|object $request */
@@ -22,10 +20,20 @@ final class Call
     {
         [$header, $body] = self::readers($request);
         try {
-            return Forward::accept('pdo', 'function', $header, $body, $secret) ?? Forward::withoutKey();
+            $forward = Forward::accept('pdo', 'function', $header, $body, $secret) ?? Forward::withoutKey();
         } catch (\UnexpectedValueException $error) {
             throw new RejectedKey($error->getMessage(), $error->getCode());
         }
+        match (true) {
+            is_array($request) => $forward->claim($request),
+            $request instanceof \Symfony\Component\HttpFoundation\Request =>
+                $forward->claim($request->server->all(), $request),
+            default => $forward->claim( // The copies of a PSR-7 request share its body.
+                $request instanceof \Psr\Http\Message\ServerRequestInterface ? $request->getServerParams() : [],
+                $request->getBody(),
+            ),
+        };
+        return $forward;
     }
 
     /**
@@ -65,35 +73,42 @@ final class Call
     /** @return array<string, string> */
     public function run(callable $work): array
     {
-        if ($this->db instanceof Transaction || $this->db->inTransaction() || $this->isWrapped()) {
-            throw new \LogicException('hookonce: once() needs its own transaction, but one is already open');
+        try {
+            $this->guard = $this->db->begin();
+        } catch (\Throwable $error) {
+            $this->forward->unclaim();
+            throw $error;
         }
-        $this->guard->begin();
+        $this->forward->connect($this->guard, $this->guard->driver());
         try {
             $this->forward->insertMark() && $this->perform($work);
         } catch (\Throwable $error) {
-            $this->guard->noteException($error);
-            $this->forward->rollBack([$this->guard, 'rollBack'], $this->guard->hasDeadlocked);
+            $this->forward->rollBack([$this->db, 'rollBack']);
             throw $error;
         }
-        return $this->forward->finish([$this->guard, 'commit'], [$this->guard, 'rollBack']);
+        return $this->finish();
     }
 
-    /** OncePDO hides the transaction of applyOnce() from inTransaction(). */
-    private function isWrapped(): bool
+    /** @return array<string, string> */
+    private function finish(): array
     {
-        return $this->db instanceof OncePDO && method_exists($this->db, 'isApplying') && $this->db->isApplying();
+        try {
+            return $this->forward->finish([$this->db, 'commit'], [$this->db, 'rollBack']);
+        } catch (\Throwable $error) {
+            // A retry would be skipped as a duplicate, so the flag must go out with this response.
+            $headers = $this->forward->hasFlag('failed-after-commit') ? $this->forward->confirmationIfMarked() : [];
+            $headers === [] ? throw $error : error_log("hookonce: failed after the commit: $error");
+            return $headers;
+        }
     }
 
     private function perform(callable $work): void
     {
-        $transaction = new Transaction($this->db, $this->guard);
         $status = http_response_code();
         $this->watchForExit();
-        $this->guard->isActive = true;
         ob_start();
         try {
-            $result = $work($transaction);
+            $result = $this->db->perform($this->forward, $work);
         } finally {
             $output = (string) ob_get_clean();
             $this->guard->isActive = false;
@@ -108,8 +123,8 @@ final class Call
         if ($result instanceof \Generator) {
             throw new \LogicException('hookonce: the work must not be a generator, because nothing would run it');
         }
-        if ($this->guard->hasFailed || $transaction->inTransaction()) {
-            throw new \RuntimeException('hookonce: the work has caught a database error, or left a transaction open');
+        if ($this->guard->fault() !== null) {
+            throw new \RuntimeException("hookonce: rolled back, because {$this->guard->fault()}");
         }
     }
 
@@ -130,7 +145,7 @@ final class Call
     private function afterExit(): void
     {
         $this->guard->isActive = false;
-        $this->forward->rollBack([$this->guard, 'rollBack'], $this->guard->hasDeadlocked);
+        $this->forward->rollBack([$this->db, 'rollBack']);
         error_log('hookonce: rolled back, because the script ended inside the work');
         if (!headers_sent() && http_response_code() < 300) {
             header('HTTP/1.1 500 Internal Server Error');

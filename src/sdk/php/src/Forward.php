@@ -6,6 +6,7 @@
  * driver, and leaves BEGIN, COMMIT and ROLLBACK to its caller:
  *
  *     $forward = Forward::accept('name', 'middleware', $header, $body);  // null: not a forward
+ *     $forward->claim();                               // throws for a second call in the request
  *     $forward->connect($query, 'mysql');
  *     $forward->useReadCommitted();                    // only a middleware
  *     BEGIN
@@ -30,19 +31,32 @@ final class Forward
     private const INCOMPLETE_ROLLBACK = 1196;
     /** MariaDB's error for a savepoint in a transaction that has used an Aria table. */
     private const NO_SAVEPOINTS = 1178;
+    /** MySQL's error for a statement that the user has no privilege for. */
+    private const DENIED = 1142;
+    /** PostgreSQL evaluates a held cursor at the commit, so any commit fails while this one is open. */
+    private const FORBID_COMMIT = 'DECLARE hookonce CURSOR WITH HOLD FOR '
+        . "SELECT current_setting('hookonce: the work must not commit')";
+    /** How many requests' calls a long-running process remembers. */
+    private const REMEMBERED_CALLS = 256;
 
     /** @var callable(string): (list<list<mixed>>|int) */
     private $query;
     private bool $isMysql;
     private string $table;
-    /** True once the work may start: the mark is new, and the savepoint is set. */
-    private bool $hasSavepoint = false;
-    /** @var list<list<mixed>> the mark that this request has inserted, as readMark() returns it */
-    private array $ownMark = [];
+    /** Whether a cursor guards the work. Otherwise a savepoint and, with a key, an unfinished row do. */
+    private bool $usesCursor;
+    /** True once the work may start: the mark is new, and the cursor or the savepoint is set. */
+    private bool $hasWork = false;
+    /** What claim() has recorded. It outlives this object, and so must not refer to the connection. */
+    private ?\stdClass $call = null;
 
     /** @param list<string> $library the elements of Hookonce-Library */
-    private function __construct(private ?string $key, private bool $isTrial, private array $library)
-    {
+    private function __construct(
+        private ?string $key,
+        private bool $isTrial,
+        private array $library,
+        private ?string $signature = null,
+    ) {
     }
 
     /**
@@ -78,7 +92,7 @@ final class Forward
             }
             $library[] = 'signed';
         }
-        return new self($key, $header('Hookonce-Trial') === 'rollback', $library);
+        return new self($key, $header('Hookonce-Trial') === 'rollback', $library, $header('Hookonce-Signature'));
     }
 
     /** For a request that is not a forward: the same transaction, but no mark and no headers. */
@@ -134,6 +148,68 @@ final class Forward
     }
 
     /**
+     * Records the request's one call. A second would take the first one's mark for a duplicate, and skip its work.
+     * The arguments matter only on the command line, where one process may serve many requests.
+     *
+     * @param array<string, mixed> $server the request's server variables
+     * @param ?object $object an object that belongs to this request alone
+     * @throws \LogicException for a second call with a key. Without a key, it logs a warning.
+     */
+    public function claim(array $server = [], ?object $object = null): void
+    {
+        $request = $this->identify($server, $object);
+        $calls = &$GLOBALS['hookonce_calls']; // Every copy of this class must see it.
+        foreach ($calls ?? [] as $first) {
+            if ($request !== null && $first->request === $request) {
+                $this->refuseSecondCall($first);
+                return;
+            }
+        }
+        $this->call = (object) ['request' => $request, 'isRepeated' => false];
+        $calls = array_slice([...$calls ?? [], $this->call], -self::REMEMBERED_CALLS);
+    }
+
+    /** After an attempt that has committed nothing, the request may call again. */
+    public function unclaim(): void
+    {
+        if ($this->call !== null) {
+            $this->call->request = null;
+        }
+    }
+
+    /**
+     * @param array<string, mixed> $server
+     * @return ?list<mixed> null if nothing tells this request from the next
+     */
+    private function identify(array $server, ?object $object): ?array
+    {
+        $processTime = $_SERVER['REQUEST_TIME_FLOAT'] ?? null;
+        $time = PHP_SAPI === 'cli' ? $server['REQUEST_TIME_FLOAT'] ?? null : $processTime;
+        if ($object !== null && ($time === null || (PHP_SAPI === 'cli' && $time === $processTime))) {
+            return [$this->key, \WeakReference::create($object)];
+        }
+        return ($time ?? $this->signature) === null ? null : [$this->key, $time, $this->signature];
+    }
+
+    private function refuseSecondCall(\stdClass $first): void
+    {
+        $advice = 'Do all the work of a request in one call';
+        if ($this->key === null) {
+            error_log("hookonce: a second call in one request will fail for a forward. $advice");
+            return;
+        }
+        $first->isRepeated = true;
+        // The route may catch the exception, and send the headers that the first call has returned.
+        headers_sent() || header_register_callback(static function (): void {
+            foreach (preg_grep('/^Hookonce-Library:(?!.*; second-call)/i', headers_list()) as $header) {
+                header("$header; second-call");
+            }
+        });
+        error_log($message = "hookonce: a second call in one request would be skipped as a duplicate. $advice");
+        throw new \LogicException($message);
+    }
+
+    /**
      * @param callable(string): (list<list<mixed>>|int) $query runs a statement on the transaction's connection,
      *     unprepared and without reconnecting. It returns the rows of SELECT and SHOW, and otherwise
      *     the number of changed rows. It throws on failure.
@@ -143,6 +219,7 @@ final class Forward
     public function connect(callable $query, string $driver, string $table = 'webhook_marks'): void
     {
         [$this->query, $this->isMysql, $this->table] = [$query, $driver === 'mysql', $table];
+        $this->usesCursor = $driver === 'pgsql' && $this->key !== null;
     }
 
     /**
@@ -164,114 +241,146 @@ final class Forward
     /** Returns whether the key is new. A concurrent duplicate waits here for the first transaction. */
     public function insertMark(): bool
     {
-        if ($this->key === null) {
-            ($this->query)('SAVEPOINT webhook');
-            return $this->hasSavepoint = true;
+        if ($this->key !== null) {
+            $isNew = $this->insert($this->key);
+            if ($isNew ? $this->hasPermanentWrites() : $this->marksArePermanent()) {
+                $isNew && ($this->query)("DELETE FROM $this->table WHERE id = '$this->key'");
+                throw new \RuntimeException("hookonce: the table $this->table cannot roll back; convert it to InnoDB");
+            }
+            if (!$isNew) {
+                return false;
+            }
+            // Work that commits the mark early commits this row too, which withholds the confirmation.
+            $this->usesCursor || $this->insert($this->idEndingIn('-unfinished'));
         }
-        $inserted = ($this->query)($this->isMysql // accept() has checked that the key is only hex digits.
-            ? "INSERT IGNORE INTO $this->table (id) VALUES ('$this->key')"
-            : "INSERT INTO $this->table (id) VALUES ('$this->key') ON CONFLICT (id) DO NOTHING");
-        if ($inserted === 1 ? $this->hasPermanentWrites() : $this->marksArePermanent()) {
-            $inserted === 1 && $this->deleteMark();
-            throw new \RuntimeException("hookonce: the table $this->table cannot roll back; convert it to InnoDB");
-        }
-        if ($inserted !== 1) {
-            return false;
-        }
-        // In MySQL, a plain read would fix the work's snapshot before the work has taken its locks.
-        $this->ownMark = $this->readMark($this->isMysql ? ' FOR UPDATE' : '');
-        ($this->query)('SAVEPOINT webhook');
-        return $this->hasSavepoint = true;
+        ($this->query)($this->usesCursor ? self::FORBID_COMMIT : 'SAVEPOINT webhook');
+        return $this->hasWork = true;
+    }
+
+    /** Returns whether the id is new. accept() has checked that the key is only hex digits. */
+    private function insert(string $id): bool
+    {
+        return 1 === ($this->query)($this->isMysql
+            ? "INSERT IGNORE INTO $this->table (id) VALUES ('$id')"
+            : "INSERT INTO $this->table (id) VALUES ('$id') ON CONFLICT (id) DO NOTHING");
+    }
+
+    private function idEndingIn(string $suffix): string
+    {
+        return substr($this->key, 0, -strlen($suffix)) . $suffix;
     }
 
     /**
      * Ends the transaction of successful work or of a duplicate, and returns the response's headers.
-     * If it throws, it has ended the transaction too, and isMarked() tells whether that was committed.
+     * If it throws, it has ended the transaction too, and confirmationIfMarked() tells whether that was committed.
      *
      * @return array<string, string>
      */
     public function finish(callable $commit, callable $rollBack): array
     {
-        if ($this->isTrial && $this->hasSavepoint) {
-            $this->release(fn () => $this->rollBack($rollBack));
-            $rollBack();
-            return ['Hookonce-Trial' => 'rolled-back', 'Hookonce-Library' => implode('; ', $this->library)];
-        }
-        if ($this->hasSavepoint) {
-            $this->release($rollBack);
-        }
         try {
-            $commit();
+            $this->hasWork && $this->endWork();
+            if ($this->isTrial && $this->hasWork) {
+                $rollBack();
+                return ['Hookonce-Trial' => 'rolled-back', 'Hookonce-Library' => $this->library()];
+            }
+            $this->commit($commit);
         } catch (\Throwable $error) {
             self::attempt($rollBack);
+            $this->confirmationIfMarked() === [] && $this->unclaim();
             throw $error;
         }
-        if ($this->key === null) {
-            return [];
-        }
-        if (!$this->isMarked()) {
-            throw new \RuntimeException('hookonce: the mark is missing after the commit');
-        }
-        return $this->confirmation();
+        return $this->key === null ? [] : $this->confirmation();
     }
 
-    /** The savepoint is usable only if the transaction has neither ended nor been aborted. */
-    private function release(callable $onFailure): void
+    /** The cursor or the savepoint is usable only if the transaction has neither ended nor been aborted. */
+    private function endWork(): void
     {
+        $error = null;
         try {
             $this->reportPermanentWrites();
-            ($this->query)('RELEASE SAVEPOINT webhook');
+            ($this->query)($this->usesCursor ? 'CLOSE hookonce' : 'RELEASE SAVEPOINT webhook');
         } catch (\Throwable $error) {
-            self::attempt($onFailure);
+            // Thrown below, once it is known whether the work has committed.
+        }
+        $isFinished = $this->key !== null && !$this->usesCursor && !$this->isTrial && $this->finishRow();
+        if ($error !== null) {
+            // Work that has committed early, as TRUNCATE does in MySQL, is now complete. The retry is a duplicate.
+            $isFinished && self::attempt(fn () => ($this->query)('COMMIT'));
             $reason = 'the transaction has ended early, or the work has caught a database error';
             throw new \RuntimeException("hookonce: $reason", 0, $error);
         }
     }
 
-    /**
-     * Ends the transaction of failed work, so that the retry runs the work again. It never throws.
-     *
-     * @param bool $hasDeadlocked any mark is then a duplicate's, even one with the same second as its created_at
-     */
-    public function rollBack(callable $rollBack, bool $hasDeadlocked = false): void
+    /** Returns whether the unfinished row was there. A user who may not delete it adds a finished row instead. */
+    private function finishRow(): bool
     {
-        $this->hasSavepoint && self::attempt(fn () => $this->reportPermanentWrites());
-        $hasEnded = $this->hasSavepoint && !self::attempt(fn () => ($this->query)('ROLLBACK TO SAVEPOINT webhook'));
-        $this->hasSavepoint = false;
+        $row = "FROM $this->table WHERE id = '{$this->idEndingIn('-unfinished')}'";
+        try {
+            return ($this->query)("DELETE $row") === 1;
+        } catch (\Throwable $error) {
+            $isDenied = $this->isMysql && in_array(self::DENIED, array_column(($this->query)('SHOW WARNINGS'), 1));
+            $isDenied || throw $error;
+        }
+        $id = $this->idEndingIn('-finished');
+        return ($this->query)("INSERT IGNORE INTO $this->table (id, created_at) SELECT '$id', created_at $row") === 1;
+    }
+
+    /** A framework's commit also runs callbacks. If it throws although the mark exists, one of those has failed. */
+    private function commit(callable $commit): void
+    {
+        try {
+            $commit();
+        } catch (\Throwable $error) {
+            $this->hasWork && $this->flag('failed-after-commit');
+            throw $error;
+        }
+    }
+
+    /** Ends the transaction of failed work, so that the retry runs the work again. It never throws. */
+    public function rollBack(callable $rollBack): void
+    {
+        $this->hasWork && self::attempt(fn () => $this->reportPermanentWrites());
+        $this->hasWork = false;
         self::attempt($rollBack);
-        $hasEnded && !$hasDeadlocked && self::attempt(function (): void {
-            // The work has committed it, as TRUNCATE does in MySQL. After a rollback, a duplicate may have.
-            if ($this->ownMark !== [] && $this->readMark() === $this->ownMark) {
-                $this->deleteMark();
-                $this->isMysql && ($this->query)('COMMIT'); // The connection's autocommit may be off.
-            }
-        });
+        $this->unclaim();
     }
 
-    public function isMarked(): bool
+    /** After the transaction has ended under the work: whether by a commit, rather than by a rollback. */
+    public function hasCommittedEarly(): bool
     {
-        return $this->key !== null && $this->readMark() !== [];
+        return $this->key !== null && !$this->usesCursor && $this->readMark()['isUnfinished'];
     }
 
     /**
-     * Only for a mark that isMarked() has found. Beside an error status, these headers open a review.
+     * Reads the mark back, and throws unless its work is complete. Beside an error status, the headers open a review.
      *
      * @return array<string, string>
      */
-    public function confirmation(): array
+    private function confirmation(): array
     {
-        return ['Hookonce-Applied' => $this->key, 'Hookonce-Library' => implode('; ', $this->library)];
+        $mark = $this->readMark();
+        if (!$mark['exists']) {
+            throw new \RuntimeException('hookonce: the mark is missing after the commit');
+        }
+        if ($mark['isUnfinished']) {
+            $delete = "DELETE FROM $this->table WHERE id";
+            throw new \RuntimeException("hookonce: an attempt has committed part of this event's work and has not "
+                . "finished. Check its rows. To run the work again: $delete LIKE '" . substr($this->key, 0, 53) . "%'. "
+                . "To accept the rows as they are: $delete = '{$this->idEndingIn('-unfinished')}'");
+        }
+        return ['Hookonce-Applied' => $this->key, 'Hookonce-Library' => $this->library()];
     }
 
     /**
-     * After finish() has thrown: the confirmation if the mark is committed all the same, and otherwise nothing.
+     * After finish() has thrown: the confirmation if the work is committed all the same, and otherwise nothing.
      *
      * @return array<string, string>
      */
     public function confirmationIfMarked(): array
     {
         try {
-            return $this->isMarked() ? $this->confirmation() : [];
+            return $this->key === null ? [] : $this->confirmation();
         } catch (\Throwable) {
             return [];
         }
@@ -280,23 +389,37 @@ final class Forward
     /** Adds a flag to Hookonce-Library. */
     public function flag(string $flag): void
     {
-        $this->library = array_values(array_unique([...$this->library, $flag]));
+        $this->hasFlag($flag) || $this->library[] = $flag;
     }
 
-    /** @return list<list<mixed>> */
-    private function readMark(string $lock = ''): array
+    public function hasFlag(string $flag): bool
     {
-        return ($this->query)("SELECT * FROM $this->table WHERE id = '$this->key'$lock");
+        return in_array($flag, $this->library, true);
     }
 
-    private function deleteMark(): void
+    public function hasKey(): bool
     {
-        ($this->query)("DELETE FROM $this->table WHERE id = '$this->key'");
+        return $this->key !== null;
+    }
+
+    private function library(): string
+    {
+        $this->call?->isRepeated && $this->flag('second-call');
+        return implode('; ', $this->library);
+    }
+
+    /** @return array{exists: bool, isUnfinished: bool} */
+    private function readMark(): array
+    {
+        $ids = [$this->key, $this->idEndingIn('-unfinished'), $this->idEndingIn('-finished')];
+        $rows = ($this->query)("SELECT id FROM $this->table WHERE id IN ('" . implode("', '", $ids) . "')");
+        [$exists, $hasBegun, $hasFinished] = array_map(fn (string $id): bool => in_array([$id], $rows, true), $ids);
+        return ['exists' => $exists, 'isUnfinished' => $hasBegun && !$hasFinished];
     }
 
     private function reportPermanentWrites(): void
     {
-        if (!in_array('no-rollback', $this->library, true) && $this->hasPermanentWrites()) {
+        if (!$this->hasFlag('no-rollback') && $this->hasPermanentWrites()) {
             $this->flag('no-rollback');
             error_log('hookonce: no-rollback: the work wrote to a table that cannot roll back; convert it to InnoDB');
         }

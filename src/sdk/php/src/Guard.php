@@ -6,37 +6,137 @@ declare(strict_types=1);
 
 namespace Hookonce;
 
-/** @internal Notices the failed statements of the work on one PDO connection, and runs the library's own. */
+/**
+ * @internal Watches the work's statements on one PDO connection, and runs the library's own. It notices those that
+ * fail, and turns the work's own transaction into a savepoint.
+ */
 final class Guard
 {
-    /** MySQL's error after which it has rolled the whole transaction back. */
-    private const DEADLOCK = 1213;
+    /** Supplies the empty result of a statement that intercept() has taken. */
+    public const NO_ROWS = 'SELECT 1 LIMIT 0';
+    private const COMMENTS = '(?:\s|/\*(?!!).*?\*/|--[^\n]*)*+';
+    /** A statement that is wholly BEGIN, COMMIT or ROLLBACK. The groups are its verb and its options. */
+    private const CONTROL = '~^' . self::COMMENTS . '(BEGIN|START(?=\s+TRANSACTION)|COMMIT|END|ROLLBACK|ABORT)\b'
+        . '(?:\s+(?:DEFERRED|IMMEDIATE|EXCLUSIVE)\b)?+(?:\s+(?:WORK|TRANSACTION)\b)?+(?!\s+TO\b)\s*+([\w\s,]*+)'
+        . '(?:' . self::COMMENTS . ';)*+' . self::COMMENTS . '$~isD';
 
     /** True while the work runs. */
     public bool $isActive = false;
-    public bool $hasFailed = false;
-    public bool $hasDeadlocked = false;
-    public int $duplicateKeys = 0;
+    /** Whether the work has a transaction of its own. */
+    public bool $isNested = false;
+    /** Why the attempt must roll back. */
+    private ?string $failure = null;
     /** Checked before the next statement, because the work may first read errorInfo(). */
-    private bool $mayHaveRolledBack = false;
+    private bool $mayHaveEnded = false;
+    private bool $hasCommittedEarly = false;
+    private Forward $forward;
+    private ?\Closure $depth = null;
 
-    public function __construct(private \PDO $pdo)
+    /**
+     * @param bool $endsWithWork for a handle that only the work gets, as opposed to the application's connection
+     * @param bool $isLenient for an unchanged script, whose stray BEGIN or ROLLBACK does what it does in autocommit
+     */
+    public function __construct(private \PDO $pdo, private bool $endsWithWork = false, private bool $isLenient = false)
     {
     }
 
-    /** Runs one call of the work. */
-    public function run(\PDO|\PDOStatement $caller, callable $call): mixed
+    /** @param ?\Closure(): int $depth returns how many transactions the work has open in its framework */
+    public function start(Forward $forward, ?\Closure $depth = null): void
     {
-        if (!$this->isActive) {
+        [$this->forward, $this->depth, $this->isActive] = [$forward, $depth, true];
+        [$this->failure, $this->isNested, $this->hasCommittedEarly] = [null, false, false];
+    }
+
+    /** Returns why the work that has returned must roll back, or null. */
+    public function fault(): ?string
+    {
+        $isOpen = $this->isNested || $this->depth() !== 0;
+        return $this->failure ?? ($isOpen ? "the work has left a transaction open, or ended the library's" : null);
+    }
+
+    /** Runs one call of the work. Without a caller, only an exception shows a failure. */
+    public function run(string $sql, callable $call, \PDO|\PDOStatement|null $caller = null): mixed
+    {
+        if (!$this->isWatching()) {
             return $call();
         }
         $this->check();
+        $this->mayHaveEnded = preg_match('/;\s*\S/', $sql) === 1; // A script can hide COMMIT or ROLLBACK.
         $result = false;
         try {
             return $result = $call();
+        } catch (\Throwable $error) {
+            for ($cause = $caller ? null : $error; $cause !== null; $cause = $cause->getPrevious()) {
+                $cause instanceof \PDOException && $this->noteError($cause->errorInfo ?? []);
+            }
+            throw $error;
         } finally {
-            $result === false && $this->noteError($caller->errorInfo());
+            $caller && $result === false && $this->noteError($caller->errorInfo());
         }
+    }
+
+    /** Returns true if the statement must not be sent: a BEGIN, COMMIT or ROLLBACK, which is carried out here. */
+    public function intercept(string $sql): bool
+    {
+        if (!$this->isWatching()) {
+            return false;
+        }
+        if ($this->failure !== null && preg_match('/^\s*(ROLLBACK|ABORT)\b/i', $sql)) {
+            $this->isNested = false;
+            return true; // Everything will be rolled back, and an exception would hide the first error.
+        }
+        if (!preg_match(self::CONTROL, $sql, $words)) {
+            return false;
+        }
+        $verb = strtoupper($words[1]);
+        $isBegin = $verb === 'BEGIN' || $verb === 'START';
+        $this->check();
+        if (($words[2] !== '' && !($isBegin && $this->isLenient)) || $this->depth() > 0) {
+            $this->refuse("$verb with options, or inside another transaction, cannot become a savepoint");
+        }
+        $isBegin ? $this->beginNested() : $this->endNested(isCommit: $verb === 'COMMIT' || $verb === 'END');
+        return true;
+    }
+
+    private function beginNested(): void
+    {
+        if ($this->isNested && !$this->isLenient) {
+            $this->refuse('the work has begun a transaction already');
+        }
+        if ($this->isNested && $this->driver() === 'mysql') { // There, a second BEGIN commits the first.
+            $this->endNested(isCommit: true);
+        }
+        $this->isNested || $this->send('SAVEPOINT hookonce_work');
+        $this->isNested = true;
+    }
+
+    private function endNested(bool $isCommit): void
+    {
+        if ($this->isNested) {
+            $this->isNested = false;
+            $isCommit || $this->send('ROLLBACK TO SAVEPOINT hookonce_work');
+            $this->send('RELEASE SAVEPOINT hookonce_work');
+        } elseif (!$isCommit && !$this->isLenient) {
+            $this->refuseToEnd();
+        }
+    }
+
+    private function send(string $sql): void
+    {
+        $this->run($sql, fn () => $this($sql));
+    }
+
+    private function isWatching(): bool
+    {
+        if (!$this->isActive && $this->endsWithWork) {
+            throw new \LogicException('hookonce: the transaction has ended, because the work has returned');
+        }
+        return $this->isActive;
+    }
+
+    private function depth(): int
+    {
+        return $this->depth ? ($this->depth)() : 0;
     }
 
     /**
@@ -47,38 +147,50 @@ final class Guard
     private function noteError(array $errorInfo): void
     {
         if (self::isDuplicateKey($errorInfo)) {
-            $this->duplicateKeys++;
-            $this->mayHaveRolledBack = true;
+            $this->mayHaveEnded = true;
         } else {
-            $this->hasFailed = true;
-            $this->hasDeadlocked = $this->hasDeadlocked || ($errorInfo[1] ?? null) === self::DEADLOCK;
+            $this->fail('the work has caught a database error');
         }
     }
 
-    /** For statements that bypass run(). Another exception may wrap theirs. */
-    public function noteException(\Throwable $error): void
+    /**
+     * After a failure or a rollback, a statement would run in autocommit, so nothing more is run.
+     * After an early commit, which cannot be undone, the work may complete.
+     */
+    private function check(): void
     {
-        for ($cause = $error; $cause !== null; $cause = $cause->getPrevious()) {
-            $cause instanceof \PDOException && $this->noteError($cause->errorInfo ?? []);
+        if ($this->failure !== null) {
+            $this->refuse("no statement can run, because $this->failure");
+        }
+        $this->depth() < 0 && $this->refuseToEnd();
+        if ($this->hasCommittedEarly) {
+            return;
+        }
+        $isProbing = $this->mayHaveEnded && $this->sqliteHasEnded();
+        $this->mayHaveEnded = false;
+        if ($isProbing || !$this->unwatched(fn () => $this->pdo->inTransaction())) {
+            $this->failure = 'the transaction has ended early'; // It stays if the next line throws.
+            $this->forward->hasCommittedEarly() || $this->refuse($this->failure);
+            $isProbing && $this('COMMIT');
+            [$this->failure, $this->hasCommittedEarly] = [null, true];
         }
     }
 
-    /** After a failure, the transaction may be gone, so nothing more is run. */
-    public function check(): void
+    /** Makes the attempt roll back, whatever the work catches. */
+    public function fail(string $reason): void
     {
-        if ($this->hasFailed) {
-            $this->refuse('an earlier statement has failed');
-        }
-        if ($this->mayHaveRolledBack && $this->sqliteHasRolledBack()) {
-            $this->refuse('SQLite has rolled the transaction back');
-        }
-        $this->mayHaveRolledBack = false;
+        $this->failure ??= $reason;
     }
 
     public function refuse(string $reason): void
     {
-        $this->hasFailed = true;
+        $this->fail($reason);
         throw new \PDOException("hookonce: $reason");
+    }
+
+    public function refuseToEnd(): void
+    {
+        $this->refuse('the work must not end the transaction: return to commit, throw to roll back');
     }
 
     public function driver(): string
@@ -116,7 +228,7 @@ final class Guard
     public function rollBack(): void
     {
         if ($this->pdo->inTransaction()) {
-            $this->sqliteHasRolledBack(); // Gives PDO a transaction to end.
+            $this->sqliteHasEnded(); // Gives PDO a transaction to end.
             $this->strictly(fn () => $this->pdo->rollBack());
         }
     }
@@ -134,7 +246,7 @@ final class Guard
             $this->pdo->setAttribute($name, $value);
         }
         try {
-            return $call();
+            return $this->unwatched($call);
         } finally {
             foreach ($before as $name => $value) {
                 $this->pdo->setAttribute($name, $value);
@@ -142,16 +254,24 @@ final class Guard
         }
     }
 
-    /** INSERT OR ROLLBACK ends SQLite's transaction, unnoticed by PDO. BEGIN succeeds only in that case. */
-    private function sqliteHasRolledBack(): bool
+    /** The connection itself may report its calls to this object. */
+    private function unwatched(callable $call): mixed
     {
         [$wasActive, $this->isActive] = [$this->isActive, false];
+        try {
+            return $call();
+        } finally {
+            $this->isActive = $wasActive;
+        }
+    }
+
+    /** INSERT OR ROLLBACK or a script ends SQLite's transaction, unnoticed by PDO. BEGIN succeeds only in that case. */
+    private function sqliteHasEnded(): bool
+    {
         try {
             return $this->driver() === 'sqlite' && $this('BEGIN') !== false;
         } catch (\PDOException) {
             return false;
-        } finally {
-            $this->isActive = $wasActive;
         }
     }
 

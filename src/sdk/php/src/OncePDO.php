@@ -31,7 +31,6 @@ class OncePDO extends \PDO
     private Guard $guard;
     /** Null except between the start and the end of the transaction. */
     private ?Forward $forward = null;
-    private bool $routeInTransaction = false;
 
     public function __construct(
         private string $dsn,
@@ -44,7 +43,7 @@ class OncePDO extends \PDO
         }
         if (isset($_SERVER['HTTP_HOOKONCE_KEY'])) {
             ini_set('display_errors', '0'); // Otherwise PHP responds to a fatal error with 200.
-            $this->guard = new Guard($this);
+            $this->guard = new Guard($this, isLenient: true);
             $options[\PDO::ATTR_PERSISTENT] = false;
             $options[\PDO::ATTR_STATEMENT_CLASS] = [Statement::class, [$this->guard]];
         }
@@ -66,6 +65,7 @@ class OncePDO extends \PDO
         #[\SensitiveParameter] ?string $secret = null,
     ): void {
         if (!isset($this->guard)) {
+            Forward::withoutKey()->claim($_SERVER);
             $route();
             return;
         }
@@ -73,7 +73,13 @@ class OncePDO extends \PDO
         if ($forward === null) {
             return;
         }
-        $this->begin($forward);
+        $forward->claim($_SERVER);
+        try {
+            $this->begin($forward);
+        } catch (\Throwable $error) {
+            $forward->unclaim();
+            throw $error;
+        }
         register_shutdown_function(function () use ($exitIsSuccess): void {
             $fatal = (error_get_last()['type'] ?? 0) & (E_ERROR | E_PARSE | E_COMPILE_ERROR | E_USER_ERROR);
             self::adoptStatusHeader();
@@ -81,7 +87,8 @@ class OncePDO extends \PDO
         });
         try {
             if ($forward->insertMark()) {
-                [self::$open, $this->guard->isActive] = [$this, true];
+                self::$open = $this;
+                $this->guard->start($forward);
                 $route();
             } elseif (!headers_sent()) {
                 header('Cache-Control: no-store');
@@ -102,7 +109,7 @@ class OncePDO extends \PDO
     /** Runs one call to the database, and notices its failure. For statement classes that were written for 1.1.0. */
     public function guard(string $sql, \PDO|\PDOStatement $caller, callable $call): mixed
     {
-        return self::$open === $this ? $this->guard->run($caller, $call) : $call();
+        return $this->isWatched() ? $this->guard->run($sql, $call, $caller) : $call();
     }
 
     /** Responds, and returns null, if the key is rejected. */
@@ -145,13 +152,11 @@ class OncePDO extends \PDO
         [$forward, $this->forward, self::$open, $this->guard->isActive] = [$this->forward, null, null, false];
         self::adoptStatusHeader();
         $isSuccess = http_response_code() === self::NO_STATUS || intdiv((int) http_response_code(), 100) === 2;
-        $failure = match (true) {
-            !$completed || !$isSuccess => 'the route failed or called exit without setting a status',
-            $this->guard->hasFailed || $this->routeInTransaction => 'a statement failed or a transaction was left open',
-            default => null,
-        };
+        $failure = $completed && $isSuccess
+            ? $this->guard->fault()
+            : 'the route failed or called exit without setting a status';
         if ($failure !== null) {
-            $forward->rollBack([$this->guard, 'rollBack'], $this->guard->hasDeadlocked);
+            $forward->rollBack([$this->guard, 'rollBack']);
             self::respond([], $isSuccess ? "hookonce: rolled back, because $failure" : null);
             return;
         }
@@ -198,66 +203,55 @@ class OncePDO extends \PDO
         }
     }
 
-    private function run(callable $call): mixed
+    /** Whether a call comes from the route, rather than from the library or from outside applyOnce(). */
+    private function isWatched(): bool
     {
-        return self::$open === $this ? $this->guard->run($this, $call) : $call();
+        return isset($this->guard) && $this->guard->isActive;
     }
 
-    /** Turns the route's own transaction into a savepoint. */
-    private function nested(string $sql): string
+    private function run(string $sql, callable $call): mixed
     {
-        $control = '/^(BEGIN|START\s+TRANSACTION|COMMIT|END|ROLLBACK)\b(?!.*\bTO\b)[\w\s,]*;?\s*$/is';
-        $isRoute = self::$open === $this && $this->guard->isActive;
-        if (!$isRoute || !preg_match($control, preg_replace('~^(?:\s+|/\*.*?\*/|--[^\n]*)+~s', '', $sql), $words)) {
-            return $sql;
-        }
-        $word = strtoupper($words[1]);
-        $wasInTransaction = $this->routeInTransaction;
-        $this->routeInTransaction = !in_array($word, ['COMMIT', 'END', 'ROLLBACK'], true);
-        if ($this->routeInTransaction || !$wasInTransaction) {
-            return 'SAVEPOINT route';
-        }
-        return $word === 'ROLLBACK' ? 'ROLLBACK TO SAVEPOINT route' : 'RELEASE SAVEPOINT route';
+        return $this->isWatched() ? $this->guard->run($sql, $call, $this) : $call();
+    }
+
+    private function intercept(string $sql): bool
+    {
+        return $this->isWatched() && $this->guard->intercept($sql);
     }
 
     public function exec(string $statement): int|false
     {
-        $sql = $this->nested($statement);
-        return $this->run(fn () => parent::exec($sql));
+        return $this->intercept($statement) ? 0 : $this->run($statement, fn () => parent::exec($statement));
     }
 
     public function query(string $query, ?int $fetchMode = null, mixed ...$fetchModeArgs): \PDOStatement|false
     {
-        $sql = $this->nested($query);
-        return $this->run(fn () => parent::query($sql, $fetchMode, ...$fetchModeArgs));
+        $sql = $this->intercept($query) ? Guard::NO_ROWS : $query;
+        return $this->run($sql, fn () => parent::query($sql, $fetchMode, ...$fetchModeArgs));
     }
 
     public function prepare(string $query, array $options = []): \PDOStatement|false
     {
-        return $this->run(fn () => parent::prepare($this->nested($query), $options));
+        return $this->run('', fn () => parent::prepare($query, $options));
     }
 
     public function beginTransaction(): bool
     {
-        return self::$open === $this ? $this->exec('BEGIN') !== false : parent::beginTransaction();
+        return $this->intercept('BEGIN') || parent::beginTransaction();
     }
 
     public function commit(): bool
     {
-        return self::$open === $this ? $this->exec('COMMIT') !== false : parent::commit();
+        return $this->intercept('COMMIT') || parent::commit();
     }
 
     public function rollBack(): bool
     {
-        if (self::$open !== $this) {
-            return parent::rollBack();
-        }
-        // After a failure, finish() rolls back everything.
-        return $this->guard->hasFailed || $this->exec('ROLLBACK') !== false;
+        return $this->intercept('ROLLBACK') || parent::rollBack();
     }
 
     public function inTransaction(): bool
     {
-        return self::$open === $this ? $this->routeInTransaction : parent::inTransaction();
+        return $this->isWatched() ? $this->guard->isNested : parent::inTransaction();
     }
 }

@@ -15,6 +15,7 @@ final class Statement extends \PDOStatement
 
     public function execute(?array $params = null): bool
     {
-        return $this->guard->run($this, fn () => parent::execute($params));
+        return $this->guard->intercept($this->queryString)
+            || $this->guard->run($this->queryString, fn () => parent::execute($params), $this);
     }
 }

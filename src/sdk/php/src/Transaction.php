@@ -1,5 +1,7 @@
 <?php
 
+// The Laravel library carries a copy of this class, which tests/tools/embed_forward.py writes.
+
 declare(strict_types=1);
 
 namespace Hookonce;
@@ -11,7 +13,8 @@ namespace Hookonce;
  */
 final class Transaction extends \PDO
 {
-    private bool $isNested = false;
+    /** @var ?list<mixed> the error of the last call, if that was query(): setAttribute() has since cleared it */
+    private ?array $queryError = null;
 
     /** @internal */
     public function __construct(private \PDO $pdo, private Guard $guard)
@@ -20,43 +23,61 @@ final class Transaction extends \PDO
 
     public function exec(string $statement): int|false
     {
-        return $this->run(fn () => $this->pdo->exec($statement));
+        return $this->guard->intercept($statement) ? 0 : $this->run($statement, fn () => $this->pdo->exec($statement));
     }
 
     public function query(string $query, ?int $fetchMode = null, mixed ...$fetchModeArgs): \PDOStatement|false
     {
-        return $this->run(fn () => $this->pdo->query($query, $fetchMode, ...$fetchModeArgs));
+        $sql = $this->guard->intercept($query) ? Guard::NO_ROWS : $query;
+        return $this->run($sql, fn () => $this->queryGuarded($sql, $fetchMode, $fetchModeArgs));
+    }
+
+    /**
+     * The result can be executed again, so it gets the guarded class where PDO allows that.
+     *
+     * @param array<mixed> $arguments
+     */
+    private function queryGuarded(string $sql, ?int $fetchMode, array $arguments): \PDOStatement|false
+    {
+        $class = $this->pdo->getAttribute(\PDO::ATTR_STATEMENT_CLASS);
+        if ($class !== [\PDOStatement::class] || $this->pdo->getAttribute(\PDO::ATTR_PERSISTENT)) {
+            return $this->pdo->query($sql, $fetchMode, ...$arguments);
+        }
+        $this->pdo->setAttribute(\PDO::ATTR_STATEMENT_CLASS, [Statement::class, [$this->guard]]);
+        try {
+            return $this->pdo->query($sql, $fetchMode, ...$arguments);
+        } finally {
+            $this->queryError = $this->pdo->errorCode() === \PDO::ERR_NONE ? null : $this->pdo->errorInfo();
+            $this->pdo->setAttribute(\PDO::ATTR_STATEMENT_CLASS, $class);
+        }
     }
 
     public function prepare(string $query, array $options = []): \PDOStatement|false
     {
         $options[\PDO::ATTR_STATEMENT_CLASS] = [Statement::class, [$this->guard]];
-        return $this->run(fn () => $this->pdo->prepare($query, $options));
+        return $this->run('', fn () => $this->pdo->prepare($query, $options));
     }
 
     public function beginTransaction(): bool
     {
-        $this->isNested && $this->guard->refuse('the work has begun a transaction already');
-        return $this->isNested = $this->exec('SAVEPOINT work') !== false;
+        return $this->guard->intercept('BEGIN') || $this->pdo->beginTransaction();
     }
 
     public function commit(): bool
     {
-        $this->endNested();
-        return $this->exec('RELEASE SAVEPOINT work') !== false;
+        $this->guard->isActive && !$this->guard->isNested && $this->guard->refuseToEnd(); // PDO would throw too.
+        return $this->guard->intercept('COMMIT') || $this->pdo->commit();
     }
 
     public function rollBack(): bool
     {
-        $this->endNested();
-        // After a failure, once() rolls back everything.
-        return $this->guard->hasFailed || $this->exec('ROLLBACK TO SAVEPOINT work') !== false;
+        return $this->guard->intercept('ROLLBACK') || $this->pdo->rollBack();
     }
 
     /** Whether the work has a transaction of its own. */
     public function inTransaction(): bool
     {
-        return $this->isNested;
+        return $this->guard->isActive ? $this->guard->isNested : $this->pdo->inTransaction();
     }
 
     public function lastInsertId(?string $name = null): string|false
@@ -71,12 +92,12 @@ final class Transaction extends \PDO
 
     public function errorCode(): ?string
     {
-        return $this->pdo->errorCode();
+        return $this->queryError[0] ?? $this->pdo->errorCode();
     }
 
     public function errorInfo(): array
     {
-        return $this->pdo->errorInfo();
+        return $this->queryError ?? $this->pdo->errorInfo();
     }
 
     public function getAttribute(int $attribute): mixed
@@ -97,32 +118,12 @@ final class Transaction extends \PDO
      */
     public function __call(string $name, array $arguments): mixed
     {
-        $this->requireActive();
-        $this->guard->check();
-        try {
-            return $this->pdo->$name(...$arguments);
-        } catch (\Throwable $error) {
-            $this->guard->noteException($error);
-            throw $error;
-        }
+        return $this->guard->run('', fn () => $this->pdo->$name(...$arguments));
     }
 
-    private function run(callable $call): mixed
+    private function run(string $sql, callable $call): mixed
     {
-        $this->requireActive();
-        return $this->guard->run($this->pdo, $call);
-    }
-
-    private function requireActive(): void
-    {
-        if (!$this->guard->isActive) {
-            throw new \LogicException('hookonce: the transaction has ended, because the work has returned');
-        }
-    }
-
-    private function endNested(): void
-    {
-        $this->isNested || $this->guard->refuse('once() ends the transaction: return to commit, throw to roll back');
-        $this->isNested = false;
+        $this->queryError = null;
+        return $this->guard->run($sql, $call, $this);
     }
 }

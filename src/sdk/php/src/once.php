@@ -1,8 +1,8 @@
 <?php
 
 /**
- * Applies each webhook that hookonce forwards exactly once. For PHP 8 with PDO, on MySQL,
- * MariaDB, SQLite or PostgreSQL.
+ * Applies each webhook that hookonce forwards exactly once. For PHP 8 with PDO or Doctrine,
+ * on MySQL, MariaDB, SQLite or PostgreSQL.
  *
  * Run webhook_marks.sql, and call once() after the route has checked the provider's signature:
  *
@@ -26,15 +26,25 @@ namespace Hookonce;
  * With $_SERVER as the request, it sets an error status before it throws.
  *
  * @param array<string, mixed>|object $request $_SERVER, a PSR-7 request or a Symfony request
- * @param callable(Transaction): mixed $work
+ * @param callable $work gets a PDO in place of $db, or Doctrine's object itself. An entity manager is flushed after it.
  * @param ?string $secret overrides the constant and the variable HOOKONCE_SECRET
  * @return array<string, string> the headers for a 2xx response; none if the request is not a forward
  * @throws RejectedKey
+ * @throws \LogicException for a second call in one forward's request
  */
-function once(array|object $request, \PDO $db, callable $work, #[\SensitiveParameter] ?string $secret = null): array
-{
+function once(
+    array|object $request,
+    \PDO|\Doctrine\DBAL\Connection|\Doctrine\ORM\EntityManagerInterface $db,
+    callable $work,
+    #[\SensitiveParameter] ?string $secret = null,
+): array {
     try {
-        return (new Call(Call::accept($request, $secret), $db))->run($work);
+        $adapter = match (true) {
+            $db instanceof \PDO => new PdoAdapter($db),
+            $db instanceof \Doctrine\DBAL\Connection => new DbalAdapter($db),
+            default => new OrmAdapter($db),
+        };
+        return (new Call(Call::accept($request, $secret), $adapter))->run($work);
     } catch (\Throwable $error) {
         // With display_errors, PHP would respond to an uncaught exception with 200.
         if (is_array($request) && !headers_sent() && http_response_code() < 300) {

@@ -33,7 +33,8 @@ use Dotenv\Dotenv;
 use Illuminate\Contracts\Queue\ShouldBeUnique;
 use Illuminate\Contracts\Support\Responsable;
 use Illuminate\Database\Connection;
-use Illuminate\Database\Events\QueryExecuted;
+use Illuminate\Database\Events\TransactionCommitted;
+use Illuminate\Foundation\Http\Events\RequestHandled;
 use Illuminate\Http\Request;
 use Illuminate\Queue\CallQueuedHandler;
 use Illuminate\Queue\DatabaseQueue;
@@ -59,6 +60,7 @@ class ApplyOnce
      * @param ?string $secret overrides services.hookonce.secret and HOOKONCE_SECRET
      * @return array<string, string> the headers for a 2xx response; none if the request is not a forward
      * @throws HttpException for a rejected key, or a failure after the commit. Let Laravel render it.
+     * @throws LogicException for a second call in one forward's request
      */
     public static function once(
         Request $request,
@@ -67,6 +69,7 @@ class ApplyOnce
         #[\SensitiveParameter] ?string $secret = null,
     ): array {
         $forward = self::accept($request, 'function', $secret) ?? ApplyOnceForward::withoutKey();
+        self::claim($forward, $request);
         $transaction = new ApplyOnceTransaction($forward, $db, isMiddleware: false);
         try {
             $result = $transaction->begin() ? $work($db) : null;
@@ -85,6 +88,7 @@ class ApplyOnce
     public function handle(Request $request, Closure $next, ?string $connection = null): Response
     {
         if (!$request->headers->has('Hookonce-Key')) {
+            self::claim(ApplyOnceForward::withoutKey(), $request);
             return $next($request);
         }
         try {
@@ -92,6 +96,7 @@ class ApplyOnce
         } catch (ApplyOnceException $error) {
             return $error->render();
         }
+        self::claim($forward, $request);
         $transaction = new ApplyOnceTransaction($forward, DB::connection($connection), isMiddleware: true);
         headers_sent() || http_response_code(500); // The status after die(), unless the route sets one.
         ob_start(); // An echo would send the headers before the commit, so it is discarded.
@@ -101,6 +106,21 @@ class ApplyOnce
         } finally {
             $transaction->rollBack();
             ob_end_clean();
+        }
+    }
+
+    private static function claim(ApplyOnceForward $forward, Request $request): void
+    {
+        try {
+            $forward->claim($request->server->all(), $request);
+        } catch (LogicException $error) {
+            ApplyOnceEvents::amendResponse(static function (Response $response): void {
+                $library = $response->headers->get('Hookonce-Library');
+                if ($library !== null && !str_contains($library, '; second-call')) {
+                    $response->headers->set('Hookonce-Library', "$library; second-call");
+                }
+            });
+            throw $error;
         }
     }
 
@@ -168,25 +188,59 @@ final class ApplyOnceException extends HttpException
     }
 }
 
+/** @internal The library's listeners. They cannot be removed, so each dispatcher gets them once. */
+final class ApplyOnceEvents
+{
+    private const AMENDMENTS = 'hookonce.amendments';
+
+    /** @var ?WeakMap<object, true> */
+    private static ?WeakMap $dispatchers = null;
+
+    /**
+     * Changes the response just before it is sent, because a route may catch the library's exceptions.
+     *
+     * @param Closure(Response): mixed $change
+     */
+    public static function amendResponse(Closure $change): void
+    {
+        self::listen();
+        $attributes = app('request')->attributes;
+        $attributes->set(self::AMENDMENTS, [...$attributes->get(self::AMENDMENTS, []), $change]);
+    }
+
+    public static function listen(): void
+    {
+        self::$dispatchers ??= new WeakMap();
+        $events = app('events');
+        if (isset(self::$dispatchers[$events])) {
+            return;
+        }
+        self::$dispatchers[$events] = true;
+        $events->listen(RequestHandled::class, static function (RequestHandled $event): void {
+            foreach ($event->request->attributes->get(self::AMENDMENTS, []) as $change) {
+                $change($event->response);
+            }
+        });
+        $events->listen(TransactionCommitted::class, static function (TransactionCommitted $event): void {
+            ApplyOnceTransaction::afterNestedCommit($event->connection);
+        });
+    }
+}
+
 /** @internal The transaction of one request. Its end restores whatever it has changed, as Octane requires. */
 final class ApplyOnceTransaction
 {
-    /** These statements would end the transaction. */
-    private const ENDS = '/^(?:BEGIN|START\s+TRANSACTION|COMMIT|END|ROLLBACK(?!.*\bTO\b))\b/is';
-
     /** The transaction whose work is running. */
     private static ?self $running = null;
-    /** @var ?WeakMap<Connection, true> */
-    private static ?WeakMap $watched = null;
+    private static bool $watchesForExit = false;
     private PDO $pdo;
     private ApplyOnceGuard $guard;
     private ApplyOnceJobs $jobs;
     private int $outerLevel;
     private bool $isOpen = false;
+    private bool $hasFinished = false;
     /** @var list<callable> the steps that undo watch() */
     private array $restore = [];
-    /** From the start of a statement until it succeeds: the number of duplicate keys before it. */
-    private ?int $unfinished = null;
 
     public function __construct(private ApplyOnceForward $forward, private Connection $db, private bool $isMiddleware)
     {
@@ -223,48 +277,55 @@ final class ApplyOnceTransaction
      */
     public function commit(): array
     {
-        if (!$this->isIntact()) {
-            throw new RuntimeException('hookonce: rolled back, because a statement failed or a transaction was open');
+        if ($this->guard->fault() !== null) {
+            throw new RuntimeException("hookonce: rolled back, because {$this->guard->fault()}");
         }
         $this->close();
-        $this->jobs->reportCallbacks();
+        $this->hasFinished = true;
+        $this->jobs->watchCallbacks();
         $commit = function (): void {
             $this->db->commit();
             $this->db->commit(); // Laravel now queues the jobs, and runs the other callbacks.
         };
         try {
-            return $this->forward->finish($commit, fn () => $this->undo());
+            $headers = $this->forward->finish($commit, fn () => $this->undo());
         } catch (Throwable $error) {
-            $confirmation = $this->forward->confirmationIfMarked();
-            if ($confirmation === []) {
-                throw $error;
-            }
+            $headers = $this->forward->confirmationIfMarked() ?: throw $error;
             report($error);
-            // A retry would be skipped as a duplicate. A confirmation beside an error opens a review.
-            $line = "Committed, but then failed, so jobs or writes may be missing; see the application's log";
-            throw new ApplyOnceException(500, $line, $error, $confirmation);
+            throw self::failedAfterCommit($headers, $error);
         }
+        return $this->jobs->error === null ? $headers : throw self::failedAfterCommit($headers, $this->jobs->error);
     }
 
-    /** Does nothing unless the transaction is open. */
+    /**
+     * A retry would be skipped as a duplicate. A confirmation beside an error opens a review.
+     *
+     * @param array<string, string> $confirmation
+     */
+    private static function failedAfterCommit(array $confirmation, Throwable $error): ApplyOnceException
+    {
+        ApplyOnceEvents::amendResponse(static function (Response $response) use ($confirmation): void {
+            $response->headers->add($confirmation);
+            $response->setStatusCode(500);
+        });
+        $line = "Committed, but then failed, so jobs or writes may be missing; see the application's log";
+        return new ApplyOnceException(500, $line, $error, $confirmation);
+    }
+
+    /** Does nothing after commit() has ended the transaction. */
     public function rollBack(): void
     {
         if ($this->isOpen) {
             $this->close();
-            $this->forward->rollBack(fn () => $this->undo(), $this->guard->hasDeadlocked);
+            $this->forward->rollBack(fn () => $this->undo());
+        } elseif (!$this->hasFinished) {
+            $this->forward->unclaim();
         }
     }
 
-    private function isIntact(): bool
+    public static function afterNestedCommit(Connection $db): void
     {
-        return !$this->guard->hasFailed && !$this->lastStatementFailed()
-            && $this->db->transactionLevel() === $this->outerLevel + 2;
-    }
-
-    /** Laravel has an event for the success of a statement, but none for its failure. */
-    private function lastStatementFailed(): bool
-    {
-        return $this->unfinished === $this->guard->duplicateKeys;
+        self::$running?->db === $db && self::$running->jobs->keepCommittedCallbacks();
     }
 
     private function close(): void
@@ -292,9 +353,14 @@ final class ApplyOnceTransaction
     /** Makes the work's failed statements, new connections and jobs known, until close(). */
     private function watch(): void
     {
-        $this->listen();
-        [self::$running, $this->guard->isActive] = [$this, true];
+        ApplyOnceEvents::listen();
+        self::$watchesForExit || register_shutdown_function(static fn () => self::$running?->afterExit());
+        [self::$running, self::$watchesForExit] = [$this, true];
+        $this->guard->start($this->forward, fn (): int => $this->db->transactionLevel() - $this->outerLevel - 2);
         $this->restore[] = fn () => [self::$running, $this->guard->isActive] = [null, false];
+        $this->replacePdo($this->pdo, $guarded = new ApplyOncePdo($this->pdo, $this->guard));
+        $this->restore[] = fn () => $this->replacePdo($guarded, $this->pdo);
+        // For code that has kept the PDO from before the work.
         if (!$this->pdo->getAttribute(PDO::ATTR_PERSISTENT)) {
             $class = $this->pdo->getAttribute(PDO::ATTR_STATEMENT_CLASS);
             $this->pdo->setAttribute(PDO::ATTR_STATEMENT_CLASS, [ApplyOnceStatement::class, [$this->guard]]);
@@ -307,37 +373,10 @@ final class ApplyOnceTransaction
         $this->restore[] = fn () => $this->jobs->stopHolding();
     }
 
-    /** Listeners cannot be removed, so each connection gets them once. */
-    private function listen(): void
+    /** Does nothing after a disconnection. setPdo() would reset the transaction level. */
+    private function replacePdo(PDO $old, PDO $new): void
     {
-        if (self::$watched === null) {
-            self::$watched = new WeakMap();
-            register_shutdown_function(static fn () => self::$running?->afterExit());
-        }
-        if (!isset(self::$watched[$this->db])) {
-            self::$watched[$this->db] = true;
-            $this->db->beforeExecuting(static fn (string $sql, array $values, Connection $db) =>
-                self::$running?->db === $db && self::$running->check($sql));
-            $this->db->listen(static function (QueryExecuted $query): void {
-                if (self::$running?->db === $query->connection) {
-                    self::$running->unfinished = null;
-                }
-            });
-        }
-    }
-
-    /** Runs before each statement. After a failure, the transaction may be gone, so nothing more is run. */
-    private function check(string $sql): void
-    {
-        if ($this->lastStatementFailed() || $this->db->transactionLevel() < $this->outerLevel + 2) {
-            $this->guard->refuse('an earlier statement has failed, or the transaction has ended');
-        }
-        $this->guard->check();
-        $this->unfinished = $this->guard->duplicateKeys;
-        $comments = '~^(?:\s+|/\*.*?\*/|--[^\n]*)+~s';
-        if ($this->isMiddleware && preg_match(self::ENDS, preg_replace($comments, '', $sql), $words)) {
-            $this->guard->refuse("$words[0] would end the transaction");
-        }
+        (fn () => $this->pdo === $old && $this->pdo = $new)->call($this->db);
     }
 
     /** A middleware's route that calls exit or die() has succeeded only if it has set a 2xx status. */
@@ -385,6 +424,8 @@ final class ApplyOnceTransaction
  */
 final class ApplyOnceJobs
 {
+    /** The first error of a callback after the commit. */
+    public ?Throwable $error = null;
     /** @var WeakMap<Queue, array{?bool}> each changed queue's own after_commit */
     private WeakMap $settings;
     /** @var list<ShouldBeUnique> */
@@ -440,17 +481,47 @@ final class ApplyOnceJobs
     }
 
     /** Whatever Laravel runs after the commit may be a job, or dispatch one, and a crash would lose it. */
-    public function reportCallbacks(): void
+    public function watchCallbacks(): void
+    {
+        $isolate = fn (callable $callback): Closure => fn () => $this->runCallback($callback);
+        foreach ($this->records() as $record) {
+            if ($record->getCallbacks() !== [] && $this->forward->hasKey()) {
+                $this->forward->flag('deferred-jobs');
+                (fn () => $this->callbacks = array_map($isolate, $this->callbacks))->call($record);
+            }
+        }
+    }
+
+    /** The retry will be a duplicate, so one callback's failure must not keep the others from running. */
+    private function runCallback(callable $callback): void
+    {
+        try {
+            $callback();
+        } catch (Throwable $error) {
+            $this->error ??= $error;
+            $this->forward->flag('failed-after-commit');
+            report($error);
+        }
+    }
+
+    /** When a nested transaction rolls back, Laravel 8 also drops the callbacks of those that committed before it. */
+    public function keepCommittedCallbacks(): void
+    {
+        if (!method_exists(app('db.transactions'), 'getPendingTransactions')) {
+            foreach ($this->records() as $record) {
+                $record->level = min($record->level, $this->db->transactionLevel());
+            }
+        }
+    }
+
+    /** @return array<\Illuminate\Database\DatabaseTransactionRecord> the connection's transactions */
+    private function records(): array
     {
         $manager = app('db.transactions');
         $records = method_exists($manager, 'getPendingTransactions') // Later versions keep released savepoints apart.
             ? [...$manager->getPendingTransactions(), ...$manager->getCommittedTransactions()]
-            : $manager->getTransactions();
-        foreach ($records as $record) {
-            if ($record->connection === $this->db->getName() && $record->getCallbacks() !== []) {
-                $this->forward->flag('deferred-jobs');
-            }
-        }
+            : [...$manager->getTransactions()];
+        return array_filter($records, fn (object $record): bool => $record->connection === $this->db->getName());
     }
 
     /** After a rollback, the lock of a unique job that was never queued would make the retry skip that job. */
@@ -481,19 +552,32 @@ final class ApplyOnceForward // phpcs:ignore PSR1.Classes.ClassDeclaration.Multi
     private const INCOMPLETE_ROLLBACK = 1196;
     /** MariaDB's error for a savepoint in a transaction that has used an Aria table. */
     private const NO_SAVEPOINTS = 1178;
+    /** MySQL's error for a statement that the user has no privilege for. */
+    private const DENIED = 1142;
+    /** PostgreSQL evaluates a held cursor at the commit, so any commit fails while this one is open. */
+    private const FORBID_COMMIT = 'DECLARE hookonce CURSOR WITH HOLD FOR '
+        . "SELECT current_setting('hookonce: the work must not commit')";
+    /** How many requests' calls a long-running process remembers. */
+    private const REMEMBERED_CALLS = 256;
 
     /** @var callable(string): (list<list<mixed>>|int) */
     private $query;
     private bool $isMysql;
     private string $table;
-    /** True once the work may start: the mark is new, and the savepoint is set. */
-    private bool $hasSavepoint = false;
-    /** @var list<list<mixed>> the mark that this request has inserted, as readMark() returns it */
-    private array $ownMark = [];
+    /** Whether a cursor guards the work. Otherwise a savepoint and, with a key, an unfinished row do. */
+    private bool $usesCursor;
+    /** True once the work may start: the mark is new, and the cursor or the savepoint is set. */
+    private bool $hasWork = false;
+    /** What claim() has recorded. It outlives this object, and so must not refer to the connection. */
+    private ?\stdClass $call = null;
 
     /** @param list<string> $library the elements of Hookonce-Library */
-    private function __construct(private ?string $key, private bool $isTrial, private array $library)
-    {
+    private function __construct(
+        private ?string $key,
+        private bool $isTrial,
+        private array $library,
+        private ?string $signature = null,
+    ) {
     }
 
     /**
@@ -529,7 +613,7 @@ final class ApplyOnceForward // phpcs:ignore PSR1.Classes.ClassDeclaration.Multi
             }
             $library[] = 'signed';
         }
-        return new self($key, $header('Hookonce-Trial') === 'rollback', $library);
+        return new self($key, $header('Hookonce-Trial') === 'rollback', $library, $header('Hookonce-Signature'));
     }
 
     /** For a request that is not a forward: the same transaction, but no mark and no headers. */
@@ -585,6 +669,68 @@ final class ApplyOnceForward // phpcs:ignore PSR1.Classes.ClassDeclaration.Multi
     }
 
     /**
+     * Records the request's one call. A second would take the first one's mark for a duplicate, and skip its work.
+     * The arguments matter only on the command line, where one process may serve many requests.
+     *
+     * @param array<string, mixed> $server the request's server variables
+     * @param ?object $object an object that belongs to this request alone
+     * @throws \LogicException for a second call with a key. Without a key, it logs a warning.
+     */
+    public function claim(array $server = [], ?object $object = null): void
+    {
+        $request = $this->identify($server, $object);
+        $calls = &$GLOBALS['hookonce_calls']; // Every copy of this class must see it.
+        foreach ($calls ?? [] as $first) {
+            if ($request !== null && $first->request === $request) {
+                $this->refuseSecondCall($first);
+                return;
+            }
+        }
+        $this->call = (object) ['request' => $request, 'isRepeated' => false];
+        $calls = array_slice([...$calls ?? [], $this->call], -self::REMEMBERED_CALLS);
+    }
+
+    /** After an attempt that has committed nothing, the request may call again. */
+    public function unclaim(): void
+    {
+        if ($this->call !== null) {
+            $this->call->request = null;
+        }
+    }
+
+    /**
+     * @param array<string, mixed> $server
+     * @return ?list<mixed> null if nothing tells this request from the next
+     */
+    private function identify(array $server, ?object $object): ?array
+    {
+        $processTime = $_SERVER['REQUEST_TIME_FLOAT'] ?? null;
+        $time = PHP_SAPI === 'cli' ? $server['REQUEST_TIME_FLOAT'] ?? null : $processTime;
+        if ($object !== null && ($time === null || (PHP_SAPI === 'cli' && $time === $processTime))) {
+            return [$this->key, \WeakReference::create($object)];
+        }
+        return ($time ?? $this->signature) === null ? null : [$this->key, $time, $this->signature];
+    }
+
+    private function refuseSecondCall(\stdClass $first): void
+    {
+        $advice = 'Do all the work of a request in one call';
+        if ($this->key === null) {
+            error_log("hookonce: a second call in one request will fail for a forward. $advice");
+            return;
+        }
+        $first->isRepeated = true;
+        // The route may catch the exception, and send the headers that the first call has returned.
+        headers_sent() || header_register_callback(static function (): void {
+            foreach (preg_grep('/^Hookonce-Library:(?!.*; second-call)/i', headers_list()) as $header) {
+                header("$header; second-call");
+            }
+        });
+        error_log($message = "hookonce: a second call in one request would be skipped as a duplicate. $advice");
+        throw new \LogicException($message);
+    }
+
+    /**
      * @param callable(string): (list<list<mixed>>|int) $query runs a statement on the transaction's connection,
      *     unprepared and without reconnecting. It returns the rows of SELECT and SHOW, and otherwise
      *     the number of changed rows. It throws on failure.
@@ -594,6 +740,7 @@ final class ApplyOnceForward // phpcs:ignore PSR1.Classes.ClassDeclaration.Multi
     public function connect(callable $query, string $driver, string $table = 'webhook_marks'): void
     {
         [$this->query, $this->isMysql, $this->table] = [$query, $driver === 'mysql', $table];
+        $this->usesCursor = $driver === 'pgsql' && $this->key !== null;
     }
 
     /**
@@ -615,114 +762,146 @@ final class ApplyOnceForward // phpcs:ignore PSR1.Classes.ClassDeclaration.Multi
     /** Returns whether the key is new. A concurrent duplicate waits here for the first transaction. */
     public function insertMark(): bool
     {
-        if ($this->key === null) {
-            ($this->query)('SAVEPOINT webhook');
-            return $this->hasSavepoint = true;
+        if ($this->key !== null) {
+            $isNew = $this->insert($this->key);
+            if ($isNew ? $this->hasPermanentWrites() : $this->marksArePermanent()) {
+                $isNew && ($this->query)("DELETE FROM $this->table WHERE id = '$this->key'");
+                throw new \RuntimeException("hookonce: the table $this->table cannot roll back; convert it to InnoDB");
+            }
+            if (!$isNew) {
+                return false;
+            }
+            // Work that commits the mark early commits this row too, which withholds the confirmation.
+            $this->usesCursor || $this->insert($this->idEndingIn('-unfinished'));
         }
-        $inserted = ($this->query)($this->isMysql // accept() has checked that the key is only hex digits.
-            ? "INSERT IGNORE INTO $this->table (id) VALUES ('$this->key')"
-            : "INSERT INTO $this->table (id) VALUES ('$this->key') ON CONFLICT (id) DO NOTHING");
-        if ($inserted === 1 ? $this->hasPermanentWrites() : $this->marksArePermanent()) {
-            $inserted === 1 && $this->deleteMark();
-            throw new \RuntimeException("hookonce: the table $this->table cannot roll back; convert it to InnoDB");
-        }
-        if ($inserted !== 1) {
-            return false;
-        }
-        // In MySQL, a plain read would fix the work's snapshot before the work has taken its locks.
-        $this->ownMark = $this->readMark($this->isMysql ? ' FOR UPDATE' : '');
-        ($this->query)('SAVEPOINT webhook');
-        return $this->hasSavepoint = true;
+        ($this->query)($this->usesCursor ? self::FORBID_COMMIT : 'SAVEPOINT webhook');
+        return $this->hasWork = true;
+    }
+
+    /** Returns whether the id is new. accept() has checked that the key is only hex digits. */
+    private function insert(string $id): bool
+    {
+        return 1 === ($this->query)($this->isMysql
+            ? "INSERT IGNORE INTO $this->table (id) VALUES ('$id')"
+            : "INSERT INTO $this->table (id) VALUES ('$id') ON CONFLICT (id) DO NOTHING");
+    }
+
+    private function idEndingIn(string $suffix): string
+    {
+        return substr($this->key, 0, -strlen($suffix)) . $suffix;
     }
 
     /**
      * Ends the transaction of successful work or of a duplicate, and returns the response's headers.
-     * If it throws, it has ended the transaction too, and isMarked() tells whether that was committed.
+     * If it throws, it has ended the transaction too, and confirmationIfMarked() tells whether that was committed.
      *
      * @return array<string, string>
      */
     public function finish(callable $commit, callable $rollBack): array
     {
-        if ($this->isTrial && $this->hasSavepoint) {
-            $this->release(fn () => $this->rollBack($rollBack));
-            $rollBack();
-            return ['Hookonce-Trial' => 'rolled-back', 'Hookonce-Library' => implode('; ', $this->library)];
-        }
-        if ($this->hasSavepoint) {
-            $this->release($rollBack);
-        }
         try {
-            $commit();
+            $this->hasWork && $this->endWork();
+            if ($this->isTrial && $this->hasWork) {
+                $rollBack();
+                return ['Hookonce-Trial' => 'rolled-back', 'Hookonce-Library' => $this->library()];
+            }
+            $this->commit($commit);
         } catch (\Throwable $error) {
             self::attempt($rollBack);
+            $this->confirmationIfMarked() === [] && $this->unclaim();
             throw $error;
         }
-        if ($this->key === null) {
-            return [];
-        }
-        if (!$this->isMarked()) {
-            throw new \RuntimeException('hookonce: the mark is missing after the commit');
-        }
-        return $this->confirmation();
+        return $this->key === null ? [] : $this->confirmation();
     }
 
-    /** The savepoint is usable only if the transaction has neither ended nor been aborted. */
-    private function release(callable $onFailure): void
+    /** The cursor or the savepoint is usable only if the transaction has neither ended nor been aborted. */
+    private function endWork(): void
     {
+        $error = null;
         try {
             $this->reportPermanentWrites();
-            ($this->query)('RELEASE SAVEPOINT webhook');
+            ($this->query)($this->usesCursor ? 'CLOSE hookonce' : 'RELEASE SAVEPOINT webhook');
         } catch (\Throwable $error) {
-            self::attempt($onFailure);
+            // Thrown below, once it is known whether the work has committed.
+        }
+        $isFinished = $this->key !== null && !$this->usesCursor && !$this->isTrial && $this->finishRow();
+        if ($error !== null) {
+            // Work that has committed early, as TRUNCATE does in MySQL, is now complete. The retry is a duplicate.
+            $isFinished && self::attempt(fn () => ($this->query)('COMMIT'));
             $reason = 'the transaction has ended early, or the work has caught a database error';
             throw new \RuntimeException("hookonce: $reason", 0, $error);
         }
     }
 
-    /**
-     * Ends the transaction of failed work, so that the retry runs the work again. It never throws.
-     *
-     * @param bool $hasDeadlocked any mark is then a duplicate's, even one with the same second as its created_at
-     */
-    public function rollBack(callable $rollBack, bool $hasDeadlocked = false): void
+    /** Returns whether the unfinished row was there. A user who may not delete it adds a finished row instead. */
+    private function finishRow(): bool
     {
-        $this->hasSavepoint && self::attempt(fn () => $this->reportPermanentWrites());
-        $hasEnded = $this->hasSavepoint && !self::attempt(fn () => ($this->query)('ROLLBACK TO SAVEPOINT webhook'));
-        $this->hasSavepoint = false;
+        $row = "FROM $this->table WHERE id = '{$this->idEndingIn('-unfinished')}'";
+        try {
+            return ($this->query)("DELETE $row") === 1;
+        } catch (\Throwable $error) {
+            $isDenied = $this->isMysql && in_array(self::DENIED, array_column(($this->query)('SHOW WARNINGS'), 1));
+            $isDenied || throw $error;
+        }
+        $id = $this->idEndingIn('-finished');
+        return ($this->query)("INSERT IGNORE INTO $this->table (id, created_at) SELECT '$id', created_at $row") === 1;
+    }
+
+    /** A framework's commit also runs callbacks. If it throws although the mark exists, one of those has failed. */
+    private function commit(callable $commit): void
+    {
+        try {
+            $commit();
+        } catch (\Throwable $error) {
+            $this->hasWork && $this->flag('failed-after-commit');
+            throw $error;
+        }
+    }
+
+    /** Ends the transaction of failed work, so that the retry runs the work again. It never throws. */
+    public function rollBack(callable $rollBack): void
+    {
+        $this->hasWork && self::attempt(fn () => $this->reportPermanentWrites());
+        $this->hasWork = false;
         self::attempt($rollBack);
-        $hasEnded && !$hasDeadlocked && self::attempt(function (): void {
-            // The work has committed it, as TRUNCATE does in MySQL. After a rollback, a duplicate may have.
-            if ($this->ownMark !== [] && $this->readMark() === $this->ownMark) {
-                $this->deleteMark();
-                $this->isMysql && ($this->query)('COMMIT'); // The connection's autocommit may be off.
-            }
-        });
+        $this->unclaim();
     }
 
-    public function isMarked(): bool
+    /** After the transaction has ended under the work: whether by a commit, rather than by a rollback. */
+    public function hasCommittedEarly(): bool
     {
-        return $this->key !== null && $this->readMark() !== [];
+        return $this->key !== null && !$this->usesCursor && $this->readMark()['isUnfinished'];
     }
 
     /**
-     * Only for a mark that isMarked() has found. Beside an error status, these headers open a review.
+     * Reads the mark back, and throws unless its work is complete. Beside an error status, the headers open a review.
      *
      * @return array<string, string>
      */
-    public function confirmation(): array
+    private function confirmation(): array
     {
-        return ['Hookonce-Applied' => $this->key, 'Hookonce-Library' => implode('; ', $this->library)];
+        $mark = $this->readMark();
+        if (!$mark['exists']) {
+            throw new \RuntimeException('hookonce: the mark is missing after the commit');
+        }
+        if ($mark['isUnfinished']) {
+            $delete = "DELETE FROM $this->table WHERE id";
+            throw new \RuntimeException("hookonce: an attempt has committed part of this event's work and has not "
+                . "finished. Check its rows. To run the work again: $delete LIKE '" . substr($this->key, 0, 53) . "%'. "
+                . "To accept the rows as they are: $delete = '{$this->idEndingIn('-unfinished')}'");
+        }
+        return ['Hookonce-Applied' => $this->key, 'Hookonce-Library' => $this->library()];
     }
 
     /**
-     * After finish() has thrown: the confirmation if the mark is committed all the same, and otherwise nothing.
+     * After finish() has thrown: the confirmation if the work is committed all the same, and otherwise nothing.
      *
      * @return array<string, string>
      */
     public function confirmationIfMarked(): array
     {
         try {
-            return $this->isMarked() ? $this->confirmation() : [];
+            return $this->key === null ? [] : $this->confirmation();
         } catch (\Throwable) {
             return [];
         }
@@ -731,23 +910,37 @@ final class ApplyOnceForward // phpcs:ignore PSR1.Classes.ClassDeclaration.Multi
     /** Adds a flag to Hookonce-Library. */
     public function flag(string $flag): void
     {
-        $this->library = array_values(array_unique([...$this->library, $flag]));
+        $this->hasFlag($flag) || $this->library[] = $flag;
     }
 
-    /** @return list<list<mixed>> */
-    private function readMark(string $lock = ''): array
+    public function hasFlag(string $flag): bool
     {
-        return ($this->query)("SELECT * FROM $this->table WHERE id = '$this->key'$lock");
+        return in_array($flag, $this->library, true);
     }
 
-    private function deleteMark(): void
+    public function hasKey(): bool
     {
-        ($this->query)("DELETE FROM $this->table WHERE id = '$this->key'");
+        return $this->key !== null;
+    }
+
+    private function library(): string
+    {
+        $this->call?->isRepeated && $this->flag('second-call');
+        return implode('; ', $this->library);
+    }
+
+    /** @return array{exists: bool, isUnfinished: bool} */
+    private function readMark(): array
+    {
+        $ids = [$this->key, $this->idEndingIn('-unfinished'), $this->idEndingIn('-finished')];
+        $rows = ($this->query)("SELECT id FROM $this->table WHERE id IN ('" . implode("', '", $ids) . "')");
+        [$exists, $hasBegun, $hasFinished] = array_map(fn (string $id): bool => in_array([$id], $rows, true), $ids);
+        return ['exists' => $exists, 'isUnfinished' => $hasBegun && !$hasFinished];
     }
 
     private function reportPermanentWrites(): void
     {
-        if (!in_array('no-rollback', $this->library, true) && $this->hasPermanentWrites()) {
+        if (!$this->hasFlag('no-rollback') && $this->hasPermanentWrites()) {
             $this->flag('no-rollback');
             error_log('hookonce: no-rollback: the work wrote to a table that cannot roll back; convert it to InnoDB');
         }
@@ -789,37 +982,137 @@ final class ApplyOnceForward // phpcs:ignore PSR1.Classes.ClassDeclaration.Multi
 // END ApplyOnceForward
 
 // BEGIN ApplyOnceGuard, a generated copy of hookonce's Guard.php
-/** @internal Notices the failed statements of the work on one PDO connection, and runs the library's own. */
+/**
+ * @internal Watches the work's statements on one PDO connection, and runs the library's own. It notices those that
+ * fail, and turns the work's own transaction into a savepoint.
+ */
 final class ApplyOnceGuard // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasses
 {
-    /** MySQL's error after which it has rolled the whole transaction back. */
-    private const DEADLOCK = 1213;
+    /** Supplies the empty result of a statement that intercept() has taken. */
+    public const NO_ROWS = 'SELECT 1 LIMIT 0';
+    private const COMMENTS = '(?:\s|/\*(?!!).*?\*/|--[^\n]*)*+';
+    /** A statement that is wholly BEGIN, COMMIT or ROLLBACK. The groups are its verb and its options. */
+    private const CONTROL = '~^' . self::COMMENTS . '(BEGIN|START(?=\s+TRANSACTION)|COMMIT|END|ROLLBACK|ABORT)\b'
+        . '(?:\s+(?:DEFERRED|IMMEDIATE|EXCLUSIVE)\b)?+(?:\s+(?:WORK|TRANSACTION)\b)?+(?!\s+TO\b)\s*+([\w\s,]*+)'
+        . '(?:' . self::COMMENTS . ';)*+' . self::COMMENTS . '$~isD';
 
     /** True while the work runs. */
     public bool $isActive = false;
-    public bool $hasFailed = false;
-    public bool $hasDeadlocked = false;
-    public int $duplicateKeys = 0;
+    /** Whether the work has a transaction of its own. */
+    public bool $isNested = false;
+    /** Why the attempt must roll back. */
+    private ?string $failure = null;
     /** Checked before the next statement, because the work may first read errorInfo(). */
-    private bool $mayHaveRolledBack = false;
+    private bool $mayHaveEnded = false;
+    private bool $hasCommittedEarly = false;
+    private ApplyOnceForward $forward;
+    private ?\Closure $depth = null;
 
-    public function __construct(private \PDO $pdo)
+    /**
+     * @param bool $endsWithWork for a handle that only the work gets, as opposed to the application's connection
+     * @param bool $isLenient for an unchanged script, whose stray BEGIN or ROLLBACK does what it does in autocommit
+     */
+    public function __construct(private \PDO $pdo, private bool $endsWithWork = false, private bool $isLenient = false)
     {
     }
 
-    /** Runs one call of the work. */
-    public function run(\PDO|\PDOStatement $caller, callable $call): mixed
+    /** @param ?\Closure(): int $depth returns how many transactions the work has open in its framework */
+    public function start(ApplyOnceForward $forward, ?\Closure $depth = null): void
     {
-        if (!$this->isActive) {
+        [$this->forward, $this->depth, $this->isActive] = [$forward, $depth, true];
+        [$this->failure, $this->isNested, $this->hasCommittedEarly] = [null, false, false];
+    }
+
+    /** Returns why the work that has returned must roll back, or null. */
+    public function fault(): ?string
+    {
+        $isOpen = $this->isNested || $this->depth() !== 0;
+        return $this->failure ?? ($isOpen ? "the work has left a transaction open, or ended the library's" : null);
+    }
+
+    /** Runs one call of the work. Without a caller, only an exception shows a failure. */
+    public function run(string $sql, callable $call, \PDO|\PDOStatement|null $caller = null): mixed
+    {
+        if (!$this->isWatching()) {
             return $call();
         }
         $this->check();
+        $this->mayHaveEnded = preg_match('/;\s*\S/', $sql) === 1; // A script can hide COMMIT or ROLLBACK.
         $result = false;
         try {
             return $result = $call();
+        } catch (\Throwable $error) {
+            for ($cause = $caller ? null : $error; $cause !== null; $cause = $cause->getPrevious()) {
+                $cause instanceof \PDOException && $this->noteError($cause->errorInfo ?? []);
+            }
+            throw $error;
         } finally {
-            $result === false && $this->noteError($caller->errorInfo());
+            $caller && $result === false && $this->noteError($caller->errorInfo());
         }
+    }
+
+    /** Returns true if the statement must not be sent: a BEGIN, COMMIT or ROLLBACK, which is carried out here. */
+    public function intercept(string $sql): bool
+    {
+        if (!$this->isWatching()) {
+            return false;
+        }
+        if ($this->failure !== null && preg_match('/^\s*(ROLLBACK|ABORT)\b/i', $sql)) {
+            $this->isNested = false;
+            return true; // Everything will be rolled back, and an exception would hide the first error.
+        }
+        if (!preg_match(self::CONTROL, $sql, $words)) {
+            return false;
+        }
+        $verb = strtoupper($words[1]);
+        $isBegin = $verb === 'BEGIN' || $verb === 'START';
+        $this->check();
+        if (($words[2] !== '' && !($isBegin && $this->isLenient)) || $this->depth() > 0) {
+            $this->refuse("$verb with options, or inside another transaction, cannot become a savepoint");
+        }
+        $isBegin ? $this->beginNested() : $this->endNested(isCommit: $verb === 'COMMIT' || $verb === 'END');
+        return true;
+    }
+
+    private function beginNested(): void
+    {
+        if ($this->isNested && !$this->isLenient) {
+            $this->refuse('the work has begun a transaction already');
+        }
+        if ($this->isNested && $this->driver() === 'mysql') { // There, a second BEGIN commits the first.
+            $this->endNested(isCommit: true);
+        }
+        $this->isNested || $this->send('SAVEPOINT hookonce_work');
+        $this->isNested = true;
+    }
+
+    private function endNested(bool $isCommit): void
+    {
+        if ($this->isNested) {
+            $this->isNested = false;
+            $isCommit || $this->send('ROLLBACK TO SAVEPOINT hookonce_work');
+            $this->send('RELEASE SAVEPOINT hookonce_work');
+        } elseif (!$isCommit && !$this->isLenient) {
+            $this->refuseToEnd();
+        }
+    }
+
+    private function send(string $sql): void
+    {
+        $this->run($sql, fn () => $this($sql));
+    }
+
+    private function isWatching(): bool
+    {
+        if (!$this->isActive && $this->endsWithWork) {
+            throw new \LogicException('hookonce: the transaction has ended, because the work has returned');
+        }
+        return $this->isActive;
+    }
+
+    private function depth(): int
+    {
+        return $this->depth ? ($this->depth)() : 0;
     }
 
     /**
@@ -830,38 +1123,50 @@ final class ApplyOnceGuard // phpcs:ignore PSR1.Classes.ClassDeclaration.Multipl
     private function noteError(array $errorInfo): void
     {
         if (self::isDuplicateKey($errorInfo)) {
-            $this->duplicateKeys++;
-            $this->mayHaveRolledBack = true;
+            $this->mayHaveEnded = true;
         } else {
-            $this->hasFailed = true;
-            $this->hasDeadlocked = $this->hasDeadlocked || ($errorInfo[1] ?? null) === self::DEADLOCK;
+            $this->fail('the work has caught a database error');
         }
     }
 
-    /** For statements that bypass run(). Another exception may wrap theirs. */
-    public function noteException(\Throwable $error): void
+    /**
+     * After a failure or a rollback, a statement would run in autocommit, so nothing more is run.
+     * After an early commit, which cannot be undone, the work may complete.
+     */
+    private function check(): void
     {
-        for ($cause = $error; $cause !== null; $cause = $cause->getPrevious()) {
-            $cause instanceof \PDOException && $this->noteError($cause->errorInfo ?? []);
+        if ($this->failure !== null) {
+            $this->refuse("no statement can run, because $this->failure");
+        }
+        $this->depth() < 0 && $this->refuseToEnd();
+        if ($this->hasCommittedEarly) {
+            return;
+        }
+        $isProbing = $this->mayHaveEnded && $this->sqliteHasEnded();
+        $this->mayHaveEnded = false;
+        if ($isProbing || !$this->unwatched(fn () => $this->pdo->inTransaction())) {
+            $this->failure = 'the transaction has ended early'; // It stays if the next line throws.
+            $this->forward->hasCommittedEarly() || $this->refuse($this->failure);
+            $isProbing && $this('COMMIT');
+            [$this->failure, $this->hasCommittedEarly] = [null, true];
         }
     }
 
-    /** After a failure, the transaction may be gone, so nothing more is run. */
-    public function check(): void
+    /** Makes the attempt roll back, whatever the work catches. */
+    public function fail(string $reason): void
     {
-        if ($this->hasFailed) {
-            $this->refuse('an earlier statement has failed');
-        }
-        if ($this->mayHaveRolledBack && $this->sqliteHasRolledBack()) {
-            $this->refuse('SQLite has rolled the transaction back');
-        }
-        $this->mayHaveRolledBack = false;
+        $this->failure ??= $reason;
     }
 
     public function refuse(string $reason): void
     {
-        $this->hasFailed = true;
+        $this->fail($reason);
         throw new \PDOException("hookonce: $reason");
+    }
+
+    public function refuseToEnd(): void
+    {
+        $this->refuse('the work must not end the transaction: return to commit, throw to roll back');
     }
 
     public function driver(): string
@@ -870,7 +1175,7 @@ final class ApplyOnceGuard // phpcs:ignore PSR1.Classes.ClassDeclaration.Multipl
     }
 
     /**
-     * Runs a statement of the library, in the form that Forward::connect() asks for.
+     * Runs a statement of the library, in the form that ApplyOnceForward::connect() asks for.
      *
      * @return list<list<mixed>>|int
      */
@@ -899,7 +1204,7 @@ final class ApplyOnceGuard // phpcs:ignore PSR1.Classes.ClassDeclaration.Multipl
     public function rollBack(): void
     {
         if ($this->pdo->inTransaction()) {
-            $this->sqliteHasRolledBack(); // Gives PDO a transaction to end.
+            $this->sqliteHasEnded(); // Gives PDO a transaction to end.
             $this->strictly(fn () => $this->pdo->rollBack());
         }
     }
@@ -917,7 +1222,7 @@ final class ApplyOnceGuard // phpcs:ignore PSR1.Classes.ClassDeclaration.Multipl
             $this->pdo->setAttribute($name, $value);
         }
         try {
-            return $call();
+            return $this->unwatched($call);
         } finally {
             foreach ($before as $name => $value) {
                 $this->pdo->setAttribute($name, $value);
@@ -925,16 +1230,24 @@ final class ApplyOnceGuard // phpcs:ignore PSR1.Classes.ClassDeclaration.Multipl
         }
     }
 
-    /** INSERT OR ROLLBACK ends SQLite's transaction, unnoticed by PDO. BEGIN succeeds only in that case. */
-    private function sqliteHasRolledBack(): bool
+    /** The connection itself may report its calls to this object. */
+    private function unwatched(callable $call): mixed
     {
         [$wasActive, $this->isActive] = [$this->isActive, false];
+        try {
+            return $call();
+        } finally {
+            $this->isActive = $wasActive;
+        }
+    }
+
+    /** INSERT OR ROLLBACK or a script ends SQLite's transaction, unnoticed by PDO. BEGIN succeeds only in that case. */
+    private function sqliteHasEnded(): bool
+    {
         try {
             return $this->driver() === 'sqlite' && $this('BEGIN') !== false;
         } catch (\PDOException) {
             return false;
-        } finally {
-            $this->isActive = $wasActive;
         }
     }
 
@@ -958,7 +1271,132 @@ final class ApplyOnceStatement extends \PDOStatement // phpcs:ignore PSR1.Classe
 
     public function execute(?array $params = null): bool
     {
-        return $this->guard->run($this, fn () => parent::execute($params));
+        return $this->guard->intercept($this->queryString)
+            || $this->guard->run($this->queryString, fn () => parent::execute($params), $this);
     }
 }
 // END ApplyOnceStatement
+
+// BEGIN ApplyOncePdo, a generated copy of hookonce's Transaction.php
+/**
+ * What once() passes to the work. It hands every call on to the application's connection, and
+ * notices those that fail. It extends PDO only so that functions that ask for a PDO accept it.
+ * A transaction that the work begins on it becomes a savepoint.
+ */
+final class ApplyOncePdo extends \PDO // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasses
+{
+    /** @var ?list<mixed> the error of the last call, if that was query(): setAttribute() has since cleared it */
+    private ?array $queryError = null;
+
+    /** @internal */
+    public function __construct(private \PDO $pdo, private ApplyOnceGuard $guard)
+    {
+    }
+
+    public function exec(string $statement): int|false
+    {
+        return $this->guard->intercept($statement) ? 0 : $this->run($statement, fn () => $this->pdo->exec($statement));
+    }
+
+    public function query(string $query, ?int $fetchMode = null, mixed ...$fetchModeArgs): \PDOStatement|false
+    {
+        $sql = $this->guard->intercept($query) ? ApplyOnceGuard::NO_ROWS : $query;
+        return $this->run($sql, fn () => $this->queryGuarded($sql, $fetchMode, $fetchModeArgs));
+    }
+
+    /**
+     * The result can be executed again, so it gets the guarded class where PDO allows that.
+     *
+     * @param array<mixed> $arguments
+     */
+    private function queryGuarded(string $sql, ?int $fetchMode, array $arguments): \PDOStatement|false
+    {
+        $class = $this->pdo->getAttribute(\PDO::ATTR_STATEMENT_CLASS);
+        if ($class !== [\PDOStatement::class] || $this->pdo->getAttribute(\PDO::ATTR_PERSISTENT)) {
+            return $this->pdo->query($sql, $fetchMode, ...$arguments);
+        }
+        $this->pdo->setAttribute(\PDO::ATTR_STATEMENT_CLASS, [ApplyOnceStatement::class, [$this->guard]]);
+        try {
+            return $this->pdo->query($sql, $fetchMode, ...$arguments);
+        } finally {
+            $this->queryError = $this->pdo->errorCode() === \PDO::ERR_NONE ? null : $this->pdo->errorInfo();
+            $this->pdo->setAttribute(\PDO::ATTR_STATEMENT_CLASS, $class);
+        }
+    }
+
+    public function prepare(string $query, array $options = []): \PDOStatement|false
+    {
+        $options[\PDO::ATTR_STATEMENT_CLASS] = [ApplyOnceStatement::class, [$this->guard]];
+        return $this->run('', fn () => $this->pdo->prepare($query, $options));
+    }
+
+    public function beginTransaction(): bool
+    {
+        return $this->guard->intercept('BEGIN') || $this->pdo->beginTransaction();
+    }
+
+    public function commit(): bool
+    {
+        $this->guard->isActive && !$this->guard->isNested && $this->guard->refuseToEnd(); // PDO would throw too.
+        return $this->guard->intercept('COMMIT') || $this->pdo->commit();
+    }
+
+    public function rollBack(): bool
+    {
+        return $this->guard->intercept('ROLLBACK') || $this->pdo->rollBack();
+    }
+
+    /** Whether the work has a transaction of its own. */
+    public function inTransaction(): bool
+    {
+        return $this->guard->isActive ? $this->guard->isNested : $this->pdo->inTransaction();
+    }
+
+    public function lastInsertId(?string $name = null): string|false
+    {
+        return $this->pdo->lastInsertId($name);
+    }
+
+    public function quote(string $string, int $type = \PDO::PARAM_STR): string|false
+    {
+        return $this->pdo->quote($string, $type);
+    }
+
+    public function errorCode(): ?string
+    {
+        return $this->queryError[0] ?? $this->pdo->errorCode();
+    }
+
+    public function errorInfo(): array
+    {
+        return $this->queryError ?? $this->pdo->errorInfo();
+    }
+
+    public function getAttribute(int $attribute): mixed
+    {
+        return $this->pdo->getAttribute($attribute);
+    }
+
+    public function setAttribute(int $attribute, mixed $value): bool
+    {
+        return $this->pdo->setAttribute($attribute, $value);
+    }
+
+    /**
+     * The methods of a driver or of the application's subclass. Their statements bypass this object, and false
+     * may be an ordinary result, so only a PDOException shows a failure.
+     *
+     * @param array<mixed> $arguments
+     */
+    public function __call(string $name, array $arguments): mixed
+    {
+        return $this->guard->run('', fn () => $this->pdo->$name(...$arguments));
+    }
+
+    private function run(string $sql, callable $call): mixed
+    {
+        $this->queryError = null;
+        return $this->guard->run($sql, $call, $this);
+    }
+}
+// END ApplyOncePdo

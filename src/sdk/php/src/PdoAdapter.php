@@ -1,0 +1,44 @@
+<?php
+
+declare(strict_types=1);
+
+namespace Hookonce;
+
+/** @internal once() with a PDO. */
+final class PdoAdapter implements Adapter
+{
+    private Guard $guard;
+
+    public function __construct(private \PDO $pdo)
+    {
+        $this->guard = new Guard($pdo, endsWithWork: true);
+    }
+
+    public function begin(): Guard
+    {
+        // Both classes hide their transaction from inTransaction().
+        $isHidden = $this->pdo instanceof Transaction
+            || ($this->pdo instanceof OncePDO && method_exists($this->pdo, 'isApplying') && $this->pdo->isApplying());
+        if ($isHidden || $this->pdo->inTransaction()) {
+            throw new \LogicException(self::ALREADY_OPEN);
+        }
+        $this->guard->begin();
+        return $this->guard;
+    }
+
+    public function perform(Forward $forward, callable $work): mixed
+    {
+        $this->guard->start($forward);
+        return $work(new Transaction($this->pdo, $this->guard));
+    }
+
+    public function commit(): void
+    {
+        $this->guard->commit();
+    }
+
+    public function rollBack(): void
+    {
+        $this->guard->rollBack();
+    }
+}
