@@ -19,7 +19,7 @@
 
 static const struct cmd cmd_help_row, cmd_completion_row;
 
-/* In the order of the help and of the manual. */
+/* In the order of help --all and of the manual. */
 static const struct cmd *const commands[] = {
     &cmd_serve,    &cmd_setup,          &cmd_migrate,  &cmd_providers,
     &cmd_config,   &cmd_doctor,         &cmd_worker,   &cmd_dispatch,
@@ -33,48 +33,65 @@ static const struct cmd *const commands[] = {
     &cmd_selftest, &cmd_completion_row, &cmd_help_row,
 };
 
-/* Each heading of the help, and the first command under it. */
-static const struct {
-    const struct cmd *first;
-    const char *title;
-} groups[] = {
-    {&cmd_serve, "Installation"},       {&cmd_worker, "Processing"},  {&cmd_status, "Monitoring"},
-    {&cmd_list, "Events and messages"}, {&cmd_log, "Administration"}, {&cmd_sign, "Testing"},
-    {&cmd_completion_row, "Help"},
+/* The commands of the short help, which must fit a screen of 24 lines. */
+static const struct cmd *const main_commands[] = {
+    &cmd_serve,  &cmd_trigger, &cmd_check_route, &cmd_setup, &cmd_doctor,
+    &cmd_status, &cmd_causes,  &cmd_list,        &cmd_show,  &cmd_retry,
 };
 
-static void list_command(FILE *to, const struct cmd *cmd)
+/* A heading in a list of commands, and the first command under it. Each table ends with {0}. */
+struct heading {
+    const struct cmd *first;
+    const char *title;
+};
+
+static const struct heading main_headings[] = {
+    {&cmd_serve, "Try"}, {&cmd_setup, "Install"}, {&cmd_status, "Operate"}, {0}};
+
+static const struct heading all_headings[] = {
+    {&cmd_serve, "Installation"},  {&cmd_worker, "Processing"},
+    {&cmd_status, "Monitoring"},   {&cmd_list, "Events and messages"},
+    {&cmd_log, "Administration"},  {&cmd_sign, "Testing"},
+    {&cmd_completion_row, "Help"}, {0},
+};
+
+static const char title[] = "hookonce: a transactional webhook inbox on PostgreSQL\n\n"
+                            "usage: hookonce COMMAND [OPTIONS]\n";
+
+/* Prints no line feed after the summary. */
+static void list_command(FILE *to, const struct cmd *cmd, const struct heading *headings)
 {
-    for (size_t i = 0; i < ARRAY_LEN(groups); i++) {
-        if (groups[i].first == cmd)
-            fprintf(to, "\n%s:\n", groups[i].title);
+    for (; headings->first != NULL; headings++) {
+        if (headings->first == cmd)
+            fprintf(to, "\n%s:\n", headings->title);
     }
     fprintf(to, "  %-12s%s", cmd->name, cmd->summary);
-    fprintf(to, cmd->also != NULL ? " (alias: %s)\n" : "\n", cmd->also);
 }
 
 static void usage(FILE *to)
 {
-    fputs("hookonce: a transactional webhook inbox on PostgreSQL\n\n"
-          "usage: hookonce COMMAND [OPTIONS]\n\n"
-          "Everyday commands:\n"
-          "    hookonce status     check that everything is working\n"
-          "    hookonce causes     explain each problem, and how to fix it\n"
-          "    hookonce list       list the latest events\n"
-          "    hookonce show ID    see what happened to one event\n"
-          "    hookonce retry      retry failed events after a fix\n\n"
-          "To try it, run hookonce serve; to install it, hookonce setup. All commands:\n",
+    fputs(title, to);
+    for (size_t i = 0; i < ARRAY_LEN(main_commands); i++) {
+        list_command(to, main_commands[i], main_headings);
+        fputc('\n', to);
+    }
+    fputs("\nSee hookonce COMMAND --help for options, and hookonce help --all for all\n"
+          "commands and the guides.\n",
           to);
-    for (size_t i = 0; i < ARRAY_LEN(commands); i++)
-        list_command(to, commands[i]);
+}
+
+static void list_all_commands(void)
+{
+    fputs(title, stdout);
+    for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
+        list_command(stdout, commands[i], all_headings);
+        printf(commands[i]->also != NULL ? " (alias: %s)\n" : "\n", commands[i]->also);
+    }
     fputs("\nSee hookonce COMMAND --help for options, and man hookonce for the reference.\n"
-          "Exit codes: 0 success, 1 failure, 2 usage, 3 configuration, 4 database.\n\n"
-          "Guides, in share/doc/hookonce/guides under /usr or your installation prefix:\n"
-          "    quickstart, production, concepts, install, container, shared-hosting,\n"
-          "    providers, forwarding, exactly-once, handlers, outbox, operations,\n"
-          "    dashboard, monitoring, backup, database, troubleshooting, sites,\n"
-          "    responder-pool, tenants, scaling, security, upgrading\n",
-          to);
+          "Exit codes: 0 success, 1 failure, 2 usage, 3 configuration, 4 database.\n"
+          "The guides are in share/doc/hookonce/guides, under /usr or your installation\n"
+          "prefix. Begin with quickstart.md.\n",
+          stdout);
 }
 
 /* Returns the command, or says which command may have been meant. */
@@ -85,16 +102,22 @@ static const struct cmd *find_command(const char *name)
     if (cmd == NULL && near != NULL)
         (void)cmd_fail(ST_USAGE, "unknown command %s: did you mean %s?", name, near->name);
     else if (cmd == NULL)
-        (void)cmd_fail(ST_USAGE, "unknown command %s: see hookonce help", name);
+        (void)cmd_fail(ST_USAGE, "unknown command %s: see hookonce help --all", name);
     return cmd;
 }
+
+enum { ALL };
+static const struct cmd_option help_options[] = {[ALL] = {"all", NULL, "list every command"}, {0}};
 
 static enum status help(struct command *c)
 {
     const struct cmd *requested;
 
     if (c->count == 0) {
-        usage(stdout);
+        if (c->value[ALL] != NULL)
+            list_all_commands();
+        else
+            usage(stdout);
         return ST_OK;
     }
     requested = find_command(c->args[0]);
@@ -118,8 +141,11 @@ static const struct cmd cmd_completion_row = {
     .run = complete_run,
 };
 
-static const struct cmd cmd_help_row = {
-    .name = "help", .args = "[COMMAND]", .summary = "show help for a command", .run = help};
+static const struct cmd cmd_help_row = {.name = "help",
+                                        .args = "[COMMAND]",
+                                        .summary = "list the main commands, or describe one",
+                                        .options = help_options,
+                                        .run = help};
 
 static void print_version(void)
 {

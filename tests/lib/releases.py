@@ -287,7 +287,8 @@ class Old(hook.Case):
             said[line] = {"exit": run.returncode}
             if "--json" in line:
                 said[line]["members"] = members(run.stdout)
-        for command in re.findall(r"^  (\w+) ", self.call("help").stdout, re.M):
+        listing = self.call("help", "--all").stdout or self.call("help").stdout  # up to 1.2.0, there is no --all
+        for command in re.findall(r"^  (\w+) ", listing, re.M):
             listed = re.findall(r"^  (--[\w-]+(?: [A-Z]+)?) ", self.call(command, "--help").stdout, re.M)
             said[command + " --help"] = listed + [option for option in RENAMED.get(command, ())
                                                   if option not in listed and self.accepts(command, option)]

@@ -21,7 +21,7 @@ def run(*args, env=None, stdin=b""):
 class Commands(hook.Case):
     def test_help(self):
         """Help for the program and for each command, on stdout, with 0."""
-        for args in (("help",), ("--help",), ("-h",)):
+        for args in (("help", "--all"), ("--help", "--all"), ("-h", "--all")):
             code, out, err = run(*args)
             self.assertEqual((code, err), (0, ""))
             names = re.findall(r"^  (\w+) ", out, re.M)

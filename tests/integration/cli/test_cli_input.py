@@ -24,7 +24,7 @@ def help_of(command):
 
 
 def commands():
-    run = subprocess.run([hook.OPERATOR, "help"], env=hook.environment(), capture_output=True, text=True)
+    run = subprocess.run([hook.OPERATOR, "help", "--all"], env=hook.environment(), capture_output=True, text=True)
     return re.findall(r"^  (\w+) ", run.stdout, re.M)
 
 
@@ -46,7 +46,7 @@ class Typed(HandsCase):
         for typed, meant in (("reveiw", "review"), ("lsit", "list"), ("stat", "status"), ("retyr", "retry")):
             code, out, err = self.run_(typed)
             self.assertEqual((code, out, err), (2, "", "hookonce: unknown command %s: did you mean %s?\n" % (typed, meant)))
-        self.assertEqual(self.run_("nonsense")[2], "hookonce: unknown command nonsense: see hookonce help\n")
+        self.assertEqual(self.run_("nonsense")[2], "hookonce: unknown command nonsense: see hookonce help --all\n")
         self.assertEqual(self.ok("list", "-h"), self.ok("list", "--help"))
 
     def test_keys(self):

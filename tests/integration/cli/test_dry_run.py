@@ -38,7 +38,7 @@ LISTS = ["outbox", "variants"]  # accept the option of their subcommands, with a
 class DryRun(ActionCase):
     def accepting(self):
         """The parser reports the first unknown option, and runs nothing."""
-        for command in re.findall(r"^  (\w+) ", self.cli("help")[0], re.M):
+        for command in re.findall(r"^  (\w+) ", self.cli("help", "--all")[0], re.M):
             for name in re.findall(r"^usage: hookonce ([a-z]+(?: [a-z]+)?)", self.cli("help", command)[0], re.M):
                 if "--unknown" in self.cli(*name.split(), "--dry-run", "--unknown", code=2)[1]:
                     yield name

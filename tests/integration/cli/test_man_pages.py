@@ -43,12 +43,12 @@ def run(*args, env=None):
 
 
 def commands():
-    return re.findall(r"^  (\w+) ", run("help").stdout, re.M)
+    return re.findall(r"^  (\w+) ", run("help", "--all").stdout, re.M)
 
 
 def options(command):
     """{(option, argument or '')} of its --help."""
-    return set(re.findall(r"^  --([\w-]+)(?: ([A-Z]+))? ", run(command, "--help").stdout, re.M))
+    return set(re.findall(r"^  --([\w-]+)(?: ([A-Z]+)(?:=[A-Z]+)?)? ", run(command, "--help").stdout, re.M))
 
 
 def known_keys(text):

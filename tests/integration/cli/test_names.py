@@ -41,8 +41,9 @@ class Names(ActionCase):
     def test_config_names_the_operators_key(self):
         self.assertIn("# dashboard_operators, under its older name:\npage_operators = anna\n", self.cli("config")[0])
 
-    def test_help_starts_with_the_everyday_commands(self):
+    def test_help_fits_a_screen(self):
         text = self.cli("--help")[0]
-        everyday = re.findall(r"(?m)^    hookonce (\w+)", text.partition("Installation:")[0])
-        self.assertEqual(everyday, ["status", "causes", "list", "show", "retry"])
-        self.assertLess(set(everyday), set(re.findall(r"(?m)^  (\w+)  ", text)))
+        self.assertEqual(re.findall(r"(?m)^  (\S+) ", text), "serve trigger check-route setup doctor status causes list show retry".split())
+        self.assertLess(len(text.splitlines()), 24)
+        self.assertLessEqual(max(map(len, text.splitlines())), 80)
+        self.assertIn("hookonce help --all", text)
