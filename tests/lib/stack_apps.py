@@ -95,7 +95,7 @@ class Rails(Application):
         for pattern, place in ("apply_once.rb", "app/controllers/concerns"), ("*_create_webhook_marks.rb", "db/migrate"):
             (self.directory / place).mkdir(parents=True)
             shutil.copy(*(EXAMPLES / "rails").glob(pattern), self.directory / place)
-        return ["puma", "--quiet", "--bind", "tcp://127.0.0.1:%d" % self.port, shutil.copy(SOURCES / "rails_app.ru", self.directory)]
+        return ["puma", "--quiet", "--threads", "20", "--bind", "tcp://127.0.0.1:%d" % self.port, shutil.copy(SOURCES / "rails_app.ru", self.directory)]
 
 
 class NodeHttp(Application):

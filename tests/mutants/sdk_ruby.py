@@ -1,5 +1,6 @@
 """Mutants of src/sdk/ruby. The copied concern is built from the same files as the gem."""
 FORWARD, GUARD, JOBS, MARKS, TRANSACTION = ("src/sdk/ruby/lib/hookonce/%s.rb" % name for name in ("forward", "guard", "jobs", "marks", "transaction"))
+CALLBACKS, HANDLE, NESTING, SLOTS = ("src/sdk/ruby/lib/hookonce/%s.rb" % name for name in ("callbacks", "handle", "nesting", "slots"))
 CONCERN = "src/sdk/ruby/app/controllers/concerns/apply_once.rb"
 FUNCTION = "sdk/test_conformance.py::ruby_Function_PostgreSQL::"
 MIDDLEWARE = "sdk/test_conformance.py::ruby_Concern_MariaDB::"
@@ -11,12 +12,17 @@ MUTANTS = {
         ("Rails commits after an error status", [(CONCERN, "response.successful?", "true")], [RELEASED + "test_failures_are_retried"]),
         ("Ruby accepts MyISAM", [(TRANSACTION, "inserted ? @marks.irreversible? : @marks.table_irreversible?", "false")],
          [MIDDLEWARE + "test_myisam_marks_are_refused"]),
-        ("Ruby ignores a rescued error", [(GUARD, "@error = error if", "nil if")], [MIDDLEWARE + "test_a_caught_error_is_not_confirmed_silently"]),
-        ("Ruby keeps a mark that failed work has committed", [(TRANSACTION, "repair if @committed_early", "nil")],
-         [MIDDLEWARE + "test_failed_work_that_has_committed_leaves_no_mark"]),
+        ("Ruby ignores a rescued error", [(GUARD, "@error = error unless", "nil unless")], [MIDDLEWARE + "test_a_caught_error_is_not_confirmed_silently"]),
+        ("Ruby confirms a mark that failed work has committed", [(MARKS, "insert(unfinished(key)) if key", "nil")],
+         [MIDDLEWARE + "test_failed_work_that_has_committed_waits_for_the_operator"]),
+        ("Ruby lets the work commit on PostgreSQL", [(MARKS, "CURSOR WITH HOLD", "CURSOR")], [OWN + "Function::test_the_driver_cannot_end_the_transaction"]),
+        ("Ruby skips a second call", [(FORWARD, "second_call(env['hookonce.call']) if", "nil if")], [FUNCTION + "test_second_call"]),
+        ("Ruby merges the callbacks of two saves", [(CALLBACKS, "return unless copy", "return")], [OWN + "Function::test_each_save_has_its_own_callbacks"]),
         ("Ruby enqueues a job before the commit", [(JOBS, "if @state.nil? ||", "if true ||")], [OWN + "Function::test_a_job_waits_for_the_commit"]),
     ),
     2: (
+        ("Ruby ignores a nested rollback", [(NESTING, "**options, requires_new: true", "**options")], [FUNCTION + "test_failed_validation"]),
+        ("Ruby's handle outlives the call", [(HANDLE, "def revoke = @guard = nil", "def revoke = nil")], [OWN + "Function::test_the_handle_ends_with_the_call"]),
         ("Ruby runs the work for a duplicate", [(MARKS, "'Hookonce') == 1", "'Hookonce') >= 0")], [FUNCTION + "test_a_duplicate_runs_no_work"]),
         ("Ruby commits a trial", [(TRANSACTION, "!@succeeded || @forward&.trial?", "!@succeeded")], [FUNCTION + "test_a_trial_is_rolled_back"]),
         ("Rails continues after a reconnection", [(GUARD, "!connection.transaction_manager.equal?(@transactions)", "!connection")],
@@ -25,6 +31,9 @@ MUTANTS = {
     ),
     5: (
         ("Ruby accepts any signature", [(FORWARD, "OpenSSL.secure_compare(mac, expected)", "mac && expected")], [FUNCTION + "test_bad_signatures"]),
+    ),
+    7: (
+        ("Ruby lets a backlog take the whole pool", [(SLOTS, "(pool.size + 1) / 2", "pool.size")], [FUNCTION + "test_backlog"]),
     ),
     9: (
         ("Ruby hides a job from an after_commit callback", [(JOBS, "@deferred = true if @state.committed?", "")],

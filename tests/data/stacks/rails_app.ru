@@ -10,7 +10,7 @@ require 'rails'
 require 'active_record/railtie'
 require 'action_controller/railtie'
 %w[active_job/railtie delayed_job_active_record].each { |name| require name } if ENV['JOBS']
-require 'hookonce' if ENV['GEM_HOME']
+require 'hookonce' if ENV['GEM_HOME'] || ENV['RUBYLIB']
 
 ENV['DATABASE_URL'] = ENV.fetch('APP_DATABASE').sub('mysql:', 'mysql2:').sub(%r{sqlite://(.*)}, 'sqlite3:\1?timeout=300000')
 
@@ -26,7 +26,10 @@ class Shop < Rails::Application
   config.active_record.dump_schema_after_migration = false
 end
 Shop.initialize!
-Shop.routes.draw { post 'stripe', to: ENV['FUNCTION'] ? 'function#create' : 'concern#create' }
+Shop.routes.draw do
+  post 'stripe', to: 'plain#create', constraints: ->(request) { request.raw_post.include?('"plain"') }
+  post 'stripe', to: ENV['FUNCTION'] ? 'function#create' : 'concern#create'
+end
 
 class ApplicationRecord < ActiveRecord::Base
   self.abstract_class = true
@@ -41,6 +44,79 @@ class Order < ApplicationRecord
 end
 
 class Customer < ApplicationRecord; end
+
+class Row < ApplicationRecord
+  self.table_name = 'orders'
+  attr_accessor :afterwards
+
+  after_commit { afterwards&.call }
+end
+
+# Each callback writes an order that names it.
+class Ticket < Row
+  after_create_commit { note('created') }
+  after_update_commit { note("changed to #{session_id}") if saved_change_to_session_id? }
+  after_destroy_commit { note('destroyed') }
+  after_rollback { File.write('rolled back', session_id) }
+
+  def note(text) = Row.create!(session_id: "#{text};")
+end
+
+class InvalidRow < Row
+  before_validation { Row.create!(session_id:) }
+  validates :session_id, absence: true
+end
+
+# The steps of tests/lib/stack_behaviours.py.
+class Steps
+  def initialize(connection, raw: false)
+    @connection = connection
+    @raw = raw
+  end
+
+  def run(steps) = steps.each { |verb, *arguments| send("step_#{verb.tr(' ', '_')}", *arguments) }
+
+  private
+
+  # After a BEGIN, create! would commit that transaction. In another thread, it would take another connection.
+  def step_insert(name)
+    @raw ? @connection.execute("INSERT INTO orders (session_id) VALUES ('#{name}')") : Row.create!(session_id: name)
+  end
+
+  def step_sql(text)
+    @raw = true
+    @connection.execute(text)
+  end
+
+  def step_raise = raise('a step fails')
+  def step_nested(steps) = Row.transaction { run(steps) }
+  def step_rollback = raise(ActiveRecord::Rollback)
+  def step_invalid(name) = InvalidRow.new(session_id: name).save
+  def step_sleep(milliseconds) = sleep(milliseconds / 1000.0)
+  def step_stall = Work.stall == 'raise' && step_raise
+  def step_pool_read = Thread.new { Row.connection_pool.with_connection { Row.count } }.join
+  def step_close = Row.connection_pool.release_connection
+  def step_after_commit(steps) = Row.last.update!(afterwards: -> { Steps.new(Row.connection).run(steps) })
+  def step_ruby(code) = instance_eval(code)
+
+  def step_catch(steps)
+    run(steps)
+  rescue StandardError
+    nil
+  end
+
+  def step_parallel(*branches)
+    results = Queue.new
+    threads = branches.map do |steps|
+      Thread.new do
+        results << Steps.new(@connection, raw: true).run(steps)
+      rescue StandardError => e
+        results << e
+      end
+    end
+    threads.each { results.pop.then { |result| raise result if result.is_a?(Exception) } }
+  end
+end
 
 if ENV['JOBS']
   # A queue with a prompt worker: appends to the file "jobs" whether another connection sees the job's order.
@@ -99,6 +175,12 @@ module Work
       finish(mode == 'stall' ? stall : mode)
     end
 
+    def stall
+      FileUtils.touch('stalled')
+      sleep 0.01 while File.empty?('stalled')
+      File.read('stalled')
+    end
+
     private
 
     def prepare(mode)
@@ -113,8 +195,7 @@ module Work
       nil
     end
 
-    # The concern turns every transaction into a savepoint.
-    def savepoint(&block) = Order.transaction(requires_new: ENV.key?('FUNCTION'), &block)
+    def savepoint(&block) = Order.transaction(&block)
 
     def enqueue(order, way)
       case way
@@ -133,23 +214,12 @@ module Work
     end
 
     def finish(mode)
-      truncate(mode) if mode.include?('truncate')
+      Order.connection.execute('TRUNCATE TABLE scratch') if mode.include?('truncate')
       raise(mode == 'rescued' ? KeyError : RuntimeError) if %w[raise rescued truncate].include?(mode)
       raise ActiveRecord::Rollback if mode == 'abandon'
 
       throw :halt if mode == 'throw'
       mode
-    end
-
-    def truncate(mode)
-      statement = proc { Order.connection.execute('TRUNCATE TABLE scratch') }
-      mode == 'nested truncate' ? savepoint(&statement) : statement.call
-    end
-
-    def stall
-      FileUtils.touch('stalled')
-      sleep 0.01 while File.empty?('stalled')
-      File.read('stalled')
     end
   end
 end
@@ -158,6 +228,25 @@ class BaseController < ActionController::Base
   skip_forgery_protection
   around_action(if: -> { File.read('mode') == 'outer' }) { |_, action| Order.transaction(&action) }
   rescue_from(KeyError) { head :ok }
+
+  private
+
+  def event = @event ||= JSON.parse(request.raw_post).dig('data', 'object')
+
+  def play(member, connection = Row.connection) = Steps.new(connection).run(event.fetch(member, []))
+
+  def second_call(headers)
+    event['second'] ? Hookonce.once(request) { |connection| play('second', connection) } : headers
+  rescue Hookonce::NotApplied
+    event['ignore_second'] ? headers : raise
+  end
+end
+
+class PlainController < BaseController
+  def create
+    %w[steps second].each { |member| play(member) }
+    head :created
+  end
 end
 
 class ConcernController < BaseController
@@ -165,7 +254,8 @@ class ConcernController < BaseController
   around_action :apply_once
 
   def create
-    return head :bad_request unless Work.authentic?(request.env, body = request.body.read)
+    return head :bad_request unless Work.authentic?(request.env, body = request.raw_post)
+    return play('steps') && head(:created, second_call({})) if event['steps']
 
     render plain: 'from the route', status: Integer(Work.call(body), exception: false) || 201
   end
@@ -173,14 +263,16 @@ end
 
 class FunctionController < BaseController
   def create
-    return head :bad_request unless Work.authentic?(request.env, body = request.body.read)
+    return head :bad_request unless Work.authentic?(request.env, body = request.raw_post)
 
-    headers = Hookonce.once(request) do
+    headers = Hookonce.once(request) do |connection|
+      next play('steps', connection) if event['steps']
+
       mode = Work.call(body)
       head :not_found if mode == 'respond'
       return head :ok if mode == 'return'
     end
-    head :created, headers
+    head :created, second_call(headers)
   end
 end
 

@@ -1,9 +1,11 @@
 """Guarantees 1, 2 and 11 for src/sdk/ruby, beyond the conformance suite: the built gem, the guide, jobs, and misuse."""
+import copy
 import pathlib
 import re
 import shutil
 import subprocess
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 import guides
 import hook
@@ -13,6 +15,7 @@ import stack_signer
 from app_databases import MariaDB, PostgreSQL, SQLite
 from example_apps import checkout, orders
 from forward_case import STRIPE, Forward
+from stack_behaviours import A, B, RAISE, event, sql
 from stack_case import ONCE, server, tearDownModule  # noqa: F401
 from stack_signer import KEY
 
@@ -40,11 +43,11 @@ class Requests:
         for name in "jobs", "queue":
             (self.shop.directory / name).unlink(missing_ok=True)
 
-    def post(self, mode="", key=KEY, trial="", path="/stripe", **changes):
+    def post(self, mode="", key=KEY, trial="", path="/stripe", body=BODY, **changes):
         """Returns the status and the confirmation."""
         self.shop.write("mode", mode)
-        headers = {**stack_signer.headers(BODY, key, trial), **{name.replace("_", "-"): value for name, value in changes.items()}}
-        self.response = hook.http(self.shop.port, BODY, path=path, headers=headers)
+        headers = {**stack_signer.headers(body, key, trial), **{name.replace("_", "-"): value for name, value in changes.items()}}
+        self.response = hook.http(self.shop.port, body, path=path, headers=headers)
         return self.response.status, self.response.headers.get("hookonce-applied")
 
     def flags(self):
@@ -130,8 +133,75 @@ class Jobs(Requests):
         self.assertIn("deferred-jobs", self.flags())
 
 
+class OrdinaryCode(Requests):
+    """What Active Record adds to the behaviours of the conformance suite."""
+
+    def play(self, *steps, key=KEY, **members):
+        """A string is Ruby code."""
+        self.clear()
+        return self.post(key=key, body=event([["ruby", step] if isinstance(step, str) else step for step in steps], **members))
+
+    def assertAsOutside(self, *steps):
+        self.assertEqual(self.play(*steps, key=None, plain=True), (201, None), steps)
+        expected = sorted(orders(self.store))
+        self.assertEqual(self.play(*steps), (201, KEY), steps)
+        self.assertEqual(sorted(orders(self.store)), expected, steps)
+        return expected
+
+    def assertRefused(self, reason, *steps):
+        log = self.shop.directory / "log"
+        before = len(log.read_text())
+        self.assertEqual(self.play(A, ["catch", [["ruby", step] if isinstance(step, str) else step for step in steps]]), (500, None), steps)
+        self.assertIn(reason, log.read_text()[before:])
+        self.assertStored(0)
+
+    def test_each_save_has_its_own_callbacks(self):
+        create = "t = Ticket.create!(session_id: 'new'); "
+        self.assertEqual(self.assertAsOutside(create + "t.update!(session_id: 'paid'); t.session_id = 'sent'; t.save!; t.save!"),
+                         ["changed to paid;", "changed to sent;", "created;", "sent"])
+        for code in ("Ticket.find(t.id).update!(session_id: 'paid')", "t.update!(session_id: 'paid'); t.reload", "t.destroy!",
+                     "t.with_lock { t.update!(session_id: 'paid'); t.update!(session_id: 'sent') }",
+                     "t.transaction { t.update!(session_id: 'undone'); raise ActiveRecord::Rollback }"):
+            self.assertAsOutside(create + code)
+
+    def test_a_failed_callback_leaves_those_of_other_saves(self):
+        self.assertEqual(self.play(A, ["after commit", [["ruby", "raise NotImplementedError"]]], ["after commit", [B]]), (500, KEY))
+        self.assertIn("failed-after-commit", self.flags())
+        self.assertCountEqual(orders(self.store), "ab")
+
+    def test_a_failure_runs_the_rollback_callbacks(self):
+        self.assertEqual(self.play("Ticket.create!(session_id: 'lost')", RAISE), (500, None))
+        self.assertEqual((self.shop.directory / "rolled back").read_text(), "lost")
+        self.assertStored(0)
+
+    def test_a_block_inside_a_block_joins_it(self):
+        self.assertEqual(self.assertAsOutside(["nested", [A, ["nested", [B, ["rollback"]]], ["invalid", "c"]]]), ["a", "b", "c"])
+
+    def test_other_ways_to_a_transaction(self):
+        for begin, end in ("begin_db_transaction", "%s_db_transaction"), ("begin_transaction", "%s_transaction"), ("exec_query('START TRANSACTION')", "exec_query('%s work')"):
+            for word, rows in ("commit", ["a", "b"]), ("rollback", ["a"]):
+                self.assertEqual(self.assertAsOutside(A, "@connection." + begin, "Row.insert({ session_id: 'b' })", "@connection." + end % word), rows)
+        self.assertAsOutside(sql("BEGIN"), "Row.create!(session_id: 'a')", sql("COMMIT"))
+
+    def test_what_a_savepoint_cannot_imitate(self):
+        self.assertRefused("isolation level", "Row.transaction(isolation: :serializable) {}")
+        self.assertRefused("cannot send", sql("START TRANSACTION READ ONLY"))
+        self.assertRefused("BEGIN twice", sql("BEGIN"), sql("BEGIN"))
+        self.assertRefused("inside a transaction block", ["nested", [sql("COMMIT")]])
+        self.assertRefused("after mixing", sql("BEGIN"), "Row.create!(session_id: 'b')", sql("ROLLBACK"))
+        self.assertRefused("left a transaction open", "@connection.begin_transaction")
+
+    def test_a_read_on_a_second_connection(self):
+        self.assertAsOutside(A, "pool = Row.connection_pool; pool.checkin(pool.checkout.tap { _1.select_value('SELECT 1') })")
+
+    def test_a_closed_connection_returns_to_the_pool(self):
+        for _ in range(6):
+            self.assertRefused("returned its connection", ["close"])
+        self.assertAsOutside(A)
+
+
 @hook.slow
-class Function(Jobs, unittest.TestCase):
+class Function(Jobs, OrdinaryCode, unittest.TestCase):
     database = staticmethod(lambda: server(PostgreSQL))
 
     class stack(sdk_ruby.Function):
@@ -150,6 +220,17 @@ class Function(Jobs, unittest.TestCase):
             self.assertIn(reason, log.read_text()[before:])
             self.assertStored(0)
 
+    def test_the_handle_ends_with_the_call(self):
+        self.assertEqual(self.play("$kept = @connection", RAISE), (500, None))
+        self.assertEqual(self.play("""$kept.execute("INSERT INTO orders (session_id) VALUES ('late')")""", key=None, plain=True), (500, None))
+        self.assertStored(0)
+
+    def test_the_driver_cannot_end_the_transaction(self):
+        self.assertRefused("ended the transaction", "@connection.raw_connection.exec('ROLLBACK')", "Row.insert({ session_id: 'b' })")
+        self.assertRefused("ended the transaction", "@connection.raw_connection.exec('COMMIT') rescue nil", B)
+        self.assertRefused("must not commit", sql("SELECT 1; COMMIT"))
+        self.assertRefused("with execute", "@connection.exec_update('COMMIT')")
+
     def test_a_missing_table_gives_the_databases_error(self):
         self.store.sql("ALTER TABLE webhook_marks RENAME TO gone")
         self.addCleanup(self.store.sql, "ALTER TABLE gone RENAME TO webhook_marks")
@@ -157,12 +238,48 @@ class Function(Jobs, unittest.TestCase):
         self.assertIn("PG::UndefinedTable", (self.shop.directory / "log").read_text())
 
 
+@hook.slow
+class BesideTheRelease(unittest.TestCase):
+    """Guarantee 10: during a deployment, the gem of 1.2.0 and this one share the table."""
+
+    def start_both(self, store):
+        shop = sdk_ruby.Function(store)
+        self.addCleanup(shop.close)
+        up = subprocess.run(["git", "rev-parse", "--show-cdup"], cwd=hook.ROOT, capture_output=True, text=True).stdout.strip()
+        git = subprocess.run(["git", "archive", "ef6c0da1", "src/sdk/ruby"], cwd=pathlib.Path(hook.ROOT, up), capture_output=True)
+        if git.returncode != 0:
+            self.skipTest("this checkout lacks the release's commit")
+        subprocess.run(["tar", "-x", "-C", shop.directory], input=git.stdout, check=True)
+        released = copy.copy(shop)
+        released.port = hook.free_port()
+        released.command = [str(word).replace(":%d" % shop.port, ":%d" % released.port) for word in shop.command]
+        released.start(RUBYLIB=str(shop.directory / "src/sdk/ruby/lib"))
+        self.addCleanup(released.kill)
+        return shop, released
+
+    def test_concurrent_copies_are_applied_once(self):
+        def post(request):
+            shop, key = request
+            return hook.http(shop.port, checkout(key), path="/stripe", headers=stack_signer.headers(checkout(key), key)).headers.get("hookonce-applied")
+        keys = [("%02x" % number) * 32 for number in range(30)]
+        for kind in PostgreSQL, MariaDB:
+            store = server(kind)
+            store.reset()
+            shops = self.start_both(store)
+            requests = [(shop, key) for key in keys for shop in shops * 2]
+            with ThreadPoolExecutor(4) as threads:
+                self.assertEqual(list(threads.map(post, requests)), [key for _, key in requests])
+            self.assertCountEqual(orders(store), keys)
+            self.assertCountEqual(store.sql("SELECT id FROM webhook_marks"), [(key,) for key in keys])
+            self.doCleanups()
+
+
 class WithBinaryLog(MariaDB):
     OPTIONS = *MariaDB.OPTIONS, "--log-bin=binlog", "--server-id=1"
 
 
 @hook.slow
-class CopiedConcern(Jobs, unittest.TestCase):
+class CopiedConcern(Jobs, OrdinaryCode, unittest.TestCase):
     database = staticmethod(lambda: server(WithBinaryLog))
 
     class stack(stack_apps.Rails):
@@ -173,8 +290,13 @@ class CopiedConcern(Jobs, unittest.TestCase):
         self.assertEqual((self.jobs(), orders(self.store)), (["seen en"], ["cs"]))
 
     def test_an_implicit_commit_in_the_actions_own_transaction(self):
-        self.assertEqual(self.post("nested truncate"), (500, None))
-        self.assertEqual(self.store.sql("SELECT id FROM webhook_marks"), [])
+        self.assertEqual(self.play(["nested", [A, sql("TRUNCATE TABLE scratch")]], "Ticket.create!(session_id: 'b')"), (500, None))
+        self.assertEqual((self.post(), sorted(orders(self.store))), ((200, KEY), ["a", "b", "created;"]))
+
+    def test_a_rollback_after_an_implicit_commit_is_not_confirmed(self):
+        self.assertEqual(self.play(sql("TRUNCATE TABLE scratch"), A, ["catch", [["nested", [B, ["rollback"]]]]]), (500, None))
+        self.assertEqual(self.post(), (500, None))
+        self.assertIn("DELETE FROM webhook_marks WHERE id = '%s-unfinished'" % KEY[:53], (self.shop.directory / "log").read_text())
 
     def test_complete_work_that_has_committed_keeps_its_job(self):
         self.assertEqual(self.enqueue("", "truncate quietly"), (500, None))
@@ -185,7 +307,7 @@ class CopiedConcern(Jobs, unittest.TestCase):
         for engine in "MyISAM", "Aria":
             self.clear()
             self.store.sql("ALTER TABLE orders ENGINE = " + engine)
-            self.assertEqual(self.post(), (201, KEY), engine)
+            self.assertEqual(self.play(A, B), (201, KEY), engine)
             self.assertIn("no-rollback", self.flags())
         self.assertIn("hookonce: no-rollback", (self.shop.directory / "log").read_text())
         self.store.sql("ALTER TABLE webhook_marks ENGINE = MyISAM")
@@ -301,10 +423,10 @@ class Guide(Requests, Forward):
 
     def test_an_applications_test_with_its_own_copy_of_the_concern(self):
         """Rails runs each test in a transaction. The copy, edited here, takes precedence over the gem's concern."""
-        copy = self.shop.directory / "app/controllers/concerns/apply_once.rb"
-        copy.parent.mkdir()
-        self.addCleanup(shutil.rmtree, copy.parent)
-        copy.write_text((stack_apps.EXAMPLES / "rails/apply_once.rb").read_text().replace("'rails', 'middleware'", "'edited', 'middleware'"))
+        concern = self.shop.directory / "app/controllers/concerns/apply_once.rb"
+        concern.parent.mkdir()
+        self.addCleanup(shutil.rmtree, concern.parent)
+        concern.write_text((stack_apps.EXAMPLES / "rails/apply_once.rb").read_text().replace("'rails', 'middleware'", "'edited', 'middleware'"))
         self.shop.write("test.rb", """
             Order.transaction(joinable: false) do
               env = -> { Rack::MockRequest.env_for("/", method: "POST", "HTTP_HOOKONCE_KEY" => _1 * 64) }
@@ -329,6 +451,8 @@ class Sinatra(sdk_ruby.WithGem):
             ActiveRecord::Base.establish_connection(ENV["APP_DATABASE"])
             class Order < ActiveRecord::Base; end
             helpers { def verified_event(request) = JSON.parse(request.body.read) }
+            class Late < Order; after_commit { raise "late" }; end
+            post("/late") { [200, Hookonce.once(request) { Late.create!(session_id: "cs") }, []] }
             post("/misuse") do
               [-> { Hookonce.once(params) {} }, -> { Hookonce.once(request, Order.connection) {} }, -> { Hookonce.once(request) },
                -> { Hookonce.once(env, Order, secret: "other") {} }, -> { Hookonce.once(env) { Hookonce.once(env) {} } }]
@@ -348,10 +472,14 @@ class WithoutRails(Requests, unittest.TestCase):
         self.assertEqual([self.post(), self.post()], [(200, KEY)] * 2)
         self.assertStored(1)
 
+    def test_a_failed_callback_is_reported_in_the_headers(self):
+        self.assertEqual(self.post(path="/late"), (200, KEY))
+        self.assertIn("failed-after-commit", self.flags())
+
     def test_wrong_arguments(self):
         self.post(path="/misuse")
         self.assertRegex(self.response.body.decode(), "ArgumentError: .*Rack request.*\nArgumentError: .*Active Record class.*\nArgumentError: .*block.*\n"
-                                                      "Hookonce::InvalidSignature: .*\nHookonce::NotApplied: .*outside each other\n")
+                                                      "Hookonce::InvalidSignature: .*\nHookonce::NotApplied: .*second call.*\n")
         self.assertStored(0)
 
 

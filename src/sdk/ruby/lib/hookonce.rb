@@ -5,11 +5,17 @@ require 'active_support/core_ext/object'
 require 'active_support/core_ext/string/inflections'
 require_relative 'hookonce/version'
 require_relative 'hookonce/errors'
+require_relative 'hookonce/log'
 require_relative 'hookonce/forward'
 require_relative 'hookonce/marks'
 require_relative 'hookonce/guard'
+require_relative 'hookonce/callbacks'
+require_relative 'hookonce/nesting'
+require_relative 'hookonce/handle'
+require_relative 'hookonce/slots'
 require_relative 'hookonce/jobs'
 require_relative 'hookonce/busy_wait'
+require_relative 'hookonce/work'
 require_relative 'hookonce/transaction'
 require_relative 'hookonce/engine' if defined?(Rails::Engine) && defined?(ActionDispatch::Railtie)
 
@@ -25,19 +31,26 @@ module Hookonce
     # db       a model of the database that the block writes to; by default ApplicationRecord or ActiveRecord::Base
     # secret   overrides HOOKONCE_SECRET
     #
-    # Raises Rejected, NotApplied, Unfinished, or the block's own error.
+    # Raises Rejected, NotApplied, or the block's own error. In Rails it also raises Unfinished.
     def once(request, db = default_db, secret: nil, &work)
       check_arguments(db, work)
       env = env_of(request)
-      forward = Forward.accept(env, 'active-record', 'function', secret)
-      db.connection_pool.with_connection do |connection|
-        Transaction.new(connection, forward).run { without_response(env) { work.call(connection) } }
+      Forward.claim(env, 'active-record', 'function', secret) do |forward|
+        next inside_another(db.connection_pool, &work) if !forward && Jobs.holding?
+
+        Transaction.run(db.connection_pool, forward) { |connection| without_response(env) { work.call(connection) } }
       end
     rescue Unfinished => e
-      raise env['hookonce.unfinished'] = e
+      # Only the engine's middleware can keep the confirmation when an error ends the request.
+      env.key?('hookonce.unfinished') ? raise(env['hookonce.unfinished'] = e) : e.confirmation
     end
 
     private
+
+    def inside_another(pool)
+      pool.with_connection { |connection| connection.transaction(requires_new: true) { yield connection } }
+      {}
+    end
 
     def default_db = defined?(::ApplicationRecord) ? ::ApplicationRecord : ActiveRecord::Base
 

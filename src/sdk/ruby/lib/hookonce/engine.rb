@@ -10,6 +10,7 @@ module Hookonce
       end
 
       def call(env)
+        env['hookonce.unfinished'] = nil # tells Hookonce.once that it may raise
         response = @app.call(env)
         return response unless (error = env['hookonce.unfinished'])
 

@@ -29,8 +29,10 @@ module Hookonce
   class NotApplied < Error; end
 
   # The transaction is committed, but an after_commit callback or the enqueue of a job has failed. A retry would be
-  # confirmed as a duplicate and hide the loss. So the response confirms with status 500, and hookonce opens a review.
+  # confirmed as a duplicate and hide the loss. So the response confirms with a flag, and hookonce opens a review.
   class Unfinished < Error
+    attr_reader :confirmation
+
     def initialize(error, confirmation)
       super("Committed, but a job or an after_commit callback has failed: #{error.class}")
       @confirmation = confirmation

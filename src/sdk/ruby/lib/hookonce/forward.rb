@@ -9,11 +9,29 @@ module Hookonce
 
     attr_reader :key
 
-    # Returns nil if the request is not a forward, and raises Rejected if its key is not acceptable.
+    # Yields the request's forward, or nil if it has no key. Raises Rejected if the key is not acceptable.
     # The style is "function" or "middleware".
-    def self.accept(env, library, style, secret)
-      new(env, ["#{library}/#{VERSION}", style], secret) if env['HTTP_HOOKONCE_KEY']
+    def self.claim(env, library, style, secret)
+      second_call(env['hookonce.call']) if env.key?('hookonce.call')
+      forward = (new(env, "#{library}/#{VERSION}; #{style}", secret) if env['HTTP_HOOKONCE_KEY'])
+      begin
+        first = !env.key?('hookonce.call')
+        yield(env['hookonce.call'] = forward).tap { |headers| first = false if headers }
+      ensure
+        env.delete('hookonce.call') if first && !forward&.committed? # After a failure, the route may try again.
+      end
     end
+
+    # A second call would take the first one's mark for a duplicate, and skip its own work.
+    def self.second_call(first)
+      message = 'a second call in one request, of Hookonce.once or apply_once, %s. Put all writes into one call'
+      return Log.write(:warn, format(message, 'will fail for a forward')) unless first
+
+      first.report('second-call')
+      Log.write(:error, message = format(message, 'cannot be applied'))
+      raise NotApplied, message
+    end
+    private_class_method :second_call
 
     def initialize(env, library, secret)
       @library = library
@@ -27,15 +45,21 @@ module Hookonce
 
     def trial? = @trial == 'rollback'
 
-    # Adds a flag to Hookonce-Library.
+    def committed! = @committed = true
+
+    def committed? = @committed
+
+    # Adds a flag to Hookonce-Library. The string is changed in place, so that headers that the route has get it too.
     def report(flag)
-      @library |= [flag]
+      @library << "; #{flag}" unless reported?(flag) || @library.frozen?
     end
 
-    # The names are in lower case, as Rack 3 requires.
-    def confirmation = { 'hookonce-applied' => key, 'hookonce-library' => @library.join('; ') }
+    def reported?(flag) = @library.split('; ').include?(flag)
 
-    def trial_result = { 'hookonce-trial' => 'rolled-back', 'hookonce-library' => @library.join('; ') }
+    # The names are in lower case, as Rack 3 requires.
+    def confirmation = { 'hookonce-applied' => key, 'hookonce-library' => @library }
+
+    def trial_result = { 'hookonce-trial' => 'rolled-back', 'hookonce-library' => @library }
 
     private
 

@@ -1,17 +1,19 @@
 # frozen_string_literal: true
 
 module Hookonce
-  # Stops work that has rescued a database error or reconnected. MySQL and SQLite continue after a failed statement, so
-  # the mark would be committed without the effect. On a new connection, the effect would be committed without the mark.
-  # The work may rescue RecordNotUnique: that row exists.
+  # Stops work that has rescued a database error or lost its transaction. MySQL and SQLite continue after a failed
+  # statement, so the mark would be committed without the effect. On a new connection, or after the transaction's end,
+  # the effect would be committed without the mark. The work may rescue RecordNotUnique: that row exists.
   class Guard
-    NO_SUCH_SAVEPOINT = 1305 # in MySQL
-
     def initialize(connection)
       @connection = connection
       @pool = connection.pool
       @transactions = connection.transaction_manager # replaced by a reconnection
+      @driver = driver_of(connection)
+      @faults = []
       @fiber = Fiber.current
+      @thread = Thread.current
+      @shared = connection.open_transactions > 1 # In a transactional test, all threads take turns on one connection.
     end
 
     def watch
@@ -22,51 +24,75 @@ module Hookonce
     end
 
     def check(connection = @connection)
+      raise NotApplied, @faults.first if @faults.any?
       raise NotApplied, "a statement of the work has failed: #{@error.message}", cause: @error if @error
-      raise NotApplied, 'the work has reconnected' if reconnected?(connection)
+
+      refuse('the work has reconnected') unless connection.transaction_manager.equal?(@transactions)
     end
 
-    # Returns whether the work has committed the transaction itself, and otherwise rolls back to the savepoint.
-    # A savepoint is also gone after the database has rolled back, but then a mark would be that of a duplicate.
-    def committed_early?(savepoint)
-      return true if savepoint_lost?
-      return false if @rolled_back || reconnected?(@connection)
+    # Active Record would let the other thread wait for the transaction's end, or mix the statements of both.
+    def check_thread
+      refuse("another thread has used the work's connection") unless @shared || Thread.current.equal?(@thread)
+    end
 
-      @connection.rollback_to_savepoint(savepoint)
-      false
-    rescue ActiveRecord::ActiveRecordError => e
-      e.is_a?(ActiveRecord::StatementInvalid) && !reconnected?(@connection) && @connection.active?
+    # Raises unless a statement would run in the mark's transaction, as far as the driver can tell.
+    def check_transaction
+      check_thread
+      check
+      refuse('the work has ended the transaction') if transaction_ended?
+    end
+
+    # Fails the attempt, even if the work rescues the error.
+    def refuse(reason) = raise(NotApplied, doom(reason))
+
+    # Fails the attempt at its next statement, or at its end.
+    def doom(reason) = (@faults << reason).first
+
+    # For the error of a statement that was not the work's own.
+    def forget(error)
+      @error = nil if @error.equal?(error)
     end
 
     # Rails calls start before each statement, and finish after it.
     def start(_name, _id, statement)
-      check(statement[:connection]) if ours?(statement) && !%w[TRANSACTION SCHEMA].include?(statement[:name])
+      return unless ours?(statement) && !%w[TRANSACTION SCHEMA].include?(statement[:name])
+
+      connection, sql = statement.values_at(:connection, :sql)
+      return check_statement(sql) if connection.equal?(@connection)
+
+      check(connection.write_query?(sql) ? connection : @connection)
     end
 
     def finish(_name, _id, statement)
       error = statement[:exception_object]
       return if @error || !error || !ours?(statement)
 
-      @rolled_back = ends_transaction?(error)
-      @error = error if @rolled_back || !error.is_a?(ActiveRecord::RecordNotUnique)
+      # In SQLite, even the duplicate key of an INSERT OR ROLLBACK ends the transaction.
+      @error = error unless error.is_a?(ActiveRecord::RecordNotUnique) && !transaction_ended?
     end
 
     private
 
-    def reconnected?(connection) = !connection.transaction_manager.equal?(@transactions)
+    # Rails takes the use of its driver as a reason to send every savepoint, even for a block without statements.
+    def driver_of(connection)
+      lazy = @transactions.lazy_transactions_enabled?
+      connection.raw_connection.tap { connection.enable_lazy_transactions! if lazy }
+    end
 
-    # Whether a transaction block of the work has missed its own savepoint. Rails then discards the connection.
-    def savepoint_lost? = Marks.mysql_code(@error) == NO_SUCH_SAVEPOINT
+    def check_statement(sql)
+      check_transaction
+      refuse('send BEGIN, COMMIT and ROLLBACK with execute') if Nesting.control(sql)
+    end
 
-    # In SQLite, even the duplicate key of an INSERT OR ROLLBACK ends the transaction.
-    def ends_transaction?(error)
-      return !@connection.raw_connection.transaction_active? if @connection.adapter_name == 'SQLite'
+    def transaction_ended?
+      return !@driver.transaction_active? if @driver.respond_to?(:transaction_active?)
 
-      error.is_a?(ActiveRecord::TransactionRollbackError) || error.is_a?(ActiveRecord::LockWaitTimeout)
+      @driver.respond_to?(:transaction_status) && @driver.transaction_status == PG::PQTRANS_IDLE
     end
 
     def ours?(statement)
-      Fiber.current.equal?(@fiber) && statement[:connection]&.pool.equal?(@pool)
+      connection = statement[:connection]
+      Fiber.current.equal?(@fiber) ? connection&.pool.equal?(@pool) : connection.equal?(@connection) && !@shared
     end
   end
 end

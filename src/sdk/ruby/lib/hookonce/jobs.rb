@@ -68,14 +68,14 @@ module Hookonce
     end
 
     # Enqueues the jobs, except those of a nested transaction that was rolled back. Returns the errors.
-    def release(all: false)
+    def release
       @held.filter_map do |job, data, state, enqueue|
-        next if state&.rolledback? && !all
+        next if state&.rolledback?
 
         restore(job, data)
         enqueue.call
         job.try(:enqueue_error)
-      rescue StandardError => e
+      rescue StandardError, ScriptError => e
         e
       end
     end

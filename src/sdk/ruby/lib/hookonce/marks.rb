@@ -5,6 +5,8 @@ module Hookonce
   class Marks
     INCOMPLETE_ROLLBACK = 1196 # MySQL's warning that a rollback has left changes in place
     NO_SAVEPOINTS = 1178 # MariaDB's error for a savepoint in a transaction that has used an Aria table
+    COMMAND_DENIED = 1142 # MySQL's error for a missing privilege
+    SAVEPOINT = 'hookonce_work'
 
     # The number of a MySQL error or warning: mysql2, Trilogy and Rails' SQLWarning each have their own name for it.
     def self.mysql_code(error) = (error&.cause.try(:error_number) || error&.cause.try(:error_code) || error.try(:code)).to_i
@@ -26,11 +28,47 @@ module Hookonce
       false
     end
 
-    def delete(key) = @connection.delete("DELETE FROM #{@table} WHERE id = #{@connection.quote(key)}", 'Hookonce')
+    def delete(id) = @connection.delete("DELETE FROM #{@table} WHERE id = #{@connection.quote(id)}", 'Hookonce')
 
-    # The transaction keeps a proxy from asking a read replica.
-    def committed?(key)
-      @connection.transaction { rows("SELECT 1 FROM #{@table} WHERE id = #{@connection.quote(key)}").any? }
+    # Keeps a commit by the work from passing for a finished event. PostgreSQL evaluates a held cursor at the commit,
+    # which therefore fails. Other databases commit a second row with the mark. The key is nil if there is no mark.
+    def start_work(key)
+      if cursor?(key)
+        return run("DECLARE hookonce CURSOR WITH HOLD FOR SELECT current_setting('hookonce: the work must not commit')")
+      end
+
+      insert(unfinished(key)) if key
+      @connection.create_savepoint(SAVEPOINT)
+    end
+
+    # Raises StatementInvalid if the transaction has ended or is aborted.
+    def end_work(key) = cursor?(key) ? run('CLOSE hookonce') : @connection.release_savepoint(SAVEPOINT)
+
+    def cursor?(key) = key && @connection.adapter_name.match?(/postg/i)
+
+    def unfinished?(key) = existing(unfinished(key)).any?
+
+    # Records that the work is complete. Returns false if the row of start_work has been rolled back.
+    def finish(key)
+      delete(unfinished(key)) == 1
+    rescue ActiveRecord::StatementInvalid => e
+      raise unless Marks.mysql_code(e) == COMMAND_DENIED
+
+      @connection.update("INSERT IGNORE INTO #{@table} (id, created_at) SELECT '#{finished(key)}', created_at " \
+                         "FROM #{@table} WHERE id = '#{unfinished(key)}'", 'Hookonce') == 1
+    end
+
+    def committed?(key) = fault(key).nil?
+
+    # Returns why the key must not be confirmed, or nil. The transaction keeps a proxy from asking a read replica.
+    def fault(key)
+      ids = @connection.transaction { existing(key, unfinished(key), finished(key)) }
+      return 'the mark was not committed' unless ids.include?(key)
+      return if ids.include?(finished(key)) || !ids.include?(unfinished(key))
+
+      "an attempt has committed part of this event's work and has not finished. Check its rows. " \
+        "To run the work again: DELETE FROM #{@name} WHERE id LIKE '#{key[0, 53]}%'. " \
+        "To accept the rows as they are: DELETE FROM #{@name} WHERE id = '#{unfinished(key)}'"
     end
 
     # Returns whether the transaction has written to a table that cannot roll back, such as a MyISAM table.
@@ -60,6 +98,14 @@ module Hookonce
     end
 
     private
+
+    def unfinished(key) = "#{key[0, 53]}-unfinished"
+
+    def finished(key) = "#{key[0, 55]}-finished"
+
+    def existing(*ids) = rows("SELECT id FROM #{@table} WHERE id IN (#{ids.map { @connection.quote(_1) }.join(', ')})").flatten
+
+    def run(sql) = @connection.execute(sql, 'Hookonce')
 
     # Bypasses the query cache.
     def rows(sql) = @connection.exec_query(sql, 'Hookonce').rows

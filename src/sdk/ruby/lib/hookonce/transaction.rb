@@ -3,23 +3,31 @@
 module Hookonce
   # Runs one request's work in a transaction with its mark. The function and the concern share it.
   class Transaction
-    SAVEPOINT = 'hookonce_work'
-
     # The forward is nil for a request without a key.
-    def initialize(connection, forward, table: 'webhook_marks')
+    def self.run(pool, forward, table: 'webhook_marks', read_committed: false, &work)
+      raise NotApplied, 'Hookonce.once and apply_once must run outside each other' if Jobs.holding?
+
+      Slots.with_connection(pool, forward) { |connection| new(connection, forward, table).run(read_committed, &work) }
+    end
+
+    def initialize(connection, forward, table)
       @connection = connection
       @pool = connection.pool
       @forward = forward
+      @key = forward&.key
       @table = table
       @marks = Marks.new(connection, table)
       @jobs = Jobs.new(connection)
+      @callbacks = Callbacks.new
     end
 
-    # Yields unless the request is a duplicate, and returns the response's headers. If the block returns false, rolls
-    # back and returns nil.
-    def run(read_committed: false, &work)
+    # Yields the work's connection unless the request is a duplicate, and returns the response's headers. If the block
+    # returns false, rolls back and returns nil.
+    def run(read_committed, &work)
       refuse_unsafe_connection
       BusyWait.in_ruby(@connection) { apply(read_committed, &work) }
+    ensure
+      @work&.close
     end
 
     private
@@ -28,16 +36,16 @@ module Hookonce
       options = read_committed && lower_isolation? ? { isolation: :read_committed } : {}
       errors = transact(options, &work)
       report('deferred-jobs') if @jobs.deferred?
-      return confirm(errors + @jobs.release) if @state.committed?
+      return confirm(errors + @jobs.release) if committed?
 
       @forward.trial_result if @succeeded
-    ensure
-      repair if @committed_early
     end
 
+    def committed? = @succeeded && @state.committed?
+
     def refuse_unsafe_connection
-      if Jobs.holding? || (@connection.transaction_open? && !testing?)
-        raise NotApplied, 'Hookonce.once and apply_once must run outside any transaction, and outside each other'
+      if @connection.transaction_open? && !testing?
+        raise NotApplied, 'Hookonce.once and apply_once must run outside any transaction'
       end
       return unless @marks.mysql? && @pool.db_config.configuration_hash[:reconnect]
 
@@ -51,81 +59,62 @@ module Hookonce
 
     def lower_isolation? = @marks.mysql? && !@connection.transaction_open? && @marks.read_committed_allowed?
 
-    # Returns the errors of after_commit callbacks, which must not keep the jobs from being enqueued.
+    # Returns the errors of after_commit callbacks, which must keep neither other callbacks nor the jobs from running.
     def transact(options, &work)
-      @jobs.hold { @connection.transaction(requires_new: true, **options) { attempt(&work) } }
-      []
-    rescue StandardError => e
-      @state&.committed? ? [e] : raise
+      @jobs.hold do
+        error = error_after_commit { @connection.transaction(requires_new: true, **options) { attempt(&work) } }
+        committed? ? [error, *@callbacks.commit { |callbacks| error_after_commit(&callbacks) }].compact : []
+      ensure
+        @callbacks.roll_back unless committed?
+      end
+    end
+
+    def error_after_commit
+      yield
+      nil
+    rescue Exception => e # rubocop:disable Lint/RescueException
+      committed? && !e.is_a?(SystemExit) && !e.is_a?(SignalException) ? e : raise
     end
 
     def attempt(&work)
       @jobs.state = @state = @connection.current_transaction.state
-      return if @forward && !insert_mark
+      return @succeeded = true if @forward && !insert_mark
 
-      @connection.create_savepoint(SAVEPOINT)
-      perform(Guard.new(@connection), &work)
+      @work = Work.new(@connection, @marks, @forward, @callbacks)
+      @succeeded = @work.run(&work)
       raise ActiveRecord::Rollback if !@succeeded || @forward&.trial?
     end
 
     def insert_mark
-      inserted = @marks.insert(@forward.key)
+      inserted = @marks.insert(@key)
       return inserted unless inserted ? @marks.irreversible? : @marks.table_irreversible?
 
-      @marks.delete(@forward.key) if inserted
+      @marks.delete(@key) if inserted
       raise NotApplied, "#{@table} cannot roll back: convert it to InnoDB"
     end
 
-    def perform(guard, &work)
-      return unless guard.watch { to_the_end(&work) }
-
-      guard.check
-      @complete = !@forward&.trial?
-      finish
-    ensure
-      @committed_early = !@succeeded && guard.committed_early?(SAVEPOINT)
-    end
-
-    # The work has committed by itself, as TRUNCATE does in MySQL. If it was complete, the retry is a duplicate, so the
-    # jobs must not be dropped. Otherwise the mark is deleted, so that the retry runs the work again.
-    def repair
-      return @jobs.release(all: true).each { |error| log(error) } if @complete
-
-      @pool.with_connection { |connection| Marks.new(connection, @table).delete(@forward.key) } if @forward
-    end
-
-    # Some versions of Rails commit after return, break and throw, and all hide a Rollback.
-    def to_the_end
-      ended = false
-      yield.tap { ended = true }
-    rescue Exception => e # rubocop:disable Lint/RescueException
-      ended = !e.is_a?(ActiveRecord::Rollback)
-      raise
-    ensure
-      raise NotApplied, 'the work was left with return, break, throw or ActiveRecord::Rollback' unless ended
-    end
-
-    def finish
-      if @marks.irreversible?
-        report('no-rollback')
-        ActiveRecord::Base.logger&.warn('hookonce: no-rollback: the work wrote to a table that cannot roll back; use InnoDB')
-      end
-      @connection.release_savepoint(SAVEPOINT)
-      @succeeded = true
-    rescue ActiveRecord::StatementInvalid => e
-      raise NotApplied, "the work has ended or aborted the transaction: #{e.message}"
-    end
-
     def confirm(errors)
-      errors.each { |error| log(error) }
-      return errors.empty? ? {} : raise(errors.first) unless @forward
-      raise NotApplied, 'the mark was not committed' unless @marks.committed?(@forward.key)
-      raise Unfinished.new(errors.first, @forward.confirmation), cause: errors.first if errors.any?
+      errors.each { |error| Log.write(:error, "after the commit: #{error.full_message(highlight: false)}") }
+      read_back if @forward
+      fail_after_commit(errors.first) if errors.any?
+      raise @work.early_end if @work&.early_end
 
-      @forward.confirmation
+      @forward ? @forward.confirmation : {}
     end
 
-    def log(error) = ActiveRecord::Base.logger&.error("hookonce: after the commit: #{error.full_message(highlight: false)}")
+    # A callback may have returned the connection to the pool.
+    def read_back
+      @forward.committed!
+      fault = @pool.with_connection { |connection| Marks.new(connection, @table).fault(@key) }
+      raise NotApplied, fault if fault
+    end
+
+    def fail_after_commit(error)
+      raise error unless @forward
+
+      report('failed-after-commit')
+      raise Unfinished.new(error, @forward.confirmation), cause: error
+    end
 
     def report(flag) = @forward&.report(flag)
   end

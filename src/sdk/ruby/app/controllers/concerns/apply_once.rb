@@ -44,10 +44,10 @@ module ApplyOnce
   def apply_once_secret = nil
 
   def apply_once(&action)
-    return yield if request.headers['Hookonce-Key'].nil?
-
-    forward = Hookonce::Forward.accept(request.env, 'rails', 'middleware', apply_once_secret)
-    apply_once_headers(apply_once_db.connection_pool.with_connection { |db| commit_with_mark(db, forward, &action) })
+    secret = (apply_once_secret if request.headers['Hookonce-Key'])
+    Hookonce::Forward.claim(request.env, 'rails', 'middleware', secret) do |forward|
+      forward ? apply_once_headers(commit_with_mark(forward, &action)) : yield
+    end
   rescue Hookonce::Rejected, Hookonce::Unfinished => e
     logger&.error("hookonce: #{e.message}")
     self.status, headers, self.response_body = e.response
@@ -55,25 +55,15 @@ module ApplyOnce
   end
 
   # Returns the protocol's headers, or nil after an error status.
-  def commit_with_mark(connection, forward, &action)
+  def commit_with_mark(forward)
     duplicate = true
-    headers = Hookonce::Transaction.new(connection, forward, table: Mark.table_name).run(read_committed: true) do
+    headers = Hookonce::Transaction.run(apply_once_db.connection_pool, forward, table: Mark.table_name, read_committed: true) do
       duplicate = false
-      apply_once_with_savepoints(connection, &action)
+      yield
       response.successful?
     end
     head(:ok, cache_control: 'no-store') if duplicate
     headers
-  end
-
-  # Makes savepoints of the action's own transactions. Rails would merge them into ours, and ignore a rollback.
-  def apply_once_with_savepoints(connection)
-    connection.define_singleton_method(:transaction) do |**options, &block|
-      super(**options.merge(requires_new: true), &block)
-    end
-    yield
-  ensure
-    connection.singleton_class.remove_method(:transaction)
   end
 
   # Before Rails 7.1, the names of response headers are case-sensitive.
