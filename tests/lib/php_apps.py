@@ -14,10 +14,15 @@ import json
 import os
 import shutil
 import subprocess
+import tempfile
+import unittest
 
 import guides
 import hook
+import stack_signer
+from app_databases import SQLite
 from stack_apps import EXAMPLES, SOURCES, Application
+from stack_signer import KEY
 
 SHARE = os.environ.get("PHP_SHARE", "/usr/share")  # another directory may hold the packages of another Debian release
 PHP = ["php", "-d", "memory_limit=128M", "-d", "display_errors=1", "-d", "log_errors=1", "-d", "error_log=errors",
@@ -108,3 +113,34 @@ class Laravel(Php):
 
     def configure(self, name, **values):
         self.write("config/%s.php" % name, "<?php return json_decode(<<<'JSON'\n%s\nJSON, true);" % json.dumps(values))
+
+
+class Script(unittest.TestCase):
+    """Each test runs PHP statements that have $db, the headers of a forward in $headers and $_SERVER, and the work $insert."""
+    ORDERS = "CREATE TABLE orders (session_id TEXT)"
+    PRELUDE = """<?php
+        require 'once.php';
+        $db = new PDO('sqlite:' . getenv('DATABASE'));
+        $insert = fn (PDO $tx) => $tx->exec("INSERT INTO orders VALUES ('cs')");
+        $headers = json_decode(getenv('HEADERS'), true);
+        foreach ($headers + ['Host' => 'localhost'] as $name => $value) {
+            $_SERVER['HTTP_' . strtoupper(strtr($name, '-', '_'))] = $value;
+        }
+        $_SERVER['REQUEST_METHOD'] = 'POST';
+        set_exception_handler(fn (Throwable $error) => printf('%s %s: %s', $error::class, $error->getCode(), $error->getMessage()));
+    """
+
+    def setUp(self):
+        self.store = SQLite()
+        self.addCleanup(self.store.close)
+        self.store.sql(self.ORDERS + ";" + (EXAMPLES / "php/webhook_marks.sql").read_text())
+        self.directory = self.enterContext(tempfile.TemporaryDirectory())
+        for name in "once.php", "OncePDO.php":
+            shutil.copy(EXAMPLES / "php" / name, self.directory)
+
+    def php(self, code, key=KEY, **variables):
+        env = hook.environment(DATABASE=self.store.name, HEADERS=json.dumps(stack_signer.headers(b"body", key)), **variables)
+        return subprocess.run(PHP, input=self.PRELUDE + code, cwd=self.directory, env=env, capture_output=True, text=True, timeout=hook.PATIENCE).stdout
+
+    def assertNothingStored(self):
+        self.assertEqual(self.store.sql("SELECT * FROM orders; SELECT * FROM webhook_marks"), [])

@@ -1,11 +1,14 @@
 """Mutants of src/sdk/php. The PDO files are built from the shared classes, and the Laravel file has its own copies."""
 FORWARD = "src/sdk/php/src/Forward.php"
 GUARD = "src/sdk/php/src/Guard.php"
+DBAL = "src/sdk/php/src/DbalAdapter.php"
+ORM = "src/sdk/php/src/OrmAdapter.php"
 PDO = "src/sdk/php/src/OncePDO.php"
 LARAVEL = "src/sdk/php/src/Laravel/ApplyOnce.php"
 CONFORMANCE = "sdk/test_conformance.py::php_"
 MIDDLEWARES = "sdk/test_php_middlewares.py::"
 FUNCTION = "sdk/test_php.py::Function::"
+DOCTRINE = "sdk/test_php_doctrine.py::Doctrine::"
 IN_LARAVEL = "sdk/test_php_laravel.py::"
 
 MUTANTS = {
@@ -27,6 +30,8 @@ MUTANTS = {
          [CONFORMANCE + "PdoFunction_SQLite::test_second_call_that_is_caught"]),
         ("Laravel 8 drops the callbacks of a committed block", [(LARAVEL, "$record->level = min($record->level, $this->db->transactionLevel());", "")],
          [IN_LARAVEL + "Jobs::test_a_rollback_keeps_the_callbacks_of_an_earlier_block"]),
+        ("Doctrine commits without a flush", [(ORM, "$this->manager->flush();", "true;")], [DOCTRINE + "test_work_that_commits"]),
+        ("Doctrine confirms entities that were cleared", [(ORM, "$this->pendingLevel > 0", "false")], [DOCTRINE + "test_work_that_fails"]),
         ("Laravel commits after an error status", [(LARAVEL, "return $response->isSuccessful() ? self::commit(", "return true ? self::commit(")],
          [MIDDLEWARES + "LaravelSQLite::test_failures_are_retried"]),
         ("Laravel hides a failed enqueue", [(LARAVEL, "$this->error ??= $error;", "")],
@@ -41,6 +46,10 @@ MUTANTS = {
          [CONFORMANCE + "PdoFunction_SQLite::test_helper_rolls_back"]),
         ("PDO runs a statement after the work", [(GUARD, "!$this->isActive && $this->endsWithWork", "false")],
          [FUNCTION + "test_the_transaction_ends_with_the_work"]),
+        ("Doctrine continues on a new connection", [(DBAL, "$this->guard->isActive && $this->guard->refuse(", "false && $this->guard->refuse(")],
+         [DOCTRINE + "test_work_that_fails"]),
+        ("Doctrine keeps the entities of failed work", [(ORM, "$this->hasWorked && $this->manager->clear();", "")],
+         [DOCTRINE + "test_a_later_flush_writes_nothing_of_failed_work"]),
         ("PHP commits a trial", [(FORWARD, "if ($this->isTrial && $this->hasWork) {", "if (false) {")],
          [CONFORMANCE + "PdoFunction_SQLite::test_a_trial_is_rolled_back"]),
         ("Laravel continues after SQLite's rollback", [(LARAVEL, "$this->mayHaveEnded && $this->sqliteHasEnded()", "false")],

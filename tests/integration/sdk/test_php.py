@@ -1,4 +1,6 @@
 """The PHP library as a user meets it: the Composer package, the guides' examples as printed, and the misuse of once()."""
+import contextlib
+import hashlib
 import json
 import os
 import pathlib
@@ -6,17 +8,18 @@ import re
 import shutil
 import subprocess
 import sys
-import tempfile
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 import hook
 import php_apps
 import stack_signer
-from app_databases import SQLite
+from app_databases import ALL, SQLite
 from example_apps import GUIDE_URL, checkout, orders
 from forward_case import STRIPE, Forward
 from php_apps import guide
-from stack_apps import EXAMPLES
+from sdk_php import PdoFunction
+from stack_apps import EXAMPLES, SOURCES
 from stack_case import ONCE
 from stack_signer import KEY, SECRET
 
@@ -70,6 +73,19 @@ class LaravelGuide(Installed, php_apps.Laravel):
         self.write("routes.php", "<?php " + guide("laravel", "Call once()"))
 
 
+class SymfonyGuide(Installed, php_apps.Php):
+    page, source = "symfony", "symfony_app.php"
+
+    def set_up(self):
+        self.install_package(guide("php", "Install"))
+        self.database.sql((self.directory / "vendor/hookonce/hookonce/webhook_marks.sql").read_text())
+        shutil.copy(SOURCES / "doctrine_model.php", self.directory)
+        for name in "src", "var":
+            (self.directory / name).mkdir()
+        (self.directory / "var/data.db").symlink_to(self.database.name)
+        self.write("src/StripeController.php", guide("symfony", "Call once()").replace("Routing\\Attribute", "Routing\\Annotation"))
+
+
 @hook.slow
 class Guides(Forward):
     def follow(self, stack):
@@ -97,37 +113,41 @@ class Guides(Forward):
     def test_laravel(self):
         self.follow(LaravelGuide)
 
+    def test_symfony(self):
+        self.follow(SymfonyGuide)
+
 
 @hook.slow
-class Function(unittest.TestCase):
-    """Each test runs PHP statements that have $db, the headers of a forward in $headers and $_SERVER, and the work $insert."""
-    PRELUDE = """<?php
-        require 'once.php';
-        $db = new PDO('sqlite:' . getenv('DATABASE'));
-        $insert = fn (PDO $tx) => $tx->exec("INSERT INTO orders VALUES ('cs')");
-        $headers = json_decode(getenv('HEADERS'), true);
-        foreach ($headers + ['Host' => 'localhost'] as $name => $value) {
-            $_SERVER['HTTP_' . strtoupper(strtr($name, '-', '_'))] = $value;
-        }
-        $_SERVER['REQUEST_METHOD'] = 'POST';
-        set_exception_handler(fn (Throwable $error) => printf('%s %s: %s', $error::class, $error->getCode(), $error->getMessage()));
-    """
+class BesideRelease(unittest.TestCase):
+    """During a deployment, 1.2.0's package and this one get copies of the same keys."""
+    COMMIT = "ef6c0da19b58db3a9106ded8e7cc147b5fbc561a"
 
-    def setUp(self):
-        self.store = SQLite()
-        self.addCleanup(self.store.close)
-        self.store.sql("CREATE TABLE orders (session_id TEXT);" + (EXAMPLES / "php/webhook_marks.sql").read_text())
-        self.directory = self.enterContext(tempfile.TemporaryDirectory())
-        for name in "once.php", "OncePDO.php":
-            shutil.copy(EXAMPLES / "php" / name, self.directory)
+    def test_each_key_is_applied_once(self):
+        up = subprocess.run(["git", "rev-parse", "--show-cdup"], cwd=hook.ROOT, capture_output=True, text=True).stdout.strip()
+        git = subprocess.run(["git", "archive", self.COMMIT + ":src/sdk/php/src"], cwd=os.path.join(hook.ROOT, up), capture_output=True)
+        if git.returncode != 0:
+            self.skipTest("this checkout lacks the release's commit")
+        for kind in ALL:
+            with self.subTest(kind.driver), contextlib.closing(kind()) as store, contextlib.closing(PdoFunction(store)) as shop:
+                (shop.directory / "released").mkdir()
+                subprocess.run(["tar", "-x", "-C", shop.directory / "released"], input=git.stdout, check=True)
+                (shop.directory / "once.php").rename(shop.directory / "current.php")
+                shop.write("once.php", "<?php foreach (glob($_SERVER['QUERY_STRING'] === 'old' ? 'released/*.php' : 'current.php') as $file) require $file;")
+                self.assertAppliedOnce(shop, store)
 
-    def php(self, code, key=KEY, **variables):
-        env = hook.environment(DATABASE=self.store.name, HEADERS=json.dumps(stack_signer.headers(b"body", key)), **variables)
-        return subprocess.run(php_apps.PHP, input=self.PRELUDE + code, cwd=self.directory, env=env, capture_output=True, text=True, timeout=hook.PATIENCE).stdout
+    def assertAppliedOnce(self, shop, store):
+        def send(number):
+            key, body = hashlib.sha256(b"%d" % (number // 4)).hexdigest(), checkout(str(number // 4))
+            response = hook.http(shop.port, body, path="/stripe?" + ("old", "new")[(number + number // 4) % 2], headers=stack_signer.headers(body, key))
+            self.assertEqual(response.headers.get("hookonce-applied"), key, response.raw[:2000])
+        with ThreadPoolExecutor(4) as threads:
+            list(threads.map(send, range(200)))
+        self.assertCountEqual(orders(store), map(str, range(50)))
+        self.assertEqual(len(store.sql("SELECT id FROM webhook_marks")), 50)
 
-    def assertNothingStored(self):
-        self.assertEqual(self.store.sql("SELECT * FROM orders; SELECT * FROM webhook_marks"), [])
 
+@hook.slow
+class Function(php_apps.Script):
     def test_misuse_rolls_back(self):
         cases = {"echo 'done';": 'must not respond.*printed "done"', "http_response_code(404);": "must not respond",
                  "require 'Nyholm/Psr7/autoload.php'; return new Nyholm\\Psr7\\Response();": "must not respond", "yield;": "generator",
