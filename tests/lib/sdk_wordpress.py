@@ -1,7 +1,8 @@
 """Runs the WordPress plugin in Debian's WordPress, on the route that php_apps.py describes.
 
 The query parameter "style" says what leads to the route: rest, which is the default, admin-post, admin-ajax, wc-api,
-or the name of a hook. The file "hooks" may hold PHP code that adds hooks. The site makes no HTTP request, but appends its URL to "requests".
+or the name of a hook. The file "hooks" may hold PHP code that adds hooks. The site makes no HTTP request, and each fails.
+Only one with "/job" in its URL succeeds, and is appended to "requests".
 """
 import json
 import os
@@ -20,6 +21,9 @@ PLUGIN = EXAMPLES / "wordpress/apply-once.php"
 class WordPress(Php):
     method, library, databases = "middleware", "wordpress", (MariaDB,)
     source, marks = "wordpress_app.php", "wp_webhook_marks"
+    lacks = {**Php.lacks, "invalid": "$wpdb has no models", "after commit": "WordPress has no such callbacks"}
+    exempt = {"test_stray_rollback": "ROLLBACK without a transaction does nothing, as it does without the plugin",
+              "test_a_role_that_can_only_read_and_insert_marks": "WordPress needs all privileges on its tables"}
 
     def __init__(self, database):
         """The first forward creates the table. A view gives it the name that it has in the other stacks."""
@@ -34,6 +38,7 @@ class WordPress(Php):
         db = self.database
         for name in "mu-plugins", "plugins":
             (self.directory / "wp-content" / name).mkdir(parents=True)
+        self.copy("php/once.php", ".")
         shutil.copy(PLUGIN, self.directory / "wp-content/mu-plugins")
         for name in "wp-admin", "wp-includes", "wp-settings.php", "wp-load.php", "wp-blog-header.php":
             (self.directory / name).symlink_to(os.path.join(SHARE, "wordpress", name))

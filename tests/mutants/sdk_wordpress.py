@@ -23,6 +23,9 @@ MUTANTS = {
          [WHOLE + "test_failures_during_the_shutdown"]),
         ("WordPress releases a lock before the commit", [(PLUGIN, "preg_match(self::UNLOCK, $sql, $parts)", "false")],
          [WHOLE + "test_a_lock_is_held_until_the_commit"]),
+        ("WordPress runs beside the function", [(PLUGIN, "$this->forward->claim();\n            $this->transaction", "$this->transaction")], [CONFORMANCE + "test_second_call"]),
+        ("WordPress ignores the mark of a duplicate after an implicit commit", [(PLUGIN, "$this->forward->insertMark() || throw", "$this->forward->insertMark() ||")],
+         [WHOLE + "test_a_duplicate_that_commits_during_an_implicit_commit"]),
         ("WordPress commits a trial", [(PLUGIN, "if ($this->isTrial && $this->hasSavepoint) {", "if (false) {")],
          [CONFORMANCE + "test_a_trial_is_rolled_back"]),
     ),
@@ -31,5 +34,12 @@ MUTANTS = {
          [WHOLE + "test_a_visitor_cannot_store_a_mark"]),
         ("WordPress wraps a whole unsigned request", [(PLUGIN, "new UnsignedRoutes(new self(false))", "(new self(false))->wrapRequest()")],
          [TESTS + "WithoutASecret::test_a_visitor_cannot_roll_back_what_surrounds_the_route"]),
+    ),
+    9: (
+        ("WordPress hides a failed background request", [(PLUGIN, "$this->isCommitted && $this->forward->flag('failed-after-commit');", "")],
+         [WHOLE + "test_a_background_request_that_fails_is_reported"]),
+    ),
+    10: (
+        ("WordPress lets a CREATE TABLE on init commit the mark", [(PLUGIN, "$this->withdrawMark();", "")], [WHOLE + "test_an_implicit_commit_before_the_route"]),
     ),
 }

@@ -42,6 +42,7 @@ final class ApplyOnce
     private Response $response;
     private ?CacheJournal $cache = null;
     private bool $hasCrashed = false;
+    private bool $isCommitted = false;
     /** @var list<array{string, array<string, mixed>}> the URL and the arguments of each deferred request */
     private array $deferred = [];
 
@@ -107,6 +108,7 @@ final class ApplyOnce
         $this->response = new Response();
         try {
             $this->forward = $this->accept();
+            $this->forward->claim();
             $this->transaction = new Transaction($this->forward, fn (string $reason) => $this->abort($reason));
             if ($this->transaction->begin(self::header('Hookonce-Key'))) {
                 return;
@@ -174,6 +176,7 @@ final class ApplyOnce
             } else {
                 $headers = $this->transaction->commit();
                 $this->end();
+                $this->forward->hasFlag('failed-after-commit') && throw new RuntimeException('failed after the commit');
                 $this->response->release($status, $headers);
             }
             return true;
@@ -191,15 +194,28 @@ final class ApplyOnce
             return;
         }
         $transaction->rollBack();
+        $this->isCommitted = $transaction->isCommitted;
         if ($this->cache) {
-            $this->cache->invalidate($transaction->isCommitted);
-        } elseif (!$transaction->isCommitted && $transaction->hasWritten) {
+            $this->afterwards(fn () => $this->cache->invalidate($this->isCommitted));
+        } elseif (!$this->isCommitted && $transaction->hasWritten) {
             wp_cache_flush();
         }
         // After a rollback of the whole request, what destructors still write must be discarded too.
-        $transaction->close(autocommit: $transaction->isCommitted || !$this->isSigned);
-        foreach ($transaction->isCommitted ? $this->deferred : [] as [$url, $arguments]) {
-            wp_remote_request($url, $arguments);
+        $transaction->close(autocommit: $this->isCommitted || !$this->isSigned);
+        foreach ($this->isCommitted ? $this->deferred : [] as [$url, $arguments]) {
+            $this->afterwards(fn () => wp_remote_request($url, $arguments));
+        }
+    }
+
+    /** Runs a step that follows the transaction. After a commit no retry repeats it, so its failure is reported. */
+    private function afterwards(callable $step): void
+    {
+        try {
+            $result = $step();
+            is_wp_error($result) && throw new RuntimeException('a request has failed: ' . $result->get_error_message());
+        } catch (Throwable $error) {
+            error_log("hookonce: after the transaction: $error");
+            $this->isCommitted && $this->forward->flag('failed-after-commit');
         }
     }
 
@@ -207,7 +223,10 @@ final class ApplyOnce
     {
         $this->end();
         error_log(str_starts_with($reason, 'hookonce: ') ? $reason : "hookonce: $reason");
-        $this->response->replace(500, 'Not confirmed; the error log of PHP has the reason');
+        $isLate = $this->isCommitted && $this->forward->hasFlag('failed-after-commit');
+        $confirmation = $isLate ? $this->forward->confirmationIfMarked() : [];
+        $outcome = $confirmation ? 'Committed, but a later step has failed' : 'Not confirmed';
+        $this->response->replace(500, "$outcome; the error log of PHP has the reason", $confirmation);
     }
 
     /** Ends the request, because code that uses $wpdb does not expect exceptions. */
@@ -263,7 +282,11 @@ final class UnsignedRoutes
 /** The transaction on $wpdb's connection. It watches the work's statements through the filter "query". */
 final class Transaction
 {
-    private const CONTROL = '/^(BEGIN|START\s+TRANSACTION|COMMIT|ROLLBACK)\b(?!.*\bTO\b)[\w\s,]*;?\s*$/is';
+    private const COMMENTS = '~^(?:\s+|/\*.*?\*/|--[^\n]*)+~s';
+    private const CONTROL = '~^(?|(BEGIN|START\s+TRANSACTION|COMMIT|ROLLBACK)\b(?![\w\s]*\bTO\b)([\w\s,]*)'
+        . '|SET\s+(?:SESSION\s+|@@(?:SESSION\.)?)?autocommit\s*=\s*(0|1|OFF|ON)())(?:[\s;]|/\*.*?\*/)*$~is';
+    private const READ = '/^(?:SELECT|SHOW|DESC|DESCRIBE|EXPLAIN|SET)\b/i';
+    private const DDL = '/^(?:CREATE|ALTER|DROP|RENAME|TRUNCATE)\b(?!\s+(?:OR\s+REPLACE\s+)?TEMPORARY\b)/i';
     private const UNLOCK = '/^(?:SELECT|DO)\s+RELEASE_LOCK\s*\(\s*([\'"])[^\'"]*\1\s*\)(\s+AS\s+\w+)?[\s;]*$/i';
 
     public bool $isCommitted = false;
@@ -273,11 +296,14 @@ final class Transaction
     private mysqli $connection;
     private string $table;
     private string $key;
-    /** The id that the mark has while the work runs; null for a duplicate. */
-    private ?string $placeholder = null;
+    /** The id of the row that accompanies the mark while the work runs; null for a duplicate. */
+    private ?string $unfinished = null;
+    private bool $hasOnlyRead = true;
+    private bool $isMarkWithdrawn = false;
     private int $reconnectRetries;
     private int $earlierErrors;
     private bool $routeInTransaction = false;
+    private bool $routeAutocommits = true;
     /** @var list<string> the statements that release the work's named locks */
     private array $unlocks = [];
     private OptionUpdates $options;
@@ -319,18 +345,13 @@ final class Transaction
             throw new RuntimeException($this->connection->error);
         }
         if ($result === true) {
+            $this->isCommitted = $this->isCommitted || $sql === 'COMMIT'; // Forward may send it too.
             return $this->connection->affected_rows;
         }
         return array_map('array_values', iterator_to_array($result)); // fetch_all() needs mysqlnd in PHP 8.0.
     }
 
-    /**
-     * Returns whether the key is new.
-     *
-     * Any plugin may commit implicitly before the route has run, for example with CREATE TABLE IF NOT EXISTS
-     * on init. That must not commit the mark, so its row has another id until the work is done. The key stays
-     * locked meanwhile. With autocommit off, the rest of the work is then in a transaction again.
-     */
+    /** Returns whether the key is new. With autocommit off, a new transaction follows an implicit commit. */
     public function begin(string $key): bool
     {
         $this->key = $key;
@@ -340,9 +361,11 @@ final class Transaction
         if (!$this->forward->insertMark()) {
             return false;
         }
-        $this->placeholder = 'unfinished-' . bin2hex(random_bytes(16));
-        $this->run("UPDATE $this->table SET id = '$this->placeholder' WHERE id = '$key'");
-        $this->options = new OptionUpdates(fn (string $sql) => $this->run($sql));
+        $this->unfinished = substr($key, 0, 53) . '-unfinished';
+        $this->options = new OptionUpdates(function (string $sql): void {
+            $this->hasOnlyRead = false;
+            $this->run($sql);
+        });
         add_filter('query', [$this, 'beforeQuery'], PHP_INT_MAX);
         return $this->isOpen = true;
     }
@@ -358,38 +381,45 @@ final class Transaction
         if ($fault !== null) {
             throw new RuntimeException("rolled back, because $fault");
         }
-        $this->placeholder && $this->completeWork();
-        $commit = function (): void {
-            $this->isOpen = false;
-            $this->run('COMMIT');
-            $this->isCommitted = true;
-        };
-        // After an implicit commit, finish() fails. A retry would repeat what is committed, so the rest follows it.
-        $isTrial = ($_SERVER['HTTP_HOOKONCE_TRIAL'] ?? null) === 'rollback';
-        return $this->forward->finish($commit, fn () => $this->isOpen && !$isTrial ? $commit() : $this->rollBack());
+        $this->restoreMark();
+        $this->unfinished && $this->options->write();
+        $this->isOpen = false;
+        return $this->forward->finish(fn () => $this->run('COMMIT'), [$this, 'rollBack']);
     }
 
-    private function completeWork(): void
+    /**
+     * Plugins run statements such as CREATE TABLE IF NOT EXISTS on init, which commit implicitly. If the work has
+     * written nothing yet, that must not commit the mark: a later failure would then need the operator.
+     */
+    private function withdrawMark(): void
     {
-        $this->options->write();
-        $restore = "SET id = '$this->key', created_at = CURRENT_TIMESTAMP WHERE id = '$this->placeholder'";
-        if (!$this->run("UPDATE $this->table $restore")) {
-            throw new RuntimeException('the work has rolled the transaction back, or deleted the mark');
+        $this->isMarkWithdrawn = $this->attempt(
+            'RELEASE SAVEPOINT webhook', // It proves that both rows are this transaction's, and not yet committed.
+            "DELETE FROM $this->table WHERE id IN ('$this->key', '$this->unfinished')",
+        );
+    }
+
+    private function restoreMark(): void
+    {
+        if (!$this->isMarkWithdrawn) {
+            return;
         }
+        $this->isMarkWithdrawn = false;
+        try {
+            $this->forward->useReadCommitted();
+        } catch (RuntimeException) { // A transaction has begun already.
+        }
+        $this->forward->insertMark() || throw new RuntimeException('another attempt has stored the mark meanwhile');
     }
 
     /** Does nothing after a commit. */
     public function rollBack(): void
     {
         $this->isOpen = false;
-        if ($this->isCommitted) {
-            return;
-        }
-        if ($this->attempt('ROLLBACK') && $this->placeholder) {
-            if ($this->connection->warning_count) { // The only warning of a rollback is that it was incomplete.
-                error_log('hookonce: no-rollback: the failed work wrote to a table that cannot roll back');
-            }
-            $this->attempt("DELETE FROM $this->table WHERE id = '$this->placeholder'", 'COMMIT');
+        $isRolledBack = !$this->isCommitted && $this->attempt('ROLLBACK');
+        // The only warning of a rollback is that it was incomplete.
+        if ($isRolledBack && $this->unfinished && $this->connection->warning_count) {
+            error_log('hookonce: no-rollback: the failed work wrote to a table that cannot roll back');
         }
     }
 
@@ -435,6 +465,7 @@ final class Transaction
         try {
             $fault = $this->fault();
             if ($fault === null) {
+                $this->restoreMark();
                 return $this->rewrite($query);
             }
         } catch (RuntimeException $error) {
@@ -445,32 +476,47 @@ final class Transaction
 
     private function rewrite(string $query): string
     {
-        $sql = preg_replace('~^(?:\s+|/\*.*?\*/|--[^\n]*)+~s', '', $query) ?? $query;
+        $sql = preg_replace(self::COMMENTS, '', $query) ?? $query;
         $this->hasWritten = $this->hasWritten || preg_match('/^(?:INSERT|REPLACE|UPDATE|DELETE)\b/i', $sql);
         if ($this->options->postpone($sql)) { // update_option() expects one changed row, so it gets one of ours.
             return "UPDATE $this->table SET created_at = created_at + INTERVAL 1 SECOND"
-                . " WHERE id = '$this->placeholder'";
+                . " WHERE id = '$this->unfinished'";
         }
         // Whoever gets a lock next expects to see what was written under it, so it is held until the commit.
         if (preg_match(self::UNLOCK, $sql, $parts)) {
             $this->unlocks[] = $sql;
             return 'SELECT 1' . ($parts[2] ?? '');
         }
-        return preg_match(self::CONTROL, $sql, $words) ? $this->nested(strtoupper($words[1])) : $query;
+        if ($this->hasOnlyRead && $this->routeAutocommits && preg_match(self::DDL, $sql)) {
+            $this->withdrawMark();
+            return $query;
+        }
+        $this->hasOnlyRead = $this->hasOnlyRead && preg_match(self::READ, $sql);
+        return preg_match(self::CONTROL, $sql, $words) ? $this->nested(strtoupper($words[1]), $words[2]) : $query;
     }
 
-    /** Turns the route's own transaction into a savepoint. */
-    private function nested(string $word): string
+    /** Turns the route's own transaction into a savepoint. $word may also be a new value of autocommit. */
+    private function nested(string $word, string $options): string
     {
-        $wasInTransaction = $this->routeInTransaction;
-        $this->routeInTransaction = $word !== 'COMMIT' && $word !== 'ROLLBACK';
-        if ($word === 'ROLLBACK' && $wasInTransaction) {
+        if (preg_match('/AND\s+CHAIN/i', $options)) {
+            throw new RuntimeException("$word AND CHAIN cannot become a savepoint");
+        }
+        $isSetting = in_array($word, ['0', 'OFF', '1', 'ON'], true);
+        $autocommits = $isSetting ? in_array($word, ['1', 'ON'], true) : $this->routeAutocommits;
+        $wasOpen = $this->routeInTransaction || !$this->routeAutocommits;
+        $turnsOn = $autocommits && !$this->routeAutocommits;
+        $this->routeAutocommits = $autocommits;
+        if ($isSetting && $wasOpen && !$turnsOn) { // Only turning autocommit on ends a transaction.
+            return 'DO 0';
+        }
+        $this->routeInTransaction = !$isSetting && $word !== 'COMMIT' && $word !== 'ROLLBACK';
+        if ($word === 'ROLLBACK' && $wasOpen) {
             $this->options->rollBack();
             return 'ROLLBACK TO SAVEPOINT route';
         }
         $this->options->setSavepoint();
         // Only a new transaction needs a savepoint, which MariaDB refuses after the use of an Aria table.
-        return $this->routeInTransaction ? 'SAVEPOINT route' : 'DO 0';
+        return $this->routeInTransaction || !$autocommits ? 'SAVEPOINT route' : 'DO 0';
     }
 }
 
@@ -640,10 +686,15 @@ final class Response
         }
     }
 
-    /** Discards the work's output, and responds with one line. */
-    public function replace(int $status, string $line): void
+    /**
+     * Discards the work's output, and responds with one line.
+     *
+     * @param array<string, string> $headers
+     */
+    public function replace(int $status, string $line, array $headers = []): void
     {
-        $this->release($status, ['Content-Type' => 'text/plain; charset=utf-8', 'Cache-Control' => 'no-store']);
+        $headers += ['Content-Type' => 'text/plain; charset=utf-8', 'Cache-Control' => 'no-store'];
+        $this->release($status, $headers);
         headers_sent() || header_remove('Content-Length');
         while ($this->level !== null && ob_end_clean()) {
             continue;

@@ -19,6 +19,28 @@ class Database
         $GLOBALS['wpdb']->db_connect();
     }
 
+    public function insert(string $name): void
+    {
+        $GLOBALS['wpdb']->insert('orders', ['session_id' => $name]);
+    }
+
+    public function nested(Closure $block): void
+    {
+        $this->begin();
+        try {
+            $block();
+        } catch (Exception $error) {
+            $this->rollBack();
+            throw $error;
+        }
+        $this->commit();
+    }
+
+    public function close(): void
+    {
+        $GLOBALS['wpdb']->close();
+    }
+
     public function __call(string $name, array $arguments): void
     {
         $this->run($name === 'begin' ? 'START TRANSACTION' : $name);
@@ -45,17 +67,33 @@ function handler(): void
     exit('from the route');
 }
 
+/** The explicit call of the PHP package, which is a second call beside the plugin. */
+function once_with_pdo(Closure $work): array
+{
+    require_once 'once.php';
+    $pdo = new PDO('mysql:host=' . DB_HOST . ';dbname=' . DB_NAME, DB_USER, DB_PASSWORD);
+    return Hookonce\once($_SERVER, $pdo, fn () => $work(new Database()));
+}
+
 function rest_route(): WP_REST_Response|WP_Error
 {
     rest_do_request('/'); // an internal request must not end the transaction
     $status = work(new Database());
+    call_again('once_with_pdo', new Database());
     return $status === 409 ? new WP_Error('no', 'No', ['status' => 409]) : new WP_REST_Response('from the route', $status);
 }
 
 add_filter('pre_wp_mail', fn () => true);
-add_action('requests-requests.before_request', function (string $url): void {
+// Added this late, the filter follows the plugin's.
+add_action('init', fn () => add_filter('pre_http_request', function (mixed $result, array $arguments, string $url): mixed {
+    if ($result !== false || !str_contains($url, '/job')) {
+        return $result;
+    }
     $orders = (new wpdb(DB_USER, DB_PASSWORD, DB_NAME, DB_HOST))->get_var('SELECT COUNT(*) FROM orders');
     file_put_contents(app_file('requests'), "$url after $orders orders\n", FILE_APPEND);
+    return str_contains($url, 'raise') ? throw new Error('a filter fails') : [];
+}, PHP_INT_MAX, 3));
+add_action('requests-requests.before_request', function (): void {
     $class = class_exists('WpOrg\Requests\Exception') ? 'WpOrg\Requests\Exception' : 'Requests_Exception';
     throw new $class('This site makes no requests.', 'offline');
 });

@@ -2,6 +2,7 @@
 import contextlib
 import os
 import pathlib
+import re
 import shutil
 import socket
 import subprocess
@@ -81,7 +82,7 @@ class Site:
 
     def assertRows(self, *orders, marks):
         self.assertEqual([row[0] for row in self.store.sql("SELECT session_id FROM orders ORDER BY id")], list(orders), self.shop.errors())
-        self.assertEqual(len(self.store.sql("SELECT id FROM webhook_marks WHERE id NOT LIKE '%unfinished%'")), marks)
+        self.assertEqual(len(self.store.sql("SELECT id FROM webhook_marks")), marks)
 
     def assertFails(self, mode, status=500, query=""):
         self.assertEqual(self.send(mode, query), (status, None), (mode, query, self.shop.errors()))
@@ -118,6 +119,17 @@ class AnyRoute(Site):
 
     def test_sql_cannot_commit_early(self):
         self.assertFails("sql BEGIN; INSERT INTO orders (session_id) VALUES ('early'); /* done */ commit; COMMIT; SELECT no")
+
+    def test_transaction_statements_act_as_without_the_plugin(self):
+        for script, rows in {"a; ROLLBACK; b": "ab", "BEGIN; a; BEGIN; b; ROLLBACK /* why */": "a", "SET autocommit = 0; a; COMMIT; b; ROLLBACK; c; SET autocommit = 1": "ac",
+                             "BEGIN; a; SET @@autocommit=OFF; b; ROLLBACK; SET SESSION autocommit=ON; c": "c", "BEGIN; a; SET autocommit = 1; ROLLBACK": ""}.items():
+            mode = "sql " + re.sub(r"\b[abc]\b", r"INSERT INTO orders (session_id) VALUES ('\g<0>')", script)
+            self.assertEqual(self.send(mode, key=None), (201, None))
+            self.assertRows(*rows, "cs", marks=0)
+            self.clear()
+            self.assertFails(mode + "; SELECT no")
+            self.assertOnce(mode, orders=(*rows, "cs"))
+        self.assertFails("sql BEGIN; COMMIT AND CHAIN")
 
     def test_nothing_is_kept_after_the_server_has_rolled_back(self):
         """As after a deadlock, with an error and without one."""
@@ -267,7 +279,13 @@ class WholeRequest(AnyRoute, SharedSite, unittest.TestCase):
         with self.paused("stalled", "stall", resume="404"):
             self.assertRows(marks=0)
         self.assertEqual(self.store.sql("SELECT * FROM webhook_marks"), [])
-        self.assertEqual([self.send(""), self.send("")], [(500, None), (200, KEY)])
+        self.assertOnce("")
+
+    def test_a_duplicate_that_commits_during_an_implicit_commit(self):
+        self.hooks("add_action('init', fn () => isset($_GET['slow']) && [$GLOBALS['wpdb']->query('DROP TABLE IF EXISTS absent'), pause('paused')]);")
+        with self.paused("paused", query="slow") as slow:
+            self.assertEqual(self.send(), (201, KEY))
+        self.assertEqual(slow.result(), (500, None))
         self.assertRows("cs", marks=1)
 
     def test_an_incomplete_rollback_is_logged(self):
@@ -285,6 +303,21 @@ class WholeRequest(AnyRoute, SharedSite, unittest.TestCase):
         self.assertEqual(self.send(""), (201, KEY))
         self.assertIn("deferred-jobs", self.response.headers["hookonce-library"])
         self.assertRegex((self.shop.directory / "requests").read_text(), r"\Ahttp://127.0.0.1:\d+/job after 1 orders\n\Z")
+
+    def test_a_background_request_that_fails_is_reported(self):
+        for path, reason in ("/down", "This site makes no requests"), ("/job/raise", "a filter fails"):
+            self.clear()
+            self.hooks("add_action('shutdown', fn () => array_map(fn ($path) => wp_remote_post(site_url($path), ['blocking' => false]), ['%s', '/job']));" % path)
+            self.assertEqual(self.send(""), (500, KEY))
+            self.assertIn("failed-after-commit", self.response.headers["hookonce-library"])
+            self.assertIn(reason, self.shop.errors())
+            self.assertIn("/job after 1 orders", (self.shop.directory / "requests").read_text())
+            self.assertRows("cs", marks=1)
+
+    def test_complete_work_that_has_committed_keeps_its_request(self):
+        self.hooks("add_action('shutdown', fn () => wp_remote_post(site_url('/job'), ['blocking' => false]));")
+        self.assertEqual([self.send("truncate quietly"), self.send("")], [(500, None), (200, KEY)])
+        self.assertEqual((self.shop.directory / "requests").read_text().count("/job after 1 orders"), 1)
 
     def test_visitors_do_not_wait_for_cron(self):
         self.shop.evaluate("wp_schedule_single_event(1, 'due'); delete_transient('doing_cron');")
