@@ -24,6 +24,7 @@ MUTANTS = {
          [CONFORMANCE + "PdoFunction_SQLite::test_the_mark_is_read_back"]),
         ("PHP confirms work that has committed only a part", [(FORWARD, "if ($mark['isUnfinished']) {", "if (false) {")],
          [FUNCTION + "test_a_script_that_commits"]),
+        ("PHP lets the work commit on PostgreSQL", [(FORWARD, "CURSOR WITH HOLD", "CURSOR")], [MIDDLEWARES + "PdoPostgreSQL::test_a_hidden_commit_fails"]),
         ("PHP skips a second call", [(FORWARD, "$request !== null && $first->request === $request", "false")],
          [CONFORMANCE + "PdoFunction_SQLite::test_second_call"]),
         ("PDO hides a second call that the route has caught", [(FORWARD, 'header("$header; second-call");', "")],

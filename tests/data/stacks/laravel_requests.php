@@ -103,6 +103,11 @@ class Steps
         DB::unprepared($sql);
     }
 
+    public static function ignore(string $sql): void
+    {
+        ignoring_errors(fn () => DB::statement($sql));
+    }
+
     public static function disconnect(): void
     {
         DB::disconnect();

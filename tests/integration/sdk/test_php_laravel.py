@@ -160,6 +160,14 @@ class Use(Case):
         self.assertEqual([result.status for result in self.handle(*map(request, PATHS))], [500, 500])
         self.assertIn("no such table: shop_webhook_marks", self.shop.errors())
 
+    def test_a_persistent_connection(self):
+        config = self.shop.directory / "config/database.php"
+        self.addCleanup(config.write_text, config.read_text())
+        config.write_text(config.read_text().replace('"prefix": ""', '"prefix": "", "options": {"12": true}', 1))  # PDO::ATTR_PERSISTENT
+        for path in PATHS:
+            results = self.handle(request(path, "ignore SELECT no"), request(path, "ignore INSERT INTO customers VALUES (1)"))
+            self.assertEqual([(result.applied, result.orders) for result in results], [(False, 0), (True, 1)], path)
+
     def test_the_argument_overrides_the_secret(self):
         rejected, accepted = self.handle(request("/explicit", secret="whsec_other"), request("/explicit", secret=SECRET))
         self.assertEqual((rejected.status, rejected.body), (403, "Invalid Hookonce-Signature: it does not match HOOKONCE_SECRET"))

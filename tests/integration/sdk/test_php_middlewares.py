@@ -101,6 +101,10 @@ class OnMariaDB:
 
 
 class OnPostgreSQL:
+    def test_a_hidden_commit_fails(self):
+        """The libraries do not know that comments can nest."""
+        self.assertRolledBack("then COMMIT /* /* */ */", 500)
+
     def test_an_aborted_transaction_is_not_confirmed(self):
         self.assertRolledBack("then INSERT INTO customers VALUES (1)", 500)
 
