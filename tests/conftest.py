@@ -24,14 +24,16 @@ HANG_SECONDS = int(os.environ.get("HANG_SECONDS", 1800))  # 0: no limit
 
 # These start first, so that no worker is left alone with one at the end. The others follow by file size.
 LONGEST = ("test_container", "test_conformance", "test_stack", "test_move", "test_memory", "test_fault_injection", "test_debian_package", "test_tarball",
-           "test_web_servers", "test_outages", "test_schema_damage", "test_configuration", "test_privileges", "test_ordinary_month",
+           "test_web_servers", "test_outages", "test_schema_damage", "test_configuration", "test_privileges", "test_agreement",
+           "test_ordinary_month",
            "test_criterion", "test_dispatch", "test_connections", "test_example_handlers", "test_worker", "test_response_counts",
            "test_spool", "test_findings", "test_soak", "test_release8", "test_release12", "test_release6", "test_install", "test_crash",
            "test_never_lost", "test_sdk_oracles", "test_signature_schemes", "test_fcgi", "test_dashboard", "test_guide_examples",
            "test_demo", "test_reconcile", "test_verdicts", "test_timeouts", "test_dashboard_actions", "test_id_lists",
            "test_doctor", "test_retry_schedules", "test_real_senders")
 
-SETTINGS = ("fsync = off",  # the tests kill servers, but never the machine
+SETTINGS = ("--no-sync",
+            "checkpoint_flush_after = 0", "bgwriter_flush_after = 0",  # these would still write to the disk
             "autovacuum = off",  # it would change plans, and take transaction ids, at a random point of a test
             "shared_preload_libraries = plpgsql",  # or each of thousands of short sessions would load it
             "max_wal_size = 256MB")
@@ -156,7 +158,7 @@ def create_base_cluster(directory):
     import hook
     cache = os.environ.get("TEST_INITDB_CACHE")
     empty = create_once(cache + "/empty", lambda path: cluster_sh("empty", path)) if cache else ""
-    server = cluster_sh("start", hook.SERVER, "fsync = off", EMPTY_CLUSTER=empty, CLUSTER_DATA=directory + "/data")
+    server = cluster_sh("start", hook.SERVER, "--no-sync", EMPTY_CLUSTER=empty, CLUSTER_DATA=directory + "/data")
     try:
         hook.with_tables(server)
         cluster_sh("stop", hook.SERVER)

@@ -8,16 +8,9 @@
 enum { SERVER_SKEW, SERVER_VERSION, SERVER_DATABASE, SERVER_ROLE };
 enum status diagnose_server(struct db *db, struct db_rows **rows) MUST_CHECK;
 
-/* A row for each harmful server setting. */
-enum { SETTING_LOSES_DATA, SETTING_ADVICE };
-enum status diagnose_settings(struct db *db, struct db_rows **rows) MUST_CHECK;
-
 /* A row for each endpoint that got only live events, or only test events, within a week. */
 enum { LIVEMODE_ENDPOINT, LIVEMODE_LIVE };
 enum status diagnose_livemodes(struct db *db, struct db_rows **rows) MUST_CHECK;
-
-/* *days: the age of the oldest payload that a nightly purge should have removed; 0: none. */
-enum status diagnose_purge(struct db *db, int64_t *days) MUST_CHECK;
 
 /* Finds out whether the server is a read-only standby. *standby is false after a failure. */
 enum status diagnose_standby(struct db *db, bool *standby) MUST_CHECK;

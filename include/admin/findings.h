@@ -14,7 +14,7 @@
 #define FINDING_LINE_MAX   4096
 
 enum severity {
-    SEVERITY_OK, /* listed, but below its threshold */
+    SEVERITY_OK, /* a notice: listed, but below its threshold */
     SEVERITY_WARNING,
     SEVERITY_CRITICAL,
 };
@@ -31,6 +31,10 @@ enum finding_code {
     FINDING_SCHEMA_UNUSABLE,
     FINDING_SCHEMA_OUTDATED,
     FINDING_STANDBY_UNSAFE,
+    FINDING_SERVER_SETTING,
+    FINDING_TABLES_EXPOSED,
+    FINDING_ONCE_SHADOWED,
+    FINDING_PURGE_OVERDUE,
     FINDING_CHECK_INCOMPLETE,
     FINDING_RESPONDER_DOWN,
     FINDING_WORKER_DOWN,
@@ -38,6 +42,7 @@ enum finding_code {
     FINDING_CRON_MISSING,
     FINDING_ATTEMPTS_KILLED,
     FINDING_HANDLER_MISSING,
+    FINDING_HANDLER_RENAMED,
     FINDING_DELIVERIES_FAILED,
     FINDING_DELIVERIES_REJECTED,
     FINDING_DELIVERIES_MISROUTED,
@@ -126,6 +131,7 @@ struct finding {
     enum severity severity;
     bool test;           /* about test events alone: its severity is always SEVERITY_OK */
     const char *subject; /* an endpoint, a sink, or a part such as "outbox" */
+    const char *check;   /* replaces that of the code; may be NULL */
     int64_t since, latest;
     int64_t count; /* 0: nothing to count */
     char detail[FINDING_DETAIL_MAX];
@@ -170,6 +176,13 @@ bool findings_cover(const struct findings *list, const struct finding *finding) 
  * endpoint also selects the findings about its forwards. */
 bool finding_concerns(const struct finding *finding, const char *subject) MUST_CHECK;
 void findings_release(struct findings *list);
+
+/* Returns a phrase such as "forwards are failing" if real work fails, however briefly; else NULL.
+ * No view may then call the site healthy. subject: as for finding_concerns. */
+const char *findings_failing(const struct findings *list, const char *subject);
+/* The words for people: "failing" and "notice" replace the "ok" that programs get. */
+const char *findings_verdict(const struct findings *list);
+const char *finding_severity(const struct finding *finding);
 
 const char *severity_name(enum severity severity);
 /* Returns what people are told that the finding is about: for forwards, never the outbox. */

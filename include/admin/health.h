@@ -51,7 +51,7 @@ struct thresholds {
 };
 
 #define HEALTH_REJECTED_MIN 3 /* fewer rejections are never reported */
-#define HEALTH_RESULTS_MAX  (52 + CONF_SINKS_MAX)
+#define HEALTH_RESULTS_MAX  (56 + CONF_SINKS_MAX)
 
 struct queue_stats {
     int64_t unprocessed;      /* events, including dead letters */
@@ -98,6 +98,7 @@ struct health {
     int64_t gone_seconds;   /* since the last responder ended, if no response followed; else -1 */
     int64_t schema_version; /* of the database; 0: unknown */
     int64_t schema_needed;  /* the newest migration of this program */
+    int64_t purge_seconds;  /* the age at which purge redacts payloads; 0: no purge is known */
 
     struct {
         bool needed;    /* there is background work, and no daemon is there to do it */
@@ -111,6 +112,7 @@ struct health {
     /* What the role may read. The monitoring role may read only the last. */
     struct {
         bool payloads;
+        bool purges;     /* payloads, the outbox and the audit log */
         bool conditions; /* all that is needed to evaluate a sink's "when" */
         /* The objects of db/030_corrections.sql. */
         enum { READABLE_MISSING, READABLE_DENIED, READABLE_YES } corrections;
@@ -129,8 +131,6 @@ void health_select(struct health *health, const char *endpoint);
  * ST_DB_SCHEMA_OLD the schema versions are valid too. Leaves the schema gate on (db.h). conf may be
  * NULL; load it with CONF_NO_SECRETS, so that every caller gets the same verdict. */
 enum status health_load(struct health *health, struct db *db, const struct conf *conf);
-/* Adds a finding if the schema needs a repair. health_load does so unless it fails first. */
-enum status health_check_schema(struct health *h, struct db *db);
 /* In place of health_load: records why the configuration (ST_CONF) or the database is unusable,
  * with the findings that need no database. */
 void health_fail(struct health *health, const struct conf *conf, enum status failure,

@@ -59,7 +59,8 @@ enum status schema_missing(struct db *db, struct db_rows **rows) MUST_CHECK;
 enum {
     OPEN_ROLES /* comma-separated */,
     OPEN_TABLES /* comma-separated */,
-    OPEN_JSON /* the roles, as a list */
+    OPEN_JSON /* the roles, as a list */,
+    OPEN_ROWS /* false: row-level security keeps them out of all but the views */
 };
 /* *rows is NULL, or has one row. */
 enum status schema_unexpected_roles(struct db *db, struct db_rows **rows) MUST_CHECK;

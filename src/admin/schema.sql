@@ -89,7 +89,9 @@ SELECT string_agg(quote_ident(relname), ', ' ORDER BY relname), quote_ident(nspn
 -- default grants give them, and hookonce's tables and views that they can reach. Roles with column
 -- privileges are left out, because those come from roles.sql.
 SELECT string_agg(DISTINCT role, ', '), string_agg(DISTINCT c.oid::regclass::text, ', '),
-       json_agg(DISTINCT role)
+       json_agg(DISTINCT role),
+       bool_or(c.relkind <> 'v' AND (NOT c.relrowsecurity OR EXISTS (
+         SELECT FROM pg_policy WHERE polrelid = c.oid AND polpermissive AND polroles && ARRAY[0::oid, given.grantee])))
   FROM pg_class AS inbox, pg_class AS c,
        aclexplode(c.relacl) AS given,
        coalesce(nullif(grantee, 0)::regrole::text, 'PUBLIC') AS role
@@ -98,7 +100,7 @@ SELECT string_agg(DISTINCT role, ', '), string_agg(DISTINCT c.oid::regclass::tex
                           WHERE oid = to_regclass('webhook_inbox'))
    AND c.relkind IN ('r', 'p', 'v') AND cardinality(c.relacl) > 1
    AND c.relname = ANY (ARRAY(SELECT name::name FROM objects WHERE kind IN ('table', 'view')))
-   AND given.grantee NOT IN (c.relowner, current_user::regrole)
+   AND given.grantee NOT IN (c.relowner, inbox.relowner, to_regrole(quote_ident(current_user)))
    AND given.grantee IN (SELECT grantee FROM aclexplode(inbox.relacl))
    AND given.grantee NOT IN (SELECT grantee FROM pg_attribute, aclexplode(attacl)
                               WHERE attrelid = inbox.oid)

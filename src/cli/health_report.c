@@ -90,8 +90,7 @@ static void print_finding(const struct health *health, const struct finding *f)
 
     printf("%-8s %s\n", f->since != 0 ? text_age(health->now - f->since, age) : "-",
            finding_summary(f, line));
-    printf("         %s [%s]: %s\n", severity_name(f->severity), finding_kinds[f->code].code,
-           f->steps);
+    printf("         %s [%s]: %s\n", finding_severity(f), finding_kinds[f->code].code, f->steps);
     print_remedy(health, f);
     if (finding_command(f, f->alternative, line) != NULL)
         printf("         if still needed: %s %s\n", cmd_program(), line);

@@ -59,13 +59,16 @@ static void print_figures(const struct health *h)
 {
     const struct queue_stats *q = &h->queues;
     const struct thresholds *t = &h->thresholds;
+    const char *failing = findings_failing(&h->findings, NULL);
     char age[TEXT_AGE_MAX];
 
     printf("%" PRId64 " waiting, due for %s, ", q->unprocessed - q->dead,
            text_age(q->due_seconds, age));
     printf("%" PRId64 " resting, %" PRId64 " open reviews, ", q->dead, q->reviews);
-    printf("messages unsent for %s |", text_age(q->unsent_seconds, age));
-    printf(" waiting=%" PRId64, q->unprocessed - q->dead);
+    printf("messages unsent for %s", text_age(q->unsent_seconds, age));
+    if (h->findings.verdict == SEVERITY_OK && failing != NULL)
+        printf(", but %s", failing);
+    printf(" | waiting=%" PRId64, q->unprocessed - q->dead);
     print_with_thresholds("due", q->due_seconds, "s", t->warn_age, t->crit_age);
     printf(" failing=%" PRId64 " resting=%" PRId64, q->failing, q->dead);
     print_with_thresholds("reviews", q->reviews, "", t->warn_reviews, t->crit_reviews);

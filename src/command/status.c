@@ -1,7 +1,6 @@
 #include "admin/forward_status.h"
 #include "admin/metrics.h"
 #include "admin/response_times.h"
-#include "admin/schema.h"
 #include "check.h"
 #include "cli/health_report.h"
 #include "common/text.h"
@@ -206,16 +205,6 @@ static void print_responders(const struct health *health)
     puts("");
 }
 
-/* Prints the unexpected roles that have table privileges, and the REVOKE that removes them. */
-static void print_unexpected_roles(const struct db_rows *open)
-{
-    const char *roles = open == NULL ? NULL : db_value(open, 0, OPEN_ROLES);
-
-    if (roles != NULL)
-        printf("open to %s, who may read or write these tables: REVOKE ALL ON %s FROM %s\n", roles,
-               db_value(open, 0, OPEN_TABLES), roles);
-}
-
 static void print_states(const struct db_rows *states)
 {
     int64_t paused = db_number(states, 0, STATES_PAUSED);
@@ -264,7 +253,6 @@ static void print_figures(const struct health *health, const struct db_rows *typ
     if (health->hour_rejected > 0)
         puts("    to inspect rejected requests: hookonce rejected");
     print_response_times(health);
-    print_unexpected_roles(health->unexpected_roles);
 }
 
 /* Prints UNKNOWN and the reason on stdout, where a monitoring system reads a plugin's result. */
@@ -324,7 +312,7 @@ static enum status print_table(struct db *db, const struct health *health)
     if (status == ST_OK) {
         print_states(states);
         print_figures(health, types);
-        printf("status      %8s\n", severity_name(health->findings.verdict));
+        printf("status      %8s\n", findings_verdict(&health->findings));
         health_report_findings(health, NULL);
     } else {
         print_spools(&health->spools);

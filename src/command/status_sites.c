@@ -55,14 +55,16 @@ enum status status_print_row(const struct health *health, enum status_format for
     const struct findings *list = &health->findings;
     char summary[FINDING_LINE_MAX], shortened[FINDING_LINE_MAX];
 
-    printf("%s\t", severity_name(list->verdict));
+    printf("%s\t", findings_verdict(list));
     if (health->failure == ST_OK)
         printf("%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t%" PRId64 "\t",
                q->unprocessed - q->dead - q->held, q->failing, q->dead, q->reviews,
                q->outbox_waiting, q->workers);
     else
         fputs("-\t-\t-\t-\t-\t-\t", stdout);
-    if (list->count > 0 && list->of[0].severity != SEVERITY_OK) {
+    if (list->verdict == SEVERITY_OK && findings_failing(list, NULL) != NULL) {
+        fputs(findings_failing(list, NULL), stdout);
+    } else if (list->count > 0 && list->of[0].severity != SEVERITY_OK) {
         text_clean(shortened, sizeof(shortened),
                    format == STATUS_CHECK ? finding_check_summary(&list->of[0], summary)
                                           : finding_summary(&list->of[0], summary),
@@ -117,12 +119,14 @@ static void print_problems(const struct row *rows, int count)
 {
     int problems = 0;
 
-    for (size_t s = 0; states[s].state != ST_OK; s++) {
+    for (size_t s = 0; s < ARRAY_LEN(states); s++) {
         for (const struct row *row = rows; row < rows + count; row++) {
-            if (row->state != states[s].state || ++problems > SITES_IN_LINE)
+            if (row->state != states[s].state ||
+                (row->state == ST_OK && row->cells[FINDING][0] == '\0') ||
+                ++problems > SITES_IN_LINE)
                 continue;
             print_in_check(row->cells[SITE]);
-            printf(" %s: ", states[s].label);
+            printf(" %s: ", row->state == ST_OK ? row->cells[VERDICT] : states[s].label);
             print_in_check(row->cells[FINDING]);
             fputs(", ", stdout);
         }

@@ -24,6 +24,10 @@ static const struct finding_words {
     [FINDING_SCHEMA_UNUSABLE] = {"Tables are missing or not fully usable", NULL},
     [FINDING_SCHEMA_OUTDATED] = {"The database needs a migration", NULL},
     [FINDING_STANDBY_UNSAFE] = {"A failover could lose events", NULL},
+    [FINDING_SERVER_SETTING] = {"A setting of the database server needs attention", NULL},
+    [FINDING_TABLES_EXPOSED] = {"Other roles can reach the tables", NULL},
+    [FINDING_ONCE_SHADOWED] = {"A second function is named hookonce_once", NULL},
+    [FINDING_PURGE_OVERDUE] = {"Old payloads are not purged", NULL},
     [FINDING_CHECK_INCOMPLETE] = {"The @ cannot be fully checked", NULL},
     [FINDING_RESPONDER_DOWN] = {"Webhooks are not being received", NULL},
     [FINDING_WORKER_DOWN] = {"The worker has stopped", NULL},
@@ -31,6 +35,7 @@ static const struct finding_words {
     [FINDING_CRON_MISSING] = {"The cron job is not running", NULL},
     [FINDING_ATTEMPTS_KILLED] = {"Attempts keep being killed", NULL},
     [FINDING_HANDLER_MISSING] = {"A handler function is missing", NULL},
+    [FINDING_HANDLER_RENAMED] = {"A handler function was renamed", NULL},
     [FINDING_DELIVERIES_FAILED] = {"# {delivery|deliveries} to @ failed", "Failing"},
     [FINDING_DELIVERIES_REJECTED] = {"# request{|s} to @ {was|were} rejected", "Rejecting"},
     [FINDING_DELIVERIES_MISROUTED] = {"# request{|s} for @ went to the wrong URL", NULL},
@@ -297,12 +302,11 @@ static const char *list_of(const struct finding *f, char out[HTML_PHRASE_MAX])
 static void add_finding(struct page *p, const struct alert_state *alerts, const struct finding *f,
                         int64_t now)
 {
-    const char *severity = severity_name(f->severity);
     char headline[HTML_PHRASE_MAX], list[HTML_PHRASE_MAX];
 
     buf_format(&p->html, "<div class=\"row\" data-code=\"%s\" data-severity=\"%s\">",
-               finding_kinds[f->code].code, severity);
-    ui_badge(&p->html, finding_tone(f), f->severity == SEVERITY_OK ? "notice" : severity);
+               finding_kinds[f->code].code, severity_name(f->severity));
+    ui_badge(&p->html, finding_tone(f), finding_severity(f));
     buf_text(&p->html, "<div class=\"text\"><b>");
     page_link(p, list_of(f, list), f->cause, finding_headline(f, headline));
     buf_text(&p->html, "</b>");

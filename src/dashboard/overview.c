@@ -8,6 +8,7 @@
 #include "html.h"
 #include "setup.h"
 
+#include <ctype.h>
 #include <string.h>
 #include <time.h>
 
@@ -15,16 +16,19 @@ enum { REFRESH_SECONDS = 60 };
 
 static void add_heading(struct page *p, const struct findings *list)
 {
-    char title[64] = "hookonce: healthy", heading[64] = "Healthy";
+    const char *state = findings_failing(list, NULL);
+    char title[64], heading[64];
     int count = 0;
 
     for (int i = 0; i < list->count; i++) {
         count += list->of[i].severity != SEVERITY_OK;
-        if (list->of[i].test) {
-            snprintf(title, sizeof(title), "hookonce: a test event has failed");
-            snprintf(heading, sizeof(heading), "A test event has failed");
-        }
+        if (state == NULL && list->of[i].test)
+            state = "a test event has failed";
     }
+    if (state == NULL)
+        state = "healthy";
+    snprintf(title, sizeof(title), "hookonce: %s", state);
+    snprintf(heading, sizeof(heading), "%c%s", toupper((unsigned char)state[0]), state + 1);
     if (list->verdict != SEVERITY_OK) {
         snprintf(title, sizeof(title), "(%d) hookonce", count);
         snprintf(heading, sizeof(heading), "%d problem%s attention", count,

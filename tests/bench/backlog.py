@@ -45,7 +45,7 @@ def main():
     args = parser.parse_args()
     results = collections.defaultdict(dict)
     with deployment.cleanup_stack() as stack:
-        server = deployment.Server(stack, "autovacuum = off", "fsync = off")
+        server = deployment.Server(stack, "--no-sync", "autovacuum = off")
         sites = {name: BacklogSite(server.database(build), server.dir, build) for name, build in deployment.builds(args).items()}
         measure(sites, CHECK, CHECK, 5 * args.rounds, results)
         for size in sorted(set(args.sizes)):

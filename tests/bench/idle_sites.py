@@ -112,7 +112,7 @@ def main():
     with contextlib.ExitStack() as stack:
         top = stack.enter_context(tempfile.TemporaryDirectory(prefix="hookbench"))
         os.chmod(top, 0o755)
-        hook.cluster("start", top + "/pg", "fsync = off")
+        hook.cluster("start", top + "/pg", "--no-sync")
         stack.callback(hook.cluster, "remove", top + "/pg")
         db = postgres.Session("host=%s/pg/sock user=postgres dbname=postgres" % top)
         pool = pooler.Pooler(top + "/pg/sock", pool=4, more="max_client_conn = 500\nlog_connections = 0\nlog_disconnections = 0\n")

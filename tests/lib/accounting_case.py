@@ -28,14 +28,14 @@ CONFIRMED = re.compile("(outbox )?(retry|replay|skip) |forward (?!resume )")  # 
 
 
 @functools.cache
-def choose_setups(seed):
+def choose_setups(seed, faults=accounting_faults.CATALOGUE):
     """A setup for each fault's name: one with the most pairs of settings that no other episode has."""
     def pairs(setup):
         return [*itertools.combinations(enumerate(setup), 2), setup[:3]]
 
     setups, used, chosen = list(accounting_site.SETUPS), collections.Counter(), {}
     shuffle = random.Random(seed).shuffle
-    for fault in sorted(accounting_faults.CATALOGUE, key=lambda fault: sum(map(fault.applies_to, setups))):
+    for fault in sorted(faults, key=lambda fault: sum(map(fault.applies_to, setups))):
         shuffle(setups)
         chosen[fault.name] = max(filter(fault.applies_to, setups), key=lambda setup: sum(not used[pair] for pair in pairs(setup)))
         used.update(pairs(chosen[fault.name]))
@@ -165,15 +165,18 @@ class Case(simulated_site.Case):
 
             setattr(cls, "test_" + re.sub(r"\W+", "_", fault.name), test)
 
+    def play(self, site, fault):
+        episode = Episode(site, fault)
+        episode.suffer()
+        episode.recover()
+
     def play_rounds(self, fault):
         for seed in range(SEED, SEED + ROUNDS):
-            setup = choose_setups(seed)[fault.name]
+            setup = choose_setups(seed, accounting_faults.HAZARDS if fault in accounting_faults.HAZARDS else accounting_faults.CATALOGUE)[fault.name]
             title = "ACCOUNTING_SEED=%d: %s, %s" % (seed, fault.name, setup)
             print(title)
             with contextlib.closing(accounting_site.Site(self.clock, setup, random.Random(title))) as site:
                 try:
-                    episode = Episode(site, fault)
-                    episode.suffer()
-                    episode.recover()
+                    self.play(site, fault)
                 except AssertionError as error:
                     raise AssertionError("%s\n%s\n%s" % (error, title, "\n".join(site.log))) from None

@@ -3,14 +3,16 @@ success without doing its work."""
 import dataclasses
 import typing
 
+import health_case
 import simulated_site
 from accounting_senders import MollieApi
 from accounting_site import BOUND, CHOICES, FORWARDS, HTTP
+from simulated_time import DAY
 
 SINKS = ("message", *FORWARDS)
 
 
-@dataclasses.dataclass
+@dataclasses.dataclass(eq=False)
 class Fault:
     """inject(site) causes the fault, and correct(site) removes the cause. Recovering the events is left to the printed remedies."""
     name: str
@@ -116,6 +118,10 @@ def disconnect(site):
     site.db.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND usename <> 'postgres'")
 
 
+def server(name, value):
+    return lambda site: site.cleanups.enter_context(health_case.server_setting(name, value))
+
+
 def send_poison(site):
     site.sender.deliver(site.sender.create(site.event_type, poison=True))
 
@@ -181,7 +187,7 @@ PRIVILEGES = (
 
 SCHEMA = (
     Fault("the handler is dropped", sql("DROP FUNCTION apply"), rebind, sink=BOUND),
-    Fault("the handler is renamed", sql("ALTER FUNCTION apply RENAME TO renamed"), nothing, sink=BOUND),
+    Fault("the handler is renamed", sql("ALTER FUNCTION apply RENAME TO renamed"), rebind, sink=BOUND),
     Fault("the binding is deleted", sql("DELETE FROM webhook_handlers"), rebind, sink=BOUND),
     Fault("the binding has a wrong type", lambda site: site.bind("order.payed"), rebind, sink=BOUND, from_the_start=True),
     Fault("the table of bindings is dropped", sql("DROP TABLE webhook_handlers CASCADE"), each(repair, rebind), sink=BOUND),
@@ -270,3 +276,18 @@ OUTAGES = (
 )
 
 CATALOGUE = (*PRIVILEGES, *SCHEMA, *CONFIGURATION, *OUTAGES)
+
+# These delay no event, so only test_agreement.py injects them. It corrects nothing.
+HAZARDS = (
+    Fault("fsync is off", server("fsync", "off"), nothing),
+    Fault("full_page_writes is off", server("full_page_writes", "off"), nothing),
+    Fault("anyone may read the inbox", sql("GRANT SELECT ON webhook_inbox TO PUBLIC"), nothing),
+    Fault("the application may change the inbox", sql("GRANT ALL ON webhook_inbox TO {app}"), nothing, roles=["separate"]),
+    Fault("a stub shadows hookonce_once",
+          sql("CREATE FUNCTION public.hookonce_once(text, text) RETURNS boolean LANGUAGE sql AS 'SELECT true'"), nothing),
+    Fault("hookonce_once is dropped", sql("DROP FUNCTION hookonce_once"), nothing),
+    Fault("the handler has another name", sql("ALTER FUNCTION apply RENAME TO renamed"), nothing, sink=BOUND),
+    Fault("the purge has stopped", each(command("purge", "--payload", "1d", job="purge"), lambda site: site.wait(5 * DAY)), nothing,
+          roles=["owner"]),
+    Fault("the tables are in another schema", sql("ALTER SCHEMA hooks RENAME TO moved"), nothing, roles=["owner"]),
+)

@@ -1,4 +1,5 @@
 """A site whose health can be broken in many ways, and read through every view."""
+import contextlib
 import functools
 import json
 import os
@@ -48,6 +49,22 @@ def repeats_if_stalled(cls):
     for name in unittest.defaultTestLoader.getTestCaseNames(cls):
         setattr(cls, name, repeating(getattr(cls, name)))
     return cls
+
+
+@contextlib.contextmanager
+def server_setting(name, value):
+    """Returns once new sessions have the setting, and likewise after resetting it."""
+    def change(statement):
+        before = hook.psql(hook.CONNINFO, "SHOW " + name)
+        hook.psql(hook.CONNINFO, statement)
+        hook.psql(hook.CONNINFO, "SELECT pg_reload_conf()")
+        hook.wait_for(lambda: hook.psql(hook.CONNINFO, "SHOW " + name) != before)
+
+    change("ALTER SYSTEM SET %s = '%s'" % (name, value))
+    try:
+        yield
+    finally:
+        change("ALTER SYSTEM RESET " + name)
 
 
 def thin(event_id, snapshot_type, object_id, **more):
@@ -165,7 +182,8 @@ class Case(dashboard_case.Program):
         self.assertEqual((check.returncode, re.findall(r" \[(\w+)\],", check.stdout), check.stdout.count("\n")),
                          (3 if UNMEASURED & set(codes) else LEVELS.index(verdict), [] if verdict == "ok" else codes, 1))
         for command in ("causes", "doctor"):
-            self.assertEqual([m[::-1] for m in re.findall(r"(\w+) \[(\w+)\]: ", self.run_(command).stdout)], expected, command)
+            self.assertEqual(re.findall(r"(\w+) \[(\w+)\]: ", self.run_(command).stdout),
+                             [("notice" if verdict == "ok" else verdict, code) for code in codes], command)
         for text in (self.run_("status", "--json").stdout, self.ask("status.json", env=self.env).body):
             status = json.loads(text)
             self.assertEqual((status["status"], [(f["code"], f["severity"]) for f in status["findings"]]), (verdict, expected))

@@ -108,9 +108,9 @@ class Cluster:
         for name in ("server.key", "hba"):
             if os.getuid() == 0:
                 shutil.chown(folder + "/" + name, "postgres")
-        hook.cluster("start", self.dir, "listen_addresses = '127.0.0.1'", "port = %d" % self.port, "ssl = on",
+        hook.cluster("start", self.dir, "--no-sync", "listen_addresses = '127.0.0.1'", "port = %d" % self.port, "ssl = on",
                      "ssl_cert_file = '%s'" % self.certificate, "ssl_key_file = '%s/server.key'" % folder,
-                     "hba_file = '%s/hba'" % folder, "fsync = off")
+                     "hba_file = '%s/hba'" % folder)
         self.server = "host=%s/sock port=%d user=postgres dbname=postgres" % (folder, self.port)
         hook.psql(self.server, "CREATE ROLE me LOGIN PASSWORD '%s'" % PASSWORD)
 

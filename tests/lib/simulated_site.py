@@ -1,4 +1,5 @@
 """A site whose responder, commands and database all run on a simulated clock."""
+import contextlib
 import os
 import pathlib
 import select
@@ -53,12 +54,13 @@ class Site:
         self.users = {"owner": OWNER, **{job: user if roles == "separate" else OWNER for job, user in SEPARATE_ROLES.items()}}
         self.db = hook.Database(options="OWNER %s TEMPLATE %s" % (OWNER, roles))
         self.dir = pathlib.Path(tempfile.mkdtemp(dir="/var/tmp"))  # a spool must not be on a tmpfs
-        self.database_runs = True
+        self.database_runs, self.cleanups = True, contextlib.ExitStack()
 
     def close(self):
         if self.responder:
             self.responder.stop()
         self.start_database()
+        self.cleanups.close()
         self.db.sql("ALTER ROLE %s LOGIN" % self.users["responder"])  # roles outlive the site
         self.db.close()
         shutil.rmtree(self.dir)

@@ -33,6 +33,13 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_STANDBY_UNSAFE] = {"standby_unsafe", "unsafe", "database", REMEDY_DOCTOR,
                                 "name only standbys in synchronous_standby_names; with Patroni, "
                                 "restore a standby, and stop that client until then"},
+    [FINDING_SERVER_SETTING] = {"server_setting", "unsafe", "settings", REMEDY_DOCTOR, ""},
+    [FINDING_TABLES_EXPOSED] = {"tables_exposed", "exposed", "rights", REMEDY_DOCTOR, ""},
+    [FINDING_ONCE_SHADOWED] = {"once_shadowed", "shadowed", "hookonce_once", REMEDY_DOCTOR, ""},
+    [FINDING_PURGE_OVERDUE] =
+        {"purge_overdue", "overdue", "purge", REMEDY_DOCTOR,
+         "run hookonce purge daily from cron or hookonce-purge.timer; a longer --payload keeps them",
+         .browser_advice = "have the daily purge scheduled, or its retention raised"},
     [FINDING_CHECK_INCOMPLETE] = {"check_incomplete", "unchecked", NULL, REMEDY_DOCTOR,
                                   "connect to the primary, or promote this server"},
     [FINDING_RESPONDER_DOWN] = {"responder_down", "down", "inbox", REMEDY_DOCTOR,
@@ -50,6 +57,8 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
     [FINDING_HANDLER_MISSING] =
         {"handler_missing", "missing", "handlers", REMEDY_HANDLERS,
          "create the function again, or delete its row in webhook_handlers"},
+    [FINDING_HANDLER_RENAMED] = {"handler_renamed", "renamed", "handlers", REMEDY_HANDLERS,
+                                 "put the function's new name into webhook_handlers"},
     [FINDING_DELIVERIES_FAILED] = {"deliveries_failed", "failed", "inbox", REMEDY_DOCTOR,
                                    "fix the error, then have the provider resend the events"},
     [FINDING_DELIVERIES_REJECTED] = {"deliveries_rejected", "refused", "inbox", REMEDY_CONFIG,

@@ -175,6 +175,31 @@ const char *severity_name(enum severity severity)
     return names[severity];
 }
 
+const char *findings_failing(const struct findings *list, const char *subject)
+{
+    for (int i = 0; i < list->count; i++) {
+        const struct finding *f = &list->of[i];
+
+        if (f->cause != NULL && !f->test && finding_concerns(f, subject))
+            return f->sink != NULL      ? "forwards are failing"
+                   : is_about_outbox(f) ? "messages are failing"
+                                        : "events are failing";
+    }
+    return NULL;
+}
+
+const char *findings_verdict(const struct findings *list)
+{
+    return list->verdict == SEVERITY_OK && findings_failing(list, NULL) != NULL
+               ? "failing"
+               : severity_name(list->verdict);
+}
+
+const char *finding_severity(const struct finding *finding)
+{
+    return finding->severity == SEVERITY_OK ? "notice" : severity_name(finding->severity);
+}
+
 const char *finding_time(int64_t seconds, char out[TEXT_TIME_MAX])
 {
     time_t at = (time_t)seconds;

@@ -1,10 +1,12 @@
 /* Loads a site's figures (health.sql, activity.sql), then runs the rules of rules.h on them. */
 #include "rules.h"
 
+#include "admin/diagnostics.h"
 #include "admin/health/activity.sql.h"
 #include "admin/health/health.sql.h"
 #include "admin/schema.h"
 #include "admin/view.h"
+#include "common/audience.h"
 #include "common/clock.h"
 #include "stats/response_counts.h"
 
@@ -43,6 +45,7 @@ static enum status load_session(struct health *h, struct db *db)
     h->readable.corrections = db_value(rows, 0, 5) == NULL ? READABLE_MISSING
                               : db_true(rows, 0, 5)        ? READABLE_YES
                                                            : READABLE_DENIED;
+    h->readable.purges = db_true(rows, 0, 6);
     return ST_OK;
 }
 
@@ -144,25 +147,16 @@ static enum status load_responses(struct health *h, struct db *db)
 static enum status run_steps(struct health *h, struct db *db)
 {
     static enum status (*const steps[])(struct health *, struct db *) = {
-        load_session,
-        load_backlog,
-        load_queues,
-        load_sinks,
-        load_responses,
-        evaluate_installation,
-        evaluate_deliveries,
-        evaluate_causes,
-        evaluate_queues,
-        evaluate_corrections,
-        evaluate_filters,
-        evaluate_paths,
-        evaluate_lapses,
-        evaluate_response_times,
-        evaluate_daemons,
-        evaluate_background,
-        evaluate_standby,
-        evaluate_libraries,
-        evaluate_forward_status,
+        load_session,        load_backlog,
+        load_queues,         load_sinks,
+        load_responses,      evaluate_installation,
+        evaluate_deliveries, evaluate_causes,
+        evaluate_queues,     evaluate_corrections,
+        evaluate_filters,    evaluate_paths,
+        evaluate_lapses,     evaluate_response_times,
+        evaluate_daemons,    evaluate_background,
+        evaluate_standby,    evaluate_purge,
+        evaluate_libraries,  evaluate_forward_status,
     };
     static const struct db_limits limits = {.statement_ms = 60000, .trial = true};
     enum status status = db_begin(db, &limits);
@@ -189,6 +183,29 @@ static void begin_failure(struct health *health, const struct conf *conf, enum s
     spool_health_local(conf, &health->spools);
 }
 
+/* If another schema has the tables, migrate would create a second inbox. */
+static void explain_missing_tables(struct health *h, struct db *db)
+{
+    struct finding f = {
+        .code = FINDING_SCHEMA_UNUSABLE,
+        .severity = SEVERITY_CRITICAL,
+        .subject = "database",
+        .check = "tables",
+        .advice = ADVICE("run sudo hookonce setup, or hookonce migrate and then db/roles.sql",
+                         "create the tables")};
+    struct db_rows *rows = NULL;
+
+    if (schema_find_elsewhere(db, &rows) == ST_OK && rows != NULL) {
+        f.remedy = REMEDY_CONFIG;
+        f.advice = "set that schema above the first section of the configuration";
+        findings_add(&h->findings, &f, "the inbox is not in the search_path, but in schema = %s",
+                     db_value(rows, 0, ELSEWHERE_SCHEMAS));
+    } else {
+        findings_add(&h->findings, &f, "%s: the tables were not found", status_text(h->failure));
+    }
+    db_rows_free(rows);
+}
+
 /* Records a failed query. If the catalogue shows its cause, that is reported in place of the
  * error. */
 static void explain_failure(struct health *h, struct db *db, enum status failure, bool server_runs)
@@ -204,12 +221,16 @@ static void explain_failure(struct health *h, struct db *db, enum status failure
     db_require_schema(db, false);
     if (failure == ST_DB_SCHEMA || failure == ST_DB_SQL || failure == ST_DB_SCHEMA_OLD)
         (void)!evaluate_obstacles(h, db);
-    db_require_schema(db, true);
+    if (h->findings.count == 0 && failure == ST_DB_SCHEMA && !diagnose_has_inbox(db))
+        explain_missing_tables(h, db);
     if (h->findings.count == 0) {
         evaluate_failure(h, error);
-        if (failure == ST_DB_SQL)
-            (void)health_check_schema(h, db);
+        if (failure == ST_DB_SCHEMA || failure == ST_DB_SQL)
+            (void)!evaluate_schema(h, db);
     }
+    if (failure == ST_DB_SCHEMA)
+        (void)!evaluate_hazards(h, db);
+    db_require_schema(db, true);
     evaluate_host(h);
 }
 
@@ -228,7 +249,7 @@ enum status health_load(struct health *health, struct db *db, const struct conf 
     if (status == ST_OK)
         status = evaluate_integrity(health, db);
     if (status == ST_OK)
-        status = schema_unexpected_roles(db, &health->unexpected_roles);
+        status = evaluate_hazards(health, db);
     if (status != ST_OK)
         explain_failure(health, db, status, db_statements_completed(db) != completed);
     return status;

@@ -6,7 +6,7 @@
 -- published_at = 'infinity' matches no sink.
 
 -- name: health_session
--- The database's clock and name, whether this is a standby, and the three members of health.readable.
+-- The database's clock and name, whether this is a standby, and the members of health.readable.
 SELECT extract(epoch FROM now())::bigint,
        current_database(),
        pg_is_in_recovery(),
@@ -18,6 +18,8 @@ SELECT extract(epoch FROM now())::bigint,
          AND has_function_privilege(to_regprocedure('hookonce_matches(text, jsonb)'), 'EXECUTE'),
        has_table_privilege(to_regclass('hookonce_filtering'), 'SELECT')
          AND has_table_privilege(to_regclass('hookonce_former_bindings'), 'SELECT'),
+       has_table_privilege('webhook_inbox', 'SELECT') AND has_table_privilege('outbox', 'SELECT')
+         AND has_table_privilege(to_regclass('hookonce_actions'), 'SELECT'),
        :planner_settings
 
 -- name: health_queues

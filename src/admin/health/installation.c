@@ -8,6 +8,7 @@
 #include "common/clock.h"
 #include "conf/placeholder.h"
 #include "conf/tenant.h"
+#include "reconcile/reconcile.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -130,6 +131,19 @@ static void evaluate_tenants(struct health *h, const struct conf_endpoint *secti
         add_placeholder(h, section->name, survey.placeholder);
 }
 
+/* Only a warning, because deliveries do not need the API. The key's value is left to doctor. */
+static void evaluate_api(struct health *h, const struct conf_endpoint *endpoint)
+{
+    struct conf_endpoint e = *endpoint;
+    const struct finding f = {
+        .code = FINDING_CONFIG_SECTION, .severity = SEVERITY_WARNING, .subject = e.name};
+    char error[RECONCILE_ERROR_MAX];
+
+    e.api_key = "well:formed";
+    if (!reconcile_configured(&e, error))
+        findings_add(&h->findings, &f, "%s", error);
+}
+
 static void evaluate_config(struct health *h, const struct conf *conf)
 {
     char error[CONF_ERROR_MAX];
@@ -149,6 +163,8 @@ static void evaluate_config(struct health *h, const struct conf *conf)
             add_placeholder(h, e->name, error);
         else if (e->has_tenants)
             evaluate_tenants(h, e);
+        if (e->wrong == NULL && e->written_key.count > 0)
+            evaluate_api(h, e);
     }
     for (const struct conf_sink *s = conf->sinks; s < conf->sinks + conf->sink_count; s++) {
         if (s->wrong != NULL)
@@ -265,13 +281,15 @@ static void classify_handlers(struct health *h, struct finding *f, const struct 
                               int row)
 {
     const char *provider = f->subject;
+    const bool renamed = db_true(rows, row, RULE_COLUMNS);
 
-    f->code = FINDING_HANDLER_MISSING;
+    f->code = renamed ? FINDING_HANDLER_RENAMED : FINDING_HANDLER_MISSING;
     f->subject = "handlers";
     if (h->conf == NULL || uses_provider(h->conf, provider))
-        findings_add(&h->findings, f,
-                     "%s %s: the handler function is missing, so these events fail", provider,
-                     db_value(rows, row, RULE_DETAIL));
+        findings_add(&h->findings, f, "%s %s: the handler function %s", provider,
+                     db_value(rows, row, RULE_DETAIL),
+                     renamed ? "was renamed, so these events will fail after a restore or upgrade"
+                             : "is missing, so these events fail");
 }
 
 enum status evaluate_installation(struct health *h, struct db *db)

@@ -1,7 +1,7 @@
 -- The queries of installation.c. Each begins with the columns RULE_* of rules.h.
 
 -- name: installation_missing_handlers
--- The bindings whose function was dropped, by provider. A renamed function is still found by its oid.
+-- The bindings whose function was dropped or, in a further column, renamed, by provider. Its oid still finds a renamed one.
 -- Reads the catalog directly, because the monitoring role may use neither the function's schema nor
 -- webhook_renamed.
 WITH functions AS (
@@ -10,10 +10,11 @@ WITH functions AS (
     FROM pg_proc AS p JOIN pg_namespace AS n ON n.oid = pronamespace, pg_database AS d
    WHERE proargtypes[0] = 'jsonb'::regtype AND datname = current_database()
 )
-SELECT provider, 0, 0, 0, string_agg(event_type, ', ' ORDER BY event_type)
+SELECT provider, 0, 0, 0, string_agg(event_type, ', ' ORDER BY event_type),
+       EXISTS (SELECT FROM functions WHERE oids = substring(known_as FROM '/(.*)'))
   FROM webhook_handlers
- WHERE NOT EXISTS (SELECT FROM functions WHERE name = handler OR oids = substring(known_as FROM '/(.*)'))
- GROUP BY provider
+ WHERE NOT EXISTS (SELECT FROM functions WHERE name = handler)
+ GROUP BY provider, 6
 
 -- name: installation_daemons
 -- The queues whose latest heartbeat came from a daemon rather than from a cron job. The first time is

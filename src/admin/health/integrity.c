@@ -98,14 +98,19 @@ static enum status evaluate_receivers(struct health *h, struct db *db)
     return status;
 }
 
-enum status health_check_schema(struct health *h, struct db *db)
+enum status evaluate_schema(struct health *h, struct db *db)
 {
-    const struct finding f = {
+    struct finding f = {
         .code = FINDING_SCHEMA_OUTDATED, .severity = SEVERITY_WARNING, .subject = "database"};
     struct repair repair = {0};
     enum status status =
         findings_find(&h->findings, f.code, NULL) == NULL ? schema_check(db, &repair) : ST_OK;
 
+    if (strstr(repair.objects, "hookonce_once") != NULL) {
+        f.check = "hookonce_once";
+        f.advice = "an application that calls hookonce_once may apply events twice: remove that "
+                   "function from its migrations, then migrate as the owner of the tables";
+    }
     if (status == ST_OK && repair.objects[0] != '\0')
         findings_add(&h->findings, &f, "missing or changed in hookonce's schema: %s%s",
                      repair.objects, ADVICE(": run hookonce migrate", ""));
@@ -121,7 +126,7 @@ enum status evaluate_integrity(struct health *h, struct db *db)
     enum status status = evaluate_obstacles(h, db);
 
     if (status == ST_OK && h->findings.count == before) {
-        status = health_check_schema(h, db);
+        status = evaluate_schema(h, db);
         if (status == ST_OK && h->findings.count == before)
             status = evaluate_receivers(h, db);
     }

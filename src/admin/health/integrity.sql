@@ -35,7 +35,8 @@ WITH home AS MATERIALIZED (
            UNION ALL
           SELECT owner, true FROM home
            UNION ALL
-          SELECT to_regrole(quote_ident(current_user)), false FROM home) AS users (role, receives)
+          SELECT to_regrole(quote_ident(current_user)), has_table_privilege(to_regclass('webhook_inbox'), 'INSERT') FROM home
+         ) AS users (role, receives)
          JOIN pg_roles AS r ON r.oid = role
    GROUP BY 1
 ), access (name, relation, role) AS (

@@ -63,6 +63,10 @@ void evaluate_host(struct health *h);
  * them, and needs the schema gate off. */
 enum status evaluate_integrity(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_obstacles(struct health *h, struct db *db) MUST_CHECK;
+/* Adds a finding if the schema needs a repair. */
+enum status evaluate_schema(struct health *h, struct db *db) MUST_CHECK;
+/* Reads only the catalogue, so it needs no privileges. Runs outside the transaction. */
+enum status evaluate_hazards(struct health *h, struct db *db) MUST_CHECK;
 
 /* The rules of each file. */
 enum status evaluate_installation(struct health *h, struct db *db) MUST_CHECK;
@@ -75,6 +79,7 @@ enum status evaluate_paths(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_lapses(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_corrections(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_response_times(struct health *h, struct db *db) MUST_CHECK;
+enum status evaluate_purge(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_standby(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_daemons(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_background(struct health *h, struct db *db) MUST_CHECK;

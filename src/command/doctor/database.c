@@ -1,10 +1,8 @@
-/* Checks of the database: that the server responds, that its settings cannot lose committed data,
- * that the tables exist, and that the role has its privileges. */
+/* Checks the connection and the server's clock, and describes the tables and the role. */
 #include "doctor.h"
 
 #include "admin/diagnostics.h"
 #include "admin/privileges.h"
-#include "admin/schema.h"
 #include "common/audience.h"
 #include "common/clock.h"
 #include "conf/session.h"
@@ -18,20 +16,6 @@ enum {
     SLOW_MS = 250, /* for one round trip; a delivery takes two */
     SKEW_MAX_SECONDS = 5,
 };
-
-static void check_settings(struct doctor *d, struct db *db)
-{
-    struct db_rows *rows;
-
-    if (diagnose_settings(db, &rows) != ST_OK) {
-        doctor_unchecked(d, "settings", db);
-        return;
-    }
-    for (int row = 0; row < db_rows_count(rows); row++)
-        doctor_report(d, db_true(rows, row, SETTING_LOSES_DATA) ? DOCTOR_FAILED : DOCTOR_NOTE,
-                      "settings", "%s", db_value(rows, row, SETTING_ADVICE));
-    db_rows_free(rows);
-}
 
 /* Reports the server's round-trip time, and the skew of its clock. Both clocks matter: stored times
  * come from the server, but a signature's age is checked on this host. Returns false if the query
@@ -65,10 +49,13 @@ static bool check_server(struct doctor *d, struct db *db)
 }
 
 /* Compares the role's privileges with db/roles.sql. Returns false if it lacks even those of a
- * responder. */
+ * responder, as a monitor's role does. That fails only beside the finding that it explains. */
 static bool check_privileges(struct doctor *d, struct db *db, const char *schema)
 {
     struct db_rows *for_operator = NULL, *for_responder = NULL;
+    const enum doctor_result lacking =
+        findings_find(&d->health.findings, FINDING_SCHEMA_UNUSABLE, NULL) != NULL ? DOCTOR_FAILED
+                                                                                  : DOCTOR_NOTE;
     bool can_receive;
     enum status status = privileges_missing(db, ROLE_OPERATOR, NULL, &for_operator);
 
@@ -83,16 +70,16 @@ static bool check_privileges(struct doctor *d, struct db *db, const char *schema
                       "this role can only receive deliveries; workers and commands need "
                       "another role (db/roles.sql)");
     else if (audience_get() == AUDIENCE_BROWSER)
-        doctor_report(d, DOCTOR_FAILED, "rights", "%s lacks %s, which the tables' owner must grant",
+        doctor_report(d, lacking, "rights", "%s lacks %s, which the tables' owner must grant",
                       db_value(for_operator, 0, MISSING_ROLE),
                       db_value(for_operator, 0, MISSING_PRIVILEGES));
     else
-        doctor_report(d, DOCTOR_FAILED, "rights",
-                      "%s lacks %s: as the tables' owner, run psql -v role=%s%s%s -f db/roles.sql",
-                      db_value(for_operator, 0, MISSING_ROLE),
-                      db_value(for_operator, 0, MISSING_PRIVILEGES),
-                      db_value(for_operator, 0, MISSING_ROLE), schema != NULL ? " -v schema=" : "",
-                      schema != NULL ? schema : "");
+        doctor_report(
+            d, lacking, "rights",
+            "%s lacks %s: unless it only monitors, have the tables' owner run psql -v role=%s%s%s -f db/roles.sql",
+            db_value(for_operator, 0, MISSING_ROLE), db_value(for_operator, 0, MISSING_PRIVILEGES),
+            db_value(for_operator, 0, MISSING_ROLE), schema != NULL ? " -v schema=" : "",
+            schema != NULL ? schema : "");
     can_receive = status == ST_OK && for_responder == NULL;
     d->responder_only = can_receive && for_operator != NULL;
     db_rows_free(for_operator);
@@ -100,47 +87,14 @@ static bool check_privileges(struct doctor *d, struct db *db, const char *schema
     return can_receive;
 }
 
-/* Reports which other schema has the tables, or else how to create them. */
-static void report_no_tables(struct doctor *d, struct db *db)
-{
-    struct db_rows *rows = NULL;
-
-    if (schema_find_elsewhere(db, &rows) == ST_OK && rows != NULL)
-        doctor_report(d, DOCTOR_FAILED, "tables",
-                      "the inbox is in the schema %s, which is not in the search_path: set "
-                      "schema = %s above the first section",
-                      db_value(rows, 0, ELSEWHERE_SCHEMAS), db_value(rows, 0, ELSEWHERE_SCHEMAS));
-    else
-        doctor_report(
-            d, DOCTOR_FAILED, "tables",
-            ADVICE("not found: run sudo hookonce setup, or hookonce migrate and then db/roles.sql",
-                   "not found: create them in the checklist above"));
-    db_rows_free(rows);
-}
-
-/* The health check compares the schema itself, unless it fails first. If it found the reason, such
- * as row-level security, that would mislead the comparison too. */
-static bool needs_comparison(const struct health *h)
-{
-    const struct finding *f = findings_find(&h->findings, FINDING_SCHEMA_UNUSABLE, NULL);
-
-    return h->failure != ST_OK && (f == NULL || f->remedy == REMEDY_MIGRATE);
-}
-
 /* Returns whether the inbox exists and can be used. */
 static bool check_tables(struct doctor *d, struct db *db, const char *schema)
 {
-    if (d->health.failure == ST_DB_SCHEMA_OLD)
-        return false; /* a finding names the version */
     db_require_schema(db, false);
-    if (!diagnose_has_inbox(db)) {
-        report_no_tables(d, db);
-        return false;
-    }
+    if (d->health.failure == ST_DB_SCHEMA_OLD || !diagnose_has_inbox(db))
+        return false; /* a finding says which */
     if (d->health.schema_version > 0)
         doctor_report(d, DOCTOR_OK, "tables", "schema version %" PRId64, d->health.schema_version);
-    if (needs_comparison(&d->health) && health_check_schema(&d->health, db) != ST_OK)
-        doctor_unchecked(d, "tables", db);
     db_require_schema(db, true);
     return check_privileges(d, db, schema);
 }
@@ -158,7 +112,6 @@ struct db *doctor_db(struct doctor *d, const struct conf *conf)
     if (status != ST_OK)
         health_fail(&d->health, d->plain_conf, status, db == NULL ? "" : db_error(db));
     else if (check_server(d, db)) {
-        check_settings(d, db);
         health_load(&d->health, db, d->plain_conf);
         if (check_tables(d, db, conf->schema))
             return db;

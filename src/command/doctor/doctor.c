@@ -46,8 +46,7 @@ void doctor_report(struct doctor *d, enum doctor_result result, const char *chec
 
 void doctor_unchecked(struct doctor *d, const char *check, const struct db *db)
 {
-    doctor_report(d, d->responder_only ? DOCTOR_NOTE : DOCTOR_FAILED, check,
-                  "cannot be checked: %s", db_error(db));
+    doctor_report(d, DOCTOR_NOTE, check, "cannot be checked: %s", db_error(db));
 }
 
 static void report_finding(struct doctor *d, const struct finding *f)
@@ -56,6 +55,7 @@ static void report_finding(struct doctor *d, const struct finding *f)
     bool expected =
         f->code == FINDING_SCHEMA_UNUSABLE && f->remedy == REMEDY_MIGRATE && d->responder_only;
     bool has_command = f->remedy != REMEDY_DOCTOR && audience_get() == AUDIENCE_TERMINAL;
+    const char *check = f->check != NULL ? f->check : kind->check;
     char summary[FINDING_LINE_MAX], command[FINDING_LINE_MAX];
 
     if (expected) {
@@ -63,12 +63,11 @@ static void report_finding(struct doctor *d, const struct finding *f)
                       "this role lacks the privileges to read the findings");
         return;
     }
-    doctor_report(
-        d, f->severity == SEVERITY_OK ? DOCTOR_NOTE : DOCTOR_FAILED,
-        kind->check != NULL && finding_name(f) == f->subject ? kind->check : finding_name(f),
-        "%.900s; %s [%s]: %s%s%s", finding_summary(f, summary), severity_name(f->severity),
-        kind->code, f->steps, has_command ? " - hookonce " : "",
-        has_command ? finding_command(f, f->remedy, command) : "");
+    doctor_report(d, f->severity == SEVERITY_OK ? DOCTOR_NOTE : DOCTOR_FAILED,
+                  check != NULL && finding_name(f) == f->subject ? check : finding_name(f),
+                  "%.900s; %s [%s]: %s%s%s", finding_summary(f, summary), finding_severity(f),
+                  kind->code, f->steps, has_command ? " - hookonce " : "",
+                  has_command ? finding_command(f, f->remedy, command) : "");
 }
 
 void doctor_findings(struct doctor *d)

@@ -1,5 +1,6 @@
-/* doctor.h: hookonce doctor prints the findings of health.h, and checks the installation in ways
- * that are too slow or too intrusive for monitoring. A failed line names the fix. */
+/* doctor.h: hookonce doctor prints the findings of health.h, and adds the checks that need secrets,
+ * this host or the network. Whatever needs only the database and the configuration fails only as a
+ * finding: other lines about these merely describe them. A failed line names the fix. */
 #ifndef HOOKONCE_DOCTOR_H
 #define HOOKONCE_DOCTOR_H
 
@@ -30,7 +31,7 @@ struct doctor {
 /* Prints one check's result. Removes control characters, because the text may be untrusted. */
 void doctor_report(struct doctor *d, enum doctor_result result, const char *check,
                    const char *format, ...) PRINTF_LIKE(4, 5);
-/* Reports a check whose query failed. That is expected only of a responder's role. */
+/* Notes a query that failed. If the role should be able to run it, a finding says so. */
 void doctor_unchecked(struct doctor *d, const char *check, const struct db *db);
 /* Prints a line for each finding. */
 void doctor_findings(struct doctor *d);
@@ -41,13 +42,13 @@ void doctor_end(const struct doctor *d);
  * which the caller frees, or NULL if unusable. path: as from conf_find. */
 struct conf *doctor_conf(struct doctor *d, const char *path) MUST_CHECK;
 
-/* Checks the server, its settings, its clock, the tables and the role's privileges. Returns a
+/* Checks the connection and the server's clock, loads health, and describes the role. Returns a
  * session for the caller to free, or NULL when the tables cannot be read. */
 struct db *doctor_db(struct doctor *d, const struct conf *conf) MUST_CHECK;
 /* Checks whether the machine's clock follows a time server. */
 void doctor_clock(struct doctor *d);
 
-/* Checks handlers, programs, the API key and the purge. */
+/* Describes the handlers and programs, and checks the API keys. */
 void doctor_inbox(struct doctor *d, struct db *db, const struct conf *conf);
 
 /* Checks that the web server runs, and that it and the running units start at boot. Does nothing

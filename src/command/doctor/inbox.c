@@ -1,10 +1,8 @@
-/* Checks that read the tables: the handlers, the running processes, the API keys and the purge. */
+/* Describes the handlers and the running processes, and checks the API keys. */
 #include "doctor.h"
 
 #include "admin/bindings.h"
 #include "admin/diagnostics.h"
-#include "admin/once_function.h"
-#include "admin/schema.h"
 #include "cli/installed.h"
 #include "common/audience.h"
 #include "reconcile/reconcile.h"
@@ -57,18 +55,6 @@ static void report_programs(struct doctor *d, const struct conf *conf, const str
         doctor_report(d, DOCTOR_OK, "dispatchers", "%" PRId64 " running", s->dispatchers);
 }
 
-static void report_unexpected_roles(struct doctor *d, const struct db_rows *open)
-{
-    const char *roles = open == NULL ? NULL : db_value(open, 0, OPEN_ROLES);
-
-    if (roles != NULL)
-        doctor_report(d, DOCTOR_FAILED, "rights",
-                      "%s may read or write these tables: REVOKE ALL ON %s FROM %s", roles,
-                      db_value(open, 0, OPEN_TABLES), roles);
-    else
-        doctor_report(d, DOCTOR_OK, "rights", "no unexpected roles have table privileges");
-}
-
 /* A library with a finding is reported by that. */
 static void report_libraries(struct doctor *d, const struct conf *conf)
 {
@@ -78,7 +64,7 @@ static void report_libraries(struct doctor *d, const struct conf *conf)
 
     for (const struct conf_sink *s = conf->sinks; s < conf->sinks + conf->sink_count; s++) {
         if (sinks_library(d->health.libraries, s, &report) && !sdk_report_is_outdated(&report) &&
-            !sdk_report_is_unsigned(&report) &&
+            !sdk_report_is_unsigned(&report) && findings_failing(findings, s->name) == NULL &&
             findings_find(findings, FINDING_NO_ROLLBACK, s->name) == NULL)
             doctor_report(d, DOCTOR_OK, s->name, "the application confirms with %s",
                           sdk_report_describe(&report, text));
@@ -91,10 +77,13 @@ static void report_figures(struct doctor *d, const struct conf *conf)
 
     if (h->failure != ST_OK)
         return;
-    report_unexpected_roles(d, h->unexpected_roles);
+    if (h->unexpected_roles == NULL)
+        doctor_report(d, DOCTOR_OK, "rights", "no unexpected roles have table privileges");
+    if (findings_find(&h->findings, FINDING_PURGE_OVERDUE, NULL) == NULL)
+        doctor_report(d, DOCTOR_OK, "purge", "no payloads are overdue for purging");
     report_programs(d, conf, &h->queues, h);
     report_libraries(d, conf);
-    if (h->findings.verdict == SEVERITY_OK)
+    if (h->findings.verdict == SEVERITY_OK && findings_failing(&h->findings, NULL) == NULL)
         doctor_report(d, DOCTOR_OK, "inbox",
                       "%" PRId64 " events in the last hour, %" PRId64 " unprocessed",
                       h->queues.hour_events, h->queues.unprocessed);
@@ -110,7 +99,6 @@ static bool forwards(const struct conf *conf, const char *name)
 static void check_handlers(struct doctor *d, struct db *db, const struct conf *conf)
 {
     struct db_rows *rows;
-    bool reported = findings_find(&d->health.findings, FINDING_HANDLER_MISSING, NULL) != NULL;
     char guide[CONF_PATH_MAX];
     int count = 0;
 
@@ -120,14 +108,10 @@ static void check_handlers(struct doctor *d, struct db *db, const struct conf *c
     }
     for (int row = 0; row < db_rows_count(rows); row++) {
         const char *endpoint = db_value(rows, row, BINDING_ENDPOINT);
-        const char *type = db_value(rows, row, BINDING_TYPE),
-                   *problem = bindings_trouble(rows, row);
+        const char *type = db_value(rows, row, BINDING_TYPE);
 
-        count += endpoint != NULL && type != NULL && problem == NULL;
-        if (problem != NULL && !reported)
-            doctor_report(d, DOCTOR_FAILED, "handlers", "%s %s: %s",
-                          db_value(rows, row, BINDING_PROVIDER), type, problem);
-        else if (type == NULL && !forwards(conf, endpoint))
+        count += endpoint != NULL && type != NULL && bindings_trouble(rows, row) == NULL;
+        if (type == NULL && !forwards(conf, endpoint))
             doctor_report(d, DOCTOR_NOTE, "handlers",
                           "%s has no handler, so its events are only stored: bind a function (see "
                           "%s)",
@@ -137,22 +121,6 @@ static void check_handlers(struct doctor *d, struct db *db, const struct conf *c
         doctor_report(d, DOCTOR_OK, "handlers", "%d event types have a handler, built in or yours",
                       count);
     db_rows_free(rows);
-}
-
-static void check_purge(struct doctor *d, struct db *db)
-{
-    int64_t days;
-
-    if (diagnose_purge(db, &days) != ST_OK)
-        doctor_unchecked(d, "purge", db);
-    else if (days > 0)
-        doctor_report(d, DOCTOR_FAILED, "purge",
-                      "payloads from %" PRId64
-                      " days ago are still stored and may contain personal data: run hookonce "
-                      "purge daily from cron or hookonce-purge.timer",
-                      days);
-    else
-        doctor_report(d, DOCTOR_OK, "purge", "no payloads are overdue for purging");
 }
 
 /* Finds a Stripe test key where live events arrive, or the reverse. */
@@ -182,57 +150,16 @@ static void check_api_keys(struct doctor *d, const struct conf *conf)
     for (int i = 0; i < conf->count; i++) {
         const struct conf_endpoint *e = &conf->endpoints[i];
 
-        if (e->wrong == NULL && e->api_key != NULL && !reconcile_configured(e, error))
+        if (e->wrong == NULL && e->api_key != NULL && !reconcile_configured(e, error) &&
+            findings_find(&d->health.findings, FINDING_CONFIG_SECTION, e->name) == NULL)
             doctor_report(d, DOCTOR_FAILED, e->name, "%s", error);
     }
-}
-
-static void report_shadows(struct doctor *d, const struct db_rows *rows)
-{
-    for (int row = 0; row < db_rows_count(rows); row++) {
-        const char *signature = db_value(rows, row, SHADOW_SIGNATURE);
-
-        if (db_true(rows, row, SHADOW_DELEGATES))
-            doctor_report(
-                d, DOCTOR_NOTE, "hookonce_once",
-                "%s is not hookonce's function: make sure that it always calls the real one",
-                signature);
-        else
-            doctor_report(
-                d, DOCTOR_FAILED, "hookonce_once",
-                "a function of this name is not hookonce's, and an application that calls "
-                "it may apply events twice: remove it from the application's migrations, "
-                "and run DROP FUNCTION %s",
-                signature);
-    }
-}
-
-static void check_once_function(struct doctor *d, struct db *db)
-{
-    struct db_rows *shadows = NULL;
-    enum once_state state;
-
-    if (once_function_check(db, &state) != ST_OK || once_function_shadows(db, &shadows) != ST_OK) {
-        doctor_unchecked(d, "hookonce_once", db);
-        return;
-    }
-    if (state == ONCE_REPLACED || state == ONCE_DROPPED)
-        doctor_report(d, DOCTOR_FAILED, "hookonce_once",
-                      "the function was %s: remove it from the application's migrations, then %s",
-                      state == ONCE_DROPPED ? "dropped"
-                                            : "replaced, so events may be applied twice",
-                      ADVICE("run hookonce migrate as the tables' owner",
-                             "have the tables' owner restore it by migrating the database"));
-    report_shadows(d, shadows);
-    db_rows_free(shadows);
 }
 
 void doctor_inbox(struct doctor *d, struct db *db, const struct conf *conf)
 {
     check_handlers(d, db, conf);
-    check_once_function(d, db);
     report_figures(d, conf);
     check_livemodes(d, db, conf);
     check_api_keys(d, conf);
-    check_purge(d, db);
 }

@@ -48,10 +48,13 @@ static void check_sink(struct doctor *d, struct web *web, const struct conf_sink
                                                                                : SINK_MAX_MS,
                                   .response_max = SINK_RESPONSE_MAX,
                                   .authorities = sink->authorities};
+    const char *failing = findings_failing(&d->health.findings, sink->name);
     struct web_response response;
 
     if (web_call(web, &call, &response) == ST_OK)
-        doctor_report(d, DOCTOR_OK, sink->name, "the %s is reachable", receiver_of(sink));
+        doctor_report(d, failing != NULL ? DOCTOR_NOTE : DOCTOR_OK, sink->name,
+                      "the %s is reachable%s%s", receiver_of(sink), failing != NULL ? ", but " : "",
+                      failing != NULL ? failing : "");
     else
         report_unreachable(d, sink, &response);
     buf_release(&response.body);

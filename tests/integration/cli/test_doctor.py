@@ -14,12 +14,6 @@ ENDPOINT = "[endpoint billing]\npath = %s\nprovider = stripe\nsecret = %s\n" % (
 
 
 class Doctor(hook.Case):
-    @classmethod
-    def setUpClass(cls):
-        """The tests' servers lose what was acknowledged, which is one of the troubles."""
-        hook.psql(hook.CONNINFO, "ALTER SYSTEM SET fsync = on")
-        hook.psql(hook.CONNINFO, "SELECT pg_reload_conf()")
-
     def setUp(self):
         super().setUp()
         self.dir = tempfile.mkdtemp()
@@ -132,7 +126,7 @@ class Doctor(hook.Case):
         self.write(ENDPOINT + "api_key = rk_test_1\n")
         failed = self.doctor()
         self.assertIn("stripe a.b: the handler function is missing", failed["handlers"])
-        self.assertIn("payloads from 90 days ago", failed["purge"])
+        self.assertIn("payloads from 90 days ago", self.said("purge"))
         self.assertIn("check that the secret matches the provider's", failed["inbox"])
         self.assertIn("api_key is a test key", failed["billing"])
 
@@ -142,7 +136,8 @@ class Doctor(hook.Case):
             subprocess.run([hook.OPERATOR, "purge", "--config", self.conf, *args], env=hook.environment(), check=True, stdout=subprocess.DEVNULL)
         self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, processed_at)"
                     " VALUES ('stripe', 'billing', 'evt_1', 'a', '{\"email\": \"a@example.org\"}', now() - interval '50 days')")
-        self.assertIn("payloads from 50 days ago", self.doctor()["purge"])
+        self.assertEqual(self.doctor(), {})  # a site that has never purged may keep its data on purpose
+        self.assertIn("payloads from 50 days ago", self.said("purge"))
         purge("--payload", "60 days", "--keys", "500d")
         purge("--payload", "55d")
         self.assertEqual(self.doctor(), {})

@@ -145,3 +145,23 @@ class Dashboard(HandsCase):
             self.assertTrue(self.ask(panel["title"], role), panel["title"])
         with self.assertRaisesRegex(AssertionError, "permission denied"):
             self.db.sql("SET LOCAL ROLE %s; SELECT payload FROM webhook_inbox" % role)
+
+    @hook.slow
+    def test_delays_include_forwards(self):
+        """The event is stored at once, but its forward waits."""
+        _, role = self.role()
+        subprocess.run(["psql", "-qX", "-v", "ON_ERROR_STOP=1", "-v", "monitor=" + role, "-d", self.db.url, "-f", hook.ROOT + "/db/roles.sql"], check=True)
+        with tempfile.NamedTemporaryFile("w") as conf:
+            conf.write("database = %s\n[endpoint billing]\npath = %s\nprovider = stripe\nsecret = %s\nforward = app\n"
+                       "[sink app]\ntype = exec\ncommand = cat >/dev/null\n" % (self.db.url, hook.PATH, hook.SECRET))
+            conf.flush()
+            env, body = hook.environment(HOOKONCE_CONF=conf.name), hook.event("evt_1", "a.b", {})
+            self.assertAnswer(hook.cgi(env, hook.signed(body), body), 200)
+            self.db.sql("UPDATE outbox SET created_at = now() - interval '1 hour'")
+            self.assertGreaterEqual(float(self.ask("Oldest unsent message", role)[0][0]), 3600)  # although no dispatcher has ever run
+            (_, series, seconds), = self.ask("Queue latency, 95th percentile", role)
+            self.assertEqual((series, float(seconds) >= 3600), ("billing to app", True))
+            subprocess.run([hook.OPERATOR, "dispatch", "--drain"], env=env, check=True, capture_output=True)
+        self.db.sql("UPDATE outbox SET created_at = published_at - interval '40 s'")
+        self.assertEqual([row[1:] for row in self.ask("Queue latency, 95th percentile", role)], [("billing to app", "40")])
+        self.assertEqual(self.ask("Oldest unsent message", role), [("0",)])

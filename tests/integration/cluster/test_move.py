@@ -85,7 +85,7 @@ def sql(cluster, database, text):
 
 
 def start_server(cluster):
-    hook.cluster("start", SERVERS[cluster], "fsync = off", "wal_level = logical", "wal_retrieve_retry_interval = 100ms", "wal_writer_delay = 20ms")
+    hook.cluster("start", SERVERS[cluster], "--no-sync", "wal_level = logical", "wal_retrieve_retry_interval = 100ms", "wal_writer_delay = 20ms")
 
 
 @contextlib.contextmanager

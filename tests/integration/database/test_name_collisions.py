@@ -212,9 +212,9 @@ class Rights(Case):
         self.db.sql("GRANT ALL ON ALL TABLES IN SCHEMA public TO %s; CREATE TABLE mine (); GRANT SELECT ON webhook_inbox TO PUBLIC" % self.anon)
         self.assertEqual(self.open_to(), [self.anon, "PUBLIC"])
         said = run("status", "--database", self.db.url).stdout
-        self.db.sql(re.search(r"^open to .*: (REVOKE ALL ON .*)$", said, re.M)[1])
+        self.db.sql(re.search(r"\[tables_exposed\]: .*: (REVOKE ALL ON .*)$", said, re.M)[1])
         self.assertEqual(self.open_to(), [])
-        self.assertNotIn("open to", run("status", "--database", self.db.url).stdout)
+        self.assertNotIn("tables_exposed", run("status", "--database", self.db.url).stdout)
         self.assertEqual(self.db.sql("SELECT relname FROM pg_class, aclexplode(relacl) WHERE grantee = '%s'::regrole GROUP BY 1" % self.anon),
                          [("mine",)])
         self.env = env

@@ -45,7 +45,7 @@ class Container(unittest.TestCase):
         cleanups.enter_context(image.private_network())
         cls.cluster = hook.SERVER + "-container"
         cleanups.callback(hook.cluster, "remove", cls.cluster)
-        hook.cluster("start", cls.cluster, "listen_addresses = '127.0.0.1'", "port = 5432", "fsync = off")
+        hook.cluster("start", cls.cluster, "--no-sync", "listen_addresses = '127.0.0.1'", "port = 5432")
         pathlib.Path(cls.cluster, "data/pg_hba.conf").write_text("local all all trust\nhost all all 127.0.0.1/32 scram-sha-256\n")
         hook.cluster("restart", cls.cluster)
         cls.server = "host=%s/sock user=postgres dbname=postgres" % cls.cluster

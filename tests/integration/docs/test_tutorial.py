@@ -1,5 +1,4 @@
 """The parts of the installation guide that need no system of their own. deploy/test_boot.py follows all of it."""
-import contextlib
 import os
 import shutil
 import tempfile
@@ -38,16 +37,6 @@ class Steps(hook.Case):
             step = step._replace(code=step.code.replace(old, new))
         self.terminal.follow(step)
 
-    @contextlib.contextmanager
-    def durable(self):
-        """doctor rejects the test cluster's fsync = off."""
-        hook.psql(self.db.url, "ALTER SYSTEM SET fsync = on; SELECT pg_reload_conf()")
-        try:
-            hook.wait_for(lambda: self.db.one("SHOW fsync") == "on")
-            yield
-        finally:
-            hook.psql(self.db.url, "ALTER SYSTEM RESET fsync; SELECT pg_reload_conf()")
-
     @unittest.skipIf(os.geteuid() != 0, "setup and lighttpd need root")
     def test_handler(self):
         """Behind a private lighttpd, with www-data for the roles hookonce and shop, and the tables in public."""
@@ -60,8 +49,7 @@ class Steps(hook.Case):
         self.follow(setup._replace(code=setup.code[setup.code.index("echo"):]), ("--database shop --schema hooks", options), (" --start", ""))
         self.addCleanup(self.db.sql, 'DROP OWNED BY "www-data"; DROP ROLE "www-data"')
         server.start()
-        with self.durable():
-            self.follow(walkthrough.Step("checks", "sh", "hookonce doctor\nhookonce selftest %s\n" % url))
+        self.follow(walkthrough.Step("checks", "sh", "hookonce doctor\nhookonce selftest %s\n" % url))
         self.follow(sql, ("-q shop", "-qX -v ON_ERROR_STOP=1 '%s'" % self.db.url), ("hooks.", ""),
                     ("TO shop", 'TO "www-data"'), ("TO hookonce", 'TO "www-data"'))
         self.follow(send, ("-At shop", "-XAt '%s'" % self.db.url), ("trigger", "trigger --url " + url))

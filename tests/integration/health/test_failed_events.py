@@ -181,7 +181,7 @@ class TestEvents(health_case.Case):
         self.hold_retries()
         self.trigger()
         self.run_("dispatch", "--drain", "--max-time", "1s")
-        self.assertIn("ok [messages_retrying]: fix the application; hookonce retries", self.ok("causes"))
+        self.assertIn("notice [messages_retrying]: fix the application; hookonce retries", self.ok("causes"))
         self.assertRegex(self.ask("", env=self.env).body.decode(), r"Pending events(<[^>]+>)+1<")
 
     @hook.slow

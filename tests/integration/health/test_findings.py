@@ -236,11 +236,52 @@ def standby_unsafe(t):
 @scenario
 def handler_missing(t):
     t.handler("NULL")
-    t.db.sql("ALTER FUNCTION h RENAME TO renamed")
-    t.assertEqual(t.codes(), [])
-    t.db.sql("DROP FUNCTION renamed")
+    t.db.sql("DROP FUNCTION h")
     yield "warning"
     yield t.handler("NULL")
+
+
+@scenario
+def handler_renamed(t):
+    t.handler("NULL")
+    t.db.sql("ALTER FUNCTION h RENAME TO renamed")
+    t.pay()
+    yield "warning"
+    yield t.db.sql("UPDATE webhook_handlers SET handler = 'renamed(jsonb)'")
+
+
+@scenario
+def server_setting(t):
+    with health_case.server_setting("fsync", "off"):
+        yield "warning"
+    yield
+
+
+def run_advised_sql(t):
+    t.db.sql(re.search("SQL[^:]*: (.*)", t.findings()[0]["advice"])[1])
+
+
+@scenario
+def tables_exposed(t):
+    t.db.sql("GRANT SELECT ON webhook_inbox, outbox TO PUBLIC")
+    yield "warning"
+    yield run_advised_sql(t)
+
+
+@scenario
+def once_shadowed(t):
+    t.db.sql("""CREATE SCHEMA "My App"; CREATE FUNCTION "My App".hookonce_once(text, text) RETURNS boolean LANGUAGE sql AS 'SELECT true'""")
+    yield "warning"
+    yield run_advised_sql(t)
+
+
+@scenario
+def purge_overdue(t):
+    """The site has never purged, which may be on purpose."""
+    t.pay()
+    t.age("34 days", "webhook_inbox", "received_at", "processed_at")
+    yield "ok"
+    yield t.ok("purge")
 
 
 @scenario

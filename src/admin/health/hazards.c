@@ -1,0 +1,97 @@
+/* Findings about what puts data at risk although no event fails: the server's settings, a second
+ * hookonce_once, tables that other roles can reach, and payloads that are not purged. */
+#include "rules.h"
+
+#include "admin/health/hazards.sql.h"
+#include "admin/schema.h"
+
+enum { HAZARD_ADVICE = RULE_COLUMNS, HAZARD_HARMFUL, HAZARD_IS_SETTING };
+
+enum {
+    PURGE_DAYS = 30, /* the default of purge --payload */
+    LATE_DAYS = 3,   /* how late a nightly purge may be */
+};
+
+static void classify_hazard(struct health *h, struct finding *f, const struct db_rows *rows,
+                            int row)
+{
+    f->code =
+        db_true(rows, row, HAZARD_IS_SETTING) ? FINDING_SERVER_SETTING : FINDING_ONCE_SHADOWED;
+    f->severity = db_true(rows, row, HAZARD_HARMFUL) ? SEVERITY_WARNING : SEVERITY_OK;
+    f->advice = db_value(rows, row, HAZARD_ADVICE);
+    findings_add(&h->findings, f, "%s", db_value(rows, row, RULE_DETAIL));
+}
+
+static void evaluate_roles(struct health *h, const struct db_rows *open)
+{
+    const char *roles = db_value(open, 0, OPEN_ROLES);
+    char advice[FINDING_DETAIL_MAX];
+    const struct finding f = {.code = FINDING_TABLES_EXPOSED,
+                              .severity =
+                                  db_true(open, 0, OPEN_ROWS) ? SEVERITY_WARNING : SEVERITY_OK,
+                              .subject = "database",
+                              .advice = advice};
+
+    snprintf(advice, sizeof(advice),
+             "give a role that needs access its privileges with db/roles.sql; for the others, run "
+             "this SQL as the tables' owner: REVOKE ALL ON %s FROM %s;",
+             db_value(open, 0, OPEN_TABLES), roles);
+    findings_add(&h->findings, &f, "%s may read or write hookonce's tables or views", roles);
+}
+
+enum status evaluate_hazards(struct health *h, struct db *db)
+{
+    enum status status = rule_run(h, db, hazards_catalogue_sql, NULL, classify_hazard);
+
+    if (status == ST_OK)
+        status = schema_unexpected_roles(db, &h->unexpected_roles);
+    if (status == ST_OK && h->unexpected_roles != NULL)
+        evaluate_roles(h, h->unexpected_roles);
+    return status;
+}
+
+/* Returns the age in seconds at which the scheduled purge redacts a payload; 0 if none has run.
+ * That is the longest --payload of the recent purges, because a manual one may have been shorter.
+ */
+static int64_t purge_age(const struct db_rows *purges)
+{
+    int64_t longest = 0;
+    long ms;
+
+    for (int row = 0; purges != NULL && row < db_rows_count(purges); row++) {
+        const char *text = db_value(purges, row, 0);
+
+        if (text == NULL || !conf_time(text, &ms))
+            ms = PURGE_DAYS * 86400000L;
+        longest = ms / 1000 > longest ? ms / 1000 : longest;
+    }
+    return longest;
+}
+
+static void classify_unpurged(struct health *h, struct finding *f, const struct db_rows *rows,
+                              int row)
+{
+    f->code = FINDING_PURGE_OVERDUE;
+    /* A site that has never purged may keep its data on purpose. */
+    f->severity = h->purge_seconds > 0 ? SEVERITY_WARNING : SEVERITY_OK;
+    findings_add(&h->findings, f,
+                 "payloads from %s days ago are still stored and may contain personal data%s",
+                 db_value(rows, row, RULE_DETAIL),
+                 h->readable.purges ? "" : ", and this role cannot verify whether purge runs");
+}
+
+enum status evaluate_purge(struct health *h, struct db *db)
+{
+    struct db_rows *purges = NULL;
+    enum status status =
+        h->readable.purges ? health_query(h, db, hazards_purge_ages_sql, NULL, &purges) : ST_OK;
+    int64_t overdue = LATE_DAYS * INT64_C(86400);
+
+    if (status != ST_OK)
+        return status;
+    h->purge_seconds = purge_age(purges);
+    overdue += h->purge_seconds > 0 ? h->purge_seconds : PURGE_DAYS * INT64_C(86400);
+    return rule_run_parts(h, db, h->readable.purges ? hazards_payloads_sql : hazards_digests_sql,
+                          SQL(hazards_unpurged, .overdue_seconds = INT(overdue)),
+                          classify_unpurged);
+}
