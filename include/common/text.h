@@ -3,6 +3,7 @@
 #ifndef HOOKONCE_TEXT_H
 #define HOOKONCE_TEXT_H
 
+#include "common/buf.h"
 #include "common/compiler.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -51,5 +52,8 @@ int text_width(FILE *stream);
 
 /* Returns whether a space-separated list contains a word. */
 bool text_has_word(const char *words, const char *word) MUST_CHECK;
+
+/* Appends a word, quoted for a shell where needed. */
+void text_shell_word(struct buf *line, const char *word);
 
 #endif

@@ -2,29 +2,13 @@
 
 #include "admin/audit.sql.h"
 #include "admin/events.h"
+#include "common/text.h"
 #include "postgres/wake.h"
 
 #include <stdio.h>
 #include <string.h>
 
 static const struct db_limits no_limits;
-
-/* Appends a word, quoted for a shell where needed. */
-static void add_word(struct buf *line, const char *word)
-{
-    if (word[0] != '\0' && word[strcspn(word, " \t\n'\"\\$`*?[]{}()<>|&;!~#")] == '\0') {
-        buf_format(line, " %s", word);
-        return;
-    }
-    buf_text(line, " '");
-    for (; *word != '\0'; word++) {
-        if (*word == '\'')
-            buf_text(line, "'\\''");
-        else
-            buf_add(line, word, 1);
-    }
-    buf_text(line, "'");
-}
 
 void actor_append(struct actor *actor, const char *option, const char *value)
 {
@@ -37,8 +21,10 @@ void actor_append(struct actor *actor, const char *option, const char *value)
     buf_init(&words, room - sizeof(ellipsis));
     if (option != NULL)
         buf_format(&words, " --%s", option);
-    if (value != NULL)
-        add_word(&words, value);
+    if (value != NULL) {
+        buf_text(&words, " ");
+        text_shell_word(&words, value);
+    }
     actor->truncated = buf_failed(&words);
     snprintf(actor->command + len, room, "%s", actor->truncated ? ellipsis : words.data);
     buf_release(&words);

@@ -244,9 +244,25 @@ bool text_has_word(const char *words, const char *word)
 {
     size_t len = strlen(word);
 
-    for (const char *at = words; (at = strstr(at, word)) != NULL; at += len) {
+    for (const char *at = words; len > 0 && (at = strstr(at, word)) != NULL; at += len) {
         if ((at == words || at[-1] == ' ') && (at[len] == ' ' || at[len] == '\0'))
             return true;
     }
     return false;
+}
+
+void text_shell_word(struct buf *line, const char *word)
+{
+    if (word[0] != '\0' && word[strcspn(word, " \t\n'\"\\$`*?[]{}()<>|&;!~#")] == '\0') {
+        buf_text(line, word);
+        return;
+    }
+    buf_text(line, "'");
+    for (; *word != '\0'; word++) {
+        if (*word == '\'')
+            buf_text(line, "'\\''");
+        else
+            buf_add(line, word, 1);
+    }
+    buf_text(line, "'");
 }

@@ -108,6 +108,7 @@ Test(text, table)
 Test(text, words)
 {
     cr_expect(text_has_word("mail", "mail"));
+    cr_expect(!text_has_word("mail", ""));
     cr_expect(text_has_word("crm mail", "mail"));
     cr_expect(text_has_word("mailer mail crm", "mail"));
     cr_expect_not(text_has_word("mailer email", "mail"));
