@@ -18,6 +18,7 @@ class User:
         self.home = tempfile.mkdtemp(prefix="home", dir="/tmp")
         case.addCleanup(shutil.rmtree, self.home)
         case.addCleanup(process_tree.kill_postgres, self.home)
+        self.directory = self.home
         self.env = hook.environment(HOME=self.home, TMPDIR=self.home)
         self.switch = [] if root or os.geteuid() != 0 else ["setpriv", "--reuid=%d" % NOBODY, "--regid=%d" % NOBODY, "--clear-groups"]
 
@@ -26,7 +27,7 @@ class User:
             subprocess.run(["chown", "-R", "%d:%d" % (NOBODY, NOBODY), self.home], check=True)
 
     def command(self, *args, **more):
-        return [*self.switch, "env", "-i", "-C", self.home, *("%s=%s" % pair for pair in {**self.env, **more}.items()), *args]
+        return [*self.switch, "env", "-i", "-C", self.directory, *("%s=%s" % pair for pair in {**self.env, **more}.items()), *args]
 
     def run(self, *args, **more):
         return subprocess.run(self.command(*args, **more), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,

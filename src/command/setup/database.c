@@ -220,6 +220,18 @@ static const char *database_url(const struct setup *s, const struct conf *conf)
     return conf != NULL ? conf->database : s->database;
 }
 
+enum status setup_check_database(const struct setup *s, const struct conf *conf)
+{
+    struct db_place place;
+
+    if (conf == NULL || !read_place(s, conf->database, &place) || same_database(s, conf, &place))
+        return ST_OK;
+    return cmd_fail(ST_USAGE,
+                    "%s uses a different database or schema: omit --database and --schema, "
+                    "or specify a new file with --config",
+                    s->conf);
+}
+
 static bool is_local(const struct setup *s, const struct conf *conf)
 {
     struct db_place place;
@@ -294,11 +306,6 @@ enum status setup_database(const struct setup *s, const struct conf *conf,
     if (!read_place(s, url, &place))
         return cmd_fail(ST_CONF,
                         "invalid connection string: use postgresql://USER:PASSWORD@HOST/NAME");
-    if (conf != NULL && !same_database(s, conf, &place))
-        return cmd_fail(ST_USAGE,
-                        "%s uses a different database or schema: omit --database and --schema, "
-                        "or specify a new file with --config",
-                        s->conf);
     if (s->root && is_socket(&place))
         return make_as_admin(s, &place, schema, chosen);
     status = open_url(url, schema, &db, false);

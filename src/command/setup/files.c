@@ -154,30 +154,73 @@ static void prepare_spool(const struct setup *s, char path[CONF_PATH_MAX])
 
 enum { TEXT_MAX = 1 << 20 };
 
-/* Returns whether the file holds exactly the text. */
+static size_t trimmed_length(const struct buf *text)
+{
+    size_t len = text->len;
+
+    while (len > 0 && (text->data[len - 1] == '\n' || text->data[len - 1] == '\r'))
+        len--;
+    return len;
+}
+
+/* Returns whether the file holds the text, apart from line breaks at the end. */
 static bool file_holds(const char *path, const struct buf *text)
 {
-    struct buf old;
-    bool same = access(path, R_OK) == 0 && cmd_read(path, &old) == ST_OK;
+    const size_t len = trimmed_length(text);
+    struct buf old = {0};
+    bool same = access(path, R_OK) == 0 && cmd_read(path, &old) == ST_OK &&
+                trimmed_length(&old) == len && memcmp(old.data, text->data, len) == 0;
 
-    if (!same)
-        return false;
-    same = old.len == text->len && memcmp(old.data, text->data, text->len) == 0;
     buf_wipe(&old);
     return same;
+}
+
+bool setup_has_new_secret(const struct setup *s)
+{
+    char path[CONF_PATH_MAX];
+
+    secret_path(s, path);
+    return s->secret.len > 0 &&
+           !(conf_reads_secret(s->existing, path) && file_holds(path, &s->secret));
+}
+
+/* Copies a secret that is about to be replaced to the first unused NAME.old-N.secret. A provider
+ * may never show it again. */
+static enum status keep_old_secret(const struct setup *s, const char *path)
+{
+    char copy[CONF_PATH_MAX];
+    struct buf old = {0};
+    struct stat st;
+    enum status status = ST_OK;
+    int n = 1;
+
+    do
+        snprintf(copy, sizeof(copy), "%.*s.%s.old-%d.secret", conf_stem_length(s), s->conf, s->name,
+                 n++);
+    while (lstat(copy, &st) == 0);
+    if (!s->dry)
+        status = cmd_read(path, &old);
+    if (status == ST_OK && !s->dry)
+        status = setup_write(s, copy, &old, s->root ? 0640 : 0600);
+    if (status == ST_OK)
+        setup_created(s, "%s, with the old secret; to restore it, give that file as --secret",
+                      copy);
+    buf_wipe(&old);
+    return status;
 }
 
 /* Writes the secret's file, unless it already holds the secret. *new: there was no file. */
 static enum status write_secret(const struct setup *s, const char *path, bool *new)
 {
-    enum status status = ST_OK;
+    enum status status;
 
     *new = access(path, F_OK) != 0;
     if (s->secret.len == 0 || file_holds(path, &s->secret)) {
         setup_kept(s, "%s", path);
         return ST_OK;
     }
-    if (!s->dry)
+    status = *new ? ST_OK : keep_old_secret(s, path);
+    if (status == ST_OK && !s->dry)
         status = setup_write(s, path, &s->secret, s->root ? 0640 : 0600);
     if (status == ST_OK)
         setup_created(s, "%s, %sreadable only by %s", path,
@@ -305,13 +348,27 @@ enum status setup_load_conf(const struct setup *s, struct conf **conf)
     return status == ST_OK ? ST_OK : cmd_fail(status, "%s", error);
 }
 
-/* Replaces the endpoint's secret, if the new one is valid and the endpoint reads it from setup's
- * file. */
+enum status setup_check_secret(const struct setup *s)
+{
+    struct scheme_policy trial = s->existing->policy;
+    char path[CONF_PATH_MAX];
+    const char *wrong;
+
+    secret_path(s, path);
+    if (s->secret.len == 0 || !conf_reads_secret(s->existing, path))
+        return ST_OK;
+    trial.secrets = (struct secrets){0};
+    wrong = strlen(s->secret.data) < s->secret.len ? "is not plain text"
+                                                   : scheme_secret(&trial, s->secret.data);
+    secrets_release(&trial.secrets);
+    return wrong == NULL ? ST_OK
+                         : cmd_fail(ST_CONF, "the old secret is kept: the new one %s", wrong);
+}
+
+/* Replaces the endpoint's secret, if the endpoint reads it from setup's file. */
 static enum status renew_secret(const struct setup *s, const struct conf_endpoint *e)
 {
-    struct scheme_policy trial = e->policy;
     char secret[CONF_PATH_MAX];
-    const char *wrong;
     bool new;
 
     if (s->secret.len == 0)
@@ -320,12 +377,7 @@ static enum status renew_secret(const struct setup *s, const struct conf_endpoin
     if (!conf_reads_secret(e, secret))
         return cmd_fail(ST_OK, "to use the new secret, change the secret of the endpoint %s in %s",
                         e->name, s->conf);
-    trial.secrets = (struct secrets){0};
-    wrong = strlen(s->secret.data) < s->secret.len ? "is not plain text"
-                                                   : scheme_secret(&trial, s->secret.data);
-    secrets_release(&trial.secrets);
-    return wrong == NULL ? write_secret(s, secret, &new)
-                         : cmd_fail(ST_CONF, "the old secret is kept: the new one %s", wrong);
+    return write_secret(s, secret, &new);
 }
 
 /* Returns the length of a text's first lines, which end in LF, CRLF or CR. */
@@ -382,6 +434,11 @@ static bool forwards_to(const struct conf_endpoint *e, const char *url)
     return false;
 }
 
+bool setup_has_new_url(const struct setup *s)
+{
+    return s->forward != NULL && !forwards_to(s->existing, s->forward);
+}
+
 /* The forward keeps its name, so its queued events go to the new URL. */
 static enum status set_forward(const struct setup *s, struct buf *text)
 {
@@ -422,7 +479,7 @@ static enum status set_once(const struct conf_endpoint *e, struct buf *text)
 static enum status update_forward(const struct setup *s, struct buf *text)
 {
     const struct conf_endpoint *e = s->existing;
-    const bool new_url = s->forward != NULL && !forwards_to(e, s->forward);
+    const bool new_url = setup_has_new_url(s);
     const bool new_once = s->once && !has_once(e);
     enum status status = new_url ? set_forward(s, text) : ST_OK;
 
@@ -443,13 +500,14 @@ static enum status update_forward(const struct setup *s, struct buf *text)
     return ST_OK;
 }
 
+/* The forward comes first, because it may still be rejected. */
 static enum status extend_endpoint(const struct setup *s, struct buf *text)
 {
     enum status status;
 
     setup_kept(s, "the endpoint %s on %s in %s", s->name, s->path, s->conf);
-    status = renew_secret(s, s->existing);
-    return status == ST_OK && (s->forward != NULL || s->once) ? update_forward(s, text) : status;
+    status = s->forward != NULL || s->once ? update_forward(s, text) : ST_OK;
+    return status == ST_OK ? renew_secret(s, s->existing) : status;
 }
 
 enum status setup_files(const struct setup *s)

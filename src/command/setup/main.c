@@ -38,7 +38,7 @@ static const struct cmd_option options[] = {
     [SERVER] = {"server", "NAME", "lighttpd, apache, nginx or none (default: detected)"},
     [DATABASE] = {"database", "NAME", "database name or connection string (default: billing)"},
     [SCHEMA] = {"schema", "NAME", "database schema (default: hooks, beside other tables)"},
-    [ENDPOINT] = {"endpoint", "NAME", "endpoint name (default: the provider's name)"},
+    [ENDPOINT] = {"endpoint", "NAME", "endpoint to add or change (default: provider's name)"},
     [USER] = {"user", "NAME", "system user for the services (default: hookonce)"},
     [FORWARD] = {"forward", "URL", "forward events to this route of your application"},
     [ONCE] = {"once", NULL, "the route confirms each event, as the libraries do"},
@@ -54,6 +54,7 @@ enum { LOGIN_MAX = 64 };
 struct inputs {
     char provider[PROMPT_MAX], path[PROMPT_MAX], database[2 * PROMPT_MAX], server[PROMPT_MAX];
     char conf[CONF_PATH_MAX], user[USER_NAME_MAX], forward[PROMPT_MAX];
+    char name[PROMPT_MAX];
     char schema[SETUP_SCHEMA_MAX]; /* chosen by setup; "": none */
 };
 
@@ -111,6 +112,15 @@ static bool is_plain(const struct conf_endpoint *e)
     return e->wrong == NULL && e->preset != NULL && conf_has_path(e) && !e->has_tenants;
 }
 
+static enum status use_name(struct setup *s, const char *name)
+{
+    s->name = name;
+    return conf_plain_name(name, CONF_NAME_MAX)
+               ? ST_OK
+               : cmd_fail(ST_CONF, "an endpoint name may have up to %d letters, digits, - and _",
+                          CONF_NAME_MAX);
+}
+
 static enum status take_provider(const struct command *c, struct setup *s, struct inputs *in,
                                  const char *fallback)
 {
@@ -128,11 +138,7 @@ static enum status take_provider(const struct command *c, struct setup *s, struc
         buf_release(&why);
         return status;
     }
-    s->name = c->value[ENDPOINT] != NULL ? c->value[ENDPOINT] : s->provider->name;
-    return conf_plain_name(s->name, CONF_NAME_MAX)
-               ? ST_OK
-               : cmd_fail(ST_CONF, "an endpoint name may have up to %d letters, digits, - and _",
-                          CONF_NAME_MAX);
+    return use_name(s, c->value[ENDPOINT] != NULL ? c->value[ENDPOINT] : s->provider->name);
 }
 
 /* Checks the URL in in->forward, which may be "none". */
@@ -402,7 +408,8 @@ static enum status take_secret(const struct command *c, struct setup *s)
     const char *paste_error;
     enum status status;
 
-    if (c->value[SECRET] == NULL && (s->provider == NULL || setup_has_secret(s)))
+    if (s->secret.len > 0 ||
+        (c->value[SECRET] == NULL && (s->provider == NULL || setup_has_secret(s))))
         return ST_OK;
     status = c->value[SECRET] != NULL ? read_secret(c->value[SECRET], &s->secret)
                                       : prompt_for_secret(c, s);
@@ -412,6 +419,58 @@ static enum status take_secret(const struct command *c, struct setup *s)
     if (paste_error == NULL && placeholder_in_secret(s->secret.data) != NULL)
         paste_error = "is a placeholder or a path: give the value itself";
     return paste_error == NULL ? ST_OK : cmd_fail(ST_CONF, "the secret %s", paste_error);
+}
+
+/* Turns the run into one that adds an endpoint beside the existing one. */
+static enum status prompt_for_second(struct setup *s, struct inputs *in, const struct conf *conf)
+{
+    struct setup_second second;
+
+    setup_suggest_second(s, conf, &second);
+    if (!prompt_text("Name of the new endpoint", second.name, in->name) ||
+        !prompt_text("Its URL path", second.path, in->path))
+        return cmd_fail(ST_REFUSED, "nothing was changed");
+    if (check_input("URL path", in->path) != ST_OK)
+        return ST_USAGE;
+    if (in->path[0] != '/')
+        return cmd_fail(ST_USAGE, "the path must begin with /, as in %s", second.path);
+    if (conf_endpoint(conf, in->name) != NULL)
+        return cmd_fail(ST_USAGE, "the endpoint %s exists; nothing was changed", in->name);
+    s->existing = NULL;
+    s->path = in->path;
+    return use_name(s, in->name) == ST_OK ? setup_match_endpoint(s, conf, true) : ST_CONF;
+}
+
+/* There is no default, so that pressing Enter throughout replaces nothing. */
+static enum status prompt_for_intent(struct setup *s, struct inputs *in, const struct conf *conf)
+{
+    const bool can_add = s->provider != NULL;
+    char reply[PROMPT_MAX] = "";
+
+    printf("The endpoint %s on %s exists, and would get another %s.\n", s->name, s->path,
+           setup_replaced_text(s));
+    if (!prompt_text(can_add ? "Change it, or add an endpoint for a second account (change, add)"
+                             : "Change it (change, no)",
+                     NULL, reply))
+        return cmd_fail(ST_REFUSED, "nothing was changed");
+    if (is_one_of("change c", reply))
+        return ST_OK;
+    return can_add && is_one_of("add a", reply)
+               ? prompt_for_second(s, in, conf)
+               : cmd_fail(ST_USAGE, "enter change or add; nothing was changed");
+}
+
+/* Checks the input for an existing endpoint, and that the user means to change it. */
+static enum status confirm_change(const struct command *c, struct setup *s, struct inputs *in,
+                                  const struct conf *conf)
+{
+    enum status status = c->value[SECRET] != NULL ? take_secret(c, s) : ST_OK;
+
+    if (status == ST_OK)
+        status = setup_check_secret(s);
+    if (status != ST_OK || !setup_is_ambiguous(c, s, conf))
+        return status;
+    return c->yes ? setup_print_choices(c, s, conf) : prompt_for_intent(s, in, conf);
 }
 
 /* Chooses the configuration: --config, else the file found by conf_find if writable, else a new
@@ -552,15 +611,21 @@ static enum status take_all(const struct command *c, struct setup *s, struct inp
         status = take_server(c, s, in);
     if (status == ST_OK)
         status = take_login(c, s, conf);
+    if (status == ST_OK && conf != NULL) /* asks nothing */
+        status = take_database(c, s, in);
+    if (status == ST_OK)
+        status = setup_check_database(s, conf);
+    if (status == ST_OK && s->existing != NULL)
+        status = confirm_change(c, s, in, conf);
     if (status == ST_OK)
         status = setup_claim_urls(s, conf);
-    if (status == ST_OK)
+    if (status == ST_OK && conf == NULL)
         status = take_database(c, s, in);
     if (status == ST_OK)
         status = setup_reach_database(s, conf);
     if (status == ST_OK)
         status = take_secret(c, s);
-    return status;
+    return status == ST_OK && s->existing != NULL ? setup_check_secret(s) : status;
 }
 
 static enum status setup_run(struct command *c)
@@ -606,9 +671,10 @@ const struct cmd cmd_setup = {
     .text = "Prompts for missing options. As root, creates a system user, a role, a database,\n"
             "private configuration files and a dashboard login; otherwise, only the\n"
             "configuration files and tables.\n"
-            "Existing objects are kept, so it is safe to run again. --yes accepts the\n"
-            "defaults, and --config names the file to create or extend. Stops before it\n"
-            "would take a URL that a site on this web server uses.",
+            "Run it again to add an endpoint, or with --endpoint to change one; a replaced\n"
+            "secret is kept in a file. --yes accepts the defaults, and --config names the\n"
+            "file to create or extend. Stops before it would take a URL that a site on\n"
+            "this web server uses.",
     .options = options,
     .needs = CMD_CONFIG | CMD_YES,
     .run = setup_run,

@@ -65,6 +65,29 @@ enum status setup_match_endpoint(struct setup *s, const struct conf *conf, bool 
 /* Returns whether the endpoint has a secret already, in setup's file or elsewhere. */
 bool setup_has_secret(const struct setup *s) MUST_CHECK;
 
+/* Fails if the existing endpoint could not use the given secret. */
+enum status setup_check_secret(const struct setup *s) MUST_CHECK;
+/* Return whether the input has a secret, or a forward's URL, that the existing endpoint lacks. */
+bool setup_has_new_secret(const struct setup *s) MUST_CHECK;
+bool setup_has_new_url(const struct setup *s) MUST_CHECK;
+
+struct command;
+struct setup_second {
+    char name[CONF_NAME_MAX + 1], path[CONF_PATH_MAX];
+};
+/* Returns whether the user may have meant another endpoint than the existing one that would be
+ * changed. */
+bool setup_is_ambiguous(const struct command *c, const struct setup *s,
+                        const struct conf *conf) MUST_CHECK;
+/* Names what the existing endpoint would get anew, such as "secret". */
+const char *setup_replaced_text(const struct setup *s) MUST_CHECK;
+/* Finds an unused name and path for an endpoint beside the existing one. */
+void setup_suggest_second(const struct setup *s, const struct conf *conf,
+                          struct setup_second *second);
+/* Prints the commands that change the endpoint and that add one. Returns ST_USAGE. */
+enum status setup_print_choices(const struct command *c, const struct setup *s,
+                                const struct conf *conf) MUST_CHECK;
+
 /* Reads the existing configuration, which the caller frees. Leaves *conf alone if there is none. */
 enum status setup_load_conf(const struct setup *s, struct conf **conf) MUST_CHECK;
 /* Writes the secret and the configuration. Writes no configuration that hookonce could not read. */
@@ -81,9 +104,11 @@ enum status setup_add_schema(const struct setup *s, const char *schema) MUST_CHE
 /* Prints that the configuration has got the chosen schema, and why. */
 void setup_print_schema(const struct setup *s, const char *schema);
 
+/* Fails if the input names another database or schema than conf, which may be NULL. */
+enum status setup_check_database(const struct setup *s, const struct conf *conf) MUST_CHECK;
 /* Creates the tables and, for root on a local server, also the role, the database and the
- * privileges. Uses the database of conf, or of s if conf is NULL. Fails if the two name different
- * databases. chosen: from setup_choose_schema. */
+ * privileges. Uses the database of conf, or of s if conf is NULL. chosen: from setup_choose_schema.
+ */
 enum status setup_database(const struct setup *s, const struct conf *conf,
                            char chosen[SETUP_SCHEMA_MAX]) MUST_CHECK;
 
