@@ -113,6 +113,17 @@ static bool may_use_serve(const struct command *c)
            strcmp(c->cmd->name, "serve") != 0;
 }
 
+static enum serving_need need_of(const struct command *c)
+{
+    if (!reads_default(c))
+        return SERVING_NOTHING;
+    if (strcmp(c->cmd->name, "migrate") == 0)
+        return SERVING_MIGRATE;
+    return text_has_word("check-route config selftest send sign trigger", c->cmd->name)
+               ? SERVING_ENDPOINT
+               : SERVING_INBOX;
+}
+
 /* Sets c->directory if the command would read a configuration that is a directory. Fails if the
  * command cannot work with one. */
 static enum status find_directory(struct command *c)
@@ -427,7 +438,7 @@ enum status cmd_parse(const struct cmd *cmd, int argc, char **argv, struct comma
         return reject_argument(c->cmd, c->args[0]);
     status = assign_values(&line, c);
     if (status == ST_OK && may_use_serve(c))
-        serving_adopt(given_value(c, "config"));
+        status = serving_adopt(given_value(c, "config"), need_of(c));
     if (status == ST_OK)
         status = find_directory(c);
     if (status == ST_OK)

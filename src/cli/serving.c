@@ -1,6 +1,11 @@
 #include "cli/serving.h"
 
 #include "cli/cmd.h"
+#include "cli/project.h"
+#include "common/clock.h"
+#include "common/text.h"
+#include "conf/session.h"
+#include "postgres/db_place.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -10,18 +15,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-bool serving_directory(char path[CONF_PATH_MAX])
-{
-    const char *base = getenv("XDG_STATE_HOME"), *rest = "hookonce";
+enum { PROBE_MS = 10000 };
 
-    if (base == NULL || base[0] != '/') {
-        /* Root's servers run as another user, who cannot enter root's home. */
-        base = geteuid() == 0 ? "/var/lib" : getenv("HOME");
-        rest = geteuid() == 0 ? "hookonce-serve" : ".local/state/hookonce";
-    }
-    return base != NULL && base[0] == '/' &&
-           snprintf(path, CONF_PATH_MAX, "%s/%s", base, rest) < CONF_PATH_MAX;
-}
+static const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
 
 static int open_record(const char *directory, int flags)
 {
@@ -50,8 +46,7 @@ int serving_lock(const char *directory)
         return fd;
     if (fd >= 0 && is_locked(fd, &other))
         (void)cmd_fail(ST_IO,
-                       "serve is already running as process %ld: stop it, or set XDG_STATE_HOME to "
-                       "another directory for a second one",
+                       "serve is already running as process %ld for this project: stop it first",
                        (long)other);
     else
         (void)cmd_fail(ST_IO, "cannot lock %s: %s", directory, strerror(errno));
@@ -65,10 +60,9 @@ bool serving_publish(int fd, const struct serving *serving)
     return pwrite(fd, serving, sizeof(*serving), 0) == sizeof(*serving);
 }
 
-static bool find_running(struct serving *serving)
+static bool read_record(const char *directory, struct serving *serving, bool running)
 {
-    char directory[CONF_PATH_MAX];
-    int fd = serving_directory(directory) ? open_record(directory, O_RDONLY) : -1;
+    int fd = open_record(directory, O_RDONLY);
     struct stat st;
     pid_t pid;
     bool found;
@@ -76,25 +70,39 @@ static bool find_running(struct serving *serving)
     if (fd < 0)
         return false;
     found = fstat(fd, &st) == 0 && st.st_uid == geteuid() && st.st_size == sizeof(*serving) &&
-            is_locked(fd, &pid) && read(fd, serving, sizeof(*serving)) == sizeof(*serving);
+            (!running || is_locked(fd, &pid)) &&
+            read(fd, serving, sizeof(*serving)) == sizeof(*serving);
     close(fd);
     return found;
 }
 
-bool serving_applies(const struct serving *serving, const char *config)
+bool serving_last(const char *directory, struct serving *serving)
 {
-    static const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
-    char found[CONF_PATH_MAX];
-    struct stat own, served;
+    return read_record(directory, serving, false);
+}
 
-    if (config == NULL) {
-        conf_find(&lookup, found);
-        config = found;
-    }
-    if (config[0] == '\0')
-        return conf_variable(&lookup, "DATABASE_URL") == NULL;
-    return stat(config, &own) == 0 && stat(serving->conf, &served) == 0 &&
-           own.st_dev == served.st_dev && own.st_ino == served.st_ino;
+bool serving_runs(const char *directory, struct serving *serving)
+{
+    struct serving unused;
+
+    return read_record(directory, serving != NULL ? serving : &unused, true);
+}
+
+bool serving_same_file(const char *a, const char *b)
+{
+    struct stat first, second;
+
+    return stat(a, &first) == 0 && stat(b, &second) == 0 && first.st_dev == second.st_dev &&
+           first.st_ino == second.st_ino;
+}
+
+bool serving_is_default(const struct serving *serving)
+{
+    char found[CONF_PATH_MAX];
+
+    conf_find(&lookup, found);
+    return found[0] == '\0' ? conf_variable(&lookup, "DATABASE_URL") == NULL
+                            : serving_same_file(found, serving->conf);
 }
 
 void serving_export(const struct serving *serving)
@@ -103,10 +111,135 @@ void serving_export(const struct serving *serving)
     setenv(CONF_SERVE_URL, serving->url, 1);
 }
 
-void serving_adopt(const char *config)
+static void adopt_by_conf(const char *config)
 {
     struct serving serving;
 
-    if (find_running(&serving) && serving_applies(&serving, config))
+    for (struct project p = {0}; project_next(&p);) {
+        if (serving_runs(p.state, &serving) && serving_same_file(config, serving.conf)) {
+            serving_export(&serving);
+            return;
+        }
+    }
+}
+
+/* Finds the serve of the project around the working directory. Outside all projects, as in a new
+ * terminal, it is the only one that runs below the directory, or that 1.2.0 runs for any. */
+static bool find_meant(struct serving *serving, bool *in_project)
+{
+    char here[PATH_MAX];
+    struct project p = {0};
+    int count = 0;
+
+    if (getcwd(here, sizeof(here)) == NULL)
+        return false;
+    *in_project = project_around(here, &p);
+    if (*in_project)
+        return serving_runs(p.state, serving);
+    while (project_next(&p))
+        count += (p.directory[0] == '\0' || project_contains(here, p.directory)) &&
+                 serving_runs(p.state, serving);
+    return count == 1;
+}
+
+static void name_serve(const char *remark, const char *whose, const struct serving *serving)
+{
+    struct buf path;
+
+    buf_init(&path, 5 * (size_t)CONF_PATH_MAX);
+    text_shell_word(&path, serving->conf);
+    (void)cmd_fail(ST_OK, "%sserve is running for %s at %s; to use it, add --config %s", remark,
+                   whose, serving->url, buf_failed(&path) ? serving->conf : path.data);
+    buf_release(&path);
+}
+
+/* Returns whether any serve is running. */
+static bool find_all(bool names)
+{
+    struct serving serving;
+    bool any = false;
+
+    for (struct project p = {0}; project_next(&p);) {
+        if (!serving_runs(p.state, &serving))
+            continue;
+        any = true;
+        if (names)
+            name_serve("", p.directory[0] != '\0' ? p.directory : "hookonce 1.2.0", &serving);
+    }
+    return any;
+}
+
+static const char has_inbox_sql[] =
+    "SELECT EXISTS (SELECT FROM pg_catalog.pg_class WHERE relname = 'hookonce_versions')";
+
+/* Returns whether a connection string certainly leads to no inbox. A database that does not respond
+ * may have one. */
+static bool lacks_inbox(const char *url)
+{
+    const struct db_params none = {0};
+    struct db_rows *rows = NULL;
+    struct db_place place;
+    struct db *db;
+    bool lacks;
+
+    if (!db_place_read(url, &place)) /* as for MySQL or SQLite */
+        return true;
+    db = conf_session(NULL, url);
+    if (db == NULL)
+        return false;
+    db_until(db, clock_ms() + PROBE_MS);
+    db_require_schema(db, false);
+    lacks = db_ready(db) == ST_OK && db_query(db, has_inbox_sql, &none, &rows) == ST_OK &&
+            !db_true(rows, 0, 0);
+    db_rows_free(rows);
+    db_free(db);
+    return lacks;
+}
+
+/* DATABASE_URL is hookonce's configuration where there is no file, but applications use the same
+ * variable. It is the application's if it leads to no inbox. */
+static enum status adopt_beside_url(const char *url, enum serving_need need)
+{
+    struct serving serving;
+    bool in_project = false;
+    const bool found = find_meant(&serving, &in_project);
+
+    if (found && need != SERVING_MIGRATE && lacks_inbox(url)) {
+        (void)cmd_fail(ST_OK, "DATABASE_URL has no inbox, so this command uses the serve at %s",
+                       serving.url);
         serving_export(&serving);
+    } else if (found) {
+        name_serve("this command uses DATABASE_URL, but ", "this project", &serving);
+    } else if (need == SERVING_INBOX && (in_project || find_all(false)) && lacks_inbox(url)) {
+        (void)find_all(true);
+        return cmd_fail(ST_CONF,
+                        "DATABASE_URL has no inbox, and no serve is running for this directory: "
+                        "start hookonce serve here");
+    } else if (conf_variable(&lookup, "STRIPE_WEBHOOK_SECRET") == NULL &&
+               need == SERVING_ENDPOINT) {
+        (void)find_all(true);
+    }
+    return ST_OK;
+}
+
+enum status serving_adopt(const char *config, enum serving_need need)
+{
+    const char *url = conf_variable(&lookup, "DATABASE_URL");
+    char found[CONF_PATH_MAX];
+    struct serving serving;
+    bool in_project = false;
+
+    if (config == NULL) {
+        conf_find(&lookup, found);
+        config = found;
+    }
+    if (config[0] != '\0')
+        adopt_by_conf(config);
+    else if (url != NULL && need != SERVING_NOTHING)
+        return adopt_beside_url(url, need);
+    else if (find_meant(&serving, &in_project))
+        serving_export(&serving);
+    else if (need != SERVING_NOTHING)
+        (void)find_all(true);
+    return ST_OK;
 }

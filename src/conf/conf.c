@@ -197,13 +197,18 @@ static void read_string(struct conf_reader *r, const char *file)
  * environment variables. */
 static void read_environment(struct conf_reader *r)
 {
-    if (conf_variable(r->lookup, "DATABASE_URL") == NULL ||
-        (r->lookup->need == CONF_ALL_SECRETS &&
-         conf_variable(r->lookup, "STRIPE_WEBHOOK_SECRET") == NULL)) {
+    if (conf_variable(r->lookup, "DATABASE_URL") == NULL) {
         conf_error(
             r, 0,
             "no configuration: start hookonce serve, create /etc/hookonce.conf or ~/.hookonce.conf, set "
             "HOOKONCE_CONF to a file, or set DATABASE_URL and STRIPE_WEBHOOK_SECRET");
+        return;
+    }
+    if (r->lookup->need == CONF_ALL_SECRETS &&
+        conf_variable(r->lookup, "STRIPE_WEBHOOK_SECRET") == NULL) {
+        conf_error(r, 0,
+                   "no configuration: DATABASE_URL is set without STRIPE_WEBHOOK_SECRET: set that "
+                   "too, unset DATABASE_URL to use hookonce serve, or set HOOKONCE_CONF to a file");
         return;
     }
     read_string(r, "database = env:DATABASE_URL\n[endpoint billing]\npath = *\n"

@@ -18,14 +18,14 @@ extern char **environ;
 
 enum { OLDEST_MAJOR = 13, NEWEST_MAJOR = 99, TEXT_MAX = 1024 };
 
-void database_url(const struct state *state, char url[CONF_PATH_MAX])
+void database_url(const char *directory, char url[CONF_PATH_MAX])
 {
     struct buf host;
 
     buf_init(&host, CONF_PATH_MAX);
-    encode_percent(state->directory, ENCODE_UNRESERVED "/+", &host);
+    encode_percent(directory, ENCODE_UNRESERVED "/+", &host);
     snprintf(url, CONF_PATH_MAX, "postgresql://hookonce@:5432/postgres?host=%s/postgres",
-             buf_failed(&host) ? state->directory : host.data);
+             buf_failed(&host) ? directory : host.data);
     buf_release(&host);
 }
 

@@ -10,8 +10,8 @@ struct database {
     struct process server;
 };
 
-/* Writes the connection string. */
-void database_url(const struct state *state, char url[CONF_PATH_MAX]);
+/* Writes the connection string for a state directory. */
+void database_url(const char *directory, char url[CONF_PATH_MAX]);
 /* Finds the server that can open the stored data, or else the newest. Reports a failure. */
 enum status database_find(const struct state *state, struct database *database) MUST_CHECK;
 /* Creates the cluster if there is none, fills in database->server, and removes libpq's variables

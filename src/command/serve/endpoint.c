@@ -39,7 +39,7 @@ enum status endpoint_check(const struct endpoint_options *options)
     return ST_OK;
 }
 
-static enum status read_secret(const char *written, struct buf *secret)
+enum status endpoint_read_secret(const char *written, struct buf *secret)
 {
     const char *variable = conf_env_of(written);
     const char *value = variable != NULL ? getenv(variable) : written;
@@ -71,7 +71,7 @@ static void format_conf(const struct state *state, const struct endpoint_options
     const char *name = preset->name;
     char private_url[CONF_PATH_MAX];
 
-    database_url(state, private_url);
+    database_url(state->directory, private_url);
     buf_text(out,
              "# hookonce serve --provider rewrites this file at every start. For other settings,\n"
              "# copy it and run hookonce serve --config COPY.\n");
@@ -92,18 +92,19 @@ static void format_conf(const struct state *state, const struct endpoint_options
 }
 
 enum status endpoint_write(const struct state *state, const struct endpoint_options *options,
-                           struct buf *secret)
+                           struct buf *generated)
 {
     const struct preset *preset = preset_find(options->provider);
     struct buf database, conf;
-    enum status status = options->secret != NULL ? read_secret(options->secret, secret)
-                                                 : generate_secret(state, preset->name, secret);
+    enum status status =
+        options->secret != NULL ? ST_OK : generate_secret(state, preset->name, generated);
 
     buf_init_secret(&database, FILE_MAX);
     buf_init_secret(&conf, FILE_MAX);
     format_conf(state, options, preset, &conf);
     if (status == ST_OK)
-        status = state_write(state, "secret", secret);
+        status =
+            state_write(state, "secret", options->secret != NULL ? options->secret : generated);
     if (status == ST_OK && options->database != NULL) {
         buf_text(&database, options->database);
         status = state_write(state, "database", &database);

@@ -9,17 +9,20 @@
 
 struct endpoint_options {
     const char *provider;
-    const char *forward, *secret; /* may be NULL */
-    const char *database;         /* a connection string; NULL: the private database */
+    const char *forward;      /* may be NULL */
+    const struct buf *secret; /* NULL: a generated one */
+    const char *database;     /* a connection string; NULL: the private database */
     const char *base_url;
     bool once;
 };
 
 /* Validates provider, forward and once. Reports a mistake. */
 enum status endpoint_check(const struct endpoint_options *options) MUST_CHECK;
-/* Writes ENDPOINT_CONF, and the files that it names. *secret gets the given or the generated
- * secret; the caller wipes it. Reports a failure. */
+/* Reads the value of --secret. The caller wipes *secret. Reports a failure. */
+enum status endpoint_read_secret(const char *written, struct buf *secret) MUST_CHECK;
+/* Writes ENDPOINT_CONF, and the files that it names. If the options have no secret, *generated gets
+ * one; the caller wipes it. Reports a failure. */
 enum status endpoint_write(const struct state *state, const struct endpoint_options *options,
-                           struct buf *secret) MUST_CHECK;
+                           struct buf *generated) MUST_CHECK;
 
 #endif

@@ -40,7 +40,7 @@ static const struct {
     {"hint", ""},
     {"token", ""},
     {"stdout", ""},
-    {"stderr", ""},
+    {"says", ""},
     {"method", "method "},
     {"path", "path "},
     {"signed_for", "signed for "},

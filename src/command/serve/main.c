@@ -1,6 +1,6 @@
 /* hookonce serve: its options, its preparation, and what it prints at the start. */
 #include "cli/installed.h"
-#include "endpoint.h"
+#include "owner.h"
 #include "serve.h"
 
 #include <errno.h>
@@ -25,11 +25,11 @@ static const struct cmd_option options[] = {
     {0},
 };
 
-static struct endpoint_options endpoint_of(const struct command *c)
+static struct endpoint_options endpoint_of(const struct command *c, const struct buf *secret)
 {
     return (struct endpoint_options){.provider = c->value[PROVIDER],
                                      .forward = c->value[FORWARD],
-                                     .secret = c->value[SECRET],
+                                     .secret = c->value[SECRET] != NULL ? secret : NULL,
                                      .database = c->value[DATABASE],
                                      .once = c->value[ONCE] != NULL};
 }
@@ -38,7 +38,7 @@ static enum status serve_check(struct command *c)
 {
     static const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
     static char found[CONF_PATH_MAX];
-    const struct endpoint_options endpoint = endpoint_of(c);
+    const struct endpoint_options endpoint = endpoint_of(c, NULL);
 
     if (endpoint.provider != NULL)
         return c->config == NULL ? endpoint_check(&endpoint)
@@ -94,7 +94,7 @@ static enum status load_conf(struct serve *s, const char *path)
 
 static enum status generate_conf(const struct command *c, struct serve *s, struct buf *secret)
 {
-    struct endpoint_options endpoint = endpoint_of(c);
+    struct endpoint_options endpoint = endpoint_of(c, secret);
     char path[STATE_PATH_MAX];
     enum status status;
 
@@ -129,7 +129,7 @@ static enum status configure(const struct command *c, struct serve *s, struct bu
     enum status status;
 
     snprintf(s->serving.url, sizeof(s->serving.url), "http://127.0.0.1:%d", s->web.port);
-    database_url(&s->state, private_url);
+    database_url(s->state.directory, private_url);
     status = c->config != NULL ? load_conf(s, c->config) : generate_conf(c, s, secret);
     if (status == ST_CONF && c->config != NULL && lacks_database(c->config))
         (void)cmd_fail(ST_OK, "for the private PostgreSQL, write: database = %s", private_url);
@@ -162,19 +162,26 @@ static enum status plan_purge(struct serve *s, const char *given)
 
 static enum status prepare(const struct command *c, struct serve *s, struct buf *secret)
 {
+    const struct endpoint_options endpoint = endpoint_of(c, secret);
     enum status status = find_programs(s);
 
     s->raw_log = c->value[RAW_LOG] != NULL;
+    if (status == ST_OK && c->value[SECRET] != NULL)
+        status = endpoint_read_secret(c->value[SECRET], secret);
     if (status == ST_OK)
+        status = owner_choose_state(&s->state, c->config, &endpoint);
+    if (status == ST_OK) /* after any prompt, because it takes over Ctrl-C */
         status = parts_open(&s->parts, &s->state);
     if (status == ST_OK)
-        status = state_open(&s->state, c->config);
+        status = state_open(&s->state);
     if (status == ST_OK)
         status = web_server_bind(&s->web, (int)c->number[PORT], c->value[LISTEN]);
     if (status == ST_OK)
         status = configure(c, s, secret);
     if (status == ST_OK)
         status = plan_purge(s, c->value[PURGE]);
+    if (status == ST_OK)
+        status = owner_accept_conf(&s->state, s->conf, s->serving.conf);
     return status == ST_OK ? web_server_prepare(&s->state, &s->web, c->value[LOGINS]) : status;
 }
 
@@ -201,7 +208,7 @@ static void print_urls(const struct command *c, const struct serve *s, const str
 
 static enum status run_parts(const struct command *c, struct serve *s, const struct buf *secret)
 {
-    bool found_by_default = serving_applies(&s->serving, NULL);
+    bool found_by_default = serving_is_default(&s->serving);
     enum status status;
 
     serving_export(&s->serving);
@@ -211,7 +218,7 @@ static enum status run_parts(const struct command *c, struct serve *s, const str
     if (status == ST_OK) {
         print_urls(c, s, secret);
         if (!found_by_default)
-            printf("\nOther commands have a configuration or DATABASE_URL of their own here.\n"
+            printf("\nOther commands may use your own configuration or DATABASE_URL here.\n"
                    "To reach this server, give them --config %s\n",
                    s->serving.conf);
         puts("\nWaiting for events. Ctrl-C stops everything.");
@@ -255,7 +262,8 @@ const struct cmd cmd_serve = {
     .summary = "run everything in the foreground, and print each event",
     .text = "Starts lighttpd, the responders, dashboard, worker and dispatcher, and with\n"
             "--provider a private PostgreSQL in ~/.local/state/hookonce. Needs no root.\n"
-            "While it runs, commands without a configuration of their own use it.",
+            "Each directory in which you start it is a project with its own events. Commands\n"
+            "that you run in the project use it, unless they have their own configuration.",
     .options = options,
     .needs = CMD_CONFIG,
     .check = serve_check,

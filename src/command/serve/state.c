@@ -1,5 +1,6 @@
 #include "state.h"
 
+#include "cli/project.h"
 #include "cli/serving.h"
 #include "common/encode.h"
 #include "common/stop.h"
@@ -51,12 +52,8 @@ static void choose_user(struct state *state, const char *config)
     state->gid = user->pw_gid;
 }
 
-static enum status choose_directory(struct state *state)
+static enum status set_directory(struct state *state, const char *path)
 {
-    char path[CONF_PATH_MAX];
-
-    if (!serving_directory(path))
-        return cmd_fail(ST_CONF, "there is no state directory: set HOME or XDG_STATE_HOME");
     if (strlen(path) >= sizeof(state->directory))
         return cmd_fail(ST_CONF, "the path %s is too long for sockets: " ELSEWHERE, path);
     /* A comma separates hosts in libpq, and the others are syntax in the configuration. */
@@ -130,15 +127,39 @@ static enum status await_earlier_servers(struct state *state)
     return ST_OK;
 }
 
-enum status state_open(struct state *state, const char *config)
+enum status state_create(struct state *state, const char *directory, const char *config)
 {
-    enum status status = choose_directory(state);
+    enum status status = set_directory(state, directory);
 
     choose_user(state, config);
-    if (status == ST_OK)
-        status = make_directory(state);
-    if (status != ST_OK)
-        return status;
+    return status == ST_OK ? make_directory(state) : status;
+}
+
+/* Unlike rename, link fails if the file exists; and nobody sees it half written. */
+enum status state_claim(const struct state *state, const char *project, bool *lost)
+{
+    char draft[STATE_PATH_MAX], path[STATE_PATH_MAX];
+    enum status status = ST_OK;
+    int fd;
+
+    state_path(state, PROJECT_FILE, path);
+    state_path(state, "draft.XXXXXX", draft);
+    fd = mkstemp(draft);
+    if (fd < 0)
+        return fail_on(path);
+    if (dprintf(fd, "%s\n", project) < 0 || fsync(fd) != 0 || link(draft, path) != 0) {
+        *lost = errno == EEXIST;
+        status = *lost ? ST_OK : fail_on(path);
+    }
+    close(fd);
+    unlink(draft);
+    return status;
+}
+
+enum status state_open(struct state *state)
+{
+    enum status status;
+
     state->record_fd = serving_lock(state->directory);
     status = state->record_fd < 0 ? ST_IO : await_earlier_servers(state);
     return status == ST_OK ? admit_user(state) : status;

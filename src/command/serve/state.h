@@ -24,9 +24,12 @@ struct state {
     int servers_fd;
 };
 
-/* Creates and locks the directory for the life of the process. config is the user's own
- * configuration, or NULL. ST_REFUSED: a stop was requested meanwhile. */
-enum status state_open(struct state *state, const char *config) MUST_CHECK;
+/* Creates the directory, unless it exists. config is the user's own configuration, or NULL. */
+enum status state_create(struct state *state, const char *directory, const char *config) MUST_CHECK;
+/* Records the project that owns the directory. Sets *lost if another was faster. */
+enum status state_claim(const struct state *state, const char *project, bool *lost) MUST_CHECK;
+/* Locks the directory for the life of the process. ST_REFUSED: a stop was requested meanwhile. */
+enum status state_open(struct state *state) MUST_CHECK;
 /* Writes the path of a file in the directory. Returns path. */
 const char *state_path(const struct state *state, const char *name, char path[STATE_PATH_MAX]);
 /* Replaces a file in one step. */

@@ -1,0 +1,354 @@
+#include "owner.h"
+
+#include "cli/project.h"
+#include "cli/prompt.h"
+#include "cli/serving.h"
+#include "common/text.h"
+#include "database.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define SERVED_FILE "served" /* the path of the latest configuration */
+
+/* What this run is to serve. */
+struct request {
+    char directory[PATH_MAX];
+    const char *config;
+    struct conf *conf; /* of config; NULL without one */
+    const struct endpoint_options *endpoint;
+};
+
+static const char *file_of(const struct project *p, const char *name, char path[PATH_MAX])
+{
+    snprintf(path, PATH_MAX, "%s/%s", p->state, name);
+    return path;
+}
+
+static bool has_file(const struct project *p, const char *name)
+{
+    char path[PATH_MAX];
+
+    return access(file_of(p, name, path), F_OK) == 0;
+}
+
+static bool file_holds(const struct project *p, const char *name, const char *text)
+{
+    char path[PATH_MAX];
+    struct buf held = {0};
+    bool same = has_file(p, name) && cmd_read(file_of(p, name, path), &held) == ST_OK &&
+                text != NULL && held.len > 0 && strcmp(held.data, text) == 0;
+
+    buf_wipe(&held);
+    return same;
+}
+
+/* Returns NULL if the file cannot be used; its errors are reported if it is served. */
+static struct conf *peek_conf(const char *path)
+{
+    static const struct conf_lookup lookup = {.need = CONF_NO_SECRETS};
+    char error[CONF_ERROR_MAX];
+    struct conf *conf = NULL;
+
+    if (path[0] != '\0' && conf_load(path, &lookup, &conf, error) == ST_OK)
+        return conf;
+    conf_free(conf);
+    return NULL;
+}
+
+static bool names_database_of(const struct conf *conf, const struct project *p)
+{
+    char url[CONF_PATH_MAX];
+
+    database_url(p->state, url);
+    return conf != NULL && conf->database != NULL && strcmp(conf->database, url) == 0;
+}
+
+static bool forwards_to(const struct conf *conf, const char *url)
+{
+    for (int i = 0; conf != NULL && url != NULL && i < conf->sink_count; i++) {
+        if (conf->sinks[i].url.text != NULL && strcmp(conf->sinks[i].url.text, url) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A URL written as env:NAME may have another value for each project. */
+static bool share_url(const struct conf *a, const struct conf *b)
+{
+    for (int i = 0; i < a->sink_count; i++) {
+        const char *url = a->sinks[i].url.text;
+
+        if (url != NULL && conf_is_url(url) && forwards_to(b, url))
+            return true;
+    }
+    return false;
+}
+
+static bool is_abandoned(const struct project *p)
+{
+    return p->directory[0] != '\0' && access(p->directory, F_OK) != 0 && errno == ENOENT;
+}
+
+/* Returns whether 1.2.0 has left events or a generated secret here, and no project has them yet. */
+static bool is_unowned(const struct project *p)
+{
+    return p->directory[0] == '\0' && (has_file(p, "postgres/data") || has_file(p, ENDPOINT_CONF));
+}
+
+/* A start that failed leaves nothing worth keeping. */
+static bool is_used(const struct project *p)
+{
+    return has_file(p, "postgres/data") || (has_file(p, ENDPOINT_CONF) && has_file(p, SERVED_FILE));
+}
+
+static bool same_secret(const struct project *p, const struct endpoint_options *endpoint)
+{
+    char name[CONF_NAME_MAX + sizeof(".secret")], path[PATH_MAX];
+    struct buf generated = {0};
+    bool same;
+
+    if (endpoint->secret != NULL)
+        return file_holds(p, "secret", endpoint->secret->data);
+    snprintf(name, sizeof(name), "%s.secret", preset_find(endpoint->provider)->name);
+    same = has_file(p, name) && cmd_read(file_of(p, name, path), &generated) == ST_OK &&
+           file_holds(p, "secret", generated.data);
+    buf_wipe(&generated);
+    return same;
+}
+
+static bool same_options(const struct project *p, const struct conf *last,
+                         const struct endpoint_options *endpoint)
+{
+    return conf_endpoint(last, preset_find(endpoint->provider)->name) != NULL &&
+           (endpoint->forward != NULL ? forwards_to(last, endpoint->forward)
+                                      : last->sink_count == 0) &&
+           same_secret(p, endpoint);
+}
+
+/* Returns whether the request repeats the last run of 1.2.0 on the private database. That is all
+ * the evidence there is, because 1.2.0 did not record its working directory. */
+static bool repeats_last_run(const struct project *p, const struct request *r)
+{
+    char generated[PATH_MAX];
+    struct serving serving;
+    struct conf *last = serving_last(p->state, &serving) ? peek_conf(serving.conf) : NULL;
+    bool repeats;
+
+    file_of(p, ENDPOINT_CONF, generated);
+    if (names_database_of(last, p) && !serving_same_file(serving.conf, generated)) {
+        repeats = r->config != NULL && serving_same_file(r->config, serving.conf);
+    } else {
+        conf_free(last);
+        last = peek_conf(generated);
+        repeats =
+            last != NULL && (r->conf == NULL ? same_options(p, last, r->endpoint)
+                                             : share_url(r->conf, last) || last->sink_count == 0 ||
+                                                   serving_same_file(r->config, generated));
+    }
+    conf_free(last);
+    return repeats;
+}
+
+/* Two projects may use the same options, so a user who is present decides. */
+static enum status decide_adoption(const struct project *p, const struct request *r, bool *adopts)
+{
+    char reply[PROMPT_MAX];
+
+    *adopts = repeats_last_run(p, r);
+    if (!prompt_possible() || tcgetpgrp(STDIN_FILENO) != getpgrp() || serving_runs(p->state, NULL))
+        return ST_OK;
+    printf("Each project now has its own events. Those of hookonce 1.2.0 are in %s,\n"
+           "which was last served with %s options.\n",
+           p->state, *adopts ? "the same" : "other");
+    if (!prompt_text("Do they belong to the project in this directory (yes, no)",
+                     *adopts ? "yes" : "no", reply))
+        return cmd_fail(ST_USAGE, "nothing was changed");
+    *adopts = reply[0] == 'y' || reply[0] == 'Y';
+    return ST_OK;
+}
+
+static void print_how_to_adopt(const struct project *p)
+{
+    char path[PATH_MAX];
+    struct buf command;
+
+    buf_init(&command, 4 * (size_t)PATH_MAX);
+    text_shell_word(&command, file_of(p, PROJECT_FILE, path));
+    (void)cmd_fail(ST_OK,
+                   "%s has the events of %s%s. If they are this project's, stop serve and run: "
+                   "pwd -P >%s",
+                   p->state, p->directory[0] != '\0' ? p->directory : "hookonce 1.2.0",
+                   p->directory[0] != '\0' ? ", which no longer exists" : "",
+                   buf_failed(&command) ? path : command.data);
+    buf_release(&command);
+}
+
+/* The project's own configuration may be served from any directory. */
+static bool owns_conf(const struct project *p, const struct request *r)
+{
+    char path[PATH_MAX], real[PATH_MAX];
+
+    project_read_path(p, SERVED_FILE, path);
+    if (strcmp(p->directory, r->directory) == 0 || serving_same_file(r->config, path) ||
+        serving_same_file(r->config, file_of(p, ENDPOINT_CONF, path)))
+        return true;
+    if (realpath(r->config, real) == NULL)
+        return false;
+    *strrchr(real, '/') = '\0';
+    return real[0] != '\0' && strcmp(real, p->directory) == 0;
+}
+
+/* Checks a configuration that names the private database of p. */
+static enum status check_named(const struct project *p, const struct request *r)
+{
+    bool owns = p->directory[0] == '\0' || owns_conf(p, r);
+    enum status status = is_unowned(p) ? decide_adoption(p, r, &owns) : ST_OK;
+
+    if (status != ST_OK || owns)
+        return status;
+    if (is_unowned(p) || is_abandoned(p))
+        print_how_to_adopt(p);
+    return cmd_fail(ST_CONF,
+                    "%s names the private database of %s: start serve in that project's "
+                    "directory, or remove the database line, and serve prints one for this project",
+                    r->config, p->directory[0] != '\0' ? p->directory : "another project");
+}
+
+/* Projects that share an inbox would send each other's forwards. */
+static enum status check_database(const struct request *r)
+{
+    for (struct project p = {0}; r->endpoint->database != NULL && project_next(&p);) {
+        if (p.directory[0] != '\0' && strcmp(p.directory, r->directory) != 0 && !is_abandoned(&p) &&
+            file_holds(&p, "database", r->endpoint->database))
+            return cmd_fail(ST_CONF,
+                            "that --database has the events of the project %s: start serve there, "
+                            "or use another database. If the project has moved here, delete "
+                            "%s/database",
+                            p.directory, p.state);
+    }
+    return ST_OK;
+}
+
+/* The first directory may exist without having anything to inherit. */
+static void find_unused(struct project *p)
+{
+    for (int number = 1; project_at(number, p); number++) {
+        if (!has_file(p, PROJECT_FILE) && !is_unowned(p) && !serving_runs(p->state, NULL))
+            return;
+    }
+}
+
+/* *p has the first state directory on entry. */
+static enum status choose(const struct request *r, struct project *p)
+{
+    struct project own;
+    const bool has_own =
+        project_around(r->directory, &own) && strcmp(own.directory, r->directory) == 0;
+    enum status status = ST_OK;
+    bool adopts = false;
+
+    for (struct project each = {0}; project_next(&each);) {
+        if (names_database_of(r->conf, &each)) {
+            *p = each;
+            return check_named(p, r);
+        }
+    }
+    if (r->config == NULL && is_unowned(p) && !(has_own && is_used(&own)))
+        status = decide_adoption(p, r, &adopts);
+    if (status != ST_OK || adopts)
+        return status;
+    if (has_own)
+        *p = own;
+    else
+        find_unused(p);
+    return ST_OK;
+}
+
+/* Says where else the events may be that the user expects here. */
+static void print_notices(const struct project *chosen, const struct request *r)
+{
+    const bool is_new = !is_used(chosen);
+
+    if (r->config != NULL)
+        return;
+    if (is_new && chosen->number > 1)
+        (void)cmd_fail(ST_OK, "%s is a new project, with its own events in %s", r->directory,
+                       chosen->state);
+    for (struct project p = {0}; project_next(&p);) {
+        if (p.number != chosen->number && (is_unowned(&p) || (is_new && is_abandoned(&p))))
+            print_how_to_adopt(&p);
+    }
+}
+
+/* Starts over if another project has just claimed the same directory. A running 1.2.0 keeps its
+ * directory unclaimed, and state_open reports it. */
+static enum status choose_and_claim(struct state *state, const struct request *r, struct project *p)
+{
+    enum status status;
+    bool lost;
+
+    do {
+        lost = false;
+        if (!project_at(1, p))
+            return cmd_fail(ST_CONF, "there is no state directory: set HOME or XDG_STATE_HOME");
+        status = choose(r, p);
+        if (status == ST_OK)
+            status = state_create(state, p->state, r->config);
+        if (status == ST_OK && p->directory[0] == '\0' && !serving_runs(p->state, NULL))
+            status = state_claim(state, r->directory, &lost);
+        if (lost && project_at(p->number, p) && p->directory[0] == '\0')
+            return cmd_fail(ST_CONF, "%s/" PROJECT_FILE " names no directory: delete it", p->state);
+    } while (status == ST_OK && lost);
+    return status;
+}
+
+enum status owner_choose_state(struct state *state, const char *config,
+                               const struct endpoint_options *endpoint)
+{
+    struct request r = {.config = config, .endpoint = endpoint};
+    struct project p = {0};
+    enum status status;
+
+    if (getcwd(r.directory, sizeof(r.directory)) == NULL)
+        return cmd_fail(ST_IO, "cannot find the working directory (%s): change to your project's",
+                        strerror(errno));
+    r.conf = config != NULL ? peek_conf(config) : NULL;
+    status = check_database(&r);
+    if (status == ST_OK)
+        status = choose_and_claim(state, &r, &p);
+    if (status == ST_OK)
+        print_notices(&p, &r);
+    conf_free(r.conf);
+    return status;
+}
+
+enum status owner_accept_conf(const struct state *state, const struct conf *conf, const char *path)
+{
+    struct serving serving;
+    struct buf line;
+    enum status status;
+
+    for (struct project p = {0}; project_next(&p);) {
+        /* Closing our own record would release its lock. */
+        const bool runs = strcmp(p.state, state->directory) != 0 && serving_runs(p.state, &serving);
+        struct conf *other = runs ? peek_conf(serving.conf) : NULL;
+        const bool shares = other != NULL && share_url(conf, other);
+
+        conf_free(other);
+        if (shares)
+            return cmd_fail(ST_CONF,
+                            "the serve of %s is running, and forwards to the same URL, so one "
+                            "application would get the events of both: stop that serve, or use "
+                            "another URL",
+                            p.directory[0] != '\0' ? p.directory : p.state);
+    }
+    buf_init(&line, PATH_MAX);
+    buf_format(&line, "%s\n", path);
+    status = state_write(state, SERVED_FILE, &line);
+    buf_release(&line);
+    return status;
+}
