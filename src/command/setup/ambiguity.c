@@ -129,7 +129,7 @@ const char *setup_replaced_text(const struct setup *s)
 enum status setup_print_choices(const struct command *c, const struct setup *s,
                                 const struct conf *conf)
 {
-    struct setup_second second;
+    struct setup_second second = {0};
 
     setup_suggest_second(s, conf, &second);
     (void)cmd_fail(ST_USAGE,

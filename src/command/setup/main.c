@@ -424,7 +424,7 @@ static enum status take_secret(const struct command *c, struct setup *s)
 /* Turns the run into one that adds an endpoint beside the existing one. */
 static enum status prompt_for_second(struct setup *s, struct inputs *in, const struct conf *conf)
 {
-    struct setup_second second;
+    struct setup_second second = {0};
 
     setup_suggest_second(s, conf, &second);
     if (!prompt_text("Name of the new endpoint", second.name, in->name) ||
