@@ -81,6 +81,7 @@ class Application:
 class Django(Application):
     def install(self):
         shutil.copytree(EXAMPLES / "django/webhook_marks", self.directory / "webhook_marks")
+        shutil.copy(SOURCES / "python_steps.py", self.directory)
         return [sys.executable, shutil.copy(SOURCES / "django_app.py", self.directory)]
 
 

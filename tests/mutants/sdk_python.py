@@ -2,8 +2,9 @@
 
 FORWARD = "src/sdk/python/hookonce/forward.py"
 TRANSACTION = "src/sdk/python/hookonce/transaction.py"
+GUARD = "src/sdk/python/hookonce/guard.py"
+SLOTS = "src/sdk/python/hookonce/slots.py"
 SQLALCHEMY = "src/sdk/python/hookonce/sqlalchemy.py"
-ATOMIC = "src/sdk/python/webhook_marks/atomic.py"
 DECORATOR = "src/sdk/python/webhook_marks/decorators.py"
 CONFORMANCE = "sdk/test_conformance.py::python_"
 MIDDLEWARES = "sdk/test_middlewares.py::"
@@ -13,12 +14,19 @@ MUTANTS = {
     1: (
         ("Django commits after an error status", [(DECORATOR, "raise _ErrorStatus", "pass")],
          [MIDDLEWARES + "DjangoSQLite::test_failures_are_retried"]),
-        ("Python ignores a caught error", [(TRANSACTION, "self.failure = self.failure or error", "pass")],
+        ("Python ignores a caught error", [(GUARD, "self.failure = self.failure or error", "pass")],
          [CONFORMANCE + "DjangoFunction_SQLite::test_a_caught_error_is_not_confirmed_silently"]),
-        ("Python does not read the mark back", [(TRANSACTION, "if not await self.read_back():", "if False:")],
+        ("Python does not read the mark back", [(TRANSACTION, "if not is_marked(self.forward.key, stored):", "if False:")],
          [CONFORMANCE + "DjangoFunction_SQLite::test_the_mark_is_read_back"]),
-        ("Python keeps the mark of failed work that has committed", [(TRANSACTION, "await self._undo()", "pass")],
-         [CONFORMANCE + "FlaskSQLAlchemy_MariaDB::test_failed_work_that_has_committed_leaves_no_mark"]),
+        ("Python confirms work that is partly committed", [(TRANSACTION, "await self.execute(INSERT_UNFINISHED)", "pass")],
+         [CONFORMANCE + "FlaskSQLAlchemy_MariaDB::test_failed_work_that_has_committed_waits_for_the_operator"]),
+        ("Python lets the work commit on PostgreSQL", [(TRANSACTION, "CURSOR WITH HOLD FOR", "CURSOR FOR")], [WORK + "test_psycopg"]),
+        ("Python skips a second call", [(TRANSACTION, "if first and forward.key is not None:", "if False:")],
+         [CONFORMANCE + "DjangoFunction_SQLite::test_second_call"]),
+        ("Python confirms a rollback of another branch's rows", [(GUARD, "savepoint.is_shared |= savepoint not in _own.get()", "pass")],
+         [CONFORMANCE + "AsyncPsycopg_PostgreSQL::test_parallel_nested_rollback"]),
+        ("SQLAlchemy confirms a closed session", [(SQLALCHEMY, "self._has_written or self.session.new", "self.session.new")],
+         [CONFORMANCE + "FlaskSQLAlchemy_MariaDB::test_closed_session"]),
         ("SQLAlchemy's commit() commits the mark", [(SQLALCHEMY, '"create_savepoint"', '"control_fully"')],
          [WORK + "test_sqlalchemy_on_sqlite"]),
         ("SQLAlchemy excuses a rollback after further statements", [(SQLALCHEMY, "if not isinstance(statement, RollbackToSavepointClause):", "if False:")],
@@ -35,16 +43,22 @@ MUTANTS = {
          [CONFORMANCE + "DjangoFunction_SQLite::test_a_duplicate_runs_no_work"]),
         ("Python commits a trial", [(TRANSACTION, "if self.forward.is_trial:\n", "if False:\n")],
          [CONFORMANCE + "DjangoFunction_SQLite::test_a_trial_is_rolled_back"]),
-        ("Python deletes a concurrent duplicate's mark", [(TRANSACTION, "await self.execute(SELECT_MARK) == self._mark", "bool(await self.execute(SELECT_MARK))")],
-         [WORK + "test_psycopg"]),
-        ("Django continues after SQLite's rollback", [(ATOMIC, "not self.session.in_transaction", "False")],
+        ("Python's handle outlives the work", [(GUARD, "if self.has_ended:", "if False:")], [WORK + "test_psycopg"]),
+        ("Python continues after SQLite's rollback", [(GUARD, "return bool(driver.in_transaction)", "return True")],
          [MIDDLEWARES + "DjangoSQLite::test_a_duplicate_key_that_ends_the_transaction"]),
     ),
     5: (
         ("Python accepts a forged key", [(FORWARD, 'hmac.compare_digest(mac, value.encode(errors="replace"))', "True")],
          [CONFORMANCE + "DjangoFunction_SQLite::test_bad_signatures"]),
     ),
+    9: (
+        ("Python hides a failed callback", [(TRANSACTION, 'has failed")\n            self.forward.flag("failed-after-commit")', 'has failed")')],
+         [CONFORMANCE + "DjangoFunction_SQLite::test_failed_callback"]),
+    ),
     10: (
         ("Django uses READ COMMITTED with a binary log of statements", [(DECORATOR, '"STATEMENT"', '""')], [WORK + "test_django_on_mariadb"]),
+    ),
+    11: (
+        ("Python's backlog takes the whole pool", [(SLOTS, "max(1, size // 2)", "size")], [CONFORMANCE + "Psycopg2_PostgreSQL::test_backlog"]),
     ),
 }

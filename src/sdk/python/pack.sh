@@ -1,8 +1,8 @@
 # shellcheck shell=sh disable=SC2154
 # Sourced by ../pack.sh.
 
-# The Django app also works when it is copied alone, so that copy includes the two modules that it imports.
-for file in webhook_marks/*.py webhook_marks/migrations/*.py hookonce/forward.py hookonce/transaction.py; do
+# The Django app also works when it is copied alone, so that copy includes the modules that it imports.
+for file in webhook_marks/*.py webhook_marks/migrations/*.py hookonce/forward.py hookonce/guard.py hookonce/slots.py hookonce/transaction.py; do
     build "examples/django/webhook_marks/${file#*/}" sed 's/^from hookonce\./from ./' "$file"
 done
 

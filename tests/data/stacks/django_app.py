@@ -8,26 +8,29 @@ import json
 import os
 import pathlib
 import time
+from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urlsplit
 
 import django
 from django.conf import settings
-from django.core.management import call_command, execute_from_command_line
+from django.core.exceptions import ValidationError
+from django.core.management import BaseCommand, call_command, execute_from_command_line
 from django.db import Error, IntegrityError, connection, models, transaction
 from django.http import HttpResponse
 from django.urls import path
 from django.utils.deprecation import MiddlewareMixin
 from django.views.decorators.csrf import csrf_exempt
+from python_steps import Steps, finish, route
 
 METHOD = os.environ.get("METHOD", "decorator")
 # MySQL's level is not Django's default, so that the decorator has to change it.
-OPTIONS = {"sqlite": {"timeout": 300}, "mysql": {"isolation_level": "repeatable read"}, "postgresql": {}}
+OPTIONS = {"sqlite": {"timeout": 300}, "mysql": {"isolation_level": "repeatable read"}, "postgresql": {"pool": True} if django.VERSION >= (5, 1) else {}}
 url = urlsplit(os.environ["APP_DATABASE"])
 settings.configure(
     ALLOWED_HOSTS=["127.0.0.1", "localhost"],
     DATABASES={"default": {"ENGINE": "django.db.backends." + url.scheme.replace("sqlite", "sqlite3"), "HOST": url.hostname, "PORT": url.port,
                            "USER": url.username, "NAME": url.path[1:] if url.hostname else url.path, "ATOMIC_REQUESTS": "ATOMIC_REQUESTS" in os.environ,
-                           "OPTIONS": OPTIONS[url.scheme]},
+                           "OPTIONS": OPTIONS[url.scheme], "CONN_HEALTH_CHECKS": True},
                "replica": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}},
     DATABASE_ROUTERS=["__main__.EmptyReplica"],
     INSTALLED_APPS=["webhook_marks"],
@@ -69,6 +72,55 @@ class Order(models.Model):
 def execute(sql):
     with connection.cursor() as cursor:
         cursor.execute(sql)
+
+
+class InvalidOrder(Order):
+    class Meta:
+        app_label = "shop"
+        proxy = True
+
+    def clean(self) -> None:
+        Order.objects.create(session_id=self.session_id)
+        raise ValidationError("invalid")
+
+
+class DjangoSteps(Steps):
+    sql = staticmethod(execute)
+
+    def insert(self, name: str) -> None:
+        Order.objects.create(session_id=name)
+
+    async def nested(self, steps: list) -> None:
+        await self.inside(transaction.atomic(), steps)
+
+    def rollback(self) -> None:
+        transaction.set_rollback(True)
+
+    def invalid(self, name: str) -> None:
+        with contextlib.suppress(ValidationError):
+            InvalidOrder(session_id=name).full_clean()
+
+    def pool_read(self) -> None:
+        """Only another thread takes another connection."""
+        with ThreadPoolExecutor() as threads:
+            threads.submit(lambda: execute("SELECT 1") or connection.close()).result()
+
+    def close(self) -> None:
+        connection.close()
+
+    def after_commit(self, steps: list) -> None:
+        transaction.on_commit(lambda: finish(self.run(steps)))
+
+
+def play(request: object, event: dict) -> dict:
+    """Behind the decorator or the middleware, a view may call once() too, but only one time."""
+    from webhook_marks import once
+
+    def call(steps: list) -> dict:
+        if METHOD != "function" and "second" not in event:
+            return finish(DjangoSteps().run(steps)) or {}
+        return once(request, lambda: finish(DjangoSteps().run(steps)))
+    return finish(route(event, call, DjangoSteps().run))
 
 
 def prepare(mode):
@@ -121,6 +173,9 @@ def work(request):
 def webhook(request):
     if not is_signed(request):
         return HttpResponse(status=400)
+    event = json.loads(request.body)["data"]["object"]
+    if "steps" in event:
+        return HttpResponse(status=201, headers=play(request, event))
     if METHOD == "function":
         from webhook_marks import once
 
@@ -131,8 +186,13 @@ def webhook(request):
     return HttpResponse("from the route", status=int(mode) if mode.isdigit() else 201)
 
 
-urlpatterns = [path("stripe", csrf_exempt(apply_once(webhook) if METHOD == "decorator" else webhook))]
+view = apply_once(webhook) if METHOD == "decorator" else webhook
+if METHOD == "middleware":  # ATOMIC_REQUESTS would put a transaction around the steps of a request without a key
+    atomic_view = transaction.atomic(view)
+    view = transaction.non_atomic_requests(lambda request: (atomic_view if "Hookonce-Key" in request.headers else webhook)(request))
+urlpatterns = [path("stripe", csrf_exempt(view))]
 if "MIGRATE" in os.environ:
     call_command("makemigrations", "webhook_marks", check=True, dry_run=True, verbosity=0)
     call_command("migrate", verbosity=0)
+BaseCommand.check_migrations = lambda command: None  # a role with few privileges cannot read their table
 execute_from_command_line(["manage.py", "runserver", "--noreload", os.environ["PORT"]])

@@ -6,19 +6,25 @@ import hashlib
 import hmac
 import itertools
 import os
+import threading
 import time
 import types
 import unittest
 import urllib.parse
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from hookonce import NotApplied, Rejected
 
 URL = os.environ["APP_DATABASE"]
 KEY = "0123456789abcdef" * 4
-REQUEST = types.SimpleNamespace(headers={"Hookonce-Key": KEY})
 ORDER, CUSTOMER = "INSERT INTO orders (session_id) VALUES ('cs')", "INSERT INTO customers VALUES (1)"
 COUNTS = "SELECT (SELECT count(*) FROM orders), (SELECT count(*) FROM webhook_marks)"
+
+
+def forward(key: Any = KEY) -> Any:
+    """A new request."""
+    return types.SimpleNamespace(headers={"Hookonce-Key": key} if key else {})
 
 
 def signed(body: bytes) -> dict[str, str]:
@@ -40,7 +46,42 @@ class Case(unittest.TestCase):
         self.assertEqual(tuple(self.sql(COUNTS)), (orders, marks))
 
 
-class SQLAlchemy(Case):
+class Branches:
+    """A mixin for an asynchronous adapter. The class has run_async(work), and insert(handle), which returns an awaitable."""
+
+    def test_a_branch_cannot_outlive_the_work(self) -> None:
+        async def writer(tx: Any) -> None:
+            while True:
+                await self.insert(tx)
+                started.set()
+
+        async def work(tx: Any) -> None:
+            await self.insert(tx)
+            tasks.append(asyncio.create_task(writer(tx)))
+            await started.wait()
+            if error is not NotApplied:
+                raise error
+
+        async def afterwards() -> None:
+            await asyncio.gather(*tasks, return_exceptions=True)
+        for error in ZeroDivisionError, NotApplied:
+            started, tasks = asyncio.Event(), []
+            self.assertRaises(error, self.run_async, work, afterwards)
+            self.assertStored(0, 0)
+
+    def test_a_kept_handle_is_refused(self) -> None:
+        async def work(tx: Any) -> None:
+            kept.append(tx)
+
+        async def afterwards() -> None:
+            with self.assertRaisesRegex(NotApplied, "has ended"), self.assertLogs("hookonce", "ERROR"):
+                await self.insert(kept[0])
+        kept: list[Any] = []
+        self.run_async(work, afterwards)
+        self.assertStored(0, 1)
+
+
+class SQLAlchemy(Branches, Case):
     def setUp(self) -> None:
         import sqlalchemy
         from hookonce.sqlalchemy import once
@@ -54,16 +95,163 @@ class SQLAlchemy(Case):
             result = connection.exec_driver_sql(statement)
             return result.first() if result.returns_rows else None
 
-    def apply(self, *steps: Any, request: Any = REQUEST, db: Any = None, **options: Any) -> dict[str, str]:
+    def apply(self, *steps: Any, request: Any = None, db: Any = None, **options: Any) -> dict[str, str]:
         """A step is a statement or a function of the session. The work catches the error of each."""
         def work(session: Any) -> None:
             for step in steps:
                 with contextlib.suppress(self.sa.exc.SQLAlchemyError, NotApplied):
                     session.execute(self.sa.text(step)) if isinstance(step, str) else step(session)
-        return self.once(request, db or self.engine, work, **options)
+        return self.once(forward() if request is None else request, db or self.engine, work, **options)
+
+    def insert(self, session: Any) -> Any:
+        return session.execute(self.sa.text(ORDER))
+
+    def async_engine(self) -> Any:
+        from sqlalchemy.ext.asyncio import create_async_engine
+        if self.engine.name == "mysql":
+            self.skipTest("there is no asynchronous driver")
+        return create_async_engine(self.url.replace("sqlite:", "sqlite+aiosqlite:").replace("+psycopg", "+asyncpg"))
+
+    def run_async(self, work: Any, afterwards: Any) -> None:
+        from hookonce.sqlalchemy import once_async
+
+        async def main() -> None:
+            try:
+                await once_async(forward(), engine, work)
+            finally:
+                await afterwards()
+                async with engine.begin() as connection:  # would commit what has reached the pooled connection
+                    await connection.exec_driver_sql("SELECT 1")
+                await engine.dispose()
+        engine = self.async_engine()
+        asyncio.run(main())
+
+    def order_class(self) -> Any:
+        from sqlalchemy.orm import registry
+        order = type("Order", (), {"__init__": lambda row: setattr(row, "session_id", "cs")})
+        registry().map_imperatively(order, self.sa.Table("orders", self.sa.MetaData(), autoload_with=self.engine))
+        return order
+
+    def test_closing_the_session_must_discard_nothing(self) -> None:
+        from sqlalchemy.orm import scoped_session, sessionmaker
+        db, order = scoped_session(sessionmaker(self.engine)), self.order_class()
+        for close in (lambda _: db.close()), (lambda _: db.remove()), (lambda _: db.reset()), (lambda _: db().__exit__(None, None, None)):
+            self.setUp()
+            for write in ORDER, lambda session: session.add(order()):
+                self.assertRaisesRegex(NotApplied, "closed its session", self.apply, write, close, db=db)
+            steps = ORDER, lambda _: db.commit(), COUNTS, close, lambda _: self.insert(db), lambda _: db.commit()
+            self.assertRaises(ZeroDivisionError, self.apply, *steps, lambda _: 1 / 0, db=db)
+            self.assertStored(0, 0)
+            self.apply(*steps, db=db)
+            self.assertStored(2, 1)
+        own = db()
+        db.remove()
+        self.assertIsNot(db(), own)
+
+    def test_an_asynchronous_scoped_session(self) -> None:
+        from hookonce.sqlalchemy import once_async
+        from sqlalchemy.ext.asyncio import async_scoped_session, async_sessionmaker
+
+        async def work(session: Any) -> None:
+            await self.insert(db)
+            await db.commit()
+            await db.remove()
+            await self.insert(db)
+            if fails:
+                await db.remove()
+
+        async def main() -> None:
+            try:
+                await once_async(forward(), db, work)
+            finally:
+                await engine.dispose()
+        engine = self.async_engine()
+        db = async_scoped_session(async_sessionmaker(engine), asyncio.current_task)
+        for fails in True, False:
+            with self.assertRaisesRegex(NotApplied, "closed its session") if fails else contextlib.nullcontext():
+                asyncio.run(main())
+            self.assertStored(*(0, 0) if fails else (2, 1))
+
+    def test_the_works_own_begin_block_may_roll_back(self) -> None:
+        def block(session: Any) -> None:
+            with contextlib.suppress(ZeroDivisionError), session.begin():
+                self.insert(session)
+                1 / 0
+        self.apply(block, ORDER)
+        self.assertStored(1, 1)
+
+    def test_listeners_follow_the_real_commit(self) -> None:
+        """The second listener is added during the last flush."""
+        def listen(session: Any) -> None:
+            session.add(row)
+            self.sa.event.listen(session, "after_commit", lambda _: 1 / 0)
+            self.sa.event.listen(session, "after_flush", lambda *_: self.sa.event.listen(session, "after_commit", job))
+
+        def job(session: Any) -> None:
+            seen.append((row.session_id, *self.sql(COUNTS)))
+        order, seen = self.order_class(), []
+        row = order()
+        self.apply(listen, request=types.SimpleNamespace(headers={"Hookonce-Key": KEY, "Hookonce-Trial": "rollback"}))
+        row = order()
+        with self.assertLogs("hookonce", "ERROR"):
+            self.assertRegex(self.apply(listen)["Hookonce-Library"], "; deferred-jobs; failed-after-commit$")
+        self.assertEqual(seen, [("cs", 1, 1)])
+
+    def test_forms_of_a_helpers_statements(self) -> None:
+        self.apply("COMMIT", "start transaction", ORDER, "ABORT;", "/* a */ BEGIN IMMEDIATE -- b", ORDER, "END TRANSACTION /* c; */ ;",
+                   "BEGIN", ORDER, lambda session: session.commit())
+        self.assertStored(2, 1)
+        for steps in ("BEGIN ISOLATION LEVEL SERIALIZABLE", "COMMIT"), ("BEGIN", "BEGIN", "COMMIT"), ("COMMIT AND CHAIN",), ("BEGIN", "COMMIT", "ROLLBACK"):
+            self.setUp()
+            self.assertRaises(NotApplied, self.apply, ORDER, *steps)
+            self.assertStored(0, 0)
+
+    def test_an_unseen_commit(self) -> None:
+        def commit(session: Any) -> None:
+            with contextlib.suppress(self.engine.dialect.loaded_dbapi.Error):
+                session.connection().connection.commit()
+        self.assertRaises(ZeroDivisionError, self.apply, ORDER, commit, lambda _: 1 / 0)
+        if self.engine.name == "postgresql":
+            return self.assertStored(0, 0)
+        with self.assertRaisesRegex(NotApplied, "has not finished") as raised:
+            self.apply(ORDER)
+        self.assertStored(1, 2)
+        self.sql(str(raised.exception).split("again: ")[1].split(". ")[0].replace("%", "%%"))
+        self.assertRaisesRegex(NotApplied, "committed the transaction itself", self.apply, ORDER, commit)
+        self.assertIn("Hookonce-Applied", self.apply(ORDER))
+        self.assertStored(2, 1)
+
+    def test_inner_calls(self) -> None:
+        from sqlalchemy.orm import scoped_session, sessionmaker
+        for db in self.engine, scoped_session(sessionmaker(self.engine)):
+            self.setUp()
+            with self.assertLogs("hookonce", "WARNING"):
+                self.apply(ORDER, lambda _: self.apply(ORDER, request=forward(None), db=db), request=forward(None), db=db)
+            with self.assertLogs("hookonce", "ERROR"):
+                self.assertIn("; second-call", self.apply(ORDER, lambda _: self.apply(ORDER, db=db), db=db)["Hookonce-Library"])
+            self.assertStored(3, 1)
+
+    def test_a_failed_call_may_be_repeated_and_wrappers_share_the_request(self) -> None:
+        from starlette.requests import Request
+        scope = {"type": "http", "headers": [(b"hookonce-key", KEY.encode())]}
+        self.assertRaises(ZeroDivisionError, self.apply, ORDER, lambda _: 1 / 0, request=Request(scope))
+        self.apply(ORDER, request=Request(scope))
+        with self.assertLogs("hookonce", "ERROR"):
+            self.assertRaisesRegex(NotApplied, "twice", self.apply, ORDER, request=Request(scope))
+        self.assertStored(1, 1)
+
+    def test_the_wait_for_a_slot_ends_with_the_pools_timeout(self) -> None:
+        def other(session: Any) -> None:
+            with ThreadPoolExecutor() as threads:
+                self.assertIn("connection pool", str(threads.submit(self.apply, request=forward(KEY[::-1]), db=engine).exception()))
+        engine = self.sa.create_engine(self.url, pool_size=2, max_overflow=1, pool_timeout=0.05)
+        self.addCleanup(engine.dispose)
+        self.apply(other, db=engine)
+        self.apply(request=forward(KEY[::-1]), db=engine)
+        self.assertStored(0, 2)
 
     def test_a_commit_before_a_failure_is_undone(self) -> None:
-        for request in REQUEST, types.SimpleNamespace(headers={}):
+        for request in forward(), forward(None):
             self.assertRaises(ZeroDivisionError, self.apply, ORDER, lambda session: session.commit(), lambda _: 1 / 0, request=request)
             self.assertStored(0, 0)
 
@@ -135,8 +323,8 @@ class SQLAlchemy(Case):
 
         async def main() -> None:
             engine = create_async_engine(self.url.replace("sqlite:", "sqlite+aiosqlite:"), poolclass=self.sa.NullPool)
-            await once_async(REQUEST, engine, async_work)
-        ways = [lambda: self.once(REQUEST, self.engine, work)] + [lambda: asyncio.run(main())] * (self.engine.name != "mysql")
+            await once_async(forward(), engine, async_work)
+        ways = [lambda: self.once(forward(), self.engine, work)] + [lambda: asyncio.run(main())] * (self.engine.name != "mysql")
         for apply, nested, cause in itertools.product(ways, (False, True), ("duplicate", "wrapped", "other")):
             with self.subTest(way=ways.index(apply), nested=nested, cause=cause):
                 Case.setUp(self)
@@ -173,11 +361,11 @@ class SQLAlchemy(Case):
 
         async def asynchronous(session: Any) -> None:
             pass
-        self.assertRaisesRegex(TypeError, "must return None", self.once, REQUEST, self.engine, lambda session: ("", 500))
-        self.assertRaisesRegex(TypeError, "never awaited", self.once, REQUEST, self.engine, asynchronous)
-        self.assertRaisesRegex(TypeError, "request object", self.apply, request=REQUEST.headers)
+        self.assertRaisesRegex(TypeError, "must return None", self.once, forward(), self.engine, lambda session: ("", 500))
+        self.assertRaisesRegex(TypeError, "never awaited", self.once, forward(), self.engine, asynchronous)
+        self.assertRaisesRegex(TypeError, "request object", self.apply, request=forward().headers)
         self.assertRaisesRegex(TypeError, "not Session", self.apply, db=Session(self.engine))
-        self.assertRaisesRegex(TypeError, "not Engine", asyncio.run, once_async(REQUEST, self.engine, asynchronous))
+        self.assertRaisesRegex(TypeError, "not Engine", asyncio.run, once_async(forward(), self.engine, asynchronous))
         with self.engine.connect() as connection:
             self.assertRaisesRegex(TypeError, "not to a connection", self.apply, db=sessionmaker(connection))
         self.assertStored(0, 0)
@@ -225,16 +413,41 @@ class SQLAlchemy(Case):
         async def main() -> None:
             engine = create_async_engine(self.url.replace("sqlite:", "sqlite+aiosqlite:"))
             with self.assertRaises(asyncio.CancelledError):
-                await asyncio.create_task(once_async(REQUEST, engine, work))
+                await asyncio.create_task(once_async(forward(), engine, work))
             with self.assertRaisesRegex(TypeError, "async def"):
-                await once_async(REQUEST, engine, lambda session: None)
+                await once_async(forward(), engine, lambda session: None)
             await engine.dispose()
         if self.engine.name != "mysql":
             asyncio.run(main())
             self.assertStored(0, 0)
 
 
-class Psycopg(Case):
+class BesideRelease(Case):
+    """The package of 1.2.0 is importable as released."""
+    sql = SQLAlchemy.sql
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        import sqlalchemy
+        url = URL.replace("postgresql:", "postgresql+psycopg:").replace("mysql:", "mysql+pymysql:")
+        cls.engine = sqlalchemy.create_engine(url.replace("sqlite://", "sqlite:///") + "?timeout=300" * url.startswith("sqlite"))
+        cls.addClassCleanup(cls.engine.dispose)
+
+    def test_concurrent_copies_have_one_effect(self) -> None:
+        from hookonce.sqlalchemy import once
+        from released.sqlalchemy import once as released
+        from sqlalchemy import text
+
+        def send(number: int) -> None:
+            key = hashlib.sha256(b"%d" % (number // 4)).hexdigest()
+            headers = (once, released)[(number + number // 4) % 2](forward(key), self.engine, lambda session: session.execute(text(ORDER)).close())
+            self.assertEqual(headers["Hookonce-Applied"], key)
+        with ThreadPoolExecutor(8) as threads:
+            list(threads.map(send, range(400)))
+        self.assertStored(100, 100)
+
+
+class Psycopg(Branches, Case):
     def setUp(self) -> None:
         import psycopg
         import psycopg2
@@ -247,41 +460,135 @@ class Psycopg(Case):
             cursor = connection.execute(statement)
             return cursor.fetchone() if cursor.description else None
 
+    def insert(self, tx: Any) -> Any:
+        return tx.execute(ORDER)
+
+    def run_async(self, work: Any, afterwards: Any) -> None:
+        from hookonce.psycopg import once_async
+
+        async def main() -> None:
+            async with await self.psycopg.AsyncConnection.connect(URL, autocommit=True) as connection:
+                try:
+                    await once_async(forward(), connection, work)
+                finally:
+                    await afterwards()
+        asyncio.run(main())
+
+    def test_a_block_includes_the_tasks_that_it_starts(self) -> None:
+        async def work(tx: Any) -> None:
+            async with tx.transaction(force_rollback=True):
+                await asyncio.gather(tx.execute(ORDER), tx.execute(ORDER))
+            await tx.execute(ORDER)
+        self.run_async(work, lambda: asyncio.sleep(0))
+        self.assertStored(1, 1)
+
+    def test_a_thread_is_stopped_inside_its_block(self) -> None:
+        from hookonce.psycopg import once
+
+        def branch(tx: Any) -> None:
+            with tx.transaction():
+                entered.set()
+                ended.wait()
+                tx.execute(ORDER)
+
+        def work(tx: Any) -> None:
+            branches.append(threads.submit(branch, tx))
+            entered.wait()
+        entered, ended, branches = threading.Event(), threading.Event(), []
+        with ThreadPoolExecutor() as threads:
+            try:
+                self.assertRaisesRegex(NotApplied, "not ended it", once, forward(), self.new, work)
+            finally:
+                ended.set()
+        self.assertIsInstance(branches[0].exception(), NotApplied)
+        self.new.commit()
+        self.assertStored(0, 0)
+
+    def test_the_handle_has_the_drivers_features(self) -> None:
+        from hookonce import psycopg, psycopg2
+        from psycopg2 import extras, sql
+
+        def new(tx: Any) -> None:
+            with tx.cursor().copy("COPY orders (session_id) FROM STDIN") as copy:
+                copy.write_row(["cs"])
+            with tx.pipeline():
+                tx.cursor().executemany("INSERT INTO orders (session_id) VALUES (%s)", [["cs"]])
+            with tx.cursor("named", row_factory=self.psycopg.rows.dict_row) as cursor:
+                self.assertEqual(cursor.execute(self.psycopg.sql.SQL("SELECT count(*) FROM orders")).fetchone(), {"count": 2})
+            self.assertIsInstance(tx, self.psycopg.Connection)
+
+        def old(cursor: Any) -> None:
+            extras.execute_values(cursor, sql.SQL("INSERT INTO {} (session_id) VALUES %s").format(sql.Identifier("orders")), [["cs"]])
+            cursor.execute(sql.SQL("SELECT {} AS text").format(sql.Literal("é")))
+            self.assertEqual(cursor.fetchone(), {"text": "é"})
+            kept.append(connection.cursor())
+        kept: list[Any] = []
+        connection = self.enterContext(contextlib.closing(extras.RealDictConnection(URL)))
+        psycopg.once(forward(), self.new, new)
+        psycopg2.once(forward(KEY[::-1]), connection, old)
+        with self.assertLogs("hookonce", "ERROR"):
+            self.assertRaises(NotApplied, kept[0].executemany, ORDER, [[]])
+        self.assertIs(type(connection.cursor()), extras.RealDictCursor)
+        self.assertStored(3, 2)
+
+    def test_an_inner_call_without_a_key(self) -> None:
+        from hookonce import psycopg, psycopg2
+
+        def insert(tx: Any) -> None:
+            tx.execute(ORDER)
+        for module, connection in (psycopg, self.new), (psycopg2, self.old):
+            with self.assertLogs("hookonce", "WARNING"):
+                module.once(forward(None), connection, lambda tx: module.once(forward(None), connection, insert) or insert(tx))
+        self.assertStored(4, 0)
+
+    def test_a_script_cannot_end_the_transaction(self) -> None:
+        from hookonce import psycopg, psycopg2
+
+        def work(tx: Any) -> None:
+            for statement in ORDER + ";" + end, ORDER:
+                with contextlib.suppress(Exception):
+                    tx.execute(statement)
+        self.new.autocommit = self.old.autocommit = True
+        for (module, connection), end in itertools.product(((psycopg, self.new), (psycopg2, self.old)), ("COMMIT", "ROLLBACK", "COMMIT; BEGIN")):
+            self.assertRaises(NotApplied, module.once, forward(), connection, work)
+            self.assertStored(0, 0)
+
     def test_an_open_transaction_is_refused(self) -> None:
         from hookonce import psycopg, psycopg2
         for module, connection, other in (psycopg, self.new, self.old), (psycopg2, self.old, self.new):
             connection.cursor().execute("SELECT 1")
-            self.assertRaisesRegex(NotApplied, "open transaction", module.once, REQUEST, connection, print)
-            self.assertRaises(TypeError, module.once, REQUEST, other, print)
+            self.assertRaisesRegex(NotApplied, "open transaction", module.once, forward(), connection, print)
+            self.assertRaises(TypeError, module.once, forward(), other, print)
 
     def test_the_work_cannot_end_the_transaction(self) -> None:
         from hookonce.psycopg import once
 
         def roll_back(tx: Any) -> None:
             raise self.psycopg.Rollback
-        self.assertRaises(self.psycopg.ProgrammingError, once, REQUEST, self.new, lambda tx: tx.execute(ORDER) and tx.commit())
-        self.assertRaises(NotApplied, once, types.SimpleNamespace(headers={}), self.new, roll_back)
+        self.assertRaises(ZeroDivisionError, once, forward(), self.new, lambda tx: tx.execute(ORDER) and tx.commit() or 1 / 0)
+        self.assertRaises(NotApplied, once, forward(), self.new, lambda tx: tx.execute(ORDER) and tx.rollback())
+        self.assertRaises(NotApplied, once, forward(None), self.new, roll_back)
         self.assertStored(0, 0)
 
-    def test_psycopg2s_commit_is_not_repeated(self) -> None:
+    def test_psycopg2s_commit_fails(self) -> None:
         from hookonce.psycopg2 import once
 
         def work(cursor: Any) -> None:
             cursor.execute(ORDER)
             self.old.commit()
             cursor.execute(ORDER)
-        self.assertRaisesRegex(NotApplied, "committed the transaction itself", once, REQUEST, self.old, work)
-        self.assertIn("Hookonce-Applied", once(REQUEST, self.old, work))
-        self.assertStored(2, 1)
+        self.assertRaisesRegex(self.old.Error, "must not commit", once, forward(), self.old, work)
+        self.assertStored(0, 0)
 
     def test_a_duplicate_that_has_taken_over_keeps_its_mark(self) -> None:
         from hookonce import psycopg, psycopg2
 
         def work(cursor: Any) -> None:
             self.old.rollback()
-            psycopg.once(REQUEST, self.new, lambda tx: tx.execute(ORDER).close())
+            with ThreadPoolExecutor() as threads:
+                threads.submit(psycopg.once, forward(), self.new, lambda tx: tx.execute(ORDER).close()).result()
             cursor.execute(ORDER)
-        self.assertRaises(NotApplied, psycopg2.once, REQUEST, self.old, work)
+        self.assertRaises(NotApplied, psycopg2.once, forward(), self.old, work)
         self.assertStored(1, 1)
 
 
@@ -379,6 +686,62 @@ class Django(Case):
             response = self.post(lambda request: HttpResponse(self.order() or transaction.on_commit(lambda: 1 / 0)))
         self.assertEqual((response.status_code, response["Hookonce-Applied"]), (500, KEY))
         self.assertStored(1, 1)
+
+    def test_a_failed_callback_stops_no_other(self) -> None:
+        from django.db import transaction
+        from django.http import HttpResponse
+        from webhook_marks import once
+        from webhook_marks.decorators import apply_once
+
+        def work() -> None:
+            transaction.on_commit(lambda: 1 / 0, robust=robust)
+            transaction.on_commit(self.order)
+        view = apply_once(lambda request: HttpResponse(work()))
+        ways = (lambda request: HttpResponse(headers=once(request, work)), 200), (view, 500), (transaction.atomic(view), 500)
+        for (way, status), robust in itertools.product(ways, (False, True)):
+            self.setUp()
+            with self.assertLogs("hookonce", "ERROR"):
+                response = way(self.request())
+            self.assertEqual((response.status_code, response["Hookonce-Applied"], response["Hookonce-Library"].split("; ")[-1]), (status, KEY, "failed-after-commit"))
+            self.assertStored(1, 1)
+
+    def test_a_second_decorated_view_is_refused(self) -> None:
+        from django.http import HttpResponse
+        from webhook_marks.decorators import apply_once
+        view, request = apply_once(lambda request: HttpResponse(self.order())), self.request()
+        view(request)
+        with self.assertLogs("hookonce", "ERROR"):
+            self.assertRaisesRegex(NotApplied, "twice", view, request)
+
+    def test_an_inner_call_without_a_key(self) -> None:
+        from webhook_marks import once
+        with self.assertLogs("hookonce", "WARNING"):
+            once(forward(None), lambda: once(forward(None), self.order) or self.order())
+        self.assertStored(2, 0)
+
+    def test_a_refused_rollback_fails_even_if_it_is_caught(self) -> None:
+        from django.db import transaction
+        from webhook_marks import once
+
+        def work() -> None:
+            self.order()
+            with contextlib.suppress(transaction.TransactionManagementError):
+                transaction.rollback()
+        self.assertRaises(NotApplied, once, self.request(), work)
+        self.assertStored(0, 0)
+
+    def test_the_released_guard(self) -> None:
+        from django.db import Error, connection, transaction
+        from webhook_marks.decorators import Guard
+        for statement, fails in ("SELECT * FROM missing", True), (CUSTOMER, False):
+            with self.assertRaises(NotApplied) if fails else contextlib.nullcontext(), transaction.atomic():
+                guard = Guard("default")
+                with connection.execute_wrapper(guard):
+                    self.order()
+                    with self.assertRaises(Error), transaction.atomic():
+                        self.sql(statement)
+                guard.check()
+            self.assertStored(int(not fails), 0)
 
     def test_only_a_test_case_may_hold_a_transaction(self) -> None:
         from django.db import transaction

@@ -4,7 +4,7 @@ Import once() from the module for your database library: hookonce.sqlalchemy, ho
 For Django, use the app webhook_marks.
 """
 from .forward import VERSION, Rejected
-from .transaction import NotApplied
+from .guard import NotApplied
 
 __all__ = ["NotApplied", "Rejected"]
 __version__ = VERSION

@@ -1,6 +1,7 @@
 """The protocol's headers: accepts the key of a request, and builds the headers of the response."""
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import hmac
 import inspect
@@ -38,6 +39,8 @@ class Forward:
         self.key: str | None = self._headers.get("hookonce-key")
         self.is_trial = self.key is not None and self._headers.get("hookonce-trial") == "rollback"
         self.library, self.flags = library, [method]
+        self.is_settled = False  # the work is committed, or the request is a duplicate
+        self._response: dict[str, str] = {}
         if self.key is None:
             return
         if not re.fullmatch("[0-9a-f]{64}", self.key):
@@ -68,7 +71,28 @@ class Forward:
         return None
 
     def response_headers(self, name: str, value: str) -> dict[str, str]:
-        return {name: value, "Hookonce-Library": "; ".join([f"{self.library}/{VERSION}", *self.flags])}
+        self._response.update({name: value, "Hookonce-Library": self._describe()})
+        return self._response
+
+    def flag(self, name: str) -> None:
+        """Also changes the headers that response_headers() has returned."""
+        if name not in self.flags:
+            self.flags.append(name)
+        if self._response:
+            self._response["Hookonce-Library"] = self._describe()
+
+    def _describe(self) -> str:
+        return "; ".join([f"{self.library}/{VERSION}", *self.flags])
+
+    def calls(self) -> list[Forward]:
+        """The request's calls of the library. The list is kept where all objects that wrap one request find it."""
+        for name in "environ", "scope", "env", "__dict__":
+            with contextlib.suppress(Exception):  # a property may raise anything
+                store = getattr(self._request, name)
+                if isinstance(store, dict):
+                    calls: list[Forward] = store.setdefault("hookonce.calls", [])
+                    return calls
+        return []
 
 
 def find_secret(override: str | None) -> str:

@@ -1,50 +1,143 @@
-"""once() and once_async() for psycopg 3."""
+"""once() and once_async() for psycopg 3 and its pools."""
 from __future__ import annotations
 
 import contextlib
-from typing import Any, AsyncIterator, Awaitable, Callable, TypeVar
+import functools
+import sys
+from typing import TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Generator, TypeVar
 
 from psycopg import AsyncConnection, AsyncCursor, Connection, Cursor, IntegrityError, Rollback
 from psycopg.pq import TransactionStatus
 from psycopg.rows import tuple_row
+from psycopg.sql import Composable
 
 from .forward import Forward, Request
-from .transaction import NotApplied, Rows, Transaction, complete, require_awaitable, require_none
+from .guard import Guard, NotApplied
+from .slots import async_slot, slot
+from .transaction import Rows, Transaction, complete, enclosing, only_call, require_awaitable, require_none
+
+if TYPE_CHECKING:  # a separate package
+    from psycopg_pool import AsyncConnectionPool, ConnectionPool
 
 __all__ = ["once", "once_async"]
 
 Row = TypeVar("Row")
+Steps = Generator[Any, Any, Any]
 
 
-def once(request: Request, db: Connection[Row], work: Callable[[Connection[Row]], None], *, secret: str | None = None) -> dict[str, str]:
-    """Calls work(db) in one transaction with the request's mark, unless that mark exists.
+def once(request: Request, db: Connection[Row] | ConnectionPool[Connection[Row]], work: Callable[[Connection[Row]], None], *,
+         secret: str | None = None) -> dict[str, str]:
+    """Calls work(connection) in one transaction with the request's mark, unless that mark exists.
 
-    Call it after checking the provider's signature, and respond with the headers that it returns.
-    No other request may use the connection meanwhile.
+    Call it after checking the provider's signature, and respond with the headers that it returns. db is a pool, or a
+    connection that no other request uses meanwhile.
     """
-    if not isinstance(db, Connection):
-        raise TypeError(f"once() needs a psycopg.Connection, not {type(db).__name__}; for asyncio, use once_async()")
-    return complete(_Transaction(Forward(request, "psycopg", "function", secret), db, work).apply())
+    if not isinstance(db, Connection) and not _is_pool(db, "ConnectionPool"):
+        raise TypeError(f"once() needs a psycopg.Connection or a ConnectionPool, not {type(db).__name__}; for asyncio, use once_async()")
+    with only_call(Forward(request, "psycopg", "function", secret)) as forward:
+        outer = _shared(forward, db)
+        if outer:
+            return outer.join(work, outer.handle)
+        if isinstance(db, Connection):
+            return complete(_Transaction(forward, db, work).apply())
+        with slot(db, db.max_size or None, db.timeout), db.connection() as connection:
+            return complete(_Transaction(forward, connection, work).apply())
 
 
-async def once_async(request: Request, db: AsyncConnection[Row], work: Callable[[AsyncConnection[Row]], Awaitable[None]], *,
-                     secret: str | None = None) -> dict[str, str]:
-    """Like once(), but awaits work(db)."""
-    if not isinstance(db, AsyncConnection):
-        raise TypeError(f"once_async() needs a psycopg.AsyncConnection, not {type(db).__name__}")
-    return await _AsyncTransaction(Forward(request, "psycopg", "function", secret), db, work).apply()
+async def once_async(request: Request, db: AsyncConnection[Row] | AsyncConnectionPool[AsyncConnection[Row]],
+                     work: Callable[[AsyncConnection[Row]], Awaitable[None]], *, secret: str | None = None) -> dict[str, str]:
+    """Like once(), but awaits work(connection)."""
+    if not isinstance(db, AsyncConnection) and not _is_pool(db, "AsyncConnectionPool"):
+        raise TypeError(f"once_async() needs a psycopg.AsyncConnection or an AsyncConnectionPool, not {type(db).__name__}")
+    with only_call(Forward(request, "psycopg", "function", secret)) as forward:
+        outer = _shared(forward, db)
+        if outer:
+            return await outer.join_async(work, outer.handle)
+        if isinstance(db, AsyncConnection):
+            return await _AsyncTransaction(forward, db, work).apply()
+        async with async_slot(db, db.max_size or None, db.timeout), db.connection() as connection:
+            return await _AsyncTransaction(forward, connection, work).apply()
+
+
+def _is_pool(db: object, kind: str) -> bool:
+    return isinstance(db, getattr(sys.modules.get("psycopg_pool"), kind, ()))
+
+
+def _shared(forward: Forward, db: object) -> _Base | None:
+    """Returns the transaction that a call without a key must join, because it is inside that work and has its connection."""
+    outer = enclosing()
+    return outer if forward.key is None and isinstance(outer, _Base) and db in (outer.db, outer.handle) else None
+
+
+@functools.cache
+def _guarded_cursor(base: Any) -> Any:
+    class GuardedCursor(base):
+        __slots__ = ()
+
+        def _execute_gen(self, query: Any, *args: Any, **kwargs: Any) -> Steps:
+            guard, text = self.connection._guard, query.as_string(self) if isinstance(query, Composable) else query
+            admitted = guard.admit_any(text)
+            return (yield from super()._execute_gen(query if admitted is text else admitted, *args, **kwargs))
+
+    return GuardedCursor
+
+
+@functools.cache
+def _guarded_connection(base: Any) -> Any:
+    class GuardedConnection(base):
+        """The work's view of a connection, with which it shares all state but the count of transaction() blocks.
+
+        It overrides the generators that psycopg runs under the connection's lock, with and without asyncio, so the guard
+        sees the statements in the order in which the server does.
+        """
+
+        __slots__ = ("_guard", "_num_transactions")
+
+        def __init__(self, db: Any, guard: Guard) -> None:
+            setattr(self, "__dict__", db.__dict__)
+            self._guard, self._num_transactions = guard, 0
+
+        def __del__(self) -> None:
+            """The connection itself warns if it is left open."""
+
+        def cursor(self, *args: Any, **kwargs: Any) -> Any:
+            cursor = super().cursor(*args, **kwargs)
+            cursor.__class__ = _guarded_cursor(cursor.__class__)
+            return cursor
+
+        def close(self) -> Any:
+            self._guard.refuse("the work must not close its connection")
+
+        def _start_query(self) -> Steps:
+            self._guard.admit()
+            yield from ()
+
+        def _exec_command(self, command: Any, *args: Any, **kwargs: Any) -> Steps:
+            self._guard.admit(command.decode("latin-1") if isinstance(command, bytes) else "", must_end=True)
+            return (yield from super()._exec_command(command, *args, **kwargs))
+
+        def _commit_gen(self) -> Steps:
+            return self._end("COMMIT", super()._commit_gen)
+
+        def _rollback_gen(self) -> Steps:
+            return self._end("ROLLBACK", super()._rollback_gen)
+
+        def _end(self, verb: str, forbidden: Callable[[], Steps]) -> Steps:
+            """Inside a transaction() block of the work, psycopg raises as it does outside."""
+            yield from forbidden() if self._num_transactions else super()._exec_command(self._guard.admit(verb).encode())
+
+    return GuardedConnection
 
 
 class _Base(Transaction):
-    """Inside transaction(), psycopg itself forbids commit() and rollback()."""
-
     integrity_error = IntegrityError
 
     def __init__(self, forward: Forward, db: Any, work: Callable[[Any], Any]) -> None:
         if db.info.transaction_status not in (TransactionStatus.IDLE, TransactionStatus.UNKNOWN):
             raise NotApplied("once() cannot run inside an open transaction: commit first, and give each request its own connection")
-        super().__init__(forward)
-        self.db, self._work = db, work
+        super().__init__(forward, "postgresql")
+        self.guard.driver = self.db = db
+        self.handle, self._work = _guarded_connection(db.__class__)(db, self.guard), work
 
     async def work(self) -> None:
         try:
@@ -53,10 +146,11 @@ class _Base(Transaction):
             raise NotApplied("the work has rolled its transaction back") from error
 
     async def call(self) -> object:
-        return self._work(self.db)
+        return self._work(self.handle)
 
-    def query(self, sql: str) -> tuple[bytes, dict[str, str | None]]:
-        return sql.replace(":key", "%(key)s").encode(), {"key": self.forward.key}
+    def query(self, sql: str) -> tuple[bytes, list[str] | None]:
+        sql, parameters = self.positional(sql)
+        return sql.encode(), parameters
 
 
 class _Transaction(_Base):
@@ -68,7 +162,7 @@ class _Transaction(_Base):
     async def execute(self, sql: str) -> Rows:
         with Cursor(self.db, row_factory=tuple_row) as cursor:
             cursor.execute(*self.query(sql), prepare=False)
-            return cursor.fetchall() if cursor.description else []
+            return cursor.fetchall() if cursor.description else [()] * cursor.rowcount
 
 
 class _AsyncTransaction(_Base):
@@ -80,7 +174,7 @@ class _AsyncTransaction(_Base):
     async def execute(self, sql: str) -> Rows:
         async with AsyncCursor(self.db, row_factory=tuple_row) as cursor:
             await cursor.execute(*self.query(sql), prepare=False)
-            return await cursor.fetchall() if cursor.description else []
+            return await cursor.fetchall() if cursor.description else [()] * cursor.rowcount
 
     async def call(self) -> object:
-        return await require_awaitable(self._work(self.db))
+        return await require_awaitable(self._work(self.handle))

@@ -5,35 +5,82 @@ suspends, and complete() runs it without an event loop.
 """
 from __future__ import annotations
 
+import contextlib
 import inspect
-import logging
+import re
+import threading
 from abc import ABC, abstractmethod
-from typing import Any, AsyncContextManager, Awaitable, Coroutine, Sequence, TypeVar
+from contextvars import ContextVar
+from typing import Any, AsyncContextManager, Awaitable, Callable, Collection, Coroutine, Iterator, Sequence, TypeVar
 
 from .forward import Forward
+from .guard import Guard, NotApplied, log
 
 T = TypeVar("T")
 Rows = Sequence[Sequence[Any]]
 
 INSERT_MARK = "INSERT INTO webhook_marks (id, created_at) VALUES (:key, CURRENT_TIMESTAMP)"
-SELECT_MARK = "SELECT created_at FROM webhook_marks WHERE id = :key"
+SELECT_MARKS = "SELECT id FROM webhook_marks WHERE id IN (:key, :unfinished, :finished)"
 DELETE_MARK = "DELETE FROM webhook_marks WHERE id = :key"
+INSERT_UNFINISHED = "INSERT INTO webhook_marks (id, created_at) VALUES (:unfinished, CURRENT_TIMESTAMP)"
+DELETE_UNFINISHED = "DELETE FROM webhook_marks WHERE id = :unfinished"
+INSERT_FINISHED = "INSERT INTO webhook_marks (id, created_at) SELECT :finished, created_at FROM webhook_marks WHERE id = :unfinished"
+# PostgreSQL evaluates a held cursor at the commit, and this one raises an error.
+FORBID_COMMIT = "DECLARE hookonce CURSOR WITH HOLD FOR SELECT current_setting('hookonce: the work must not commit')"
 MARKS_WITHOUT_ROLLBACK = """SELECT 1 FROM information_schema.tables JOIN information_schema.engines USING (engine)
     WHERE table_schema = DATABASE() AND table_name = 'webhook_marks' AND transactions = 'NO'"""
 CONVERT_MARKS = "webhook_marks cannot roll back: run ALTER TABLE webhook_marks ENGINE = InnoDB"
+ENDED_EARLY = "the work has caught a database error, or its transaction has ended early"
+SECOND_CALL = "once() was called twice in one request, which has only one mark: do all the work in one call"
 
-# PostgreSQL's SQLSTATE, MySQL's error number, and SQLite's codes for a primary and a unique key.
-DUPLICATE_KEY = ("23505", 1062, 1555, 2067)
-# With these errors, InnoDB rolls back the whole transaction: a deadlock, and a row changed since the snapshot.
-ROLLED_BACK = (1213, 1020)
+DENIED = 1142  # MySQL's error for a missing privilege
 INCOMPLETE_ROLLBACK = 1196  # MySQL's warning
 NO_SAVEPOINTS = 1178  # MariaDB's error for a savepoint in a transaction that has used an Aria table
 
-log = logging.getLogger("hookonce")
+_working: ContextVar[Transaction | None] = ContextVar("hookonce_transaction", default=None)
+_calls_lock = threading.Lock()
 
 
-class NotApplied(Exception):
-    """The work's changes cannot be committed. The framework responds with 500, and hookonce retries."""
+def enclosing() -> Transaction | None:
+    """Returns the transaction whose work has called the current function, or has started the current task."""
+    transaction = _working.get()
+    return transaction if transaction and not transaction.guard.has_ended else None
+
+
+@contextlib.contextmanager
+def only_call(forward: Forward) -> Iterator[Forward]:
+    """Refuses a request's second call, which would take the first call's mark for a duplicate. A failed call does not count."""
+    outer = enclosing()
+    with _calls_lock:
+        calls = forward.calls()
+        first = next((call for call in calls + ([outer.forward] if outer else []) if call.key == forward.key), None)
+        if first and forward.key is not None:
+            log.error("hookonce: %s", SECOND_CALL)
+            first.flag("second-call")
+            raise NotApplied(SECOND_CALL)
+        calls.append(forward)
+    if first:
+        log.warning("hookonce: %s. With a Hookonce-Key, the second call will fail.", SECOND_CALL)
+    try:
+        yield forward
+    except BaseException:
+        if not forward.is_settled:
+            calls.remove(forward)
+        raise
+
+
+def mark_ids(key: str) -> dict[str, str]:
+    return {"key": key, "unfinished": key[:53] + "-unfinished", "finished": key[:55] + "-finished"}
+
+
+def is_marked(key: str, stored: Collection[str]) -> bool:
+    """Takes those of mark_ids() that are stored. Raises NotApplied for the mark of work that is only partly committed."""
+    ids = mark_ids(key)
+    if key in stored and ids["unfinished"] in stored and ids["finished"] not in stored:
+        raise NotApplied("an attempt has committed part of this event's work and has not finished. Check its rows. "
+                         f"To run the work again: DELETE FROM webhook_marks WHERE id LIKE '{key[:53]}%'. "
+                         f"To accept the rows as they are: DELETE FROM webhook_marks WHERE id = '{ids['unfinished']}'")
+    return key in stored
 
 
 class _RollBack(Exception):
@@ -44,14 +91,13 @@ class Transaction(ABC):
     """One attempt to apply a request. A subclass adapts it to a database library."""
 
     integrity_error: type[Exception]
-    is_mysql = False
 
-    def __init__(self, forward: Forward) -> None:
+    def __init__(self, forward: Forward, dialect: str) -> None:
         self.forward = forward
-        self.failure: BaseException | None = None  # the first error that rules out a commit, even if the work catches it
-        self.rolled_back = False  # the whole transaction is known to be undone
+        self.is_postgresql, self.is_mysql = dialect == "postgresql", dialect in ("mysql", "mariadb")
+        self.ids = mark_ids(forward.key or "")
+        self.guard = Guard(self.is_mysql)
         self._conflict: Exception | None = None
-        self._mark: Rows = []  # its time tells this attempt's mark from that of a concurrent duplicate
         self._committed_early = False
 
     @abstractmethod
@@ -60,38 +106,49 @@ class Transaction(ABC):
 
     @abstractmethod
     async def execute(self, sql: str) -> Rows:
-        """Runs one statement on the transaction's connection, with the key as the parameter :key."""
+        """Runs one statement on the transaction's connection, past the guard, with self.ids as its parameters.
+
+        Returns its rows, or an empty row for each that it has changed.
+        """
 
     @abstractmethod
     async def work(self) -> None:
-        """Runs the application's code."""
+        """Runs the application's code, and shows its statements to the guard."""
+
+    def positional(self, sql: str) -> tuple[str, list[str] | None]:
+        """Returns a statement and its parameters for a driver whose placeholder is %s."""
+        return re.sub(r":\w+", "%s", sql), [self.ids[name] for name in re.findall(r":(\w+)", sql)] or None
 
     async def insert_mark(self) -> None:
         """If another request has just inserted the key, this waits for that transaction."""
         await self.execute(INSERT_MARK)
 
-    async def read_back(self) -> bool:
+    async def read_back(self) -> Rows:
         async with self.atomic():
-            return bool(await self.execute(SELECT_MARK))
+            return await self.execute(SELECT_MARKS)
 
-    def notice(self, error: BaseException, cause: BaseException | None) -> bool:
-        """Records a failed statement of the work, with the driver's exception. Returns whether it was a duplicate key,
-        which the work may catch: that row exists."""
-        codes = [getattr(cause, name, None) for name in ("sqlstate", "pgcode", "sqlite_errorcode")]
-        if self.is_mysql and cause:
-            codes += cause.args[:1]
-            self.rolled_back |= any(code in ROLLED_BACK for code in codes)
-        if any(code in DUPLICATE_KEY for code in codes):
-            return True
-        self.failure = self.failure or error
-        return False
+    def join(self, work: Callable[..., object], *arguments: object) -> dict[str, str]:
+        """Runs the work of an inner call as part of this transaction's work."""
+        with self.guard.watching():
+            require_none(work(*arguments))
+        return {}
 
-    def check(self) -> None:
-        """Stops work that continues after a failure. MySQL and SQLite would commit the mark without the effect."""
-        if isinstance(self.failure, NotApplied):
-            raise self.failure
-        if self.failure:
-            raise NotApplied("the work has caught an error, and its transaction is rolled back") from self.failure
+    async def join_async(self, work: Callable[..., Awaitable[object]], *arguments: object) -> dict[str, str]:
+        with self.guard.watching():
+            require_none(await require_awaitable(work(*arguments)))
+        return {}
+
+    def run_callback(self, callback: Callable[[], object]) -> bool:
+        """Runs a callback after the commit, and returns whether it has succeeded. A retry would only hide its failure."""
+        try:
+            callback()
+        except Exception:
+            if self.forward.key is None:
+                raise
+            log.exception("hookonce: the event is committed, but a callback has failed")
+            self.forward.flag("failed-after-commit")
+            return False
+        return True
 
     async def apply(self) -> dict[str, str]:
         """Returns the headers of the response."""
@@ -107,11 +164,12 @@ class Transaction(ABC):
             async with self.atomic():
                 if self.forward.key is not None:
                     await self._claim()
-                await self._work_in_savepoint()
+                await self._protected_work()
                 if self.forward.is_trial:
                     raise _RollBack
         except _RollBack:
             pass
+        self.forward.is_settled = True
         if self._committed_early:
             raise NotApplied("the work has committed the transaction itself, for example with TRUNCATE")
 
@@ -121,8 +179,11 @@ class Transaction(ABC):
             return {}
         if self.was_trial:
             return self.forward.response_headers("Hookonce-Trial", "rolled-back")
-        if not await self.read_back():
+        stored = [id if isinstance(id, str) else bytes(id).decode() for id, in await self.read_back()]
+        if not is_marked(self.forward.key, stored):
             raise self._conflict or NotApplied("the mark was not committed")
+        if self.guard.failure:  # a branch that the work has left behind has lost a statement
+            self.forward.flag("failed-after-commit")
         return self.forward.response_headers("Hookonce-Applied", self.forward.key)
 
     async def _claim(self) -> None:
@@ -137,49 +198,49 @@ class Transaction(ABC):
         if await self._cannot_roll_back():
             await self.execute(DELETE_MARK)
             raise NotApplied(CONVERT_MARKS)
-        # In MySQL, a plain read would fix the work's snapshot before the work has taken its locks.
-        self._mark = await self.execute(SELECT_MARK + (" FOR UPDATE" if self.is_mysql else ""))
+        if not self.is_postgresql:
+            with contextlib.suppress(self.integrity_error):  # the row remains if only the mark has been deleted
+                await self.execute(INSERT_UNFINISHED)
 
-    async def _work_in_savepoint(self) -> None:
-        """The savepoint disappears with the transaction, and so reveals work that has committed or rolled back."""
-        await self.execute("SAVEPOINT hookonce")
+    async def _protected_work(self) -> None:
+        """The cursor and the savepoint disappear with the transaction, and so reveal work that has ended it."""
+        await self.execute(FORBID_COMMIT if self.is_postgresql else "SAVEPOINT hookonce")
+        await self._guarded_work()
         try:
-            await self.work()
-            self.check()
-            await self._release()
-        except BaseException:
-            await self._undo()
-            raise
-        if await self._cannot_roll_back():
-            self.forward.flags.append("no-rollback")
-            log.warning("hookonce: no-rollback: the work wrote to a table that cannot roll back; convert it to InnoDB")
-
-    async def _release(self) -> None:
-        await self._succeeds("SAVEPOINT hookonce_probe")  # keeps PostgreSQL's transaction usable if the release fails
-        try:
-            await self.execute("RELEASE SAVEPOINT hookonce")
+            await self.execute("CLOSE hookonce" if self.is_postgresql else "RELEASE SAVEPOINT hookonce")
         except Exception as error:
-            await self._succeeds("ROLLBACK TO SAVEPOINT hookonce_probe")
-            if self.forward.is_trial or not await self._sees_own_mark():
-                raise NotApplied("the work has caught a database error, or its transaction has ended early") from error
+            if not await self._finish():
+                raise NotApplied(ENDED_EARLY) from error
             # The mark is committed with the first part of the work. With the rest, the retry is a true duplicate.
-            await self.execute("COMMIT")
-            self._committed_early = True
-
-    async def _undo(self) -> None:
-        """Failed work may have committed the mark, as TRUNCATE does in MySQL. The retry must run it again."""
-        if self.rolled_back or await self._succeeds("ROLLBACK TO SAVEPOINT hookonce"):
-            return
-        await self._succeeds("ROLLBACK")
-        if await self._sees_own_mark():
-            await self.execute(DELETE_MARK)
             await self._succeeds("COMMIT")  # SQLite objects if it is in autocommit
+            self._committed_early = True
+            return
+        await self._finish()
+        if await self._cannot_roll_back():
+            self.forward.flag("no-rollback")
+            log.warning("hookonce: no-rollback: the work wrote to a table that cannot roll back; convert it to InnoDB")
+        self.guard.check()
 
-    async def _sees_own_mark(self) -> bool:
+    async def _guarded_work(self) -> None:
+        token = _working.set(self)
         try:
-            return bool(self._mark) and await self.execute(SELECT_MARK) == self._mark
-        except Exception:  # the connection is lost, or PostgreSQL's transaction has failed
+            with self.guard.watching():
+                await self.work()
+            self.guard.check_result()
+        finally:
+            self.guard.end()
+            _working.reset(token)
+
+    async def _finish(self) -> bool:
+        """Records that the work is complete. Returns whether there was an unfinished row."""
+        if self.is_postgresql or self.forward.key is None or self.forward.is_trial:
             return False
+        try:
+            return bool(await self.execute(DELETE_UNFINISHED))
+        except Exception as error:
+            if getattr(error, "orig", error).args[:1] != (DENIED,):
+                raise
+        return bool(await self.execute(INSERT_FINISHED))
 
     async def _cannot_roll_back(self) -> bool:
         """Whether the transaction has written to a table such as a MyISAM one."""

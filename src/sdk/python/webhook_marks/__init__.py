@@ -7,7 +7,7 @@ The request's Hookonce-Key is inserted as a "mark" in the same transaction as th
 the mark and skips the work. The Hookonce-Applied response header tells hookonce that the mark is committed.
 """
 from hookonce.forward import Rejected
-from hookonce.transaction import NotApplied
+from hookonce.guard import NotApplied
 
 from .atomic import once
 

@@ -2,7 +2,8 @@
 from __future__ import annotations
 
 import contextlib
-from typing import Any, AsyncIterator, Callable
+import functools
+from typing import Any, AsyncIterator, Callable, ContextManager, Iterator
 
 from django.apps import apps
 from django.conf import settings
@@ -10,7 +11,9 @@ from django.db import Error, IntegrityError, connections, router, transaction
 from django.http import HttpRequest
 
 from hookonce.forward import Forward, find_secret
-from hookonce.transaction import NotApplied, Rows, Transaction, complete, require_none
+from hookonce.guard import NotApplied, is_duplicate_key
+from hookonce.slots import slot
+from hookonce.transaction import Rows, Transaction, complete, mark_ids, only_call, require_none
 
 
 def once(request: HttpRequest, work: Callable[[], None], *, using: str | None = None, secret: str | None = None) -> dict[str, str]:
@@ -23,12 +26,16 @@ def once(request: HttpRequest, work: Callable[[], None], *, using: str | None = 
     call: Callable[[], object] = work
     atomic = Atomic(forward, lambda: require_none(call()), using)
     outer = open_forward(atomic.alias)
-    if outer and "middleware" in outer.forward.flags and outer.forward.key == forward.key:
-        outer.join(atomic.call)
-        return {}
-    if atomic.is_nested and not _in_test_case(atomic.alias):
-        raise NotApplied("once() cannot run inside an open transaction; with ATOMIC_REQUESTS, decorate the view with non_atomic_requests")
-    return complete(atomic.apply())
+    if outer and outer.awaits_function and outer.forward.key == forward.key:
+        outer.awaits_function = False  # the middleware has inserted the mark, and will confirm it
+        return outer.join(work)
+    with only_call(forward):
+        if outer and forward.key is None:
+            return outer.join(work)
+        if atomic.is_nested and not _in_test_case(atomic.alias):
+            raise NotApplied("once() cannot run inside an open transaction; with ATOMIC_REQUESTS, decorate the view with non_atomic_requests")
+        with atomic.slot():
+            return complete(atomic.apply())
 
 
 def configured_secret(override: str | None = None) -> str:
@@ -45,8 +52,8 @@ def create_mark(alias: str, key: str | None) -> None:
     _model().objects.using(alias).create(id=key)
 
 
-def has_mark(alias: str, key: str | None) -> bool:
-    return bool(_model().objects.using(alias).filter(id=key).exists())
+def stored_marks(alias: str, key: str) -> list[str]:
+    return list(_model().objects.using(alias).filter(id__in=mark_ids(key).values()).values_list("id", flat=True))
 
 
 def _model() -> Any:
@@ -71,72 +78,88 @@ class Atomic(Transaction):
     integrity_error = IntegrityError
 
     def __init__(self, forward: Forward, call: Callable[[], None], using: str | None = None) -> None:
-        super().__init__(forward)
         self.call, self.alias = call, using or _marks_database()
         self.database = connections[self.alias]
-        self.is_mysql = self.database.vendor == "mysql"
-        self.is_nested = not self.database.get_autocommit() or self.database.in_atomic_block
-        self.session: Any = None  # the driver's connection
-        self.committed = False
+        super().__init__(forward, self.database.vendor)
+        self.awaits_function = "middleware" in forward.flags
+        self.has_failed_callback = False
+        # A request that holds a connection must not wait for one that may need it, and get_autocommit() would take one.
+        self._pool: Any = getattr(self.database, "pool", None) if self.is_postgresql and self.database.connection is None else None
+        is_autocommit = self.database.settings_dict["AUTOCOMMIT"] if self._pool else self.database.get_autocommit()
+        self.is_nested = not is_autocommit or self.database.in_atomic_block
+        self._stored: list[str] = []
+
+    def slot(self) -> ContextManager[None]:
+        return slot(self._pool, self._pool.max_size, self._pool.timeout) if self._pool else contextlib.nullcontext()
 
     @contextlib.asynccontextmanager
     async def atomic(self) -> AsyncIterator[None]:
         with transaction.atomic(self.alias):
-            self.session = self.database.connection
-            transaction.on_commit(self._on_commit, self.alias)  # before the work's callbacks, which may fail
+            self.guard.driver = self.database.connection
+            if self.forward.key is not None:
+                transaction.on_commit(self._read_marks, self.alias)
             yield
+            if self.forward.key is not None:
+                self.database.run_on_commit[:] = [(savepoints, self._isolate(callback), *options)
+                                                  for savepoints, callback, *options in self.database.run_on_commit]
 
-    def _on_commit(self) -> None:
-        self.committed = True
+    def _read_marks(self) -> None:
+        """Precedes the work's callbacks, which may leave the connection unusable."""
+        with contextlib.suppress(Error):
+            self._stored = stored_marks(self.alias, self.ids["key"])
+
+    def _isolate(self, callback: Callable[[], object]) -> Callable[[], None]:
+        """After a callback has raised, Django would drop the others."""
+        @functools.wraps(callback)
+        def isolated() -> None:
+            self.has_failed_callback |= not self.run_callback(callback)
+        return isolated
 
     async def execute(self, sql: str) -> Rows:
         """Uses the backend's cursor, because Django's own refuses statements in a block that must roll back."""
         self._require_session()
         with self.database.cursor() as cursor, self.database.wrap_database_errors:
-            cursor.cursor.execute(sql.replace(":key", "%s"), [self.forward.key] if ":key" in sql else None)
-            return list(cursor.fetchall()) if cursor.description else []
+            cursor.cursor.execute(*self.positional(sql))
+            return list(cursor.fetchall()) if cursor.description else [()] * cursor.rowcount
 
     async def insert_mark(self) -> None:
         create_mark(self.alias, self.forward.key)
 
-    async def read_back(self) -> bool:
-        return has_mark(self.alias, self.forward.key)
+    async def read_back(self) -> Rows:
+        return [(id,) for id in self._stored or stored_marks(self.alias, self.ids["key"])]
 
     async def work(self) -> None:
         callbacks = len(self.database.run_on_commit)
-        with self.database.execute_wrapper(self):
+        with self.database.execute_wrapper(self), self._noticing_refusals():
             self.call()
-        self.check()
+        self.guard.check()
+        self._require_session()
         if transaction.get_rollback(self.alias):
             raise NotApplied("the work reported success, but its transaction must be rolled back")
         if len(self.database.run_on_commit) > callbacks:
-            self.forward.flags.append("deferred-jobs")
+            self.forward.flag("deferred-jobs")
 
-    def join(self, call: Callable[[], None]) -> None:
-        """Runs the work of a once() inside a middleware, which has inserted the mark and will confirm it."""
+    @contextlib.contextmanager
+    def _noticing_refusals(self) -> Iterator[None]:
+        """In a transaction, Django refuses commit(), rollback() and set_autocommit(). The work must not carry on as if they had run."""
+        self.database.validate_no_atomic_block = self.guard.watching()(self.database.validate_no_atomic_block)
         try:
-            call()
-        except BaseException as error:
-            self.failure = self.failure or error
-            raise
-
-    def check(self) -> None:
-        super().check()
-        self._require_session()
-        if self.database.vendor == "sqlite" and not self.session.in_transaction:  # as after INSERT OR ROLLBACK
-            raise NotApplied("SQLite has ended the transaction")
+            yield
+        finally:
+            del self.database.validate_no_atomic_block
 
     def _require_session(self) -> None:
         """On a new connection, the effect would be committed without the mark."""
-        if self.database.connection is not self.session:
-            raise NotApplied("the work has reconnected to the database")
+        if self.database.connection is not self.guard.driver:
+            self.guard.refuse("the work has closed its connection, or has reconnected to the database")
 
     def __call__(self, execute: Callable[..., Any], sql: Any, *args: Any) -> Any:
         """Surrounds each statement of the work."""
-        if not str(sql).startswith(("ROLLBACK", "RELEASE")):  # the work's atomic blocks must be able to end
-            self.check()
+        self._require_session()
+        sql = self.guard.admit_any(sql)
         try:
             return execute(sql, *args)
         except Error as error:
-            self.notice(error, error.__cause__)
+            if not is_duplicate_key(error.__cause__):
+                self.guard.fail(error)
             raise

@@ -16,11 +16,12 @@ from django.db import Error, IntegrityError, connections, transaction
 from django.http import HttpRequest, HttpResponse
 
 from hookonce.forward import Forward, Rejected
-from hookonce.transaction import CONVERT_MARKS, DUPLICATE_KEY, MARKS_WITHOUT_ROLLBACK, NotApplied, complete, log
+from hookonce.guard import DUPLICATE_KEY, NotApplied, is_duplicate_key, undoes_or_ends_a_block
+from hookonce.transaction import CONVERT_MARKS, MARKS_WITHOUT_ROLLBACK, complete, is_marked, only_call
 
-from .atomic import Atomic, configured_secret, create_mark, has_mark, open_forward
+from .atomic import Atomic, configured_secret, create_mark, open_forward, stored_marks
 
-__all__ = ["DUPLICATE_KEY", "NotApplied", "apply_once", "confirm", "insert_mark", "require_innodb"]
+__all__ = ["DUPLICATE_KEY", "Guard", "NotApplied", "apply_once", "confirm", "insert_mark", "require_innodb"]
 
 View = Callable[..., HttpResponse]
 
@@ -38,7 +39,12 @@ def apply_once(view: View) -> View:
             forward = Forward(request, "django", "middleware", configured_secret())
         except Rejected as error:
             return _own_response(error.status, error.reason + "\n")
-        return _ViewTransaction(forward, lambda: view(request, *args, **kwargs)).respond()
+        atomic = _ViewTransaction(forward, lambda: view(request, *args, **kwargs))
+        try:
+            with only_call(forward), atomic.slot():
+                return atomic.respond()
+        except _ErrorStatus:
+            return atomic.response
 
     return wrapper
 
@@ -46,8 +52,8 @@ def apply_once(view: View) -> View:
 def insert_mark(database: str, key: str) -> bool:
     """Returns whether the key is new. If another request has just inserted it, waits for that transaction.
 
-    This, confirm() and require_innodb() serve views that hold their own transaction. Unlike once(), they neither verify
-    the key's signature nor roll a trial back.
+    This, confirm(), require_innodb() and Guard serve views that hold their own transaction. Unlike once(), they neither
+    verify the key's signature nor roll a trial back.
     """
     try:
         with transaction.atomic(database):
@@ -59,7 +65,7 @@ def insert_mark(database: str, key: str) -> bool:
 
 def confirm(database: str, key: str, response: HttpResponse) -> None:
     """Reads the mark back, because PostgreSQL turns the COMMIT of a failed transaction into a rollback."""
-    if not has_mark(database, key):
+    if not is_marked(key, stored_marks(database, key)):
         raise NotApplied("the mark was not committed")
     response["Hookonce-Applied"] = key
 
@@ -71,6 +77,36 @@ def require_innodb(database: str) -> None:
             cursor.execute(MARKS_WITHOUT_ROLLBACK)
             if cursor.fetchone():
                 raise ImproperlyConfigured(CONVERT_MARKS)
+
+
+class Guard:
+    """An execute_wrapper() that stops a view which has reconnected, or caught a database error other than a duplicate key.
+
+    Create it inside the transaction, and call check() before the commit.
+    """
+
+    def __init__(self, database: str) -> None:
+        self.database = connections[database]
+        self.session = self.database.connection
+        self.error: Exception | None = None
+
+    def check(self) -> None:
+        if self.error:
+            raise NotApplied("a statement of the view has failed") from self.error
+        if self.database.connection is not self.session:
+            raise NotApplied("the view has reconnected to the database")
+        if self.database.vendor == "sqlite" and not self.session.in_transaction:  # as after INSERT OR ROLLBACK
+            raise NotApplied("SQLite has rolled the transaction back")
+
+    def __call__(self, execute: Callable[..., Any], sql: Any, *args: Any) -> Any:
+        if not undoes_or_ends_a_block(str(sql)):
+            self.check()
+        try:
+            return execute(sql, *args)
+        except Error as error:
+            if not is_duplicate_key(error.__cause__):
+                self.error = self.error or error
+            raise
 
 
 def _own_response(status: int, text: str = "") -> HttpResponse:
@@ -91,15 +127,8 @@ class _ViewTransaction(Atomic):
 
     def respond(self) -> HttpResponse:
         self._use_read_committed()
-        try:
-            complete(self.run())
-        except _ErrorStatus:
-            return self.response
-        except Exception as error:
-            if not self.committed or isinstance(error, NotApplied):
-                raise
-            # A retry would skip the view and hide the lost job. A confirmation with an error status opens a review.
-            log.exception("hookonce: the event is committed, but an on_commit callback has failed")
+        complete(self.run())
+        if self.has_failed_callback:
             self.response = _own_response(500, "The event is committed, but an on_commit callback has failed\n")
         if self.is_nested and not self.was_trial:
             transaction.on_commit(self._add_headers, self.alias)  # with ATOMIC_REQUESTS, the commit follows later
@@ -122,5 +151,7 @@ class _ViewTransaction(Atomic):
             raise _ErrorStatus
 
     def _add_headers(self) -> None:
+        if self.has_failed_callback:
+            self.response.status_code = 500  # for this, hookonce 1.2 opens a review too
         for name, value in complete(self.confirm()).items():
             self.response[name] = value

@@ -9,7 +9,7 @@ from django.core.exceptions import ImproperlyConfigured
 from django.http import HttpRequest, HttpResponse
 from django.utils.module_loading import import_string
 
-from hookonce.transaction import log
+from hookonce.guard import log
 
 from .atomic import configured_secret, open_forward
 from .decorators import View, apply_once
@@ -29,7 +29,7 @@ class ApplyOnceMiddleware:
         """The view has failed, even if another middleware turns the exception into a 2xx response."""
         atomic = open_forward()
         if atomic:
-            atomic.failure = atomic.failure or exception
+            atomic.guard.fail(exception)
 
     def _require_first_sight_of_exceptions(self) -> None:
         """Django calls process_exception() from the end of the list, and stops at the first response."""
