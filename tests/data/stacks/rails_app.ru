@@ -281,6 +281,7 @@ if ENV['MIGRATE']
   Shop.load_tasks
   Rake::Task['hookonce:install:migrations'].invoke if ENV['GEM_HOME']
   Rake::Task['db:migrate'].invoke
+  ActiveRecord::Base.connection_pool.release_connection
 end
 
 run(lambda do |env|
