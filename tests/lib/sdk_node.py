@@ -20,6 +20,7 @@ PACKAGES = ("express@5.3.0", "fastify@5.12.10", "stripe@23.4.0", "pg@8.23.1", "p
             "libsql@0.5.29", "@libsql/client@0.18.0", "drizzle-orm@0.45.4", "kysely@0.29.10", "knex@3.3.0", "sequelize@6.37.8", "typeorm@1.1.4",
             "prisma@7.10.1", "@prisma/client@7.10.1", "@prisma/adapter-pg@7.10.1", "@prisma/adapter-mariadb@7.10.1", "@prisma/adapter-libsql@7.10.1",
             "typescript@7.1.2", "@types/node@24.19.5", "@types/express@5.0.6", "@types/pg@8.23.1", "@types/better-sqlite3@9.6.0")
+OLD_POSTGRES_JS = "postgres@3.4.12"
 PRISMA_SCHEMA = """
 generator client {
   provider            = "prisma-client"
@@ -51,16 +52,18 @@ def generate_prisma(directory):
 
 
 def create_project(directory, prisma=False, package=None):
-    """Gives a directory the libraries, node_databases.mjs, and the package: the built one, or a directory of sources."""
+    """Gives a directory the libraries, the tests' modules, and the package: the built one, or a directory of sources."""
     cache, modules = npm.install(*PACKAGES), pathlib.Path(directory, "node_modules")
     modules.mkdir()
     for library in pathlib.Path(cache, "node_modules").iterdir():
         (modules / library.name).symlink_to(library)
+    (modules / "postgres3").symlink_to(npm.install(OLD_POSTGRES_JS) + "/node_modules/postgres")
     if package:
         shutil.copytree(package, modules / "hookonce")
     else:
         subprocess.run(["tar", "-xzf", TARBALL, "-C", modules, "--transform=s/^package/hookonce/"], check=True)
-    shutil.copy(stack_apps.SOURCES / "node_databases.mjs", directory)
+    for module in "node_databases.mjs", "node_steps.mjs":
+        shutil.copy(stack_apps.SOURCES / module, directory)
     if prisma:
         name = "prisma-" + hashlib.sha256(PRISMA_SCHEMA.encode()).hexdigest()[:8]
         pathlib.Path(directory, "prisma").symlink_to(npm.derived(cache, name, generate_prisma))
@@ -70,28 +73,61 @@ class Once(stack_apps.Application):
     method, library = "function", "node"
 
     def install(self):
+        if self.database.driver == "sqlite":
+            self.lacks = {**self.lacks, **LACKS_ON_SQLITE.get(self.variables["LIBRARY"], {})}
         create_project(self.directory, prisma=self.variables["LIBRARY"] == "prisma")
         self.database.sql((self.directory / "node_modules/hookonce/webhook_marks.sql").read_text())
         return [node(), "--no-warnings", shutil.copy(stack_apps.SOURCES / "node_once_app.mjs", self.directory)]
 
 
+NO_MODELS = {"invalid": "the library has no validations"}
+NO_CALLBACKS = {"after commit": "the library has no such callbacks"}
+NO_CLOSE = {"close": "the work's handle has no method that closes it"}
+SYNCHRONOUS = {"parallel": "the work is synchronous", "pool read": "there is one connection, and the work blocks the process"}
+ONE_CONNECTION = {"pool read": "on SQLite, the library has one connection"}
+ONE_WRITER = {"parallel": "without hookonce, a branch cannot write beside a transaction; node_once_cases.mjs has the parallel branches"}
+LACKS_ON_SQLITE = {"kysely": ONE_CONNECTION, "knex": ONE_CONNECTION, "drizzle": SYNCHRONOUS,
+                   "drizzleLibsql": ONE_WRITER, "prisma": ONE_WRITER, "typeorm": ONE_WRITER}
+NO_BLOCKS = {"parallel nested rollback": "a helper's statements cannot be told from those of another branch"}
+
+
 def once(library, framework, *databases, errors_unseen=()):
-    members = {"variables": {"LIBRARY": library, "FRAMEWORK": framework}, "databases": databases, "errors_unseen": errors_unseen}
+    def unless(libraries, what):
+        return {} if library in libraries.split() else what
+
+    def only(libraries, what):
+        return what if library in libraries.split() else {}
+    lacks = {**unless("sequelize", NO_MODELS), **unless("sequelize typeorm", NO_CALLBACKS), **only("betterSqlite3 nodeSqlite libsql", SYNCHRONOUS),
+             **unless("postgresJs betterSqlite3 nodeSqlite libsql knex sequelize typeorm", NO_CLOSE)}
+    members = {"variables": {"LIBRARY": library, "FRAMEWORK": framework}, "databases": databases, "errors_unseen": errors_unseen,
+               "lacks": lacks, "refuses": only("pg mysql2 libsqlClient kysely", NO_BLOCKS)}
     return type(library[0].upper() + library[1:], (Once,), members)
 
 
-class ApplyOnceExpress(stack_apps.Express):
-    method, library, databases = "middleware", "node", (MariaDB, SQLite, PostgreSQL)
+class ApplyOnce:
+    method, library = "middleware", "node"
+    lacks, refuses = {**NO_MODELS, **NO_CALLBACKS, **NO_CLOSE}, {"parallel nested rollback": "the pool and its clients share one connection"}
+    exempt = {"test_stray_rollback": "the route was written for autocommit, where such a ROLLBACK does nothing"}
+
+    def install(self):
+        if self.database.driver == "sqlite":
+            self.lacks = {**self.lacks, "parallel": "also without hookonce, all branches share one connection"}
+        subprocess.run(["tar", "-xzf", TARBALL, "-C", self.directory], check=True)
+        return super().install()
 
 
-class ApplyOnceHttp(stack_apps.NodeHttp):
-    method, library, databases = "middleware", "node", (PostgreSQL, MariaDB, SQLite)
-    sees_body = False
+class ApplyOnceExpress(ApplyOnce, stack_apps.Express):
+    databases = MariaDB, SQLite, PostgreSQL
+
+
+class ApplyOnceHttp(ApplyOnce, stack_apps.NodeHttp):
+    databases, sees_body = (PostgreSQL, MariaDB, SQLite), False
 
 
 ADAPTERS = [
     once("pg", "express", PostgreSQL),
     once("postgresJs", "fetch", PostgreSQL),
+    once("postgresJs3", "http", PostgreSQL),
     once("mysql2", "fastify", MariaDB),
     once("betterSqlite3", "http", SQLite),
     once("nodeSqlite", "fetch", SQLite),

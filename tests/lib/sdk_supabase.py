@@ -40,6 +40,30 @@ BEGIN
 END $$
 """
 
+STEPS = """;
+CREATE FUNCTION webhook_work.play(steps jsonb) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    step jsonb;
+BEGIN
+    FOR step IN SELECT jsonb_array_elements(steps) LOOP
+        BEGIN
+            CASE step ->> 0
+            WHEN 'insert' THEN INSERT INTO orders (session_id) VALUES (step ->> 1);
+            WHEN 'sleep' THEN PERFORM pg_sleep((step ->> 1)::float / 1000);
+            WHEN 'raise' THEN RAISE 'the work fails';
+            WHEN 'rollback' THEN RAISE SQLSTATE 'UNDO0';
+            WHEN 'nested', 'catch' THEN PERFORM webhook_work.play(step -> 1);
+            END CASE;
+        EXCEPTION WHEN OTHERS THEN
+            IF step ->> 0 <> 'catch' AND (step ->> 0, SQLSTATE) <> ('nested', 'UNDO0') THEN
+                RAISE;
+            END IF;
+        END;
+    END LOOP;
+END $$;
+CREATE FUNCTION public.play(steps jsonb) RETURNS void LANGUAGE sql AS 'SELECT webhook_work.play(steps)'
+"""
+
 
 class AsPrinted(stack_apps.Application):
     def work(self):
@@ -56,9 +80,11 @@ class AsPrinted(stack_apps.Application):
 
 class Rpc(AsPrinted):
     method, library, databases, errors_unseen = "function", "supabase", (PostgreSQL,), ("pgsql",)
+    lacks = dict.fromkeys(("sql", "invalid", "parallel", "pool read", "close", "after commit"), "the work is one SQL function")
+    exempt = {"test_a_role_that_can_only_read_and_insert_marks": "service_role has only these privileges in every test"}
 
     def work(self):
-        return WORK_WITH_MODES
+        return WORK_WITH_MODES + STEPS
 
 
 ADAPTERS = [Rpc]

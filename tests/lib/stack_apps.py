@@ -103,6 +103,7 @@ class NodeHttp(Application):
     def install(self):
         (self.directory / "node_modules").symlink_to(npm.install(*NODE_PACKAGES) + "/node_modules")
         shutil.copy(EXAMPLES / "node/apply-once.mjs", self.directory)
+        shutil.copy(SOURCES / "node_steps.mjs", self.directory)
         self.database.sql((EXAMPLES / "node/webhook_marks.sql").read_text())
         return ["node", shutil.copy(SOURCES / "node_app.mjs", self.directory)]
 

@@ -98,8 +98,8 @@ class Behaviours:
 
     def play(self, steps, key=KEY, **members):
         for verb in verbs(steps):
-            if verb in self.stack.lacks:
-                self.skipTest(self.stack.lacks[verb])
+            if verb in self.shop.lacks:
+                self.skipTest(self.shop.lacks[verb])
         return self.post(key=key, body=event(steps, **members))
 
     def rows(self):

@@ -1,28 +1,34 @@
 """Mutants of src/sdk/node. The copied apply-once.mjs is built from the same files as the package."""
-PROTOCOL, ONCE, ORMS, MIDDLEWARE = ("src/sdk/node/%s.mjs" % name for name in ("protocol", "once", "orms", "apply-once"))
-PG, MYSQL2, SQLITE, DRIZZLE, EXPRESS = ("sdk/test_conformance.py::node_%s::" % name for name in (
-    "Pg_PostgreSQL", "Mysql2_MariaDB", "BetterSqlite3_SQLite", "Drizzle_MariaDB", "ApplyOnceExpress_MariaDB"))
+PROTOCOL, ONCE, ORMS, MIDDLEWARE, GUARD, CALLS = ("src/sdk/node/%s.mjs" % name for name in ("protocol", "once", "orms", "apply-once", "guard", "calls"))
+PG, MYSQL2, SQLITE, DRIZZLE, SEQUELIZE, POSTGRES_JS, EXPRESS = ("sdk/test_conformance.py::node_%s::" % name for name in (
+    "Pg_PostgreSQL", "Mysql2_MariaDB", "BetterSqlite3_SQLite", "Drizzle_MariaDB", "Sequelize_PostgreSQL", "PostgresJs3_PostgreSQL", "ApplyOnceExpress_MariaDB"))
 RELEASED = "sdk/test_middlewares.py::NodeHttpPostgreSQL::"
 MISUSE = "sdk/test_node.py::Misuse::"
 
 MUTANTS = {
     1: (
-        ("Node ignores a caught error", [(PROTOCOL, "this.error = error;", ";")], [MYSQL2 + "test_a_caught_error_is_not_confirmed_silently"]),
+        ("Node ignores a caught error", [(GUARD, "this.error ??= error;", ";")], [MYSQL2 + "test_a_caught_error_is_not_confirmed_silently"]),
         ("Node gives Drizzle's work the unguarded transaction", [(ORMS, "connection ? drizzleView", "false ? drizzleView")],
          [DRIZZLE + "test_a_caught_error_is_not_confirmed_silently"]),
         ("Node does not read the mark back", [(PROTOCOL, "await (read ?", "if (false) await (read ?")],
          [SQLITE + "test_the_mark_is_read_back"]),
         ("Node accepts MyISAM", [(PROTOCOL, '"1196"', '"0"')], [MYSQL2 + "test_myisam_marks_are_refused"]),
-        ("Node keeps a mark that failed work has committed", [(PROTOCOL, "yield* this.#undo(session);", "")],
-         [MYSQL2 + "test_failed_work_that_has_committed_leaves_no_mark"]),
+        ("Node confirms unfinished work", [(PROTOCOL, "!ids.includes(this.unfinished) ||", "true ||")],
+         [MYSQL2 + "test_failed_work_that_has_committed_waits_for_the_operator"]),
+        ("Node lets a script commit on PostgreSQL", [(PROTOCOL, "CURSOR WITH HOLD FOR", "CURSOR FOR")], [MISUSE + "test_postgresql"]),
+        ("Node lets a nested rollback undo another branch", [(GUARD, "if (turn) return", "if (false) return"), (GUARD, "> block.own", "> Infinity")],
+         [DRIZZLE + "test_parallel_nested_rollback"]),
+        ("Node lets a helper's rollback undo another branch", [(GUARD, 'timing !== "at once"', "false")], [PG + "test_parallel_nested_rollback"]),
+        ("Node hides a second call that the route has caught", [(CALLS, '+= "; second-call"', '+= ""')], [PG + "test_second_call_that_is_caught"]),
         ("Node lets other requests join a transaction", [(ONCE, "adapter.shared && !dedicated", "false")], [MISUSE + "test_sqlite"]),
-        ("Node lets a client roll back the pool's query", [(MIDDLEWARE, "this.#nested.shared = true;", ";")],
+        ("Node lets a client roll back the pool's query", [(GUARD, "client ? client !== helper.client", "client ? false")],
          [RELEASED + "test_a_rollback_cannot_undo_a_query_of_the_pool"]),
     ),
     2: (
         ("Node runs the work for a duplicate", [(PROTOCOL, "DO NOTHING RETURNING id${more}`)).length > 0", "DO NOTHING RETURNING id${more}`)).length >= 0")],
          [PG + "test_a_duplicate_runs_no_work"]),
-        ("Node commits a trial", [(PROTOCOL, "if (this.forward?.trial) throw TRIAL_ENDED;", "")], [PG + "test_a_trial_is_rolled_back"]),
+        ("Node commits a trial", [(PROTOCOL, "const isTrial = isNew && this.trial;", "const isTrial = false;")], [PG + "test_a_trial_is_rolled_back"]),
+        ("Node runs a failed attempt's statements", [(GUARD, "if (!this.open) throw", "if (false) throw")], [POSTGRES_JS + "test_failed_branch"]),
         ("Node's middleware reads an old snapshot", [(MIDDLEWARE, ", useReadCommitted)", ")")], [EXPRESS + "test_read_committed"]),
         ("Node runs the request's listeners outside the transaction", [(MIDDLEWARE, "context.run(transaction, emit, ...args)", "emit(...args)")],
          [RELEASED + "test_a_body_that_arrives_late"]),
@@ -31,8 +37,14 @@ MUTANTS = {
         ("Node accepts a forged key", [(PROTOCOL, "timingSafeEqual(Buffer.from(mac), expected)", "true")], [PG + "test_bad_signatures"]),
         ("Node accepts a stale signature", [(PROTOCOL, "> TOLERANCE_SECONDS", "> Infinity")], [PG + "test_bad_signatures"]),
     ),
+    9: (
+        ("Node hides a failed callback", [(PROTOCOL, 'this.flags.push("failed-after-commit");', ";")], [SEQUELIZE + "test_failed_callback"]),
+    ),
     10: (
         ("Node uses READ COMMITTED with a binary log of statements", [(MIDDLEWARE, '!values.includes("STATEMENT")', "true")], [MISUSE + "test_mariadb"]),
         ("Node commits a trial in a custom session", [(MIDDLEWARE, "succeeded && !isTrial", "succeeded")], [MISUSE + "test_sqlite"]),
+    ),
+    11: (
+        ("Node lets a backlog take the whole pool", [(PROTOCOL, "slotsOf(adapter.pool)", "Infinity")], [MISUSE + "test_mariadb"]),
     ),
 }

@@ -8,6 +8,7 @@ MUTANTS = {
     1: (
         ("Supabase does not read the mark back", [(ONCE, "!== true) throw", "=== null) throw")],
          [OWN + "test_a_server_that_reports_success_without_a_commit"]),
+        ("Supabase skips a second call", [(ONCE, "calls.entered = true;", "")], [CONFORMANCE + "test_second_call"]),
     ),
     2: (
         ("Supabase runs the work for a duplicate", [(SQL, "IF NOT FOUND THEN", "IF false THEN")], [OWN + "test_a_failure_and_then_concurrent_duplicates"]),

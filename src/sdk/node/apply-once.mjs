@@ -10,9 +10,12 @@
 // to its transaction. Queries that bypass that very object are not protected, and a queue that several requests share
 // can send a query to another request's transaction. applyOnce() is therefore deprecated: use once(), from the package.
 import { AsyncLocalStorage } from "node:async_hooks";
-import { mysqlAdapter, pgAdapter, refuseOpenTransaction } from "./drivers.mjs";
-import { Guard, LIBRARY, RejectedKeyError, TIME_LIMIT_MS, acceptKey, applyForward, claim, header, rawBody } from "./protocol.mjs";
-/** @import { Adapter } from "./protocol.mjs" */
+import { callsOf, claim } from "./calls.mjs";
+import { mysqlAdapter, mysqlSession, pgAdapter, refuseOpenTransaction, textOf } from "./drivers.mjs";
+import { Guard } from "./guard.mjs";
+import { LIBRARY, Mark, RejectedKeyError, acceptKey, applyForward, header, proceed, rawBody } from "./protocol.mjs";
+import { slotsOf, takeSlot, withTimeLimit } from "./slots.mjs";
+/** @import { Adapter, Session } from "./protocol.mjs" */
 
 /**
  * @typedef {object} CustomSession A transaction that the application has begun, and to which it sends the route's queries itself.
@@ -22,6 +25,8 @@ import { Guard, LIBRARY, RejectedKeyError, TIME_LIMIT_MS, acceptKey, applyForwar
  * @property {(broken: boolean) => void} release
  */
 
+/** @typedef {(() => Promise<CustomSession>) & { adapter?: Adapter }} Begin With an adapter, the result of postgres(), mysql() or sqlite(). */
+
 /** @type {AsyncLocalStorage<RouteTransaction | undefined>} */
 const context = new AsyncLocalStorage();
 
@@ -30,17 +35,20 @@ const ERROR_STATUS = new Error("the route has responded with an error status");
 
 /**
  * @deprecated Use once().
- * @param {Adapter | (() => Promise<CustomSession>)} adapter The result of postgres(), mysql() or sqlite(), or a function that begins a session.
+ * @param {Begin} begin The result of postgres(), mysql() or sqlite(), or a function that begins a session.
  * @param {{ secret?: string }} [options]
  * @returns {(route: (...args: any[]) => unknown) => (request: any, response: any, ...rest: any[]) => unknown}
  */
-export function applyOnce(adapter, { secret } = {}) {
+export function applyOnce(begin, { secret } = {}) {
   // The databases of Knex and postgres.js are functions too.
-  if (typeof adapter === "function" ? "transaction" in adapter || "begin" in adapter : typeof adapter?.transaction !== "function" || !adapter.db) {
+  if (typeof begin !== "function" || "transaction" in begin || "begin" in begin) {
     throw new TypeError("hookonce: applyOnce() needs the result of postgres(), mysql() or sqlite()");
   }
   return (route) => (request, response, ...rest) => {
-    if (request?.headers && header(request, "hookonce-key") === undefined) return route(request, response, ...rest);
+    if (request?.headers && header(request, "hookonce-key") === undefined) {
+      callsOf(request).entered = true; // so that once() in the route warns
+      return route(request, response, ...rest);
+    }
     if (typeof request?.emit !== "function" || typeof response?.writeHead !== "function") {
       throw new TypeError("hookonce: applyOnce() wraps routes of Express and node:http only; in a Fetch-style or Fastify route, call once()");
     }
@@ -51,28 +59,31 @@ export function applyOnce(adapter, { secret } = {}) {
       if (!(error instanceof RejectedKeyError)) throw error;
       return response.writeHead(error.status, { "Content-Type": "text/plain", ...error.headers }).end(error.message);
     }
-    return respond(adapter, forward, route, request, response, rest);
+    return respond(begin, forward, route, request, response, rest);
   };
 }
 
 /**
- * @param {Parameters<typeof applyOnce>[0]} adapter
+ * @param {Begin} begin
  * @param {ReturnType<typeof acceptKey>} forward
  * @param {(...args: any[]) => unknown} route
  * @param {any} request
  * @param {any} response
  * @param {any[]} rest
  */
-async function respond(adapter, forward, route, request, response, rest) {
+async function respond(begin, forward, route, request, response, rest) {
   const held = holdBack(response);
   const run = (/** @type {RouteTransaction | undefined} */ transaction) => runRoute(transaction, held, route, request, response, ...rest);
-  function apply() {
-    if (typeof adapter === "function") return applyInSession(adapter, forward, () => run(undefined));
-    const transaction = new RouteTransaction(adapter);
+  async function apply() {
+    if (!begin.adapter) {
+      const free = await takeSlot(begin, slotsOf(begin));
+      return applyInSession(begin, forward, () => run(undefined)).finally(free);
+    }
+    const transaction = new RouteTransaction(begin.adapter);
     return transaction.apply(forward, () => run(transaction));
   }
   try {
-    const headers = await claim(request, apply);
+    const headers = await claim(request, true, apply);
     for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
     held.send();
   } catch (error) {
@@ -122,10 +133,7 @@ async function applyInSession(begin, { key, trial, flags }, route) {
  * @returns {Promise<boolean>}
  */
 function runRoute(transaction, held, route, request, response, ...rest) {
-  /** @type {NodeJS.Timeout} */
-  let timer;
-  return new Promise((resolve, reject) => {
-    timer = setTimeout(reject, TIME_LIMIT_MS, new Error("the route did not finish in time"));
+  const finished = new Promise((resolve, reject) => {
     const [next] = rest;
     if (typeof next === "function") rest[0] = (/** @type {unknown} */ error) => (error && error !== "route" ? reject(error) : next(error));
     // The route's listeners, as in request.on("end"), belong to the transaction too.
@@ -133,7 +141,8 @@ function runRoute(transaction, held, route, request, response, ...rest) {
     request.emit = (/** @type {unknown[]} */ ...args) => context.run(transaction, emit, ...args);
     const returned = context.run(transaction, route, request, response, ...rest);
     Promise.all([held.status, returned]).then(([status]) => resolve(status >= 200 && status < 300), reject);
-  }).finally(() => clearTimeout(timer));
+  });
+  return withTimeLimit(finished);
 }
 
 /**
@@ -201,8 +210,6 @@ class RouteTransaction extends Guard {
   connection;
   /** @type {Promise<unknown> | undefined} Settles when the request's outcome is known. */
   outcome;
-  /** @type {{ client: unknown, shared: boolean } | undefined} The route's own transaction: its client, and whether another has run a statement since. */
-  #nested;
 
   /** @param {Adapter} adapter */
   constructor(adapter) {
@@ -229,7 +236,6 @@ class RouteTransaction extends Guard {
       this.connection = connection;
       if (!(await route())) throw ERROR_STATUS;
       await this.settle();
-      if (this.#nested && !this.error) throw new Error("the route has left its transaction open");
     };
     // Outside any route's context, the pool hands out a connection of its own.
     const headers = context
@@ -241,53 +247,42 @@ class RouteTransaction extends Guard {
   }
 
   /**
-   * Returns the statement to run. A transaction of the route's own becomes a savepoint in ours.
-   * @param {string} sql
-   * @param {unknown} [client]
-   */
-  translate(sql, client) {
-    const [, verb = "", options = ""] = /^\s*(BEGIN|START TRANSACTION|COMMIT|END|ROLLBACK)\b(.*)/is.exec(sql) ?? [];
-    this.#checkSharing(verb, client);
-    if (!verb || /^\s+((WORK|TRANSACTION)\s+)?TO\b/i.test(options)) return sql;
-    const begins = /^(BEGIN|START)/i.test(verb);
-    const wasNested = this.#nested;
-    this.#nested = begins ? { client, shared: false } : undefined;
-    if ((begins && wasNested) || !/^(\s|;|WORK|TRANSACTION|DEFERRED|IMMEDIATE|EXCLUSIVE)*$/i.test(options)) {
-      throw new Error(`a wrapped route cannot run this statement here: ${sql}`);
-    }
-    if (begins) return "SAVEPOINT route";
-    if (!wasNested) return "SELECT 1";
-    return /^ROLLBACK/i.test(verb) ? "ROLLBACK TO SAVEPOINT route" : "RELEASE SAVEPOINT route";
-  }
-
-  /**
-   * The pool and its borrowed clients share one connection, so one client's rollback would undo the others' work.
-   * @param {string} verb
-   * @param {unknown} client
-   */
-  #checkSharing(verb, client) {
-    if (!this.#nested) return;
-    if (client !== this.#nested.client) {
-      if (verb) throw new Error("a wrapped route cannot run two transactions at once");
-      this.#nested.shared = true;
-    } else if (this.#nested.shared && /^ROLLBACK/i.test(verb)) {
-      throw new Error("this ROLLBACK would also undo a query that the route sent through the pool or another client");
-    }
-  }
-
-  /**
-   * @param {unknown} client
+   * @param {object} client
    * @param {"query" | "execute"} method
    * @param {any[]} args
    * @returns {Promise<unknown>}
    */
   query(client, method, args) {
-    const sql = args[0].text ?? args[0].sql ?? args[0];
-    return this.send(() => {
-      const translated = this.translate(sql, client);
-      return translated === sql ? this.connection[method](...args) : this.connection.query(translated);
-    });
+    return this.send((text) => (text ? this.connection.query(text) : this.connection[method](...args)), textOf(args[0]), { client });
   }
+}
+
+/**
+ * Returns what postgres(), mysql() and sqlite() return. applyOnce() uses only its adapter, but an application may call it
+ * to begin a session of its own.
+ * @param {Adapter} adapter
+ * @param {() => Promise<Session & Pick<CustomSession, "release">>} connect Its tx is the connection.
+ * @returns {Begin}
+ */
+function callable(adapter, connect) {
+  const { dialect } = adapter;
+  async function begin() {
+    const session = await connect();
+    try {
+      await session.execute(dialect === "sqlite" ? "BEGIN IMMEDIATE" : "BEGIN");
+    } catch (error) {
+      session.release(true);
+      throw error;
+    }
+    return {
+      connection: session.tx,
+      insertMark: async (/** @type {string} */ key) => proceed(new Mark(dialect, key).insert(session)),
+      hasMark: async (/** @type {string} */ key) => proceed(new Mark(dialect, key).isStored(session)),
+      end: async (/** @type {boolean} */ commit) => session.execute(commit ? "COMMIT" : "ROLLBACK"),
+      release: session.release,
+    };
+  }
+  return Object.assign(begin, { adapter, dialect });
 }
 
 /**
@@ -305,7 +300,6 @@ function redirect(pool, adapter, replacements) {
       return transaction ? replacement(transaction, ...args) : original(...args);
     };
   }
-  return adapter;
 }
 
 /**
@@ -334,7 +328,7 @@ function expectMethods(object, methods, need) {
  */
 export function postgres(pool) {
   expectMethods(pool, ["connect", "query"], "postgres() needs a Pool of pg");
-  /** @type {(transaction: RouteTransaction, client: unknown, args: any[]) => unknown} */
+  /** @type {(transaction: RouteTransaction, client: object, args: any[]) => unknown} */
   function query(transaction, client, args) {
     const callback = typeof args.at(-1) === "function" && args.pop();
     const result = transaction.query(client, "query", args);
@@ -345,13 +339,19 @@ export function postgres(pool) {
     const client = borrowed(transaction, { query: (...args) => query(transaction, client, args) });
     return callback ? process.nextTick(callback, null, client, client.release) : Promise.resolve(client);
   }
-  return redirect(pool, pgAdapter(pool, (client) => client), { query: (transaction, ...args) => query(transaction, pool, args), connect });
+  const adapter = pgAdapter(pool, (client) => client);
+  redirect(pool, adapter, { query: (transaction, ...args) => query(transaction, pool, args), connect });
+  return callable(adapter, async () => {
+    const client = (await pool.connect()).on("error", console.error); // without a listener, a lost connection would end the process
+    const select = async (/** @type {string} */ sql) => (await client.query(sql)).rows;
+    return { tx: client, select, execute: select, release: (broken) => client.off("error", console.error).release(broken) };
+  });
 }
 
 /**
  * The route was written for autocommit: after it has taken a lock, it expects to read current rows. But with a binary log
  * of statements, MySQL refuses every write to InnoDB at READ COMMITTED.
- * @param {(sql: string) => Promise<any[]>} select
+ * @param {Session["select"]} select
  */
 async function useReadCommitted(select) {
   const rows = await select("SHOW VARIABLES WHERE Variable_name IN ('log_bin', 'sql_log_bin', 'binlog_format')");
@@ -377,11 +377,15 @@ export function mysql(pool) {
     return client;
   }
   const adapter = mysqlAdapter(pool, (connection) => connection, useReadCommitted);
-  return redirect(pool, adapter, {
+  redirect(pool, adapter, {
     query: (transaction, ...args) => transaction.query(pool, "query", args),
     execute: (transaction, ...args) => transaction.query(pool, "execute", args),
     getConnection,
     releaseConnection() {},
+  });
+  return callable(adapter, async () => {
+    const tx = await pool.getConnection();
+    return { ...mysqlSession(tx, tx), release: (broken) => (broken ? tx.destroy() : tx.release()) };
   });
 }
 
@@ -394,15 +398,18 @@ export function mysql(pool) {
 export function sqlite(db) {
   expectMethods(db, ["exec", "prepare"], "sqlite() needs a database of node:sqlite, better-sqlite3 or libsql");
   const [exec, prepare] = [db.exec.bind(db), db.prepare.bind(db)];
+  /** @type {Session} */
+  const session = { tx: db, execute: exec, select: (sql) => prepare(sql).all() };
   let busy = false;
 
   /** @type {Adapter["transaction"]} */
-  async function transaction(run) {
+  async function transaction(run, guard) {
     refuseOpenTransaction(db.inTransaction ?? db.isTransaction);
     exec("BEGIN IMMEDIATE");
     busy = true;
     try {
-      await run({ tx: db, execute: exec, select: (sql) => prepare(sql).all() });
+      guard.sqlite = db;
+      await run(session);
       exec("COMMIT");
     } catch (error) {
       if (db.inTransaction ?? db.isTransaction ?? true) exec("ROLLBACK");
@@ -412,9 +419,13 @@ export function sqlite(db) {
     }
   }
   /** @type {Adapter} */
-  const adapter = { db, dialect: "sqlite", transaction };
+  const adapter = { pool: db, dialect: "sqlite", transaction };
   patchSqlite(db, adapter, () => busy);
-  return adapter;
+  return callable(adapter, async () => {
+    const free = await takeSlot(db, 1);
+    busy = true;
+    return { ...session, release: () => ((busy = false), free()) };
+  });
 }
 
 /**
@@ -429,10 +440,7 @@ function patchSqlite(db, adapter, isBusy) {
     const transaction = RouteTransaction.current(adapter);
     if (!transaction && isBusy() && !/^\s*SELECT\b/i.test(sql)) throw new Error("the database is locked by a webhook");
     if (!transaction) return run();
-    return transaction.run(() => {
-      const translated = transaction.translate(sql);
-      return translated === sql ? run() : exec(translated);
-    }, db);
+    return transaction.run((text) => (text ? exec(text) : run()), sql, { client: db });
   }
   db.exec = (/** @type {string} */ sql) => guarded(sql, () => exec(sql));
   db.prepare = (/** @type {string} */ sql, /** @type {unknown[]} */ ...options) => {

@@ -1,33 +1,54 @@
 // The adapters for bare database drivers, and the thin objects through which the work reaches their connections.
-/** @import { Adapter, Guard, Session } from "./protocol.mjs" */
+/** @import { Block, Guard } from "./guard.mjs" */
+/** @import { Adapter, Session } from "./protocol.mjs" */
+
+/**
+ * @param {any} statement The first argument of a driver's query method.
+ * @returns {string}
+ */
+export function textOf(statement) {
+  const text = statement?.text ?? statement?.sql ?? statement;
+  return typeof text === "string" ? text : "";
+}
 
 /**
  * An object with some of a connection's asynchronous methods. It lacks those that would release the connection.
  * @param {any} connection
  * @param {Guard} guard
- * @param {string[]} names
+ * @param {string[]} names The first one must take any statement: MySQL cannot prepare SAVEPOINT.
  * @returns {Record<string, (...args: unknown[]) => Promise<unknown>>}
  */
 export function guardedMethods(connection, guard, names) {
-  return Object.fromEntries(names.map((name) => [name, (/** @type {unknown[]} */ ...args) => guard.send(() => connection[name](...args))]));
+  /** @type {(name: string, args: unknown[], replacement?: string) => unknown} */
+  const call = (name, args, replacement) =>
+    replacement ? connection[names[0]](replacement, ...args.filter((callback) => typeof callback === "function")) : connection[name](...args);
+  return Object.fromEntries(names.map((name) => [name, (/** @type {unknown[]} */ ...args) => guard.send((text) => call(name, args, text), textOf(args[0]))]));
 }
 
 /**
  * A view of a synchronous SQLite connection, or of one of its statements, whose calls pass through the guard.
- * @param {object} connection
+ * @param {any} connection
  * @param {Guard} guard
  * @param {any} target
+ * @param {string} sql The text of the statement.
  * @returns {any}
  */
-export function guardedSqlite(connection, guard, target = connection) {
+export function guardedSqlite(connection, guard, target = connection, sql = "") {
+  guard.sqlite = connection;
+  /** @type {(name: string | symbol, args: any[]) => unknown} */
+  function call(name, args) {
+    // The transactions of libsql, unlike those of better-sqlite3, send BEGIN even inside another.
+    const self = name === "transaction" && "sync" in target ? view : target;
+    const text = name === "exec" ? textOf(args[0]) : ["run", "get", "all", "iterate"].includes(String(name)) ? sql : "";
+    const result = guard.run((replacement) => (replacement ? connection.prepare(replacement).run() : target[name].apply(self, args)), text);
+    if (result === target) return view;
+    return name === "prepare" ? guardedSqlite(connection, guard, result, textOf(args[0])) : result;
+  }
   const view = new Proxy(Object.create(Object.getPrototypeOf(target)), {
     get(_, name) {
       if (typeof target[name] !== "function" || name === "constructor") return target[name];
-      return (/** @type {unknown[]} */ ...args) => {
-        const result = guard.run(() => target[name](...args), connection);
-        if (result === target) return view;
-        return name === "prepare" ? guardedSqlite(connection, guard, result) : result;
-      };
+      if (target === connection && (name === "close" || name === /** @type {any} */ (Symbol).dispose)) return guard.refuseToEnd;
+      return (/** @type {unknown[]} */ ...args) => call(name, args);
     },
   });
   return view;
@@ -36,16 +57,13 @@ export function guardedSqlite(connection, guard, target = connection) {
 /**
  * Runs a transaction on a connection from a pool.
  * @param {{ query(sql: string): Promise<unknown> }} connection
- * @param {() => unknown} begin
- * @param {() => unknown} run
+ * @param {() => Promise<unknown>} run Begins and commits.
  * @param {(broken: boolean) => void} release
  */
-async function pooledTransaction(connection, begin, run, release) {
+async function pooledTransaction(connection, run, release) {
   let broken = false;
   try {
-    await begin();
     await run();
-    await connection.query("COMMIT");
   } catch (error) {
     await connection.query("ROLLBACK").catch(() => (broken = true));
     throw error;
@@ -71,38 +89,56 @@ export function pgAdapter(pool, expose = (client, guard) => guardedMethods(clien
     const client = await pool.connect();
     const log = (/** @type {Error} */ error) => console.error(error);
     client.on("error", log); // without a listener, a lost connection would end the process
-    let prefix = ""; // BEGIN shares a round trip with the protocol's first statement, which precedes the work
+    let prefix = "BEGIN; "; // BEGIN shares a round trip with the protocol's first statement, which precedes the work
     /** @param {string} sql */
     async function select(sql) {
       const results = client.query(prefix + sql);
       prefix = "";
       return rowsOf(await results);
     }
-    const session = { tx: expose(client, guard), execute: select, select, takesScripts: true };
-    await pooledTransaction(client, () => (prefix = "BEGIN; "), () => run(session), (broken) => client.off("error", log).release(broken));
+    let committed = false;
+    const commitAfter = (/** @type {string} */ sql) => ((committed = true), select(`${sql}; COMMIT`));
+    async function runAndCommit() {
+      await run({ tx: expose(client, guard), execute: select, select, commitAfter });
+      if (!committed) await client.query("COMMIT");
+    }
+    await pooledTransaction(client, runAndCommit, (broken) => client.off("error", log).release(broken));
   }
   // After an error the pool discards the connection, so the transaction cannot stay open.
   const read = async (/** @type {string} */ sql) => rowsOf(await pool.query(`BEGIN; ${sql}; COMMIT`));
-  return { db: pool, dialect: "postgres", transaction, read };
+  return { pool, dialect: "postgres", transaction, read };
+}
+
+/**
+ * @param {any} connection A connection of mysql2/promise.
+ * @param {unknown} tx
+ * @returns {Session}
+ */
+export function mysqlSession(connection, tx) {
+  const select = async (/** @type {string} */ sql) => (await connection.query({ sql, nestTables: false }))[0];
+  return { tx, execute: async (sql) => (await select(sql)).affectedRows, select };
 }
 
 /**
  * @param {any} pool A pool of mysql2/promise.
  * @param {(connection: any, guard: Guard) => unknown} expose Returns what the work gets.
- * @param {(select: (sql: string) => Promise<any[]>) => unknown} [prepare] Runs before the transaction begins.
+ * @param {(select: Session["select"]) => unknown} [prepare] Runs before the transaction begins.
  * @returns {Adapter}
  */
 export function mysqlAdapter(pool, expose = (connection, guard) => guardedMethods(connection, guard, ["query", "execute"]), prepare = undefined) {
   /** @type {Adapter["transaction"]} */
   async function transaction(run, guard) {
     const connection = await pool.getConnection();
-    const select = async (/** @type {string} */ sql) => (await connection.query({ sql, nestTables: false }))[0];
-    /** @type {Session} */
-    const session = { tx: expose(connection, guard), execute: async (sql) => (await select(sql)).affectedRows, select };
-    const begin = async () => (await prepare?.(select), connection.query("BEGIN"));
-    await pooledTransaction(connection, begin, () => run(session), (broken) => (broken ? connection.destroy() : connection.release()));
+    const session = mysqlSession(connection, expose(connection, guard));
+    async function runAndCommit() {
+      await prepare?.(session.select);
+      await connection.query("BEGIN");
+      await run(session);
+      await connection.query("COMMIT");
+    }
+    await pooledTransaction(connection, runAndCommit, (broken) => (broken ? connection.destroy() : connection.release()));
   }
-  return { db: pool, dialect: "mysql", transaction };
+  return { pool: pool.pool ?? pool, dialect: "mysql", transaction };
 }
 
 /**
@@ -123,7 +159,7 @@ export function sqliteAdapter(db) {
       throw error;
     }
   }
-  return { db, dialect: "sqlite", synchronous: true, transaction };
+  return { pool: db, dialect: "sqlite", synchronous: true, transaction };
 }
 
 export const LIBSQL_METHODS = ["execute", "batch", "executeMultiple"];
@@ -144,19 +180,68 @@ export function libsqlClientAdapter(client) {
       open.close();
     }
   }
-  return { db: client, dialect: "sqlite", transaction };
+  return { pool: client, dialect: "sqlite", transaction };
 }
 
 /**
- * postgres.js fails a transaction in which a statement has failed, so it needs no guard.
+ * Makes a query of postgres.js pass through the guard when it is executed. Other values, such as identifiers, stay as they are.
+ * @param {any} value
+ * @param {any} sql
+ * @param {Guard} guard
+ */
+function guardedQuery(value, sql, guard) {
+  const { handler } = value ?? {};
+  if (typeof handler !== "function") return value;
+  /** @type {(query: any, replacement?: string) => unknown} */
+  function start(query, replacement) {
+    if (replacement) return sql.unsafe(replacement).then((/** @type {unknown} */ result) => query.resolve(result));
+    // postgres.js keeps the order, so queries can still be pipelined. But sql.file() sends its query later, and in a
+    // helper's transaction the guard must know when each ends.
+    const mustWait = (query.strings.length === 0 || guard.inHelper) && !query.cursorRows;
+    handler(query);
+    return mustWait ? query.catch(() => {}) : undefined;
+  }
+  const send = (/** @type {any} */ query) => guard.send((text) => start(query, text), query.strings.join("?")).catch((error) => query.reject(error));
+  return Object.assign(value, { handler: Object.assign(send, handler) });
+}
+
+/**
+ * A view of the sql of a postgres.js transaction. Version 3 would run its queries after the end too, in autocommit.
+ * @param {any} sql
+ * @param {Guard} guard
+ * @param {Block} [block]
+ * @returns {any}
+ */
+export function guardedPostgresJs(sql, guard, block) {
+  /** @type {(name: string, args: any[]) => unknown} */
+  function nest(name, args) {
+    const [options, callback] = args[0]?.raw ? [[], (/** @type {any} */ inner) => inner(...args)] : [args.slice(0, -1), args.at(-1)];
+    const awaitAll = (/** @type {unknown} */ result) => (Array.isArray(result) ? Promise.all(result) : result);
+    return guard.nest((body) => sql[name](...options, body), (inner) => awaitAll(callback(inner)), (inner, own) => guardedPostgresJs(inner, guard, own));
+  }
+  return new Proxy(sql, {
+    apply: (_, self, args) => guardedQuery(sql(...args), sql, guard),
+    get(_, name) {
+      if (typeof sql[name] !== "function") return sql[name];
+      if (name === "savepoint" || name === "begin") return (/** @type {unknown[]} */ ...args) => nest(name, args);
+      if (name === "rollback") return block ? () => guard.undo(block, sql.rollback) : guard.refuseToEnd;
+      if (name === "notify") return (/** @type {unknown[]} */ ...args) => guard.send(() => sql.notify(...args));
+      if (name !== "unsafe" && name !== "file" && name !== "batch") return sql[name];
+      return (/** @type {unknown[]} */ ...args) => guardedQuery(sql[name](...args), sql, guard);
+    },
+  });
+}
+
+/**
+ * postgres.js itself fails a transaction in which a statement has failed.
  * @param {any} sql
  * @returns {Adapter}
  */
 export function postgresJsAdapter(sql) {
   /** @type {Adapter["transaction"]} */
-  const transaction = (run) =>
-    sql.begin((/** @type {any} */ tx) => run({ tx, execute: (text) => tx.unsafe(text), select: (text) => tx.unsafe(text) }));
-  return { db: sql, dialect: "postgres", transaction };
+  const transaction = (run, guard) =>
+    sql.begin((/** @type {any} */ tx) => run({ tx: guardedPostgresJs(tx, guard), execute: (text) => tx.unsafe(text), select: (text) => tx.unsafe(text) }));
+  return { pool: sql, dialect: "postgres", errorsUnseen: true, transaction };
 }
 
 /**

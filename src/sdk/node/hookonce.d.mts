@@ -73,6 +73,8 @@ export class RejectedKeyError extends Error {
 
 /** The result of postgres(), mysql() or sqlite(). */
 export interface PatchedPool {
+  /** Begins a transaction that the application runs and ends itself. */
+  (): Promise<CustomSession & { connection: any }>;
   readonly dialect: string;
 }
 

@@ -1,7 +1,10 @@
 // once(): the explicit call. hookonce.d.mts describes it for its users.
+import { claim, responseOf } from "./calls.mjs";
 import { libsqlClientAdapter, mysqlAdapter, pgAdapter, postgresJsAdapter, refuseOpenTransaction, sqliteAdapter } from "./drivers.mjs";
+import { Guard } from "./guard.mjs";
 import { drizzleAdapter, drizzleDialect, kyselyAdapter, knexAdapter, prismaAdapter, sequelizeAdapter, typeormAdapter } from "./orms.mjs";
-import { Guard, acceptKey, applyForward, claim, header, rawBody } from "./protocol.mjs";
+import { acceptKey, applyForward, header, rawBody } from "./protocol.mjs";
+import { withTimeLimit } from "./slots.mjs";
 /** @import { Adapter } from "./protocol.mjs" */
 
 /**
@@ -53,16 +56,6 @@ function adapterFor(db, dedicated) {
 }
 
 /**
- * The response of a request of node:http, Express or Fastify. It must be looked up before it ends.
- * @param {any} incoming
- * @returns {{ headersSent: boolean } | undefined}
- */
-function responseOf(incoming) {
-  const current = incoming.socket?._httpMessage;
-  return incoming.res ?? (current?.req === incoming ? current : undefined);
-}
-
-/**
  * Wraps the work so that misuse throws before the commit.
  * @param {(tx: any) => any} work
  * @param {Adapter} adapter
@@ -74,7 +67,8 @@ function checked(work, adapter, response) {
   function refuseResponse(result) {
     if (response?.headersSent || result instanceof Response) throw new Error("hookonce: await once(), and respond after it, not inside its work");
   }
-  if (!adapter.synchronous) return async (tx) => refuseResponse(await work(tx));
+  // On SQLite the work blocks every other writer, and with Kysely it may be waiting for the connection that it holds.
+  if (!adapter.synchronous) return async (tx) => refuseResponse(await (adapter.dialect === "sqlite" ? withTimeLimit(work(tx)) : work(tx)));
 
   const notSynchronous = () => new TypeError("hookonce: with this SQLite driver the work must be synchronous, or other requests' writes would join it");
   if (work.constructor.name === "AsyncFunction") throw notSynchronous();
@@ -102,12 +96,13 @@ export async function once(request, db, work, { secret, body, dedicated } = {}) 
   }
   if (typeof work !== "function") throw new TypeError("hookonce: once() needs the work as its third argument, a function of the transaction");
   const adapter = adapterFor(db, dedicated);
-  if (header(request, "hookonce-key") === undefined) return applyForward(adapter, undefined, new Guard(), checked(work, adapter, undefined));
-
-  const { raw } = /** @type {{ raw?: { headers?: object } }} */ (request); // Fastify wraps the request of node:http
-  const incoming = raw?.headers ? raw : request;
+  const { raw, req } = /** @type {Record<string, { headers?: object } | undefined>} */ (/** @type {unknown} */ (request));
+  const incoming = [raw, req].find((wrapped) => wrapped?.headers) ?? request; // Fastify and Koa wrap the request of node:http
+  if (header(request, "hookonce-key") === undefined) {
+    return claim(incoming, false, () => applyForward(adapter, undefined, new Guard(), checked(work, adapter, undefined)));
+  }
   const checkedWork = checked(work, adapter, responseOf(incoming));
-  return claim(incoming, async () => {
+  return claim(incoming, true, async () => {
     const forward = acceptKey(request, "function", { secret, body: body ?? rawBody(request) ?? (await unreadBody(request)) });
     return applyForward(adapter, forward, new Guard(), checkedWork);
   });

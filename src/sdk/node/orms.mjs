@@ -1,7 +1,9 @@
 // The adapters for ORMs and query builders. Each uses the library's own transaction, and imports nothing from it.
-import { LIBSQL_METHODS, guardedMethods, guardedSqlite, refuseOpenTransaction } from "./drivers.mjs";
-import { TIME_LIMIT_MS, hasCode } from "./protocol.mjs";
-/** @import { Adapter, Guard, Session } from "./protocol.mjs" */
+import { LIBSQL_METHODS, guardedMethods, guardedPostgresJs, guardedSqlite, refuseOpenTransaction, textOf } from "./drivers.mjs";
+import { hasCode, withParents } from "./guard.mjs";
+import { TIME_LIMIT_MS } from "./slots.mjs";
+/** @import { Block, Guard } from "./guard.mjs" */
+/** @import { Adapter, Session } from "./protocol.mjs" */
 
 /**
  * @param {unknown} name What a library calls its database.
@@ -40,6 +42,26 @@ function explainPrisma(cause) {
 }
 
 /**
+ * A view of a Prisma transaction whose nested transactions pass through the guard.
+ * @param {any} tx
+ * @param {Guard} guard
+ * @returns {any}
+ */
+function prismaView(tx, guard) {
+  /** @type {(work: any, options?: object) => unknown} */
+  function $transaction(work, options) {
+    // Prisma would run a list of operations in a transaction of its own.
+    async function inOrder() {
+      const results = [];
+      for (const operation of work) results.push(await operation);
+      return results;
+    }
+    return guard.nest((body) => tx.$transaction(body, options), Array.isArray(work) ? inOrder : work, (inner) => prismaView(inner, guard));
+  }
+  return new Proxy(tx, { get: (_, name, view) => (name === "$transaction" && tx.$transaction ? $transaction : Reflect.get(tx, name, view)) });
+}
+
+/**
  * @param {any} db A PrismaClient.
  * @returns {Adapter}
  */
@@ -47,26 +69,34 @@ export function prismaAdapter(db) {
   refuseOpenTransaction(typeof db.$extends !== "function");
   /** @type {Adapter["transaction"]} */
   function transaction(run, guard) {
-    /** @param {{ args: unknown, query(args: unknown): Promise<unknown> }} operation */
-    async function $allOperations({ args, query }) {
-      if (guard.open) guard.check();
-      try {
-        return await query(args);
-      } catch (error) {
-        // P2025 says that a record was not found. No statement has failed.
-        if (/** @type {any} */ (error)?.code !== "P2025") guard.record(error);
-        throw error;
-      }
+    /** @type {string | undefined} The protocol's latest statement. */
+    let own;
+    /** @type {Session} */
+    let session;
+    /** @param {{ model?: string, args: any, query(args: unknown): Promise<unknown> }} operation */
+    async function $allOperations({ model, args, query }) {
+      const sql = model ? "" : textOf(Array.isArray(args) ? args[0] : args);
+      if (sql === own) return query(args);
+      // P2025 says that a record was not found. No statement has failed.
+      const notFound = (/** @type {any} */ error) => (error?.code === "P2025" ? { error } : Promise.reject(error));
+      /** @type {(replacement?: string) => Promise<any>} */
+      const start = async (replacement) => ({ value: await (replacement ? session.execute(replacement) : query(args)) });
+      const { value, error } = await guard.send((replacement) => start(replacement).catch(notFound), sql);
+      if (error) throw error;
+      return value;
+    }
+    /** @param {any} tx */
+    async function start(tx) {
+      const execute = (/** @type {string} */ sql) => tx.$executeRawUnsafe((own = sql)).catch(explainPrisma);
+      await run((session = { tx: prismaView(tx, guard), execute, select: (sql) => tx.$queryRawUnsafe((own = sql)) }));
     }
     // Prisma's default limits, of 2 and 5 seconds, would fail work that succeeds without a transaction.
-    return db.$extends({ query: { $allOperations } }).$transaction(
-      async (/** @type {any} */ tx) => run({ tx, execute: (sql) => tx.$executeRawUnsafe(sql).catch(explainPrisma), select: (sql) => tx.$queryRawUnsafe(sql) }),
-      { maxWait: TIME_LIMIT_MS, timeout: TIME_LIMIT_MS },
-    );
+    return db.$extends({ query: { $allOperations } }).$transaction(start, { maxWait: TIME_LIMIT_MS, timeout: TIME_LIMIT_MS });
   }
   const dialect = dialectOf(db._activeProvider);
-  const driver = db._engineConfig?.adapter?.adapterName;
-  return { db, dialect, transaction, shared: dialect === "sqlite" && driver !== undefined && driver !== "@prisma/adapter-libsql" };
+  const driver = db._engineConfig?.adapter;
+  const shared = dialect === "sqlite" && driver?.adapterName !== undefined && driver.adapterName !== "@prisma/adapter-libsql";
+  return { pool: driver?.externalPool ?? driver ?? db._engineConfig ?? db, dialect, transaction, shared };
 }
 
 /**
@@ -81,6 +111,7 @@ export const drizzleDialect = (db) => db.dialect?.constructor?.[Symbol.for("driz
  */
 const DRIZZLE_CONNECTIONS = {
   NodePgSession: ({ client }, guard) => ({ client: guardedMethods(client, guard, ["query"]) }),
+  PostgresJsSession: ({ client }, guard) => ({ client: guardedPostgresJs(client, guard) }),
   MySql2Session: ({ client }, guard) => ({ client: { __proto__: client, ...guardedMethods(client, guard, ["query", "execute"]) } }),
   BetterSQLiteSession: ({ client }, guard) => ({ client: guardedSqlite(client, guard) }),
   LibSQLSession: ({ tx }, guard) => ({ tx: guardedMethods(tx, guard, LIBSQL_METHODS) }),
@@ -98,6 +129,19 @@ function drizzleView(tx, members) {
 }
 
 /**
+ * A view of a Drizzle transaction whose nested transactions pass through the guard.
+ * @param {any} tx
+ * @param {Guard} guard
+ * @returns {object}
+ */
+function drizzleNesting(tx, guard) {
+  // Drizzle names a savepoint after the handle's depth, which is not unique if an outer handle is used inside it.
+  const transaction = (/** @type {(tx: unknown) => unknown} */ work) =>
+    guard.nest((body, nestedIndex) => tx.transaction.call({ __proto__: tx, nestedIndex }, body), work, (inner) => drizzleNesting(inner, guard));
+  return { __proto__: tx, transaction };
+}
+
+/**
  * @param {any} db A Drizzle database.
  * @returns {Adapter}
  */
@@ -105,13 +149,16 @@ export function drizzleAdapter(db) {
   refuseOpenTransaction(typeof db.rollback === "function");
   const dialect = dialectOf(drizzleDialect(db));
   const synchronous = drizzleDialect(db) === "SQLiteSyncDialect";
-  const connection = DRIZZLE_CONNECTIONS[db.session?.constructor?.[Symbol.for("drizzle:entityKind")]];
+  const driver = db.session?.constructor?.[Symbol.for("drizzle:entityKind")];
+  const connection = DRIZZLE_CONNECTIONS[driver];
+  const onPostgresJs = driver === "PostgresJsSession"; // whose own savepoints Drizzle uses
   const client = db.session?.client;
   /** @type {Adapter["transaction"]} */
   function transaction(run, guard) {
     /** @param {any} tx */
     function start(tx) {
-      const view = connection ? drizzleView(tx, connection(tx.session, guard)) : tx;
+      const guarded = connection ? drizzleView(tx, connection(tx.session, guard)) : tx;
+      const view = synchronous || onPostgresJs ? guarded : drizzleNesting(guarded, guard);
       if (dialect !== "sqlite") return run(driverSession(view, dialect, (sql) => tx.execute(sql)));
       return run({ tx: view, execute: (sql) => tx.run(sql), select: (sql) => tx.all(sql) });
     }
@@ -120,7 +167,34 @@ export function drizzleAdapter(db) {
   }
   // A Client of pg, or a connection of mysql2, in place of a pool.
   const shared = client?.connectionParameters !== undefined || typeof client?.beginTransaction === "function";
-  return { db, dialect, synchronous, shared, errorsUnseen: !connection, transaction };
+  const pool = (dialect === "mysql" && client?.pool) || (client ?? db);
+  return { pool, dialect, synchronous, shared, errorsUnseen: !connection || onPostgresJs, transaction };
+}
+
+/** @param {string} sql */
+const kyselyQuery = (sql) => ({ sql, parameters: [], query: { kind: "RawNode", sqlFragments: [sql], parameters: [] }, queryId: { queryId: "hookonce" } });
+
+/**
+ * A second Transaction of Kysely on the connection of the first, whose statements pass through the guard.
+ * @param {any} tx
+ * @param {Guard} guard
+ */
+async function guardedKysely(tx, guard) {
+  const connection = await tx.getExecutor().provideConnection(async (/** @type {unknown} */ connection) => connection);
+  /** @type {Record<string | symbol, (query: any, ...rest: unknown[]) => unknown>} */
+  const methods = {
+    executeQuery: (query, ...rest) => guard.send((text) => connection.executeQuery(text ? kyselyQuery(text) : query, ...rest), query.sql),
+    async *streamQuery(query, ...rest) {
+      await guard.send(() => {});
+      for await (const chunk of connection.streamQuery(query, ...rest)) {
+        yield chunk;
+        guard.check();
+      }
+    },
+  };
+  const view = new Proxy(connection, { get: (_, name) => methods[name] ?? connection[name]?.bind?.(connection) });
+  const executor = tx.getExecutor().withConnectionProvider({ provideConnection: async (/** @type {Function} */ consumer) => consumer(view) });
+  return new tx.constructor({ executor, config: {}, driver: {}, dialect: { createIntrospector: () => tx.introspection } });
 }
 
 /**
@@ -132,14 +206,44 @@ export function kyselyAdapter(db) {
   // Kysely does not name its dialect, but each one writes identifiers and parameters in its own way.
   const sample = db.withoutPlugins().deleteFrom("t").where("c", "=", 0).compile().sql.split(" where ")[1];
   const dialect = dialectOf({ '"c" = $1': "postgres", "`c` = ?": "mysql", '"c" = ?': "sqlite" }[String(sample)] ?? "this dialect of Kysely");
-  /** @param {any} tx @returns {Session} */
-  function session(tx) {
-    /** @param {string} sql */
-    const query = (sql) =>
-      tx.withoutPlugins().executeQuery({ sql, parameters: [], query: { kind: "RawNode", sqlFragments: [sql], parameters: [] }, queryId: { queryId: "hookonce" } });
-    return { tx, execute: async (sql) => (await query(sql)).numAffectedRows, select: async (sql) => (await query(sql)).rows };
-  }
-  return { db, dialect, errorsUnseen: true, transaction: (run) => db.transaction().execute(async (/** @type {any} */ tx) => run(session(tx))) };
+  /** @type {Adapter["transaction"]} */
+  const transaction = (run, guard) =>
+    db.transaction().execute(async (/** @type {any} */ tx) => {
+      const query = (/** @type {string} */ sql) => tx.withoutPlugins().executeQuery(kyselyQuery(sql));
+      await run({ tx: await guardedKysely(tx, guard), execute: async (sql) => (await query(sql)).numAffectedRows, select: async (sql) => (await query(sql)).rows });
+    });
+  // The instances that withSchema() and withPlugin() derive share this object.
+  return { pool: db.getExecutor().adapter, dialect, errorsUnseen: true, transaction };
+}
+
+/**
+ * Makes the statements and nested transactions of a Knex transaction pass through the guard.
+ * @param {any} tx
+ * @param {Guard} guard
+ * @param {(sql: string) => boolean} isOwn Whether a statement is the protocol's.
+ * @param {Block} [block]
+ */
+function guardKnex(tx, guard, isOwn, block) {
+  const { client, context, rollback } = tx;
+  const [query, stream, transaction] = [client.query.bind(client), client.stream.bind(client), context.transaction.bind(context)];
+  client.query = (/** @type {unknown} */ connection, /** @type {any} */ statement) => {
+    // The statements with which Knex itself ends a transaction are plain strings.
+    if (typeof statement === "string" || isOwn(statement.sql)) return query(connection, statement);
+    return guard.send((sql) => query(connection, sql ? { ...statement, sql } : statement), statement.sql, { block });
+  };
+  client.stream = (/** @type {unknown[]} */ ...args) => guard.send(() => {}, "", { block }).then(() => stream(...args));
+  context.transaction = (/** @type {any} */ work, /** @type {unknown} */ options) => {
+    /** A callback that returns no promise ends its transaction itself. @param {any} inner */
+    function untilEnded(inner) {
+      const result = work(inner);
+      return typeof result?.then === "function" ? result : inner.executionPromise;
+    }
+    const callback = typeof work === "function" ? untilEnded : undefined;
+    return guard.nest((body) => transaction(body, callback ? options : (options ?? work)), callback, (inner, own) => guardKnex(inner, guard, isOwn, own), block);
+  };
+  if (block) tx.rollback = (/** @type {unknown} */ error) => guard.undo(block, () => rollback(error));
+  else Object.assign(tx, { commit: async () => {}, rollback: async () => guard.refuseToEnd() });
+  return tx;
 }
 
 /**
@@ -151,13 +255,73 @@ export function knexAdapter(db) {
   const dialect = dialectOf(db.client.dialect);
   /** @type {Adapter["transaction"]} */
   const transaction = (run, guard) =>
-    db.transaction(async (/** @type {any} */ tx) => {
-      // Knex's own ROLLBACK has no method. It must pass, or the connection would return to the pool in a transaction.
-      tx.on("query", (/** @type {{ method?: string }} */ query) => guard.open && query.method && guard.check());
-      tx.on("query-error", (/** @type {unknown} */ error) => guard.record(error));
-      await run(driverSession(tx, dialect, (sql) => tx.raw(sql)));
+    db.transaction((/** @type {any} */ tx) => {
+      const { commit, rollback } = tx;
+      /** @type {string} The protocol's latest statement. */
+      let own;
+      const session = driverSession(guardKnex(tx, guard, (sql) => sql === own), dialect, (sql) => tx.raw((own = sql)));
+      // If this returned the promise, Knex would end the transaction with the methods that the work has.
+      (async () => run(session))().then(commit, rollback);
     });
-  return { db, dialect, transaction };
+  return { pool: db.client.pool ?? db, dialect, transaction };
+}
+
+/**
+ * @typedef {object} SequelizeScope
+ * @property {Guard} guard
+ * @property {{ block: Block | undefined, run(): unknown }[]} callbacks For after the commit.
+ * @property {Block} [block]
+ */
+
+/** @type {WeakMap<object, SequelizeScope>} The transactions of attempts, and those nested in them. */
+const sequelizeScopes = new WeakMap();
+/** @type {WeakSet<object>} */
+const hookedSequelizes = new WeakSet();
+
+/**
+ * @param {any} tx
+ * @param {SequelizeScope} scope
+ */
+function guardSequelize(tx, scope) {
+  const { guard, callbacks, block } = scope;
+  const rollback = tx.rollback.bind(tx);
+  sequelizeScopes.set(tx, scope);
+  // Sequelize would run a nested transaction's callbacks before the real commit, and none after one that has failed.
+  tx.afterCommit = (/** @type {Function} */ callback) => {
+    if (typeof callback !== "function") throw new TypeError("afterCommit() needs a function");
+    callbacks.push({ block, run: () => callback.call(tx, tx) });
+  };
+  if (block) tx.rollback = () => (tx.finished ? rollback() : guard.undo(block, rollback));
+  else Object.assign(tx, { commit: async () => {}, rollback: async () => guard.refuseToEnd() });
+  return tx;
+}
+
+/**
+ * Sequelize's statements and nested transactions start at the instance. This sends those of an attempt to its guard.
+ * @param {any} db
+ */
+function hookSequelize(db) {
+  if (hookedSequelizes.has(db)) return;
+  hookedSequelizes.add(db);
+  db.addHook("beforeQuery", (/** @type {any} */ options, /** @type {any} */ query) => {
+    const scope = sequelizeScopes.get(options.transaction);
+    if (!scope) return;
+    const run = query.run.bind(query);
+    query.options = { ...query.options, transaction: undefined }; // or a deadlock's rollback would wait for its own statement
+    query.run = (/** @type {string} */ sql, /** @type {unknown} */ parameters) => {
+      // Sequelize reuses the names of savepoints, so that after an inner one it would roll back too little.
+      if (options.hookonceNested) sql = sql.replace(/^((ROLLBACK TO )?SAVEPOINT) .*/, `$1 hookonce_${options.hookonceNested}`);
+      else if (options.hookonce || options.completesTransaction) return run(sql, parameters);
+      return scope.guard.send((text) => (text ? run(text) : run(sql, parameters)), sql, scope);
+    };
+  });
+  const transaction = db.transaction.bind(db);
+  db.transaction = (/** @type {any} */ options, /** @type {any} */ work) => {
+    const scope = sequelizeScopes.get(options?.transaction);
+    if (!scope) return transaction(options, work);
+    const expose = (/** @type {unknown} */ inner, /** @type {Block} */ block) => guardSequelize(inner, { ...scope, block });
+    return scope.guard.nest((body, number) => transaction({ ...options, hookonceNested: number }, body), work, expose, scope.block);
+  };
 }
 
 /**
@@ -166,38 +330,78 @@ export function knexAdapter(db) {
  */
 export function sequelizeAdapter(db) {
   const dialect = dialectOf(db.getDialect());
-  /** @param {unknown} transaction @returns {Session} */
-  const session = (transaction) => ({
-    tx: transaction,
-    execute: (sql) => db.query(sql, { transaction, type: "BULKUPDATE" }), // this type returns the number of rows
-    select: (sql) => db.query(sql, { transaction, type: "SELECT", raw: true }),
-  });
+  hookSequelize(db);
+  /** @type {Adapter["transaction"]} */
+  async function transaction(run, guard) {
+    /** @type {SequelizeScope["callbacks"]} */
+    const callbacks = [];
+    await db.transaction(async (/** @type {any} */ tx) => {
+      const { commit, rollback } = tx;
+      const own = { transaction: tx, hookonce: true };
+      try {
+        await run({
+          tx: guardSequelize(tx, { guard, callbacks }),
+          execute: (sql) => db.query(sql, { ...own, type: "BULKUPDATE" }), // this type returns the number of rows
+          select: (sql) => db.query(sql, { ...own, type: "SELECT", raw: true }),
+        });
+      } finally {
+        Object.assign(tx, { commit, rollback });
+      }
+    });
+    for (const callback of callbacks) {
+      try {
+        if (!withParents(callback.block).some((block) => block.undone)) await callback.run();
+      } catch (error) {
+        guard.errorsAfterCommit.push(error);
+      }
+    }
+  }
   const shared = dialect === "sqlite" && (db.options.storage ?? db.options.host ?? ":memory:") === ":memory:";
-  return { db, dialect, shared, errorsUnseen: true, transaction: (run) => db.transaction(async (/** @type {unknown} */ tx) => run(session(tx))) };
+  const { pool } = db.connectionManager;
+  return { pool: pool?.write ?? pool ?? db, dialect, shared, errorsUnseen: true, transaction };
 }
 
 /**
- * Tells the guard of the statements of one TypeORM connection.
+ * An EntityManager on a view of TypeORM's QueryRunner. It also becomes the manager that subscribers get.
+ * @param {any} db
  * @param {any} runner
+ * @param {any} direct The runner without the guard.
  * @param {Guard} guard
- * @returns {Record<string, (event: any) => void>}
  */
-function typeormSubscriber(runner, guard) {
-  // The rollback of a nested transaction must pass, or TypeORM would take the outer rollback for it.
-  let rollingBack = false;
-  return {
-    beforeTransactionRollback({ queryRunner }) {
-      if (queryRunner === runner) rollingBack = true;
-    },
-    beforeQuery({ queryRunner }) {
-      if (queryRunner !== runner) return;
-      if (guard.open && !rollingBack) guard.check();
-      rollingBack = false;
-    },
-    afterQuery({ queryRunner, success, error }) {
-      if (queryRunner === runner && !success) guard.record(error, runner.driver.databaseConnection);
-    },
+function guardedTypeorm(db, runner, direct, guard) {
+  const isNested = () => runner.transactionDepth > 1;
+  /** @type {Record<string | symbol, any>} */
+  const members = {
+    query: (/** @type {string} */ sql, /** @type {unknown[]} */ ...rest) => guard.send((text) => direct.query(text ?? sql, ...rest), sql),
+    stream: (/** @type {unknown[]} */ ...args) => guard.send(() => direct.stream(...args)),
+    commitTransaction: async () => (isNested() ? runner.commitTransaction.call(view) : undefined),
+    rollbackTransaction: async () => (isNested() ? runner.rollbackTransaction.call(view) : guard.refuseToEnd()),
+    // On SQLite, all attempts have the same runner, so one that has ended must not change its state.
+    startTransaction: async (/** @type {unknown} */ isolation) => (guard.check(), runner.startTransaction.call(view, isolation)),
+    release: async () => guard.refuseToEnd(),
   };
+  const view = new Proxy(runner, { get: (_, name) => members[name] ?? runner[name] });
+  const manager = (members.manager = db.createEntityManager(view));
+  const transaction = manager.transaction.bind(manager);
+  manager.transaction = (/** @type {any[]} */ ...args) => guard.nest((body) => transaction(...args.slice(0, -1), body), args.at(-1), (inner) => inner);
+  return manager;
+}
+
+/**
+ * Runs an attempt in the runner's open transaction.
+ * @param {any} db
+ * @param {any} runner
+ * @param {Parameters<Adapter["transaction"]>} attempt
+ */
+async function runInTypeorm(db, runner, ...[run, guard]) {
+  const { manager } = runner;
+  // A subscriber that sends a statement from beforeQuery or afterQuery must not wait in the guard for the statement that it is about.
+  const direct = { __proto__: runner, manager };
+  Object.assign(direct, { broadcaster: new runner.broadcaster.constructor(direct) });
+  const query = (/** @type {string} */ sql) => runner.query.call(direct, sql);
+  await run({ tx: guardedTypeorm(db, runner, direct, guard), execute: async (sql) => (await query(sql))?.affectedRows, select: query });
+  if (runner.transactionDepth > 1) throw guard.fail("the work has left a transaction of its own open");
+  runner.manager = manager; // for the subscribers of the commit
 }
 
 /**
@@ -208,20 +412,26 @@ export function typeormAdapter(db) {
   const dialect = dialectOf(db.options.type);
   /** @type {Adapter["transaction"]} */
   async function transaction(run, guard) {
-    if (dialect === "sqlite") refuseOpenTransaction(db.createQueryRunner().isTransactionActive);
-    await db.transaction(async (/** @type {any} */ tx) => {
-      const subscriber = typeormSubscriber(tx.queryRunner, guard);
-      db.subscribers.push(subscriber);
-      try {
-        await run({ tx, execute: async (sql) => (await tx.query(sql))?.affectedRows, select: (sql) => tx.query(sql) });
-      } catch (error) {
-        // If SQLite has ended the transaction, TypeORM's ROLLBACK would fail, and it would never count the transaction as ended.
-        if (db.driver.databaseConnection?.inTransaction === false) await tx.query("BEGIN");
-        throw error;
-      } finally {
-        db.subscribers.splice(db.subscribers.indexOf(subscriber) >>> 0, 1);
-      }
-    });
+    const runner = db.createQueryRunner();
+    refuseOpenTransaction(runner.isTransactionActive);
+    if (dialect === "sqlite") guard.sqlite = db.driver.databaseConnection;
+    let committing = false;
+    try {
+      await runner.startTransaction();
+      await runInTypeorm(db, runner, run, guard);
+      committing = true;
+      await runner.commitTransaction();
+    } catch (error) {
+      if (committing && !runner.isTransactionActive) return void guard.errorsAfterCommit.push(error);
+      if (!runner.isTransactionActive) throw error;
+      runner.transactionDepth = 1;
+      // If SQLite has ended the transaction, TypeORM's ROLLBACK would fail, and it would never count the transaction as ended.
+      if (guard.sqlite?.inTransaction === false) await runner.query("BEGIN");
+      await runner.rollbackTransaction().catch(() => {});
+      throw error;
+    } finally {
+      await runner.release();
+    }
   }
-  return { db, dialect, shared: dialect === "sqlite", transaction };
+  return { pool: db.driver.master ?? db.driver.pool ?? db, dialect, shared: dialect === "sqlite", transaction };
 }

@@ -4,8 +4,9 @@
 # apply-once.mjs with the modules that it imports, so that it works when it is copied alone.
 standalone() {
     sed '/^import /,$d' apply-once.mjs
-    sed -n '/^import .* from "node:/p' apply-once.mjs protocol.mjs
-    for module in protocol.mjs drivers.mjs; do
+    set -- guard.mjs slots.mjs protocol.mjs calls.mjs drivers.mjs
+    sed -n '/^import .* from "node:/p' apply-once.mjs "$@" | LC_ALL=C sort -u
+    for module in "$@"; do
         echo
         sed -e '/^import /d' -e '/^\/\*\* @import /d' -e 's/^export //' "$module"
     done

@@ -1,12 +1,11 @@
 // The exactly-once protocol (protocol.md in hookonce's guides), for once() and applyOnce() alike.
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
-import { setImmediate } from "node:timers/promises";
+import { hasCode } from "./guard.mjs";
+import { slotsOf, takeSlot } from "./slots.mjs";
+/** @import { Guard } from "./guard.mjs" */
 
 export const LIBRARY = "node/1.2.0";
 const TOLERANCE_SECONDS = 300;
-
-/** Work that has not finished by then is rolled back, where a limit is needed, so that it cannot hold its locks forever. */
-export const TIME_LIMIT_MS = 120_000;
 
 /**
  * @typedef {object} Forward A request whose key has been accepted.
@@ -20,18 +19,19 @@ export const TIME_LIMIT_MS = 120_000;
  * @property {any} tx What the work gets.
  * @property {(sql: string) => unknown} execute On MySQL, returns the number of affected rows.
  * @property {(sql: string) => object[] | PromiseLike<object[]>} select
- * @property {boolean} [takesScripts] select runs several statements in one round trip, and returns the rows of all.
+ * @property {(sql: string) => unknown} [commitAfter] Runs a statement and commits, in one round trip. If a session has it,
+ *   select also takes several statements, and returns the rows of all.
  */
 
 /**
  * @typedef {object} Adapter
- * @property {object} db The application's pool, connection or ORM.
+ * @property {object} pool What the attempts take turns on: the same object for every handle of one pool or connection.
  * @property {"postgres" | "mysql" | "sqlite"} dialect
  * @property {(run: (session: Session) => any, guard: Guard) => any} transaction Commits unless run throws.
  * @property {(sql: string) => Promise<object[]>} [read] Runs a query in a transaction of its own, in one round trip.
  * @property {boolean} [synchronous] The work must not yield, so that no other request can run during the transaction.
  * @property {boolean} [shared] Statements of other requests would join the transaction.
- * @property {boolean} [errorsUnseen] The guard is not told of failed statements.
+ * @property {boolean} [errorsUnseen] An error that the work catches does not fail the attempt, unless it ends the transaction.
  */
 
 /** A malformed or unsigned Hookonce-Key. Express and Fastify respond with its status. */
@@ -118,133 +118,20 @@ function verifySignature(request, key, secret, body) {
 }
 
 /**
- * The requests that are being applied, or have been. Global, because an application may have two copies of this file.
- * @type {WeakSet<object>}
+ * @template [T=void]
+ * @typedef {Generator<unknown, T, any>} Steps Each yield stands for an await that a synchronous driver skips.
  */
-const claimed = (/** @type {any} */ (globalThis)[Symbol.for("hookonce.claimed")] ??= new WeakSet());
-
-/**
- * Lets a request be applied once: a second call would find the first one's mark, and skip its work as a duplicate.
- * @template T
- * @param {object} request
- * @param {() => Promise<T>} action If it fails, the route may try again.
- */
-export async function claim(request, action) {
-  if (claimed.has(request)) throw new Error("hookonce: this request has already entered once() or applyOnce(); do all its work in one call");
-  claimed.add(request);
-  try {
-    return await action();
-  } catch (error) {
-    claimed.delete(request);
-    throw error;
-  }
-}
-
-const DUPLICATE_KEY = ["23505", "ER_DUP_ENTRY", "SQLITE_CONSTRAINT_PRIMARYKEY", "SQLITE_CONSTRAINT_UNIQUE", 1555, 2067, "P2002", "UniqueConstraintViolation"];
-/** MySQL may roll back the whole transaction at these errors. */
-const ROLLED_BACK = ["ER_LOCK_DEADLOCK", "ER_LOCK_WAIT_TIMEOUT", "ER_CHECKREAD", "P2034", "TransactionWriteConflict"];
-
-/**
- * Whether an error, or the driver's error that an ORM has wrapped in it, has one of the codes.
- * @param {any} error
- * @param {unknown[]} codes
- * @returns {boolean}
- */
-export function hasCode(error, codes) {
-  for (let depth = 0; error && depth < 5; depth++) {
-    if ([error.code, error.errcode, error.kind].some((code) => codes.includes(code))) return true;
-    error = error.meta?.driverAdapterError ?? error.driverError ?? error.parent ?? error.cause;
-  }
-  return false;
-}
-
-/**
- * Stands between the work and its connection. MySQL and SQLite continue after a failed statement, so work that catches
- * the error would commit the mark without the effect. The work may catch a duplicate key: that row exists.
- */
-export class Guard {
-  /** @type {unknown} Once it is set, the work can run no further statement. */
-  error;
-  /** Whether the work is running. The protocol's own statements, before and after it, are not guarded. */
-  open = false;
-  /** Whether the database has rolled the transaction back by itself. */
-  rolledBack = false;
-  /** The number of statements that have been sent and have not finished. */
-  pending = 0;
-  /** @type {Promise<unknown>} */
-  #queue = Promise.resolve();
-
-  /** Throws if the work may not run another statement. */
-  check() {
-    if (this.error) throw this.error;
-    if (!this.open) throw new Error("hookonce: the webhook's transaction has ended; await every statement in it");
-  }
-
-  /**
-   * @param {unknown} error The error of a statement.
-   * @param {any} [sqlite] SQLite's connection, where even a duplicate key can end the transaction.
-   */
-  record(error, sqlite) {
-    if (!this.open || this.error) return;
-    this.rolledBack = hasCode(error, ROLLED_BACK) || (sqlite?.inTransaction ?? sqlite?.isTransaction) === false;
-    if (this.rolledBack || !hasCode(error, DUPLICATE_KEY)) this.error = error;
-  }
-
-  /**
-   * Runs a statement of a synchronous SQLite driver.
-   * @template T
-   * @param {() => T} statement
-   * @param {object} sqlite
-   */
-  run(statement, sqlite) {
-    this.check();
-    try {
-      return statement();
-    } catch (error) {
-      this.record(error, sqlite);
-      throw error;
-    }
-  }
-
-  /**
-   * Sends one statement at a time, because MySQL would run those behind a deadlock in autocommit.
-   * @template T
-   * @param {() => PromiseLike<T>} statement
-   * @returns {Promise<T>}
-   */
-  send(statement) {
-    this.pending++;
-    const result = this.#queue
-      .then(() => (this.check(), statement()))
-      .catch((error) => {
-        this.record(error);
-        throw error;
-      })
-      .finally(() => this.pending--);
-    this.#queue = result.catch(() => {});
-    return result.then(); // a promise of its own, so that Node still reports an unhandled error
-  }
-
-  /** Waits for the statements that the work has not awaited. */
-  async settle() {
-    for (let last; last !== this.#queue; ) {
-      await (last = this.#queue);
-      await setImmediate(); // the work may send its next statement now
-    }
-  }
-}
-
-/** @typedef {Generator<unknown, void, any>} Steps Each yield stands for an await that a synchronous driver skips. */
 
 /**
  * Runs the steps, and stays synchronous as long as they yield no promise.
- * @param {Steps} steps
- * @param {IteratorResult<any, void>} step
- * @returns {Promise<void> | void}
+ * @template T
+ * @param {Steps<T>} steps
+ * @param {IteratorResult<any, T>} step
+ * @returns {Promise<T> | T}
  */
-function proceed(steps, step = steps.next()) {
+export function proceed(steps, step = steps.next()) {
   while (!step.done && typeof step.value?.then !== "function") step = steps.next(step.value);
-  if (step.done) return;
+  if (step.done) return step.value;
   return Promise.resolve(step.value).then(
     (value) => proceed(steps, steps.next(value)),
     (error) => proceed(steps, steps.throw(error)),
@@ -253,14 +140,101 @@ function proceed(steps, step = steps.next()) {
 
 const INCOMPLETE_ROLLBACK = "1196";
 const NO_SAVEPOINTS = "1178";
+const ACCESS_DENIED = ["ER_TABLEACCESS_DENIED_ERROR", 1142];
 const MARKS_WITHOUT_ROLLBACK = `SELECT 1 AS found FROM information_schema.tables JOIN information_schema.engines USING (engine)
   WHERE table_schema = DATABASE() AND table_name = 'webhook_marks' AND transactions = 'NO'`;
+
+/** PostgreSQL evaluates a held cursor at the commit, so every COMMIT fails until this one is closed. */
+const FORBID_COMMIT = "DECLARE hookonce CURSOR WITH HOLD FOR SELECT current_setting('hookonce: the work must not commit')";
+const ALLOW_COMMIT = "CLOSE hookonce";
+
+/** The rows of one key in webhook_marks. */
+export class Mark {
+  /**
+   * @param {Adapter["dialect"]} dialect
+   * @param {string} key
+   */
+  constructor(dialect, key) {
+    if (!/^[0-9a-f]{64}$/.test(key)) throw new TypeError("hookonce: a key must be 64 lowercase hex digits");
+    this.dialect = dialect;
+    this.key = key;
+    this.prefix = key.slice(0, 53);
+    // MySQL and SQLite cannot keep the work from committing, so these rows record whether it has finished.
+    this.unfinished = `${this.prefix}-unfinished`;
+    this.finished = `${key.slice(0, 55)}-finished`;
+  }
+
+  /**
+   * Returns whether the key is new. Waits while another transaction has inserted it.
+   * @param {Session} session
+   * @param {string} more Further statements for PostgreSQL.
+   * @returns {Steps<boolean>}
+   */
+  *insert(session, more = "") {
+    const mark = `INTO webhook_marks (id) VALUES ('${this.key}')`;
+    if (this.dialect === "postgres") return (yield session.select(`INSERT ${mark} ON CONFLICT DO NOTHING RETURNING id${more}`)).length > 0;
+    if (this.dialect === "sqlite") return (yield session.select(`INSERT OR IGNORE ${mark} RETURNING id`)).length > 0;
+    const inserted = Number(yield session.execute(`INSERT IGNORE ${mark}`));
+    if (Number.isNaN(inserted)) throw new TypeError("hookonce: this MySQL driver is not supported");
+    // In a table that cannot roll back, an existing mark may be one that a concurrent attempt is about to delete.
+    const unsafe = inserted ? yield* cannotRollBack(session) : (yield session.select(MARKS_WITHOUT_ROLLBACK)).length > 0;
+    if (!unsafe) return inserted > 0;
+    if (inserted) yield session.execute(`DELETE FROM webhook_marks WHERE id = '${this.key}'`);
+    throw new Error("hookonce: webhook_marks cannot roll back; convert it to InnoDB");
+  }
+
+  /** @param {Session} session @returns {Steps} */
+  *start(session) {
+    yield session.execute(`INSERT ${this.dialect === "sqlite" ? "OR " : ""}IGNORE INTO webhook_marks (id) VALUES ('${this.unfinished}')`);
+  }
+
+  /**
+   * Returns false if the unfinished row is gone, because the transaction has been rolled back.
+   * @param {Session} session
+   * @returns {Steps<boolean>}
+   */
+  *finish(session) {
+    const row = `FROM webhook_marks WHERE id = '${this.unfinished}'`;
+    if (this.dialect === "sqlite") return (yield session.select(`DELETE ${row} RETURNING id`)).length > 0;
+    try {
+      return Number(yield session.execute(`DELETE ${row}`)) > 0;
+    } catch (error) {
+      if (!hasCode(error, ACCESS_DENIED)) throw error;
+      return Number(yield session.execute(`INSERT INTO webhook_marks (id, created_at) SELECT '${this.finished}', created_at ${row}`)) > 0;
+    }
+  }
+
+  /**
+   * Returns whether the mark exists, and throws if its work has not finished.
+   * @param {Pick<Session, "select">} session
+   * @returns {Steps<boolean>}
+   */
+  *isStored(session) {
+    const wanted = this.dialect === "postgres" ? [this.key] : [this.key, this.unfinished, this.finished];
+    /** @type {object[]} */
+    const rows = yield session.select(`SELECT id FROM webhook_marks WHERE id IN ('${wanted.join("', '")}')`);
+    if (this.dialect === "postgres") return rows.length > 0;
+    const ids = rows.map((row) => String(Object.values(row)[0])); // the application may have rows renamed, or returned as arrays
+    if (!ids.includes(this.unfinished) || ids.includes(this.finished)) return ids.includes(this.key);
+    throw new Error(
+      "hookonce: an attempt has committed part of this event's work and has not finished. Check its rows. " +
+        `To run the work again: DELETE FROM webhook_marks WHERE id LIKE '${this.prefix}%'. ` +
+        `To accept the rows as they are: DELETE FROM webhook_marks WHERE id = '${this.unfinished}'`,
+    );
+  }
+}
 
 /** Thrown to make the driver roll back the work of a trial. */
 const TRIAL_ENDED = new Error("hookonce: the trial is rolled back");
 
+/** @param {unknown} cause */
+const endedEarly = (cause) => new Error("hookonce: the work has caught a database error, or has ended the transaction, as COMMIT and TRUNCATE can", { cause });
+
 /** One request's transaction. Without a forward, it stores no mark. */
 class Attempt {
+  /** @type {Error | undefined} Set if the work is complete, but has committed by itself. */
+  #committedEarly;
+
   /**
    * @param {Adapter} adapter
    * @param {Forward | undefined} forward
@@ -269,7 +243,8 @@ class Attempt {
    */
   constructor(adapter, forward, guard, work) {
     this.adapter = adapter;
-    this.forward = forward;
+    this.mark = forward && new Mark(adapter.dialect, forward.key);
+    this.trial = forward?.trial;
     this.guard = guard;
     this.work = work;
     this.flags = [...(forward?.flags ?? [])];
@@ -277,17 +252,34 @@ class Attempt {
 
   /** @returns {Promise<Record<string, string>>} The response headers. */
   async run() {
+    const { mark, adapter, guard } = this;
     try {
-      await this.#transaction((session) => this.#apply(session));
+      await this.#transaction((session) => (adapter.dialect === "postgres" ? this.#applyWithCursor(session) : this.#applyWithSavepoint(session)));
     } catch (error) {
-      if (error !== TRIAL_ENDED) throw error;
+      if (error !== TRIAL_ENDED) throw this.#committedEarly ?? error;
       return { "Hookonce-Trial": "rolled-back", "Hookonce-Library": this.#library() };
     }
-    if (!this.forward) return {};
+    const failures = guard.errorsAfterCommit;
+    try {
+      if (this.#committedEarly) throw this.#committedEarly;
+      if (mark) await this.#readBack(mark);
+      else if (failures.length > 0) throw failures.shift();
+    } finally {
+      for (const error of failures) console.error("hookonce: a callback has failed after the commit:", error);
+    }
+    if (failures.length > 0) this.flags.push("failed-after-commit");
+    return mark ? { "Hookonce-Applied": mark.key, "Hookonce-Library": this.#library() } : {};
+  }
+
+  /** @param {Mark} mark */
+  async #readBack(mark) {
+    /** @param {Pick<Session, "select">} session @returns {Steps} */
+    function* steps(session) {
+      if (!(yield* mark.isStored(session))) throw new Error("hookonce: the mark was not committed");
+    }
     // A transaction keeps this query away from read replicas.
     const { read } = this.adapter;
-    await (read ? proceed(this.#readBack({ select: read })) : this.#transaction((session) => this.#readBack(session)));
-    return { "Hookonce-Applied": this.forward.key, "Hookonce-Library": this.#library() };
+    await (read ? proceed(steps({ select: read })) : this.#transaction(steps));
   }
 
   #library() {
@@ -300,7 +292,7 @@ class Attempt {
   async #transaction(steps) {
     /** @type {{ error: unknown } | undefined} */
     let failure;
-    let finished = false;
+    let [finished, ended] = [false, false];
     /** @param {Session} session */
     function* recorded(session) {
       try {
@@ -308,6 +300,8 @@ class Attempt {
         finished = true;
       } catch (error) {
         failure = { error };
+        // The library has given up, as after a lost connection. It would send its ROLLBACK to that connection's next user.
+        if (ended) yield new Promise(() => {});
         throw error;
       }
     }
@@ -315,115 +309,97 @@ class Attempt {
       await this.adapter.transaction((session) => proceed(recorded(session)), this.guard);
     } catch (error) {
       throw failure ? failure.error : error; // some drivers throw the error of their ROLLBACK instead
+    } finally {
+      ended = true;
+      this.guard.close();
     }
     if (!finished) throw failure?.error ?? new Error("hookonce: the work must not commit or roll back the transaction");
   }
 
-  /** @param {Session} session @returns {Steps} */
-  *#apply(session) {
-    const together = this.forward && session.takesScripts;
-    if (this.forward && !(yield* this.#insertMark(session, together ? "; SAVEPOINT hookonce" : ""))) return;
-    if (!together) yield session.execute("SAVEPOINT hookonce");
+  /** For PostgreSQL. @param {Session} session @returns {Steps} */
+  *#applyWithCursor(session) {
+    const { commitAfter, execute } = session;
+    const together = this.mark && commitAfter;
+    const isNew = !this.mark || (yield* this.mark.insert(session, together ? `; ${FORBID_COMMIT}` : ""));
+    if (!isNew && !together) return;
+    if (!together) yield execute(FORBID_COMMIT);
+    if (isNew) yield* this.#runWork(session, "SELECT 1 AS found FROM pg_cursors WHERE name = 'hookonce'");
+    const isTrial = isNew && this.trial;
     try {
-      yield* this.#runWork(session);
+      yield (commitAfter && !isTrial ? commitAfter : execute)(ALLOW_COMMIT);
     } catch (error) {
-      // After the database's own rollback, a mark would be that of a concurrent duplicate.
-      if (!this.guard.rolledBack && !hasCode(error, ROLLED_BACK)) yield* this.#undo(session);
+      throw hasCode(error, ["25P02", "34000"]) ? endedEarly(error) : error; // the transaction is aborted, or the cursor is gone
+    }
+    if (isTrial) throw TRIAL_ENDED;
+  }
+
+  /** For MySQL and SQLite. @param {Session} session @returns {Steps} */
+  *#applyWithSavepoint(session) {
+    const { mark } = this;
+    if (mark && !(yield* mark.insert(session))) return;
+    if (mark) yield* mark.start(session);
+    yield session.execute("SAVEPOINT hookonce");
+    try {
+      yield* this.#runWork(session, mark && `SELECT 1 AS found FROM webhook_marks WHERE id = '${mark.unfinished}'`);
+    } catch (error) {
+      yield* succeeds(() => proceed(this.#reportNoRollback(session))); // the connection may be lost
       throw error;
     }
     try {
       yield session.execute("RELEASE SAVEPOINT hookonce");
     } catch (cause) {
-      throw new Error("hookonce: the work has caught a database error, or has ended the transaction, as COMMIT and TRUNCATE can", { cause });
+      if (!mark || this.trial || !(yield* mark.finish(session))) throw endedEarly(cause);
+      this.#committedEarly = endedEarly(cause);
+      return;
     }
-    if (this.forward && (yield* this.#cannotRollBack(session))) this.#reportNoRollback();
-    if (this.forward?.trial) throw TRIAL_ENDED;
+    yield* this.#reportNoRollback(session);
+    if (this.trial) throw TRIAL_ENDED;
+    if (mark) yield* mark.finish(session);
   }
 
   /**
-   * Returns whether the key is new. Waits while another transaction has inserted it.
    * @param {Session} session
-   * @param {string} more Further statements, for a session that takes scripts.
-   * @returns {Generator<unknown, boolean, any>}
+   * @param {string | undefined} sign A query that returns no row once the transaction has been rolled back.
+   * @returns {Steps}
    */
-  *#insertMark(session, more) {
-    const mark = `INTO webhook_marks (id) VALUES ('${this.forward?.key}')`;
-    if (this.adapter.dialect === "postgres") return (yield session.select(`INSERT ${mark} ON CONFLICT DO NOTHING RETURNING id${more}`)).length > 0;
-    if (this.adapter.dialect === "sqlite") return (yield session.select(`INSERT OR IGNORE ${mark} RETURNING id`)).length > 0;
-    const inserted = Number(yield session.execute(`INSERT IGNORE ${mark}`));
-    if (Number.isNaN(inserted)) throw new TypeError("hookonce: this MySQL driver is not supported");
-    // In a table that cannot roll back, an existing mark may be one that a concurrent attempt is about to delete.
-    const unsafe = inserted ? yield* this.#cannotRollBack(session) : (yield session.select(MARKS_WITHOUT_ROLLBACK)).length > 0;
-    if (!unsafe) return inserted > 0;
-    if (inserted) yield session.execute(`DELETE ${this.#fromMarks()}`);
-    throw new Error("hookonce: webhook_marks cannot roll back; convert it to InnoDB");
-  }
-
-  /** @param {Session} session @returns {Steps} */
-  *#runWork(session) {
-    this.guard.open = true;
+  *#runWork(session, sign) {
+    const { guard, adapter } = this;
+    // The query fails in a transaction that PostgreSQL has aborted, and that the work may still repair with a savepoint.
+    const hasEnded = () => sign && Promise.resolve(session.select(sign)).then((rows) => rows.length === 0, () => adapter.dialect !== "postgres");
+    guard.start({ execute: session.execute, hasEnded, dialect: adapter.dialect, errorsUnseen: adapter.errorsUnseen });
     try {
       yield this.work(session.tx);
       // Only if needed: while this yields, other requests find SQLite locked.
-      if (this.guard.pending > 0) yield this.guard.settle();
-      this.guard.check();
+      if (guard.pending > 0) yield guard.settle();
+      guard.finish();
     } finally {
-      this.guard.open = false;
+      yield guard.close();
     }
   }
 
-  /**
-   * After failed work that has committed the mark itself, as TRUNCATE does in MySQL, deletes the mark.
-   * @param {Session} session
-   * @returns {Steps}
-   */
-  *#undo(session) {
-    if (!this.forward) return;
-    try {
-      if (yield* succeeds(() => session.execute("ROLLBACK TO SAVEPOINT hookonce"))) {
-        if (yield* this.#cannotRollBack(session)) this.#reportNoRollback();
-        return;
-      }
-      yield* succeeds(() => session.execute("ROLLBACK")); // the work may have begun another transaction
-      if ((yield session.select(`SELECT 1 AS found ${this.#fromMarks()}`)).length === 0) return;
-      yield session.execute(`DELETE ${this.#fromMarks()}`);
-      yield* succeeds(() => session.execute("COMMIT")); // for a connection without autocommit
-    } catch {
-      // The connection is lost, and the work's error is the one to report.
-    }
-  }
-
-  /**
-   * Whether this transaction has written to a MySQL table that ignores a rollback.
-   * @param {Session} session
-   * @returns {Generator<unknown, boolean, any>}
-   */
-  *#cannotRollBack(session) {
-    if (this.adapter.dialect !== "mysql") return false;
-    // MariaDB refuses a savepoint once the transaction has used an Aria table.
-    if (!(yield* succeeds(() => session.execute("SAVEPOINT hookonce_probe")))) return yield* hasWarning(session, NO_SAVEPOINTS);
-    yield session.execute("ROLLBACK TO SAVEPOINT hookonce_probe");
-    return yield* hasWarning(session, INCOMPLETE_ROLLBACK);
-  }
-
-  #reportNoRollback() {
+  /** @param {Session} session @returns {Steps} */
+  *#reportNoRollback(session) {
+    if (!this.mark || this.adapter.dialect !== "mysql" || !(yield* cannotRollBack(session))) return;
     this.flags.push("no-rollback");
     console.error("hookonce: no-rollback: the work wrote to a table that cannot roll back, so a retry can repeat the write; convert the table to InnoDB");
-  }
-
-  /** @param {Pick<Session, "select">} session @returns {Steps} */
-  *#readBack(session) {
-    if ((yield session.select(`SELECT 1 AS found ${this.#fromMarks()}`)).length === 0) throw new Error("hookonce: the mark was not committed");
-  }
-
-  #fromMarks() {
-    return `FROM webhook_marks WHERE id = '${this.forward?.key}'`;
   }
 }
 
 /**
+ * Whether this transaction has written to a MySQL table that ignores a rollback.
+ * @param {Session} session
+ * @returns {Steps<boolean>}
+ */
+function* cannotRollBack(session) {
+  // MariaDB refuses a savepoint once the transaction has used an Aria table.
+  if (!(yield* succeeds(() => session.execute("SAVEPOINT hookonce_probe")))) return yield* hasWarning(session, NO_SAVEPOINTS);
+  yield session.execute("ROLLBACK TO SAVEPOINT hookonce_probe");
+  return yield* hasWarning(session, INCOMPLETE_ROLLBACK);
+}
+
+/**
  * @param {() => unknown} statement
- * @returns {Generator<unknown, boolean, any>}
+ * @returns {Steps<boolean>}
  */
 function* succeeds(statement) {
   try {
@@ -438,16 +414,13 @@ function* succeeds(statement) {
  * Whether MySQL's last statement has raised a warning or an error with this number.
  * @param {Session} session
  * @param {string} code
- * @returns {Generator<unknown, boolean, any>}
+ * @returns {Steps<boolean>}
  */
 function* hasWarning(session, code) {
   /** @type {object[]} */
   const warnings = yield session.select("SHOW WARNINGS");
   return warnings.some((warning) => Object.values(warning).some((value) => String(value) === code));
 }
-
-/** @type {WeakMap<object, Promise<unknown>>} */
-const turns = new WeakMap();
 
 /**
  * Runs the work in a transaction with the forward's mark, unless the mark exists. Returns the response headers.
@@ -456,11 +429,12 @@ const turns = new WeakMap();
  * @param {Guard} guard
  * @param {(tx: any) => unknown} work
  */
-export function applyForward(adapter, forward, guard, work) {
+export async function applyForward(adapter, forward, guard, work) {
   const attempt = new Attempt(adapter, forward, guard, work);
-  if (adapter.dialect !== "sqlite" && !adapter.shared) return attempt.run();
   // SQLite has one writer, and most of its drivers would wait for the lock by blocking the thread that holds it.
-  const result = (turns.get(adapter.db) ?? Promise.resolve()).then(() => attempt.run());
-  turns.set(adapter.db, result.catch(() => {}));
-  return result;
+  const alone = adapter.dialect === "sqlite" || adapter.shared;
+  // A call without a key is no part of a backlog, and may be inside work that holds the last slot.
+  if (!alone && !forward) return attempt.run();
+  const free = await takeSlot(adapter.pool, alone ? 1 : slotsOf(adapter.pool));
+  return attempt.run().finally(free);
 }

@@ -26,6 +26,13 @@ export class RejectedKey extends Error {
 }
 
 /**
+ * The requests that once() is applying or has applied, by their headers, which every wrapper of a request shares.
+ * @type {WeakMap<object, { entered: boolean, refused: boolean, headers?: Record<string, string> }>}
+ */
+const requests = new WeakMap();
+const SECOND_CALL = "hookonce: this request has already entered once(); do all its work in one SQL function";
+
+/**
  * Runs an SQL function in one transaction with the request's mark, unless the mark exists. Call it after you have
  * verified the provider's signature. Throws RejectedKey, or an Error whose cause is the database's error.
  *
@@ -38,6 +45,35 @@ export class RejectedKey extends Error {
  */
 export async function once(request, client, work, args = {}, { secret } = {}) {
   checkArguments(request, client, work);
+  const calls = requests.get(request.headers) ?? { entered: false, refused: false };
+  requests.set(request.headers, calls);
+  if (calls.entered && request.headers.get("Hookonce-Key") === null) {
+    console.warn(`${SECOND_CALL}, because the second call fails when hookonce forwards the request`);
+    return apply(request, client, work, args, secret);
+  }
+  if (calls.entered) {
+    // It would be skipped as a duplicate. The route may catch the error, so the first call's confirmation reports it too.
+    if (calls.headers && !calls.refused) calls.headers["Hookonce-Library"] += "; second-call";
+    calls.refused = true;
+    console.error(SECOND_CALL);
+    throw new Error(SECOND_CALL);
+  }
+  calls.entered = true;
+  try {
+    calls.headers = await apply(request, client, work, args, secret);
+  } catch (error) {
+    calls.entered = false;
+    throw error;
+  }
+  if (calls.refused) calls.headers["Hookonce-Library"] += "; second-call";
+  return calls.headers;
+}
+
+/**
+ * @param {Request} request @param {Client} client @param {string | null} work @param {unknown} args @param {string | undefined} secret
+ * @returns {Promise<Record<string, string>>}
+ */
+async function apply(request, client, work, args, secret) {
   const key = request.headers.get("Hookonce-Key");
   if (key === null) {
     await call(client, "apply_webhook", { key, trial: false, work, args });

@@ -6,6 +6,7 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { applyOnce, mysql, postgres, sqlite } from "./apply-once.mjs";
+import { play, playOnPool } from "./node_steps.mjs";
 
 const url = new URL(process.env.APP_DATABASE);
 
@@ -13,21 +14,21 @@ const url = new URL(process.env.APP_DATABASE);
 const drivers = {
   async "postgresql:"() {
     const pool = new (await import("pg")).Pool({ connectionString: url.href }).on("error", console.error);
-    return { adapter: postgres(pool), query: (sql) => pool.query(sql), connect: () => pool.connect(), kill: "SELECT pg_terminate_backend(pg_backend_pid())" };
+    return { db: pool, adapter: postgres(pool), query: (sql) => pool.query(sql), connect: () => pool.connect(), kill: "SELECT pg_terminate_backend(pg_backend_pid())" };
   },
   async "mysql:"() {
     const pool = (await import("mysql2/promise")).createPool(url.href);
-    return { adapter: mysql(pool), query: (sql) => pool.execute(sql), connect: () => pool.getConnection(), kill: "KILL CONNECTION_ID()" };
+    return { db: pool, adapter: mysql(pool), query: (sql) => pool.execute(sql), connect: () => pool.getConnection(), kill: "KILL CONNECTION_ID()" };
   },
   async "sqlite:"() {
     const module = await import(process.env.SQLITE_MODULE ?? "libsql");
     const db = new (module.DatabaseSync ?? module.default)(url.pathname);
     db.exec("PRAGMA busy_timeout = 300000");
     const query = async (sql) => db.prepare(sql).run();
-    return { adapter: sqlite(db), query, connect: () => ({ query: async (sql) => db.exec(sql), release() {} }), kill: "INSERT OR ROLLBACK INTO customers VALUES (1)" };
+    return { db, adapter: sqlite(db), query, connect: () => ({ query: async (sql) => db.exec(sql), release() {} }), kill: "INSERT OR ROLLBACK INTO customers VALUES (1)" };
   },
 };
-const { adapter, query, connect, kill } = await drivers[url.protocol]();
+const { db, adapter, query, connect, kill } = await drivers[url.protocol]();
 const once = applyOnce(adapter);
 const insert = (id) => `INSERT INTO orders (session_id) VALUES (${id === null ? "NULL" : `'${id}'`})`;
 const ignore = () => {};
@@ -43,6 +44,23 @@ async function transaction(sql, end) {
   }
 }
 
+const library = {
+  order: (client, id) => (client ? client.query(insert(id)) : query(insert(id))),
+  raw: (client, sql) => client.query(sql),
+  read: () => query("SELECT 1"),
+  borrow: async (client) => (client ? [client] : Promise.resolve(connect()).then((own) => [own, () => own.release()])),
+};
+
+/** The second call is that of the package, which is another copy than apply-once.mjs. */
+async function scenario(request, { steps, second, plain, ignore_second }) {
+  await playOnPool(library, steps);
+  if (!second) return;
+  if (plain) return playOnPool(library, second);
+  const onSqlite = { synchronous: true, order: (tx, id) => tx.exec(insert(id)) };
+  const call = (await import("./package/index.mjs")).once(request, db, (tx) => play(url.protocol === "sqlite:" ? onSqlite : library, tx, second));
+  await (ignore_second ? call.catch(ignore) : call);
+}
+
 function isFromStripe({ headers }, body) {
   const secret = process.env.STRIPE_WEBHOOK_SECRET;
   const [, time] = /t=(\d+)/.exec(headers["stripe-signature"]) ?? [];
@@ -53,7 +71,8 @@ function isFromStripe({ headers }, body) {
 async function work(request, body) {
   if (!isFromStripe(request, body)) return 400;
   let mode = readFileSync("mode", "utf8");
-  const { id } = JSON.parse(body).data.object;
+  const { id, ...members } = JSON.parse(body).data.object;
+  if (members.steps) return scenario(request, members).then(() => 201);
   if (mode === "duplicate") await transaction("INSERT INTO customers VALUES (1)", "rollback");
   if (mode === "reconnect" || mode === "or rollback") await query(kill).catch(ignore);
   if (mode.startsWith("early")) await sleep(20);

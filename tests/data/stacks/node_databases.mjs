@@ -3,7 +3,14 @@
 //   db                  what the application passes to once()
 //   order(tx, id)       inserts an order through the library's own interface; without tx, outside any transaction
 //   raw(tx, sql)        runs a statement
-//   synchronous         whether those two return without a promise
+//   read()              runs a query outside any transaction
+//   synchronous         whether these return without a promise
+//
+// and, where the library has such a thing:
+//
+//   nested(tx, work)    runs a transaction block; without tx, an outermost one
+//   borrow(tx)          returns a connection for a helper's transaction, which is tx if there is one, and a function that releases it
+//   close(tx), invalid(tx, id), afterCommit(tx, callback)   as in tests/lib/stack_behaviours.py
 const { href, protocol, pathname } = new URL(process.env.APP_DATABASE);
 const kind = { "postgresql:": "pg", "mysql:": "mysql", "sqlite:": "sqlite" }[protocol];
 const PATIENCE_MS = 300_000;
@@ -25,10 +32,13 @@ async function sqliteFile(module = "better-sqlite3") {
 
 const libsqlClient = async () => (await import("@libsql/client")).createClient({ url: `file:${pathname}` });
 
+const borrowWith = (connect) => async (tx) => (tx ? [tx] : connect().then((connection) => [connection, () => connection.release()]));
+
 async function sqlite(module) {
   const db = await sqliteFile(module);
   const order = (tx, id) => (tx ?? db).prepare("INSERT INTO orders (session_id) VALUES (?)").run(id);
-  return { db, order, raw: (tx, sql) => tx.exec(sql), synchronous: true };
+  const nested = db.transaction && ((tx = db, work) => tx.transaction(work)(tx));
+  return { db, order, raw: (tx, sql) => tx.exec(sql), read: () => db.exec("SELECT 1"), nested, borrow: (tx = db) => [tx], close: (tx) => tx.close(), synchronous: true };
 }
 
 async function drizzle(driver, client) {
@@ -36,8 +46,9 @@ async function drizzle(driver, client) {
   const orders = core[`${kind}Table`]("orders", { sessionId: core.text("session_id") });
   const db = (await import(`drizzle-orm/${driver}`)).drizzle({ client, schema: { orders }, mode: "default" });
   const insert = (tx, sessionId) => (tx ?? db).insert(orders).values({ sessionId });
-  if (kind !== "sqlite") return { db, order: insert, raw: (tx, sql) => tx.execute(sql) };
-  return { db, order: (tx, id) => insert(tx, id).run(), raw: (tx, sql) => tx.run(sql), synchronous: driver === "better-sqlite3" };
+  const common = { db, nested: (tx = db, work) => tx.transaction(work), read: () => db.select().from(orders) };
+  if (kind !== "sqlite") return { ...common, order: insert, raw: (tx, sql) => tx.execute(sql) };
+  return { ...common, order: (tx, id) => insert(tx, id).run(), raw: (tx, sql) => tx.run(sql), synchronous: driver === "better-sqlite3" };
 }
 
 const prismaDrivers = {
@@ -46,18 +57,26 @@ const prismaDrivers = {
   sqlite: async () => new (await import("@prisma/adapter-libsql")).PrismaLibSql({ url: `file:${pathname}` }),
 };
 
+export const bareDriver = { pg: "pg", mysql: "mysql2", sqlite: "libsql" }[kind];
+
 export const libraries = {
   async pg() {
     const db = await pgPool();
-    return { db, order: (tx, id) => (tx ?? db).query("INSERT INTO orders (session_id) VALUES ($1)", [id]), raw: (tx, sql) => tx.query(sql) };
+    const order = (tx, id) => (tx ?? db).query("INSERT INTO orders (session_id) VALUES ($1)", [id]);
+    return { db, order, raw: (tx, sql) => tx.query(sql), read: () => db.query("SELECT 1"), borrow: borrowWith(() => db.connect()) };
   },
-  async postgresJs() {
-    const db = (await import("postgres")).default(href);
-    return { db, order: (tx, id) => (tx ?? db)`INSERT INTO orders (session_id) VALUES (${id})`, raw: (tx, sql) => tx.unsafe(sql) };
+  async postgresJs(module = "postgres") {
+    const db = (await import(module)).default(href);
+    const order = (tx, id) => (tx ?? db)`INSERT INTO orders (session_id) VALUES (${id})`;
+    const nested = (tx, work) => (tx ? tx.savepoint(work) : db.begin(work));
+    return { db, order, raw: (tx, sql) => tx.unsafe(sql), read: () => db`SELECT 1`, nested, close: (tx) => tx.rollback() };
   },
+  postgresJs3: () => libraries.postgresJs("postgres3"),
   async mysql2(module) {
     const db = await mysqlPool(module);
-    return { db, order: (tx, id) => (tx ?? db.promise?.() ?? db).execute("INSERT INTO orders (session_id) VALUES (?)", [id]), raw: (tx, sql) => tx.query(sql) };
+    const pool = db.promise?.() ?? db;
+    const order = (tx, id) => (tx ?? pool).execute("INSERT INTO orders (session_id) VALUES (?)", [id]);
+    return { db, order, raw: (tx, sql) => tx.query(sql), read: () => pool.query("SELECT 1"), borrow: borrowWith(() => pool.getConnection()) };
   },
   mysql2Callbacks: () => libraries.mysql2("mysql2"),
   betterSqlite3: () => sqlite("better-sqlite3"),
@@ -65,7 +84,8 @@ export const libraries = {
   libsql: () => sqlite("libsql"),
   async libsqlClient() {
     const db = await libsqlClient();
-    return { db, order: (tx, id) => (tx ?? db).execute("INSERT INTO orders (session_id) VALUES (?)", [id]), raw: (tx, sql) => tx.execute(sql) };
+    const order = (tx, id) => (tx ?? db).execute("INSERT INTO orders (session_id) VALUES (?)", [id]);
+    return { db, order, raw: (tx, sql) => tx.execute(sql), read: () => db.execute("SELECT 1") };
   },
   async prisma(adapter) {
     const { PrismaClient } = await import(`./prisma/${kind}/client.ts`);
@@ -73,7 +93,7 @@ export const libraries = {
     // Prisma would reject a NULL before the database does.
     const order = (tx, sessionId) =>
       sessionId === null ? tx.$executeRaw`INSERT INTO orders (session_id) VALUES (NULL)` : (tx ?? db).order.create({ data: { sessionId } });
-    return { db, order, raw: (tx, sql) => tx.$executeRawUnsafe(sql) };
+    return { db, order, raw: (tx, sql) => tx.$executeRawUnsafe(sql), read: () => db.order.count(), nested: (tx = db, work) => tx.$transaction(work) };
   },
   async drizzle() {
     const [driver, connect] = { pg: ["node-postgres", pgPool], mysql: ["mysql2", mysqlPool], sqlite: ["better-sqlite3", sqliteFile] }[kind];
@@ -89,18 +109,32 @@ export const libraries = {
       sqlite: () => new SqliteDialect({ database: () => sqliteFile() }),
     };
     const db = new Kysely({ dialect: dialects[kind]() });
-    return { db, order: (tx, id) => (tx ?? db).insertInto("orders").values({ session_id: id }).execute(), raw: (tx, text) => sql.raw(text).execute(tx) };
+    const order = (tx, id) => (tx ?? db).insertInto("orders").values({ session_id: id }).execute();
+    return { db, order, raw: (tx, text) => sql.raw(text).execute(tx), read: () => sql`SELECT 1`.execute(db) };
   },
   async knex() {
     const client = { pg: "pg", mysql: "mysql2", sqlite: "better-sqlite3" }[kind];
     const db = (await import("knex")).default({ client, connection: kind === "sqlite" ? { filename: pathname } : href, useNullAsDefault: true });
-    return { db, order: (tx, id) => (tx ?? db)("orders").insert({ session_id: id }), raw: (tx, sql) => tx.raw(sql) };
+    const order = (tx, id) => (tx ?? db)("orders").insert({ session_id: id });
+    return { db, order, raw: (tx, sql) => tx.raw(sql), read: () => db.raw("SELECT 1"), nested: (tx = db, work) => tx.transaction(work), close: (tx) => tx.rollback() };
   },
   async sequelize() {
     const { DataTypes, Sequelize } = await import("sequelize");
     const db = kind === "sqlite" ? new Sequelize({ dialect: "sqlite", storage: pathname, logging: false }) : new Sequelize(href, { logging: false });
     const Order = db.define("order", { session_id: DataTypes.TEXT }, { timestamps: false });
-    return { db, order: (transaction, id) => Order.create({ session_id: id }, { transaction }), raw: (transaction, sql) => db.query(sql, { transaction }) };
+    const order = (transaction, id) => Order.create({ session_id: id }, { transaction });
+    const hooks = { beforeValidate: (_, { transaction, name }) => order(transaction, name) };
+    const Invalid = db.define("invalid", { name: { type: DataTypes.TEXT, allowNull: false } }, { hooks });
+    return {
+      db,
+      order,
+      raw: (transaction, sql) => db.query(sql, { transaction }),
+      read: () => Order.count(),
+      nested: (transaction, work) => db.transaction({ transaction }, work),
+      close: (tx) => tx.rollback(),
+      invalid: (transaction, name) => Invalid.create({}, { transaction, name }).catch((error) => error.name === "SequelizeValidationError" || Promise.reject(error)),
+      afterCommit: (tx, callback) => (tx ? tx.afterCommit(callback) : db.transaction(async (own) => own.afterCommit(callback))),
+    };
   },
   async typeorm() {
     const { DataSource, EntitySchema } = await import("typeorm");
@@ -108,6 +142,27 @@ export const libraries = {
     const where = { pg: { type: "postgres", url: href }, mysql: { type: "mysql", url: href }, sqlite: { type: "better-sqlite3", database: pathname } };
     const db = await new DataSource({ ...where[kind], entities: [Order] }).initialize();
     const order = (tx, id) => (tx ?? db).getRepository(Order).save({ session_id: id });
-    return { db, order, raw: (tx, sql) => tx.query(sql), options: { dedicated: kind === "sqlite" } };
+    // TypeORM reports nested transactions to its subscribers too. Each runner has a list of callbacks for each level.
+    const levels = ({ queryRunner }) => (queryRunner.levels ??= []);
+    db.subscribers.push({
+      afterTransactionStart: (event) => void levels(event).push([]),
+      afterTransactionRollback: (event) => void levels(event).pop(),
+      async afterTransactionCommit(event) {
+        const callbacks = levels(event).pop();
+        if (event.queryRunner.isTransactionActive) levels(event).at(-1).push(...callbacks);
+        else for (const callback of callbacks) await callback();
+      },
+    });
+    const afterCommit = (tx, callback) => (tx ? levels(tx).at(-1).push(callback) : db.transaction(async (own) => afterCommit(own, callback)));
+    return {
+      db,
+      order,
+      raw: (tx, sql) => tx.query(sql),
+      read: () => db.query("SELECT 1"),
+      nested: (tx = db, work) => tx.transaction(work),
+      close: (tx) => tx.release(),
+      afterCommit,
+      options: { dedicated: kind === "sqlite" },
+    };
   },
 };

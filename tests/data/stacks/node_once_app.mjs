@@ -6,23 +6,20 @@ import { appendFileSync, readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import { setTimeout as sleep } from "node:timers/promises";
 import { RejectedKeyError, once } from "hookonce";
-import { libraries } from "./node_databases.mjs";
+import { bareDriver, libraries } from "./node_databases.mjs";
+import { play, playOnPool, run, stall } from "./node_steps.mjs";
 
 const { APP_DATABASE, FRAMEWORK, LIBRARY, PORT, STRIPE_WEBHOOK_SECRET } = process.env;
-const { db, order, raw, synchronous, options } = await libraries[LIBRARY]();
+const library = await libraries[LIBRARY]();
+const { db, order, raw, synchronous, options } = library;
 
-/** A yield stands for an await, which a synchronous driver does not need. */
 function* work(tx, id) {
   let mode = readFileSync("mode", "utf8");
   if (mode === "duplicate") yield* catchDuplicate(tx);
   if (mode === "swallow") yield* ignoring(() => order(tx, null));
   else yield order(tx, id);
-  if (mode === "stall") {
-    appendFileSync("stalled", "");
-    while ((mode = readFileSync("stalled", "utf8")) === "") yield synchronous ? Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10) : sleep(10);
-  }
+  if (mode === "stall") mode = yield* stall(library);
   if (mode.startsWith("truncate")) yield raw(tx, "TRUNCATE TABLE scratch");
   if (mode === "raise" || mode === "truncate") throw new Error(mode);
 }
@@ -38,17 +35,26 @@ function* ignoring(statement) {
 function* catchDuplicate(tx) {
   const insert = (tx) => raw(tx, "INSERT INTO customers VALUES (1)");
   if (!APP_DATABASE.startsWith("postgresql:")) return yield* ignoring(() => insert(tx));
-  if (LIBRARY === "postgresJs") return yield* ignoring(() => tx.savepoint(insert));
+  if (LIBRARY.startsWith("postgresJs")) return yield* ignoring(() => tx.savepoint(insert));
   if (LIBRARY.startsWith("drizzle")) return yield* ignoring(() => tx.transaction(insert));
   yield raw(tx, "SAVEPOINT customer");
   yield* ignoring(() => insert(tx));
   yield raw(tx, "ROLLBACK TO SAVEPOINT customer");
 }
 
-async function awaitEach(steps) {
-  for (let step = steps.next(); !step.done; ) {
-    step = await Promise.resolve(step.value).then(() => steps.next(), (error) => steps.throw(error));
-  }
+let bare;
+
+/** A library that lends no connection gets that of a bare driver, for the steps that need one. */
+async function withoutHookonce(steps) {
+  const needsConnection = steps.some(([verb]) => verb === "sql") || (!library.nested && JSON.stringify(steps).includes('"nested"'));
+  await playOnPool(needsConnection && !library.borrow ? await (bare ??= libraries[bareDriver]()) : library, steps);
+}
+
+async function scenario(request, { steps, second, plain, ignore_second }) {
+  const call = (steps) => (plain ? withoutHookonce(steps) : once(request, db, (tx) => play(library, tx, steps), options));
+  const first = await call(steps);
+  if (!second) return first;
+  return call(second).catch((error) => (ignore_second ? first : Promise.reject(error)));
 }
 
 /** Returns the status and the headers. */
@@ -57,8 +63,9 @@ async function route(request, body) {
   appendFileSync("keys", `${key}\n`);
   const [, time] = /t=(\d+)/.exec(signature) ?? [];
   if (STRIPE_WEBHOOK_SECRET && !signature?.includes(createHmac("sha256", STRIPE_WEBHOOK_SECRET).update(`${time}.${body}`).digest("hex"))) return [400, {}];
-  const { id } = JSON.parse(body).data.object;
-  return [201, await once(request, db, (tx) => (synchronous ? Array.from(work(tx, id)) : awaitEach(work(tx, id))), options)];
+  const { object } = JSON.parse(body).data;
+  if (object.steps) return [201, (await scenario(request, object)) ?? {}];
+  return [201, await once(request, db, (tx) => run(library, work(tx, object.id)), options)];
 }
 
 async function fetchRoute(request) {

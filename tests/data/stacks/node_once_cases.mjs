@@ -3,10 +3,11 @@
 import assert from "node:assert/strict";
 import { createHash, createHmac, randomBytes } from "node:crypto";
 import { createServer } from "node:http";
-import { describe, test } from "node:test";
-import { setImmediate } from "node:timers/promises";
+import { after, describe, test } from "node:test";
+import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import { applyOnce, mysql, once, postgres, sqlite } from "hookonce";
-import { libraries } from "./node_databases.mjs";
+import { bareDriver, libraries } from "./node_databases.mjs";
+import { play } from "./node_steps.mjs";
 
 const kind = new URL(process.env.APP_DATABASE).protocol.slice(0, -1);
 const plain = await libraries[{ postgresql: "pg", mysql: "mysql2", sqlite: "nodeSqlite" }[kind]]();
@@ -21,10 +22,10 @@ async function count(sql) {
 }
 const stored = async (key) => [await count(`SELECT 1 FROM orders WHERE session_id = '${key}'`), await count(`SELECT 1 FROM webhook_marks WHERE id = '${key}'`)];
 
-/** How each library nests a transaction. */
-const NESTED = { postgresJs: "savepoint", prisma: "$transaction", drizzle: "transaction", knex: "transaction", typeorm: "transaction" };
+const marksOf = (key) => count(`SELECT 1 FROM webhook_marks WHERE id LIKE '${key.slice(0, 53)}%'`);
 
-function commonCases({ db, order, raw, options }, name) {
+function commonCases(library, name) {
+  const { db, order, options } = library;
   const apply = (request, work) => once(request, db, work, options);
 
   test("a Response from the work rolls back", async () => {
@@ -37,11 +38,12 @@ function commonCases({ db, order, raw, options }, name) {
   test("a request is applied in one call, which may be repeated if it fails", async () => {
     const request = forward();
     await assert.rejects(apply(request, () => assert.fail(failure)), failure);
-    await apply(request, ignore);
-    await assert.rejects(apply(request, ignore), /do all its work in one call/);
+    const headers = await apply(request, ignore);
+    await assert.rejects(apply({ headers: request.headers }, ignore), /do all its work in one call/);
+    assert.match(headers["Hookonce-Library"], /; second-call$/);
   });
 
-  test("the transaction cannot be used after its end", { skip: name === "typeorm" && kind === "sqlite" }, async () => {
+  test("the transaction cannot be used after its end", async () => {
     const key = unique();
     let kept;
     await assert.rejects(apply(forward(key), (tx) => assert.fail(((kept = tx), failure))), failure);
@@ -56,17 +58,47 @@ function commonCases({ db, order, raw, options }, name) {
     assert.match(`${error.message} ${error.cause?.message}`, /no such table|does not exist|doesn't exist/);
   });
 
-  test("work that commits and then fails leaves no mark", { skip: name === "libsqlClient" || name === "drizzleLibsql" || (name === "prisma" && kind === "sqlite") }, async () => {
+  test("a helper's transaction is a savepoint", async () => {
+    const [key, undone] = [unique(), unique()];
+    const helper = (id, end) => [["sql", "/* helper */ BEGIN"], ["insert", id], ["sql", end]];
+    await apply(forward(key), (tx) => play(library, tx, [["sql", "COMMIT"], ...helper(undone, "rollback;"), ...helper(key, "commit")]));
+    assert.deepEqual([await stored(key), await stored(undone), await marksOf(key)], [[1, 1], [0, 0], 1]);
+    for (const steps of [["ROLLBACK"], ["BEGIN"], ["BEGIN", "BEGIN", "COMMIT"], ["START TRANSACTION READ ONLY", "COMMIT"], ["COMMIT AND CHAIN"]]) {
+      await assert.rejects(apply(forward(undone), (tx) => play(library, tx, [["insert", undone], ...steps.map((sql) => ["catch", [["sql", sql]]])])), /hookonce: |syntax error/);
+    }
+    assert.deepEqual(await stored(undone), [0, 0]);
+  });
+
+  test("text that looks like the end of a transaction is data", async () => {
     const key = unique();
-    const fail = () => assert.fail(failure);
-    await assert.rejects(apply(forward(key), (tx) => raw(tx, "COMMIT").then?.(fail) ?? fail()));
-    assert.deepEqual(await stored(key), [0, 0]);
-    await apply(forward(key), (tx) => order(tx, key));
+    await apply(forward(key), (tx) => play(library, tx, [["sql", `INSERT INTO orders (session_id) VALUES ('x; ROLLBACK; COMMIT')`], ["insert", key]]));
     assert.deepEqual(await stored(key), [1, 1]);
+  });
+
+  // Only there do the drivers take several statements at once by default.
+  const takesScripts = kind === "postgresql" || ["betterSqlite3", "nodeSqlite", "libsql"].includes(name);
+
+  test("nothing follows a script that has ended the transaction", { skip: !takesScripts }, async () => {
+    for (const end of ["ROLLBACK", "COMMIT"]) {
+      const key = unique();
+      await assert.rejects(apply(forward(key), (tx) => play(library, tx, [["insert", key], ["catch", [["sql", `SELECT 1; ${end}`]]], ["insert", key]])));
+      const committed = kind === "sqlite" && end === "COMMIT";
+      assert.deepEqual(await stored(key), committed ? [1, 1] : [0, 0]);
+      if (committed) await assert.rejects(apply(forward(key), ignore), new RegExp(`has not finished.*LIKE '${key.slice(0, 53)}%'`));
+    }
+  });
+
+  test("work that has committed all of its rows is not repeated", { skip: kind === "postgresql" || (kind === "sqlite" && !takesScripts) }, async () => {
+    const key = unique();
+    const work = (tx) => play(library, tx, [["insert", key], ["sql", kind === "mysql" ? "TRUNCATE TABLE scratch" : "SELECT 1; COMMIT"]]);
+    await assert.rejects(apply(forward(key), work), /has ended the transaction/);
+    assert.equal((await apply(forward(key), work))["Hookonce-Applied"], key);
+    assert.deepEqual([await stored(key), await marksOf(key)], [[1, 1], 1]);
   });
 }
 
-function asynchronousCases({ db, order, options }, name) {
+function asynchronousCases(library, name) {
+  const { db, order, nested, options } = library;
   const apply = (request, work) => once(request, db, work, options);
   const seesErrors = kind === "postgresql" || !["kysely", "sequelize"].includes(name);
 
@@ -84,25 +116,137 @@ function asynchronousCases({ db, order, options }, name) {
     assert.deepEqual([ran, await stored(key)], [false, [0, 0]]);
   });
 
-  test("a nested transaction that fails leaves none open", { skip: !NESTED[name] }, async () => {
+  test("a nested transaction that fails leaves none open", { skip: !nested }, async () => {
     const key = unique();
     async function work(tx) {
       await order(tx, key);
-      await tx[NESTED[name]](async (inner) => order(inner, null));
+      await nested(tx, async (inner) => order(inner, null));
     }
     await assert.rejects(apply(forward(key), work));
     await apply(forward(), ignore);
     assert.deepEqual(await stored(key), [0, 0]);
   });
 
-  test("a nested transaction may roll back", { skip: !NESTED[name] }, async () => {
+  test("parallel nested transactions undo only their own rows, at every depth", { skip: !nested }, async () => {
+    const [key, undone] = [unique(), unique()];
+    const kept = ["nested", [["insert", key], ["sleep", 5], ["insert", key]]];
+    const lost = ["nested", [["insert", undone], ["sleep", 5], kept, ["rollback"]]];
+    await apply(forward(key), (tx) => play(library, tx, [["parallel", [lost], [kept], [["nested", [["parallel", [lost], [kept]]]]], [["insert", key]]]]));
+    assert.deepEqual([await stored(key), await stored(undone)], [[5, 1], [0, 0]]);
+  });
+
+  test("a branch does not outlive the rollback of its nested transaction", { skip: !nested }, async () => {
+    const [key, undone] = [unique(), unique()];
+    const failing = ["nested", [["parallel", Array(20).fill(["insert", undone]), [["insert", undone], ["raise"]]]]];
+    await apply(forward(key), (tx) => play(library, tx, [["catch", [failing]], ...Array(20).fill(["insert", key])]));
+    assert.deepEqual([await stored(key), await stored(undone)], [[20, 1], [0, 0]]);
+  });
+
+  test("no branch outlives a failed attempt", async () => {
     const key = unique();
-    async function work(tx) {
-      await assert.rejects(tx[NESTED[name]](async (inner) => (await order(inner, key), assert.fail(failure))), failure);
-      await order(tx, key);
+    const lines = Array(20).fill(["insert", key]);
+    const branches = [];
+    function work(tx) {
+      branches.push(play(library, tx, lines), ...(nested ? [play(library, tx, [["insert", key], ["nested", lines]])] : []));
+      return Promise.all([...branches, play(library, tx, [["insert", key], ["raise"]])]);
     }
-    await apply(forward(key), work);
+    await assert.rejects(apply(forward(key), work), /raise/);
+    await Promise.allSettled(branches);
+    await apply(forward(), ignore);
+    assert.deepEqual(await stored(key), [0, 0]);
+  });
+
+  test("a nested transaction that waits for another branch ends, and cannot undo it", { skip: name !== "knex" || kind !== "postgresql" }, async () => {
+    const work = (key, end) => async (tx) => {
+      const other = sleep(1).then(() => order(tx, key));
+      await nested(tx, async () => (await other, end())).catch(ignore);
+    };
+    const [key, undone] = [unique(), unique()];
+    await Promise.all([apply(forward(key), work(key, ignore)), assert.rejects(apply(forward(undone), work(undone, assert.fail)), /parallel branch/)]);
+    assert.deepEqual([await stored(key), await stored(undone)], [[1, 1], [0, 0]]);
+  });
+
+  test("nothing is written after the connection is lost", { skip: !name.startsWith("postgresJs") }, async () => {
+    const key = unique();
+    const { promise: failed, resolve } = Promise.withResolvers();
+    let rest;
+    async function work(tx) {
+      const [{ pid }] = await tx`SELECT pg_backend_pid() AS pid`;
+      await (rest = count(`SELECT pg_terminate_backend(${pid})`).then(() => failed).then(() => order(tx, key)));
+    }
+    await assert.rejects(apply(forward(key), work));
+    await Promise.all(Array.from({ length: 10 }, () => db`SELECT pg_sleep(0.01)`)); // the pool connects again
+    resolve();
+    await assert.rejects(rest);
+    assert.deepEqual(await stored(key), [0, 0]);
+  });
+
+  test("work that waits for its own connection is rolled back", { skip: name !== "kysely" || kind !== "sqlite" }, async (context) => {
+    context.mock.timers.enable({ apis: ["setTimeout"] });
+    const key = unique();
+    const work = async (tx) => (await order(tx, key), await Promise.all([library.read(), context.mock.timers.tick(120_000)]));
+    await assert.rejects(apply(forward(key), work), /within two minutes/);
+    await library.read();
+    assert.deepEqual(await stored(key), [0, 0]);
+  });
+
+  const unmanaged = { knex: (tx) => tx.transaction(), sequelize: (transaction) => db.transaction({ transaction }) }[name];
+  test("a nested transaction that the work ends itself", { skip: !unmanaged }, async () => {
+    const [key, undone] = [unique(), unique()];
+    const work = (meanwhile) => async (tx) => {
+      const first = await unmanaged(tx);
+      await order(first, undone);
+      await meanwhile(tx);
+      await first.rollback();
+      const second = await unmanaged(tx);
+      await order(second, key);
+      await second.commit();
+      await tx.commit();
+    };
+    await assert.rejects(apply(forward(key), work((tx) => order(tx, key))), /parallel branch/);
+    await apply(forward(key), work(ignore));
+    assert.deepEqual([await stored(key), await stored(undone)], [[1, 1], [0, 0]]);
+  });
+
+  const other = {
+    prisma: (tx, key) => tx.$transaction([order(tx, key), order(tx, key)]),
+    postgresJs: (tx, key) => tx.savepoint((inner) => [order(inner, key), order(inner, key)]),
+    postgresJs3: async (tx, key) => {
+      for await (const [row] of tx`SELECT ${tx("n")} FROM generate_series(1, 1) n`.cursor()) assert.equal(row.n, 1);
+      await tx.savepoint`INSERT INTO orders ${tx([{ session_id: key }, { session_id: key }])} ${tx`RETURNING id`}`;
+    },
+    knex: (tx, key) => tx.transaction((inner) => void order(inner, key).then(() => order(inner, key)).then(inner.commit, inner.rollback)),
+    kysely: async (tx, key) => (await tx.introspection.getTables(), await order(tx.withoutPlugins(), key), order(tx.withTables(), key)),
+    sequelize: (transaction, key) => Promise.all([1, 2].map((n) => db.models.order.findOrCreate({ where: { id: 2e6 + n, session_id: key }, transaction }))),
+    typeorm: async (tx, key) => (await tx.queryRunner.startTransaction(), await order(tx, key), await tx.queryRunner.commitTransaction(), order(tx, key)),
+  }[name];
+  test("the library's other ways to write belong to the transaction", { skip: !other }, async () => {
+    const key = unique();
+    await assert.rejects(apply(forward(key), async (tx) => (await other(tx, key), assert.fail(failure))), failure);
+    await apply(forward(key), (tx) => other(tx, key));
+    assert.deepEqual(await stored(key), [2, 1]);
+  });
+
+  test("callbacks run after one that has failed", { skip: name !== "sequelize" }, async () => {
+    const key = unique();
+    const steps = [["after commit", [["raise"]]], ["nested", [["after commit", [["insert", key]]]]]];
+    await assert.rejects(apply(forward(key), (tx) => play(library, tx, [...steps, ["raise"]])));
+    assert.match((await apply(forward(key), (tx) => play(library, tx, steps)))["Hookonce-Library"], /; failed-after-commit/);
     assert.deepEqual(await stored(key), [1, 1]);
+  });
+
+  test("forwards leave half of the pool, and a call without a key inside their work needs no slot", { skip: kind === "sqlite" }, async () => {
+    const slots = { sequelize: 2, kysely: 4, prisma: kind === "mysql" ? 4 : 5 }[name] ?? 5;
+    const { promise: full, resolve } = Promise.withResolvers();
+    let [running, most] = [0, 0];
+    async function work() {
+      if ((most = Math.max(most, ++running)) === slots) resolve();
+      await full;
+      await apply({ headers: {} }, ignore);
+      running--;
+    }
+    await Promise.all(Array.from({ length: 12 }, () => apply(forward(), work)));
+    assert.equal(most, slots);
   });
 
   test("another request's write is not lost in a rollback", { skip: options?.dedicated }, async () => {
@@ -165,8 +309,9 @@ const SHARED = {
 for (const name of process.argv.slice(2)) {
   describe(name, async () => {
     const library = await libraries[name]();
-    const synchronously = (run) => (tx, text) => run(tx, text) ?? {};
-    commonCases({ ...library, raw: synchronously(library.raw) }, name);
+    const pool = library.db.$client ?? library.db;
+    after(() => kind === "postgresql" && (pool.end ?? pool.destroy ?? pool.close)?.call(pool)); // the server has few connections
+    commonCases(library, name);
     (library.synchronous ? synchronousCases : asynchronousCases)(library, name);
     test("a shared connection is refused", { skip: !SHARED[kind][name] }, async () =>
       assert.rejects(once(forward(), await SHARED[kind][name](), assert.fail), /single connection/));
@@ -280,6 +425,55 @@ describe("requests", () => {
     assert.match((await post(applyOnce(begin)(assert.fail), key)).headers.get("Hookonce-Library"), /; middleware; errors-unseen$/);
     const knex = await libraries.knex();
     assert.throws(() => applyOnce(knex.db), /needs the result of/);
+  });
+
+  test("an adapter of applyOnce() begins a session when it is called", async () => {
+    const begin = { postgresql: postgres, mysql, sqlite }[kind]((await libraries[bareDriver]()).db);
+    const key = unique();
+    const seen = [];
+    for (const commit of [false, true, true]) {
+      const session = await begin();
+      const isNew = await session.insertMark(key);
+      if (isNew && kind !== "sqlite") await order(session.connection, key);
+      await session.end(commit);
+      seen.push([isNew, await session.hasMark(key)]);
+      session.release(false);
+    }
+    assert.deepEqual([seen, await stored(key)], [[[true, false], [true, true], [false, true]], [kind === "sqlite" ? 0 : 1, 1]]);
+  });
+
+  test("a ROLLBACK without a BEGIN does nothing behind applyOnce()", { skip: kind === "sqlite" }, async () => {
+    const { db: pool } = await libraries[bareDriver]();
+    const key = unique();
+    await post(applyOnce({ postgresql: postgres, mysql }[kind](pool))(async (request, response) => (await order(pool, key), await pool.query("ROLLBACK"), response.end())), key);
+    assert.deepEqual(await stored(key), [1, 1]);
+  });
+
+  test("a second call is reported in a response that has the first one's headers", async () => {
+    async function route(request, response) {
+      response.setHeaders(new Map(Object.entries(await once(request, db, ignore))));
+      await once({ headers: request.headers, req: request }, db, ignore).catch(ignore);
+      response.end();
+    }
+    assert.match((await post(route, unique())).headers.get("Hookonce-Library"), /; second-call$/);
+  });
+
+  test("a second call without a key warns", async (context) => {
+    const warn = context.mock.method(console, "warn", ignore);
+    const [request, key] = [{ headers: {} }, unique()];
+    for (const warnings of [0, 1]) assert.deepEqual([await once(request, db, (tx) => order(tx, key)), warn.mock.callCount()], [{}, warnings]);
+    assert.deepEqual(await stored(key), [2, 0]);
+  });
+
+  test("side by side with release 1.2.0, each effect is applied once", { skip: !process.env.RELEASED }, async () => {
+    const released = await import(process.env.RELEASED);
+    const other = await libraries[bareDriver]();
+    const keys = Array.from({ length: 30 }, unique);
+    const copies = (key, n) => [[once, db], [released.once, other.db], [once, db], [released.once, other.db]].slice(n % 2).map(([call, db]) => call(forward(key), db, (tx) => order(tx, key)));
+    for (const [n, key] of keys.entries()) {
+      for (const headers of await Promise.all(copies(key, n))) assert.equal(headers["Hookonce-Applied"], key);
+      assert.deepEqual([await stored(key), await marksOf(key)], [[1, 1], 1]);
+    }
   });
 
   test("a response before the commit rolls back", async () => {

@@ -6,7 +6,9 @@ import fs from "node:fs";
 import http from "node:http";
 import { buffer, json } from "node:stream/consumers";
 import { setTimeout } from "node:timers/promises";
+import { createClient } from "@supabase/supabase-js";
 import pg from "pg";
+import { once } from "./once.mjs";
 
 const origin = `http://127.0.0.1:${process.env.PORT}`;
 Object.assign(process.env, { SUPABASE_URL: origin, SUPABASE_SERVICE_ROLE_KEY: "service_role" });
@@ -51,9 +53,19 @@ async function rpc(request) {
   }
 }
 
+/** The steps of tests/lib/stack_behaviours.py, which the SQL function play runs. */
+async function scenario(request, { steps, second, plain, ignore_second }) {
+  const supabase = createClient(origin, "service_role");
+  const call = (steps) => (plain ? supabase.rpc("play", { steps }).throwOnError().then(() => ({})) : once(request, supabase, "play", steps));
+  const first = await call(steps);
+  return new Response(null, { headers: second ? await call(second).catch((error) => (ignore_second ? first : Promise.reject(error))) : first });
+}
+
 async function route(request) {
   fs.appendFileSync("keys", `${request.headers["hookonce-key"] ?? ""}\n`);
-  return POST(new Request(origin + request.url, { method: "POST", headers: request.headers, body: await buffer(request) }));
+  const body = await buffer(request);
+  const forward = new Request(origin + request.url, { method: "POST", headers: request.headers, body });
+  return body.includes('"steps"') ? scenario(forward, JSON.parse(body).data.object) : POST(forward);
 }
 
 http.createServer(async (request, response) => {

@@ -23,6 +23,7 @@ from stack_case import ONCE, server, tearDownModule  # noqa: F401
 
 SOURCES = pathlib.Path(hook.ROOT, "src/sdk/node")
 SECRETS = {"STRIPE_WEBHOOK_SECRET": hook.SECRET, "HOOKONCE_SECRET": hook.SECRET}
+RELEASE = "ef6c0da19b58db3a9106ded8e7cc147b5fbc561a"  # 1.2.0
 ORDERS = "DROP TABLE orders; CREATE TABLE orders (session_id TEXT, amount INTEGER)"
 
 
@@ -147,6 +148,11 @@ class Misuse(unittest.TestCase):
         project = Cases(server(kind))
         self.addCleanup(project.close)
         script = shutil.copy(stack_apps.SOURCES / "node_once_cases.mjs", project.directory)
+        released = subprocess.run(["git", "archive", RELEASE + ":src/sdk/node"], cwd=hook.ROOT, capture_output=True)
+        if released.returncode == 0:  # a checkout may lack the history
+            (project.directory / "released").mkdir()
+            subprocess.run(["tar", "-x", "-C", project.directory / "released"], input=released.stdout, check=True)
+            project.env["RELEASED"] = "./released/index.mjs"
         run = subprocess.run([sdk_node.node(), "--no-warnings", "--test-force-exit", "--test-reporter=spec", script, *libraries, *self.ORMS],
                              env=project.env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=hook.PATIENCE)
         print(run.stdout)
@@ -154,7 +160,7 @@ class Misuse(unittest.TestCase):
         self.assertIn("applyOnce() refuses", run.stdout)
 
     def test_postgresql(self):
-        self.assertCases(PostgreSQL, "pg", "postgresJs", "drizzlePostgresJs", "sequelize")
+        self.assertCases(PostgreSQL, "pg", "postgresJs", "postgresJs3", "drizzlePostgresJs", "sequelize")
 
     def test_mariadb(self):
         self.assertCases(WithBinaryLog, "mysql2", "mysql2Callbacks", "sequelize")
