@@ -77,9 +77,9 @@ struct events_change {
     int64_t receipts; /* selected events whose receipt changes, not only their forwards */
     struct {
         int64_t count;
+        const char *ids, *replay_ids; /* arrays; NULL: none */
         int64_t replays; /* delivered forwards; a replay removes their mark and changes their key */
         int64_t superseded; /* finished ones that are left out, because of latest = on */
-        int64_t risky;      /* as counted by forwards.h */
         /* Private. */
         const struct conf *conf;
         struct db_rows *rows, *filtered;
@@ -104,13 +104,5 @@ void events_release(struct events_change *change);
 /* Return true if the heartbeats show that none is running. */
 bool events_lack_worker(struct db *db) MUST_CHECK;
 bool events_lack_dispatcher(struct db *db) MUST_CHECK;
-
-/* How an action is described to users. */
-struct events_wording {
-    const char *verb, *done; /* "skip", "skipped" */
-    const char *effect;      /* completes "3 receipts will" */
-    const char *requirement; /* completes "no receipt that" */
-};
-const struct events_wording *events_wording(enum events_action action);
 
 #endif

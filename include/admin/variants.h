@@ -52,7 +52,6 @@ struct variant_text {
     const char *text; /* untrusted lines: its state, and how it differs from the stored event */
     bool pending;     /* it waits for a decision */
     bool applicable;  /* it may be a separate event, and has not been applied */
-    bool lossy;       /* it has text that could not be decoded */
 };
 
 /* Calls visit for each variant in the result of variants_json_sql. values: the text has the values

@@ -7,6 +7,7 @@
 #define HOOKONCE_CMD_H
 
 #include "admin/audit.h"
+#include "admin/description.h"
 #include "admin/states.h"
 #include "cli/sites.h"
 #include "common/buf.h"
@@ -188,6 +189,8 @@ enum status cmd_number(const char *text, const char *option, long low, long high
                        long *out) MUST_CHECK;
 enum status cmd_time(const char *text, const char *option, long *out) MUST_CHECK;
 
+/* Prints an action's notes on stderr, also with --yes, so that no warning is silent. */
+void cmd_notes(const struct description *d);
 /* Asks on the terminal: "COUNT WHATs will FATE. Continue?" Returns true after yes, or with --yes.
  * After no, or without a terminal, *status is ST_REFUSED, reported on stderr. With --dry-run prints
  * the count and returns false, with ST_OK. */

@@ -10,7 +10,7 @@
  * named. */
 enum status ids_read(struct command *c, enum ids_kind kind, struct buf *ids) MUST_CHECK;
 
-/* Warns "WHAT: ID, ID" about the requested ids that a selection lacks, if any. */
-void ids_warn_missing(const struct selection *selection, const char *what);
+/* Reports that the ids name nothing that meets the requirement. Returns ST_REFUSED. */
+enum status ids_none(const struct command *c, const char *noun, const char *requirement) MUST_CHECK;
 
 #endif

@@ -16,26 +16,6 @@
 
 enum { ORIGINS_MAX = 64 << 20 };
 
-const struct events_wording *events_wording(enum events_action action)
-{
-    static const struct events_wording wordings[] = {
-        [EVENTS_RETRY] = {"retry", "requeued", "be requeued",
-                          "is retrying or dead-lettered; see --processed and --ignored"},
-        [EVENTS_RETRY_IGNORED] =
-            {"retry", "requeued", "be requeued",
-             "was ignored because it had no handler, or by a filter that it now passes"},
-        [EVENTS_REPLAY] = {"replay", "requeued", "be requeued and processed again",
-                           "was processed and still has its payload"},
-        [EVENTS_RETRY_OR_REPLAY] =
-            {"replay", "requeued", "be requeued, even if already processed",
-             "failed, or was processed and still has its payload; see --ignored"},
-        [EVENTS_SKIP] = {"skip", "skipped", "be skipped and never processed",
-                         "is retrying or dead-lettered"},
-    };
-
-    return &wordings[action];
-}
-
 static bool skips_ignored(const struct events_change *change)
 {
     return change->action == EVENTS_SKIP && change->filter.state != NULL &&
@@ -183,6 +163,8 @@ static enum status select_events(struct db *db, struct events_change *change)
     struct db_params params = {0};
 
     change->receipts = db_number(rows, 0, RECEIPT_COUNT);
+    change->forwards.ids = db_value(rows, 0, FORWARD_IDS);
+    change->forwards.replay_ids = db_value(rows, 0, REPLAY_IDS);
     change->forwards.count = db_number(rows, 0, FORWARD_COUNT);
     change->forwards.replays = db_number(rows, 0, REPLAY_COUNT);
     change->forwards.superseded = db_number(rows, 0, SUPERSEDED_COUNT);
@@ -191,19 +173,6 @@ static enum status select_events(struct db *db, struct events_change *change)
     selection_release(&change->selection);
     db_text(&params, db_value(rows, 0, EVENT_KEYS));
     return selection_load(db, keys_with_ids_sql, &params, change->filter.ids, &change->selection);
-}
-
-/* Counts the selected forwards that the user must be warned about. */
-static enum status count_risks(struct db *db, const struct conf *conf, struct events_change *change)
-{
-    const char *ids = db_value(change->forwards.rows, 0, FORWARD_IDS),
-               *replays = db_value(change->forwards.rows, 0, REPLAY_IDS);
-    enum status status = ST_OK;
-
-    change->forwards.risky = 0;
-    if (ids != NULL && change->action != EVENTS_SKIP)
-        status = forwards_count_risky(db, conf, ids, replays, &change->forwards.risky);
-    return status;
 }
 
 enum status events_select(struct db *db, const struct conf *conf, struct events_change *change)
@@ -219,8 +188,6 @@ enum status events_select(struct db *db, const struct conf *conf, struct events_
     status = db_refresh_schema_version(db, DB_SCHEMA_EVENT_TIMES);
     if (status == ST_OK)
         status = query_forwards(db, change);
-    if (status == ST_OK)
-        status = count_risks(db, conf, change);
     if (status == ST_OK && change->action == EVENTS_RETRY_IGNORED && conf != NULL)
         status = query_filtered(db, change);
     return status == ST_OK ? select_events(db, change) : status;
@@ -296,14 +263,14 @@ enum status events_replay_forwards(struct db *db, const char *ids, int64_t *chan
 static enum status write_forwards(struct db *db, const struct events_change *change,
                                   const char *receipts, int64_t *changed)
 {
-    const struct db_rows *rows = change->forwards.rows, *filtered = change->forwards.filtered;
+    const struct db_rows *filtered = change->forwards.filtered;
     enum status status = ST_OK;
 
     if (change->forwards.count > 0 && change->filter.ids != NULL)
         status = forwards_overrule_latest(db);
     if (status == ST_OK && change->forwards.count > 0)
-        status = change_forwards(db, change->action, db_value(rows, 0, FORWARD_IDS),
-                                 db_value(rows, 0, REPLAY_IDS), receipts, changed);
+        status = change_forwards(db, change->action, change->forwards.ids,
+                                 change->forwards.replay_ids, receipts, changed);
     if (status == ST_OK && filtered != NULL && db_rows_count(filtered) > 0)
         status = forward_filtered(db, change->forwards.conf, filtered);
     return status;

@@ -137,9 +137,7 @@ static void visit_variant(struct json_object *v, bool values,
                           void (*visit)(void *self, const struct variant_text *variant), void *self)
 {
     const char *state = member(v, "state");
-    struct variant_text variant = {.id = member(v, "id"),
-                                   .pending = strcmp(state, "pending") == 0,
-                                   .lossy = json_object_get_boolean(field_get(v, "lossy"))};
+    struct variant_text variant = {.id = member(v, "id"), .pending = strcmp(state, "pending") == 0};
     struct buf text;
 
     variant.applicable =

@@ -241,6 +241,13 @@ static bool says_yes(const struct command *c)
     return yes;
 }
 
+/* The dashboard has shown the notes before it runs a command. */
+void cmd_notes(const struct description *d)
+{
+    for (int i = 0; i < d->count && audience_get() == AUDIENCE_TERMINAL; i++)
+        (void)cmd_fail(ST_OK, "%s", d->notes[i].text);
+}
+
 bool cmd_confirmed(const struct command *c, int64_t count, const char *what, const char *fate,
                    enum status *status)
 {

@@ -378,12 +378,9 @@ enum status ids_read(struct command *c, enum ids_kind kind, struct buf *ids)
     return status == ST_OK ? buf_status(ids, ST_NOMEM) : status;
 }
 
-void ids_warn_missing(const struct selection *selection, const char *what)
+enum status ids_none(const struct command *c, const char *noun, const char *requirement)
 {
-    char clean[2048];
-
-    if (selection->missing == NULL)
-        return;
-    text_clean(clean, sizeof(clean), selection->missing, sizeof(clean), 0);
-    (void)cmd_fail(ST_OK, "%s: %s", what, clean);
+    return c->count == 1 && !c->piped
+               ? cmd_fail(ST_REFUSED, "there is no %s %s that %s", noun, c->args[0], requirement)
+               : cmd_fail(ST_REFUSED, "there is no such %s that %s", noun, requirement);
 }

@@ -12,7 +12,4 @@ enum { ENDPOINT, TYPE, STATE, CAUSE, NOTE, HANDLER_ONLY, SHARED_OPTIONS };
 enum status change_events(struct command *c, enum events_action action,
                           const char *hint) MUST_CHECK;
 
-/* Warns if queued forwards have no dispatcher. */
-void change_events_check_dispatcher(struct db *db);
-
 #endif

@@ -1,6 +1,5 @@
 /* hookonce forward NAME: backfills a forward with stored events. */
 #include "admin/backfill.h"
-#include "change_events.h"
 #include "conf/tenant.h"
 #include "forward_verbs.h"
 
@@ -51,28 +50,22 @@ static void print_excluded(int64_t count, const char *why)
 
 static enum status confirm_and_apply(struct command *c, struct backfill *backfill)
 {
+    struct description d;
     enum status status;
 
+    describe_backfill(c->db, backfill, &d);
     print_excluded(backfill->existing, "already forwarded");
     print_excluded(backfill->purged, "purged or erased");
     print_excluded(backfill->superseded, "superseded by a newer event");
+    cmd_notes(&d);
     if (backfill->missing == 0) {
-        puts(backfill->skips ? "nothing to skip" : "nothing to forward");
+        printf("nothing to %s\n", d.words->verb);
         return ST_OK;
     }
-    if (backfill->elsewhere != NULL && !backfill->skips)
-        printf("%s: if that is the same application under another name, it applies them again, "
-               "because their keys differ\n",
-               backfill->elsewhere);
-    if (!cmd_confirmed(c, backfill->missing, "event",
-                       backfill->skips ? "be skipped and never forwarded" : "be forwarded",
-                       &status))
+    if (!cmd_confirmed(c, backfill->missing, "event", d.words->effect, &status))
         return status;
     status = backfill_apply(c->db, backfill, cmd_actor(c, c->value[REASON]));
-    printf("%" PRId64 " %s for %s\n", backfill->created, backfill->skips ? "skipped" : "queued",
-           backfill->sink->name);
-    if (status == ST_OK && !backfill->skips)
-        change_events_check_dispatcher(c->db);
+    printf("%" PRId64 " %s for %s\n", backfill->created, d.words->done, backfill->sink->name);
     return status;
 }
 

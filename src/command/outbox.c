@@ -4,11 +4,9 @@
 #include "admin/attempts.h"
 #include "admin/events.h"
 #include "admin/messages.h"
-#include "admin/resend.h"
 #include "admin/sinks.h"
 #include "cli/ids.h"
 #include "cli/print.h"
-#include "common/audience.h"
 #include "common/text.h"
 
 #include <inttypes.h>
@@ -42,14 +40,6 @@ static const struct terms *terms_of(const struct command *c)
 
     return strncmp(c->cmd->name, outbox.command, strlen(outbox.command)) == 0 ? &outbox : &forwards;
 }
-
-static const struct {
-    const char *eligible, *missing, *fate, *done;
-} wording[] = {
-    [MESSAGES_RETRY] = {"is retrying or dead-lettered", "nothing to retry for", "be sent again",
-                        "requeued"},
-    [MESSAGES_SKIP] = {"is unsent", "nothing to skip for", "never be sent", "skipped"},
-};
 
 /* Warns if the configuration has no such sink. That is no error, because another host may define
  * it. sink may be NULL. */
@@ -99,68 +89,35 @@ static struct message_filter read_action_filter(const struct command *c)
                : read_filter(c, rows, rows * (c->number[OUTBOX_PAGE] - 1));
 }
 
-static enum status report_none(const struct command *c, const char *eligible)
-{
-    const char *item = terms_of(c)->item;
-
-    if (c->count == 1 && !c->piped)
-        return cmd_fail(ST_REFUSED, "there is no %s %s that %s", item, c->args[0], eligible);
-    if (c->count > 0)
-        return cmd_fail(ST_REFUSED, "there is no such %s that %s", item, eligible);
-    printf("no matching %ss\n", item);
-    return ST_OK;
-}
-
-static enum status print_notes(struct db *db, const struct message_filter *filter,
-                               const struct selection *selection)
-{
-    struct resend_notes notes;
-    enum status status = resend_describe(db, filter, selection, &notes);
-
-    for (int i = 0; i < notes.count; i++)
-        (void)cmd_fail(ST_OK, "%s", notes.of[i].text);
-    return status;
-}
-
-static void warn_still_paused(const struct command *c, const struct message_filter *filter)
-{
-    const struct terms *t = terms_of(c);
-    bool paused;
-
-    if (resend_is_paused(c->db, filter, &paused) != ST_OK || !paused)
-        return;
-    if (audience_get() == AUDIENCE_BROWSER)
-        (void)cmd_fail(ST_OK, "%s %s is paused: its %s wait until you resume it", t->sink,
-                       filter->sink, t->waiting);
-    else
-        (void)cmd_fail(ST_OK, "%s %s is paused: its %s wait for hookonce %s resume", t->sink,
-                       filter->sink, t->waiting, t->command);
-}
-
 static enum status confirm_and_change(struct command *c, enum message_action action,
                                       const struct message_filter *filter,
-                                      const struct selection *selection)
+                                      const struct description *d)
 {
+    const char *item = terms_of(c)->item;
     bool by_state =
         action == MESSAGES_SKIP ? c->value[OUTBOX_STATE] != NULL : filter->states != NULL;
     int64_t changed;
     enum status status;
 
-    if (selection->count == 0)
-        return report_none(c, by_state ? "matches" : wording[action].eligible);
-    ids_warn_missing(selection, filter->limit > 0 ? "not selected" : wording[action].missing);
-    if (!cmd_confirmed(c, selection->count, terms_of(c)->item, wording[action].fate, &status))
+    if (d->selection->count == 0 && c->count > 0)
+        return ids_none(c, item, by_state ? "matches" : d->words->requirement);
+    if (d->selection->count == 0) {
+        printf("no matching %ss\n", item);
+        return ST_OK;
+    }
+    if (!cmd_confirmed(c, d->selection->count, item, d->words->effect, &status))
         return status;
-    status = messages_change(c->db, action, filter, selection, cmd_actor(c, c->value[OUTBOX_NOTE]),
-                             &changed);
+    status = messages_change(c->db, action, filter, d->selection,
+                             cmd_actor(c, c->value[OUTBOX_NOTE]), &changed);
     if (status == ST_OK)
-        printf("%" PRId64 " %s\n", changed, wording[action].done);
+        printf("%" PRId64 " %s\n", changed, d->words->done);
     return status;
 }
 
 static enum status run_action(struct command *c, enum message_action action)
 {
     struct message_filter filter = read_action_filter(c);
+    struct description d = {.of_forwards = filter.only_forwards};
     struct selection selection = {0};
     struct buf ids;
     enum status status = ids_read(c, IDS_MESSAGES, &ids);
@@ -173,12 +130,11 @@ static enum status run_action(struct command *c, enum message_action action)
         filter.states = "waiting sending failing resting behind ignored";
     if (status == ST_OK)
         status = messages_select(c->db, action, &filter, &selection);
-    if (status == ST_OK && action == MESSAGES_RETRY)
-        status = print_notes(c->db, &filter, &selection);
     if (status == ST_OK)
-        status = confirm_and_change(c, action, &filter, &selection);
-    if (status == ST_OK && action == MESSAGES_RETRY && !c->dry_run)
-        warn_still_paused(c, &filter);
+        status = describe_messages(c->db, action, &filter, &selection, &d);
+    cmd_notes(&d);
+    if (status == ST_OK)
+        status = confirm_and_change(c, action, &filter, &d);
     selection_release(&selection);
     buf_release(&ids);
     return status;

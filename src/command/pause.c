@@ -1,16 +1,13 @@
 /* hookonce pause and hookonce resume. */
 #include "admin/pause.h"
 #include "admin/events.h"
-#include "change_events.h"
+#include "cli/cmd.h"
 #include "common/audience.h"
 #include "common/clock.h"
 #include "common/stop.h"
-#include "conf/tenant.h"
-#include "outbox/sink_state.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 enum { PAUSE_SECONDS = 600 };
 
@@ -94,46 +91,13 @@ static enum status pause_run(struct command *c)
     return ST_OK;
 }
 
-static void warn_if_stopped(const struct command *c, const struct conf_endpoint *e,
-                            const struct sink_hold *hold)
-{
-    const struct conf_sink *sink = conf_sink(c->conf, hold->name);
-    const char *tenant = tenant_of(c->args[0]), *held = tenant_of(hold->name);
-
-    if (sink != NULL && sink->forwarded == e && hold->state != SINK_THROTTLED &&
-        (tenant == NULL || held == NULL || strcmp(tenant, held) == 0))
-        (void)cmd_fail(ST_OK,
-                       "forward %s is %s: to send its events, run hookonce forward resume %s",
-                       hold->name, sink_state_name(hold->state), hold->name);
-}
-
-/* Resuming an endpoint does not end a hold on one of its forwards, which may guard a restore. */
-static void warn_stopped_forwards(const struct command *c, const struct conf_endpoint *e)
-{
-    struct sink_holds holds = {0};
-    enum status status = sink_holds_load(c->db, &holds);
-
-    for (int i = 0; status == ST_OK && i < holds.count; i++) {
-        const struct sink_hold hold = sink_holds_at(&holds, i);
-
-        warn_if_stopped(c, e, &hold);
-    }
-    sink_holds_release(&holds);
-}
-
 static void advise(const struct command *c, const struct resume_result *result)
 {
-    const struct conf_endpoint *e = c->conf == NULL ? NULL : conf_endpoint(c->conf, c->args[0]);
-
     if (result->failed > 0)
         (void)cmd_fail(ST_OK, "for the errors, run hookonce causes");
     if (result->failed + result->queued > 0 && events_lack_worker(c->db))
         (void)cmd_fail(ST_OK,
                        "no worker is running: to process the rest, run hookonce worker --drain");
-    if (result->changed > 0 && e != NULL && e->forwards.count > 0)
-        change_events_check_dispatcher(c->db);
-    if (e != NULL && e->forwards.count > 0)
-        warn_stopped_forwards(c, e);
 }
 
 static enum status resume_now(struct command *c)
@@ -169,11 +133,14 @@ static enum status resume_now(struct command *c)
 
 static enum status resume_run(struct command *c)
 {
+    struct description d;
     int64_t held;
     enum status status = look_up(c, &held);
 
     if (status != ST_OK)
         return status;
+    describe_resume(c->db, c->conf, c->args[0], &d);
+    cmd_notes(&d);
     if (!c->dry_run)
         return resume_now(c);
     if (held < 0)

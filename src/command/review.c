@@ -1,4 +1,3 @@
-#include "admin/events.h"
 #include "admin/reviews.h"
 #include "cli/print.h"
 #include "outbox/review_reasons.h"
@@ -110,17 +109,17 @@ static enum status replay_check(struct command *c)
 static enum status replay_run(struct command *c)
 {
     const char *id = c->args[0], *obstacle;
-    enum status status =
-        reviews_replay(c->db, strtoll(id, NULL, 10), cmd_actor(c, c->value[NOTE]), &obstacle);
+    struct description d;
+    enum status status;
 
+    describe_review_replay(c->db, strtoll(id, NULL, 10), &d);
+    cmd_notes(&d);
+    status = reviews_replay(c->db, strtoll(id, NULL, 10), cmd_actor(c, c->value[NOTE]), &obstacle);
     if (status != ST_OK)
         return status;
     if (obstacle != NULL)
         return cmd_fail(ST_REFUSED, "review %s %s", id, obstacle);
     printf("review %s is resolved, and its forward will be applied again\n", id);
-    if (events_lack_dispatcher(c->db))
-        (void)cmd_fail(ST_OK,
-                       "no dispatcher is running: to send it now, run hookonce dispatch --drain");
     return ST_OK;
 }
 

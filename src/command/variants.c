@@ -21,20 +21,6 @@ static void print_outcome(const char *event_id, const char *outcome)
     printf("event %s: %s\n", clean, outcome);
 }
 
-/* Returns why a variant cannot be applied, or NULL. */
-static const char *obstacle(const struct db_rows *row, bool force)
-{
-    if (db_value(row, 0, VARIANT_PAYLOAD) == NULL)
-        return "has no body: it was purged, erased or dropped";
-    if (!force && db_number(row, 0, VARIANT_IS_RETRY) != 0)
-        return "is a retry of an earlier body: use --force if it is a separate event";
-    if (!force && db_number(row, 0, VARIANT_IS_LOSSY) != 0)
-        return "has text that could not be decoded: use --force to apply it anyway";
-    if (!force && db_true(row, 0, VARIANT_IS_UNREADABLE))
-        return "is not a readable event: resolve its review, or use --force to apply it anyway";
-    return NULL;
-}
-
 /* Finds the endpoint and applies its filters. *endpoint may stay NULL, unless the event could be
  * filtered or has forwards. */
 static enum status check_endpoint(struct command *c, const struct receipt *receipt,
@@ -80,15 +66,15 @@ static enum status run_handler(struct db *db, const struct receipt *receipt, boo
 }
 
 static enum status apply_receipt(struct command *c, int64_t id, const struct receipt *receipt,
-                                 const char *note)
+                                 const struct description *d, const char *note)
 {
     int64_t count = 0, forwards;
     const struct conf_endpoint *endpoint = NULL;
     struct conf_endpoint named;
     enum status status = check_endpoint(c, receipt, &endpoint);
 
-    if (status != ST_OK ||
-        !cmd_confirmed(c, 1, "variant", "be applied as a separate event", &status))
+    cmd_notes(d);
+    if (status != ST_OK || !cmd_confirmed(c, 1, "variant", d->words->effect, &status))
         return status;
     if (endpoint != NULL) { /* a tenant's receipt has its own endpoint name, not the section's */
         named = *endpoint;
@@ -103,7 +89,7 @@ static enum status apply_receipt(struct command *c, int64_t id, const struct rec
 }
 
 static enum status apply_row(struct command *c, int64_t id, const struct db_rows *row,
-                             const char *note)
+                             const struct description *d, const char *note)
 {
     struct event event;
     const struct receipt receipt = {.provider = db_value(row, 0, VARIANT_PROVIDER),
@@ -115,7 +101,7 @@ static enum status apply_row(struct command *c, int64_t id, const struct db_rows
                       db_value(row, 0, VARIANT_TYPE), db_value(row, 0, VARIANT_PAYLOAD), &event);
 
     if (status == ST_OK)
-        status = apply_receipt(c, id, &receipt, note);
+        status = apply_receipt(c, id, &receipt, d, note);
     else
         (void)cmd_fail(status, "variant %" PRId64 " is not a readable event", id);
     event_release(&event);
@@ -127,19 +113,23 @@ static enum status apply_row(struct command *c, int64_t id, const struct db_rows
 static enum status variant_apply(struct command *c, int64_t id, bool force, const char *note)
 {
     struct db_rows *row;
-    const char *why;
+    struct description d;
     enum status status = variants_get(c->db, id, &row);
 
     if (status != ST_OK)
         return status;
+    describe_variant(row, id, &d);
     if (db_rows_count(row) == 0)
         status = cmd_fail(ST_REFUSED, "there is no variant %" PRId64 ": see hookonce variants", id);
     else if (db_number(row, 0, VARIANT_IS_APPLIED) != 0)
         print_outcome(db_value(row, 0, VARIANT_NEW_ID), "already applied");
-    else if ((why = obstacle(row, force)) != NULL)
-        status = cmd_fail(ST_REFUSED, "variant %" PRId64 " %s", id, why);
+    else if (db_value(row, 0, VARIANT_PAYLOAD) == NULL)
+        status = cmd_fail(ST_REFUSED,
+                          "variant %" PRId64 " has no body: it was purged, erased or dropped", id);
+    else if (d.warns && !force)
+        status = cmd_fail(ST_REFUSED, "%s: use --force to apply it anyway", d.notes[0].text);
     else
-        status = apply_row(c, id, row, note);
+        status = apply_row(c, id, row, &d, note);
     db_rows_free(row);
     return status;
 }

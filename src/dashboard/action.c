@@ -2,13 +2,10 @@
  * run in the request's own session. */
 #include "action.h"
 
-#include "admin/events.h"
-#include "admin/forwards.h"
-#include "admin/messages.h"
 #include "admin/pause.h"
-#include "admin/resend.h"
 #include "admin/sinks.h"
 #include "child.h"
+#include "common/text.h"
 #include "events.h"
 #include "html.h"
 #include "ui.h"
@@ -49,73 +46,77 @@ const char *action_option(const struct page *p, const char *field, const char *o
     return value;
 }
 
-void action_confirmation_end(struct page *p, const struct selection *selection)
-{
-    page_hidden(p, "selection", selection->fingerprint);
-    page_primary(p, fields_get(&p->form, "deed"), "Confirm");
-    buf_text(&p->html, "</form>\n");
-    ui_card_end(&p->html);
-}
-
-/* Adds a form that repeats the request, bound to the selection. */
-static void add_confirmation(struct page *p, const struct selection *selection)
+/* Begins the form that repeats the request. A filter is shown too. */
+static void begin_confirmation(struct page *p, const struct description *d,
+                               const struct fields *fields)
 {
     static const char *const kept[] = {"endpoint", "type",      "state",   "cause", "since",
                                        "before",   "before_id", "ignored", "note",  "sink"};
-    char count[HTML_NUMBER_MAX];
+    char time[TEXT_TIME_MAX];
 
+    page_form(p, "");
+    for (size_t i = 0; i < ARRAY_LEN(kept); i++)
+        page_hidden(p, kept[i], fields_get(fields, kept[i]));
+    if (d->named)
+        return;
     ui_card(&p->html, "Selection");
     buf_text(&p->html, "<dl>");
-    ui_fact(&p->html, "matches", html_grouped(selection->count, count));
     for (size_t i = 0; i < ARRAY_LEN(kept); i++) {
-        const char *value = fields_get(&p->form, kept[i]);
+        const char *value = fields_get(fields, kept[i]);
 
+        if (value != NULL && text_has_word("since before", kept[i]))
+            value = text_time(value, time);
         ui_fact(&p->html, strcmp(kept[i], "sink") == 0 ? page_terms(p)->sink : kept[i],
                 strcmp(kept[i], "state") == 0 ? ui_state_label(value) : value);
     }
     buf_text(&p->html, "</dl>");
-    page_form(p, "");
-    for (size_t i = 0; i < ARRAY_LEN(kept); i++)
-        page_hidden(p, kept[i], fields_get(&p->form, kept[i]));
-    action_confirmation_end(p, selection);
+    ui_card_end(&p->html);
 }
 
-bool action_is_confirmed(struct page *p, const struct selection *selection, const char *noun,
-                         const char *effect)
+/* Writes the value that a confirmation sends back, which stands for the selection and its warnings.
+ * Returns whether the form has it. A finding's button has it for the selection alone. A script has
+ * seen neither, and confirms with the field "yes". */
+static bool has_confirmed(const struct page *p, const struct description *d, char *seen,
+                          size_t room)
 {
+    uint32_t warnings = 0;
+
+    for (int i = 0; i < d->count; i++) {
+        for (const char *c = d->notes[i].text; d->notes[i].warns && *c != '\0'; c++)
+            warnings = warnings * 31 + (unsigned char)*c;
+    }
+    snprintf(seen, room, d->warns ? "%s.%" PRIu32 : "%s", d->selection->fingerprint, warnings);
+    for (int i = 0; i < p->form.count; i++) {
+        if (strcmp(p->form.of[i].name, "selection") == 0 && strcmp(p->form.of[i].value, seen) == 0)
+            return true;
+    }
+    return fields_get(&p->form, "selection") == NULL && fields_get(&p->form, "yes") != NULL;
+}
+
+bool action_confirmed(struct page *p, const struct description *d, const char *noun,
+                      const struct fields *fields)
+{
+    const int64_t count = d->selection->count;
     const char *shown = fields_get(&p->form, "selection");
-    char heading[160];
+    char seen[64], question[160];
+    bool asks = count > 0 && !has_confirmed(p, d, seen, sizeof(seen)) && (d->warns || !d->named);
 
-    if (selection->count == 0) {
-        page_begin(p, NULL, "Nothing was changed", 0);
-        return false;
-    }
-    /* A script has seen no selection. It confirms with the field "yes", like --yes. */
-    if (shown != NULL ? strcmp(shown, selection->fingerprint) == 0
-                      : fields_get(&p->form, "yes") != NULL) {
-        page_begin(p, NULL, "Done", 0);
-        return true;
-    }
-    snprintf(heading, sizeof(heading), "%" PRId64 " %s%s will %s.", selection->count, noun,
-             selection->count == 1 ? "" : "s", effect);
-    page_begin(p, NULL, heading, 0);
-    if (shown != NULL)
-        buf_format(
-            &p->html,
-            "<p class=\"notice warn\">The matching %ss differ from those you saw. Nothing was changed yet.</p>\n",
-            noun);
-    return false;
-}
-
-/* Like action_is_confirmed, and adds the form that confirms. */
-static bool action_confirmed(struct page *p, const struct selection *selection, const char *noun,
-                             const char *effect)
-{
-    if (action_is_confirmed(p, selection, noun, effect))
-        return true;
-    if (selection->count > 0)
-        add_confirmation(p, selection);
-    return false;
+    snprintf(question, sizeof(question), "%" PRId64 " %s%s will %s.", count, noun,
+             count == 1 ? "" : "s", d->words->effect);
+    if (!d->named)
+        page_begin(p, NULL, asks ? question : count > 0 ? "Done" : "Nothing was changed", 0);
+    else if (asks)
+        action_report(p, false, "If you confirm, %s", question);
+    if (count == 0)
+        action_report(p, !d->named, "nothing to %s: no matching %ss", d->words->verb, noun);
+    if (asks && !d->named && shown != NULL && strncmp(shown, seen, strcspn(seen, ".")) != 0)
+        action_report(p, false, "The matching %ss differ from those you saw.", noun);
+    for (int i = 0; i < d->count; i++)
+        ui_notice(&p->html, d->notes[i].warns ? TONE_WARN : TONE_INFO, d->notes[i].text);
+    if (asks && p->unconfirmed++ == 0)
+        begin_confirmation(p, d, fields);
+    page_hidden(p, "selection", asks ? seen : NULL);
+    return count > 0 && !asks;
 }
 
 void action_report(struct page *p, bool good, const char *format, ...)
@@ -127,15 +128,6 @@ void action_report(struct page *p, bool good, const char *format, ...)
     vsnprintf(line, sizeof(line), format, args);
     va_end(args);
     ui_notice(&p->html, good ? TONE_GOOD : TONE_WARN, line);
-}
-
-/* Reports "3 DONE", and the checked rows that did not qualify. */
-static void action_report_changed(struct page *p, const struct selection *selection,
-                                  int64_t changed, const char *done)
-{
-    action_report(p, changed > 0, "%" PRId64 " %s", changed, done);
-    if (selection->missing != NULL)
-        action_report(p, false, "Not in a state for this action: %s", selection->missing);
 }
 
 void action_check_logged(struct page *p, const struct actor *actor)
@@ -183,49 +175,19 @@ static bool matches_everything(const struct events_filter *filter)
            filter->until == 0;
 }
 
-static enum status change_receipts(struct page *p, const struct events_change *change,
-                                   struct actor *actor)
-{
-    const char *done = events_wording(change->action)->done;
-    int64_t changed;
-    enum status status = events_apply(p->db, change, actor, &changed);
-
-    if (status != ST_OK)
-        return status;
-    action_report_changed(p, &change->selection, changed, done);
-    action_check_logged(p, actor);
-    if (change->action == EVENTS_SKIP && changed > 0 && change->forwards.count > 0)
-        action_report(p, true, "Unsent forwards were discarded.");
-    if (change->action == EVENTS_SKIP || changed == 0)
-        return ST_OK;
-    if (change->forwards.count > 0 && events_lack_dispatcher(p->db))
-        action_report(p, false, "No dispatcher is running: forwards wait until one runs.");
-    if (change->receipts > 0 && events_lack_worker(p->db))
-        action_report(p, false, "No worker is running: retried events wait until one runs.");
-    return ST_OK;
-}
-
 static enum status select_and_apply(struct page *p, struct events_change *change,
                                     struct actor *actor)
 {
-    const char *effect = change->action == EVENTS_SKIP
-                             ? "be skipped and never processed, and unsent forwards discarded"
-                             : events_wording(change->action)->effect;
+    struct description d;
+    int64_t changed;
     enum status status = events_select(p->db, p->conf, change);
 
-    if (status == ST_OK &&
-        (change->filter.ids != NULL || action_confirmed(p, &change->selection, "event", effect)))
-        status = change_receipts(p, change, actor);
-    else if (status == ST_OK && change->selection.count == 0)
-        action_report(p, true, "nothing to %s", events_wording(change->action)->verb);
-    if (change->forwards.risky > 0)
-        action_report(p, false, FORWARDS_RISKY_WARNING, change->forwards.risky);
-    if (change->forwards.superseded > 0)
-        action_report(p, true, FORWARDS_SUPERSEDED_NOTE, change->forwards.superseded);
-    if (change->excluded > 0)
-        action_report(p, false,
-                      "%" PRId64 " excluded by the endpoint's livemode or account setting",
-                      change->excluded);
+    if (status == ST_OK)
+        status = describe_events(p->db, p->conf, change, &d);
+    if (status == ST_OK && action_confirmed(p, &d, "event", &p->form) &&
+        (status = events_apply(p->db, change, actor, &changed)) == ST_OK)
+        action_report(p, changed > 0, "%" PRId64 " %s", changed, d.words->done);
+    action_check_logged(p, actor);
     events_release(change);
     return status;
 }
@@ -256,27 +218,14 @@ enum status action_events(struct page *p, const struct action *action, const cha
     return status == ST_OK ? select_and_apply(p, &change, &actor) : status;
 }
 
-static enum status change_messages(struct page *p, enum message_action what,
-                                   const struct message_filter *filter,
-                                   const struct selection *selection, struct actor *actor)
-{
-    int64_t changed;
-    enum status status = messages_change(p->db, what, filter, selection, actor, &changed);
-
-    if (status == ST_OK)
-        action_report_changed(p, selection, changed,
-                              what == MESSAGES_SKIP ? "skipped" : "requeued");
-    action_check_logged(p, actor);
-    return status;
-}
-
 enum status action_messages(struct page *p, const struct action *action, const char *ids)
 {
     const enum message_action what = (enum message_action)action->variant;
     struct message_filter filter = {.ids = ids, .conf = p->conf};
     struct selection selection = {0};
-    struct resend_notes notes = {0};
+    struct description d = {.of_forwards = conf_only_forwards(p->conf)};
     struct actor actor;
+    int64_t changed;
     enum status status;
 
     action_actor(p, action, ids, &actor);
@@ -288,15 +237,12 @@ enum status action_messages(struct page *p, const struct action *action, const c
         filter.sink = action_option(p, "sink", page_terms(p)->sink, &actor);
     }
     status = messages_select(p->db, what, &filter, &selection);
-    if (status == ST_OK && what == MESSAGES_RETRY)
-        status = resend_describe(p->db, &filter, &selection, &notes);
-    if (status == ST_OK &&
-        (ids != NULL || action_confirmed(p, &selection, page_terms(p)->message, "be sent again")))
-        status = change_messages(p, what, &filter, &selection, &actor);
-    else if (status == ST_OK && selection.count == 0)
-        action_report(p, true, "no matching %ss", page_terms(p)->message);
-    for (int i = 0; i < notes.count; i++)
-        ui_notice(&p->html, notes.of[i].warns ? TONE_WARN : TONE_INFO, notes.of[i].text);
+    if (status == ST_OK)
+        status = describe_messages(p->db, what, &filter, &selection, &d);
+    if (status == ST_OK && action_confirmed(p, &d, page_terms(p)->message, &p->form) &&
+        (status = messages_change(p->db, what, &filter, &selection, &actor, &changed)) == ST_OK)
+        action_report(p, changed > 0, "%" PRId64 " %s", changed, d.words->done);
+    action_check_logged(p, &actor);
     selection_release(&selection);
     return status;
 }

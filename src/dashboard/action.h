@@ -4,7 +4,7 @@
 #define HOOKONCE_DASHBOARD_ACTION_H
 
 #include "admin/audit.h"
-#include "admin/selection.h"
+#include "admin/description.h"
 #include "page.h"
 
 /* How the checked rows are grouped into calls of an action. */
@@ -36,12 +36,12 @@ const char *action_option(const struct page *p, const char *field, const char *o
 void action_report(struct page *p, bool good, const char *format, ...) PRINTF_LIKE(3, 4);
 /* Reports a change that is missing from the audit log. */
 void action_check_logged(struct page *p, const struct actor *actor);
-/* Begins the page of an action by filter. Returns true if the user has confirmed this selection;
- * otherwise the heading is "COUNT NOUNs will EFFECT", unless the selection is empty. */
-bool action_is_confirmed(struct page *p, const struct selection *selection, const char *noun,
-                         const char *effect) MUST_CHECK;
-/* Ends the form and the card of a confirmation with the button that is bound to the selection. */
-void action_confirmation_end(struct page *p, const struct selection *selection);
+/* Shows an action's notes, and returns whether it may go ahead. An action by filter, whose page
+ * this begins, needs a confirmation; one on named rows only after a warning. Until then, this
+ * counts the action in p->unconfirmed, and adds to a form that repeats the fields. do.c ends that
+ * form. */
+bool action_confirmed(struct page *p, const struct description *d, const char *noun,
+                      const struct fields *fields) MUST_CHECK;
 
 /* In action.c. */
 enum status action_events(struct page *p, const struct action *action,

@@ -1,10 +1,12 @@
 /* Actions that can outlast a request, and so run in a child process. */
 #include "action.h"
+#include "admin/variants.h"
 #include "child.h"
 #include "html.h"
 #include "origin.h"
 #include "ui.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 /* Adds the command's output, and releases it. */
@@ -64,11 +66,21 @@ static enum status run_command(struct page *p, const struct cmd *cmd, const char
     return run_child(p, cmd, &(struct child){0}, options, argument);
 }
 
-/* The form has warned of undecodable text, which is what --force overrides. */
+/* Confirming the warnings takes the place of --force. */
 enum status action_variant(struct page *p, const struct action *action UNUSED, const char *id)
 {
     struct child child = {.args = {"apply", "--yes", "--force"}, .count = 3};
+    const int64_t number = strtoll(id, NULL, 10);
+    struct description d;
+    struct db_rows *row;
+    enum status status = variants_get(p->db, number, &row);
 
+    if (status != ST_OK)
+        return status;
+    describe_variant(row, number, &d);
+    db_rows_free(row);
+    if (!action_confirmed(p, &d, "variant", &p->form))
+        return ST_OK;
     return run_child(p, &cmd_variants, &child, (const char *[]){"--note", NULL}, id);
 }
 
@@ -94,6 +106,11 @@ enum status action_run_replay(struct page *p, const char *sink, const char *sinc
 
 enum status action_resume(struct page *p, const struct action *action UNUSED, const char *endpoint)
 {
+    struct description d;
+
+    describe_resume(p->db, p->conf, endpoint, &d);
+    if (!action_confirmed(p, &d, "endpoint", &p->form))
+        return ST_OK;
     return run_command(p, &cmd_resume, (const char *[]){"--note", NULL}, endpoint);
 }
 

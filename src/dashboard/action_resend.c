@@ -2,13 +2,8 @@
  * selection; outbox replay then makes the change in a child process, because it may be large. */
 #include "action.h"
 
-#include "admin/events.h"
-#include "admin/resend.h"
 #include "cli/moment.h"
 #include "common/clock.h"
-#include "common/text.h"
-#include "html.h"
-#include "ui.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -56,45 +51,13 @@ static const char *read_form(const struct page *p, int64_t now, struct resend *r
     return NULL;
 }
 
-static void add_confirmation(struct page *p, const struct resend *r,
-                             const struct selection *selection)
-{
-    char count[HTML_NUMBER_MAX], time[TEXT_TIME_MAX];
-
-    ui_card(&p->html, "Selection");
-    buf_text(&p->html, "<dl>");
-    ui_fact(&p->html, "matches", html_grouped(selection->count, count));
-    ui_fact(&p->html, page_terms(p)->sink, r->sink);
-    ui_fact(&p->html, "since", text_time(r->since, time));
-    ui_fact(&p->html, "before", text_time(r->until, time));
-    buf_text(&p->html, "</dl>");
-    page_form(p, "");
-    page_hidden(p, "sink", r->sink);
-    page_hidden(p, "since", r->since);
-    page_hidden(p, "before", r->until);
-    action_confirmation_end(p, selection);
-}
-
-static enum status describe(struct page *p, const struct resend *r,
-                            const struct selection *selection)
-{
-    struct resend_notes notes;
-    enum status status = resend_describe(p->db, &r->filter, selection, &notes);
-
-    if (selection->count == 0)
-        action_report(p, true, "no matching %ss", page_terms(p)->message);
-    for (int i = 0; i < notes.count; i++)
-        ui_notice(&p->html, notes.of[i].warns ? TONE_WARN : TONE_INFO, notes.of[i].text);
-    if (selection->count > 0)
-        add_confirmation(p, r, selection);
-    return status;
-}
-
 enum status action_resend(struct page *p, const struct action *action UNUSED,
                           const char *value UNUSED)
 {
     struct selection selection = {0};
+    struct description d = {.of_forwards = conf_only_forwards(p->conf)};
     struct resend r = {0};
+    struct field kept[] = {{"sink", r.sink}, {"since", r.since}, {"before", r.until}};
     const char *wrong;
     int64_t now;
     enum status status = events_parse_time(p->db, "now", &now);
@@ -108,9 +71,10 @@ enum status action_resend(struct page *p, const struct action *action UNUSED,
     }
     status = messages_select(p->db, MESSAGES_RETRY, &r.filter, &selection);
     if (status == ST_OK)
-        status = action_is_confirmed(p, &selection, page_terms(p)->message, "be sent again")
-                     ? action_run_replay(p, r.sink, r.since, r.until)
-                     : describe(p, &r, &selection);
+        status = describe_messages(p->db, MESSAGES_RETRY, &r.filter, &selection, &d);
+    if (status == ST_OK && action_confirmed(p, &d, page_terms(p)->message,
+                                            &(struct fields){.of = kept, .count = ARRAY_LEN(kept)}))
+        status = action_run_replay(p, r.sink, r.since, r.until);
     selection_release(&selection);
     return status;
 }

@@ -1,8 +1,6 @@
 /* The actions that decide a review. Each gets the review's id. */
 #include "action.h"
 
-#include "admin/events.h"
-#include "admin/messages.h"
 #include "admin/reviews.h"
 
 #include <stdlib.h>
@@ -36,9 +34,13 @@ enum status action_review(struct page *p, const struct action *action, const cha
 enum status action_replay(struct page *p, const struct action *action, const char *id)
 {
     const char *obstacle;
+    struct description d;
     struct actor actor;
     enum status status;
 
+    describe_review_replay(p->db, review_id(id), &d);
+    if (!action_confirmed(p, &d, "forward", &p->form))
+        return ST_OK;
     action_actor(p, action, id, &actor);
     status = reviews_replay(p->db, review_id(id), &actor, &obstacle);
     if (status == ST_OK)
@@ -46,8 +48,6 @@ enum status action_replay(struct page *p, const struct action *action, const cha
                       obstacle != NULL ? obstacle
                                        : "is resolved, and its forward will be applied again");
     action_check_logged(p, &actor);
-    if (status == ST_OK && obstacle == NULL && events_lack_dispatcher(p->db))
-        action_report(p, false, "No dispatcher is running: forwards wait until one runs.");
     return status;
 }
 
@@ -84,7 +84,8 @@ static enum status resolve_if_open(struct page *p, const char *id)
 
 enum status action_review_subject(struct page *p, const struct action *action, const char *id)
 {
-    bool skips = action->variant == EVENTS_SKIP;
+    const bool skips = action->variant == EVENTS_SKIP;
+    const int unconfirmed = p->unconfirmed;
     struct db_rows *subject = NULL;
     enum status status = reviews_subject(p->db, review_id(id), &subject);
 
@@ -93,5 +94,6 @@ enum status action_review_subject(struct page *p, const struct action *action, c
     else if (status == ST_OK)
         status = change_subject(p, action, subject);
     db_rows_free(subject);
-    return status == ST_OK && skips ? resolve_if_open(p, id) : status;
+    return status == ST_OK && skips && p->unconfirmed == unconfirmed ? resolve_if_open(p, id)
+                                                                     : status;
 }

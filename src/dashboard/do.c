@@ -2,8 +2,6 @@
 #include "routes.h"
 
 #include "action.h"
-#include "admin/events.h"
-#include "admin/messages.h"
 #include "common/clock.h"
 #include "html.h"
 #include "snooze.h"
@@ -78,25 +76,31 @@ static size_t prefix_length(const struct action *action, const char *value)
     return space == NULL ? 0 : (size_t)(space - value) + 1;
 }
 
+static bool joins_batch(const struct action *action, const char *value, const struct field *field)
+{
+    size_t prefix = prefix_length(action, value);
+
+    return action->batch != BATCH_ONE && names_row(action, field) &&
+           prefix_length(action, field->value) == prefix &&
+           strncmp(field->value, value, prefix) == 0;
+}
+
 /* Runs the action for the row in field number first and the rest of its batch, whose fields are
- * emptied. */
+ * emptied. If the batch needs a confirmation, that form gets them. */
 static enum status run_batch(struct page *p, const struct action *action, int first)
 {
     const char *value = p->form.of[first].value;
+    const int unconfirmed = p->unconfirmed;
     size_t prefix = prefix_length(action, value);
     struct buf rows;
     enum status status;
 
+    p->form.of[first].value = "";
     buf_init(&rows, PAGE_MAX);
     buf_text(&rows, value);
-    for (int i = first + 1; action->batch != BATCH_ONE && i < p->form.count; i++) {
-        struct field *field = &p->form.of[i];
-
-        if (names_row(action, field) && prefix_length(action, field->value) == prefix &&
-            strncmp(field->value, value, prefix) == 0) {
-            buf_format(&rows, "\n%s", field->value + prefix);
-            field->value = "";
-        }
+    for (int i = first; i < p->form.count; i++) {
+        if (joins_batch(action, value, &p->form.of[i]))
+            buf_format(&rows, "\n%s", p->form.of[i].value + prefix);
     }
     if (rows.len == strlen(value)) {
         buf_text(&p->html, "<h2>");
@@ -104,6 +108,13 @@ static enum status run_batch(struct page *p, const struct action *action, int fi
         buf_text(&p->html, "</h2>\n");
     }
     status = buf_failed(&rows) ? ST_NOMEM : action->run(p, action, rows.data);
+    for (int i = first; i < p->form.count; i++) {
+        if (i > first && !joins_batch(action, value, &p->form.of[i]))
+            continue;
+        if (p->unconfirmed > unconfirmed)
+            page_hidden(p, action->field, i > first ? p->form.of[i].value : value);
+        p->form.of[i].value = "";
+    }
     buf_release(&rows);
     return status;
 }
@@ -149,6 +160,10 @@ enum status do_page(struct page *p)
         run_for_rows(p, action);
     else
         status = action->run(p, action, NULL);
+    if (p->unconfirmed > 0) {
+        page_primary(p, action->name, "Confirm");
+        buf_text(&p->html, "</form>\n");
+    }
     add_back(p);
     return status;
 }

@@ -73,10 +73,7 @@ static void add_variant_actions(const struct variants_card *card,
     page_form(p, "");
     page_hidden(p, "id", variant->id);
     page_noted_button(p, "apply-variant", "Apply",
-                      variant->lossy
-                          ? "Applies this body as a separate event, beside the stored one. Some of "
-                            "its text could not be decoded, and was replaced."
-                          : "Applies this body as a separate event, beside the stored one.",
+                      "Applies this body as a separate event, beside the stored one.",
                       "Apply variant");
     buf_text(&p->html, "</form>\n");
 }

@@ -28,6 +28,7 @@ struct page {
     bool standby;     /* the database is read-only, so changes is false */
     bool sent;        /* the response was streamed */
     bool has_button;  /* in the form being written */
+    int unconfirmed;  /* how many actions wait for the user's confirmation */
 
     const char *who;       /* the logged-in user; NULL in a snapshot */
     bool is_operator;      /* that user may make changes, except on a standby */

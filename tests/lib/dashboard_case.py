@@ -17,7 +17,7 @@ class Page(html.parser.HTMLParser):
 
     def __init__(self, text):
         super().__init__()
-        self.open, self.seen, self.texts = [], [], []
+        self.open, self.seen, self.texts, self.notices = [], [], [], []
         self.feed(text)
         self.close()
         assert not self.open, self.open
@@ -33,6 +33,8 @@ class Page(html.parser.HTMLParser):
     def handle_data(self, data):
         if self.open[-1:] != ["style"]:
             self.texts.append(data.strip())
+        if self.open[-1:] == ["p"] and self.seen[-1][1].get("class", "").startswith("notice"):
+            self.notices.append(data.strip())
 
 
 class Receipts(hook.Case):

@@ -30,7 +30,7 @@ MUTANTS = {
          ["forward/test_resend.py::Latest::test_superseded_forwards_keep_their_history"]),
         ("replay: a superseded forward is requeued", [("src/admin/events_change.sql", "wanted WHERE NOT superseded", "wanted")],
          ["forward/test_resend.py::Latest::test_superseded_forwards_keep_their_history"]),
-        ("resend: deleted events go unmentioned", [("src/admin/resend.c", "if (beyond > 0)", "if (beyond > 1)")],
+        ("resend: deleted events go unmentioned", [("src/admin/description.c", "if (beyond > 0)", "if (beyond > 1)")],
          ["forward/test_resend.py::Notes::test_retention"]),
         ("resend: the dashboard confirms an open-ended period", [("src/dashboard/action_resend.c", "to = now + 1", "to = now + 3600")],
          ["forward/test_resend.py::Dashboard::test_resend_on_a_site_with_nothing_unsent"]),

@@ -75,7 +75,7 @@ class Retry(ActionCase):
     def test_worker_notice(self):
         self.dead_events("a", "b", "c")
         self.assertEqual(self.cli("retry", "a", "--yes")[1], NO_WORKER)
-        self.assertIn("No worker is running", " ".join(self.do(deed="retry", id="b").texts))
+        self.assertIn("no worker is running", " ".join(self.do(deed="retry", id="b").texts))
         worker = subprocess.Popen([hook.OPERATOR, "worker"], env=self.env)
         self.addCleanup(worker.wait)
         self.addCleanup(worker.terminate)

@@ -103,7 +103,7 @@ class Typed(HandsCase):
         """Several, with the blanks that came along, and from a pipe; what names nothing is said, and none is never all."""
         self.fill()
         code, out, err = self.run_("retry", "--dry-run", " evt_1 ", "evt_2\n", "evt_9")
-        self.assertEqual((code, out, err), (0, "2 receipts would be requeued\n", "hookonce: nothing to retry for: evt_9\n"))
+        self.assertEqual((code, out, err), (0, "2 receipts would be requeued\n", "hookonce: nothing to retry for: evt_9\n" + NO_WORKER))
         listed = self.ok("list", "--state", "resting")
         self.assertIn(LONG_ID, listed)
         self.assertEqual(self.ok("retry", "--dry-run", "-", stdin=listed), "3 receipts would be requeued\n")

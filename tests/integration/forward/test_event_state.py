@@ -257,5 +257,5 @@ class Site(health_case.Case):
         self.assertIn(b"evt_1", self.ask("events?state=resting", env=self.env).body)
         self.assertIn(b"forward to crm is dead-lettered", self.ask("event?id=evt_1", env=self.env).body)
         self.do(deed="retry", id="billing evt_1")
-        self.do(deed="skip", id="billing evt_order.paid", note="obsolete")
+        self.do(deed="skip", id="billing evt_order.paid", note="obsolete", yes="1")
         self.assertEqual(self.db.sql("SELECT state FROM hookonce_forwards ORDER BY id"), [("ignored",), ("waiting",)])

@@ -12,4 +12,4 @@ class RenamedSink(Forward):
         self.dispatch("--max-attempts", "1")
         self.configure(STRIPE + "forward = shop\n" + self.sink("shop"))
         self.assertIn("1 already confirmed by app, 1 already delivered to app: ",
-                      self.cli("forward", "shop", "--since", "1h", "--dry-run"))
+                      self.operator("forward", "shop", "--since", "1h", "--dry-run").stderr)

@@ -90,7 +90,7 @@ class Period(Resend):
                         "SELECT hookonce_forward('stripe', 'billing/{0}', '{{{0}}}', '[{{\"sink\": \"app\"}}]')".format(tenant))
         self.db.sql("UPDATE outbox SET published_at = now(), delivered_to = '{app}'")
         self.cli("outbox", "pause", "app")
-        self.assertRegex(self.resend("--since", "1d", "--yes", sink="app/acme"), "(?s)^1 requeued.*app/acme is paused")
+        self.assertRegex(self.resend("--since", "1d", "--yes", sink="app/acme"), "(?s)^1 requeued.*sink app is paused")
         self.assertEqual(self.forwards("published_at IS NULL"), ["acme"])
 
 
@@ -174,7 +174,7 @@ class Dashboard(Program):
         self.assertNotIn("Count forwards", self.page("outbox", who="carl").texts)
         for wrong in {"since": "soon"}, {"since": "2200-01-01"}, {"since": ""}, {"sink": "other"}:
             self.do(400, **{"deed": "resend", "sink": "app", "since": "1h", **wrong})
-        self.assertIn("no matching forwards", self.do(deed="resend", sink="app", tenant="acme", since="1h").texts)
+        self.assertIn("nothing to retry: no matching forwards", self.do(deed="resend", sink="app", tenant="acme", since="1h").texts)
         asked = self.do(deed="resend", sink="app", since="1h")
         self.assertRegex(" ".join(asked.texts), "1 forward will be sent again.*1 excluded: redacted.*Confirm")
         self.do(403, who="carl", deed="resend", **self.fields(asked))

@@ -1,0 +1,389 @@
+#include "admin/description.h"
+
+#include "admin/description.sql.h"
+#include "admin/variants.h"
+#include "common/audience.h"
+#include "common/text.h"
+#include "outbox/sink_state.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+static const struct selection single = {.count = 1, .fingerprint = ""};
+
+static PRINTF_LIKE(3, 4) void add(struct description *d, bool warns, const char *format, ...)
+{
+    char text[NOTE_MAX];
+    va_list args;
+
+    d->warns |= warns;
+    if (d->count == NOTES_MAX)
+        return;
+    va_start(args, format);
+    vsnprintf(text, sizeof(text), format, args);
+    va_end(args);
+    d->notes[d->count].warns = warns;
+    text_clean(d->notes[d->count++].text, NOTE_MAX, text, NOTE_MAX, 0);
+}
+
+/* Adds "COUNT TEXT", unless the count is 0. */
+static void add_count(struct description *d, bool warns, int64_t count, const char *text)
+{
+    if (count > 0)
+        add(d, warns, "%" PRId64 " %s", count, text);
+}
+
+static const char superseded[] =
+    "excluded: superseded by a newer event, for a forward with latest = on";
+
+/* Warns of the forwards whose effect a retry may repeat by accident, which replays do not. */
+static enum status note_risky(struct db *db, const struct conf *conf, const char *ids,
+                              const char *replays, struct description *d)
+{
+    int64_t count = 0;
+    struct buf windows;
+    enum status status;
+
+    buf_init(&windows, SQL_TEXT_MAX);
+    for (int i = 0; conf != NULL && i < conf->sink_count; i++) {
+        if (conf->sinks[i].forwarded != NULL && conf->sinks[i].window > 0)
+            buf_format(&windows, "%s %ld\n", conf->sinks[i].name, conf->sinks[i].window);
+    }
+    status = buf_status(&windows, ST_NOMEM);
+    if (status == ST_OK && ids != NULL)
+        status = sql_count(db,
+                           SQL(description_risky, .ids = TEXT(ids), .windows = TEXT(windows.data),
+                               .replays = TEXT(replays)),
+                           &count);
+    buf_release(&windows);
+    add_count(d, true, count,
+              "unconfirmed, or first sent outside idempotency_window: the application may have the "
+              "effect without its mark, and would then repeat it");
+    return status;
+}
+
+/* What an action leaves to be done: the parameters of description_holds. */
+struct work {
+    const char *keys, *ids, *endpoint, *sink;
+    int64_t review;
+    bool resumes;
+};
+
+/* A role that may not read the pauses can still act, so a failure is ignored. */
+static void note_holds(struct db *db, struct work w, struct description *d)
+{
+    struct db_rows *rows = NULL;
+    enum status status = sql_query(db,
+                                   SQL(description_holds, .keys = TEXT(w.keys), .ids = TEXT(w.ids),
+                                       .review = INT(w.review), .endpoint = TEXT(w.endpoint),
+                                       .sink = TEXT(w.sink), .resumes = BOOL(w.resumes)),
+                                   &rows);
+
+    for (int row = 0; status == ST_OK && row < db_rows_count(rows); row++) {
+        static const char *const terms[][3] = {{"endpoint", "events", ""},
+                                               {"sink", "messages", "outbox "},
+                                               {"forward", "events", "forward "}};
+        const char *const *t = terms[db_true(rows, row, 0) ? 1 + d->of_forwards : 0];
+        const char *name = db_value(rows, row, 1);
+
+        add(d, true,
+            ADVICE("%s %s is %s: its %s wait until you run hookonce %sresume %s",
+                   "%s %s is %s: its %s wait until you resume it%.0s%.0s"),
+            t[0], name, db_value(rows, row, 2), t[1], t[2], name);
+    }
+    db_rows_free(rows);
+}
+
+static void note_dispatcher(struct db *db, struct description *d)
+{
+    if (events_lack_dispatcher(db))
+        add(d, false, "no dispatcher is running: %s",
+            ADVICE("to send the forwards now, run hookonce dispatch --drain",
+                   "the forwards wait until one runs"));
+}
+
+/* Events. */
+
+static void note_forwards(const struct events_change *change, struct description *d)
+{
+    const int64_t replays = change->forwards.replays, count = change->forwards.count;
+
+    add_count(d, false, change->forwards.superseded, superseded);
+    if (replays > 0)
+        add(d, true,
+            "this resends %" PRId64 " delivered forward%s with a new Hookonce-Key and deletes any "
+            "hookonce_once mark, so the application repeats the effect%s",
+            replays, replays == 1 ? "" : "s", ADVICE("; --handler-only avoids that", ""));
+    if (change->action == EVENTS_SKIP && count > 0)
+        add(d, true, "this discards %" PRId64 " unsent forward%s", count, count == 1 ? "" : "s");
+}
+
+static enum status note_unforwarded(struct db *db, const struct conf *conf, struct description *d)
+{
+    struct db_rows *rows = NULL;
+    enum status status =
+        sql_query(db, SQL(description_unforwarded, .keys = TEXT(d->selection->keys)), &rows);
+
+    for (int row = 0; status == ST_OK && row < db_rows_count(rows); row++) {
+        const struct conf_endpoint *e = conf_endpoint(conf, db_value(rows, row, 0));
+
+        if (e != NULL && e->wrong == NULL && e->forwards.count > 0)
+            add(d, true,
+                "%s of endpoint %s never had a forward, and will not be sent: a retry runs only "
+                "their handler, if they have one%s",
+                db_value(rows, row, 1), e->name,
+                ADVICE(". To send them, use hookonce forward NAME --since TIME", ""));
+    }
+    db_rows_free(rows);
+    return status;
+}
+
+enum status describe_events(struct db *db, const struct conf *conf,
+                            const struct events_change *change, struct description *d)
+{
+    static const struct action_words words[] = {
+        [EVENTS_RETRY] = {"retry", "requeued", "be requeued",
+                          "is retrying or dead-lettered; see --processed and --ignored"},
+        [EVENTS_RETRY_IGNORED] =
+            {"retry", "requeued", "be requeued",
+             "was ignored because it had no handler, or by a filter that it now passes"},
+        [EVENTS_REPLAY] = {"replay", "requeued", "be requeued and processed again",
+                           "was processed and still has its payload"},
+        [EVENTS_RETRY_OR_REPLAY] =
+            {"replay", "requeued", "be requeued, even if already processed",
+             "failed, or was processed and still has its payload; see --ignored"},
+        [EVENTS_SKIP] = {"skip", "skipped", "be skipped and never processed",
+                         "is retrying or dead-lettered"},
+    };
+    const struct selection *s = &change->selection;
+    const char *endpoint = change->filter.endpoint != NULL ? change->filter.endpoint : "";
+    enum status status;
+
+    *d = (struct description){true, &words[change->action], s, .named = change->filter.ids != NULL};
+    if (change->excluded > 0)
+        add(d, true, "%" PRId64 " excluded by the endpoint's livemode or account setting%s",
+            change->excluded, conf == NULL ? " at delivery: --config checks them again" : "");
+    if (s->count > 0 && s->missing != NULL)
+        add(d, false, "nothing to %s for: %s", d->words->verb, s->missing);
+    note_forwards(change, d);
+    if (change->action == EVENTS_SKIP)
+        return ST_OK;
+    status = note_risky(db, conf, change->forwards.ids, change->forwards.replay_ids, d);
+    if (status == ST_OK && change->action == EVENTS_RETRY_IGNORED && conf != NULL &&
+        !change->handler_only)
+        status = note_unforwarded(db, conf, d);
+    if (status != ST_OK)
+        return status;
+    /* A pause also explains why nothing is selected. */
+    note_holds(db,
+               (struct work){.keys = s->keys,
+                             .ids = change->forwards.ids,
+                             .endpoint = s->count > 0 ? NULL : endpoint},
+               d);
+    if (change->forwards.count > 0)
+        note_dispatcher(db, d);
+    if (change->receipts > 0 && events_lack_worker(db))
+        add(d, false, "no worker is running: %s",
+            ADVICE("to process them now, run hookonce worker --drain",
+                   "the events wait until one runs"));
+    return status;
+}
+
+/* Messages. */
+
+static enum status note_excluded(struct db *db, const struct message_filter *filter,
+                                 struct description *d)
+{
+    struct messages_excluded excluded = {0};
+    enum status status = messages_count_excluded(db, filter, &excluded);
+
+    add_count(d, false, excluded.superseded, superseded);
+    add_count(d, true, excluded.redacted,
+              "excluded: redacted by purge or erase, so never sent again");
+    add_count(d, true, excluded.sending,
+              "excluded: being sent now. If that began before the receiver was restored, "
+              "resend again when it has ended");
+    return status;
+}
+
+/* The operator may have skipped a forward because it was applied, and that effect is now lost. */
+static enum status note_skipped(struct db *db, const struct message_filter *filter,
+                                struct description *d)
+{
+    struct message_filter only_skipped = *filter;
+    struct selection skipped = {0};
+    enum status status = ST_OK;
+
+    only_skipped.states = "skipped";
+    if (!text_has_word(filter->states, "skipped"))
+        status = messages_select(db, MESSAGES_RETRY, &only_skipped, &skipped);
+    if (skipped.count > 0)
+        add(d, true,
+            "%" PRId64 " excluded: skipped. If you skipped any because they were already applied, "
+            "resend those separately%s",
+            skipped.count, ADVICE(", with --state skipped and their ids", ""));
+    selection_release(&skipped);
+    return status;
+}
+
+static enum status note_deleted(struct db *db, const struct message_filter *filter,
+                                struct description *d)
+{
+    const struct conf_sink *sink = conf_sink(filter->conf, filter->sink);
+    int64_t beyond = 0;
+    enum status status =
+        db_count(db,
+                 SQL(description_beyond_purge, .period = TEXT(filter->period),
+                     .takes_messages = BOOL(sink != NULL && sink->forwarded == NULL)),
+                 &beyond);
+
+    if (beyond > 0)
+        add(d, true,
+            "the period begins before the oldest event that purge has kept: "
+            "any that it has deleted are neither counted nor sent again");
+    return status;
+}
+
+/* Who names single messages may have meant to replay their events, so is told how. */
+static enum status note_marks(struct db *db, const struct message_filter *filter, const char *ids,
+                              struct description *d)
+{
+    const char *advice =
+        filter->ids != NULL ? ADVICE("; to repeat an effect, use hookonce replay ID", "") : "";
+    enum { MARKED, CONFIRMED, UNMARKED };
+    struct db_rows *rows;
+    enum status status = db_query(db, SQL(description_marks, .ids = TEXT(ids)), &rows);
+
+    if (status != ST_OK)
+        return status;
+    status = note_risky(db, filter->conf, ids, NULL, d);
+    if (db_number(rows, 0, MARKED) > 0)
+        add(d, false, "%s marked by hookonce_once will not be sent again%s",
+            db_value(rows, 0, MARKED), advice);
+    if (db_number(rows, 0, CONFIRMED) > 0)
+        add(d, false,
+            "%s confirmed earlier will be sent with the same key: "
+            "the application skips those whose marks it still has%s",
+            db_value(rows, 0, CONFIRMED), advice);
+    add_count(d, true, db_number(rows, 0, UNMARKED),
+              "already forwarded without a mark: "
+              "the application may repeat the effects that it still has");
+    db_rows_free(rows);
+    return status;
+}
+
+/* Handlers' messages are always ordered. With latest, an overtaken forward is not sent at all. */
+static enum status note_order(struct db *db, const struct message_filter *filter,
+                              struct description *d)
+{
+    const struct conf_sink *sink = conf_sink(filter->conf, filter->sink);
+    struct sink_holds holds = {0};
+    enum status status;
+
+    if (sink == NULL || sink->latest || (sink->forwarded != NULL && sink->order == NULL))
+        return ST_OK;
+    status = sink_holds_load(db, &holds);
+    if (status == ST_OK && sink_holds_find(&holds, sink->name).state != SINK_PAUSED &&
+        sink_holds_find(&holds, filter->sink).state != SINK_PAUSED)
+        add(d, true,
+            "%s %s is ordered and not paused: a newer %s may already have been sent ahead of these",
+            conf_sink_noun(sink), filter->sink, sink->forwarded != NULL ? "event" : "message");
+    sink_holds_release(&holds);
+    return status;
+}
+
+enum status describe_messages(struct db *db, enum message_action action,
+                              const struct message_filter *filter,
+                              const struct selection *selection, struct description *d)
+{
+    static const struct action_words words[] = {
+        [MESSAGES_RETRY] = {"retry", "requeued", "be sent again", "is retrying or dead-lettered"},
+        [MESSAGES_SKIP] = {"skip", "skipped", "never be sent", "is unsent"},
+    };
+    bool by_period = messages_resends(filter) && filter->ids == NULL;
+    enum status status;
+
+    *d = (struct description){d->of_forwards, &words[action], selection,
+                              .named = filter->ids != NULL};
+    if (selection->count > 0 && selection->missing != NULL && filter->limit > 0)
+        add(d, false, "not selected: %s", selection->missing);
+    else if (selection->count > 0 && selection->missing != NULL)
+        add(d, false, "nothing to %s for: %s", d->words->verb, selection->missing);
+    if (action == MESSAGES_SKIP)
+        return ST_OK;
+    status = note_excluded(db, filter, d);
+    if (status == ST_OK && by_period)
+        status = note_skipped(db, filter, d);
+    if (status == ST_OK && by_period)
+        status = note_deleted(db, filter, d);
+    if (status == ST_OK)
+        status = note_marks(db, filter, selection->keys, d);
+    if (status == ST_OK && by_period && selection->count > 0)
+        status = note_order(db, filter, d);
+    if (status == ST_OK)
+        note_holds(db, (struct work){.ids = selection->keys, .sink = filter->sink}, d);
+    return status;
+}
+
+/* Other actions. */
+
+void describe_backfill(struct db *db, const struct backfill *backfill, struct description *d)
+{
+    static const struct action_words words[] = {
+        {"forward", "queued", "be forwarded", NULL},
+        {"skip", "skipped", "be skipped and never forwarded", NULL}};
+    const struct conf_sink *sink = backfill->sink;
+
+    *d = (struct description){.of_forwards = true, .words = &words[backfill->skips]};
+    if (backfill->missing == 0 || backfill->skips)
+        return;
+    if (backfill->elsewhere != NULL)
+        add(d, true,
+            "%s: if that is the same application under another name, it applies them again, "
+            "because their keys differ",
+            backfill->elsewhere);
+    note_holds(db, (struct work){.endpoint = sink->forwarded->name, .sink = sink->name}, d);
+    note_dispatcher(db, d);
+}
+
+/* Resuming an endpoint does not end a hold on one of its forwards, which may guard a restore. */
+void describe_resume(struct db *db, const struct conf *conf, const char *endpoint,
+                     struct description *d)
+{
+    static const struct action_words words = {.effect = "be resumed"};
+    const struct conf_endpoint *e = conf != NULL ? conf_endpoint(conf, endpoint) : NULL;
+
+    *d = (struct description){true, &words, &single, .named = true};
+    for (int i = 0; e != NULL && i < e->forwards.count; i++)
+        note_holds(db,
+                   (struct work){
+                       .endpoint = endpoint, .sink = e->forwards.sinks[i]->name, .resumes = true},
+                   d);
+    if (e != NULL && e->forwards.count > 0)
+        note_dispatcher(db, d);
+}
+
+void describe_review_replay(struct db *db, int64_t review, struct description *d)
+{
+    static const struct action_words words = {.effect = "be applied again"};
+
+    *d = (struct description){true, &words, &single, .named = true};
+    note_holds(db, (struct work){.review = review}, d);
+    note_dispatcher(db, d);
+}
+
+void describe_variant(const struct db_rows *row, int64_t id, struct description *d)
+{
+    static const struct action_words words = {.effect = "be applied as a separate event"};
+
+    *d = (struct description){true, &words, &single, .named = true};
+    if (db_rows_count(row) == 0)
+        return;
+    if (db_number(row, 0, VARIANT_IS_RETRY) != 0)
+        add(d, true, "variant %" PRId64 " is a retry of an earlier body", id);
+    if (db_number(row, 0, VARIANT_IS_LOSSY) != 0)
+        add(d, true, "variant %" PRId64 " has text that could not be decoded", id);
+    if (db_true(row, 0, VARIANT_IS_UNREADABLE))
+        add(d, true, "variant %" PRId64 " is not a readable event", id);
+}

@@ -1,0 +1,66 @@
+-- name: description_beyond_purge
+-- Returns 1 if purge may have deleted messages of the period. A deleted row leaves no trace, but purge deletes by
+-- age: it has not reached the period if it never ran since then, or has kept an event that was finished before it.
+-- $takes_messages: the sink takes handlers' messages, so one of those is proof too.
+SELECT (EXISTS (SELECT FROM hookonce_actions WHERE command LIKE 'purge%' AND changed > 0 AND at >= since)
+        AND (SELECT true FROM webhook_inbox
+              WHERE received_at < since AND processed_at < since
+                AND (SELECT count(*) = count(*) FILTER (WHERE published_at < since) FROM outbox
+                      WHERE (source_provider, source_endpoint, source_event_id) = (provider, endpoint, event_id)
+                        AND sink IS NOT NULL)
+              ORDER BY received_at LIMIT 1) IS NULL
+        AND NOT ($takes_messages AND EXISTS (SELECT FROM outbox WHERE sink IS NULL AND published_at < since)))::integer
+  FROM coalesce(lower($period::tstzrange), '-infinity') AS since
+
+-- name: description_holds
+-- The first few endpoints and sinks for which an action's work will wait: whether it is a sink, its name and its state.
+-- The work is that of the events $keys, the messages $ids, the message of $review, $endpoint ('': any) and
+-- $sink. A name covers its tenants. $resumes: the action ends the endpoint's pause, and restarts no sink that is gone.
+WITH work (endpoint, sink) AS (
+  SELECT split_part(key, ' ', 2), NULL FROM unnest($keys::text[]) AS key
+  UNION SELECT source_endpoint, sink FROM outbox WHERE id = ANY ((SELECT $ids::bigint[])::bigint[])
+  UNION SELECT source_endpoint, q.sink FROM hookonce_queue AS q JOIN outbox ON id = message_id
+         WHERE $sink::text IS NULL AND id = ANY ((SELECT $ids::bigint[])::bigint[])
+  UNION SELECT source_endpoint, sink FROM outbox WHERE idempotency_key = (SELECT event_id FROM webhook_reviews WHERE id = $review)
+  UNION SELECT $endpoint, $sink
+), holds (is_sink, name, state) AS (
+  SELECT false, endpoint, 'paused' FROM hookonce_pauses WHERE NOT $resumes
+  UNION ALL
+  SELECT true, name, CASE WHEN paused_at IS NULL THEN 'gone' ELSE 'paused' END FROM hookonce_sinks
+   WHERE paused_at IS NOT NULL OR gone AND $resumes
+)
+SELECT DISTINCT holds.*
+  FROM holds, work, LATERAL (SELECT CASE WHEN is_sink THEN sink || coalesce(substring(endpoint FROM '/.*'), '') ELSE endpoint END) AS w (own)
+ WHERE own = '' OR starts_with(own || '/', name || '/') OR starts_with(name, own || '/')
+ ORDER BY 1, 2 LIMIT 5
+
+-- name: description_unforwarded
+-- Counts, for each section, the events $keys that have no forward. A retry creates one only for a filtered event.
+SELECT split_part(endpoint, '/', 1), count(*)
+  FROM (SELECT split_part(key, ' ', 1) AS provider, split_part(key, ' ', 2) AS endpoint,
+               substring(key FROM '^[^ ]* [^ ]* (.*)') AS event_id FROM unnest($keys::text[]) AS key) AS e
+ WHERE (SELECT NOT :receipt_filtered FROM webhook_inbox WHERE (provider, endpoint, event_id) = (e.provider, e.endpoint, e.event_id))
+   AND (SELECT true FROM outbox WHERE (source_provider, source_endpoint, source_event_id) = (provider, endpoint, event_id)
+                                  AND sink IS NOT NULL LIMIT 1) IS NULL
+ GROUP BY 1 ORDER BY 1
+
+-- name: description_marks
+-- Counts the finished forwards among $ids that hookonce_once has marked, that an echo has confirmed, and the others.
+SELECT count(mark), count(applied_at) - count(mark), count(*) FILTER (WHERE applied_at IS NULL AND state = 'processed')
+  FROM hookonce_forwards, LATERAL (SELECT (SELECT true FROM hookonce_applied WHERE message = id)) AS m (mark)
+ WHERE id = ANY ((SELECT $ids::bigint[])::bigint[])
+
+-- name: description_risky
+-- Counts the unmarked forwards that were first sent longer ago than their sink's window, or were dead-lettered as
+-- unconfirmed, except the replays.
+--   $windows lines "SINK SECONDS"
+SELECT count(*)
+  FROM :messages_with_state AS m
+  LEFT JOIN (SELECT split_part(line, ' ', 1) AS sink, split_part(line, ' ', 2)::bigint AS seconds
+               FROM unnest(string_to_array($windows, E'\n')) AS line WHERE line <> '') AS windows USING (sink)
+ WHERE id = ANY ((SELECT $ids::bigint[])::bigint[]) AND id NOT IN (SELECT unnest((SELECT $replays::bigint[])))
+   AND (first_sent_at <= now() - make_interval(secs => seconds)
+        OR (SELECT true FROM webhook_reviews
+             WHERE (provider, endpoint, event_id, reason) = ('outbox', sink, idempotency_key, 'message_may_be_there')
+               AND resolved_at IS NULL))
+   AND (SELECT true FROM hookonce_applied WHERE message = id) IS NULL
