@@ -1,4 +1,4 @@
--- Grants each role the minimum privileges it needs. Run as the tables' owner; the roles must exist:
+-- Grants each role the minimum privileges it needs. Run as the tables' owner, after hookonce migrate; the roles must exist:
 --   psql -v role=hookonce -f roles.sql
 -- role       hookonce.fcgi, worker, dispatch, reconcile, and the operator's other commands
 -- responder  only hookonce.fcgi, without drain, if the worker has a role of its own
@@ -7,11 +7,24 @@
 -- app        an application that calls hookonce_once; reads no table
 -- Add -v schema=hooks if the search_path does not reach the tables.
 
+\set ON_ERROR_STOP on
+
 \if :{?schema}
 SET search_path = :"schema";
 \endif
 
 -- Generated from src/admin/privilege_table.c by make roles.
+DO $$ -- The grants name the objects of this schema version.
+BEGIN
+    IF to_regclass('hookonce_versions') IS NULL THEN
+        RAISE 'hookonce''s tables are missing in database %: run hookonce migrate first', current_database()
+        USING HINT = 'If the tables are in a schema of their own, add -v schema=NAME.';
+    END IF;
+    IF (SELECT max(version) FROM hookonce_versions) < 44 THEN
+        RAISE 'hookonce''s tables are outdated in database %: run hookonce migrate first', current_database();
+    END IF;
+END $$;
+
 DO $$ -- A restore without privileges lets any role call the functions that run as their owner.
 DECLARE
     signature regprocedure;

@@ -35,6 +35,12 @@
 -- * Google Play: a refund ends access only if the subscription is also revoked. Test purchases cannot
 --   be told from real ones.
 
+DO $$ BEGIN
+    IF to_regclass('webhook_handlers') IS NULL THEN
+        RAISE 'hookonce''s tables are missing in database %, or not in the search_path: run hookonce migrate first', current_database();
+    END IF;
+END $$;
+
 CREATE TABLE IF NOT EXISTS apple_periods (
     environment     text        NOT NULL,                -- Production or Sandbox
     transaction_id  text        NOT NULL,

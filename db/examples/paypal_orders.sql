@@ -28,6 +28,12 @@
 --   not booked, nor are subscriptions (PAYMENT.SALE.*) and free orders, which have no capture.
 -- * Sandbox payments look like real ones: give their endpoint another database.
 
+DO $$ BEGIN
+    IF to_regclass('webhook_handlers') IS NULL THEN
+        RAISE 'hookonce''s tables are missing in database %, or not in the search_path: run hookonce migrate first', current_database();
+    END IF;
+END $$;
+
 CREATE TABLE IF NOT EXISTS paypal_orders (
     id       text    PRIMARY KEY,
     total    numeric NOT NULL,                           -- as PayPal writes amounts: 20.00

@@ -22,6 +22,12 @@
 -- * An imported order is announced if Shopify sends orders/paid for it.
 -- * An app gets all its shops' orders. shop comes from a header that Shopify does not sign.
 
+DO $$ BEGIN
+    IF to_regclass('webhook_handlers') IS NULL THEN
+        RAISE 'hookonce''s tables are missing in database %, or not in the search_path: run hookonce migrate first', current_database();
+    END IF;
+END $$;
+
 CREATE TABLE IF NOT EXISTS shopify_orders (
     id           bigint      PRIMARY KEY,
     name         text,                                   -- as the shop shows it: #1001

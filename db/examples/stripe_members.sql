@@ -16,6 +16,12 @@
 -- * A subscriber from before the installation has no access until the subscription's next event,
 --   which writes AccessBegun. To avoid both, fill subscriptions before you load this file.
 
+DO $$ BEGIN
+    IF to_regclass('webhook_handlers') IS NULL THEN
+        RAISE 'hookonce''s tables are missing in database %, or not in the search_path: run hookonce migrate first', current_database();
+    END IF;
+END $$;
+
 CREATE TABLE IF NOT EXISTS members (
     customer_id text    PRIMARY KEY,                     -- cus_…
     access      boolean NOT NULL DEFAULT false,

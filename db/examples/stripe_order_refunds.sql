@@ -17,6 +17,12 @@
 -- * For a subscription only refunds of the checkout's invoice count, not those of renewals.
 -- * A dispute counts as refunded while Stripe withholds the funds.
 
+DO $$ BEGIN
+    IF to_regclass('webhook_handlers') IS NULL THEN
+        RAISE 'hookonce''s tables are missing in database %, or not in the search_path: run hookonce migrate first', current_database();
+    END IF;
+END $$;
+
 -- The subscription whose first invoice a payment was for.
 ALTER TABLE payment_invoices ADD IF NOT EXISTS subscription_id text;
 CREATE INDEX IF NOT EXISTS payment_invoices_invoice_id_idx ON payment_invoices (invoice_id);

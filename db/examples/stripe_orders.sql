@@ -21,6 +21,12 @@
 -- * Test payments pay orders too, unless the endpoint has livemode = true.
 -- * Refunds and disputes need stripe_order_refunds.sql.
 
+DO $$ BEGIN
+    IF to_regclass('webhook_handlers') IS NULL THEN
+        RAISE 'hookonce''s tables are missing in database %, or not in the search_path: run hookonce migrate first', current_database();
+    END IF;
+END $$;
+
 CREATE TABLE IF NOT EXISTS orders (
     id         text        PRIMARY KEY,
     total      bigint      NOT NULL,                     -- minor units of the currency

@@ -27,6 +27,12 @@
 -- * If a partial capture's charge.captured is missing and the amounts are ambiguous, the capture is
 --   assumed to have used the endpoint's API version.
 
+DO $$ BEGIN
+    IF to_regclass('webhook_handlers') IS NULL THEN
+        RAISE 'hookonce''s tables are missing in database %, or not in the search_path: run hookonce migrate first', current_database();
+    END IF;
+END $$;
+
 -- The ledger. A negative amount was returned to the customer. A positive amount was recovered: a refund
 -- failed, or a dispute was won.
 CREATE TABLE IF NOT EXISTS payment_returns (

@@ -21,6 +21,12 @@
 -- * A subscription from before the installation appears with its next event.
 -- * All subscriptions that reach the endpoint count: other shops', and tests unless livemode = true.
 
+DO $$ BEGIN
+    IF to_regclass('webhook_handlers') IS NULL THEN
+        RAISE 'hookonce''s tables are missing in database %, or not in the search_path: run hookonce migrate first', current_database();
+    END IF;
+END $$;
+
 CREATE TABLE IF NOT EXISTS subscriptions (
     id           text        PRIMARY KEY,                -- sub_…
     customer_id  text,

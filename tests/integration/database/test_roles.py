@@ -1,11 +1,14 @@
 """db/roles.sql: each role does its whole job, and nothing more."""
+import glob
 import json
 import os
 import subprocess
 import tempfile
+import unittest
 
 import guides
 import hook
+import releases
 
 CONF = """database = %s
 [endpoint billing]
@@ -31,6 +34,36 @@ type = exec
 command = /bin/false
 event_type = Other
 """.format(hook.SECRET)
+
+
+class BeforeMigrate(unittest.TestCase):
+    def setUp(self):
+        self.db = hook.Database(migrate=False)
+        self.addCleanup(self.db.close)
+
+    def stops(self, *args, **more):
+        run = subprocess.run(["psql", "-qX", "-d", self.db.url, *args], capture_output=True, text=True, cwd=hook.ROOT, **more)
+        self.assertEqual((run.returncode, run.stderr.count("ERROR")), (3, 1), run.stderr)
+        self.assertIn("run hookonce migrate first", run.stderr)
+
+    def test_roles(self):
+        self.stops("-v", "role=postgres", "-f", "db/roles.sql")
+        with open(hook.ROOT + "/db/roles.sql") as f:
+            self.stops("-v", "app=postgres", "-v", "schema=hooks", stdin=f)
+
+    @hook.slow
+    def test_roles_on_an_older_schema(self):
+        self.db.sql("BEGIN; %s; COMMIT" % releases.migrations(40))
+        self.stops("-v", "role=postgres", "-f", "db/roles.sql")
+
+    @hook.slow
+    def test_examples(self):
+        """As their headers say to load them."""
+        examples = glob.glob(hook.ROOT + "/db/examples/*.sql")
+        self.assertTrue(examples)
+        for path in examples:
+            with open(path) as f:
+                self.stops("-1", "-v", "ON_ERROR_STOP=1", "-c", "SET search_path = public, hooks", "-f", "-", stdin=f)
 
 
 class Roles(hook.Case):

@@ -141,7 +141,8 @@ class Reports(health_case.Case):
                 self.db.sql(f.read())
         role = self.role()[1]
         with open(hook.ROOT + "/db/roles.sql") as f:  # without ON_ERROR_STOP, psql skips the grants on later objects
-            subprocess.run(["psql", "-qX", "-v", "role=" + role, "-d", self.db.url], stdin=f, stderr=subprocess.DEVNULL, check=True)
+            grants = f.read().replace("\\set ON_ERROR_STOP on", "")
+        subprocess.run(["psql", "-qX", "-v", "role=" + role, "-d", self.db.url], input=grants.encode(), stderr=subprocess.DEVNULL, check=True)
         self.conf = self.env["HOOKONCE_CONF"] = self.write("")  # its name follows the database's
         self.configure("forward = crm\n" + self.sink, database=self.db.url.replace("user=postgres", "user=" + role))
         self.assertNotIn("cannot record", self.confirm("mine/1; middleware; no-rollback"))
