@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define PATH_LEN_MAX 250 /* bytes */
+#define PATH_LEN_MAX 4096 /* bytes */
 
 /* What a step selects in a list. In an object, every step is a member's name. */
 enum path_kind {

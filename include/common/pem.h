@@ -16,7 +16,10 @@ struct pem {
     bool raw;                      /* the block is not DER, but the 32 bytes of an Ed25519 key */
     bool encrypted;                /* the block has the header Proc-Type, and no bytes */
     bool has_prose;                /* lines that are no block and no comment were skipped */
-    const char *problem;           /* why scanning stopped early, as in struct keyfile; or NULL */
+    const char *problem;           /* why the block is damaged, as in struct keyfile; or NULL */
+    bool lacks_begin;              /* it is an END line alone, whose body was taken for a block */
+    bool wary; /* what follows may be the rest of a damaged block, so only BEGIN or whpk_ begins one
+                */
     struct buf text;
     const char *at;
 };
@@ -31,7 +34,8 @@ bool pem_is_in(const char *text) MUST_CHECK;
 size_t pem_span(const char *text) MUST_CHECK;
 
 void pem_open(struct pem *p, const char *text);
-/* Reads the next block. Returns false at the end, after a problem, or if p->bytes is starved. */
+/* Reads the next block, which may be damaged. Returns false at the end, or if p->bytes is starved.
+ */
 bool pem_next(struct pem *p) MUST_CHECK;
 void pem_close(struct pem *p);
 

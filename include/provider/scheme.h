@@ -14,15 +14,18 @@
 #include "common/compiler.h"
 #include "common/digest.h"
 #include "common/encode.h"
+#include "common/keyfile.h"
+#include "common/path.h"
 #include "common/pubkey.h"
 #include "common/secret.h"
 #include "common/status.h"
 #include "http/http.h"
 #include <stdint.h>
 
-#define SCHEME_PLACES     8
-#define SCHEME_PLACE_MAX  256  /* bytes of one of several joined places, with the NUL */
-#define SCHEME_SECRET_MAX 4096 /* bytes of a secret */
+#define SCHEME_PLACES    8
+#define SCHEME_PLACE_MAX (PATH_LEN_MAX + 16) /* bytes of a place, such as body:PATH, with the NUL  \
+                                              */
+#define SCHEME_SECRET_MAX 4096               /* bytes of a secret */
 #define SCHEME_CLAIMS     16
 #define SCHEME_DETAIL_MAX 240
 
@@ -221,7 +224,8 @@ struct scheme {
 /* How the deliveries of one endpoint are verified. */
 struct scheme_policy {
     const struct scheme *scheme;
-    struct secrets secrets; /* trimmed texts; owned */
+    struct secrets secrets;          /* trimmed texts; owned */
+    char ignored[KEYFILE_ERROR_MAX]; /* by the last scheme_secret, as keyfile_explain writes it */
     enum scheme_key key;
     const char *url;          /* the URL that the provider calls, for {url}; NULL: not given */
     const char *certificate;  /* a text for keyfile.h: none is fetched; NULL: not given */
@@ -299,7 +303,8 @@ bool scheme_fetches_keys(const struct scheme_policy *policy) MUST_CHECK;
 bool scheme_content_known(const char *text) MUST_CHECK;
 
 /* Validates a configured secret and adds a copy to the policy; of a text with public keys
- * (keyfile.h), adds each key. Returns NULL, or an error message that does not quote the secret. */
+ * (keyfile.h), adds each suitable key. Returns NULL, or an error message that does not quote the
+ * secret. */
 const char *scheme_secret(struct scheme_policy *policy, const char *secret);
 /* Returned by scheme_secret when memory is short. */
 extern const char scheme_starved[];

@@ -49,6 +49,11 @@ static const char *load(const char *text, STACK_OF(X509) * chain, STACK_OF(X509)
     enum status status = keyfile_read(text, KEYFILE_CERTIFICATES, &file);
     const char *problem = status == ST_CONF ? file.problem : NULL;
 
+    /* The first of a fetched text is its signer, whose place no other may take. */
+    if (status == ST_OK && chain == NULL && file.of[0].follows_damage) {
+        problem = file.problem;
+        status = ST_CONF;
+    }
     for (int i = 0; i < file.count && status == ST_OK; i++) {
         const struct keyfile_block *block = &file.of[i];
 

@@ -119,30 +119,41 @@ static void add_selected(const char *value, size_t len, struct selection *s)
     s->differs |= len != s->len || memcmp(value, s->first, len) != 0;
 }
 
-/* Adds what a path selects in a value. Returns the value's end, so that nested arrays are read only
- * once. Recurses once for each level of the text. */
-static const char *select_values(const char *value, const char *path, struct selection *s)
-{
-    const char *rest, *child = NULL, *end = value + 1;
-    struct path_step step;
+static const char *select_values(const char *value, const char *path, struct selection *s);
 
-    if (path == NULL) {
-        end = jsontext_skip(value);
-        if (*value != 'n')
-            add_selected(value, (size_t)(end - value), s);
-        return end;
-    }
-    rest = path_step(path, &step);
-    if (*value == '[' && step.kind == PATH_NAME) {
+/* Recurses once for each level of nested arrays, which share the step because it is large. */
+static const char *select_by_step(const char *value, const struct path_step *step, const char *rest,
+                                  struct selection *s)
+{
+    const char *child = NULL, *end = value + 1;
+
+    if (*value == '[' && step->kind == PATH_NAME) {
         for (const char *at = jsonpath_first(value); at != NULL; at = jsonpath_after(end))
-            end = select_values(at, path, s);
+            end = select_by_step(at, step, rest, s);
         return jsontext_begin(end) + 1;
     }
     if (*value == '{' || *value == '[')
-        child = *value == '{' ? find_member(value, &step) : find_element(value, &step);
+        child = *value == '{' ? find_member(value, step) : find_element(value, step);
     if (child != NULL)
         select_values(child, rest, s);
     return jsontext_skip(value);
+}
+
+/* Adds what a path selects in a value. Returns the value's end, so that nested arrays are read only
+ * once. */
+static const char *select_values(const char *value, const char *path, struct selection *s)
+{
+    struct path_step step;
+    const char *end;
+
+    if (path != NULL) {
+        path = path_step(path, &step);
+        return select_by_step(value, &step, path, s);
+    }
+    end = jsontext_skip(value);
+    if (*value != 'n')
+        add_selected(value, (size_t)(end - value), s);
+    return end;
 }
 
 const char *jsonpath_sole(const char *text, const char *path)

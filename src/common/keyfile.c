@@ -7,7 +7,7 @@
 #include <openssl/err.h>
 #include <openssl/pkcs12.h>
 #include <openssl/provider.h>
-#include <openssl/x509.h>
+#include <openssl/x509v3.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,13 +17,16 @@ static const char private_key[] =
     "has a private key: give only the public key (openssl pkey -pubout) or the certificate";
 static const char encrypted_key[] = "has an encrypted private key: give only the public key "
                                     "(openssl pkey -pubout) or the certificate";
+static const char lost_trust[] =
+    "has trust settings and a damaged block, which may have rejected a certificate: copy it again";
 static const char misplaced_key[] = "has a public key, where a certificate is needed";
 
 struct reading {
     struct keyfile *file;
     enum keyfile_want want;
     enum status status;
-    int number; /* of the current block */
+    int number;   /* of the current block */
+    bool damaged; /* a block so far */
 };
 
 /* Returns a library context without algorithms. In it, OpenSSL parses a certificate without
@@ -40,19 +43,32 @@ static OSSL_LIB_CTX *syntax_context(void)
     return context;
 }
 
-/* Notes an intact block that is of no use. */
-static void skip(struct reading *r, const char *problem)
+static void ignore(struct keyfile *file, int number, const char *problem)
 {
-    if (r->file->problem != NULL)
+    file->ignored++;
+    if (file->problem != NULL && file->problem_at <= number)
         return;
-    r->file->problem = problem;
-    r->file->problem_at = r->number;
+    file->problem = problem;
+    file->problem_at = number;
 }
 
+/* Ignores an intact block that is of no use. */
+static void skip(struct reading *r, const char *problem)
+{
+    ignore(r->file, r->number, problem);
+}
+
+static void skip_damaged(struct reading *r, const char *problem)
+{
+    r->damaged = true;
+    skip(r, problem);
+}
+
+/* Rejects the whole text. */
 static void fail(struct reading *r, const char *problem)
 {
-    r->file->problem = NULL;
-    skip(r, problem);
+    r->file->problem = problem;
+    r->file->problem_at = r->file->ignored = 0;
     r->status = ST_CONF;
 }
 
@@ -71,7 +87,7 @@ static struct keyfile_block *add(struct reading *r, const void *der, long len)
         return NULL;
     }
     block += file->count++;
-    *block = (struct keyfile_block){.number = r->number};
+    *block = (struct keyfile_block){.number = r->number, .follows_damage = r->damaged};
     buf_init(&block->der, (size_t)len);
     buf_add(&block->der, der, (size_t)len);
     r->status = buf_status(&block->der, ST_NOMEM);
@@ -84,6 +100,19 @@ static void add_key(struct reading *r, const void *key, long len)
         (void)add(r, key, len);
     else
         skip(r, misplaced_key);
+}
+
+/* A certificate of version 1 has no extensions, and may be a root. */
+static void read_constraints(const X509 *certificate, struct keyfile_block *block)
+{
+    enum { KEY_CERT_SIGN_BIT = 5 };
+    BASIC_CONSTRAINTS *basic = X509_get_ext_d2i(certificate, NID_basic_constraints, NULL, NULL);
+    ASN1_BIT_STRING *usage = X509_get_ext_d2i(certificate, NID_key_usage, NULL, NULL);
+
+    block->is_authority = ASN1_BIT_STRING_get_bit(usage, KEY_CERT_SIGN_BIT) != 0;
+    block->may_issue = basic != NULL ? basic->ca != 0 : block->subject == block->issuer;
+    BASIC_CONSTRAINTS_free(basic);
+    ASN1_BIT_STRING_free(usage);
 }
 
 static void add_certificate(struct reading *r, const X509 *certificate, bool has_trust)
@@ -102,6 +131,8 @@ static void add_certificate(struct reading *r, const X509 *certificate, bool has
         X509_NAME_hash_ex(X509_get_subject_name(certificate), digest_context(), NULL, NULL);
     block->issuer =
         X509_NAME_hash_ex(X509_get_issuer_name(certificate), digest_context(), NULL, NULL);
+    if (r->want != KEYFILE_CERTIFICATES)
+        read_constraints(certificate, block);
 }
 
 /* Returns false unless the bytes are a certificate, with or without trust settings after it. */
@@ -201,8 +232,10 @@ static void read_der(struct reading *r, const unsigned char *der, size_t len)
     kind = other_kind(der, len);
     if (kind != NULL)
         skip(r, kind);
+    else if (r->want == KEYFILE_CERTIFICATES && is_a(ASN1_ITEM_rptr(X509_CERT_AUX), der, len))
+        fail(r, lost_trust);
     else
-        fail(r, "has a damaged block, which is no key and no certificate: copy it again");
+        skip_damaged(r, "has a damaged block, which is no key and no certificate: copy it again");
 }
 
 size_t keyfile_der_len(const void *der, size_t len)
@@ -234,7 +267,7 @@ static void read_sequences(struct reading *r, const struct pem *block)
     do {
         len = keyfile_der_len(der, left);
         if (len == 0) {
-            fail(r, "has a truncated or damaged block: copy all of it");
+            skip_damaged(r, "has a truncated or damaged block: copy all of it");
             return;
         }
         if (strcmp(block->label, TRUSTED_LABEL) == 0)
@@ -249,7 +282,9 @@ static void read_sequences(struct reading *r, const struct pem *block)
 
 static void read_block(struct reading *r, const struct pem *block)
 {
-    if (block->encrypted || strstr(block->label, "ENCRYPTED") != NULL)
+    if (block->problem != NULL)
+        skip_damaged(r, block->problem);
+    else if (block->encrypted || strstr(block->label, "ENCRYPTED") != NULL)
         skip(r, encrypted_key);
     else if (strstr(block->label, "PRIVATE") != NULL)
         skip(r, private_key);
@@ -266,8 +301,19 @@ static bool has_issued(const struct keyfile_block *issuer, const struct keyfile_
     return other->issuer == issuer->subject && other->issuer != other->subject;
 }
 
-static void drop_issuers(struct keyfile *file)
+/* A damaged block may be the signer's certificate, which hides who issued it. A signer comes first
+ * in a chain, so a self-signed certificate before the damage counts unless it is made for issuing.
+ */
+static bool may_be_issuer(const struct reading *r, const struct keyfile_block *block)
 {
+    return r->damaged &&
+           (block->is_authority ||
+            (block->may_issue && (block->follows_damage || block->issuer != block->subject)));
+}
+
+static void drop_issuers(struct reading *r)
+{
+    struct keyfile *file = r->file;
     struct keyfile_block previous = {0};
     int kept = 0;
 
@@ -275,10 +321,14 @@ static void drop_issuers(struct keyfile *file)
         struct keyfile_block block = file->of[i];
 
         if (has_issued(&block, &previous) ||
-            (i + 1 < file->count && has_issued(&block, &file->of[i + 1])))
+            (i + 1 < file->count && has_issued(&block, &file->of[i + 1]))) {
             buf_release(&block.der);
-        else
+        } else if (may_be_issuer(r, &block)) {
+            file->ignored++;
+            buf_release(&block.der);
+        } else {
             file->of[kept++] = block;
+        }
         previous = block;
     }
     file->count = kept;
@@ -286,17 +336,26 @@ static void drop_issuers(struct keyfile *file)
 
 static void read_blocks(struct reading *r, const char *text)
 {
+    struct keyfile *file = r->file;
     struct pem pem;
+    int whole = 0; /* the blocks that are not the body of an END line that follows */
 
     pem_open(&pem, text);
-    while (r->status == ST_OK && pem_next(&pem) && count_block(r))
+    while (r->status == ST_OK && pem_next(&pem) && count_block(r)) {
+        while (pem.lacks_begin && file->count > whole) /* its BEGIN line may be commented out */
+            buf_release(&file->of[--file->count].der);
+        whole = file->count;
         read_block(r, &pem);
-    r->number++;
+        if (pem.label[0] != '\0')
+            whole = file->count;
+        else
+            pem.wary |= r->damaged;
+    }
     if (pem.bytes.starved)
         r->status = ST_NOMEM;
-    else if (pem.problem != NULL)
-        fail(r, pem.problem);
-    r->file->has_prose = pem.has_prose;
+    else if (r->damaged && r->want == KEYFILE_CERTIFICATES && strstr(text, TRUSTED_LABEL) != NULL)
+        fail(r, lost_trust);
+    file->has_prose = pem.has_prose;
     pem_close(&pem);
 }
 
@@ -327,7 +386,7 @@ enum status keyfile_read(const char *text, enum keyfile_want want, struct keyfil
         read_blocks(&r, text);
     ERR_clear_error();
     if (want != KEYFILE_CERTIFICATES)
-        drop_issuers(out);
+        drop_issuers(&r);
     if (r.status == ST_NOMEM)
         out->problem = "cannot be read: out of memory";
     else if (out->count == 0 && out->problem == NULL)
@@ -343,12 +402,36 @@ void keyfile_release(struct keyfile *file)
     *file = (struct keyfile){0};
 }
 
-void keyfile_explain(const char *problem, int number, char out[KEYFILE_ERROR_MAX])
+enum status keyfile_filter(struct keyfile *file,
+                           const char *(*check)(const struct buf *der, const void *self),
+                           const void *self)
 {
-    if (number > 1)
-        snprintf(out, KEYFILE_ERROR_MAX, "%s (block %d)", problem, number);
-    else
-        snprintf(out, KEYFILE_ERROR_MAX, "%s", problem);
+    int kept = 0;
+
+    for (int i = 0; i < file->count; i++) {
+        const char *problem = check(&file->of[i].der, self);
+
+        if (problem == NULL) {
+            file->of[kept++] = file->of[i];
+        } else {
+            ignore(file, file->of[i].number, problem);
+            buf_release(&file->of[i].der);
+        }
+    }
+    file->count = kept;
+    return kept > 0 ? ST_OK : ST_CONF;
+}
+
+void keyfile_explain(const struct keyfile *file, char out[KEYFILE_ERROR_MAX])
+{
+    char where[64] = "";
+
+    if (file->ignored > 1)
+        snprintf(where, sizeof(where), " (block %d; %d blocks are ignored in all)",
+                 file->problem_at, file->ignored);
+    else if (file->problem_at > 1)
+        snprintf(where, sizeof(where), " (block %d)", file->problem_at);
+    snprintf(out, KEYFILE_ERROR_MAX, "%s%s", file->problem != NULL ? file->problem : "", where);
 }
 
 void keyfile_write(const struct keyfile *certificates, struct buf *out)

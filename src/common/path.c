@@ -12,12 +12,10 @@ const char *path_check(const char *path, size_t len)
     if (len == 0)
         return "has an empty path: name a member, such as data.id";
     if (len > PATH_LEN_MAX)
-        return "must be shorter: a path has at most 250 bytes";
+        return "must be shorter: a path has at most 4096 bytes";
     for (size_t at = 0, bytes; at < len; at += bytes) {
         const unsigned char c = (unsigned char)path[at];
 
-        if (c < ' ' || c == 0x7f)
-            return "has a tab or another control character in a path: retype it";
         bytes = c < 0x80 ? 1 : jsontext_utf8(path + at, len - at);
         if (bytes == 0)
             return "has a path that is not valid UTF-8: save the file as UTF-8";

@@ -151,7 +151,8 @@ void pem_close(struct pem *p)
 
 static bool fail(struct pem *p, const char *problem)
 {
-    p->problem = problem;
+    if (p->problem == NULL)
+        p->problem = problem;
     return false;
 }
 
@@ -205,8 +206,10 @@ static bool read_armored(struct pem *p)
         return fail(p, "has a PGP key, which is not supported: use a key in PEM or DER");
     p->encrypted = begins(p->at + strspn(p->at, BLANKS), "Proc-Type:");
     end = p->encrypted ? strstr(p->at, end_line) : p->at + strspn(p->at, BASE64 BLANKS "=");
-    if (end == NULL || *end == '\0' || is_boundary(end, "BEGIN "))
+    if (end == NULL || *end == '\0' || is_boundary(end, "BEGIN ")) {
+        p->at = end != NULL ? end : p->at;
         return fail(p, "has a truncated block, without an END line: copy all of it");
+    }
     if (!is_boundary(end, "END "))
         return fail(p, "has a block with a character that is not base64: copy it again");
     if (!p->encrypted && !decode_up_to(p, end))
@@ -293,44 +296,64 @@ static const char *other_encoding(const char *text)
     return NULL;
 }
 
-/* Skips to the end of the line, or to a BEGIN line within it. Fails at what is left of a block, so
- * that no key is mistaken for an explanation. */
+/* Names what is left of a block at the beginning of a text; NULL if it is none. */
+static const char *remains(const char *text)
+{
+    if (is_boundary(text, "END "))
+        return "has a truncated block, without a BEGIN line: copy all of it";
+    if (begins(text, "ssh-rsa ") || begins(text, "ssh-ed25519 ") || begins(text, "ecdsa-sha2-") ||
+        begins(text, "BEGIN SSH2 "))
+        return "has a key in SSH's format: convert it with ssh-keygen -e -m PKCS8";
+    if (begins(text, "BEGIN PUBLIC KEY") || begins(text, "BEGIN CERTIFICATE"))
+        return "has a BEGIN line without its dashes, which a word processor may replace";
+    return is_bare(text) || begins(text, key_prefix)
+               ? "has a key or certificate after other text, such as NAME=: remove that"
+               : NULL;
+}
+
+/* Skips to the end of the line, or to a BEGIN line within it. The remains of a block are a problem,
+ * so that no key is mistaken for an explanation. */
 static void skip_prose(struct pem *p)
 {
     p->has_prose = true;
-    while (*p->at != '\0' && *p->at != '\n' && p->problem == NULL &&
-           !is_boundary(p->at, "BEGIN ")) {
+    p->lacks_begin = !p->wary && is_boundary(p->at, "END ");
+    while (*p->at != '\0' && *p->at != '\n' && !is_boundary(p->at, "BEGIN ")) {
         size_t word = strspn(p->at, *p->at == '-' ? "-" : BASE64);
 
-        if (is_boundary(p->at, "END "))
-            p->problem = "has a truncated block, without a BEGIN line: copy all of it";
-        else if (begins(p->at, "ssh-rsa ") || begins(p->at, "ssh-ed25519 ") ||
-                 begins(p->at, "ecdsa-sha2-") || begins(p->at, "BEGIN SSH2 "))
-            p->problem = "has a key in SSH's format: convert it with ssh-keygen -e -m PKCS8";
-        else if (begins(p->at, "BEGIN PUBLIC KEY") || begins(p->at, "BEGIN CERTIFICATE"))
-            p->problem = "has a BEGIN line without its dashes, which a word processor may replace";
-        else if (is_bare(p->at) || begins(p->at, key_prefix))
-            p->problem = "has a key or certificate after other text, such as NAME=: remove that";
+        if (!p->wary)
+            (void)fail(p, remains(p->at));
         p->at += word > 0 ? word : 1;
     }
 }
 
+/* Returns false unless a block without BEGIN and END lines is next. */
+static bool read_unarmored(struct pem *p)
+{
+    if (other_encoding(p->at) != NULL)
+        return fail(p, other_encoding(p->at));
+    if (is_bare(p->at))
+        return read_bare(p);
+    return lone_word(p->at) > 0 && read_raw(p, lone_word(p->at));
+}
+
 bool pem_next(struct pem *p)
 {
+    bool found = false;
+
     p->bytes.len = 0;
     p->label[0] = '\0';
-    p->raw = p->encrypted = false;
-    while (p->problem == NULL && *(p->at += strspn(p->at, BLANKS ",")) != '\0') {
-        p->at += begins(p->at, key_prefix) ? strlen(key_prefix) : 0;
+    p->problem = NULL;
+    p->raw = p->encrypted = p->lacks_begin = false;
+    while (!found && !buf_failed(&p->bytes) && *(p->at += strspn(p->at, BLANKS ",")) != '\0') {
+        const bool marked = begins(p->at, key_prefix);
+
+        p->at += marked ? strlen(key_prefix) : 0;
         if (is_boundary(p->at, "BEGIN "))
-            return read_armored(p);
-        if (other_encoding(p->at) != NULL)
-            return fail(p, other_encoding(p->at));
-        if (is_bare(p->at))
-            return read_bare(p);
-        if (lone_word(p->at) > 0)
-            return read_raw(p, lone_word(p->at));
-        skip_prose(p);
+            found = read_armored(p);
+        else if (!(found = (marked || !p->wary) && read_unarmored(p)))
+            skip_prose(p);
+        found |= p->problem != NULL;
     }
-    return false;
+    p->wary |= p->problem != NULL;
+    return found && !buf_failed(&p->bytes);
 }

@@ -1,5 +1,4 @@
-/* Reads the keys public_keys, certificate and ca_file. A damaged block is an error. An intact block
- * of another kind, beside usable ones, gets a warning. */
+/* Reads the keys public_keys, certificate and ca_file, by the rule of keyfile.h. */
 #include "common/keyfile.h"
 #include "conf_keys.h"
 #include "provider/keyset.h"
@@ -54,21 +53,9 @@ void conf_read_public_keys(struct conf_reader *r, struct conf_endpoint *e)
 }
 
 /* A delivery is verified with each signer's certificate in turn, by RSA. */
-static enum status check_signers(struct keyfile *file)
+static const char *check_signer(const struct buf *der, const void *self UNUSED)
 {
-    for (int i = 0; i < file->count; i++) {
-        const struct buf *der = &file->of[i].der;
-        const char *problem = i == SECRETS_MAX
-                                  ? "has more than eight signers' certificates"
-                                  : pubkey_problem(ALGORITHM_RSA, false, der->data, der->len);
-
-        if (problem != NULL) {
-            file->problem = problem;
-            file->problem_at = file->of[i].number;
-            return ST_CONF;
-        }
-    }
-    return ST_OK;
+    return pubkey_problem(ALGORITHM_RSA, false, der->data, der->len);
 }
 
 /* Returns the certificates of a text in strict PEM, or NULL after an error. */
@@ -76,20 +63,23 @@ static const char *keep_certificates(struct conf_reader *r, const char *key,
                                      const struct conf_secret *written, enum keyfile_want want,
                                      const char *text)
 {
-    char problem[KEYFILE_ERROR_MAX] = "";
+    char problem[KEYFILE_ERROR_MAX];
     const char *kept = NULL;
     struct keyfile file;
     struct buf pem;
     enum status status = keyfile_read(text, want, &file);
 
     if (status == ST_OK && want == KEYFILE_SIGNERS)
-        status = check_signers(&file);
-    if (file.problem != NULL)
-        keyfile_explain(file.problem, file.problem_at, problem);
+        status = keyfile_filter(&file, check_signer, NULL);
+    keyfile_explain(&file, problem);
     buf_init(&pem, KEYFILE_MAX);
     keyfile_write(&file, &pem);
     if (status == ST_OK && (status = buf_status(&pem, ST_CONF)) != ST_OK)
-        keyfile_explain("is longer than 4M in PEM", 0, problem);
+        snprintf(problem, sizeof(problem), "is longer than 4M in PEM");
+    if (status == ST_OK && want == KEYFILE_SIGNERS && file.count > SECRETS_MAX) {
+        snprintf(problem, sizeof(problem), "has more than eight signers' certificates");
+        status = ST_CONF;
+    }
     if (report(r, key, written, status, problem))
         kept = conf_keep(r->target.conf, pem.data);
     buf_release(&pem);

@@ -153,6 +153,10 @@ static const char *check_syntax(const char *path, size_t len)
     char text[PATH_LEN_MAX + 1];
 
     snprintf(text, sizeof(text), "%.*s", (int)len, path);
+    for (const char *c = text; *c != '\0'; c++) {
+        if ((unsigned char)*c < ' ' || *c == 0x7f)
+            return "has a tab or another control character in a path: retype it";
+    }
     for (char *escape = text; (escape = strstr(escape, "\\.")) != NULL;)
         escape[1] = '_';
     return is_foreign(text)

@@ -180,6 +180,7 @@ void conf_read_secrets(struct conf_reader *r, const char *section_kind, const ch
 
     for (int i = 0; i < written->count && conf_reader_ok(r); i++) {
         const char *wrong = NULL;
+        char note[CONF_ERROR_MAX];
         struct buf text;
 
         if (conf_resolve_as(r, "secret", holds, &written->of[i], max, &text))
@@ -187,6 +188,11 @@ void conf_read_secrets(struct conf_reader *r, const char *section_kind, const ch
         if (wrong != NULL)
             conf_error(r, written->of[i].line, "the secret of %s \"%s\" %s", section_kind, name,
                        wrong);
+        if (conf_reader_ok(r) && policy->ignored[0] != '\0') {
+            snprintf(note, sizeof(note), "a block is ignored, because the secret of %s \"%s\" %s",
+                     section_kind, name, policy->ignored);
+            conf_note(r, written->of[i].line, note);
+        }
         buf_wipe(&text);
     }
 }

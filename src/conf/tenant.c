@@ -40,9 +40,11 @@ static bool is_comment(const char *line)
            (!pem_is_in(line) && space[strspn(space, " \t")] != '\0');
 }
 
+/* An unsuitable block is ignored if it is whole. The lines of another would become secrets. */
 static const char *add_secrets(struct scheme_policy *policy, char *text)
 {
-    const char *wrong = NULL;
+    char ignored[KEYFILE_ERROR_MAX] = "";
+    const char *wrong = NULL, *unsuitable = "is empty";
 
     while (wrong == NULL && *(text += strspn(text, " \t\r\n")) != '\0') {
         char *secret = text;
@@ -54,8 +56,15 @@ static const char *add_secrets(struct scheme_policy *policy, char *text)
             (policy->secrets.count > 0 || text[strspn(text, " \t\r\n")] != '\0'))
             return "has a comment, or a line with a space: write only the secrets, one on each line";
         wrong = scheme_secret(policy, secret);
+        if (policy->ignored[0] != '\0')
+            memcpy(ignored, policy->ignored, sizeof(ignored));
+        if (wrong != NULL && policy->ignored[0] != '\0' && pem_span(secret) > 0) {
+            unsuitable = wrong;
+            wrong = NULL;
+        }
     }
-    return wrong == NULL && policy->secrets.count == 0 ? "is empty" : wrong;
+    memcpy(policy->ignored, ignored, sizeof(ignored));
+    return wrong == NULL && policy->secrets.count == 0 ? unsuitable : wrong;
 }
 
 /* Reads one of a tenant's files as conf_read_file does, and writes its path. */
@@ -265,6 +274,10 @@ static void check_tenant(struct walk *w, const char *name)
     } else if (load_tenant(w->conf, w->section, name, &t) == ST_OK) {
         if (t->endpoint.wrong != NULL)
             note_broken(w, name, t->endpoint.wrong);
+        else if (t->endpoint.policy.ignored[0] != '\0')
+            snprintf(w->survey->paste_error, sizeof(w->survey->paste_error),
+                     "a block is ignored, because the secret of tenant %s %s", t->name,
+                     t->endpoint.policy.ignored);
         else if (paste_error_in_endpoint(&t->endpoint, error))
             snprintf(w->survey->paste_error, sizeof(w->survey->paste_error), "%s", error);
     }

@@ -4,6 +4,7 @@
 #include "common/jsonquote.h"
 #include "common/jsonscan.h"
 #include "common/jsontext.h"
+#include "common/log.h"
 #include "provider/keyset.h"
 #include "provider/verify/fetch_cache.h"
 
@@ -73,6 +74,9 @@ static bool fetch_jwks(const struct scheme_policy *policy, struct web_call call,
                  report.problem);
         return false;
     }
+    if (!report.is_jwks && report.problem[0] != '\0')
+        log_say("a block of the provider's keys is ignored, because the response %s",
+                report.problem);
     buf_text(&keys->text, response->body.data);
     return true;
 }

@@ -27,7 +27,8 @@ struct search {
 static void note(struct search *s, const char *problem)
 {
     if (s->report.problem[0] == '\0' && problem != NULL)
-        keyfile_explain(problem, s->number, s->report.problem);
+        keyfile_explain(&(struct keyfile){.problem = problem, .problem_at = s->number},
+                        s->report.problem);
 }
 
 static void try_key(struct search *s, const struct buf *der)
@@ -163,22 +164,26 @@ static void search_json(struct search *s, const char *json)
                     : "has no current JWK for signatures with kty EC, crv P-256 and alg ES256");
 }
 
+static const char *check_block(const struct buf *der, const void *search)
+{
+    return pubkey_problem(((const struct search *)search)->algorithm, true, der->data, der->len);
+}
+
 static void search_blocks(struct search *s, const char *text)
 {
     struct keyfile file;
     enum status status = keyfile_read(text, KEYFILE_KEYS, &file);
 
-    s->number = file.problem_at;
-    note(s, file.problem);
+    s->report.too_many = file.count > KEYSET_KEYS_MAX;
+    if (status == ST_OK && s->jwt == NULL) /* a token needs no check, which is slow */
+        status = keyfile_filter(&file, check_block, s);
+    keyfile_explain(&file, s->report.problem);
     if (status == ST_NOMEM)
         s->status = ST_NOMEM;
     for (int i = 0;
          status == ST_OK && i < file.count && i < KEYSET_KEYS_MAX && s->status == ST_SIG_FORGED;
-         i++) {
-        s->number = file.of[i].number;
+         i++)
         try_key(s, &file.of[i].der);
-    }
-    s->report.too_many = file.count > KEYSET_KEYS_MAX;
     keyfile_release(&file);
 }
 

@@ -7,6 +7,8 @@
 
 #include <string.h>
 
+enum { KEY_MAX = 3000 }; /* bytes of a public key, whose base64 must fit into a secret */
+
 static const char base64_prefix[] = "whsec_";
 static const char public_prefix[] = "whpk_";
 
@@ -240,10 +242,12 @@ static const char *keep_secret(struct scheme_policy *policy, const char *secret)
 
 /* Returns NULL if a key fits one of the provider's variants, or else what the last one with public
  * keys has against it. */
-static const char *key_problem(const struct scheme *scheme, const struct buf *key)
+static const char *key_problem(const struct buf *key, const void *scheme)
 {
     const char *problem = NULL;
 
+    if (key->len > KEY_MAX)
+        return "has a key that is longer than 3000 bytes";
     for (const struct scheme *s = scheme; s != NULL; s = s->next_variant) {
         if (s->algorithm == ALGORITHM_HMAC)
             continue;
@@ -257,39 +261,46 @@ static const char *key_problem(const struct scheme *scheme, const struct buf *ke
 /* A public key is kept as whpk_BASE64, so that it never serves as the key of an HMAC. */
 static const char *keep_key(struct scheme_policy *policy, const struct buf *key)
 {
-    const char *wrong = key_problem(policy->scheme, key);
+    const char *wrong;
     struct buf text;
 
     buf_init(&text, SCHEME_SECRET_MAX);
     buf_text(&text, public_prefix);
     encode(ENCODE_BASE64, key->data, key->len, &text);
-    if (wrong == NULL && buf_failed(&text))
-        wrong = text.starved ? scheme_starved : "has a key that is longer than 3000 bytes";
-    if (wrong == NULL)
-        wrong = keep(policy, text.data, text.len);
+    wrong = buf_failed(&text) ? scheme_starved : keep(policy, text.data, text.len);
     buf_release(&text);
     return wrong;
 }
 
-/* Text beside the keys is an explanation only if it cannot be a mistyped key or a shared secret. */
+/* Other text is never ignored where it may be a shared secret, whose deliveries would be rejected.
+ */
 static const char *keep_keys(struct scheme_policy *policy, const char *text)
 {
+    static const char prose[] =
+        "has other text beside a public key: remove it, or give it a secret line of its own";
+    const char *wrong = NULL;
     struct keyfile file;
-    const char *wrong =
-        keyfile_read(text, KEYFILE_KEYS, &file) == ST_NOMEM ? scheme_starved : file.problem;
+    enum status status = keyfile_read(text, KEYFILE_KEYS, &file);
 
+    if (status == ST_OK)
+        status = keyfile_filter(&file, key_problem, policy->scheme);
+    if (status != ST_OK)
+        wrong = status == ST_NOMEM ? scheme_starved : file.problem;
     for (int i = 0; i < file.count && wrong == NULL; i++)
         wrong = keep_key(policy, &file.of[i].der);
-    if (wrong == NULL && file.has_prose &&
-        !(pem_is_in(text) && credential_is_public(policy->scheme)))
-        wrong =
-            "has other text beside a public key: remove it, or give it a secret line of its own";
+    if (file.has_prose && file.problem == NULL && !pem_is_in(text))
+        file.problem = prose;
+    if (file.has_prose && !credential_is_public(policy->scheme))
+        wrong = wrong != NULL ? wrong : prose;
+    else if (status != ST_NOMEM && (wrong == NULL || status != ST_OK))
+        keyfile_explain(&file, policy->ignored);
     keyfile_release(&file);
     return wrong;
 }
 
 const char *scheme_secret(struct scheme_policy *policy, const char *secret)
 {
+    policy->ignored[0] = '\0';
     if (policy->scheme->jwt.on && strstr(secret, "\"kty\"") != NULL &&
         secret[strspn(secret, " \t\r\n")] == '{')
         return "is a JWK: save it in a file, and write public_keys = file:PATH instead";

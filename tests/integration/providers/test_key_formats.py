@@ -33,6 +33,10 @@ def by_paypal(name):
             "HTTP_PAYPAL_CERT_URL": "http://127.0.0.1:1" + PAYPAL_CERT_PATH, "HTTP_PAYPAL_TRANSMISSION_SIG": b64(key(name).sign(text.encode()))}
 
 
+def leaf_certificate(name):
+    return key(name).openssl("req", "-x509", "-subj", "/CN=signer", "-addext", "basicConstraints=CA:FALSE", "-key").decode()
+
+
 # The keys of an endpoint, what its file may hold, and how a delivery is signed.
 SETTINGS = {
     "secret": (RSA + "secret = file:%(file)s", KEYS, by_rsa),
@@ -146,6 +150,33 @@ class Formats(Case):
             self.assertEqual(self.trusts(setting, files, "old", "new"), {name: ["new"] for name in files})
 
     @hook.slow
+    def test_other_blocks_are_ignored(self):
+        ec = tokens.key("ES256")
+        for setting, (_, kinds, _) in SETTINGS.items():
+            make = leaf_certificate if "PayPal" in setting else next(iter(kinds.values()))
+            lines, good = make("old").splitlines(True), make("new")
+            others = {"EC": ec.public if kinds is KEYS else key("old").public, "private": key("old").private.decode(),
+                      "parameters": openssl("ecparam", "-name", "prime256v1").decode(), "lines lost": "".join(lines[:2] + lines[4:]),
+                      "no END": "".join(lines[:-1]), "no BEGIN": "".join(lines[1:]), "BEGIN commented out": "# " + "".join(lines),
+                      "not base64": "".join(lines).replace("\nM", "\n*M", 1), "SSH": "ssh-rsa AAAAB3NzaC1yc2E me\n"}
+            files = {**{name + " after": good + other for name, other in others.items()},
+                     **{name + " before": other + good for name, other in others.items()}}
+            with self.subTest(setting):
+                self.assertEqual(self.trusts(setting, files, "old", "new"), {name: ["new"] for name in files})
+
+    @hook.slow
+    def test_damage_does_not_widen_the_trust(self):
+        authority = key("old").openssl("req", "-x509", "-subj", "/CN=ca", "-addext", "keyUsage=keyCertSign", "-key").decode()
+        damaged = "".join(line for n, line in enumerate(certificate("new").splitlines(True)) if n != 3)
+        files = {"signer first": damaged + certificate("old"), "root first": authority + damaged}
+        for setting in "secret", "public_keys", "certificate of PayPal":
+            self.assertEqual(self.trusts(setting, files, "old"), {name: [] for name in files})
+        rejected = openssl("x509", "-trustout", "-addreject", "anyExtendedKeyUsage", text=certificate("new").encode()).decode()
+        for content in "# " + rejected, rejected.replace("\nM", "\n*M", 1), der(rejected):
+            code, output = self.report("ca_file", certificate("old").encode() + content.encode() if isinstance(content, str) else content)
+            self.assertEqual((code, "may have rejected a certificate" in output), (3, True), output)
+
+    @hook.slow
     def test_raw_ed25519_keys(self):
         old, new = (openssl("pkey", "-pubout", text=openssl("genpkey", "-algorithm", "ED25519")).decode() for _ in range(2))
         raw = [der(pem)[-32:] for pem in (old, new)]
@@ -171,7 +202,7 @@ class Causes(Case):
                 (openssl("pkcs8", "-topk8", "-outform", "DER", "-passout", "pass:word", text=private), "encrypted private key"),
                 (key("old").openssl("req", "-new", "-subj", "/CN=a", "-key"), "certificate request"),
                 (openssl("crl2pkcs7", "-nocrl", "-certfile", both), "PKCS #7"), (openssl("pkcs12", "-export", "-passout", "pass:", "-in", both), "PKCS #12"),
-                (good + "".join(lines[:5]), "without an END line"), ("".join(lines[:5]) + good, "without an END line"),
+                (good + "".join(lines[:5]), "without an END line"), ("".join(lines[:5]), "without an END line"),
                 (good + lines[-1], "without a BEGIN line"), (good + "".join(lines[:4] + lines[5:]), "truncated"), (der(good)[:-9], "truncated"),
                 (good + key_files.body(good)[:200], "truncated"), (good + good.replace("\nM", "\n*M", 1), "not base64"),
                 (good + chains.pem(b"\x30\x03\x02\x01\x01"), "damaged block"), (good.replace("-----", "\u2014\u2014"), "without its dashes"),
@@ -183,7 +214,7 @@ class Causes(Case):
             for setting in FILES:
                 with self.subTest(setting, cause=cause):
                     code, output = self.report(setting, content)
-                    self.assertEqual((code, cause in output), (3, True), output)
+                    self.assertEqual((code, cause in output), (0 if as_bytes(content).startswith(good.encode()) else 3, True), output)
                     self.assertNotIn(lines[2].strip(), output)
 
     def test_what_only_some_settings_reject(self):
@@ -192,10 +223,9 @@ class Causes(Case):
         for settings, content, code, cause in (
                 (FILES[-3:], key("new").public, 3, "has a public key, where a certificate is needed"),
                 (FILES[-3:], key("old").public + good, 0, "a block is ignored"),
-                (FILES[-4:], good + key("new").private.decode(), 0, "has a private key: give only the public key (openssl pkey -pubout) or the certificate (block 2)"),
-                (FILES[:3], good + key("new").private.decode(), 3, "has a private key"),
-                (FILES[:5], small, 3, "has an EC key, where an RSA key is needed"), (FILES[:3], good + curve.public, 3, "has an EC key"),
-                (FILES[:3], key_files.body(good) + "old\n", 3, "other text"), (FILES[:3], good * 9, 3, "eight"),
+                (FILES, good + key("new").private.decode(), 0, "has a private key: give only the public key (openssl pkey -pubout) or the certificate (block 2)"),
+                (FILES[:5], small, 3, "has an EC key, where an RSA key is needed"), (FILES[:4], good + curve.public * 2, 0, "(block 2; 2 blocks are ignored in all)"),
+                (FILES[:3], key_files.body(good) + "old\n", 0, "other text"), (FILES[:3], good * 9, 3, "eight"),
                 (["certificate of PayPal"], good * 9, 3, "eight"), (FILES[-2:], small * 4097, 3, "more than 4096 blocks"),
                 (["public_keys"], good + curve.public, 0, "has an EC key, where an RSA key is needed (block 2)"),
                 (["public_keys"], key("new").public * 65, 3, "more than 64 keys"),
@@ -217,6 +247,15 @@ class Causes(Case):
     def test_a_shared_secret_is_not_dropped_beside_a_key(self):
         section = self.endpoint("secret", "whsec_c2VjcmV0\n" + openssl("pkey", "-pubout", text=openssl("genpkey", "-algorithm", "ED25519")).decode())[0]
         self.assertIn("has other text beside a public key", self.refused(section.replace(RSA, "provider = standard-webhooks\n")))
+
+    def test_a_tenant_with_secrets_and_keys(self):
+        """No line of a damaged block may become a shared secret."""
+        ed25519, rsa = openssl("pkey", "-pubout", text=openssl("genpkey", "-algorithm", "ED25519")).decode(), key("new").public
+        for content, usable in (("whsec_c2VjcmV0\n" + rsa, True), (rsa + ed25519, True), (rsa, False),
+                                (ed25519 + rsa[:rsa.index("-----END")], False), (rsa[:91] + "\nwhsec_c2VjcmV0\n" + ed25519, False)):
+            self.configure(self.endpoint("secret of a tenant", content)[0].replace(RSA, "provider = standard-webhooks\n"))
+            said = self.operator("config").stderr
+            self.assertEqual(("a block is ignored" in said, "warning: endpoint" in said), (usable, not usable), said)
 
     def test_setup_takes_der(self):
         file = pathlib.Path(self.dir, "wise.cer")

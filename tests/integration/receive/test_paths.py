@@ -7,7 +7,7 @@ import hook
 import tokens
 from scheme_case import Shape, b64, mac
 
-LONG = "n" * 240
+LONG = "n" * 900  # retry_changes and decode take 1024 bytes
 # The path, the members that hold a value there, and whether the path passes each list by an index from 0.
 FORMS = (
     ("v", lambda v: {"v": v}, True),
@@ -132,10 +132,18 @@ class Table(Case):
     @hook.slow
     def test_a_malformed_path_is_an_error(self):
         for key in self.KEYS:
-            for path, cause in ("n" * 251, "a path has at most 250 bytes"), ("a\x7fb", "control character"):
-                text = self.configuration(path, [key])
-                line = text[:text.index(path)].count("\n") + 2
-                self.assertRegex(self.refused(text), r"hookonce\.conf:%d: .*%s" % (line, cause), key)
+            text = self.configuration("n" * 4097, [key])
+            line = text[:text.index("nnn")].count("\n") + 2
+            self.assertRegex(self.refused(text), r"hookonce\.conf:%d: .*a path has at most 4096 bytes" % line, key)
+
+    @hook.slow
+    def test_the_longest_path_and_a_control_character(self):
+        for name, keys in ("n" * 4096, set(self.KEYS) - {"retry_changes", "content", "decode"}), ("a\x7fb", self.KEYS):
+            self.db.sql("DELETE FROM outbox; DELETE FROM webhook_variants; DELETE FROM webhook_reviews; DELETE FROM webhook_inbox")
+            self.r = self.start(self.configuration(name, keys))
+            self.assertEqual([key for key in keys if not getattr(self, "key_" + key)(lambda v, name=name: {name: v})], [])
+            self.r.stop()
+        self.assertEqual(self.operator("config").stdout.count("control character"), len(self.KEYS))
 
 
 class Keys(Case):

@@ -41,7 +41,7 @@ Test(path, limits)
     cr_assert_null(path_check(path, PATH_LEN_MAX));
     cr_assert_not_null(path_check(path, PATH_LEN_MAX + 1));
     cr_assert_not_null(path_check(path, 0));
-    cr_assert_not_null(path_check("a\tb", 3));
+    cr_assert_null(path_check("a\tb", 3));
     cr_assert_null(path_check("\xc3\xa9", 2));
     cr_assert_not_null(path_check("\xc3\xa9", 1));
 }
