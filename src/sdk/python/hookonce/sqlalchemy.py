@@ -364,7 +364,7 @@ class _Transaction(Transaction):
 
     def _on_session_commit(self, session: Session) -> None:
         """The session's commit() also ends a helper's BEGIN."""
-        if not session.in_nested_transaction():
+        if not self._is_finishing and not session.in_nested_transaction():
             self.guard.admit("COMMIT")
 
     def _on_session_end(self, session: Session, transaction: SessionTransaction) -> None:
