@@ -22,10 +22,9 @@
 #include "http/http.h"
 #include <stdint.h>
 
-#define SCHEME_PLACES    8
-#define SCHEME_PLACE_MAX (PATH_LEN_MAX + 16) /* bytes of a place, such as body:PATH, with the NUL  \
-                                              */
-#define SCHEME_SECRET_MAX 4096               /* bytes of a secret */
+#define SCHEME_PLACES     8
+#define SCHEME_PLACE_MAX  (PATH_LEN_MAX + 16) /* bytes of one place, with the NUL */
+#define SCHEME_SECRET_MAX 4096                /* bytes of a secret */
 #define SCHEME_CLAIMS     16
 #define SCHEME_DETAIL_MAX 240
 

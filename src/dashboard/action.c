@@ -98,15 +98,15 @@ bool action_confirmed(struct page *p, const struct description *d, const char *n
 {
     const int64_t count = d->selection->count;
     const char *shown = fields_get(&p->form, "selection");
-    char seen[64], question[160];
+    char seen[64], effect[160];
     bool asks = count > 0 && !has_confirmed(p, d, seen, sizeof(seen)) && (d->warns || !d->named);
 
-    snprintf(question, sizeof(question), "%" PRId64 " %s%s will %s.", count, noun,
+    snprintf(effect, sizeof(effect), "%" PRId64 " %s%s will %s.", count, noun,
              count == 1 ? "" : "s", d->words->effect);
     if (!d->named)
-        page_begin(p, NULL, asks ? question : count > 0 ? "Done" : "Nothing was changed", 0);
+        page_begin(p, NULL, asks ? effect : count > 0 ? "Done" : "Nothing was changed", 0);
     else if (asks)
-        action_report(p, false, "If you confirm, %s", question);
+        action_report(p, false, "If you confirm, %s", effect);
     if (count == 0)
         action_report(p, !d->named, "nothing to %s: no matching %ss", d->words->verb, noun);
     if (asks && !d->named && shown != NULL && strncmp(shown, seen, strcspn(seen, ".")) != 0)
