@@ -223,11 +223,10 @@ static void explain_failure(struct health *h, struct db *db, enum status failure
         (void)!evaluate_obstacles(h, db);
     if (h->findings.count == 0 && failure == ST_DB_SCHEMA && !diagnose_has_inbox(db))
         explain_missing_tables(h, db);
-    if (h->findings.count == 0) {
+    if (h->findings.count == 0 && (failure == ST_DB_SCHEMA || failure == ST_DB_SQL))
+        (void)!evaluate_integrity(h, db);
+    if (findings_find(&h->findings, FINDING_SCHEMA_UNUSABLE, NULL) == NULL)
         evaluate_failure(h, error);
-        if (failure == ST_DB_SCHEMA || failure == ST_DB_SQL)
-            (void)!evaluate_schema(h, db);
-    }
     if (failure == ST_DB_SCHEMA)
         (void)!evaluate_hazards(h, db);
     db_require_schema(db, true);

@@ -15,10 +15,10 @@
 enum { ADVICE_TEXT = RULE_COLUMNS, OBSTACLE_CRITICAL };
 enum { RECEIVER_NAME = ADVICE_TEXT + 1, RECEIVER_WORKS };
 
-static struct finding unusable(const char *advice)
+static struct finding unusable(const struct health *h, const char *advice)
 {
     return (struct finding){.code = FINDING_SCHEMA_UNUSABLE,
-                            .severity = SEVERITY_WARNING,
+                            .severity = h->failure != ST_OK ? SEVERITY_CRITICAL : SEVERITY_WARNING,
                             .subject = "database",
                             .advice = advice,
                             .remedy = REMEDY_DOCTOR};
@@ -27,8 +27,8 @@ static struct finding unusable(const char *advice)
 static void classify_obstacle(struct health *h, struct finding *f, const struct db_rows *rows,
                               int row)
 {
-    *f = unusable(db_value(rows, row, ADVICE_TEXT));
-    if (db_true(rows, row, OBSTACLE_CRITICAL) || h->failure != ST_OK)
+    *f = unusable(h, db_value(rows, row, ADVICE_TEXT));
+    if (db_true(rows, row, OBSTACLE_CRITICAL))
         f->severity = SEVERITY_CRITICAL;
     findings_add(&h->findings, f, "%s", db_value(rows, row, RULE_DETAIL));
 }
@@ -67,7 +67,7 @@ static enum status evaluate_receiver(struct health *h, struct db *db, const stru
     const char *role = db_value(rows, row, RECEIVER_NAME),
                *lacks = db_value(rows, row, RULE_DETAIL);
     const struct finding f = unusable(
-        ADVICE(db_value(rows, row, ADVICE_TEXT), "have the tables' owner grant the privileges"));
+        h, ADVICE(db_value(rows, row, ADVICE_TEXT), "have the tables' owner grant the privileges"));
     struct db_rows *missing;
     enum status status = privileges_missing(
         db, db_true(rows, row, RECEIVER_WORKS) ? ROLE_OPERATOR : ROLE_RESPONDER, role, &missing);
@@ -98,7 +98,7 @@ static enum status evaluate_receivers(struct health *h, struct db *db)
     return status;
 }
 
-enum status evaluate_schema(struct health *h, struct db *db)
+static enum status evaluate_schema(struct health *h, struct db *db)
 {
     struct finding f = {
         .code = FINDING_SCHEMA_OUTDATED, .severity = SEVERITY_WARNING, .subject = "database"};

@@ -63,8 +63,6 @@ void evaluate_host(struct health *h);
  * them, and needs the schema gate off. */
 enum status evaluate_integrity(struct health *h, struct db *db) MUST_CHECK;
 enum status evaluate_obstacles(struct health *h, struct db *db) MUST_CHECK;
-/* Adds a finding if the schema needs a repair. */
-enum status evaluate_schema(struct health *h, struct db *db) MUST_CHECK;
 /* Reads only the catalogue, so it needs no privileges. Runs outside the transaction. */
 enum status evaluate_hazards(struct health *h, struct db *db) MUST_CHECK;
 

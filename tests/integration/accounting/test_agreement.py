@@ -7,6 +7,7 @@ import accounting_case
 import accounting_faults
 import dashboard_case
 import hook
+from simulated_time import MINUTE
 
 FAILURES = {"events_retrying", "events_dead", "messages_retrying", "messages_dead"}
 
@@ -26,8 +27,8 @@ class Agreement(accounting_case.Case, faults=(*accounting_faults.CATALOGUE, *acc
         site.send(3)
         if site.cron:
             site.run(*site.cron)
-        site.wait(2)
-        self.compare(site, "role")  # before anything is overdue
+        site.wait(MINUTE)  # the responder has written its counts, but nothing is overdue
+        self.compare(site, "role")
         site.wait(accounting_case.STEP)
         for job in ("role", "monitor") if site.roles == "separate" else ("role",):
             is_ok = self.compare(site, job)

@@ -148,7 +148,7 @@ class Manual(unittest.TestCase):
 
     def test_metrics(self):
         """Every metric is documented, and no other."""
-        wanted = set(re.findall(r'"(hookonce_\w+)"', sources("admin/health")))
+        wanted = set(re.findall(r'"(hookonce_\w+)"', sources("admin/health"))) - {"hookonce_once"}  # a check of doctor
         self.assertEqual(set(re.findall(r"hookonce_\w+", section(page("hookonce.1"), "METRICS"))), wanted)
 
     def test_members(self):
