@@ -111,6 +111,15 @@ class Warnings(ActionCase):
         self.assertEqual(self.db.sql("SELECT reason FROM webhook_reviews WHERE resolved_at IS NULL"), [("sink_paused",)])
 
     @hook.slow
+    def test_variant(self):
+        self.configure()
+        for amount in 1, 2:
+            self.assertAnswer(self.cgi(b'{"id": "a", "type": "t", "data": {"object": {"amount": %d}}}' % amount), 200)
+        variant = self.db.one("UPDATE webhook_variants SET lossy = true RETURNING id")
+        self.assertIn("could not be decoded: use --force", self.cli("variants", "apply", variant, "--yes", code=1)[1])
+        self.same("has text that could not be decoded", "variants apply --force " + variant, deed="apply-variant", id=variant, note="x")
+
+    @hook.slow
     def test_one_confirmation_for_the_rows_with_warnings(self):
         rows = [("a", "old", "shop/a"), ("b", "dead", "shop/b"), ("c", "old", "shop/c"), ("d", "dead", "shop/a")]
         for row in rows:
