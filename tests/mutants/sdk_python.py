@@ -51,14 +51,14 @@ MUTANTS = {
         ("Python accepts a forged key", [(FORWARD, 'hmac.compare_digest(mac, value.encode(errors="replace"))', "True")],
          [CONFORMANCE + "DjangoFunction_SQLite::test_bad_signatures"]),
     ),
+    7: (
+        ("Python's backlog takes the whole pool", [(SLOTS, "max(1, size // 2)", "size")], [CONFORMANCE + "Psycopg2_PostgreSQL::test_backlog"]),
+    ),
     9: (
         ("Python hides a failed callback", [(TRANSACTION, 'has failed")\n            self.forward.flag("failed-after-commit")', 'has failed")')],
          [CONFORMANCE + "DjangoFunction_SQLite::test_failed_callback"]),
     ),
     10: (
         ("Django uses READ COMMITTED with a binary log of statements", [(DECORATOR, '"STATEMENT"', '""')], [WORK + "test_django_on_mariadb"]),
-    ),
-    11: (
-        ("Python's backlog takes the whole pool", [(SLOTS, "max(1, size // 2)", "size")], [CONFORMANCE + "Psycopg2_PostgreSQL::test_backlog"]),
     ),
 }
