@@ -1,6 +1,7 @@
 """Gitea's forms, Ghost, Alertmanager and Microsoft Graph: a retry is a duplicate, and distinct events are never dropped."""
 import json
 import re
+import time
 import urllib.parse
 
 import hook
@@ -49,6 +50,16 @@ class SelfHosted(Case):
         self.use("ghost")
         changed, post = {"event": "site.changed"}, {"event": "post.edited", "post": {"current": {"id": "1"}}}
         self.assertEqual(self.words(changed, changed, {}, {}, post, post), ["ignored"] * 5 + ["duplicate"])
+
+    def test_ghost_repeats_a_body(self):
+        self.use("ghost")
+        body, now = b'{"event": "member.edited", "member": {"current": {"newsletters": []}}}', int(time.time() * 1000)
+
+        def signed_at(ms):
+            return self.post(body, {"X-Ghost-Signature": "sha256=%s, t=%d" % (mac(SECRET, b"%s%d" % (body, ms)).hex(), ms)}).word
+        self.assertEqual(signed_at(now - 60000), "ignored")
+        self.db.sql("UPDATE webhook_inbox SET received_at = to_timestamp(%d / 1000.0)" % (now - 60000))
+        self.assertEqual([signed_at(ms) for ms in (now - 60000, now, now, now - 60000)], ["duplicate", "ignored", "duplicate", "duplicate"])
 
     @hook.slow
     def test_alertmanager_reminder(self):
