@@ -14,6 +14,7 @@
 #include "common/status.h"
 
 #define JSONTEXT_REPLACEMENT "\xef\xbf\xbd" /* U+FFFD */
+#define JSONTEXT_MARK        "\xef\xbb\xbf" /* the byte order mark, U+FEFF */
 
 /* Checks len bytes. If something had to be replaced, fixed gets the whole text with the
  * replacements, in the same length; otherwise fixed stays empty. It may be NULL. ST_JSON: a bad
@@ -22,6 +23,11 @@ enum status jsontext_check(const char *text, size_t len, struct buf *fixed) MUST
 
 /* Returns the text after its leading white space. */
 const char *jsontext_begin(const char *text) MUST_CHECK;
+/* Returns the length of a byte order mark before an object or an array, else 0. The functions for
+ * JSON reject the mark, so a reader of a request's body skips it first. text ends with a NUL. */
+size_t jsontext_mark_len(const char *text) MUST_CHECK;
+/* Returns whether a body begins like an object or an array, with or without that mark. */
+bool jsontext_is_structure(const char *text) MUST_CHECK;
 /* Returns the end of the value that text begins with. The whole text must have been checked. */
 const char *jsontext_skip(const char *text) MUST_CHECK;
 /* Returns the value of an object's member, NULL without such a member. text must have been

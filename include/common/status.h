@@ -34,6 +34,8 @@ enum status {
     ST_SIG_EARLY,     /* signed further in the future than the tolerance */
     ST_SIG_CLAIM,     /* a claim of the JWT is missing or wrong */
     ST_SIG_BODY,      /* the signed digest of the body is missing or wrong */
+    ST_SIG_IN_FORM,   /* a form has a signature, but the endpoint expects it in JSON */
+    ST_SIG_NOT_POST,  /* only counted: a request that got ST_METHOD was the provider's */
     ST_SIG_ELEMENT,   /* an element of a list did not verify, but others did */
     ST_CERTIFICATE,   /* the provider's certificate could not be fetched */
     ST_KEYS,          /* the provider's public keys could not be fetched */

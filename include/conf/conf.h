@@ -102,8 +102,9 @@ struct conf_endpoint {
     int line;            /* of the section */
     struct conf_secrets written, written_key, written_token, written_certificate;
     const struct preset *preset; /* NULL for provider hmac */
-    struct scheme own; /* the keys that describe the signature; for hmac, the whole scheme */
-    struct scheme row; /* the built-in scheme, with the overrides from own */
+    struct scheme own;    /* the keys that describe the signature; for hmac, the whole scheme */
+    struct scheme row;    /* the built-in scheme, with the overrides from own */
+    struct scheme former; /* the scheme before the key "id" was added or changed */
     /* The line on which each key is set, indexed as in conf_key_at; 0: not set. Keys that come from
      * a preset have the line of the key "provider". */
     int lines[CONF_KEYS_MAX];

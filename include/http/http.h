@@ -54,6 +54,8 @@ const char *http_param(const struct http_request *request, const char *name);
 /* Returns a CGI variable, "" when absent. */
 const char *http_param_or_empty(const struct http_request *request, const char *name);
 
+bool http_method_is(const struct http_request *request, const char *method) MUST_CHECK;
+
 /* Returns a header by the name that senders write ("Stripe-Signature"), NULL when absent or
  * empty. */
 const char *http_header(const struct http_request *request, const char *name);

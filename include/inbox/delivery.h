@@ -83,8 +83,8 @@ enum status delivery_follow_up(struct delivery *d) MUST_CHECK;
  * them. ST_NOMEM. */
 enum status delivery_split(struct delivery *d) MUST_CHECK;
 
-/* Adds "test", "builtin_handlers", "unreadable", "original" and "filters" to the request context,
- * where they apply. ST_NOMEM. */
+/* Adds "test", "builtin_handlers", "unreadable", "original", "filters" and "as_text" to the request
+ * context, where they apply. ST_NOMEM, ST_INTERNAL. */
 enum status delivery_annotate(struct delivery *d) MUST_CHECK;
 /* Calls add for the event, or for each element. ST_NOMEM, also if out has failed. */
 enum status delivery_describe(const struct delivery *d,

@@ -49,6 +49,10 @@ struct event {
  * whatever the status. ST_NOMEM. Only if the id or type needs a member of the body: ST_JSON,
  * ST_JSON_DEPTH, ST_FORM; for Stripe also ST_JSON_OBJECT and ST_EVENT_ID. */
 enum status event_parse(const struct verified *verified, struct event *event) MUST_CHECK;
+/* Parses a body as release 1.2.0 did, for which JSON with a byte order mark was text. The event is
+ * in whole, or with "each" in element. Release both. Statuses as in event_parse. */
+enum status event_parse_as_text(const struct verified *verified, struct event *whole,
+                                struct event *element) MUST_CHECK;
 /* Replaces a parsed event with the one in another JSON text, which is copied. Statuses as in
  * event_parse. */
 enum status event_replace(const struct verified *verified, const char *json,

@@ -9,6 +9,7 @@
 #include "common/status.h"
 #include <stddef.h>
 
+#define FORM_MEDIA_TYPE "application/x-www-form-urlencoded"
 #define FORM_FIELDS_MAX 1000
 
 struct form_text {

@@ -17,6 +17,13 @@ bool id_needs_no_fallback(const struct scheme *scheme, const char *type,
 /* Returns whether the previous id of a type came from headers alone, and so identified one
  * delivery. */
 bool id_named_delivery(const struct scheme *scheme, const char *type) MUST_CHECK;
+/* Returns whether a header tells apart events of a type that had one digest in the former scheme.
+ * An equal payload then proves a redelivery only while the provider retries. */
+bool id_splits_digest(const struct scheme *scheme, const char *type) MUST_CHECK;
+/* Returns whether a payload's id comes from its members alone, whatever its headers and its exact
+ * bytes are. */
+bool id_follows_from_members(const struct scheme *scheme, const char *type,
+                             const char *payload) MUST_CHECK;
 /* Sets *same to whether the current id rules would give a payload and a stored payload the same id.
  * Both must have been printed by PostgreSQL, so that their members are in the same order.
  * ST_NOMEM. */

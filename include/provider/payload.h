@@ -25,6 +25,12 @@ enum payload_format {
     PAYLOAD_DATA /* any bytes: from payload_read_data, or a CloudEvent in binary mode */
 };
 
+/* How to read JSON that begins with a byte order mark. */
+enum payload_mark {
+    MARK_SKIP,
+    MARK_KEEP /* as release 1.2.0 did: the body is then no JSON */
+};
+
 struct payload {
     struct jsondoc *doc; /* a view of text */
     const char *text;    /* for json-c and jsonb: an object or an array */
@@ -35,6 +41,8 @@ struct payload {
     bool is_opaque;         /* made by payload_read_data */
     const char *unreadable; /* why it must not reach a handler (static); or NULL */
     bool replaced;          /* U+FFFD in text may replace an invalid character */
+    enum payload_mark mark;
+    bool skipped_mark; /* the event's JSON began with a byte order mark, which only raw has */
 
     /* Event keys are computed from the following. They may contain secrets, and must not be
      * stored. */
@@ -51,7 +59,8 @@ struct payload {
 
 /* Reads a body; a scalar becomes {"value": scalar}. ST_JSON, ST_JSON_DEPTH, ST_FORM, ST_NOMEM.
  * payload_release must follow, whatever the status. */
-enum status payload_read(const struct verified *verified, struct payload *p) MUST_CHECK;
+enum status payload_read(const struct verified *verified, enum payload_mark mark,
+                         struct payload *p) MUST_CHECK;
 /* Returns whether payload_read, which returned status, found neither a JSON object or array nor a
  * form. */
 bool payload_is_unstructured(const struct payload *p, enum status status) MUST_CHECK;

@@ -168,6 +168,9 @@ struct scheme {
     /* The places of the event's id and type, tried in order. The id comes from the first place that
      * has a value, even an unusable one. The type is the first usable value. */
     struct scheme_place id[SCHEME_PLACES];
+    /* In a built-in scheme: the number of leading places that the configuration has put before the
+     * row's own. If they give no usable id, the row's places do. */
+    int added_ids;
     int whole_ids;    /* the number of leading places whose ids are unique as they are */
     bool id_and_type; /* append the type to an id from any other place */
     bool id_and_body; /* append the body's digest to such an id */
@@ -175,6 +178,9 @@ struct scheme {
      * receipt that the earlier release wrote. */
     struct scheme_place older_id[SCHEME_PLACES];
     bool older_id_and_type;
+    /* The scheme before the configuration changed its id, which then gives the older id; or NULL.
+     */
+    const struct scheme *former;
     struct scheme_place type[SCHEME_PLACES];
     bool unique_id; /* the provider promises that no two events share an id */
     /* Members of an event that differ between delivery attempts, as paths separated by spaces:
@@ -250,12 +256,13 @@ struct scheme_facts {
     bool timed;  /* the signature has a time */
     int64_t age; /* seconds from signing to now, negative in the future; only when timed */
     enum scheme_key other_key; /* set if an invalid signature matches under this key encoding */
+    bool other_url;            /* an invalid signature matches under the URL in detail */
     bool late;                 /* older than the scheme's own tolerance */
     unsigned char digest[DIGEST_MAX]; /* identifies the signature, in any encoding */
     size_t digest_len;                /* 0 unless the policy has single_use */
     int64_t claimed_time;             /* also set if unverified, so only for display; 0: none */
     int rejected;                     /* elements that the verified body lacks (elements.h) */
-    char detail[SCHEME_DETAIL_MAX];   /* what was wrong with a JWT or with elements; or "" */
+    char detail[SCHEME_DETAIL_MAX];   /* what was wrong with a JWT, elements or url; or "" */
 };
 
 /* Returns the provider's row, or NULL. */
@@ -266,6 +273,8 @@ const struct scheme *scheme_at(size_t n);
 int scheme_tolerance(const struct scheme *scheme);
 /* Returns whether a configuration may set a signature key, such as "type", for the provider. */
 bool scheme_takes(const struct scheme *scheme, const char *key);
+/* Returns the places in which the provider sends its id, without those of added_ids. */
+const struct scheme_place *scheme_sent_id(const struct scheme *scheme);
 /* Returns the name of the signature header, NULL if the signatures are not in a header. */
 const char *scheme_header(const struct scheme *scheme);
 /* Returns the timestamp if it is an element of the signature's header, such as "t="; else NULL. */
@@ -340,6 +349,12 @@ enum status scheme_trust(const struct scheme_policy *policy, const struct http_r
  * The caller responds with 200 and stores nothing. */
 bool scheme_ping(const struct scheme *scheme, const struct http_request *request,
                  const struct buf *body);
+
+/* Returns whether the request is a signed GET whose query is the event, as Twilio sends. The caller
+ * passes the query as the body, and it is read as a form. */
+bool scheme_takes_query(const struct scheme *scheme, const struct http_request *request);
+/* Returns whether the request has a header in which a variant of the scheme expects a signature. */
+bool scheme_header_arrived(const struct scheme *scheme, const struct http_request *request);
 
 /* Returns whether the request's body is a URL-encoded form and the provider sends forms. */
 bool scheme_takes_form(const struct scheme *scheme, const struct http_request *request);

@@ -367,3 +367,16 @@ const char *jsontext_member(const char *text, const char *name)
     }
     return NULL;
 }
+
+bool jsontext_is_structure(const char *text)
+{
+    const size_t len = strlen(JSONTEXT_MARK);
+    const char first = *jsontext_begin(strncmp(text, JSONTEXT_MARK, len) == 0 ? text + len : text);
+
+    return first == '{' || first == '[';
+}
+
+size_t jsontext_mark_len(const char *text)
+{
+    return *text == *JSONTEXT_MARK && jsontext_is_structure(text) ? strlen(JSONTEXT_MARK) : 0;
+}

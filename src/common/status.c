@@ -58,6 +58,10 @@ static const struct status_row rows[ST_COUNT] = {
                       EXIT_FAILED, false, true},
     [ST_SIG_BODY] = {"body_not_signed", "the URL does not contain the digest of this body", 400,
                      EXIT_FAILED, false, true},
+    [ST_SIG_IN_FORM] = {"unexpected_form", "the request is a signed form, not JSON", 400,
+                        EXIT_FAILED, false, true},
+    [ST_SIG_NOT_POST] = {"not_a_post", "the delivery is not a POST request", 405, EXIT_FAILED,
+                         false},
     [ST_SIG_ELEMENT] = {"element_rejected", "an element of a list does not verify", 400,
                         EXIT_FAILED, false},
 

@@ -9,6 +9,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+static int line_of(const struct conf_endpoint *e, const char *key)
+{
+    return e->lines[conf_key_find(CONF_ENDPOINT, key)];
+}
+
 /* Signature schemes that the configuration describes (provider = hmac, and most presets). */
 
 enum { TOLERANCE_DEFAULT = 300 };
@@ -66,10 +71,12 @@ static bool distinguishes_elements(const char *place)
 /* Checks the key "each", which makes every element of a list an event. */
 static void check_each(struct conf_reader *r, const struct conf_endpoint *e)
 {
-    if (e->own.each == NULL)
+    const struct scheme *scheme = e->policy.scheme;
+
+    if (scheme->each == NULL)
         return;
-    if (!scheme_signs(&e->own, "{body}") && !scheme_signs(&e->own, "{form}") &&
-        !scheme_sends_secret(&e->own) && elements_signature_path(&e->own) == NULL)
+    if (!scheme_signs(scheme, "{body}") && !scheme_signs(scheme, "{form}") &&
+        !scheme_sends_secret(scheme) && elements_signature_path(scheme) == NULL)
         conf_error(r, e->line,
                    "endpoint \"%s\": not all elements are signed, so the key each cannot be used",
                    e->name);
@@ -111,13 +118,24 @@ static const char *first_header(const struct scheme_place *rules)
     return NULL;
 }
 
-/* Returns the header that {id} stands for: the first one among the id rules, or else among the
- * previous ones. NULL if there is none. */
-static const char *first_id_header(const struct scheme *own)
+/* Returns the first header among a scheme's id rules, or else among the previous ones; or NULL. */
+static const char *first_id_header(const struct scheme *scheme)
 {
-    const char *header = first_header(own->id);
+    const char *header = first_header(scheme->id);
 
-    return header != NULL ? header : first_header(own->older_id);
+    return header != NULL ? header : first_header(scheme->older_id);
+}
+
+/* Returns the header that {id} stands for, or NULL. A preset's signature goes on covering the
+ * preset's header when the file replaces the id. */
+static const char *signed_id_header(const struct conf_endpoint *e)
+{
+    const int preset = line_of(e, "provider");
+    const char *header = first_id_header(&e->former);
+
+    if (header != NULL && line_of(e, "signed") == preset && line_of(e, "header") == preset)
+        return header;
+    return first_id_header(&e->own);
 }
 
 /* Validates and completes a signature scheme that the configuration describes. */
@@ -158,7 +176,7 @@ static void check_custom_scheme(struct conf_reader *r, struct conf_endpoint *e)
                   : "endpoint \"%s\": signed contains {time}: add timestamp = NAME, the header "
                     "that holds it",
             e->name);
-    if (scheme_signs(own, "{id}") && id != NULL && first_id_header(own) == NULL)
+    if (scheme_signs(own, "{id}") && id != NULL && signed_id_header(e) == NULL)
         conf_error(r, e->line,
                    "endpoint \"%s\": signed contains {id}: add id = header:NAME, the header "
                    "that holds it",
@@ -166,7 +184,7 @@ static void check_custom_scheme(struct conf_reader *r, struct conf_endpoint *e)
     check_challenge(r, e);
     check_each(r, e);
     note_unsigned_body(r, e);
-    own->id_header = scheme_signs(own, "{id}") ? first_id_header(own) : NULL;
+    own->id_header = scheme_signs(own, "{id}") ? signed_id_header(e) : NULL;
     own->tolerance = timed || own->jwt.on ? TOLERANCE_DEFAULT : 0;
     if (scheme_time_element(own) != NULL && own->separator == '\0')
         own->separator = ',';
@@ -177,11 +195,6 @@ static void check_custom_scheme(struct conf_reader *r, struct conf_endpoint *e)
 static bool names_tenant(const char *text)
 {
     return text != NULL && strstr(text, CONF_TENANT_PART) != NULL;
-}
-
-static int line_of(const struct conf_endpoint *e, const char *key)
-{
-    return e->lines[conf_key_find(CONF_ENDPOINT, key)];
 }
 
 /* Returns whether a value has one of the permitted forms, in which {tenant} follows a slash and is
@@ -284,8 +297,59 @@ static void list_providers_with_key(const char *key, struct buf *out)
         buf_format(out, "%s%s", out->len == 0 ? "" : " or ", last->provider);
 }
 
+static int count_rules(const struct scheme_place *rules)
+{
+    int count = 0;
+
+    while (count < SCHEME_PLACES && rules[count].where != NULL)
+        count++;
+    return count;
+}
+
+/* Puts the lines of a key for ids before those of a built-in scheme. */
+static void add_id_rules(struct conf_reader *r, const struct conf_endpoint *e, const char *key,
+                         const struct scheme_place *rules, struct scheme *row)
+{
+    const int count = count_rules(rules), room = SCHEME_PLACES - count_rules(row->id);
+
+    if (count > room)
+        conf_error(r, line_of(e, key), "%s is given too often: the limit for %s is %d", key,
+                   row->provider, room);
+    if (count == 0 || count > room)
+        return;
+    memmove(row->id + count, row->id, (size_t)(SCHEME_PLACES - count) * sizeof(*rules));
+    memcpy(row->id, rules, (size_t)count * sizeof(*rules));
+    row->added_ids = count;
+    row->whole_ids += count;
+    row->id_may_be_number = true;
+}
+
+/* Applies the keys "id" and "previous_id" to the copy of a built-in scheme. */
+static void override_id(struct conf_reader *r, struct conf_endpoint *e)
+{
+    e->former = e->row;
+    add_id_rules(r, e, "previous_id", e->own.older_id, &e->former);
+    add_id_rules(r, e, "id", e->own.id, &e->row);
+    memset(e->row.older_id, 0, sizeof(e->row.older_id));
+    e->row.former = &e->former;
+    e->policy.scheme = &e->row;
+    check_each(r, e);
+}
+
+/* Completes the former scheme of a preset whose id the file replaces. conf_apply_presets has put
+ * the preset's rules there. Stored events have its ids, so they are the default of previous_id. */
+static void keep_preset_id(struct conf_endpoint *e)
+{
+    struct scheme former = e->own;
+
+    memcpy(former.id, e->former.id, sizeof(former.id));
+    memcpy(former.older_id, e->former.older_id, sizeof(former.older_id));
+    e->former = former;
+    e->own.former = &e->former;
+}
+
 /* Applies the few keys that may override a built-in scheme (scheme_table.c) to a copy of it. */
-static void override_row(struct conf_endpoint *e)
+static void override_row(struct conf_reader *r, struct conf_endpoint *e)
 {
     const struct scheme *scheme = e->policy.scheme;
 
@@ -300,6 +364,8 @@ static void override_row(struct conf_endpoint *e)
         memcpy(e->row.type, e->own.type, sizeof(e->row.type));
     if (conf_given(e, "type") || conf_given(e, "unique_id") || conf_given(e, "retry_changes"))
         e->policy.scheme = &e->row;
+    if (conf_given(e, "id") || conf_given(e, "previous_id"))
+        override_id(r, e);
 }
 
 /* Rejects signature keys that the provider's scheme does not accept, and applies the others. */
@@ -319,7 +385,9 @@ static void check_scheme_keys(struct conf_reader *r, struct conf_endpoint *e)
         buf_release(&providers);
     }
     if (scheme != &e->own)
-        override_row(e);
+        override_row(r, e);
+    else if (e->former.id[0].where != NULL && !conf_given(e, "previous_id"))
+        keep_preset_id(e);
 }
 
 /* Rejects keys that have no effect for the provider, which are probably mistakes, and a missing

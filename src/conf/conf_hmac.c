@@ -159,8 +159,8 @@ static const char *add_place(struct conf_target *t, struct scheme_place *places,
     return conf_set_text(t, &places[n].where, value);
 }
 
-/* Adds "PLACES" or "for TYPES use PLACES". */
-static const char *add_rule(struct conf_target *t, struct scheme_place *places, const char *value)
+/* The line is "PLACES" or "for TYPES use PLACES". */
+const char *conf_add_rule(struct conf_target *t, struct scheme_place *places, const char *value)
 {
     char types[TYPES_MAX];
     const char *use;
@@ -188,7 +188,7 @@ static void show_places(const char *key, const struct scheme_place *places, stru
 
 static const char *set_id(struct conf_target *t, const char *value)
 {
-    return add_rule(t, t->endpoint->own.id, value);
+    return conf_add_rule(t, t->endpoint->own.id, value);
 }
 
 static void show_id(const struct conf_target *t, struct buf *out)
@@ -198,7 +198,7 @@ static void show_id(const struct conf_target *t, struct buf *out)
 
 static const char *set_previous_id(struct conf_target *t, const char *value)
 {
-    return add_rule(t, t->endpoint->own.older_id, value);
+    return conf_add_rule(t, t->endpoint->own.older_id, value);
 }
 
 static void show_previous_id(const struct conf_target *t, struct buf *out)
@@ -208,7 +208,7 @@ static void show_previous_id(const struct conf_target *t, struct buf *out)
 
 static const char *set_type(struct conf_target *t, const char *value)
 {
-    return add_rule(t, t->endpoint->own.type, value);
+    return conf_add_rule(t, t->endpoint->own.type, value);
 }
 
 static void show_type(const struct conf_target *t, struct buf *out)

@@ -166,6 +166,9 @@ bool conf_resolve(struct conf_reader *r, const char *what, const struct conf_sec
  * caller wipes. */
 bool conf_resolve_as(struct conf_reader *r, const char *what, enum conf_holds holds,
                      const struct conf_secret *written, size_t max, struct buf *text) MUST_CHECK;
+/* Adds a line of the key "id", "previous_id" or "type" to places. Returns NULL, or what is wrong.
+ */
+const char *conf_add_rule(struct conf_target *t, struct scheme_place *places, const char *value);
 /* Adds a preset's claim, unless one of the file's own_count claims gives that name a value. Returns
  * NULL, or what is wrong. */
 const char *conf_add_preset_claim(struct conf_target *target, const char *line, int own_count);

@@ -424,11 +424,27 @@ static bool superseded(const struct conf_endpoint *e, const char *name, int line
     return false;
 }
 
+/* Keeps a preset's rules for ids in the former scheme, because the file's own id may replace them.
+ */
+static void keep_id_rule(struct conf_reader *r, const char *name, const char *value, int line)
+{
+    struct scheme *former = &r->target.endpoint->former;
+    const char *wrong = NULL;
+
+    if (strcmp(name, "id") == 0)
+        wrong = conf_add_rule(&r->target, former->id, value);
+    else if (strcmp(name, "previous_id") == 0)
+        wrong = conf_add_rule(&r->target, former->older_id, value);
+    if (wrong != NULL)
+        conf_error(r, line, "provider: %s %s", name, wrong);
+}
+
 static void apply_preset(struct conf_reader *r, const struct preset *preset)
 {
     const struct conf_endpoint *e = r->target.endpoint;
     int line = e->lines[conf_key_find(CONF_ENDPOINT, "provider")],
         own_claims = e->own.jwt.claim_count;
+    const bool own_id = conf_given(e, "id");
     char *text, *next, *value;
     struct buf keys;
 
@@ -451,6 +467,8 @@ static void apply_preset(struct conf_reader *r, const struct preset *preset)
         if (value == NULL)
             continue;
         *value = '\0';
+        if (own_id)
+            keep_id_rule(r, text, value + strlen(" = "), line);
         if (!superseded(e, text, line))
             apply_preset_key(r, text, value + strlen(" = "), line, own_claims);
     }

@@ -36,6 +36,11 @@ const char *http_header(const struct http_request *request, const char *name)
     return value;
 }
 
+bool http_method_is(const struct http_request *request, const char *method)
+{
+    return strcmp(http_param_or_empty(request, "REQUEST_METHOD"), method) == 0;
+}
+
 enum status http_length(const struct http_request *request, uint64_t *length)
 {
     const char *text = http_param(request, "CONTENT_LENGTH");
@@ -254,7 +259,7 @@ void http_format(const struct http_reply *reply, struct buf *out)
         buf_text(out, "X-Content-Type-Options: nosniff\r\n");
     if (reply->header != NULL)
         buf_text(out, reply->header);
-    if (reply->status == ST_METHOD)
+    if (code == 405)
         buf_text(out, "Allow: POST\r\n");
     if (code == 401) /* RFC 9110 requires a challenge; some senders wait for it */
         buf_format(out, "WWW-Authenticate: %s\r\n",

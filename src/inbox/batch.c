@@ -8,6 +8,7 @@
 #include "inbox/pipeline.h"
 #include "plan.h"
 #include "receipt_key.h"
+#include "text_receipt.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -52,7 +53,7 @@ static bool plan_batched(const struct delivery *d, struct plan *plan)
 {
     if (d->elements.get != NULL || d->event.unreadable != NULL ||
         receipt_key_is_missing(&d->event) || d->signature.digest_len > 0 ||
-        receipt_key_needs_query(d))
+        receipt_key_needs_query(d) || text_receipt_may_exist(d))
         return false;
     *plan = plan_event(d, &d->event, clock_ms() + BATCH_MS);
     return true;

@@ -8,6 +8,7 @@
 #include "provider/original.h"
 #include "provider/redelivery.h"
 #include "provider/test_mark.h"
+#include "text_receipt.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -216,7 +217,9 @@ enum status delivery_annotate(struct delivery *d)
     if (d->endpoint->forwards.count > 0)
         add_original(d, &members);
     add_filters(d->endpoint, &members);
-    status = buf_status(&members, ST_NOMEM);
+    status = text_receipt_describe(d, &members);
+    if (status == ST_OK)
+        status = buf_status(&members, ST_NOMEM);
     if (status == ST_OK && members.len > 0)
         status = delivery_add_context(d, members.data + 1);
     buf_release(&members);

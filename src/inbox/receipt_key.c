@@ -21,7 +21,7 @@ enum { INDEX, KEY, PREVIOUS_KEY, TYPE, STORED_PAYLOAD, PAYLOAD, SAME_DIGEST };
 /* The older ids of scheme_table.c are looked up by the statements that write receipts. */
 static bool has_previous_id(const struct conf_endpoint *e)
 {
-    return e->own.older_id[0].where != NULL;
+    return e->own.older_id[0].where != NULL || e->policy.scheme->former != NULL;
 }
 
 static bool needs_lookup(const struct conf_endpoint *endpoint, const struct event *event)
@@ -48,7 +48,8 @@ static void add_event(const struct delivery *d, int i, const struct event *event
         bool unique = id_named_delivery(scheme, event->type) && has_previous_id(d->endpoint);
 
         buf_format(out, ",\"previous_expires\":%d",
-                   !unique && (recurs || id_per_delivery(scheme, event->type)));
+                   !unique && (recurs || id_splits_digest(scheme, event->type) ||
+                               id_per_delivery(scheme, event->type)));
         add_member("previous", event->older_id, out);
         add_member("type", event->type, out);
         add_member("body", event->text, out);

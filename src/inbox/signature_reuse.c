@@ -5,7 +5,8 @@
 
 #include <limits.h>
 
-static void add_event(const struct delivery *d, int i, const struct event *event, struct buf *out)
+static void add_identity(const struct delivery *d, int i, const char *id, const struct event *event,
+                         struct buf *out)
 {
     struct buf content;
 
@@ -14,30 +15,44 @@ static void add_event(const struct delivery *d, int i, const struct event *event
     if (buf_failed(&content))
         buf_starve(out);
     else
-        buf_format(out, "%d %s\n%s\n%s\n", i, event->id, event->type, content.data);
+        buf_format(out, "%d %s\n%s\n%s\n", i, id, event->type, content.data);
     buf_release(&content);
 }
 
-static enum status digest_events(const struct delivery *d, unsigned char digest[DIGEST_MAX])
+static void add_event(const struct delivery *d, int i, const struct event *event, struct buf *out)
+{
+    add_identity(d, i, event->id, event, out);
+}
+
+/* The signature may have arrived before the endpoint's id was changed. */
+static void add_former(const struct delivery *d, int i, const struct event *event, struct buf *out)
+{
+    add_identity(d, i, event->older_id != NULL ? event->older_id : event->id, event, out);
+}
+
+static enum status digest_events(const struct delivery *d,
+                                 void (*add)(const struct delivery *d, int i,
+                                             const struct event *event, struct buf *out),
+                                 unsigned char digest[DIGEST_MAX])
 {
     struct buf events;
     enum status status;
 
     buf_init(&events, INT_MAX);
-    status = delivery_describe(d, add_event, &events);
+    status = delivery_describe(d, add, &events);
     if (status == ST_OK)
         status = digest_plain(DIGEST_SHA256, events.data, events.len, digest);
     buf_release(&events);
     return status;
 }
 
-/* Returns whether the signature $1 came with other events than $2. The UPDATE makes a row visible
- * that a concurrent delivery inserted. */
+/* Returns whether the signature $1 came with other events than $2, formerly $5. The UPDATE makes a
+ * row visible that a concurrent delivery inserted. */
 static const char claim_sql[] =
     "INSERT INTO hookonce_signatures AS s (digest, events, expires_at)\n"
     "VALUES ($1 || convert_to($4, 'UTF8'), $2, now() + make_interval(secs => $3))\n"
     "    ON CONFLICT (digest) DO UPDATE SET expires_at = greatest(s.expires_at, excluded.expires_at)\n"
-    "RETURNING events <> $2";
+    "RETURNING events <> $2 AND events <> $5";
 
 /* A signed body may reach two endpoints under two ids. A tenant can sign any text, and so could
  * use up another's signature. */
@@ -50,17 +65,20 @@ static enum status claim_signature(struct db *db, const struct delivery *d)
 {
     /* Without a token, two events of one second can have the same signature. */
     bool strict = d->signature.late || redelivery_has_token(d->endpoint->policy.scheme);
-    unsigned char events[DIGEST_MAX];
+    unsigned char events[DIGEST_MAX], former[DIGEST_MAX];
     struct db_params params = {0};
     struct db_rows *rows;
-    enum status status = digest_events(d, events);
+    enum status status = digest_events(d, add_event, events);
 
+    if (status == ST_OK)
+        status = digest_events(d, add_former, former);
     if (status != ST_OK)
         return status;
     db_bytes(&params, d->signature.digest, d->signature.digest_len);
     db_bytes(&params, events, digest_len(DIGEST_SHA256));
     db_int(&params, d->endpoint->policy.tolerance);
     db_text(&params, scope_of(d->endpoint));
+    db_bytes(&params, former, digest_len(DIGEST_SHA256));
     status = db_transaction(db, &inbox_limits, claim_sql, &params, &rows);
     if (status == ST_OK && strict && db_true(rows, 0, 0))
         status = ST_SIG_REUSED;

@@ -7,6 +7,7 @@
 #include "postgres/wake.h"
 #include "receipt_key.h"
 #include "signature_reuse.h"
+#include "text_receipt.h"
 
 enum {
     TRIES = 3,
@@ -59,8 +60,12 @@ static enum status store_once(struct db *db, struct store_state *state, struct d
 {
     struct event keyed = d->event; /* a retry or the spool needs the original id */
     struct receipt receipt;
-    enum status status = signature_reuse_check(db, d);
+    bool counted = false;
+    enum status status = text_receipt_count(db, d, &counted);
 
+    if (status != ST_OK || counted)
+        return status;
+    status = signature_reuse_check(db, d);
     if (status == ST_OK)
         status = receipt_keys_choose(db, d);
     if (status == ST_OK)

@@ -154,6 +154,7 @@ static enum status read_samples(struct reconcile *r, int64_t before, struct samp
     return reconcile_query(r,
                            SQL(list_samples, .reconciled = reconcile_bind(r),
                                .since = INT(reconcile_oldest_listed(r)), .before = INT(before),
+                               .id_member = TEXT(r->provider->id_member),
                                .created_member = TEXT(r->provider->list->created),
                                .partner_path = TEXT(r->provider->list->partner)),
                            &s->rows);

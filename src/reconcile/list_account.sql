@@ -4,7 +4,7 @@
 -- with: reconciled
 -- Picks events that the endpoint has received after $since, to look for them in the provider's list: the last
 -- five up to $before, or else the first five. Test traffic does not count.
--- Returns the id, the payload's member $created_member, and whether the payload has the path $partner_path.
+-- Returns the provider's id, the payload's member $created_member, and whether the payload has the path $partner_path.
 WITH receipts AS NOT MATERIALIZED (
   SELECT event_id, payload, received_at FROM webhook_inbox
    WHERE provider = $provider AND endpoint = $endpoint AND received_at > to_timestamp($since)
@@ -14,5 +14,6 @@ WITH receipts AS NOT MATERIALIZED (
 ), later AS (
   SELECT * FROM receipts WHERE NOT EXISTS (SELECT FROM earlier) ORDER BY received_at LIMIT 5
 )
-SELECT event_id, coalesce(payload ->> $created_member::text, ''), payload #>> string_to_array($partner_path, '.') IS NOT NULL
+SELECT coalesce(payload ->> $id_member::text, event_id), coalesce(payload ->> $created_member::text, ''),
+       payload #>> string_to_array($partner_path, '.') IS NOT NULL
   FROM (TABLE earlier UNION ALL TABLE later) AS samples

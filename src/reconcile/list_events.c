@@ -4,7 +4,6 @@
 
 #include "common/jsontext.h"
 #include "common/stop.h"
-#include "provider/event_list.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -30,38 +29,6 @@ static enum status write_delivery(const struct list_api *api, const char *item, 
     if (api->batch != NULL)
         buf_text(body, "]}");
     return buf_status(body, ST_NOMEM);
-}
-
-static const char *no_param(void *io UNUSED, const char *name UNUSED)
-{
-    return NULL;
-}
-
-/* Reads the key and the type with the code that reads a delivery's. */
-static enum status identify(const struct scheme_policy *policy, const struct buf *body,
-                            struct provider_event *out)
-{
-    const struct http_request request = {.param = no_param};
-    struct event whole = {0}, element = {0};
-    const struct event *event = policy->scheme->each == NULL ? &whole : &element;
-    struct event_list list = {0};
-    struct verified *verified;
-    enum status status = scheme_trust(policy, &request, body, &verified);
-
-    if (status == ST_OK)
-        status = event_parse(verified, &whole);
-    if (status == ST_OK && event == &element)
-        event_list_begin(verified, &whole, &list);
-    if (list.next != NULL)
-        status = event_list_next(&list, &element);
-    if (status == ST_OK && event->id != NULL) {
-        snprintf(out->id, sizeof(out->id), "%s", event->id);
-        snprintf(out->type, sizeof(out->type), "%s", event->type);
-    }
-    event_release(&element);
-    event_release(&whole);
-    verified_free(verified);
-    return status;
 }
 
 static enum status compare_batch(struct reconcile *r, struct scan *scan)
@@ -101,14 +68,11 @@ static enum status visit_event(struct list_walk *walk, const char *id, const cha
     *event = (struct provider_event){
         .created = created, .livemode = -1, .text = body->data, .len = body->len};
     snprintf(event->version, sizeof(event->version), "%s", walk->version);
+    snprintf(event->id, sizeof(event->id), "%s", id);
     if (status == ST_OK)
-        status = identify(&r->endpoint->policy, body, event);
+        status = reconcile_identify(r, event);
     if (status != ST_OK)
-        return status == ST_NOMEM ? status : reconcile_unreadable(r, id);
-    if (strcmp(event->id, id) != 0)
-        return reconcile_fail(r, ST_CONF,
-                              "the endpoint's keys are not the provider's event ids, so an event "
-                              "could be applied twice: check the id and each settings");
+        return status == ST_NOMEM || status == ST_CONF ? status : reconcile_unreadable(r, id);
     scan->times[scan->count++] = time;
     return scan->count == BATCH ? compare_batch(r, scan) : ST_OK;
 }

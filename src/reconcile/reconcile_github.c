@@ -5,14 +5,19 @@
 #include "reconcile_internal.h"
 
 #include "common/clock.h"
+#include "common/jsonpath.h"
+#include "common/jsonscan.h"
+#include "common/jsontext.h"
 #include "common/stop.h"
 #include "provider/field.h"
 
 #include <inttypes.h>
+#include <json-c/json_object_iterator.h>
 #include <json-c/json_tokener.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 enum { PAGE = 100, PAUSE_MS = 1000 /* GitHub's minimum between two posts */ };
 
@@ -81,14 +86,78 @@ static enum status keep_missing(struct reconcile *r, struct missing_events *m,
     return ST_OK;
 }
 
+/* Looks a CGI variable up in the headers of a delivery's details. */
+static const char *sent_header(void *sent, const char *variable)
+{
+    struct json_object_iterator at = json_object_iter_begin(sent), end = json_object_iter_end(sent);
+    char name[SCHEME_PLACE_MAX];
+
+    for (; !json_object_iter_equal(&at, &end); json_object_iter_next(&at)) {
+        snprintf(name, sizeof(name), "HTTP_%s", json_object_iter_peek_name(&at));
+        for (char *dash = strchr(name, '-'); dash != NULL; dash = strchr(dash, '-'))
+            *dash = '_';
+        if (strcasecmp(name, variable) == 0)
+            return json_object_get_string(json_object_iter_peek_value(&at));
+    }
+    return NULL;
+}
+
+/* Computes an event's keys from the request in its delivery's details, if they have one. */
+static enum status read_details(const struct reconcile *r, const struct buf *details,
+                                struct provider_event *event)
+{
+    struct json_object *json = json_tokener_parse(details->data == NULL ? "" : details->data);
+    const struct http_request request = {.io = field_walk(json, "request.headers"),
+                                         .param = sent_header};
+    enum status status = ST_OK;
+    struct buf body;
+
+    buf_init(&body, SIZE_MAX - 1);
+    if (json_object_is_type(request.io, json_type_object) &&
+        field_walk(json, "request.payload") != NULL &&
+        jsonscan_check(details->data, details->len) == ST_OK) {
+        const char *payload = jsonpath_find(details->data, "request.payload");
+
+        buf_add(&body, payload, (size_t)(jsontext_skip(payload) - payload));
+        status = buf_failed(&body) ? ST_NOMEM : reconcile_read_keys(r, &request, &body, event);
+    }
+    buf_release(&body);
+    json_object_put(json);
+    return status == ST_NOMEM ? status : ST_OK;
+}
+
+/* Compares a missing event again, by its keys: the endpoint's id may have made it the duplicate of
+ * another event. If the keys stay unknown, that only costs a redelivery. */
+static enum status compare_by_keys(struct reconcile *r, struct provider_event *event)
+{
+    struct web_response response = {.code = 0};
+    struct buf url;
+    enum status status;
+
+    buf_init(&url, 4096);
+    buf_format(&url, "%s/deliveries/%" PRId64, r->api, event->delivery);
+    status = buf_failed(&url) ? ST_NOMEM : reconcile_request(r, url.data, headers, NULL, &response);
+    if (status == ST_OK)
+        status = read_details(r, &response.body, event);
+    if (status == ST_OK)
+        status = reconcile_compare(r, event, 1);
+    else if (status == ST_REFUSED && !reconcile_failure_is_general(&response))
+        status = ST_OK;
+    buf_release(&response.body);
+    buf_release(&url);
+    return status;
+}
+
 static enum status compare_page(struct reconcile *r, struct provider_event *events, int count,
                                 struct missing_events *m)
 {
     enum status status = reconcile_compare(r, events, count);
 
     for (int i = 0; status == ST_OK && i < count; i++) {
+        if (events[i].state == EVENT_MISSING && reconcile_has_own_keys(r))
+            status = compare_by_keys(r, &events[i]);
         reconcile_count(r, &events[i]);
-        if (events[i].state == EVENT_MISSING)
+        if (status == ST_OK && events[i].state == EVENT_MISSING)
             status = keep_missing(r, m, &events[i]);
     }
     r->progress(r->to, r);

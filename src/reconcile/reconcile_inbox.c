@@ -129,6 +129,9 @@ static struct json_object *as_json(const struct reconcile *r, struct provider_ev
         event = json_object_new_object();
         json_object_object_add(event, "n", json_object_new_int(i));
         json_object_object_add(event, "id", json_object_new_string(events[i].id));
+        json_object_object_add(event, "key", json_object_new_string(events[i].key));
+        json_object_object_add(event, "former_key", json_object_new_string(events[i].former_key));
+        json_object_object_add(event, "created", json_object_new_int64(events[i].created));
         json_object_object_add(event, "type", json_object_new_string(events[i].type));
         json_object_array_add(list, event);
     }
@@ -195,6 +198,9 @@ enum status reconcile_compare(struct reconcile *r, struct provider_event *events
                        r, sql,
                        PARAMS(compared, .reconciled = reconcile_bind(r), .events = JSON(text),
                               .type = TEXT(r->type), .all = BOOL(r->all),
+                              .own_keys = BOOL(reconcile_has_own_keys(r)),
+                              .id_member = TEXT(r->provider->id_member),
+                              .id_header = TEXT(r->provider->id_header),
                               .types_in_c = TEXT(types.data == NULL ? "" : types.data),
                               .other_endpoints = TEXT(others.data == NULL ? "" : others.data)),
                        &rows);

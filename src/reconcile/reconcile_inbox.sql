@@ -1,16 +1,17 @@
 -- What reconcile needs to know about the inbox to classify the events in a provider's list.
 
 -- set: reconciled $provider $endpoint
--- set: compared reconciled $events $type $all $types_in_c $other_endpoints
+-- set: compared reconciled $events $type $all $types_in_c $other_endpoints $own_keys $id_member $id_header
 
 -- name: reconcile_compare_given
 -- with: compared
 -- Returns the events that have no receipt: the number n, and whether the event is wanted.
---   $events           the listed events, [{"n", "id", "type"}]
+--   $events           the listed events, [{"n", "id", "key", "former_key", "created", "type"}]
 --   $type             only this type, which may end in *; null: any
 --   $all              events without a handler are wanted too
 --   $types_in_c       the types that have a handler in C
 --   $other_endpoints  endpoints whose receipts do not count
+--   $own_keys         keys may differ from ids; a receipt then has the id in $id_member or $id_header
 -- An endpoint may have been renamed, and its events must not be applied again. So a receipt at any endpoint counts,
 -- unless that endpoint ignored the event because of its account or mode. Tenants choose their own ids, so a tenant's
 -- receipts count only for that tenant, and no others count for it.
@@ -22,8 +23,9 @@ WITH RECURSIVE walk AS (
 ), endpoints AS (
   SELECT name FROM walk WHERE strpos(name || $endpoint, '/') = 0 UNION SELECT $endpoint
 ), hookonce_given AS (
-  SELECT n, id, $provider AS provider, type AS event_type, type = ANY (string_to_array($types_in_c, ' ')) AS has_c_handler
-    FROM jsonb_to_recordset($events) AS e(n integer, id text, type text)
+  SELECT n, id, ARRAY[id, nullif(key, ''), nullif(former_key, '')] AS keys, created,
+         $provider AS provider, type AS event_type, type = ANY (string_to_array($types_in_c, ' ')) AS has_c_handler
+    FROM jsonb_to_recordset($events) AS e(n integer, id text, key text, former_key text, created bigint, type text)
 )
 
 -- name: reconcile_compare_result
@@ -34,12 +36,20 @@ SELECT e.n, $all OR $type IS NOT NULL OR has_c_handler OR handler IS NOT NULL
  WHERE ($type::text IS NULL OR starts_with(e.event_type, rtrim($type, '*'))
         AND (right($type, 1) = '*' OR e.event_type = $type))
    AND NOT EXISTS (SELECT FROM webhook_inbox AS w
-                    WHERE w.provider = $provider AND w.event_id = e.id
+                    WHERE w.provider = $provider AND w.event_id = ANY (e.keys)
                       AND w.endpoint = ANY (ARRAY(SELECT name FROM endpoints))
                       AND w.endpoint <> ALL (string_to_array($other_endpoints, ' '))
                       AND (w.endpoint = $endpoint OR w.last_error IS NULL
                            OR w.last_error NOT IN ('not for this endpoint: livemode',
                                                    'not for this endpoint: account')))
+   -- GitHub's list has no bodies to compute keys from, and another list may show an event in a later API version.
+   -- So the ids in the receipts that arrived together with these events count too.
+   AND (NOT $own_keys OR (e.id IN (
+          SELECT coalesce(w.payload ->> $id_member::text, w.request -> 'headers' ->> $id_header::text)
+            FROM webhook_inbox AS w
+           WHERE w.provider = $provider AND w.endpoint = $endpoint
+             AND w.received_at BETWEEN (SELECT to_timestamp(min(nullif(created, 0))) - interval '1 minute' FROM bound)
+                                   AND (SELECT to_timestamp(max(created)) + interval '1 hour' FROM bound))) IS NOT TRUE)
 
 -- name: reconcile_seen_types
 -- with: reconciled

@@ -14,6 +14,7 @@ struct reconcile_provider {
     int listed_days;     /* how far back the provider lists events */
     bool lists_one_hook; /* the list has one webhook's deliveries, not the account's events */
     enum status (*run)(struct reconcile *r);
+    const char *id_member, *id_header; /* where a receipt has the provider's id; one is NULL */
 
     /* These may be NULL. */
     const struct list_api *list;        /* for reconcile_list */
@@ -25,6 +26,8 @@ struct reconcile_provider {
 /* An event in the provider's list. */
 struct provider_event {
     char id[256];
+    char key[256], former_key[256]; /* in the inbox, by id and previous_id; "": not computed */
+    bool key_is_certain;            /* a delivery of the event would get the same key */
     char type[256];
     char version[64]; /* the event's api_version; "": none */
     int64_t created;  /* seconds since 1970 */
@@ -142,6 +145,17 @@ enum status reconcile_had_thin(struct reconcile *r, bool *had) MUST_CHECK;
 enum status reconcile_check_version(struct reconcile *r,
                                     const struct provider_event *event) MUST_CHECK;
 void reconcile_seen_types_free(struct reconcile_seen_types *seen_types);
+
+/* reconcile_keys.c */
+
+/* Returns whether the endpoint's receipts may have other keys than the provider's ids. */
+bool reconcile_has_own_keys(const struct reconcile *r) MUST_CHECK;
+/* Sets the keys and the type that an event would get from a request. Statuses as in event_parse. */
+enum status reconcile_read_keys(const struct reconcile *r, const struct http_request *request,
+                                const struct buf *body, struct provider_event *out) MUST_CHECK;
+/* Does that with the event's text. ST_CONF: the key depends on what the list does not have, such
+ * as headers or the exact bytes. */
+enum status reconcile_identify(struct reconcile *r, struct provider_event *event) MUST_CHECK;
 
 /* reconcile_deliver.c */
 

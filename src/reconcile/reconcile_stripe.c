@@ -261,6 +261,11 @@ static enum status get_page(struct reconcile *r, const char *first, const char *
     buf_release(&url);
     if (status == ST_OK && !read_page(first, page))
         status = reconcile_fail(r, ST_REFUSED, "the provider's response is not a list of events");
+    for (int i = 0; status == ST_OK && reconcile_has_own_keys(r) && i < page->count; i++) {
+        status = reconcile_identify(r, &page->events[i]);
+        if (status != ST_CONF && status != ST_NOMEM)
+            status = ST_OK; /* delivering the event reports what is wrong with it */
+    }
     return status == ST_OK ? reconcile_compare(r, page->events, page->count) : status;
 }
 

@@ -1,6 +1,7 @@
 #include "intake.h"
 
 #include "common/clock.h"
+#include "provider/called_url.h"
 #include "provider/challenge.h"
 #include "provider/request_context.h"
 #include "provider/test_mark.h"
@@ -104,10 +105,21 @@ static int64_t verification_cost(const struct scheme_policy *policy, const struc
     return cost * (policy->public_keys != NULL ? SECRETS_MAX : policy->secrets.count);
 }
 
+/* Makes the query the body, for a provider that sends its event there. */
+static enum status read_query(struct delivery *d)
+{
+    buf_release(&d->body);
+    buf_init(&d->body, SIZE_MAX - 1);
+    buf_text(&d->body, http_param_or_empty(d->request, "QUERY_STRING"));
+    return buf_status(&d->body, ST_NOMEM);
+}
+
 static bool read_small_body(struct delivery *d)
 {
     uint64_t length;
 
+    if (http_method_is(d->request, "GET"))
+        return read_query(d) == ST_OK;
     return http_length(d->request, &length) == ST_OK &&
            (length == HTTP_LENGTH_UNKNOWN || length <= MISROUTED_BODY_MAX) &&
            http_body(d->request, length, MISROUTED_BODY_MAX, &d->body) == ST_OK;
@@ -132,6 +144,11 @@ static bool verifies(const struct conf_endpoint *e, struct delivery *d)
     return true;
 }
 
+static bool takes_method(const struct conf_endpoint *e, const struct http_request *request)
+{
+    return http_method_is(request, "POST") || scheme_takes_query(e->policy.scheme, request);
+}
+
 /* Sets d->meant_for to the endpoint that verifies the request, if there is one, and d->test. */
 static void identify_misrouted(const struct conf *conf, struct delivery *d)
 {
@@ -140,7 +157,8 @@ static void identify_misrouted(const struct conf *conf, struct delivery *d)
     for (int i = 0; i < conf->count && spent < MISROUTED_BUDGET && d->meant_for == NULL; i++) {
         const struct conf_endpoint *e = &conf->endpoints[i];
 
-        if (e->wrong != NULL || verification_cost(&e->policy, d) == 0)
+        if (e->wrong != NULL || !takes_method(e, d->request) ||
+            verification_cost(&e->policy, d) == 0)
             continue;
         if (spent == 0 && !read_small_body(d))
             return;
@@ -164,6 +182,10 @@ static enum status read_body(const struct http_request *request, struct delivery
     enum status status;
     uint64_t length;
 
+    if (!takes_method(d->endpoint, request))
+        return ST_METHOD;
+    if (http_method_is(request, "GET"))
+        return read_query(d);
     status = http_length(request, &length);
     if (status == ST_OK && length != HTTP_LENGTH_UNKNOWN && length > d->endpoint->max_body)
         status = ST_TOO_LARGE;
@@ -185,6 +207,8 @@ static enum status verify_and_parse(struct delivery *d, bool skips_signature)
     else
         status =
             scheme_verify(policy, d->request, &d->body, clock_wall(), &d->signature, &d->verified);
+    if (status == ST_SIG_FORGED)
+        called_url_check(policy, d->request, &d->body, &d->signature);
     if (status == ST_OK)
         status = event_parse(d->verified, &d->event);
     if (status == ST_OK)
@@ -228,10 +252,13 @@ enum status intake_delivery(const struct conf *conf, struct delivery *d, bool sk
 
 enum status intake_challenge(const struct conf *conf, struct delivery *d)
 {
+    const bool may_be_challenge = http_method_is(d->request, "GET") ||
+                                  http_method_is(d->request, "HEAD") ||
+                                  challenge_by_options(d->request);
     enum status status = route(conf, d);
 
-    if (status != ST_OK)
-        return d->unknown_tenant ? status : ST_METHOD;
+    if (status != ST_OK || !may_be_challenge)
+        return may_be_challenge && d->unknown_tenant ? status : ST_METHOD;
     if (d->tenant != NULL && d->endpoint->wrong != NULL) {
         d->conf_error = d->endpoint->wrong;
         return ST_CONF;
@@ -240,4 +267,40 @@ enum status intake_challenge(const struct conf *conf, struct delivery *d)
         return ST_METHOD;
     d->challenge = "challenge";
     return ST_OK;
+}
+
+/* Returns whether a request can hold an event. A visit to the URL, with its secret, cannot. */
+static bool has_content(const struct scheme *scheme, const struct http_request *request)
+{
+    const char *query = http_param(request, "QUERY_STRING");
+
+    if (!http_method_is(request, "GET"))
+        return http_method_is(request, "PUT") || http_method_is(request, "PATCH");
+    return query != NULL && (strncmp(scheme->signature, "query:", strlen("query:")) != 0 ||
+                             strchr(query, '&') != NULL);
+}
+
+/* Anybody may send an Authorization header or a URL, so there only a valid credential counts. */
+static bool has_credential(struct delivery *d)
+{
+    const struct scheme *scheme = delivery_scheme(d);
+    const char *header = scheme_header(scheme);
+    struct scheme_facts facts = {.secret = 0};
+
+    if (header != NULL && strcasecmp(header, "Authorization") != 0)
+        return scheme_header_arrived(scheme, d->request);
+    if (has_content(scheme, d->request) && read_small_body(d))
+        (void)!scheme_verify(&d->endpoint->policy, d->request, &d->body, clock_wall(), &facts,
+                             &d->verified);
+    return facts.secret > 0;
+}
+
+bool intake_is_delivery(const struct conf *conf, struct delivery *d)
+{
+    if (http_method_is(d->request, "HEAD") || http_method_is(d->request, "OPTIONS"))
+        return false;
+    if (d->endpoint != NULL)
+        return d->endpoint->wrong == NULL && has_credential(d);
+    identify_misrouted(conf, d);
+    return d->meant_for != NULL;
 }

@@ -75,8 +75,10 @@ static void log_signature(struct log_line *line, const struct delivery *d)
                                               : "it matches with key=base64");
     if (facts->rejected > 0)
         log_add(line, "rejected", "%d", facts->rejected);
-    if (facts->detail[0] != '\0' && d->endpoint != NULL &&
-        elements_signature_path(d->endpoint->policy.scheme) != NULL)
+    if (facts->other_url)
+        log_text(line, "hint", facts->detail);
+    else if (facts->detail[0] != '\0' && d->endpoint != NULL &&
+             elements_signature_path(d->endpoint->policy.scheme) != NULL)
         log_text(line, "list", facts->detail);
     else if (facts->detail[0] != '\0')
         log_text(line, "token", facts->detail);
@@ -273,34 +275,25 @@ static void count_duration(const struct delivery *d, struct record_list *duratio
     durations_add(durations, &one);
 }
 
-static bool has_signature_header(const struct delivery *d)
-{
-    const struct scheme *s = d->endpoint != NULL ? d->endpoint->policy.scheme : NULL;
-
-    for (; s != NULL; s = s->next_variant) {
-        if (scheme_header(s) != NULL && http_header(d->request, scheme_header(s)) != NULL)
-            return true;
-    }
-    return false;
-}
-
 static enum rejection_kind classify_rejection(const struct delivery *d)
 {
     if (d->test)
         return REJECTION_TEST;
-    if (d->signature.secret > 0 || d->signature.other_key != KEY_OF_SCHEME || d->meant_for != NULL)
+    if (d->signature.secret > 0 || d->signature.other_key != KEY_OF_SCHEME ||
+        d->signature.other_url || d->meant_for != NULL)
         return REJECTION_AUTHENTIC;
     if (d->reply->status == ST_SIG_FORGED || d->reply->status == ST_SIG_CLAIM ||
-        d->reply->status == ST_KEYS_LIMIT ||
-        (d->reply->status != ST_SIG_MALFORMED && has_signature_header(d)))
+        d->reply->status == ST_KEYS_LIMIT || d->reply->status == ST_SIG_IN_FORM ||
+        (d->reply->status != ST_SIG_MALFORMED && d->endpoint != NULL &&
+         scheme_header_arrived(d->endpoint->policy.scheme, d->request)))
         return REJECTION_SIGNED;
     return REJECTION_UNSIGNED;
 }
 
-static void write_hint(const struct delivery *d, struct rejection *r)
+static void write_hint(const struct delivery *d, enum status status, struct rejection *r)
 {
     const struct credential_hint hint = credential_hint(
-        d->endpoint != NULL ? credential_variant(&d->endpoint->policy) : NULL, d->reply->status);
+        d->endpoint != NULL ? credential_variant(&d->endpoint->policy) : NULL, status);
 
     if (d->signature.other_key != KEY_OF_SCHEME)
         snprintf(r->hint, sizeof(r->hint),
@@ -357,7 +350,7 @@ static void sample_rejection(const struct delivery *d, enum status status, const
     snprintf(r.endpoint, sizeof(r.endpoint), "%s", endpoint != NULL ? endpoint->name : "");
     snprintf(r.reason, sizeof(r.reason), "%s", status_word(status));
     text_clean(r.address, sizeof(r.address), address != NULL ? address : "", sizeof(r.address), 0);
-    write_hint(d, &r);
+    write_hint(d, status, &r);
     r.kind = classify_rejection(d);
     r.http = http_reply_code(d->reply);
     r.timed = d->signature.claimed_time != 0;
@@ -385,16 +378,18 @@ static void count_rejected_elements(const struct delivery *d, const struct conf 
 void report_count_response(const struct delivery *d, const struct conf *conf,
                            struct response_counts *counts)
 {
+    /* Earlier releases counted every request that got ST_METHOD, so health ignores that reason. */
+    const enum status status = d->reply->status == ST_METHOD ? ST_SIG_NOT_POST : d->reply->status;
     struct response_count one;
 
-    describe_response(d, d->reply->status, &one);
+    describe_response(d, status, &one);
     response_counts_add(counts, &one);
     if ((one.http >= 500 || d->meant_for != NULL) && d->verified != NULL && d->challenge == NULL) {
         count_failed_events(d, &one, &counts->failed_events);
         counts->urgent |= d->test;
     }
-    if (conf != NULL && status_http(d->reply->status) / 100 == 4)
-        sample_rejection(d, d->reply->status, conf, &counts->rejections);
+    if (conf != NULL && status_http(status) / 100 == 4)
+        sample_rejection(d, status, conf, &counts->rejections);
     else if (d->verified != NULL)
         count_duration(d, &counts->durations);
     if (d->reply->status == ST_OK && d->signature.rejected > 0)

@@ -85,11 +85,6 @@ void responder_confine(struct responder *responder)
     sites_confine(responder->sites);
 }
 
-static bool method_is(const struct http_request *request, const char *method)
-{
-    return strcmp(http_param_or_empty(request, "REQUEST_METHOD"), method) == 0;
-}
-
 static struct conf_lookup variables_of(const struct http_request *request)
 {
     return (struct conf_lookup){request->param, request->io, CONF_ALL_SECRETS};
@@ -151,13 +146,13 @@ static void end_delivery(struct responder *responder, struct delivery *d)
     free(d);
 }
 
-/* Only a POST is a delivery. A GET or HEAD may be a health check, or a challenge with which a
- * provider tests the URL, as may an OPTIONS request. None is counted, and a successful health check
- * is not logged. */
-static void serve_other_method(struct responder *responder, struct http_request *request,
+/* Serves a request that is not a POST, unless it is a provider's delivery: then it returns false. A
+ * GET or HEAD may be a health check, or a challenge with which a provider tests the URL, as may an
+ * OPTIONS request. None is counted, and a successful health check is not logged. */
+static bool serve_other_method(struct responder *responder, struct http_request *request,
                                struct http_reply *reply)
 {
-    bool reads = method_is(request, "GET") || method_is(request, "HEAD");
+    bool reads = http_method_is(request, "GET") || http_method_is(request, "HEAD");
     bool is_healthz = reads && healthz_requested(request);
     struct delivery d;
 
@@ -167,17 +162,21 @@ static void serve_other_method(struct responder *responder, struct http_request 
         reply->status = find_site(responder, &d);
         if (reply->status == ST_OK)
             reply->status = healthz_check(responder->site, &d);
-    } else if (reads || challenge_by_options(request)) {
-        if (find_site(responder, &d) == ST_OK)
-            reply->status = intake_challenge(responder->site->conf, &d);
+    } else if (find_site(responder, &d) == ST_OK) {
+        reply->status = intake_challenge(responder->site->conf, &d);
+        if (reply->status == ST_METHOD && intake_is_delivery(responder->site->conf, &d)) {
+            delivery_release(&d);
+            return false;
+        }
         fill_reply(&d);
     }
     if (reads && responder->site != NULL)
         responder->site->drain_requested = true;
-    reply->head = reply->status == ST_OK && method_is(request, "HEAD");
+    reply->head = reply->status == ST_OK && http_method_is(request, "HEAD");
     if (!is_healthz || reply->status != ST_OK)
         report_log_response(&d);
     delivery_release(&d);
+    return true;
 }
 
 static void add_pending(struct responder *responder, const struct delivery *d)
@@ -196,10 +195,8 @@ void *responder_take(void *self, struct http_request *request, struct http_reply
     struct delivery *d;
 
     buf_init(&reply->body, REPLY_BODY_MAX);
-    if (!method_is(request, "POST")) {
-        serve_other_method(responder, request, reply);
+    if (!http_method_is(request, "POST") && serve_other_method(responder, request, reply))
         return NULL;
-    }
     d = malloc(sizeof(*d));
     if (d == NULL) {
         reply->status = ST_NOMEM;
@@ -241,7 +238,8 @@ bool responder_joins(void *self, const struct http_request *request)
     const struct conf_lookup variables = variables_of(request);
     const struct responder *responder = self;
 
-    return method_is(request, "POST") && sites_is(responder->sites, &variables, responder->site);
+    return http_method_is(request, "POST") &&
+           sites_is(responder->sites, &variables, responder->site);
 }
 
 static void adjust_batch_limit(struct responder *responder, int count, bool succeeded)

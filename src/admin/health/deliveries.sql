@@ -76,7 +76,7 @@ counted AS (
   SELECT endpoint, hour, status, reason, last_error, answers, coalesce(first_at, last_at) AS first_at, last_at
     FROM webhook_answers
    WHERE hour > now() - interval '30 days' AND NOT test AND endpoint <> ''
-     AND status BETWEEN 400 AND 499 AND status <> 405
+     AND status BETWEEN 400 AND 499 AND reason <> 'method_not_allowed'
 ), tenants AS (
   -- Successes are not counted by tenant, so a tenant's last success must be read from its receipts.
   -- That is slow, and is done only for the 20 tenants that were rejected last.

@@ -21,7 +21,7 @@ const char *probe_write(const struct scheme *scheme, const char *id, int pad,
         return NULL;
     }
     memset(note, '.', (size_t)pad);
-    sample_fill(*event, scheme->id, id);
+    sample_fill(*event, scheme_sent_id(scheme), id);
     sample_fill(*event, scheme->type, PROBE_TYPE);
     json_object_object_add(*event, "selftest",
                            json_object_new_string(id)); /* makes the body's digest unique, too */

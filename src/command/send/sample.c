@@ -1,5 +1,6 @@
 #include "sample.h"
 
+#include "common/jsontext.h"
 #include "conf/preset.h"
 #include "overrides.h"
 #include "provider/elements.h"
@@ -75,7 +76,8 @@ enum status sample_add_secret(const struct scheme_signing *signing, struct buf *
 {
     const struct scheme *scheme = signing->policy->scheme;
     const char *path = scheme->each == NULL ? NULL : elements_signature_path(scheme);
-    struct json_object *body = signing->len == 0 ? NULL : json_tokener_parse(signing->body);
+    const size_t mark = signing->len == 0 ? 0 : jsontext_mark_len(signing->body);
+    struct json_object *body = signing->len == 0 ? NULL : json_tokener_parse(signing->body + mark);
     struct json_object *list =
         path == NULL || scheme->each[4] != ':' ? body : field_walk(body, scheme->each + 5);
     struct buf token;
@@ -91,6 +93,7 @@ enum status sample_add_secret(const struct scheme_signing *signing, struct buf *
     else
         for (size_t i = 0; i < json_object_array_length(list); i++)
             fill_member(json_object_array_get_idx(list, i), path, token.data);
+    buf_add(out, signing->body, mark);
     buf_text(out, json_object_to_json_string_ext(body, JSON_C_TO_STRING_PLAIN |
                                                            JSON_C_TO_STRING_NOSLASHESCAPE));
     buf_wipe(&token);
@@ -239,7 +242,7 @@ static enum status complete_event(const struct sample_event *e, struct buf *body
 {
     int layout = e->indented ? JSON_C_TO_STRING_PRETTY : JSON_C_TO_STRING_PLAIN;
     struct json_object *event = buf_failed(body) ? NULL : json_tokener_parse(body->data);
-    const char *id_place = first_place(e->scheme->id, e->id);
+    const char *id_place = first_place(scheme_sent_id(e->scheme), e->id);
     bool is_object = json_object_is_type(event, json_type_object);
     enum status status;
 
@@ -248,7 +251,7 @@ static enum status complete_event(const struct sample_event *e, struct buf *body
         return ST_NOMEM;
     if (is_object) {
         if (strncmp(id_place, "content", 7) != 0) /* its members are data, not ids */
-            fill_except(event, e->scheme->id, e->id, e->time_place);
+            fill_except(event, scheme_sent_id(e->scheme), e->id, e->time_place);
         sample_fill(event, e->scheme->type, e->type);
         if (strncmp(id_place, "body:", 5) != 0) /* makes each body unique */
             json_object_object_add(event, "sample", json_object_new_string(e->id));

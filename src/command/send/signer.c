@@ -4,6 +4,7 @@
 #include "common/audience.h"
 #include "common/charset.h"
 #include "common/jsonscan.h"
+#include "common/jsontext.h"
 #include "common/pem.h"
 #include "conf/known_secrets.h"
 #include "conf/route_url.h"
@@ -202,7 +203,7 @@ void signer_warn_unused(const struct signer *signer, const struct command *c)
     static const char when[] = "with this provider, which has no header for it";
     const struct scheme *scheme = signer->policy.scheme;
 
-    if (scheme->id_header == NULL && !scheme_writes_header(scheme->id))
+    if (scheme->id_header == NULL && !scheme_writes_header(scheme_sent_id(scheme)))
         cmd_ignored(c, "id", when);
     if (!scheme_writes_header(scheme->type))
         cmd_ignored(c, "type", when);
@@ -471,8 +472,9 @@ static void explain_test(struct web_response *response, bool to_route)
 
 void signer_warn_malformed(const char *path, const char *text, size_t len, bool must_be_json)
 {
-    const char *fault = charset_fault(text, len);
-    struct jsonscan_position error = jsonscan_error(text, len);
+    const size_t mark = len == 0 ? 0 : jsontext_mark_len(text);
+    const char *fault = charset_fault(text + mark, len - mark);
+    struct jsonscan_position error = jsonscan_error(text + mark, len - mark);
 
     if (!must_be_json && !is_meant_as_json(text, len))
         return;
@@ -481,6 +483,11 @@ void signer_warn_malformed(const char *path, const char *text, size_t len, bool 
     else if (error.line > 0)
         (void)cmd_fail(ST_OK, "%s is not valid JSON: line %zu, column %zu", path, error.line,
                        error.column);
+    else if (mark > 0)
+        (void)cmd_fail(
+            ST_OK,
+            "%s begins with a byte order mark: hookonce accepts that, but an application may not",
+            path);
 }
 
 /* Returns whether hookonce has rejected the body with the error code of ST_JSON. */

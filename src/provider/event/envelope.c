@@ -23,16 +23,16 @@ struct reader {
     bool *content_differs; /* set when a digest is made, if there are such paths; may be NULL */
 };
 
-static struct reader reader_of(const struct verified *v, enum envelope_source source,
-                               const struct event *event, const char *json,
-                               enum place_numbers numbers)
+/* base: has the members verified, scheme and source. */
+static struct reader reader_of(const struct reader *base, const struct event *event,
+                               const char *json, enum place_numbers numbers)
 {
-    const struct scheme *scheme = verified_scheme(v);
+    const struct scheme *scheme = base->scheme;
     const struct place_body body = {.json = json, .doc = json == event->text ? event->doc : NULL};
 
-    return (struct reader){.verified = v,
+    return (struct reader){.verified = base->verified,
                            .scheme = scheme,
-                           .source = source,
+                           .source = base->source,
                            .event = event,
                            .body = body,
                            .numbers = scheme->id_may_be_number ? numbers : NUMBERS_NONE};
@@ -163,9 +163,9 @@ static bool applies(const struct reader *r, const struct scheme_place *place)
  * none, or if the value is unusable: falling back on the next place could yield another event's
  * id. */
 static const struct scheme_place *find_id(const struct reader *r, const struct scheme_place *places,
-                                          struct buf *id)
+                                          int first, struct buf *id)
 {
-    for (int i = 0; i < SCHEME_PLACES && places[i].where != NULL; i++) {
+    for (int i = first; i < SCHEME_PLACES && places[i].where != NULL; i++) {
         enum field field = applies(r, &places[i]) ? read_name(r, &places[i], id) : FIELD_NONE;
 
         if (field != FIELD_NONE)
@@ -191,8 +191,10 @@ static bool make_unique(const struct event *event, bool and_type, bool and_body,
 static const struct scheme_place *read_id(const struct reader *r, struct buf *id)
 {
     const struct scheme *scheme = r->scheme;
-    const struct scheme_place *place = find_id(r, scheme->id, id);
+    const struct scheme_place *place = find_id(r, scheme->id, 0, id);
 
+    if (place == NULL && scheme->added_ids > 0)
+        place = find_id(r, scheme->id, scheme->added_ids, id);
     if (place == NULL || place - scheme->id < scheme->whole_ids)
         return place;
     return make_unique(r->event, scheme->id_and_type, scheme->id_and_body, id) ? place : NULL;
@@ -204,7 +206,7 @@ static bool read_older_id(const struct reader *r, struct buf *id)
 {
     if (r->scheme->older_id[0].where == NULL)
         return r->scheme->id_may_be_number && read_id(r, id) != NULL;
-    return find_id(r, r->scheme->older_id, id) != NULL &&
+    return find_id(r, r->scheme->older_id, 0, id) != NULL &&
            make_unique(r->event, r->scheme->older_id_and_type, false, id);
 }
 
@@ -264,16 +266,14 @@ static bool read_older_in_lists(struct reader r, struct buf *id)
 
 /* Sets the type, the id and the older id. Returns whether a digest covers members that it should
  * leave out, because their paths are not plain. */
-static bool read_names(const struct verified *verified, enum envelope_source source,
-                       struct event *event)
+static bool read_names(const struct reader *base, struct event *event)
 {
     const struct payload *p = &event->payload;
     const char *keyed = p->unconverted.len > 0 ? p->unconverted.data : p->unmasked;
-    const struct reader for_type = reader_of(verified, source, event, p->unmasked, NUMBERS_CLAMPED);
-    struct reader for_id = reader_of(verified, source, event, keyed, NUMBERS_EXACT);
-    const struct reader for_converted =
-        reader_of(verified, source, event, p->unmasked, NUMBERS_EXACT);
-    const struct reader for_older = reader_of(verified, source, event, keyed, NUMBERS_CLAMPED);
+    const struct reader for_type = reader_of(base, event, p->unmasked, NUMBERS_CLAMPED);
+    struct reader for_id = reader_of(base, event, keyed, NUMBERS_EXACT);
+    const struct reader for_converted = reader_of(base, event, p->unmasked, NUMBERS_EXACT);
+    const struct reader for_older = reader_of(base, event, keyed, NUMBERS_CLAMPED);
     const struct scheme_place *type = read_type(&for_type, &event->type_text), *id;
     bool content_differs = false;
 
@@ -283,7 +283,7 @@ static bool read_names(const struct verified *verified, enum envelope_source sou
     id = read_id(&for_id, &event->id_text);
     if (id == NULL && keyed != p->unmasked)
         id = read_id(&for_converted, &event->id_text);
-    event->lacks_id = id == NULL || !is_own_id(event, source, id, type);
+    event->lacks_id = id == NULL || !is_own_id(event, base->source, id, type);
     if (event->lacks_id)
         make_id(&for_id, &event->id_text);
     if (event->id_text.starved || event->type_text.starved)
@@ -322,13 +322,12 @@ static void read_id_again(struct reader *r, struct event *event)
 /* Tries the paths that pass a list without an index. They come last, so that they never replace a
  * type or an id that another place gives. An event can have only one older id; if that is taken,
  * its id stays. */
-static void read_through_lists(const struct verified *verified, enum envelope_source source,
-                               bool content_differs, struct event *event)
+static void read_through_lists(const struct reader *base, bool content_differs, struct event *event)
 {
     const struct payload *p = &event->payload;
-    struct reader for_type = reader_of(verified, source, event, p->unmasked, NUMBERS_CLAMPED);
-    struct reader for_id = reader_of(verified, source, event, p->unmasked, NUMBERS_EXACT);
-    const bool is_event = source != ENVELOPE_NO_LIST && *jsontext_begin(p->unmasked) == '{';
+    struct reader for_type = reader_of(base, event, p->unmasked, NUMBERS_CLAMPED);
+    struct reader for_id = reader_of(base, event, p->unmasked, NUMBERS_EXACT);
+    const bool is_event = base->source != ENVELOPE_NO_LIST && *jsontext_begin(p->unmasked) == '{';
 
     for_type.body.any_path = for_id.body.any_path = is_event;
     if (event->lacks_type && is_event && read_type(&for_type, &event->type_text) != NULL) {
@@ -344,14 +343,44 @@ static bool is_starved(const struct event *event)
     return event->id_text.starved || event->type_text.starved || event->older_text.starved;
 }
 
+static enum status read_envelope(const struct reader *base, struct event *event)
+{
+    const bool content_differs = read_names(base, event);
+
+    if (!is_starved(event) && (event->lacks_id || event->lacks_type || content_differs))
+        read_through_lists(base, content_differs, event);
+    return is_starved(event) ? ST_NOMEM : ST_OK;
+}
+
+/* Makes the id that the former scheme gives the event its older id. */
+static enum status read_former_id(struct reader base, struct event *event)
+{
+    struct event former = *event;
+    enum status status;
+
+    base.scheme = base.scheme->former;
+    buf_init(&former.id_text, event->id_text.cap);
+    former.older_text = former.type_text = former.id_text;
+    status = read_envelope(&base, &former);
+    buf_release(&former.older_text);
+    buf_release(&former.type_text);
+    buf_release(&event->older_text);
+    event->older_text = former.id_text;
+    if (status == ST_OK && strcmp(former.id, event->id) != 0)
+        event->older_id = former.id;
+    return status;
+}
+
 enum status envelope_read(const struct verified *verified, enum envelope_source source,
                           struct event *event)
 {
-    const bool content_differs = read_names(verified, source, event);
+    const struct reader base = {
+        .verified = verified, .scheme = verified_scheme(verified), .source = source};
+    enum status status = read_envelope(&base, event);
 
-    if (!is_starved(event) && (event->lacks_id || event->lacks_type || content_differs))
-        read_through_lists(verified, source, content_differs, event);
-    return is_starved(event) ? ST_NOMEM : ST_OK;
+    if (status == ST_OK && base.scheme->former != NULL && event->older_id == NULL)
+        status = read_former_id(base, event);
+    return status;
 }
 
 static bool reads_member(const struct scheme_place *place)
@@ -383,7 +412,9 @@ static bool has_place_without_member(const struct scheme_place *places, const ch
 enum status envelope_needs_member(const struct verified *verified, bool *needs)
 {
     const struct event empty = {.payload.exact = "{}", .received = ""};
-    const struct reader r = reader_of(verified, ENVELOPE_BODY, &empty, "{}", NUMBERS_NONE);
+    const struct reader base = {
+        .verified = verified, .scheme = verified_scheme(verified), .source = ENVELOPE_BODY};
+    const struct reader r = reader_of(&base, &empty, "{}", NUMBERS_NONE);
     const char *type;
     struct buf text;
     bool starved;

@@ -113,23 +113,27 @@ static bool is_signed_by_hookonce(const char *body)
 static enum status read_data(const struct verified *verified, enum status as_json,
                              struct payload *p)
 {
+    const struct scheme *scheme = verified_scheme(verified);
     bool needs_member = true;
     enum status status = envelope_needs_member(verified, &needs_member);
 
     if (status != ST_OK)
         return status;
+    if (p->mark == MARK_KEEP && (scheme->former != NULL || scheme->older_id[0].where != NULL))
+        needs_member = false; /* the former id may have needed none */
     if (needs_member || is_signed_by_hookonce(verified_body(verified)))
         return as_json;
     return payload_read_data(verified, p);
 }
 
-static enum status read_body(const struct verified *verified, struct event *event)
+static enum status read_body(const struct verified *verified, enum payload_mark mark,
+                             struct event *event)
 {
     struct payload *p = &event->payload;
     enum status status;
 
     event_prepare(event);
-    status = payload_read(verified, p);
+    status = payload_read(verified, mark, p);
     if (payload_is_unstructured(p, status))
         status = read_data(verified, status, p);
     choose_digested(verified, event);
@@ -161,10 +165,11 @@ static enum status make_delivery_id(struct event *event)
     return ST_OK;
 }
 
-enum status event_parse(const struct verified *verified, struct event *event)
+static enum status parse_body(const struct verified *verified, enum payload_mark mark,
+                              struct event *event)
 {
     const struct scheme *scheme = verified_scheme(verified);
-    enum status status = read_body(verified, event);
+    enum status status = read_body(verified, mark, event);
 
     if (status == ST_OK && id_per_delivery(scheme, NULL))
         status = make_delivery_id(event);
@@ -178,12 +183,29 @@ enum status event_parse(const struct verified *verified, struct event *event)
     return status;
 }
 
+enum status event_parse(const struct verified *verified, struct event *event)
+{
+    return parse_body(verified, MARK_SKIP, event);
+}
+
+enum status event_parse_as_text(const struct verified *verified, struct event *whole,
+                                struct event *element)
+{
+    enum status status = parse_body(verified, MARK_KEEP, whole);
+    struct event_list list = {0};
+
+    memset(element, 0, sizeof(*element));
+    if (status == ST_OK && verified_scheme(verified)->each != NULL)
+        event_list_begin(verified, whole, &list);
+    return list.next != NULL ? event_list_next(&list, element) : status;
+}
+
 /* Reads a body that event_parse accepted, and that lacks its list, as one event. ST_NOMEM. Release
  * as in event_parse. */
 static enum status event_without_list(const struct verified *verified, const struct event *whole,
                                       struct event *event)
 {
-    enum status status = read_body(verified, event);
+    enum status status = read_body(verified, whole->payload.mark, event);
 
     memcpy(event->delivery, whole->delivery, sizeof(event->delivery));
     return status == ST_OK ? read_event(verified, ENVELOPE_NO_LIST, event) : status;

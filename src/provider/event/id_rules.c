@@ -72,9 +72,23 @@ bool id_stops_replay(const struct scheme *scheme)
     return scheme_signs(scheme, "{body}") && (inputs & (UNSIGNED_HEADER | RANDOM)) == 0;
 }
 
+static const struct scheme_place *previous_rules(const struct scheme *scheme)
+{
+    return scheme->former != NULL ? scheme->former->id : scheme->older_id;
+}
+
 bool id_named_delivery(const struct scheme *scheme, const char *type)
 {
-    return (all_inputs(scheme, scheme->older_id, type) & (MEMBER | DIGEST)) == 0;
+    return (all_inputs(scheme, previous_rules(scheme), type) & (MEMBER | DIGEST)) == 0;
+}
+
+bool id_splits_digest(const struct scheme *scheme, const char *type)
+{
+    const int headers = SIGNED_HEADER | UNSIGNED_HEADER;
+
+    return scheme->former != NULL &&
+           (all_inputs(scheme, scheme->former->id, type) & (DIGEST | headers)) == DIGEST &&
+           (all_inputs(scheme, scheme->id, type) & headers) != 0;
 }
 
 /* Appends the members that a rule reads. Returns false if one is missing. */
@@ -108,17 +122,21 @@ static int choose_rule(const struct scheme *scheme, const struct scheme_place *r
     return 0;
 }
 
-bool id_needs_no_fallback(const struct scheme *scheme, const char *type, const char *payload)
+bool id_follows_from_members(const struct scheme *scheme, const char *type, const char *payload)
 {
     struct buf members;
     int inputs;
 
-    if (!scheme->unique_id || (all_inputs(scheme, scheme->id, type) & DIGEST) == 0)
-        return false;
     buf_init(&members, INT_MAX);
     inputs = choose_rule(scheme, scheme->id, type, payload, &members);
     buf_release(&members);
     return inputs == MEMBER;
+}
+
+bool id_needs_no_fallback(const struct scheme *scheme, const char *type, const char *payload)
+{
+    return scheme->unique_id && (all_inputs(scheme, scheme->id, type) & DIGEST) != 0 &&
+           id_follows_from_members(scheme, type, payload);
 }
 
 /* Writes what identifies a payload under the id rules. A stored payload lacks its headers and its
@@ -175,7 +193,7 @@ enum status id_match_purged(const struct scheme *scheme, const char *type, const
     int inputs;
 
     buf_init(&members, INT_MAX);
-    inputs = choose_rule(scheme, scheme->older_id, type, payload, &members);
+    inputs = choose_rule(scheme, previous_rules(scheme), type, payload, &members);
     status = buf_failed(&members) ? ST_NOMEM : changes_on_retry(scheme, payload, &changes);
     buf_release(&members);
     if ((inputs & DIGEST) != 0 || id_named_delivery(scheme, type))

@@ -250,11 +250,23 @@ static enum status use_text(struct payload *p, const struct buf *text)
     return ST_OK;
 }
 
+/* Returns the bytes to skip before a JSON text, and notes if there are any. */
+static size_t skip_mark(struct payload *p, const char *text)
+{
+    const size_t len = p->mark == MARK_SKIP ? jsontext_mark_len(text) : 0;
+
+    p->skipped_mark |= len > 0;
+    return len;
+}
+
 /* Checks p->text, and replaces what jsonb cannot hold. */
 static enum status check_text(struct payload *p)
 {
+    const size_t mark = skip_mark(p, p->text);
     enum status status = ST_OK;
 
+    p->text += mark;
+    p->len -= mark;
     p->exact = p->text;
     p->repaired.len = p->fixed.len = 0;
     if (p->unreadable != NULL) {
@@ -311,6 +323,7 @@ static enum status read_unconverted(const struct scheme *scheme, struct form for
         return ST_OK;
     form.charset = "UTF-8";
     payload_init(&plain, "", 0);
+    plain.mark = p->mark;
     status = read_fields(scheme, &form, &plain);
     if (status == ST_OK && strcmp(plain.text, p->text) != 0 &&
         (plain.unreadable == NULL || form_body_event(&form, scheme) == NULL))
@@ -342,7 +355,7 @@ static enum status read_form(const struct scheme *scheme, const char *content_ty
 static enum status read_binary_event(const struct http_request *request, struct payload *p)
 {
     p->format = PAYLOAD_DATA;
-    cloudevents_structure(request, p->text, p->len, &p->unwrapped);
+    cloudevents_structure(request, p->text, p->len, skip_mark(p, p->text), &p->unwrapped);
     return read_text(p, &p->unwrapped, NULL);
 }
 
@@ -391,14 +404,26 @@ static enum status finish(const struct verified *verified, const char *source, s
     return status == ST_OK && p->text != p->unmasked ? scan_text(p, NULL) : status;
 }
 
-enum status payload_read(const struct verified *verified, struct payload *p)
+/* Returns the Content-Type if the body is to be read as a form, else NULL. */
+static const char *form_type_of(const struct verified *verified, enum payload_mark mark)
 {
-    const char *body = verified_body(verified), *form_type = verified_form(verified);
+    const struct http_request *request = verified_request(verified);
+
+    if (mark == MARK_KEEP && jsontext_mark_len(verified_body(verified)) > 0 &&
+        scheme_takes_form(verified_scheme(verified), request))
+        return http_param(request, "CONTENT_TYPE");
+    return verified_form(verified);
+}
+
+enum status payload_read(const struct verified *verified, enum payload_mark mark, struct payload *p)
+{
+    const char *body = verified_body(verified), *form_type = form_type_of(verified, mark);
     const struct http_request *request = verified_request(verified);
     const struct scheme *scheme = verified_scheme(verified);
     enum status status;
 
     payload_init(p, body, verified_len(verified));
+    p->mark = mark;
     if (scheme_token_is_event(scheme) && verified_claims(verified) != NULL)
         status = read_claims(verified_claims(verified), p);
     else if (cloudevents_is_binary(scheme, http_param(request, "CONTENT_TYPE"), request))
@@ -452,11 +477,13 @@ static enum status write_data(const struct verified *verified, struct payload *p
 
 enum status payload_read_data(const struct verified *verified, struct payload *p)
 {
+    const enum payload_mark mark = p->mark;
     bool is_scalar = p->wrapped.len > 0;
     enum status status;
 
     payload_release(p);
     payload_init(p, "", 0);
+    p->mark = mark;
     p->format = PAYLOAD_DATA;
     p->is_opaque = true;
     p->raw = verified_body(verified);

@@ -166,11 +166,12 @@ enum { GROWTH_MAX = 65536 };
 
 static enum status open_json(const char *text, size_t len, struct unverified *u)
 {
-    enum status status = jsonscan_check(text, len);
+    const size_t mark = jsontext_mark_len(text);
+    enum status status = jsonscan_check(text + mark, len - mark);
 
     if (status != ST_OK)
         return status;
-    u->body.json = jsontext_begin(text);
+    u->body.json = jsontext_begin(text + mark);
     return *u->body.json == '{' || *u->body.json == '[' ? ST_OK : ST_JSON_OBJECT;
 }
 

@@ -1,6 +1,7 @@
 #define _GNU_SOURCE /* strcasestr */
 #include "provider/whole.h"
 
+#include "common/jsontext.h"
 #include "form_body.h"
 
 #include <string.h>
@@ -112,7 +113,7 @@ static enum syntax xml_syntax(const char *at)
 
 enum syntax whole_syntax(const char *type, const char *body, size_t len)
 {
-    const char *begin = starts_with(body, "\xef\xbb\xbf") ? body + 3 : body;
+    const char *begin = starts_with(body, JSONTEXT_MARK) ? body + strlen(JSONTEXT_MARK) : body;
     enum syntax json;
 
     begin += strspn(begin, SPACE);

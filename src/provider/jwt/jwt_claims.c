@@ -56,15 +56,25 @@ static enum status match_digest(const struct buf *text, const struct buf *bytes)
     return status;
 }
 
+/* Appends JSON without its white space and byte order mark. Returns false if it is not JSON. */
+static bool add_compact(const char *body, size_t len, struct buf *out)
+{
+    const size_t mark = jsontext_mark_len(body);
+
+    if (jsonscan_check(body + mark, len - mark) != ST_OK)
+        return false;
+    jsonpath_compact(body + mark, out);
+    return true;
+}
+
 static enum status match_compact_digest(const struct buf *text, const struct buf *body)
 {
     struct buf compact;
-    enum status status;
+    enum status status = ST_SIG_CLAIM;
 
-    if (body->len == 0 || jsonscan_check(body->data, body->len) != ST_OK)
-        return ST_SIG_CLAIM;
     buf_init(&compact, INT_MAX);
-    jsonpath_compact(body->data, &compact);
+    if (body->len == 0 || !add_compact(body->data, body->len, &compact))
+        return status;
     status = buf_failed(&compact) ? ST_NOMEM : match_digest(text, &compact);
     buf_release(&compact);
     return status;
@@ -79,10 +89,8 @@ enum status jwt_add_digest(const struct scheme_signing *s, const struct scheme_c
     enum status status;
 
     buf_init(&compact, s->len);
-    if (strcmp(claim->value, CLAIM_COMPACT) == 0 && jsonscan_check(body.data, body.len) == ST_OK) {
-        jsonpath_compact(body.data, &compact);
+    if (strcmp(claim->value, CLAIM_COMPACT) == 0 && add_compact(body.data, body.len, &compact))
         body = (struct digest_part){compact.data, compact.len};
-    }
     status =
         buf_failed(&compact) ? ST_NOMEM : digest_plain(DIGEST_SHA256, body.data, body.len, digest);
     buf_text(out, "\"");
@@ -150,8 +158,10 @@ static enum status match_value(const struct jwt_delivery *d, const struct scheme
 }
 
 /* Says which value a claim has, without a URL's query, which may hold a secret. */
-static enum status reject_value(const struct jwt_delivery *d, const char *name, const char *value)
+static enum status reject_value(const struct jwt_delivery *d, const struct scheme_claim *claim,
+                                const char *value)
 {
+    const char *instead = strcmp(claim->value, CLAIM_URL) == 0 ? ", not the endpoint's url" : "";
     char shown[SHOWN_MAX + 1] = "";
     struct buf text;
 
@@ -163,8 +173,8 @@ static enum status reject_value(const struct jwt_delivery *d, const char *name, 
     }
     buf_release(&text);
     if (shown[0] == '\0')
-        return jwt_fail(d, ST_SIG_CLAIM, "the claim %s has another value", name);
-    return jwt_fail(d, ST_SIG_CLAIM, "the claim %s is \"%s\"", name, shown);
+        return jwt_fail(d, ST_SIG_CLAIM, "the claim %s has another value%s", claim->name, instead);
+    return jwt_fail(d, ST_SIG_CLAIM, "the claim %s is \"%s\"%s", claim->name, shown, instead);
 }
 
 /* The value of exp in the scheme is the most seconds for which a token may remain valid. */
@@ -213,7 +223,7 @@ static enum status check_claim(const struct jwt_delivery *d, const struct jwt *j
         return status;
     return scheme_claim_is_digest(claim)
                ? jwt_fail(d, ST_SIG_BODY, "the claim %s is not this body's digest", claim->name)
-               : reject_value(d, claim->name, value);
+               : reject_value(d, claim, value);
 }
 
 /* Reads exp, nbf or iat as whole seconds. *time stays unchanged if the token lacks the claim. */

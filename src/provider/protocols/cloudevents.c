@@ -53,8 +53,9 @@ bool cloudevents_is_attribute(const struct scheme *scheme, const char *folded)
 
 const char *cloudevents_media_type(const char *json)
 {
-    return *jsontext_begin(json) == '[' ? MEDIA_TYPE "-batch+json; charset=utf-8"
-                                        : MEDIA_TYPE "+json; charset=utf-8";
+    return *jsontext_begin(json + jsontext_mark_len(json)) == '['
+               ? MEDIA_TYPE "-batch+json; charset=utf-8"
+               : MEDIA_TYPE "+json; charset=utf-8";
 }
 
 /* Decodes percent escapes in place. Some senders do not escape a percent sign, so the text stays as
@@ -183,11 +184,11 @@ static bool add_json_data(const char *data, size_t len, struct buf *out)
 }
 
 /* Appends the data, and closes the event. */
-static void add_data(const char *type, const char *data, size_t len, struct buf *out)
+static void add_data(const char *type, const char *data, size_t len, size_t mark, struct buf *out)
 {
     bool json = type == NULL || is_json_type(type);
 
-    if (json && add_json_data(data, len, out))
+    if (json && add_json_data(data + mark, len - mark, out))
         return;
     if ((json || is_text_type(type)) && data_is_text(data, len)) {
         add_name("data", out);
@@ -202,7 +203,7 @@ static void add_data(const char *type, const char *data, size_t len, struct buf 
 }
 
 void cloudevents_structure(const struct http_request *request, const char *data, size_t len,
-                           struct buf *out)
+                           size_t mark, struct buf *out)
 {
     const char *type = http_param(request, "CONTENT_TYPE");
 
@@ -215,7 +216,7 @@ void cloudevents_structure(const struct http_request *request, const char *data,
     if (len == 0)
         buf_text(out, "}");
     else
-        add_data(type, data, len, out);
+        add_data(type, data, len, mark, out);
 }
 
 /* Appends the id with : and % escaped, so that no other source and id give the same key. */

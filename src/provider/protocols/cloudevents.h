@@ -21,9 +21,10 @@ bool cloudevents_is_attribute(const struct scheme *scheme, const char *folded) M
  * that are not UTF-8 are read as ISO 8859-1. */
 void cloudevents_escape(const char *header, struct buf *out);
 
-/* Appends a binary event in structured form. The buffer records a failure. */
+/* Appends a binary event in structured form. mark: the bytes before the data's JSON
+ * (jsontext_mark_len). The buffer records a failure. */
 void cloudevents_structure(const struct http_request *request, const char *data, size_t len,
-                           struct buf *out);
+                           size_t mark, struct buf *out);
 
 /* Appends SOURCE:ID, or its SHA-256 if that is too long for an id or is not plain text. Returns
  * false if the event lacks one of the two. */

@@ -222,6 +222,8 @@ static void record_header(struct recorder *r, const char *folded)
     struct buf escaped;
 
     buf_init(&escaped, INT_MAX);
+    if (strcmp(folded, "content-type") == 0 && scheme_takes_query(r->signatures[0], request))
+        value = FORM_MEDIA_TYPE;
     if (value != NULL && cloudevents_is_attribute(r->signatures[0], folded)) {
         cloudevents_escape(value, &escaped);
         value = escaped.data;
@@ -491,15 +493,33 @@ static void record_query(struct recorder *r)
     buf_release(&query);
 }
 
+/* Records the text before a list's elements, with the byte order mark that the body had. */
+static void record_before(struct recorder *r, const char *text, size_t len, bool marked)
+{
+    struct buf before;
+
+    buf_init(&before, INT_MAX);
+    buf_text(&before, marked ? JSONTEXT_MARK : "");
+    buf_add(&before, text, len);
+    if (buf_failed(&before))
+        buf_starve(r->out);
+    else
+        add_member(r->out, "before", before.data, before.len);
+    buf_release(&before);
+}
+
 /* Records the text around a list. Every element stores a copy, so their total is limited. Returns
  * false if it is withheld. */
-static bool record_envelope(struct recorder *r, const char *text)
+static bool record_envelope(struct recorder *r, const struct payload *whole)
 {
+    const char *text = whole->text;
     const char *list = jsonpath_find(text, place_of(r->signatures[0]->each, "body:"));
     const char *after = "";
     size_t before = 0, len;
+    bool marked = false;
 
     if (list != NULL && (*list == '[' || *list == '{')) {
+        marked = whole->skipped_mark && whole->format == PAYLOAD_JSON;
         before = (size_t)(list - text) + (*list == '[');
         after = jsontext_skip(list) - (*list == '[');
     }
@@ -513,7 +533,7 @@ static bool record_envelope(struct recorder *r, const char *text)
         add_member(&r->withheld, ENVELOPE, reasons[LIMIT].word, strlen(reasons[LIMIT].word));
         return false;
     }
-    add_member(r->out, "before", text, before);
+    record_before(r, text, before, marked);
     add_member(r->out, "after", after, strlen(after));
     return true;
 }
@@ -535,7 +555,7 @@ bool original_record(const struct original_source *source, struct buf *out)
     record_headers(&r);
     record_signatures(&r);
     record_query(&r);
-    whole = source->policy->scheme->each == NULL || record_envelope(&r, source->whole->text);
+    whole = source->policy->scheme->each == NULL || record_envelope(&r, &source->whole->payload);
     if (r.withheld.len > 0)
         buf_format(out, ",\"withheld\":{%s}", r.withheld.data);
     buf_text(out, "}");

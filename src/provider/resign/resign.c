@@ -312,13 +312,14 @@ static void renew_body_time(struct resign_body *body, const char *path)
 {
     const struct buf *bytes = body->bytes;
     char sample[STAMP_MAX], stamp[STAMP_MAX];
+    const size_t mark = buf_failed(bytes) ? 0 : jsontext_mark_len(bytes->data);
     const char *value;
     size_t len;
 
     if (buf_failed(bytes) || body->format != PAYLOAD_JSON ||
-        jsonscan_check(bytes->data, bytes->len) != ST_OK)
+        jsonscan_check(bytes->data + mark, bytes->len - mark) != ST_OK)
         return;
-    value = jsonpath_find(bytes->data, path);
+    value = jsonpath_find(bytes->data + mark, path);
     if (value == NULL)
         return;
     len = (size_t)(jsontext_skip(value) - value);

@@ -15,8 +15,6 @@
 #include <string.h>
 #include <strings.h>
 
-#define URLENCODED "application/x-www-form-urlencoded"
-
 enum { MASK_LEN = sizeof(MASK_TEXT) - 1 };
 
 static void add_event(const struct stored_event *event, bool in_list, struct buf *out)
@@ -107,7 +105,7 @@ static enum payload_format format_of(const struct scheme *scheme, const char *ty
 {
     if (scheme->form == FORM_NONE)
         return PAYLOAD_JSON;
-    if (strncasecmp(type, URLENCODED, strlen(URLENCODED)) == 0)
+    if (strncasecmp(type, FORM_MEDIA_TYPE, strlen(FORM_MEDIA_TYPE)) == 0)
         return PAYLOAD_URLENCODED;
     return multipart_is(type) ? PAYLOAD_MULTIPART : PAYLOAD_JSON;
 }
@@ -118,13 +116,14 @@ static enum payload_format format_of(const struct scheme *scheme, const char *ty
 static bool choose_type(const struct scheme *scheme, const char *type, struct resign_body *body)
 {
     const char *text = body->bytes->data;
-    bool json = *jsontext_begin(text) == '{' || *jsontext_begin(text) == '[';
+    const size_t mark = jsontext_mark_len(text);
+    bool json = jsontext_is_structure(text);
     bool in_field = false;
 
     if (json && type != NULL && format_of(scheme, type) != PAYLOAD_JSON &&
-        (scheme->each != NULL || jsonscan_check(text, body->bytes->len) == ST_OK)) {
+        (scheme->each != NULL || jsonscan_check(text + mark, body->bytes->len - mark) == ST_OK)) {
         in_field = scheme->form_field != NULL;
-        type = in_field ? URLENCODED : NULL;
+        type = in_field ? FORM_MEDIA_TYPE : NULL;
     }
     if (type == NULL && !json && strcmp(scheme->signature, SCHEME_WHOLE_BODY) == 0)
         type = "text/plain";
@@ -136,7 +135,7 @@ static bool choose_type(const struct scheme *scheme, const char *type, struct re
                  text + 2);
     else
         snprintf(body->content_type, sizeof(body->content_type), "%s",
-                 type == NULL ? URLENCODED : type);
+                 type == NULL ? FORM_MEDIA_TYPE : type);
     body->format = in_field ? PAYLOAD_JSON : format_of(scheme, body->content_type);
     return in_field;
 }
@@ -275,7 +274,7 @@ enum status resign_body(const struct scheme_policy *policy, const struct stored_
     add_wrapped(scheme, event, original, body->bytes);
     if (!buf_failed(body->bytes) && scheme->protocol == PROTOCOL_MOLLIE) {
         reduce_to_id(body->bytes);
-        type = URLENCODED;
+        type = FORM_MEDIA_TYPE;
     }
     if (!buf_failed(body->bytes) && scheme->protocol == PROTOCOL_CLOUDEVENTS &&
         (type == NULL || field_get(original, "before") == NULL))

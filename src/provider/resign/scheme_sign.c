@@ -192,7 +192,7 @@ static bool add_joined(const struct scheme *scheme, const struct scheme_place *p
             continue;
         any = true;
         len -= strlen("header:");
-        if (!header_is_written(scheme, name, len, places == scheme->id))
+        if (!header_is_written(scheme, name, len, places != scheme->type))
             buf_format(lines, "%.*s: %s\n", (int)len, name, value);
     }
     return any;
@@ -209,7 +209,7 @@ static void add_place(const struct scheme_signing *s, const struct scheme_place 
     for (size_t i = 0; i < SCHEME_PLACES && !done && places[i].where != NULL; i++) {
         if (s->writes == PLACES_WHOLE && scheme_joined(places[i].where, &len) != NULL)
             continue;
-        if (places == scheme->id || places[i].types == NULL ||
+        if (places != scheme->type || places[i].types == NULL ||
             scheme_types_match(places[i].types, value))
             done = add_joined(scheme, places, places[i].where, value, lines);
     }
@@ -283,7 +283,7 @@ static enum status add_headers(const struct scheme_signing *s, struct scheme_con
         buf_format(lines, "%s: %s\n", scheme->timestamp, content->time);
     if (scheme->id_header != NULL)
         buf_format(lines, "%s: %s\n", scheme->id_header, content->id);
-    add_place(s, scheme->id, content->id, lines);
+    add_place(s, scheme_sent_id(scheme), content->id, lines);
     add_place(s, scheme->type, s->type, lines);
     return status == ST_OK && buf_failed(lines) ? ST_NOMEM : status;
 }

@@ -88,9 +88,12 @@ bool credential_is_public(const struct scheme *scheme)
 #define BY(proof) (1U << PROOF_##proof)
 #define ANY_JWT   (BY(JWT_SECRET) | BY(JWT_KEY) | BY(JWT_PUBLISHED) | BY(JWT_PLAID))
 #define ANY_TOKEN (BY(AUTHORIZATION) | BY(HEADER) | BY(URL) | BY(BODY))
-#define ANY_PROOF (~0U)
+#define ANY_PROOF 0xffffU
+/* The same proofs, but only where they cover the endpoint's url. */
+#define WITH_URL(proofs) ((proofs) << 16)
 
 #define RAW_DELIVERY "turn off raw message delivery for the subscription"
+#define CHECK_URL    "check that url is exactly the URL that the provider calls"
 #define PASS_HEADER  "let the web server pass the header (Apache: CGIPassAuth On)"
 
 /* The first row that fits is used. A NULL problem stands for the status's own text. Together, the
@@ -100,6 +103,17 @@ static const struct {
     unsigned proofs;
     struct credential_hint hint;
 } hints[] = {
+    {ST_SIG_FORGED,
+     WITH_URL(BY(HMAC) | BY(HMAC_FIELD)),
+     {NULL, CHECK_URL ", and that the secret matches the provider's for this endpoint"}},
+    {ST_SIG_FORGED,
+     WITH_URL(BY(PUBLIC_KEY)),
+     {NULL, CHECK_URL ", and that the endpoint has the provider's current public key"}},
+    {ST_SIG_CLAIM,
+     WITH_URL(ANY_JWT),
+     {NULL,
+      "check that url is the audience that the provider signs for, and that the endpoint names its app or account"}},
+
     {ST_BODY_SHORT,
      ANY_PROOF,
      {NULL,
@@ -112,7 +126,8 @@ static const struct {
      {NULL, "set the secret at the provider, and let proxies pass its signature header"}},
     {ST_SIG_MISSING,
      BY(HMAC_FIELD),
-     {"the request has no signature", "set the secret at the provider"}},
+     {"the request has no signature",
+      "set the secret at the provider, and keep its default payload format"}},
     {ST_SIG_MISSING,
      BY(PUBLIC_KEY),
      {"the request has no signature",
@@ -201,6 +216,11 @@ static const struct {
      ANY_PROOF,
      {NULL,
       "check that the endpoint names the app, account and audience that the provider signs for"}},
+    {ST_SIG_IN_FORM,
+     ANY_PROOF,
+     {NULL,
+      "choose JSON at the provider, or give its forms an endpoint of their own: see \"Receive forms\" in the provider guide"}},
+    {ST_SIG_NOT_POST, ANY_PROOF, {NULL, "choose the method POST at the provider"}},
     {ST_SIG_BODY,
      ANY_JWT,
      {"the JWT does not cover this body", "let proxies pass the body unchanged"}},
@@ -218,9 +238,12 @@ static const struct {
 struct credential_hint credential_hint(const struct scheme *scheme, enum status reason)
 {
     struct credential_hint hint = {NULL, NULL};
+    unsigned proof = 1U << proof_of(scheme);
 
+    if (scheme != NULL && scheme_signs(scheme, "{url}"))
+        proof |= WITH_URL(proof);
     for (size_t i = 0; i < ARRAY_LEN(hints) && hint.advice == NULL; i++) {
-        if (hints[i].reason == reason && (hints[i].proofs & (1U << proof_of(scheme))) != 0)
+        if (hints[i].reason == reason && (hints[i].proofs & proof) != 0)
             hint = hints[i].hint;
     }
     if (hint.problem == NULL)

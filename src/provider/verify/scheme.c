@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/jsonpath.h"
+#include "common/jsontext.h"
 #include "provider/certificate.h"
 #include "provider/elements.h"
 #include "provider/event/form_body.h"
@@ -202,7 +203,7 @@ static enum status find_certificate(const struct scheme_policy *policy, const st
         return ST_OK;
     url = http_header(request, scheme->certificate->header);
     if (url == NULL || signature->of[0].len < RSA_SIGNATURE_MIN || content->body_len == 0 ||
-        *(const char *)content->body != '{')
+        ((const char *)content->body)[jsontext_mark_len(content->body)] != '{')
         return ST_SIG_MALFORMED;
     return certificate_get(policy, scheme->certificate->hosts, request, url, certificate);
 }
@@ -254,9 +255,11 @@ static enum status check_signatures(const struct scheme_policy *policy, const st
 static const char *form_type(const struct scheme *scheme, const struct scheme *variant,
                              const struct http_request *request, const char *body)
 {
-    const char *type = http_param(request, "CONTENT_TYPE"), *begin = body + strspn(body, " \t\r\n");
-    bool json = *begin == '{' || *begin == '[';
+    const char *type = http_param(request, "CONTENT_TYPE");
+    bool json = jsontext_is_structure(body);
 
+    if (scheme_takes_query(scheme, request))
+        return FORM_MEDIA_TYPE;
     if (scheme_takes_form(scheme, request))
         return !json || scheme_signs(variant, "{form}") ? type : NULL;
     return !json && scheme->form != FORM_NONE && multipart_is(type) ? type : NULL;
@@ -276,6 +279,24 @@ static const char *signature_place(const struct scheme *scheme, const struct htt
                : scheme->signature;
 }
 
+/* Returns whether a form has the signature that the scheme looks for inside a JSON object, in a
+ * field whose name ends like its path: "signature", "additionalData.hmacSignature". */
+static bool is_signed_form(const struct scheme *scheme, const struct form *form)
+{
+    const char *path = place_of(scheme->signature, "body:");
+    struct path_step last;
+
+    if (form == NULL || path == NULL || path_step(path, &last) == NULL)
+        return false;
+    path_last(path, &last);
+    for (const struct form_field *f = form->fields; f < form->fields + form->count; f++) {
+        if (f->name.len >= last.len && f->value.len > 0 &&
+            memcmp(f->name.at + f->name.len - last.len, last.name, last.len) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* Checks the text at the signature's place. Returns ST_SIG_MISSING when there is none. */
 static enum status check_place(const struct scheme_policy *policy, const struct scheme *scheme,
                                const struct http_request *request, const struct buf *body,
@@ -290,7 +311,7 @@ static enum status check_place(const struct scheme_policy *policy, const struct 
     buf_init(&found, SIGNATURE_LEN_MAX);
     content_init(&content, body->data, body->len);
     if (place_read(where, request, places, NUMBERS_NONE, &found) != FIELD_OK)
-        status = ST_SIG_MISSING;
+        status = is_signed_form(scheme, places->form) ? ST_SIG_IN_FORM : ST_SIG_MISSING;
     else if (buf_failed(&found))
         status = buf_status(&found, ST_SIG_MALFORMED);
     else if (found.len == 0)
@@ -497,6 +518,15 @@ enum status scheme_trust(const struct scheme_policy *policy, const struct http_r
                               .policy = policy,
                               .now = clock_wall()};
     return ST_OK;
+}
+
+bool scheme_header_arrived(const struct scheme *scheme, const struct http_request *request)
+{
+    for (const struct scheme *s = scheme; s != NULL; s = s->next_variant) {
+        if (scheme_header(s) != NULL && http_header(request, scheme_header(s)) != NULL)
+            return true;
+    }
+    return false;
 }
 
 /* Accepts only an unsigned form "name=digits". Slack adds its verification token. */

@@ -181,16 +181,23 @@ out:
     return status;
 }
 
-bool scheme_takes_form(const struct scheme *scheme, const struct http_request *request)
+bool scheme_takes_query(const struct scheme *scheme, const struct http_request *request)
 {
-    static const char form[] = "application/x-www-form-urlencoded";
-    const char *type = http_param(request, "CONTENT_TYPE");
-
-    return scheme->form != FORM_NONE && type != NULL && strncasecmp(type, form, strlen(form)) == 0;
+    return scheme->url_varies && scheme->form == FORM_FIELDS && http_method_is(request, "GET") &&
+           http_param(request, "QUERY_STRING") != NULL &&
+           http_header(request, scheme_header(scheme)) != NULL;
 }
 
-/* Ensures that the signature covers the body: through a digest in the query, as a form's fields, or
- * as {body}. */
+bool scheme_takes_form(const struct scheme *scheme, const struct http_request *request)
+{
+    const char *type = http_param(request, "CONTENT_TYPE");
+
+    return scheme->form != FORM_NONE && type != NULL &&
+           strncasecmp(type, FORM_MEDIA_TYPE, strlen(FORM_MEDIA_TYPE)) == 0;
+}
+
+/* Ensures that the signature covers the body: through a digest in the query, as the query itself,
+ * as a form's fields, or as {body}. */
 static enum status cover_body(struct scheme_content *content, const struct scheme *scheme,
                               const struct http_request *request, const char *query)
 {
@@ -199,6 +206,8 @@ static enum status cover_body(struct scheme_content *content, const struct schem
 
     if (status != ST_SIG_MISSING)
         return status;
+    if (scheme_takes_query(scheme, request))
+        return strcmp(content->body, query) == 0 ? ST_OK : ST_SIG_BODY;
     if (scheme_takes_form(scheme, request))
         return content_form(content);
     return scheme_signs(scheme, "{body}") ? ST_OK : ST_SIG_BODY;

@@ -473,8 +473,17 @@ const char *scheme_take_place(const char **where, char room[SCHEME_PLACE_MAX])
     return room;
 }
 
+const struct scheme_place *scheme_sent_id(const struct scheme *scheme)
+{
+    const struct scheme *row = scheme->added_ids > 0 ? scheme_find(scheme->provider) : NULL;
+
+    return row != NULL ? row->id : scheme->id;
+}
+
 bool scheme_takes(const struct scheme *scheme, const char *key)
 {
+    if (strcmp(key, "id") == 0 || strcmp(key, "previous_id") == 0)
+        return true;
     for (const char *const *k = scheme->keys; k != NULL && *k != NULL; k++) {
         if (strcmp(*k, key) == 0)
             return true;

@@ -222,12 +222,13 @@ class Commands(hook.Case):
 
     def test_sign_names_the_encoding(self):
         """The bytes are signed as they are; those that receivers refuse are named."""
-        for saved, why in ((b"\xef\xbb\xbf{}", "begins with a byte order mark"), ("{}".encode("utf-16"), "is in UTF-16"), (b'{"a": "\xe9"}', "is not in UTF-8"),
-                           (b"{}\r\n", None)):
+        rejected = ", which receivers reject: save it as plain UTF-8"
+        for saved, why in ((b"\xef\xbb\xbf{}", "begins with a byte order mark: hookonce accepts that, but an application may not"),
+                           ("{}".encode("utf-16"), "is in UTF-16" + rejected), (b'{"a": "\xe9"}', "is not in UTF-8" + rejected), (b"{}\r\n", None)):
             with self.subTest(saved):
                 code, out, err = run("sign", "--time", "1", "-", env=self.env, stdin=saved)
                 self.assertEqual((code, out), (0, "Stripe-Signature: %s\n" % hook.sign(saved, t=1)))
-                self.assertEqual(err, "hookonce: - %s, which receivers reject: save it as plain UTF-8\n" % why if why else "")
+                self.assertEqual(err, "hookonce: - %s\n" % why if why else "")
 
     def test_send(self):
         """Files are signed and posted; each answer is one line; another than 200 is a failure."""

@@ -1,4 +1,5 @@
 """hookonce reconcile against a server that plays the provider's API."""
+import hmac
 import json
 import os
 import pty
@@ -666,6 +667,26 @@ class Versions(Case):
         self.assertEqual(self.db.count("ledger_entries"), 3)
 
 
+@hook.slow
+class OwnId(Case):
+    def test_stripe(self):
+        """Each order is stored once: before the id was added, under it, or from the list."""
+        events = [event(n, "order.paid", time.time() - 600 + n) for n in range(6)]
+        for e, order in zip(events, "abbccd"):
+            e["data"]["object"]["id"] = order
+        api = self.api(events)
+        self.configure_api(api)
+        self.had("order.paid")
+        self.assertAnswer(self.deliver(events[0]), 200, "ignored")
+        self.configure_api(api, billing="id = for order.* use body:type + body:data.object.id")
+        self.assertAnswer(self.deliver(events[1]), 200, "ignored")
+        self.assertAnswer(self.deliver({**events[5], "data": {"object": {"id": "in another API version"}}}), 200, "ignored")
+        self.assertIn("6 events found, 2 missing, 2 done", self.run_("--all")[0])
+        self.assertIn(" 0 missing", self.run_("--all")[0])
+        self.assertEqual(self.db.sql("SELECT event_id FROM webhook_inbox WHERE payload <> '{}' ORDER BY 1"),
+                         [("evt_0",), ("order.paid:b",), ("order.paid:c",), ("order.paid:in another API version",)])
+
+
 class GitHub(Case):
     """A hook's deliveries; .pages as GitHub has them, .trouble: what is answered instead, for each POST
     or "list"."""
@@ -709,6 +730,29 @@ class GitHub(Case):
         self.assertIn("3 events found, 2 missing, 2 done, 0 failed", out)
         self.assertEqual(self.numbers(), [6, 9])
         self.assertGreaterEqual(self.times[1] - self.times[0], 1)
+
+    def test_an_id_of_the_users(self):
+        """A stored delivery is known by its header, and its duplicate by the delivery's details."""
+        commits = {1: "c1", 2: "c1", 3: "c2"}
+        self.start([[self.delivery(n, "g%d" % n) for n in (4, 3, 2, 1)]])
+        details = []
+
+        def answer(request):
+            n = request.path.rpartition("/")[2]
+            if not n.isdigit():
+                return self.answer(request)
+            details.append(int(n))
+            sent = {"headers": {"X-GitHub-Event": "push", "X-GitHub-Delivery": "g" + n}, "payload": {"after": commits.get(int(n))}}
+            return (200, {}, json.dumps({"request": sent}).encode()) if int(n) in commits else 404
+        self.hub.answer = answer
+        self.configure_api(self.hub, "github", path="/repos/o/r/hooks/1", billing="id = header:X-GitHub-Event + body:after")
+        body = b'{"after": "c1"}'
+        for n, word in (1, "ignored"), (2, "duplicate"):
+            headers = {"X-GitHub-Event": "push", "X-GitHub-Delivery": "g%d" % n,
+                       "X-Hub-Signature-256": "sha256=" + hmac.new(hook.SECRET.encode(), body, "sha256").hexdigest()}
+            self.assertAnswer(hook.cgi(self.env, hook.variables(body, headers=headers), body), 200, word)
+        self.assertIn("4 events found, 2 missing, 2 done", self.run_("--all")[0])
+        self.assertEqual((self.numbers(), details), ([3, 4], [4, 3, 2]))
 
     def test_two_hooks(self):
         """Hooks share an event's id. Only a renamed endpoint's receipt counts."""

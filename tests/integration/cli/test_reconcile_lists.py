@@ -84,6 +84,27 @@ class EveryProvider:
         self.assertEqual(self.db.count("webhook_variants", "kind = 'conflict'"), 0)
 
     @hook.slow
+    def test_an_id_of_the_users(self):
+        self.deliver(self.api.add("before", 900))
+        self.api.settings += "\nid = body:reference\nid = body:%s" % self.api.id
+        self.endpoint()
+        live, twin, lost, lost_twin = (self.api.add(name, 600 - n) for n, name in enumerate(("live", "twin", "lost", "lost_twin")))
+        for event, order in (live, "o1"), (twin, "o1"), (lost, "o2"), (lost_twin, "o2"):
+            event["reference"] = order
+        self.deliver(live)
+        self.assertIn("2 missing, 2 done", self.reconcile())
+        self.db.sql("UPDATE webhook_inbox SET payload = '{}'")
+        self.assertIn(" 0 missing", self.reconcile())
+        self.assertApplied(["before", "live", "lost"], True)
+
+    @hook.slow
+    def test_an_id_that_the_list_cannot_give(self):
+        self.lose(1)
+        self.endpoint("id = header:X-Order + content")
+        self.assertIn("use only body:PATH", self.reconcile(code=3))
+        self.assertApplied([], False)
+
+    @hook.slow
     def test_full_pages(self):
         lost = self.lose(210)
         self.api.page_size = 1000

@@ -41,7 +41,7 @@ BODIES = {
     "utf16": (XML.encode("utf-16"), "text/xml", XML),
     "utf16be": (XML.encode("utf-16-be"), "text/xml; charset=utf-16", XML),
     "utf16le": ('{"a": 1}'.encode("utf-16-le"), None, '{"a": 1}'),
-    "bom": (b'\xef\xbb\xbf{"a": 1}', "application/json", '{"a": 1}'),
+    "bom": (b'\xef\xbb\xbf{"a": 1,}', "application/json", '{"a": 1,}'),
     "bom-only": (b"\xef\xbb\xbf", "text/plain", ""),
     "bom-xml": (XML.encode("utf-8-sig"), "text/xml; charset=ISO-8859-1", XML),
     "utf32": (PERSON.encode("utf-32"), None, PERSON),

@@ -166,7 +166,7 @@ class Answers(hook.Case):
         """What is no event is refused, and nothing is stored."""
         for body, word in ((b"", "not_json"), (b" \n", "not_json"), (b"{", "not_json"),
                            (b"hello", "not_json"), (b'{"id":NaN}', "not_json"),
-                           (b"\xef\xbb\xbf" + EVENT, "not_json"), (EVENT + b"\0", "not_json"),
+                           (b"\xef\xbb\xbf" * 2 + EVENT, "not_json"), (EVENT + b"\0", "not_json"),
                            (b"null", "not_an_object"), (b"[]", "not_an_object"),
                            (b'"x"', "not_an_object"), (b"1", "not_an_object"), (b"{}", "no_event_id"),
                            (b'{"id":"","type":"a"}', "no_event_id"), (b'{"id":1,"type":"a"}', "no_event_id"),

@@ -122,7 +122,7 @@ class Variants(Endpoint):
                 ("docusign", {"event": "e", "data": {"envelopeId": "2"}}, {"uri": "other"}, "conflict pending"),
                 ("mux\nretry_changes = meta.attempt", order("a", id="o0"), {"meta": {"attempt": 2}}, "retry kept"),
                 ("mux", order("a"), {"note": "b"}, "revision kept"),
-                ("mux\nid = body:note", order("a"), {"id": "o2"}, "conflict pending"),
+                ("mux\nid = body:note", order("a", id="o3"), {"id": "o2"}, "conflict pending"),
                 ("stripe\nunique_id = off", order("a"), {"note": "b"}, "conflict pending")):
             self.db.empty("webhook_variants")
             self.configure("provider = %s\n" % keys)

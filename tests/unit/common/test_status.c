@@ -32,6 +32,8 @@ static const struct {
     {ST_SIG_EARLY, 400, 1, false},
     {ST_SIG_CLAIM, 400, 1, false},
     {ST_SIG_BODY, 400, 1, false},
+    {ST_SIG_IN_FORM, 400, 1, false},
+    {ST_SIG_NOT_POST, 405, 1, false},
     {ST_SIG_ELEMENT, 400, 1, false},
     {ST_CERTIFICATE, 503, 1, false},
     {ST_KEYS, 503, 1, false},
@@ -90,7 +92,7 @@ Test(status, http_exit_and_retry)
 Test(status, unauthorized)
 {
     for (int s = 0; s < ST_COUNT; s++) {
-        bool signature = s >= ST_SIG_MISSING && s <= ST_SIG_BODY;
+        bool signature = s >= ST_SIG_MISSING && s <= ST_SIG_IN_FORM;
 
         cr_expect_eq(status_http_to((enum status)s, false), status_http((enum status)s));
         cr_expect_eq(status_http_to((enum status)s, true),

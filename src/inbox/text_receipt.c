@@ -1,0 +1,90 @@
+#include "text_receipt.h"
+
+#include "common/clock.h"
+#include "common/jsonquote.h"
+#include "inbox/event_filter.h"
+#include "inbox/text_receipt.sql.h"
+#include "provider/id_rules.h"
+
+#include <string.h>
+
+#define MEMBER "\"as_text\":"
+
+static bool same_text(const char *a, const char *b)
+{
+    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
+}
+
+static bool same_key(const struct event *a, const struct event *b)
+{
+    return same_text(a->id, b->id) && same_text(a->older_id, b->older_id) &&
+           same_text(a->type, b->type);
+}
+
+static enum status add_key(const struct conf_endpoint *endpoint, const struct event *text,
+                           struct buf *out)
+{
+    const char *older = text->older_id != NULL ? text->older_id : text->id;
+    unsigned char digest[DIGEST_MAX];
+
+    if (digest_plain(DIGEST_SHA256, text->raw != NULL ? text->raw : "", text->raw_len, digest) !=
+        ST_OK)
+        return ST_INTERNAL;
+    buf_text(out, "," MEMBER "{\"ids\":[");
+    jsonquote(text->id, strlen(text->id), out);
+    buf_text(out, ",");
+    jsonquote(older, strlen(older), out);
+    buf_text(out, text->lacks_type ? "]" : "],\"type\":");
+    if (!text->lacks_type)
+        jsonquote(text->type, strlen(text->type), out);
+    if (event_recurs(endpoint, text) || id_per_delivery(endpoint->policy.scheme, text->type))
+        buf_format(out, ",\"window\":%d", conf_duplicate_window(endpoint));
+    buf_text(out, ",\"sha256\":\"");
+    encode(ENCODE_HEX, digest, digest_len(DIGEST_SHA256), out);
+    buf_text(out, "\"}");
+    return ST_OK;
+}
+
+enum status text_receipt_describe(const struct delivery *d, struct buf *members)
+{
+    struct event whole, element;
+    const struct event *text = d->endpoint->policy.scheme->each == NULL ? &whole : &element;
+    enum status status;
+
+    if (!d->event.payload.skipped_mark)
+        return ST_OK;
+    status = event_parse_as_text(d->verified, &whole, &element);
+    if (status == ST_OK && text->id != NULL && !same_key(text, &d->event))
+        status = add_key(d->endpoint, text, members);
+    event_release(&element);
+    event_release(&whole);
+    return status_http(status) >= 500 ? status : ST_OK;
+}
+
+bool text_receipt_may_exist(const struct delivery *d)
+{
+    return d->context.len > 0 && strstr(d->context.data, MEMBER) != NULL;
+}
+
+enum status text_receipt_count(struct db *db, struct delivery *d, bool *counted)
+{
+    static const struct db_limits until_deadline = {.by_index = true};
+    struct db_rows *rows = NULL;
+    enum status status;
+
+    *counted = false;
+    if (!text_receipt_may_exist(d))
+        return ST_OK;
+    status =
+        db_transaction(db, &until_deadline,
+                       SQL(text_receipt, .provider = TEXT(d->endpoint->policy.scheme->provider),
+                           .endpoint = TEXT(d->endpoint->name), .context = JSON(d->context.data),
+                           .age_ms = INT(d->spooled_ms + clock_ms() - d->began),
+                           .signature_seconds = INT(d->signature.age)),
+                       &rows);
+    *counted = status == ST_OK && db_rows_count(rows) > 0;
+    if (*counted)
+        d->result = (struct receive_result){.outcome = OUTCOME_DUPLICATE};
+    db_rows_free(rows);
+    return status;
+}
