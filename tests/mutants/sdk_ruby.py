@@ -23,10 +23,10 @@ MUTANTS = {
     2: (
         ("Ruby ignores a nested rollback", [(NESTING, "**options, requires_new: true", "**options")], [FUNCTION + "test_failed_validation"]),
         ("Ruby's handle outlives the call", [(HANDLE, "def revoke = @guard = nil", "def revoke = nil")], [OWN + "Function::test_the_handle_ends_with_the_call"]),
-        ("Ruby runs the work for a duplicate", [(MARKS, "'Hookonce') == 1", "'Hookonce') >= 0")], [FUNCTION + "test_a_duplicate_runs_no_work"]),
+        ("Ruby runs the work for a duplicate", [(MARKS, "{conflict}\", 'Hookonce') == 1", "{conflict}\", 'Hookonce') >= 0")], [FUNCTION + "test_a_duplicate_runs_no_work"]),
         ("Ruby commits a trial", [(TRANSACTION, "!@succeeded || @forward&.trial?", "!@succeeded")], [FUNCTION + "test_a_trial_is_rolled_back"]),
-        ("Rails continues after a reconnection", [(GUARD, "!connection.transaction_manager.equal?(@transactions)", "!connection")],
-         [RELEASED + "test_failures_are_retried"]),
+        ("Rails continues after a reconnection", [(GUARD, "connection.transaction_manager.equal?(@transactions)", "connection")],
+         [OWN + "Function::test_misuse_rolls_back"]),
         ("Rails keeps REPEATABLE READ", [(CONCERN, "read_committed: true", "read_committed: false")], [MIDDLEWARE + "test_read_committed"]),
     ),
     5: (

@@ -26,7 +26,7 @@ MUTANTS = {
         ("WordPress runs beside the function", [(PLUGIN, "$this->forward->claim();\n            $this->transaction", "$this->transaction")], [CONFORMANCE + "test_second_call"]),
         ("WordPress ignores the mark of a duplicate after an implicit commit", [(PLUGIN, "$this->forward->insertMark() || throw", "$this->forward->insertMark() ||")],
          [WHOLE + "test_a_duplicate_that_commits_during_an_implicit_commit"]),
-        ("WordPress commits a trial", [(PLUGIN, "if ($this->isTrial && $this->hasSavepoint) {", "if (false) {")],
+        ("WordPress commits a trial", [(PLUGIN, "if ($this->isTrial && $this->hasWork) {", "if (false) {")],
          [CONFORMANCE + "test_a_trial_is_rolled_back"]),
     ),
     5: (
