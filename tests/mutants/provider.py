@@ -102,7 +102,7 @@ MUTANTS = {
          ["providers/test_mollie_classic.py::MollieClassic::test_request_cannot_supply_the_state"]),
         ("junk uses up the certificate fetches", [("src/provider/verify/fetch_cache.c", "return owner;", "return 0;")],
          ["providers/test_certificates.py::Certificates::test_junk_from_another_address"]),
-        ("a stranger says whether a body is a form", [("src/provider/verify/scheme.c", "*begin == '{' || *begin == '['", "false")],
+        ("a stranger says whether a body is a form", [("src/provider/verify/scheme.c", "jsontext_is_structure(body)", "false")],
          ["receive/test_providers.py::Providers::test_json_is_no_form"]),
         ("a body that is no form needs no signature", [("src/provider/verify/scheme_content.c", 'return scheme_signs(scheme, "{body}") ? ST_OK : ST_SIG_BODY;', "return ST_OK;")],
          ["receive/test_providers.py::Providers::test_signed_forms", "receive/test_providers.py::Providers::test_twilio_json_must_be_covered"]),
@@ -117,7 +117,7 @@ MUTANTS = {
         ("what is too large is clamped", [("src/provider/event/field.c", "if (*out >= 0 ?", "if (false && *out >= 0 ?")], ["field/integers_are_exact"]),
     ),
     9: (
-        ("every provider is advised to set a signing secret", [("src/provider/verify/credential.c", "(1U << proof_of(scheme))", "(1U << (scheme != NULL))")],
+        ("every provider is advised to set a signing secret", [("src/provider/verify/credential.c", "1U << proof_of(scheme);", "1U << (scheme != NULL);")],
          ["credential/hints_fit_every_preset"]),
         ("anybody can mark test traffic", [("src/provider/verify/test_mark.c", "digest_equal(mac, given, MAC_LEN)", "true")],
          ["receive/test_health_signals.py::Traffic::test_mark_is_bound_to_secret_body_and_time"]),

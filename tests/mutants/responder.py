@@ -14,7 +14,7 @@ MUTANTS = {
     9: (
         ("a failed event is forgotten", [("src/responder/report.c", "one.http >= 500", "one.http >= 600")],
          ["receive/test_health_signals.py::Failures::test_open_until_stored"]),
-        ("a misrouted delivery is a stranger's", [("src/responder/intake.c", "identify_misrouted(conf, d);", "if (false) identify_misrouted(conf, d);")],
+        ("a misrouted delivery is a stranger's", [("src/responder/intake.c", "if (status == ST_PATH)\n        identify_misrouted", "if (false)\n        identify_misrouted")],
          ["receive/test_health_signals.py::Traffic::test_misrouted"]),
     ),
 }
