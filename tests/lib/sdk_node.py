@@ -87,7 +87,7 @@ SYNCHRONOUS = {"parallel": "the work is synchronous", "pool read": "there is one
 ONE_CONNECTION = {"pool read": "on SQLite, the library has one connection"}
 ONE_WRITER = {"parallel": "without hookonce, a branch cannot write beside a transaction; node_once_cases.mjs has the parallel branches"}
 LACKS_ON_SQLITE = {"kysely": ONE_CONNECTION, "knex": ONE_CONNECTION, "drizzle": SYNCHRONOUS,
-                   "drizzleLibsql": ONE_WRITER, "prisma": ONE_WRITER, "typeorm": ONE_WRITER}
+                   "drizzleLibsql": ONE_WRITER, "prisma": {**ONE_CONNECTION, **ONE_WRITER}, "typeorm": ONE_WRITER}
 NO_BLOCKS = {"parallel nested rollback": "a helper's statements cannot be told from those of another branch"}
 
 
