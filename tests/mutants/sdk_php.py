@@ -32,6 +32,7 @@ MUTANTS = {
         ("Laravel 8 drops the callbacks of a committed block", [(LARAVEL, "$record->level = min($record->level, $this->db->transactionLevel());", "")],
          [IN_LARAVEL + "Jobs::test_a_rollback_keeps_the_callbacks_of_an_earlier_block"]),
         ("Doctrine commits without a flush", [(ORM, "$this->manager->flush();", "true;")], [DOCTRINE + "test_work_that_commits"]),
+        ("Doctrine writes a change that the work has dropped", [(ORM, "$this->isLastFlush = true;", "")], [DOCTRINE + "test_work_that_fails"]),
         ("Doctrine confirms entities that were cleared", [(ORM, "$this->pendingLevel > 0", "false")], [DOCTRINE + "test_work_that_fails"]),
         ("Laravel commits after an error status", [(LARAVEL, "return $response->isSuccessful() ? self::commit(", "return true ? self::commit(")],
          [MIDDLEWARES + "LaravelSQLite::test_failures_are_retried"]),

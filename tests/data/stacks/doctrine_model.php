@@ -1,7 +1,8 @@
 <?php
 
-// The entity of the Doctrine applications.
+// The entities of the Doctrine applications.
 
+use Doctrine\Common\Collections\Collection;
 use Doctrine\DBAL\DriverManager;
 use Doctrine\ORM\EntityManager;
 use Doctrine\ORM\Event\PrePersistEventArgs;
@@ -28,6 +29,17 @@ class Order
             $event->getObjectManager()->getConnection()->insert('orders', ['session_id' => $this->sessionId]);
             throw new DomainException('invalid');
         }
+    }
+}
+
+#[ORM\Entity, ORM\Table(name: 'carts')]
+class Cart
+{
+    #[ORM\Id, ORM\Column, ORM\GeneratedValue(strategy: 'IDENTITY')]
+    public ?int $id = null;
+
+    public function __construct(#[ORM\ManyToMany(targetEntity: Order::class)] public Collection $orders)
+    {
     }
 }
 

@@ -38,7 +38,8 @@ class Doctrine(Script):
                  "$manager->wrapInTransaction(fn () => $add('a')); $add('b');": "ab",
                  "$add('a'); $try(fn () => $dbal->transactional(fn () => $dbal->insert('orders', ['session_id' => 'b']) && throw new Exception()));": "a",
                  "$add('a'); $manager->flush(); $try(fn () => $dbal->insert('orders', ['session_id' => 'a'])); $add('b');": "ab",
-                 "$add('a'); $manager->flush(); $manager->getRepository(Order::class)->findOneBy([])->sessionId = 'b';": "b",
+                 "$add('a'); $manager->flush(); $manager->getRepository(Order::class)->findOneBy([])->sessionId = 'b'; $manager->flush();": "b",
+                 "$add('a'); $manager->flush(); $manager->getRepository(Order::class)->findOneBy([])->sessionId = 'b'; $manager->clear();": "a",
                  "$dbal->executeQuery('BEGIN'); $add('a'); $manager->flush(); $dbal->prepare('ROLLBACK')->executeStatement(); $manager->clear(); $add('b');": "b"}
         for work, rows in cases.items():
             self.assertEqual((self.once(work), orders(self.store)), (KEY, list(rows)), work)
@@ -49,6 +50,8 @@ class Doctrine(Script):
                  "$manager->remove($manager->getRepository(Order::class)->findOneBy([])); $manager->clear();": "cleared or closed before",
                  "$add('a'); $try(fn () => $manager->flush());": "cleared or closed", "$add('a');": "UNIQUE constraint",
                  "$manager->beginTransaction(); $add('b'); $try(fn () => $manager->rollback());": "entities were not flushed",
+                 "$manager->getRepository(Order::class)->findOneBy([])->sessionId = 'invalid'; $add('b');": "changed a Order without flush()",
+                 "$dbal->beginTransaction(); $manager->getRepository(Order::class)->findOneBy([])->sessionId = 'b'; $dbal->rollBack();": "without flush()",
                  "$manager->beginTransaction();": "left a transaction open", "$dbal->setRollbackOnly();": "marked for rollback only",
                  "$try(fn () => $dbal->commit());": "must not end", "$try(fn () => $dbal->rollBack());": "must not end",
                  "$try(fn () => $dbal->fetchOne('SELECT no'));": "caught a database error",
@@ -59,6 +62,14 @@ class Doctrine(Script):
             self.assertIn(error, printed, work)
             self.assertEqual(self.store.sql("SELECT session_id FROM orders; SELECT id FROM webhook_marks"), [("later",)], work)
             self.store.sql("DELETE FROM orders")
+
+    def test_only_the_collection_of_a_new_entity_is_flushed(self):
+        self.store.sql("CREATE TABLE carts (id INTEGER PRIMARY KEY); CREATE TABLE cart_order (cart_id INTEGER, order_id INTEGER)")
+        new = "$manager->persist($order = new Order('a')); $manager->persist($cart = new Cart(new Doctrine\\Common\\Collections\\ArrayCollection([$order])));"
+        for change in "clear()", "removeElement($order)":
+            self.assertIn("Cart without flush()", self.once(new + "$manager->flush(); $cart->orders->%s;" % change))
+            self.assertNothingStored()
+        self.assertEqual((self.once(new), len(self.store.sql("SELECT 1 FROM cart_order"))), (KEY, 1))
 
     def test_a_later_flush_writes_nothing_of_failed_work(self):
         self.assertEqual(self.once("$add('a'); throw new Exception('failed');", after="$add('later'); $manager->flush();"), "failed")

@@ -7,18 +7,20 @@ namespace Hookonce;
 use Doctrine\ORM\EntityManagerInterface;
 
 /**
- * @internal once() with an entity manager of Doctrine ORM. It flushes after the work, so it must know whether the work
- * has discarded or rolled back what was waiting for that flush. The public methods below rollBack() are listeners.
+ * @internal once() with an entity manager of Doctrine ORM. After the work, it flushes what persist() and remove() have
+ * left, so it must know whether the work has discarded or rolled that back. The public methods below rollBack() are
+ * listeners.
  */
 final class OrmAdapter implements Adapter
 {
-    private const EVENTS = ['prePersist', 'preRemove', 'postFlush', 'onClear'];
+    private const EVENTS = ['prePersist', 'preRemove', 'onFlush', 'postFlush', 'onClear'];
 
     private DbalAdapter $connection;
     private Guard $guard;
     /** The deepest level at which the work has called persist() or remove() since the last flush; 0 if it has not. */
     private int $pendingLevel = 0;
     private bool $hasWorked = false;
+    private bool $isLastFlush = false;
 
     public function __construct(private EntityManagerInterface $manager)
     {
@@ -50,6 +52,7 @@ final class OrmAdapter implements Adapter
         if (!$this->manager->isOpen() || $this->manager->getUnitOfWork() !== $unitOfWork) {
             $this->guard->fail('the entity manager has been closed or reset, as it is after a failed flush()');
         }
+        $this->isLastFlush = true;
         $this->guard->fault() === null && $this->manager->flush();
         return $result;
     }
@@ -79,6 +82,23 @@ final class OrmAdapter implements Adapter
     public function preRemove(object $event): void
     {
         $this->prePersist($event);
+    }
+
+    /** Code drops a change to a loaded entity by not flushing it, as after a failed validation or a rollback. */
+    public function onFlush(object $event): void
+    {
+        if (!$this->isLastFlush || !$this->isOwn($event)) {
+            return;
+        }
+        $this->isLastFlush = false; // A listener may change entities, and flush them itself.
+        $unit = $this->manager->getUnitOfWork();
+        $collections = [...$unit->getScheduledCollectionUpdates(), ...$unit->getScheduledCollectionDeletions()];
+        $owners = array_map(fn (object $collection): ?object => $collection->getOwner(), $collections);
+        foreach (array_filter([...$unit->getScheduledEntityUpdates(), ...$owners]) as $entity) {
+            $unit->isScheduledForInsert($entity) || $unit->isScheduledForDelete($entity) || $this->guard->refuse(
+                'the work has changed a ' . $entity::class . ' without flush(). To discard the change, call clear()',
+            );
+        }
     }
 
     public function postFlush(object $event): void

@@ -26,7 +26,7 @@ namespace Hookonce;
  * With $_SERVER as the request, it sets an error status before it throws.
  *
  * @param array<string, mixed>|object $request $_SERVER, a PSR-7 request or a Symfony request
- * @param callable $work gets a PDO in place of $db, or Doctrine's object itself. An entity manager is flushed after it.
+ * @param callable $work gets a PDO in place of $db, or Doctrine's object itself. New and removed entities are flushed.
  * @param ?string $secret overrides the constant and the variable HOOKONCE_SECRET
  * @return array<string, string> the headers for a 2xx response; none if the request is not a forward
  * @throws RejectedKey
