@@ -17,7 +17,9 @@ MUTANTS = {
          [MIDDLEWARE + "test_failed_work_that_has_committed_waits_for_the_operator"]),
         ("Ruby lets the work commit on PostgreSQL", [(MARKS, "CURSOR WITH HOLD", "CURSOR")], [OWN + "Function::test_the_driver_cannot_end_the_transaction"]),
         ("Ruby skips a second call", [(FORWARD, "second_call(env['hookonce.call']) if", "nil if")], [FUNCTION + "test_second_call"]),
-        ("Ruby merges the callbacks of two saves", [(CALLBACKS, "return unless copy", "return")], [OWN + "Function::test_each_save_has_its_own_callbacks"]),
+        ("Ruby merges the callbacks of two saves", [(CALLBACKS, "return unless transaction\n", "return\n")], [OWN + "Function::test_each_save_has_its_own_callbacks"]),
+        ("Ruby keeps a rolled-back change in memory", [(CALLBACKS, "(:full_rollback?) { true }", "(:full_rollback?) { false }")],
+         [OWN + "Function::test_a_rollback_restores_the_record"]),
         ("Ruby enqueues a job before the commit", [(JOBS, "if @state.nil? ||", "if true ||")], [OWN + "Function::test_a_job_waits_for_the_commit"]),
     ),
     2: (

@@ -160,9 +160,16 @@ class OrdinaryCode(Requests):
         self.assertEqual(self.assertAsOutside(create + "t.update!(session_id: 'paid'); t.session_id = 'sent'; t.save!; t.save!"),
                          ["changed to paid;", "changed to sent;", "created;", "sent"])
         for code in ("Ticket.find(t.id).update!(session_id: 'paid')", "t.update!(session_id: 'paid'); t.reload", "t.destroy!",
+                     "t.update!(session_id: 'paid'); t.update_column(:session_id, 'sent')", "t.update!(session_id: 'paid'); t.session_id = 'unsaved'",
                      "t.with_lock { t.update!(session_id: 'paid'); t.update!(session_id: 'sent') }",
                      "t.transaction { t.update!(session_id: 'undone'); raise ActiveRecord::Rollback }"):
             self.assertAsOutside(create + code)
+
+    def test_a_rollback_restores_the_record(self):
+        for model in "Ticket", "Class.new(ActiveRecord::Base) { self.table_name = 'orders' }":
+            for undone in "t.update!(session_id: 'paid')", "t.destroy!":
+                self.assertIn("paid", self.assertAsOutside("t = %s.create!(session_id: 'new'); t.transaction { %s; raise ActiveRecord::Rollback }; "
+                                                           "t.update!(session_id: 'paid') if t.persisted?" % (model, undone)))
 
     def test_a_failed_callback_leaves_those_of_other_saves(self):
         self.assertEqual(self.play(A, ["after commit", [["ruby", "raise NotImplementedError"]]], ["after commit", [B]]), (500, KEY))
@@ -453,6 +460,13 @@ class Sinatra(sdk_ruby.WithGem):
             helpers { def verified_event(request) = JSON.parse(request.body.read) }
             class Late < Order; after_commit { raise "late" }; end
             post("/late") { [200, Hookonce.once(request) { Late.create!(session_id: "cs") }, []] }
+            class Locked < ActiveRecord::Base; after_commit { update!(seen: seen + "!") if saved_change_to_name? }; end
+            post("/locked") { [200, Hookonce.once(request) { Locked.create!(name: "new").update!(name: "paid", seen: "b") }, []] }
+            post("/again") do
+              order = Order.new(session_id: "new")
+              call = ->(fails) { Hookonce.once(request) { order.save!; order.update!(session_id: "cs"); raise if fails } }
+              [200, (call.call(true) rescue call.call(false)), []]
+            end
             post("/misuse") do
               [-> { Hookonce.once(params) {} }, -> { Hookonce.once(request, Order.connection) {} }, -> { Hookonce.once(request) },
                -> { Hookonce.once(env, Order, secret: "other") {} }, -> { Hookonce.once(env) { Hookonce.once(env) {} } }]
@@ -475,6 +489,15 @@ class WithoutRails(Requests, unittest.TestCase):
     def test_a_failed_callback_is_reported_in_the_headers(self):
         self.assertEqual(self.post(path="/late"), (200, KEY))
         self.assertIn("failed-after-commit", self.flags())
+
+    def test_the_route_may_try_again_with_the_same_record(self):
+        self.assertEqual((self.post(path="/again"), orders(self.store)), ((200, KEY), ["cs"]))
+
+    def test_a_callback_may_save_a_record_with_optimistic_locking(self):
+        self.store.sql("CREATE TABLE lockeds (id SERIAL PRIMARY KEY, name TEXT, seen TEXT DEFAULT 'a', lock_version INTEGER DEFAULT 0)")
+        self.addCleanup(self.store.sql, "DROP TABLE lockeds")
+        self.assertEqual(self.post(path="/locked"), (200, KEY))
+        self.assertEqual(self.store.sql("SELECT name, seen, lock_version::text FROM lockeds"), [("paid", "b!", "3")])
 
     def test_wrong_arguments(self):
         self.post(path="/misuse")
