@@ -119,6 +119,8 @@ static enum serving_need need_of(const struct command *c)
         return SERVING_NOTHING;
     if (strcmp(c->cmd->name, "migrate") == 0)
         return SERVING_MIGRATE;
+    if (is_given(c, "event")) /* a stored one */
+        return SERVING_INBOX;
     return text_has_word("check-route config selftest send sign trigger", c->cmd->name)
                ? SERVING_ENDPOINT
                : SERVING_INBOX;

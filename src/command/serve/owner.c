@@ -5,6 +5,7 @@
 #include "cli/serving.h"
 #include "common/text.h"
 #include "database.h"
+#include "postgres/db_place.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -218,14 +219,51 @@ static enum status check_named(const struct project *p, const struct request *r)
                     r->config, p->directory[0] != '\0' ? p->directory : "another project");
 }
 
+/* Returns false if the text alone does not say where the tables are. */
+static bool read_inbox_place(const char *url, struct db_place *place)
+{
+    if (strstr(url, "search_path") != NULL || !db_place_read(url, place))
+        return false;
+    if (strcmp(place->host, "localhost") == 0)
+        snprintf(place->host, sizeof(place->host), "127.0.0.1");
+    if (place->port[0] == '\0')
+        snprintf(place->port, sizeof(place->port), "5432");
+    return place->dbname[0] != '\0';
+}
+
+static bool same_inbox(const char *a, const char *b)
+{
+    struct db_place one, other;
+
+    return strcmp(a, b) == 0 ||
+           (read_inbox_place(a, &one) && read_inbox_place(b, &other) &&
+            strcmp(one.host, other.host) == 0 && strcmp(one.port, other.port) == 0 &&
+            strcmp(one.dbname, other.dbname) == 0);
+}
+
+/* Returns whether the project was given this database with --database. */
+static bool has_database(const struct project *p, const char *url)
+{
+    char path[PATH_MAX];
+    struct buf held = {0};
+    bool same = has_file(p, "database") && cmd_read(file_of(p, "database", path), &held) == ST_OK &&
+                held.len > 0 && same_inbox(held.data, url);
+
+    buf_wipe(&held);
+    return same;
+}
+
 /* Projects that share an inbox would send each other's forwards. */
 static enum status check_database(const struct request *r)
 {
-    for (struct project p = {0}; r->endpoint->database != NULL && project_next(&p);) {
+    const char *url =
+        r->conf != NULL && r->conf->schema == NULL ? r->conf->database : r->endpoint->database;
+
+    for (struct project p = {0}; url != NULL && project_next(&p);) {
         if (p.directory[0] != '\0' && strcmp(p.directory, r->directory) != 0 && !is_abandoned(&p) &&
-            file_holds(&p, "database", r->endpoint->database))
+            has_database(&p, url) && !(r->conf != NULL && owns_conf(&p, r)))
             return cmd_fail(ST_CONF,
-                            "that --database has the events of the project %s: start serve there, "
+                            "that database has the events of the project %s: start serve there, "
                             "or use another database. If the project has moved here, delete "
                             "%s/database",
                             p.directory, p.state);

@@ -92,14 +92,22 @@ class Projects(ServeCase):
         self.start(*self.options, "--database", self.db.url)
         self.serve.interrupt()
         self.enter("wiki")
-        self.says(3, "events of the project %s/blog" % self.user.home, "serve", "--port", "0", *self.options, "--database", self.db.url)
+        refusal = "events of the project %s/blog" % self.user.home
+        for url in self.db.url, self.db.url + " application_name=wiki":
+            self.says(3, refusal, "serve", "--port", "0", *self.options, "--database", url)
+        for name in "blog", "wiki":
+            pathlib.Path(self.user.home, name, "copy.conf").write_text(pathlib.Path(f"{self.state}-2/hookonce.conf").read_text())
+        self.says(3, refusal, "serve", "--port", "0", "--config", "copy.conf")
+        self.start("--config", "../blog/copy.conf")
 
     def test_an_earlier_state_goes_to_the_same_options(self):
         self.leave_waiting()
         self.forget_the_owner()
         for name, options in ("blog", (*self.options[:-1], self.application.url + "/blog")), ("wiki", (*STRIPE, *self.options[-2:])):
             self.enter(name)
-            self.start(*options, "--database", self.db.url + " application_name=" + name)
+            database = hook.Database()
+            self.addCleanup(database.close)
+            self.start(*options, "--database", database.url)
             self.shown("has the events of hookonce 1.2.0")
             self.serve.interrupt()
         self.enter("shop")
@@ -134,6 +142,7 @@ class Projects(ServeCase):
         self.start(*self.options)
         self.deliver("evt_1")
         commands = ("list",), ("status",), ("status", "--check"), ("causes",), ("doctor",), ("worker", "--drain"), ("trigger", "stripe", "invoice.paid")
+        stored = "--event", "evt_1", "--url", self.application.url
         for url in application.url, "sqlite:///shop.sqlite", "mysql://shop@127.0.0.1:1/shop", "file:./dev.db":
             self.says(0, "evt_1", "list", DATABASE_URL=url)
         for command in commands:
@@ -148,6 +157,8 @@ class Projects(ServeCase):
             said = self.user.run(self.program, *command, DATABASE_URL=application.url).stdout
             self.assertIn("hookonce serve", said)
             self.assertNotIn("migrate", said)
+        for command in ("send", *stored), ("check-route", "--yes", *stored):
+            self.says(3, "start hookonce serve here", *command, DATABASE_URL=application.url, STRIPE_WEBHOOK_SECRET=hook.SECRET)
 
     def test_a_commands_errors_are_shown(self):
         pathlib.Path(self.user.home, "build").write_text("echo no module left-pad >&2; echo at frame 1 >&2; exit 1\n")
