@@ -218,7 +218,7 @@ static enum status check_event(struct run *run)
         say_unconfirmed(run, run->replies);
     else if (run->counter != NULL && run->added == 0)
         say(run, FAILS,
-            "confirmed without an effect: check that --count counts this event and that it is new to the application; then remove duplicate checks outside the database, and let errors fail the route");
+            "confirmed without an effect: check that --count counts this event, that it is new to the application, and that it names a customer or order that exists (--set); then remove duplicate checks outside the database, and let errors fail the route");
     else
         say(run, HOLDS, "confirmed%s", counted(run));
     return ST_OK;
