@@ -161,6 +161,14 @@ static void other_hooks(const struct reconcile *r, struct buf *out)
     }
 }
 
+static void siblings_of(const struct reconcile *r, struct buf *out)
+{
+    for (int i = 0; i < r->conf->count; i++) {
+        if (strcmp(r->conf->endpoints[i].name, r->endpoint->name) != 0)
+            buf_format(out, "%s ", r->conf->endpoints[i].name);
+    }
+}
+
 /* Sets the state of an event that has no receipt. A user who gives both --since and an exact --type
  * has decided that the event is the endpoint's. */
 static enum status classify_missing(struct reconcile *r, struct provider_event *event, bool wanted)
@@ -183,7 +191,7 @@ enum status reconcile_compare(struct reconcile *r, struct provider_event *events
     struct json_object *json = as_json(r, events, count);
     const char *sql;
     struct db_rows *rows = NULL;
-    struct buf types, others;
+    struct buf types, others, siblings;
     enum status status;
     const char *text = json_object_to_json_string_ext(json, JSON_C_TO_STRING_PLAIN);
 
@@ -191,8 +199,10 @@ enum status reconcile_compare(struct reconcile *r, struct provider_event *events
     types_in_c(r->endpoint->policy.scheme->provider, &types);
     buf_init(&others, 65536);
     other_hooks(r, &others);
+    buf_init(&siblings, SIZE_MAX - 1);
+    siblings_of(r, &siblings);
     sql = statement_with_binding(reconcile_compare_given_sql, reconcile_compare_result_sql);
-    status = sql == NULL || buf_failed(&types) || buf_failed(&others)
+    status = sql == NULL || buf_failed(&types) || buf_failed(&others) || buf_failed(&siblings)
                  ? reconcile_fail(r, ST_NOMEM, "out of memory")
                  : reconcile_query(
                        r, sql,
@@ -201,6 +211,7 @@ enum status reconcile_compare(struct reconcile *r, struct provider_event *events
                               .own_keys = BOOL(reconcile_has_own_keys(r)),
                               .id_member = TEXT(r->provider->id_member),
                               .id_header = TEXT(r->provider->id_header),
+                              .siblings = TEXT(siblings.data == NULL ? "" : siblings.data),
                               .types_in_c = TEXT(types.data == NULL ? "" : types.data),
                               .other_endpoints = TEXT(others.data == NULL ? "" : others.data)),
                        &rows);
@@ -211,6 +222,7 @@ enum status reconcile_compare(struct reconcile *r, struct provider_event *events
     json_object_put(json);
     buf_release(&types);
     buf_release(&others);
+    buf_release(&siblings);
     return status;
 }
 

@@ -1,7 +1,7 @@
 -- What reconcile needs to know about the inbox to classify the events in a provider's list.
 
 -- set: reconciled $provider $endpoint
--- set: compared reconciled $events $type $all $types_in_c $other_endpoints $own_keys $id_member $id_header
+-- set: compared reconciled $events $type $all $types_in_c $other_endpoints $siblings $own_keys $id_member $id_header
 
 -- name: reconcile_compare_given
 -- with: compared
@@ -11,6 +11,7 @@
 --   $all              events without a handler are wanted too
 --   $types_in_c       the types that have a handler in C
 --   $other_endpoints  endpoints whose receipts do not count
+--   $siblings         the other configured endpoints: they may serve other accounts, which use the same keys
 --   $own_keys         keys may differ from ids; a receipt then has the id in $id_member or $id_header
 -- An endpoint may have been renamed, and its events must not be applied again. So a receipt at any endpoint counts,
 -- unless that endpoint ignored the event because of its account or mode. Tenants choose their own ids, so a tenant's
@@ -39,6 +40,8 @@ SELECT e.n, $all OR $type IS NOT NULL OR has_c_handler OR handler IS NOT NULL
                     WHERE w.provider = $provider AND w.event_id = ANY (e.keys)
                       AND w.endpoint = ANY (ARRAY(SELECT name FROM endpoints))
                       AND w.endpoint <> ALL (string_to_array($other_endpoints, ' '))
+                      AND (w.event_id = e.id OR w.endpoint <> ALL (string_to_array($siblings, ' '))
+                           OR coalesce(w.payload ->> $id_member::text, w.request -> 'headers' ->> $id_header::text, e.id) = e.id)
                       AND (w.endpoint = $endpoint OR w.last_error IS NULL
                            OR w.last_error NOT IN ('not for this endpoint: livemode',
                                                    'not for this endpoint: account')))

@@ -69,5 +69,10 @@ enum status reconcile_identify(struct reconcile *r, struct provider_event *event
                               "the endpoint's keys are not the provider's event ids or other "
                               "members of its events, so an event could be applied twice: check "
                               "each, and use only body:PATH and is:TEXT in id");
+    if (status == ST_OK && strcmp(event->key, event->id) != 0 &&
+        conf_recurs(r->endpoint, event->type))
+        return reconcile_fail(r, ST_CONF,
+                              "the endpoint's id is recurring, so a receipt under it does not show "
+                              "which events have arrived: resend the missing ones at the provider");
     return status;
 }

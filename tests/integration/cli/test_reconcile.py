@@ -686,6 +686,25 @@ class OwnId(Case):
         self.assertEqual(self.db.sql("SELECT event_id FROM webhook_inbox WHERE payload <> '{}' ORDER BY 1"),
                          [("evt_0",), ("order.paid:b",), ("order.paid:c",), ("order.paid:in another API version",)])
 
+    def test_another_account_with_the_same_order_numbers(self):
+        """Its receipt hides nothing. The listed event itself still counts there, and any key at a former endpoint."""
+        events = [{**event(n, "order.paid", time.time() - 600), "order": order} for n, order in enumerate("abcac")]
+        rule = "id = body:order"
+        self.configure_api(self.api(events[:3]), billing=rule, other=rule)
+        self.had("order.paid")
+        for stored, endpoint in (events[3], "other"), (events[1], "other"), (events[4], "former"):
+            self.assertAnswer(self.deliver(stored), 200, "ignored")
+            self.db.sql("UPDATE webhook_inbox SET endpoint = '%s' WHERE event_id = '%s'" % (endpoint, stored["order"]))
+        self.assertIn("3 events found, 1 missing, 1 done", self.run_("--all")[0])
+        self.assertEqual(self.db.sql("SELECT payload ->> 'id' FROM webhook_inbox WHERE endpoint = 'billing' AND payload <> '{}'"), [("evt_0",)])
+
+    def test_a_recurring_id_is_refused(self):
+        events = [{**event(n, "order.paid", time.time() - 600), "order": "a"} for n in range(2)]
+        self.configure_api(self.api(events), billing="id = body:order\nrecurring = *")
+        self.had("order.paid")
+        self.assertAnswer(self.deliver(events[0]), 200, "ignored")
+        self.assertIn("the endpoint's id is recurring", self.run_("--all", code=3)[1])
+
 
 class GitHub(Case):
     """A hook's deliveries; .pages as GitHub has them, .trouble: what is answered instead, for each POST
