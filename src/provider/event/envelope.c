@@ -366,8 +366,7 @@ static enum status read_former_id(struct reader base, struct event *event)
     buf_release(&former.type_text);
     buf_release(&event->older_text);
     event->older_text = former.id_text;
-    if (status == ST_OK && strcmp(former.id, event->id) != 0)
-        event->older_id = former.id;
+    event->older_id = status == ST_OK && strcmp(former.id, event->id) != 0 ? former.id : NULL;
     return status;
 }
 
@@ -378,7 +377,9 @@ enum status envelope_read(const struct verified *verified, enum envelope_source 
         .verified = verified, .scheme = verified_scheme(verified), .source = source};
     enum status status = read_envelope(&base, event);
 
-    if (status == ST_OK && base.scheme->former != NULL && event->older_id == NULL)
+    /* Earlier releases accepted no id for a built-in scheme, so they stored nothing under it. */
+    if (status == ST_OK && base.scheme->former != NULL &&
+        (event->older_id == NULL || base.scheme->added_ids > 0))
         status = read_former_id(base, event);
     return status;
 }

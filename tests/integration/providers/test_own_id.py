@@ -25,6 +25,15 @@ class OwnId(Forward):
         self.assertEqual(self.db.count("webhook_reviews"), 0)
 
     @hook.slow
+    def test_an_id_beyond_64_bits(self):
+        self.forward()
+        self.deliver(event("evt_0", order=2 ** 70))
+        self.forward(endpoint=RULE)
+        self.deliver(event("evt_0", order=2 ** 70), "duplicate")
+        self.deliver(event("evt_1", order=2 ** 70 + 1))
+        self.deliver(event("evt_2", order=2 ** 70 + 1), "duplicate")
+
+    @hook.slow
     def test_change_and_removal(self):
         self.forward(endpoint=RULE)
         self.deliver(event("evt_1", order="a"))
