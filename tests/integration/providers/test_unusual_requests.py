@@ -86,7 +86,7 @@ class Methods(Case):
             self.use(keys)
             for _ in range(12):
                 self.assertAnswer(self.request(method, query, headers), 405, "method_not_allowed")
-            self.assertReported("not_a_post", "choose the method POST", "choose the method POST")
+            self.assertReported("not_a_post", "choose the method POST at the provider, and give it a URL that is not redirected", "is not redirected")
 
     @hook.slow
     def test_a_get_to_the_wrong_path_is_reported(self):
