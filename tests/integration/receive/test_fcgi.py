@@ -536,6 +536,7 @@ class Cost(hook.Case):
             written, before = self.db.sql(state), int(self.db.one("SELECT txid_current()"))
             flights = self.flights(r, body, 20, secret)
             transactions = int(self.db.one("SELECT txid_current()")) - before - 1
+            hook.wait_for(lambda: not self.db.sql("SELECT 1 FROM pg_stat_activity WHERE backend_xid IS NOT NULL"), what="the commit of the counts")
             if self.db.sql(state) == written:
                 return flights, transactions
 

@@ -136,7 +136,7 @@ class Names(Shape):
         self.assertAnswer(send(MessageID="m" * 250, RecordType="Open"), 200, "ignored")
         self.assertEqual([len(x[0]) for x in self.receipts()[4:]], [64, 64])
         self.assertIn("id = body:MessageID + header:X-Part + body:RecordType\n", self.operator("config").stdout)
-        for wrong in ("body:a + body:", "body:a + header:", "body:%s + digest" % ("x" * 300)):
+        for wrong in ("body:a + body:", "body:a + header:", "body:%s + digest" % ("x" * 5000)):
             self.assertIn("id must be", self.refused(keys + "type = is:a\nid = %s\n" % wrong))
 
 
