@@ -27,6 +27,8 @@ MUTANTS = {
          [CONFORMANCE + "AsyncPsycopg_PostgreSQL::test_parallel_nested_rollback"]),
         ("SQLAlchemy confirms a closed session", [(SQLALCHEMY, "self._has_written or self.session.new", "self.session.new")],
          [CONFORMANCE + "FlaskSQLAlchemy_MariaDB::test_closed_session"]),
+        ("SQLAlchemy confirms a change to an object of another session", [(SQLALCHEMY, "self._previous = previous", "self._previous = None")],
+         [WORK + "test_sqlalchemy_on_sqlite"]),
         ("SQLAlchemy's commit() commits the mark", [(SQLALCHEMY, '"create_savepoint"', '"control_fully"')],
          [WORK + "test_sqlalchemy_on_sqlite"]),
         ("SQLAlchemy excuses a rollback after further statements", [(SQLALCHEMY, "if not isinstance(statement, RollbackToSavepointClause):", "if False:")],

@@ -148,6 +148,26 @@ class SQLAlchemy(Branches, Case):
         db.remove()
         self.assertIsNot(db(), own)
 
+    def test_an_object_from_before_the_call_may_only_be_read(self) -> None:
+        from sqlalchemy.orm import object_session, scoped_session, sessionmaker
+        db, order = scoped_session(sessionmaker(self.engine)), self.order_class()
+        self.addCleanup(db.remove)
+        self.sql(ORDER)
+        row = db.query(order).one()
+
+        def change(_: Any) -> None:
+            row.session_id = "changed"
+        for last in (lambda _: db.commit()), (lambda _: object_session(row).flush()):
+            db.rollback()
+            self.assertRaisesRegex(NotApplied, "loaded before", self.apply, change, last, db=db)
+            db.commit()
+            self.assertEqual(self.sql("SELECT session_id FROM orders")[0], "cs")
+            self.assertStored(1, 0)
+        self.apply(lambda _: setattr(db.get(order, row.id), "session_id", "kept"), db=db)
+        db.rollback()
+        self.assertEqual(row.session_id, "kept")
+        self.assertStored(1, 1)
+
     def test_an_asynchronous_scoped_session(self) -> None:
         from hookonce.sqlalchemy import once_async
         from sqlalchemy.ext.asyncio import async_scoped_session, async_sessionmaker

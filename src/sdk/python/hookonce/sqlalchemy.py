@@ -54,8 +54,8 @@ def once(request: Request, db: Engine | sessionmaker[Any] | scoped_session[Any],
             return outer.join(work, outer.handle)
         session = Session(db) if isinstance(db, Engine) else db.session_factory() if isinstance(db, scoped_session) else db()
         engine = _engine_of(session)
-        with _in_scope(db, session), slot(engine.pool, *_limits(engine.pool)), engine.connect() as connection:
-            return complete(_Transaction(forward, db, connection, session, lambda: work(session)).apply())
+        with _in_scope(db, session) as previous, slot(engine.pool, *_limits(engine.pool)), engine.connect() as connection:
+            return complete(_Transaction(forward, db, connection, session, previous, lambda: work(session)).apply())
 
 
 async def once_async(request: Request, db: AsyncEngine | async_sessionmaker[Any] | async_scoped_session[Any],
@@ -68,7 +68,7 @@ async def once_async(request: Request, db: AsyncEngine | async_sessionmaker[Any]
         raise TypeError(f"once_async() needs an AsyncEngine, an async_sessionmaker or an async_scoped_session, not {type(db).__name__}")
 
     def apply(connection: Connection) -> dict[str, str]:
-        transaction = _Transaction(forward, db, connection, session, lambda: await_only(require_awaitable(work(session))))
+        transaction = _Transaction(forward, db, connection, session, previous, lambda: await_only(require_awaitable(work(session))))
         transaction.watch_async_rollback(session)
         return complete(transaction.apply())
 
@@ -78,7 +78,7 @@ async def once_async(request: Request, db: AsyncEngine | async_sessionmaker[Any]
             return await outer.join_async(work, outer.handle)
         session = AsyncSession(db) if isinstance(db, AsyncEngine) else db.session_factory() if isinstance(db, async_scoped_session) else db()
         engine = _engine_of(session.sync_session)
-        with _in_scope(db, session):
+        with _in_scope(db, session) as previous:
             async with async_slot(engine.pool, *_limits(engine.pool)), AsyncEngine(engine).connect() as connection:
                 session.bind = connection
                 return await connection.run_sync(apply)
@@ -127,10 +127,10 @@ def _keep_working_sessions(db: Any) -> None:
 
 
 @contextlib.contextmanager
-def _in_scope(db: Any, session: object) -> Iterator[None]:
-    """Makes the session that of the current thread, task or request, if db is a scoped session."""
+def _in_scope(db: Any, session: object) -> Iterator[Session | None]:
+    """Makes the session that of the current thread, task or request, if db is a scoped session. Yields the one that it replaces."""
     if not _is_scoped(db):
-        yield
+        yield None
         return
     _keep_working_sessions(db)
     previous = db()
@@ -138,7 +138,7 @@ def _in_scope(db: Any, session: object) -> Iterator[None]:
         raise NotApplied("once() cannot run inside an open transaction: call the session's commit() or rollback() first")
     db.registry.set(session)
     try:
-        yield
+        yield getattr(previous, "sync_session", previous)
     finally:
         db.registry.set(previous)
 
@@ -193,10 +193,11 @@ class _HeldListeners:
 class _Transaction(Transaction):
     integrity_error = IntegrityError
 
-    def __init__(self, forward: Forward, db: Any, connection: Connection, handle: Any, work: Callable[[], object]) -> None:
+    def __init__(self, forward: Forward, db: Any, connection: Connection, handle: Any, previous: Session | None, work: Callable[[], object]) -> None:
         super().__init__(forward, connection.dialect.name)
         self.db, self.connection, self.handle, self._work = db, connection, handle, work
         self.session: Session = getattr(handle, "sync_session", handle)
+        self._previous = previous
         self.guard.driver = connection.connection.driver_connection
         self.sqlite: Any = self.guard.driver if connection.dialect.name == "sqlite" else None
         self._has_written = False  # since the session's last commit or rollback
@@ -308,7 +309,8 @@ class _Transaction(Transaction):
         _working[self.connection] = self
         try:
             with self.guard.watching():
-                require_none(self._work())
+                with self._watching_earlier_objects():
+                    require_none(self._work())
                 self.guard.check_result()
                 if _is_scoped(self.db) and self.db() is not self.handle:
                     raise NotApplied("the work has replaced its scoped session")
@@ -320,6 +322,28 @@ class _Transaction(Transaction):
             raise
         finally:
             del _working[self.connection]
+
+    @contextlib.contextmanager
+    def _watching_earlier_objects(self) -> Iterator[None]:
+        """An object that was loaded before the call stays in the scope's previous session, which is outside the transaction."""
+        previous = self._previous
+        if previous is None:
+            yield
+            return
+
+        def check(*_: object) -> None:
+            if previous.new or previous.deleted or any(map(previous.is_modified, previous.dirty)):
+                self.guard.refuse("the work has changed an object that was loaded before once(): load it inside the work")
+
+        event.listen(previous, "before_flush", check)
+        try:
+            yield
+            check()
+        except BaseException:
+            previous.rollback()  # or a later commit() of the route would write the change, on every attempt
+            raise
+        finally:
+            event.remove(previous, "before_flush", check)
 
     def _commit_session(self) -> None:
         """Holds the after_commit listeners back until the real commit. They may read the objects, which therefore do not expire."""
