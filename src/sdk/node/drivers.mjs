@@ -120,12 +120,23 @@ export function mysqlSession(connection, tx) {
 }
 
 /**
+ * The methods of a mysql2 connection that send statements, with those that a helper calls for its own transaction.
+ * @param {any} connection
+ * @param {Guard} guard
+ */
+function guardedMysql(connection, guard) {
+  const { query, execute } = guardedMethods(connection, guard, ["query", "execute"]);
+  const send = (/** @type {string} */ sql) => async () => void (await query(sql));
+  return { query, execute, beginTransaction: send("BEGIN"), commit: send("COMMIT"), rollback: send("ROLLBACK") };
+}
+
+/**
  * @param {any} pool A pool of mysql2/promise.
  * @param {(connection: any, guard: Guard) => unknown} expose Returns what the work gets.
  * @param {(select: Session["select"]) => unknown} [prepare] Runs before the transaction begins.
  * @returns {Adapter}
  */
-export function mysqlAdapter(pool, expose = (connection, guard) => guardedMethods(connection, guard, ["query", "execute"]), prepare = undefined) {
+export function mysqlAdapter(pool, expose = guardedMysql, prepare = undefined) {
   /** @type {Adapter["transaction"]} */
   async function transaction(run, guard) {
     const connection = await pool.getConnection();

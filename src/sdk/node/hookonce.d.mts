@@ -14,6 +14,7 @@ export interface Options {
 
 type Callback<Tx> = (tx: Tx) => any;
 type Some<T, Name> = Pick<T, Name & keyof T>;
+type Mysql<Pool> = Some<Pool, "query" | "execute"> & Record<"beginTransaction" | "commit" | "rollback", () => Promise<void>>;
 
 /** What the work gets for a database of type Db: the library's own transaction, or a driver's query methods. */
 export type Transaction<Db> =
@@ -34,8 +35,8 @@ export type Transaction<Db> =
   // Drizzle, Knex
   : Db extends { select: unknown; transaction(work: Callback<infer Tx>): any } ? Tx
   // mysql2, mysql2/promise
-  : Db extends { getConnection: unknown; promise(): infer Pool } ? Some<Pool, "query" | "execute">
-  : Db extends { getConnection: unknown; execute: unknown } ? Some<Db, "query" | "execute">
+  : Db extends { getConnection: unknown; promise(): infer Pool } ? Mysql<Pool>
+  : Db extends { getConnection: unknown; execute: unknown } ? Mysql<Db>
   // pg
   : Db extends { totalCount: number; query: unknown } ? Some<Db, "query">
   : never;

@@ -1,10 +1,11 @@
 // once(): the explicit call. hookonce.d.mts describes it for its users.
+import { AsyncLocalStorage } from "node:async_hooks";
 import { claim, responseOf } from "./calls.mjs";
 import { libsqlClientAdapter, mysqlAdapter, pgAdapter, postgresJsAdapter, refuseOpenTransaction, sqliteAdapter } from "./drivers.mjs";
 import { Guard } from "./guard.mjs";
 import { drizzleAdapter, drizzleDialect, kyselyAdapter, knexAdapter, prismaAdapter, sequelizeAdapter, typeormAdapter } from "./orms.mjs";
 import { acceptKey, applyForward, header, rawBody } from "./protocol.mjs";
-import { withTimeLimit } from "./slots.mjs";
+import { sizeOf, slotsOf, takeSlot, withTimeLimit } from "./slots.mjs";
 /** @import { Adapter } from "./protocol.mjs" */
 
 /**
@@ -67,8 +68,9 @@ function checked(work, adapter, response) {
   function refuseResponse(result) {
     if (response?.headersSent || result instanceof Response) throw new Error("hookonce: await once(), and respond after it, not inside its work");
   }
-  // On SQLite the work blocks every other writer, and with Kysely it may be waiting for the connection that it holds.
-  if (!adapter.synchronous) return async (tx) => refuseResponse(await (adapter.dialect === "sqlite" ? withTimeLimit(work(tx)) : work(tx)));
+  // Such work blocks every other writer, and may be waiting for the connection that it holds.
+  const isLimited = adapter.dialect === "sqlite" || sizeOf(adapter.pool) === 1;
+  if (!adapter.synchronous) return async (tx) => refuseResponse(await (isLimited ? withTimeLimit(work(tx)) : work(tx)));
 
   const notSynchronous = () => new TypeError("hookonce: with this SQLite driver the work must be synchronous, or other requests' writes would join it");
   if (work.constructor.name === "AsyncFunction") throw notSynchronous();
@@ -89,6 +91,27 @@ async function unreadBody(request) {
   return new Uint8Array(await request.clone().arrayBuffer());
 }
 
+/** @type {WeakMap<object, object>} For each pool, the object that stands for it among the slots of calls without a key. */
+const keylessPools = new WeakMap();
+/** @type {AsyncLocalStorage<true>} Set inside the work of a call without a key. Forwards do not pay for it. */
+const insideKeyless = new AsyncLocalStorage();
+
+/**
+ * A provider can send a burst too. These calls share what the forwards leave of the pool, except for one connection.
+ * @param {Adapter} adapter
+ * @param {(tx: unknown) => unknown} work
+ */
+async function applyWithoutKey(adapter, work) {
+  const { pool } = adapter;
+  const apply = () => applyForward(adapter, undefined, new Guard(), work);
+  if (adapter.dialect === "sqlite" || adapter.shared || insideKeyless.getStore()) return apply();
+  const identity = keylessPools.get(pool) ?? {};
+  keylessPools.set(pool, identity);
+  const [size, slots] = [sizeOf(pool), slotsOf(pool)];
+  const free = await takeSlot(identity, size > 0 ? Math.max(1, size - slots - 1) : slots);
+  return insideKeyless.run(true, apply).finally(free);
+}
+
 /** @type {typeof import("./hookonce.d.mts").once} */
 export async function once(request, db, work, { secret, body, dedicated } = {}) {
   if (!request?.headers || typeof request.headers !== "object") {
@@ -99,7 +122,7 @@ export async function once(request, db, work, { secret, body, dedicated } = {}) 
   const { raw, req } = /** @type {Record<string, { headers?: object } | undefined>} */ (/** @type {unknown} */ (request));
   const incoming = [raw, req].find((wrapped) => wrapped?.headers) ?? request; // Fastify and Koa wrap the request of node:http
   if (header(request, "hookonce-key") === undefined) {
-    return claim(incoming, false, () => applyForward(adapter, undefined, new Guard(), checked(work, adapter, undefined)));
+    return claim(incoming, false, () => applyWithoutKey(adapter, checked(work, adapter, undefined)));
   }
   const checkedWork = checked(work, adapter, responseOf(incoming));
   return claim(incoming, true, async () => {

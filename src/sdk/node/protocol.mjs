@@ -433,7 +433,7 @@ export async function applyForward(adapter, forward, guard, work) {
   const attempt = new Attempt(adapter, forward, guard, work);
   // SQLite has one writer, and most of its drivers would wait for the lock by blocking the thread that holds it.
   const alone = adapter.dialect === "sqlite" || adapter.shared;
-  // A call without a key is no part of a backlog, and may be inside work that holds the last slot.
+  // A call without a key may be inside work that holds the last slot, so once() has other slots for it.
   if (!alone && !forward) return attempt.run();
   const free = await takeSlot(adapter.pool, alone ? 1 : slotsOf(adapter.pool));
   return attempt.run().finally(free);

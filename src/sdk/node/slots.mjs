@@ -23,11 +23,17 @@ export function withTimeLimit(work) {
 }
 
 /**
- * Half the connections of a pool of pg, postgres.js, mysql2, Knex or Sequelize.
+ * The number of connections of a pool of pg, postgres.js, mysql2, Knex or Sequelize, and otherwise NaN.
+ * @param {any} pool
+ */
+export const sizeOf = (pool) => Number(pool.options?.max ?? pool.config?.max ?? pool.config?.connectionLimit ?? pool.max ?? pool.maxSize);
+
+/**
+ * Half the connections of a pool.
  * @param {any} pool
  */
 export function slotsOf(pool) {
-  const size = Number(pool.options?.max ?? pool.config?.max ?? pool.config?.connectionLimit ?? pool.max ?? pool.maxSize);
+  const size = sizeOf(pool);
   return size > 0 ? Math.max(1, Math.floor(size / 2)) : SLOTS_OF_UNKNOWN_POOL;
 }
 

@@ -190,6 +190,31 @@ function asynchronousCases(library, name) {
     assert.deepEqual(await stored(key), [0, 0]);
   });
 
+  test("work that waits for the only connection of its pool is rolled back", { skip: name !== "pg" }, async (context) => {
+    const pool = new (await import("pg")).Pool({ connectionString: process.env.APP_DATABASE, max: 1 });
+    context.mock.timers.enable({ apis: ["setTimeout"] });
+    const key = unique();
+    const work = async (tx) => (await order(tx, key), await Promise.all([pool.query("SELECT 1"), context.mock.timers.tick(120_000)]));
+    await assert.rejects(once(forward(key), pool, work), /within two minutes/);
+    await pool.query("SELECT 1");
+    await pool.end();
+    assert.deepEqual(await stored(key), [0, 0]);
+  });
+
+  test("a helper's transaction may use the connection's methods", { skip: !name.startsWith("mysql2") }, async () => {
+    const [key, undone] = [unique(), unique()];
+    async function helper(connection, id, end) {
+      await connection.beginTransaction();
+      await order(connection, id);
+      await connection[end]();
+    }
+    const work = async (tx) => (await helper(tx, undone, "rollback"), await helper(tx, key, "commit"));
+    await assert.rejects(apply(forward(key), async (tx) => (await work(tx), assert.fail(failure))), failure);
+    await assert.rejects(apply(forward(key), async (tx) => (await work(tx), tx.rollback().catch(ignore))), /must not roll back/);
+    await apply(forward(key), work);
+    assert.deepEqual([await stored(key), await stored(undone)], [[1, 1], [0, 0]]);
+  });
+
   const unmanaged = { knex: (tx) => tx.transaction(), sequelize: (transaction) => db.transaction({ transaction }) }[name];
   test("a nested transaction that the work ends itself", { skip: !unmanaged }, async () => {
     const [key, undone] = [unique(), unique()];
@@ -248,6 +273,16 @@ function asynchronousCases(library, name) {
     await Promise.all(Array.from({ length: 12 }, () => apply(forward(), work)));
     assert.equal(most, slots);
   });
+
+  test("a burst without keys, beside forwards, can read through the pool", { skip: kind === "sqlite" }, async () => {
+    const key = unique();
+    const work = async (tx) => (await order(tx, key), await library.read());
+    await Promise.all(Array.from({ length: 24 }, (_, n) => apply(n % 2 ? forward() : { headers: {} }, work)));
+    assert.deepEqual(await stored(key), [24, 0]);
+  });
+
+  test("a call without a key inside another needs no slot", { skip: name !== "pg" }, () =>
+    Promise.all(Array.from({ length: 12 }, () => apply({ headers: {} }, () => apply({ headers: {} }, ignore)))));
 
   test("another request's write is not lost in a rollback", { skip: options?.dedicated }, async () => {
     const [key, other] = [unique(), unique()];

@@ -35,6 +35,7 @@ const ignore = () => {};
 await once(request, pool, async (tx) => is<{ id: number }[]>()((await tx.query<{ id: number }>("", [1])).rows));
 await once(request, some<postgresJs.Sql>(), async (tx) => is<postgresJs.TransactionSql>()(tx));
 await once(request, some<mysql.Pool>(), async (tx) => is<number>()((await tx.execute<mysql.ResultSetHeader>("", [1]))[0].affectedRows));
+await once(request, some<mysql.Pool>(), async (tx) => (await tx.beginTransaction(), is<Promise<void>>()(tx.commit())));
 await once(request, some<mysqlCallbacks.Pool>(), async (tx) => is<number>()((await tx.query<mysql.ResultSetHeader>(""))[0].affectedRows));
 await once(request, some<BetterSqlite3.Database>(), (tx) => (is<BetterSqlite3.Database>()(tx), tx.prepare("").run()));
 await once(request, some<DatabaseSync>(), (tx) => is<DatabaseSync>()(tx));
