@@ -72,6 +72,7 @@ NO_ROWS = {
     "unfinished helper": [A, sql("BEGIN"), B],
     "closed session": [A, ["catch", [["close"]]], ["catch", [B]]],
 }
+# These have tests of their own.
 OTHERS = "backlog", "second call", "failed callback", "hidden commit"
 
 

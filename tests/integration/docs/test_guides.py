@@ -7,6 +7,7 @@ import unittest
 
 import guides
 import hook
+import stack_behaviours
 
 ROOT = pathlib.Path(hook.ROOT).resolve()
 README = ROOT / "README.md"
@@ -19,6 +20,13 @@ QUESTIONS = {
     "How do I rotate a secret?": ("security.md", "rotate-a-secret"),
     "Is my provider supported?": ("providers.md", "supported-providers"),
 }
+
+
+class Protocol(unittest.TestCase):
+    def test_its_behaviours_are_those_of_the_conformance_suite(self):
+        table = guides.read("protocol").split("## Behaviours")[1].split("###")[0]
+        listed = [name for cell in re.findall(r"^\| (.*?) \|", table, re.M)[1:] for name in cell.lower().split(", ")]
+        self.assertCountEqual(listed, [*stack_behaviours.SAME_ROWS, *stack_behaviours.NO_ROWS, *stack_behaviours.OTHERS])
 
 
 class Links(unittest.TestCase):
