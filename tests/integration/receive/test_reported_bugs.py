@@ -37,7 +37,7 @@ EXPECT = {
     "r32-c-hex": ([bad("length_malformed")], 0), "r32-d-jndi": ([bad("length_malformed")], 0),
     "r32-e-empty": ([bad("length_required", 411)], 0), "r33-absent": ([bad("length_required", 411)], 0),
     "r36-gzip": ([bad("content_encoding", 415)], 0), "r37-a-with-header": ([bad("content_encoding", 415)], 0),
-    "r37-b-no-header": ([bad("not_json")], 0), "r38-mark": ([bad("not_json")], 0),
+    "r37-b-no-header": ([bad("not_json")], 0), "r38-mark": ([OK], 1),
     "r39-continue": ([OK], 1), "r40-138275": ([OK], 1), "r46-description": ([OK], 1), "r48-high": ([OK], 1),
     "r50-a-escaped": ([OK], 1), "r50-b-raw": ([OK], 1), "r50-c-both": ([OK], 1), "r52-arrays": ([OK], 1),
     **{n: ([PARK], 0) for n in ("r54-a-int", "r54-b-float", "r54-c-1e30", "r54-d-2pow64", "r56-a-string",
