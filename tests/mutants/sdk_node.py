@@ -10,7 +10,7 @@ MUTANTS = {
         ("Node ignores a caught error", [(GUARD, "this.error ??= error;", ";")], [MYSQL2 + "test_a_caught_error_is_not_confirmed_silently"]),
         ("Node gives Drizzle's work the unguarded transaction", [(ORMS, "connection ? drizzleView", "false ? drizzleView")],
          [DRIZZLE + "test_a_caught_error_is_not_confirmed_silently"]),
-        ("Node does not read the mark back", [(PROTOCOL, "await (read ?", "if (false) await (read ?")],
+        ("Node does not read the mark back", [(PROTOCOL, "if (!isStored) throw", "if (false) throw")],
          [SQLITE + "test_the_mark_is_read_back"]),
         ("Node accepts MyISAM", [(PROTOCOL, '"1196"', '"0"')], [MYSQL2 + "test_myisam_marks_are_refused"]),
         ("Node confirms unfinished work", [(PROTOCOL, "!ids.includes(this.unfinished) ||", "true ||")],

@@ -97,16 +97,15 @@ export function pgAdapter(pool, expose = (client, guard) => guardedMethods(clien
       return rowsOf(await results);
     }
     let committed = false;
-    const commitAfter = (/** @type {string} */ sql) => ((committed = true), select(`${sql}; COMMIT`));
+    /** @type {(last: string, query: string) => Promise<object[]>} */
+    const commitAndRead = (last, query) => ((committed = true), select(`${last}; COMMIT; BEGIN; ${query}; COMMIT`));
     async function runAndCommit() {
-      await run({ tx: expose(client, guard), execute: select, select, commitAfter });
+      await run({ tx: expose(client, guard), execute: select, select, commitAndRead });
       if (!committed) await client.query("COMMIT");
     }
     await pooledTransaction(client, runAndCommit, (broken) => client.off("error", log).release(broken));
   }
-  // After an error the pool discards the connection, so the transaction cannot stay open.
-  const read = async (/** @type {string} */ sql) => rowsOf(await pool.query(`BEGIN; ${sql}; COMMIT`));
-  return { pool, dialect: "postgres", transaction, read };
+  return { pool, dialect: "postgres", transaction };
 }
 
 /**

@@ -19,8 +19,8 @@ const TOLERANCE_SECONDS = 300;
  * @property {any} tx What the work gets.
  * @property {(sql: string) => unknown} execute On MySQL, returns the number of affected rows.
  * @property {(sql: string) => object[] | PromiseLike<object[]>} select
- * @property {(sql: string) => unknown} [commitAfter] Runs a statement and commits, in one round trip. If a session has it,
- *   select also takes several statements, and returns the rows of all.
+ * @property {(last: string, query: string) => Promise<object[]>} [commitAndRead] In one round trip, runs a last statement,
+ *   commits, and runs the query in a transaction of its own. If a session has it, select also takes several statements.
  */
 
 /**
@@ -28,7 +28,6 @@ const TOLERANCE_SECONDS = 300;
  * @property {object} pool What the attempts take turns on: the same object for every handle of one pool or connection.
  * @property {"postgres" | "mysql" | "sqlite"} dialect
  * @property {(run: (session: Session) => any, guard: Guard) => any} transaction Commits unless run throws.
- * @property {(sql: string) => Promise<object[]>} [read] Runs a query in a transaction of its own, in one round trip.
  * @property {boolean} [synchronous] The work must not yield, so that no other request can run during the transaction.
  * @property {boolean} [shared] Statements of other requests would join the transaction.
  * @property {boolean} [errorsUnseen] An error that the work catches does not fail the attempt, unless it ends the transaction.
@@ -234,6 +233,8 @@ const endedEarly = (cause) => new Error("hookonce: the work has caught a databas
 class Attempt {
   /** @type {Error | undefined} Set if the work is complete, but has committed by itself. */
   #committedEarly;
+  /** @type {boolean | undefined} Whether the mark was found after the commit, once that is known. */
+  #isStored;
 
   /**
    * @param {Adapter} adapter
@@ -273,13 +274,14 @@ class Attempt {
 
   /** @param {Mark} mark */
   async #readBack(mark) {
-    /** @param {Pick<Session, "select">} session @returns {Steps} */
+    let isStored = this.#isStored;
+    /** @param {Session} session @returns {Steps} */
     function* steps(session) {
-      if (!(yield* mark.isStored(session))) throw new Error("hookonce: the mark was not committed");
+      isStored = yield* mark.isStored(session);
     }
     // A transaction keeps this query away from read replicas.
-    const { read } = this.adapter;
-    await (read ? proceed(steps({ select: read })) : this.#transaction(steps));
+    if (isStored === undefined) await this.#transaction(steps);
+    if (!isStored) throw new Error("hookonce: the mark was not committed");
   }
 
   #library() {
@@ -318,15 +320,17 @@ class Attempt {
 
   /** For PostgreSQL. @param {Session} session @returns {Steps} */
   *#applyWithCursor(session) {
-    const { commitAfter, execute } = session;
-    const together = this.mark && commitAfter;
-    const isNew = !this.mark || (yield* this.mark.insert(session, together ? `; ${FORBID_COMMIT}` : ""));
+    const { mark } = this;
+    const { commitAndRead, execute } = session;
+    const together = mark && commitAndRead;
+    const isNew = !mark || (yield* mark.insert(session, together ? `; ${FORBID_COMMIT}` : ""));
     if (!isNew && !together) return;
     if (!together) yield execute(FORBID_COMMIT);
     if (isNew) yield* this.#runWork(session, "SELECT 1 AS found FROM pg_cursors WHERE name = 'hookonce'");
     const isTrial = isNew && this.trial;
     try {
-      yield (commitAfter && !isTrial ? commitAfter : execute)(ALLOW_COMMIT);
+      if (together && !isTrial) this.#isStored = yield* mark.isStored({ select: (query) => commitAndRead(ALLOW_COMMIT, query) });
+      else yield execute(ALLOW_COMMIT);
     } catch (error) {
       throw hasCode(error, ["25P02", "34000"]) ? endedEarly(error) : error; // the transaction is aborted, or the cursor is gone
     }
