@@ -48,12 +48,13 @@ static enum status add_key(const struct conf_endpoint *endpoint, const struct ev
 enum status text_receipt_describe(const struct delivery *d, struct buf *members)
 {
     struct event whole, element;
-    const struct event *text = d->endpoint->policy.scheme->each == NULL ? &whole : &element;
+    const struct event *text;
     enum status status;
 
     if (!d->event.payload.skipped_mark)
         return ST_OK;
     status = event_parse_as_text(d->verified, &whole, &element);
+    text = d->endpoint->policy.scheme->each == NULL ? &whole : &element;
     if (status == ST_OK && text->id != NULL && !same_key(text, &d->event))
         status = add_key(d->endpoint, text, members);
     event_release(&element);

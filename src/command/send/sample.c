@@ -76,8 +76,9 @@ enum status sample_add_secret(const struct scheme_signing *signing, struct buf *
 {
     const struct scheme *scheme = signing->policy->scheme;
     const char *path = scheme->each == NULL ? NULL : elements_signature_path(scheme);
-    const size_t mark = signing->len == 0 ? 0 : jsontext_mark_len(signing->body);
-    struct json_object *body = signing->len == 0 ? NULL : json_tokener_parse(signing->body + mark);
+    const char *text = signing->body;
+    const size_t mark = signing->len == 0 ? 0 : jsontext_mark_len(text);
+    struct json_object *body = signing->len == 0 ? NULL : json_tokener_parse(text + mark);
     struct json_object *list =
         path == NULL || scheme->each[4] != ':' ? body : field_walk(body, scheme->each + 5);
     struct buf token;
