@@ -3,7 +3,7 @@
 /**
  * Plugin Name: Apply webhooks once
  * Description: Applies each webhook that hookonce forwards exactly once.
- * Version: 1.2.0
+ * Version: 1.3.0
  * Requires at least: 6.1
  * Requires PHP: 8.0
  * Update URI: false
@@ -805,7 +805,7 @@ final class CacheJournal
 /** @internal One request, and its mark. */
 final class Forward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasses
 {
-    public const VERSION = '1.2.0';
+    public const VERSION = '1.3.0';
     private const TOLERANCE_SECONDS = 300;
     /** MySQL's warning that a rollback has left some changes in place. */
     private const INCOMPLETE_ROLLBACK = 1196;

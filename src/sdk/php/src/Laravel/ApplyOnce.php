@@ -546,7 +546,7 @@ final class ApplyOnceJobs
 /** @internal One request, and its mark. */
 final class ApplyOnceForward // phpcs:ignore PSR1.Classes.ClassDeclaration.MultipleClasses
 {
-    public const VERSION = '1.2.0';
+    public const VERSION = '1.3.0';
     private const TOLERANCE_SECONDS = 300;
     /** MySQL's warning that a rollback has left some changes in place. */
     private const INCOMPLETE_ROLLBACK = 1196;
