@@ -1,4 +1,4 @@
-"""The commands, SQL, C and configuration in the guides do what the guides say. The procedures of database.md run in
+"""The commands, SQL, C and configuration in the guides do what the guides say. The procedures of moving-data.md run in
 database/, the alerts in cli/test_metrics.py, and the update of the examples in worker/test_example_handlers.py."""
 import hashlib
 import hmac
@@ -190,7 +190,7 @@ class Tasks(GuideCase):
         self.assertAnswer(self.cgi(hook.paid("evt_1"), "whsec_old"), 400, "signature_mismatch")
 
     def test_custom_provider(self):
-        self.configure(guides.blocks("providers", "Add a custom provider")[1])
+        self.configure(guides.blocks("custom-providers", "Add a custom provider")[1])
         body, now = b'{"id": "d1", "event": "deployed"}', int(time.time())
         signature = "t=%d,v1=%s" % (now, hmac.new(b"acme-key", b"%d.%s" % (now, body), hashlib.sha256).hexdigest())
         request = hook.variables(body, path="/webhooks/deploys", headers={"X-Acme-Signature": signature})
