@@ -84,7 +84,8 @@ class Reader:
                                  stdout=subprocess.PIPE, text=True)
         try:
             hook.wait_for(lambda: self.terminal.type("true 3<>/dev/tcp/127.0.0.1/25\n")[0], 120, "the mail relay")
-            for step in walkthrough.steps("production"):
+            caddy = [step for step in walkthrough.steps("servers") if step.heading == "Put Caddy in front"]
+            for step in caddy + walkthrough.steps("production"):
                 self.follow(step)
                 if "Caddyfile" in step.code:
                     hook.wait_for(lambda: self.terminal.type("sudo caddy trust\n")[0], 120, "Caddy's certificate authority")

@@ -52,7 +52,7 @@ class Boot(unittest.TestCase):
 
     def set_up(self, server):
         """Accepts every default; for nginx, runs the printed commands instead of the offered start. Returns the dashboard's credentials."""
-        said = self.host.converse(guides.blocks("install", "From a Debian package")[0].splitlines()[1],
+        said = self.host.converse(guides.blocks("servers", "Add or change an endpoint")[0].strip(),
                                   (*ANSWERS, ("Start hookonce", "no" if server == "nginx" else "")))
         self.assertIn("none) [%s]" % server, said)
         for include in re.findall(r'add "(include .*)" to your server', said):
@@ -129,13 +129,13 @@ class Boot(unittest.TestCase):
 
     def start_over(self):
         with contextlib.closing(first_hour.Reader(self.host)) as reader:
-            reader.install("Uninstall")
+            reader.section("uninstall", "Uninstall")
         self.assertEqual(self.host.run("sudo find /etc /usr/local /var/lib -name 'hookonce*' -not -path '/var/lib/systemd/*'"), "")
         self.host.run("cd hookonce; sudo make install")
 
     def choose_a_handler(self):
         with contextlib.closing(first_hour.Reader(self.host)) as reader:
-            reader.install(first_hour.HANDLER)
+            reader.section("handlers", first_hour.HANDLER)
             self.host.run(guides.blocks("forwarding", "Forward to a route")[0])
             reader.section("forwarding", first_hour.SHARED_DATABASE)
         call = "SET ROLE shop; SELECT hooks.hookonce_once('billing', 'evt_1')"
@@ -162,7 +162,7 @@ class Boot(unittest.TestCase):
     def install_package(self, package):
         os.makedirs(self.host.root / "home/me/build/deb")
         shutil.copy(package, self.host.root / "home/me/build/deb")
-        self.host.run(guides.blocks("install", "From a Debian package")[0].splitlines()[0] + " -y")
+        self.host.run(guides.blocks("install", "From a Debian package")[0].splitlines()[1] + " -y")
 
     def from_package(self, package, server, unit):
         self.start(PACKAGE_NEEDS + unit)

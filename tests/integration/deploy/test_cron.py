@@ -195,7 +195,7 @@ class Elsewhere(hook.Case):
         web = DebianServer("nginx")
         self.addCleanup(web.close)
         mysql = self.start_site(web)
-        setup, trigger, show = re.findall(r"(?m)^   sudo (.*)", GUIDE.replace("\\\n", "").replace("example.org", "shop.test"))
+        setup, trigger, show = re.findall(r"(?m)^   sudo (.*)", guides.read("archive").replace("\\\n", "").replace("example.org", "shop.test"))
         web.write("secret", hook.SECRET)
         self.addCleanup(self.db.sql, 'DROP OWNED BY "www-data"; DROP ROLE "www-data"')
         web.run(setup.replace("--start", "--server nginx --user www-data").replace("--database billing", "--database '%s'" % self.db.url.replace("user=postgres", "")))

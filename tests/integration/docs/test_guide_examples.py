@@ -33,7 +33,7 @@ class Install(hook.Case):
                 with open(os.path.join(root, name), "w") as f:
                     os.chmod(f.name, 0o755)
                     f.write(text)
-            told = guides.blocks("install", "From source")[0] + guides.blocks("install", "Set up manually")[0]
+            told = guides.blocks("install", "From source")[0] + guides.blocks("servers", "Set up manually")[0]
             with open(os.path.join(hook.ROOT, "httpd-conf/hookonce.conf.example")) as f:
                 example = f.read().replace("/etc/", root + "/etc/")
             with open(root + "/example", "w") as f:
@@ -164,7 +164,7 @@ class Tasks(GuideCase):
         self.assertAnswer(responder.request(hook.signed(body), body), 200, "spooled")
         responder.stop()
         self.db.sql("ALTER ROLE %s LOGIN" % self.user)
-        self.shell("cd %s; %s" % (self.dir, guides.blocks("install", "Run without a daemon")[0].lstrip("* ")))
+        self.shell("cd %s; %s" % (self.dir, guides.blocks("servers", "Run without a daemon")[0].lstrip("* ")))
         self.assertEqual(self.db.count("ledger_entries"), 1)
 
     @hook.slow
