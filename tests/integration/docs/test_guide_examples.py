@@ -155,10 +155,10 @@ class Tasks(GuideCase):
         self.assertShown("operations", "Find an event", 2)
         for event_id in ("evt_3", "evt_4"):
             self.assertAnswer(self.cgi(customer("customer.updated", event_id)), 200, "processed")
-        self.assertShown("operations", "Erase one customer's data")
+        self.assertShown("retention", "Erase one customer's data")
 
     def test_spool_and_cron(self):
-        self.configure("spool = on\n", top=guides.blocks("operations", "When the database is down")[0])
+        self.configure("spool = on\n", top=guides.blocks("outages", "When the database is down")[0])
         self.db.sql("ALTER ROLE %s NOLOGIN" % self.user)
         responder, body = self.responder(), hook.paid("evt_1")
         self.assertAnswer(responder.request(hook.signed(body), body), 200, "spooled")
@@ -172,9 +172,9 @@ class Tasks(GuideCase):
         self.configure(top=guides.blocks("dashboard", "Setup")[0])
         self.assertAnswer(self.cgi(hook.paid("evt_1")), 200, "processed")
         self.assertIn("InvoicePaymentBooked", self.follow("operations", "Find an event", 4))
-        self.assertShown("monitoring", "Health check", 2)
+        self.assertShown("monitoring", "Health check")
         self.assertShown("providers", "Add an endpoint")
-        self.assertShown("operations", "Data retention")
+        self.assertShown("retention", "Data retention")
         self.assertEqual(self.db.count("webhook_inbox", "payload ? 'data'"), 1)
 
     def test_rotate_a_secret(self):
