@@ -11,6 +11,7 @@ import walkthrough
 HANDLER = "Use a handler instead"
 ENDPOINT = "Start an application", "Run setup", "Send an event"
 SHARED_DATABASE = "Use hookonce_once in a shared database"
+FORWARD_GUIDES = "forwarding", "forward-reference", "forward-recipes", "exactly-once", "marks"
 FORWARD_SETTINGS = ("timeout = ", "order = ", "once = ")
 
 
@@ -95,10 +96,11 @@ class Reader:
         assert "To: ops@localhost" in mail, mail
 
     def forwarding(self):
-        """Afterwards, an event goes through everything that the three guides have configured."""
-        for step in walkthrough.steps("forwarding") + walkthrough.steps("exactly-once"):
-            if step.heading != SHARED_DATABASE:
-                self.follow(step)
+        """Afterwards, an event goes through everything that the guides have configured."""
+        for guide in FORWARD_GUIDES:
+            for step in walkthrough.steps(guide):
+                if step.heading != SHARED_DATABASE:
+                    self.follow(step)
         send = "sudo hookonce trigger --url https://example.org/webhooks/stripe --id evt_4 stripe checkout.session.completed\n"
         self.follow(walkthrough.Step("the last event", "sh", send * 2))
         look = "sqlite3 shop.sqlite 'SELECT session_id FROM orders' | grep -x cs_evt_4\nsudo hookonce causes\n"

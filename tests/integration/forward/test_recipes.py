@@ -1,4 +1,4 @@
-"""The recipes of forwarding.md, run as printed."""
+"""The recipes of forwarding.md and forward-recipes.md, run as printed."""
 import json
 import os
 import pathlib
@@ -31,7 +31,7 @@ class Recipes(Forward):
 
     def test_deploy(self):
         """A broken push does not block its fix, two dispatchers never overlap, and waiting pushes make one build."""
-        self.configure(GITHUB + guides.blocks("forwarding", "Deploy on push")[0].replace("/srv", self.dir))
+        self.configure(GITHUB + guides.blocks("forward-recipes", "Deploy on push")[0].replace("/srv", self.dir))
         self.shell("git init -qb main origin; git clone -q origin site")
         builds = pathlib.Path(self.dir, "builds")
         self.push("broken", "exit 1")
@@ -67,7 +67,7 @@ class Recipes(Forward):
         self.configure(STRIPE)
         self.deliver(example_apps.checkout("1"), "ignored")
         self.configure(STRIPE + example_apps.configuration(example.url))
-        backfill = guides.blocks("forwarding", "Backfill stored events")[0].strip().replace("sudo ", "")
+        backfill = guides.blocks("forward-recipes", "Backfill stored events")[0].strip().replace("sudo ", "")
         for command, orders in ((backfill, 1), (backfill, 1), ("hookonce retry --processed evt_1", 2)):
             self.shell(command + " --yes; hookonce dispatch --drain")
             self.assertEqual(self.db.count("orders"), orders, command)
