@@ -133,8 +133,8 @@ class Example(hook.Case):
         return subprocess.run(["psql", "-X1", "-v", "ON_ERROR_STOP=1", "-d", self.db.url, *files], cwd=FOLDER, capture_output=True, text=True)
 
     def update(self, new_indexes=0):
-        """Follows upgrading.md twice, and grants nothing."""
-        commands = guides.blocks("upgrading", "Update the example handlers")[0].splitlines()
+        """Follows upgrading-older.md twice, and grants nothing."""
+        commands = guides.blocks("upgrading-older", "Update the example handlers")[0].splitlines()
         indexes = self.db.count("pg_indexes") + new_indexes
         for _ in range(2):
             done = self.load()
