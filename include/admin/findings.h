@@ -191,7 +191,7 @@ const char *finding_name(const struct finding *finding);
 const char *finding_forward(const struct finding *finding, char out[CONF_ENDPOINT_MAX + 1]);
 /* Writes "billing: 3 failed (detail)", safe for a terminal. Returns out. */
 const char *finding_summary(const struct finding *finding, char out[FINDING_LINE_MAX]);
-/* The same for the line of status --check, whose words monitoring systems match. */
+/* The same for the line of status --check, which has the states' names for scripts. */
 const char *finding_check_summary(const struct finding *finding, char out[FINDING_LINE_MAX]);
 /* Writes the arguments of hookonce, quoted for a shell. Returns out; NULL for REMEDY_NONE. */
 const char *finding_command(const struct finding *finding, enum remedy remedy,

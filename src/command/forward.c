@@ -35,8 +35,8 @@ static enum status check_sink(const struct command *c, const struct conf_sink *s
     if (sink->wrong != NULL)
         return cmd_fail(ST_CONF, "%s", sink->wrong);
     if (sink->forwarded == NULL)
-        return cmd_fail(ST_REFUSED, "no endpoint forwards to this sink: add forward = %s to one",
-                        sink->name);
+        return cmd_fail(ST_REFUSED, "no endpoint forwards to %s: add forward = %s to one",
+                        sink->name, sink->name);
     if (sink->forwarded->wrong != NULL)
         return cmd_fail(ST_CONF, "%s", sink->forwarded->wrong);
     return ST_OK;

@@ -82,8 +82,8 @@ static void print_counts(const struct purge *p, const char *would)
     if (p->seconds[PURGE_MESSAGES] != PURGE_NEVER)
         printf("%" PRId64 " messages %sredacted or deleted\n", count[PURGED_MESSAGES], would);
     if (count[PURGED_UNTAKEN] > 0)
-        printf("%" PRId64 " messages without a sink %sredacted or deleted\n", count[PURGED_UNTAKEN],
-               would);
+        printf("%" PRId64 " messages without a destination %sredacted or deleted\n",
+               count[PURGED_UNTAKEN], would);
     if (p->seconds[PURGE_REVIEWS] != PURGE_NEVER)
         printf("%" PRId64 " reviews %sdeleted\n", count[PURGED_REVIEWS], would);
     if (count[PURGED_VARIANTS] > 0)
@@ -128,7 +128,7 @@ const struct cmd cmd_purge = {
     .name = "purge",
     .summary = "redact or delete data past its retention period",
     .text = "Payloads are redacted first. Receipts are kept longer, so that late redeliveries\n"
-            "are still recognized as duplicates. Messages that no sink takes are deleted\n"
+            "are still recognized as duplicates. Messages without a destination are deleted\n"
             "after --keys. Safe under live traffic and to interrupt.",
     .options = options,
     .needs = CMD_URL | CMD_DB | CMD_DRY,

@@ -54,8 +54,8 @@ static const struct cmd_option options[] = {
                        CMD_NUMBER, NULL, 0, COUNT_MAX, .newer = "warn-rejected"},
     [WARN_SILENT] = {"warn-silent", "TIME", "warn after TIME without events (default: by baseline)",
                      CMD_TIME},
-    [WARN_IGNORED] = {"warn-ignored", "N", "warn at N messages that match no sink", CMD_NUMBER, "1",
-                      0, COUNT_MAX},
+    [WARN_IGNORED] = {"warn-ignored", "N", "warn at N messages without a destination", CMD_NUMBER,
+                      "1", 0, COUNT_MAX},
     {0},
 };
 

@@ -22,7 +22,7 @@ static const struct text_column columns[COLUMNS] = {
     [FAILING] = {.title = "retrying", .right = 1},
     [DEAD] = {.title = "dead-lettered", .right = 1},
     [REVIEWS] = {.title = "reviews", .right = 1},
-    [OUTBOX] = {.title = "outbox", .right = 1},
+    [OUTBOX] = {.title = "unsent", .right = 1},
     [WORKERS] = {.title = "workers", .right = 1},
     [FINDING] = {.title = "finding", .shrinks = 1, .own_line = 1},
 };

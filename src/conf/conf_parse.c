@@ -110,8 +110,8 @@ static bool begin_unknown(struct conf_reader *r, const char *line)
     if (begun)
         conf_error(
             r, r->target.line,
-            "unknown section %.*s: write [endpoint NAME], [forward NAME] or [sink NAME], with a name of "
-            "at most %d letters, digits, - and _; or [alerts]",
+            "unknown section %.*s: write a header such as [endpoint NAME], [forward NAME] or [alerts]; "
+            "a name has at most %d letters, digits, - and _",
             SHOWN_MAX, line, CONF_NAME_MAX);
     if (begun && r->target.conf->unknown == NULL)
         r->target.conf->unknown = r->target.endpoint->wrong;
@@ -249,7 +249,7 @@ static const char *proper_place(enum conf_section section, const char *name)
     if (section == CONF_GLOBAL && conf_key_find(CONF_ENDPOINT, name) >= 0)
         return "it belongs in a section [endpoint NAME]; ";
     if (section == CONF_ENDPOINT && conf_key_find(CONF_SINK, name) >= 0)
-        return "it belongs in a section [forward NAME] or [sink NAME]; ";
+        return "it belongs in a section such as [forward NAME]; ";
     return "";
 }
 

@@ -189,10 +189,16 @@ const char *conf_sink_error(const struct conf *conf)
     return wrong;
 }
 
+/* A section [forward NAME] that no endpoint names is an error, and takes nothing. */
+static bool is_for_messages(const struct conf_sink *sink)
+{
+    return sink->forwarded == NULL && strcmp(sink->kind, "sink") == 0;
+}
+
 bool conf_can_route(const struct conf *conf)
 {
     for (const struct conf_sink *s = conf->sinks; s < conf->sinks + conf->sink_count; s++) {
-        if (s->wrong != NULL && s->forwarded == NULL && strcmp(s->kind, "sink") == 0)
+        if (s->wrong != NULL && is_for_messages(s))
             return false;
     }
     return conf->sink_count > 0 && conf->unknown == NULL;
@@ -274,7 +280,7 @@ bool conf_same_session(const struct conf *a, const struct conf *b)
 bool conf_routes_messages(const struct conf *conf)
 {
     for (int i = 0; i < conf->sink_count; i++) {
-        if (conf->sinks[i].forwarded == NULL)
+        if (is_for_messages(&conf->sinks[i]))
             return true;
     }
     return false;

@@ -191,7 +191,7 @@ void conf_print(struct conf *conf, struct buf *out)
 static const char *const section_names[] = {
     [CONF_GLOBAL] = "above the first section",
     [CONF_ENDPOINT] = "in [endpoint NAME]",
-    [CONF_SINK] = "in [sink NAME]",
+    [CONF_SINK] = "in a section such as [forward NAME]",
     [CONF_ALERTS] = "in [alerts]",
 };
 

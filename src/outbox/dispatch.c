@@ -38,7 +38,7 @@ struct dispatcher {
     struct active_attempts active;
     bool warned;    /* the log has asked for privileges */
     bool refreshed; /* routing_refresh has run */
-    bool stored;    /* the database has the sinks' URLs and commands */
+    bool stored;    /* the database has the destinations' URLs and commands */
     bool routes;    /* a sink takes the messages that handlers write */
     bool looked;    /* the next round follows a look */
     struct routing_cursor routing;

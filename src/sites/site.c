@@ -123,7 +123,7 @@ static void update_sandbox(const struct sites *sites, const struct conf *conf)
         confine();
     if (runs_programs(conf) && is_confined())
         log_say("%s: messages are not dispatched after responses, because this process is "
-                "sandboxed and cannot run a sink's command: restart the responder, and set "
+                "sandboxed and cannot run commands: restart the responder, and set "
                 "sandbox = off in other configurations that share its processes",
                 conf->source);
 }

@@ -217,10 +217,10 @@ const char *finding_label(const struct finding *finding)
     return kind->label != NULL ? kind->label : kind->state;
 }
 
-static const char *summarize(const struct finding *finding, const char *name, const char *label,
+static const char *summarize(const struct finding *finding, const char *label,
                              char out[FINDING_LINE_MAX])
 {
-    const char *type = finding->event_type;
+    const char *name = finding_name(finding), *type = finding->event_type;
     char line[FINDING_LINE_MAX];
 
     if (finding->count == 0)
@@ -235,15 +235,14 @@ static const char *summarize(const struct finding *finding, const char *name, co
 
 const char *finding_summary(const struct finding *finding, char out[FINDING_LINE_MAX])
 {
-    return summarize(finding, finding_name(finding), finding_label(finding), out);
+    return summarize(finding, finding_label(finding), out);
 }
 
 const char *finding_check_summary(const struct finding *finding, char out[FINDING_LINE_MAX])
 {
     const char *label = finding_kinds[finding->code].check_label;
 
-    return summarize(finding, finding->subject, label != NULL ? label : finding_label(finding),
-                     out);
+    return summarize(finding, label != NULL ? label : finding_label(finding), out);
 }
 
 /* Handlers choose the reasons of reviews, so an argument may contain anything. */

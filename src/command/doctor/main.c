@@ -9,7 +9,7 @@
 enum { USER, SINKS };
 static const struct cmd_option options[] = {
     [USER] = {"user", "NAME", "as root, check as NAME (default: the configured user)"},
-    [SINKS] = {"sinks", NULL, "also connect to forwards and sinks", .also = "forwards"},
+    [SINKS] = {"sinks", NULL, "also connect to each destination", .newer = "forwards"},
     {0},
 };
 

@@ -314,7 +314,8 @@ static void wait_for_sinks(struct reload *r)
 {
     struct job *job = r->job;
 
-    log_say("nothing to send: waiting for a forward or a sink in %s", job->conf->source);
+    log_say("nothing to send: waiting for a forward or another destination in %s",
+            job->conf->source);
     if (job_is_sending(job))
         (void)!job_send_messages(job); /* a daemon outlasts a failure of the database */
     while (!stop_requested() && clock_left(job->until_ms) > 0 && !reload_has_change(r)) {

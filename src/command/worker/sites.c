@@ -234,9 +234,10 @@ static enum status choose_queues(struct job *job)
         return ST_OK;
     job->dispatches = conf_can_dispatch(job->conf) && !conf_has_sink(job->conf, SINK_STDOUT);
     if (conf_sink_error(job->conf) != NULL && !job->dispatches)
-        return job->works ? ST_OK : cmd_fail(ST_CONF, "no messages are sent: a sink is invalid");
+        return job->works ? ST_OK
+                          : cmd_fail(ST_CONF, "no messages are sent: a destination is invalid");
     if (conf_sink_error(job->conf) != NULL && !job->works && job->drain)
-        return cmd_fail(ST_CONF, "some messages are not sent: a sink is invalid");
+        return cmd_fail(ST_CONF, "some messages are not sent: a destination is invalid");
     if (conf_has_sink(job->conf, SINK_STDOUT))
         return cmd_fail(ST_CONF, "no messages are sent: a sink of type stdout needs "
                                  "hookonce dispatch with this site's file");

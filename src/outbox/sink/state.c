@@ -18,7 +18,7 @@ bool sink_state_request_privileges(const struct db *db)
     bool denied = strncmp(db_error(db), "42501 ", 6) == 0;
 
     if (denied)
-        log_say("the role lacks privileges on the outbox: run db/roles.sql as the tables' owner");
+        log_say("the role lacks the privileges to dispatch: run db/roles.sql as the tables' owner");
     return denied;
 }
 

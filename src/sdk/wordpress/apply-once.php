@@ -67,7 +67,7 @@ final class ApplyOnce
         $isSigned = Forward::secret() !== null;
         if (!$isSigned) {
             self::notify('Add define(\'HOOKONCE_SECRET\', \'...\'); to wp-config.php, with the signing secret of the'
-                . ' hookonce endpoint, or of its sink if that has one. Until then, anybody can mark an event as'
+                . ' hookonce endpoint, or its forward_secret if it has one. Until then, anybody can mark an event as'
                 . ' applied, and only some kinds of webhook route are protected.');
         }
         if (self::header('Hookonce-Key') !== null) {

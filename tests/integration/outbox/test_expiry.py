@@ -24,8 +24,8 @@ class Messages(Forward):
 
     def purge(self, count, *args):
         for dry, would in (["--dry-run"], "would be "), ([], ""):
-            lines = [line for line in self.cli("purge", *dry, *args).splitlines() if "without a sink" in line]
-            self.assertEqual(lines, ["%d messages without a sink %sredacted or deleted" % (count, would)] if count else [])
+            lines = [line for line in self.cli("purge", *dry, *args).splitlines() if "without a destination" in line]
+            self.assertEqual(lines, ["%d messages without a destination %sredacted or deleted" % (count, would)] if count else [])
 
     def test_site_without_sinks(self):
         self.configure(STRIPE)

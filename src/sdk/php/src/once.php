@@ -13,7 +13,7 @@
  *         header("$name: $value");
  *     }
  *
- * Keep the marks forever, or for twice the sink's idempotency_window if you set one.
+ * Keep the marks forever, or for twice the forward's idempotency_window if you set one.
  */
 
 declare(strict_types=1);

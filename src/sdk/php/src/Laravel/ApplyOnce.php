@@ -19,7 +19,7 @@
  *
  *     Route::post('/stripe', StripeController::class)->middleware(ApplyOnce::class);
  *
- * Keep the marks forever, or for twice the sink's idempotency_window if you set one.
+ * Keep the marks forever, or for twice the forward's idempotency_window if you set one.
  */
 
 // phpcs:disable PSR1.Classes.ClassDeclaration.MultipleClasses -- this file must work alone
