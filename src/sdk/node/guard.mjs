@@ -190,16 +190,16 @@ export class Guard {
   send(statement, sql = "", { block, client } = {}) {
     return this.#enqueue(this.#frame(block), async (timing) => {
       const [replacement, first] = this.#admit(sql, client, timing);
-      let doubt = SCRIPT_MAY_END_TRANSACTION.test(sql);
+      let mayHaveEnded = SCRIPT_MAY_END_TRANSACTION.test(sql);
       try {
         if (first) await this.#transaction?.execute(first);
         return await statement(replacement);
       } catch (error) {
         this.record(error);
-        doubt ||= this.#transaction?.dialect === "sqlite"; // where even a duplicate key can end the transaction
+        mayHaveEnded ||= this.#transaction?.dialect === "sqlite"; // where even a duplicate key can end the transaction
         throw error;
       } finally {
-        if (doubt && !this.error && (await this.#transaction?.hasEnded())) this.fail(TRANSACTION_ENDED);
+        if (mayHaveEnded && !this.error && (await this.#transaction?.hasEnded())) this.fail(TRANSACTION_ENDED);
       }
     });
   }
