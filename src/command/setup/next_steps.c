@@ -59,7 +59,7 @@ static void print_start_steps(const struct setup *s, const struct conf *conf)
 
     if (!s->root)
         printf("   configure the web server for hookonce.fcgi, and cron for the worker: see %s\n",
-               installed_guide("install.md", path));
+               installed_guide("servers.md", path));
     else if (service_has_systemd())
         print_unit_steps(s, conf);
     else
@@ -76,11 +76,11 @@ static void print_start_steps(const struct setup *s, const struct conf *conf)
         print_web_steps(s);
 }
 
-static void print_dispatcher_steps(const struct setup *s)
+static void print_dispatcher_steps(const struct setup *s, const struct conf *conf)
 {
     const char *option = s->named ? " --config " : "", *file = s->named ? s->conf : "";
 
-    if (s->drains)
+    if (s->drains || (!s->root && conf != NULL && conf->drain_ms > 0))
         puts("   The responder sends each forward after its response.\n"
              "   Retries need this cron job:");
     else
@@ -139,7 +139,7 @@ void setup_print_next_steps(const struct setup *s, const struct conf *conf)
         print_start_steps(s, conf);
     }
     if (s->forward != NULL && !has_target)
-        print_dispatcher_steps(s);
+        print_dispatcher_steps(s, conf);
     if (s->provider != NULL)
         number = print_endpoint_steps(s, number);
     if (s->login != NULL)
