@@ -90,7 +90,7 @@ static void list_all_commands(void)
     fputs("\nSee hookonce COMMAND --help for options, and man hookonce for the reference.\n"
           "Exit codes: 0 success, 1 failure, 2 usage, 3 configuration, 4 database.\n"
           "The guides are in share/doc/hookonce/guides, under /usr or your installation\n"
-          "prefix. Begin with quickstart.md.\n",
+          "prefix. README.md there is their index.\n",
           stdout);
 }
 

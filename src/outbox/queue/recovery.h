@@ -2,8 +2,8 @@
  * sign of recovery makes a destination's retries due, at most five times for each delivery. Such an
  * early retry counts as an attempt, but does not double the backoff.
  *
- * A sign is a successful delivery, or a change of the probe's status to one below 500. The probe is
- * an empty GET, sent after a failure with a long backoff, and then once a minute while it lasts.
+ * A sign is a successful delivery, or a probe with a status below 500 after the status or the URL
+ * has changed. The probe is an empty GET, sent once a minute while a long backoff lasts.
  * This module changes only when deliveries are due, so its failures are logged and cost only time.
  * It sets the deadline of db. */
 #ifndef HOOKONCE_OUTBOX_RECOVERY_H

@@ -12,13 +12,17 @@ import stack_behaviours
 ROOT = pathlib.Path(hook.ROOT).resolve()
 README = ROOT / "README.md"
 GUIDES = sorted(guides.DIRECTORY.resolve().glob("*.md"))
-QUESTIONS = {
-    "How do I write a handler?": ("handlers.md", "write-a-handler"),
-    "Why is my signature rejected?": ("troubleshooting.md", "the-signature-is-rejected"),
-    "How do I replay dead-lettered events?": ("operations.md", "retry-dead-lettered-events"),
-    "What happens when the database is down?": ("operations.md", "when-the-database-is-down"),
-    "How do I rotate a secret?": ("security.md", "rotate-a-secret"),
-    "Is my provider supported?": ("providers.md", "supported-providers"),
+INDEX = guides.DIRECTORY.resolve() / "README.md"
+FIRST_PAGES = [guides.DIRECTORY.resolve() / (name + ".md") for name in (
+    "quickstart", "install", "shared-hosting", "forwarding", "exactly-once", "production", "troubleshooting")]
+FIRST_PAGE_WORDS = 950
+# The first pages do without these. Code and link targets may have them.
+LATER_TERMS = re.compile(r"(?i)\b(aggregate|binding|dispatcher|drain|finding|handler|inbox|lease|outbox|preset|receipt|responder|sink|spool"
+                         r"|tenant|variant|worker)s?\b")
+# Files that earlier releases have installed link to these sections.
+RELEASED_ANCHORS = {
+    "contributing": {"architecture"}, "database": {"migrations", "roles", "tables"}, "handlers": {"examples"}, "sites": {"systemd-and-cron"},
+    "install": {"connect-a-web-server", "run-under-systemd", "run-without-a-daemon", "set-up-manually"},
 }
 
 
@@ -40,12 +44,30 @@ class Links(unittest.TestCase):
             page.write_text("# One, two\n```sh\n# comment\n```\n[ok](#one-two) [ok](a.md) [bad](b.md) [bad](a.md#comment)\n")
             self.assertEqual(len(guides.broken_links([page])), 2)
 
-    def test_readme_lists_every_guide(self):
-        self.assertLessEqual({(page, "") for page in GUIDES}, guides.links(README))
+    def test_every_guide_is_two_links_from_the_readme(self):
+        self.assertLessEqual({(page, "") for page in (INDEX, *FIRST_PAGES)}, guides.links(README))
+        self.assertLessEqual({(page, "") for page in GUIDES if page != INDEX}, guides.links(INDEX))
 
-    def test_common_questions_are_linked_from_the_readme(self):
-        linked = {(file.name, fragment) for file, fragment in guides.links(README)}
-        self.assertEqual([question for question, section in QUESTIONS.items() if section not in linked], [])
+    def test_released_anchors_exist(self):
+        for guide, anchors in RELEASED_ANCHORS.items():
+            self.assertLessEqual(anchors, guides.anchors(guides.DIRECTORY / (guide + ".md")), guide)
+
+    def test_guides_that_shipped_files_name_exist(self):
+        files = [file for directory in ("db", "httpd-conf", "include", "src") for file in (ROOT / directory).rglob("*")
+                 if file.is_file() and file.suffix not in (".md", ".png", ".pyc") and "presets" not in file.parts and "samples" not in file.parts]
+        named = {found for file in files for found in re.findall(r"(?<![\w-])([a-z-]+\.md)(?:#([\w-]+))?", file.read_text(errors="replace"))}
+        self.assertEqual([(name, fragment) for name, fragment in named if not (guides.DIRECTORY / name).exists()
+                          or fragment and fragment not in guides.anchors(guides.DIRECTORY / name)], [])
+
+
+class FirstPages(unittest.TestCase):
+    def test_they_are_short(self):
+        lengths = {page.name: len(page.read_text().split()) for page in (README, *FIRST_PAGES)}
+        self.assertEqual({name: words for name, words in lengths.items() if words > FIRST_PAGE_WORDS}, {})
+
+    def test_they_need_few_terms(self):
+        self.assertEqual([(page.name, term) for page in (README, *FIRST_PAGES)
+                          for term in LATER_TERMS.findall(re.sub(r"`[^`]*`|\]\([^)]*\)", "", guides.prose(page)))], [])
 
 
 class Contents(hook.Case):
