@@ -53,7 +53,7 @@ class Typed(HandsCase):
         """What a key of the configuration is for, without having one."""
         run = subprocess.run([hook.OPERATOR, "config", "Tolerance", "secret"], env=hook.environment(), capture_output=True, text=True)
         self.assertIn("tolerance, in [endpoint NAME]: maximum age of a signature\n", run.stdout)
-        self.assertEqual(re.findall("^secret, in (.*?):", run.stdout, re.M), ["[endpoint NAME]", "[sink NAME]"])
+        self.assertEqual(re.findall("^secret, in (.*?):", run.stdout, re.M), ["[endpoint NAME]", "a section such as [forward NAME]"])
         run = subprocess.run([hook.OPERATOR, "config", "keys"], env=hook.environment(), capture_output=True, text=True)
         self.assertGreater(len(re.findall(r"^\w+, (?:in \[|above)[^:]*: \w", run.stdout, re.M)), 30)
 

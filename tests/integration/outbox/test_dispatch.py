@@ -217,7 +217,7 @@ class Sinks(HeldRetries):
         """Without a sink there is nothing to dispatch, and nothing is touched."""
         self.configure()
         put(self.db, "in_1", "A")
-        self.assertIn("[sink NAME]", self.drain(code=3)[1])
+        self.assertIn("has no destination", self.drain(code=3)[1])
         self.assertEqual(self.published(), 0)
 
     def test_part_of_the_drain(self):
