@@ -86,7 +86,7 @@ SUBMAKE = $(MAKE) --no-print-directory -s $(if $(filter -j%,$(MAKEFLAGS)),,-j$(s
 OBJ = $(patsubst %,$(B)/%.o,$(1))
 TEST_OBJ = $(patsubst tests/%.c,$(B)/%.o,$(wildcard tests/unit/*.c tests/unit/*/*.c)) # they mirror the sources
 
-.PHONY: all run test test-slow test-all test-boot slow-deps test-programs hosting dist faults unit soak fuzz coverage matrix debian mutants bench lint check-format check-headers check-layers check-man check-sql check-scripts check-mutants check-types check-php check-ruby check-javascript check-tidy check-paths check-words asan \
+.PHONY: all run test test-long test-slow test-all test-boot slow-deps test-programs hosting dist faults unit soak fuzz coverage matrix debian mutants bench lint check-format check-headers check-layers check-man check-sql check-scripts check-mutants check-types check-php check-ruby check-javascript check-tidy check-paths check-words asan \
 	install uninstall deb clean deps test-deps lint-deps help
 .DELETE_ON_ERROR:
 # No built-in rule is used, and searching them for every file takes most of an up-to-date build's time.
@@ -221,9 +221,12 @@ PYTEST = pytest-3 -n $(or $(JOBS),6)
 SELECT_quick = -m 'not slow'
 SELECT_slow = -m slow
 
-test: JOBS ?= 8
-test: test-programs ## install dependencies and run the quick tests (a few minutes)
-	@B=$(B) $(PYTEST) $(SELECT_quick) $(SUITES)
+test test-long: JOBS ?= 8
+test: test-programs ## install dependencies and run the quick tests (about three minutes)
+	@B=$(B) $(PYTEST) -m 'not slow and not long' $(SUITES)
+
+test-long: test-programs ## run the tests that take a CPU second or more, but need no further packages
+	@B=$(B) $(PYTEST) -m 'long and not slow' $(SUITES)
 
 test-slow: test-programs slow-deps ## run the slow tests: fault injection, web servers, browser, soak
 	@+$(SUBMAKE) replays

@@ -51,7 +51,9 @@ def main(release: str, build: str) -> int:
     os.environ.update(B=build, MAKEFLAGS="", PYTEST_ADDOPTS=options)
     subprocess.run([*make, "all"], check=True)
     check_libraries(build, prefix)
-    return subprocess.call([*make, "test"] if release == "22.04" else ["pytest-3", "-n", "3", "-m", "not slow", *SAMPLE])
+    if release == "22.04":
+        return subprocess.call([*make, "test"]) or subprocess.call([*make, "test-long"])
+    return subprocess.call(["pytest-3", "-n", "3", "-m", "not slow", *SAMPLE])
 
 
 if __name__ == "__main__":

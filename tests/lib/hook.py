@@ -553,3 +553,9 @@ def slow(test):
     """Marks a test, or a class of tests, that make test leaves to make test-slow."""
     import pytest  # here, because benchmarks use this module without pytest
     return pytest.mark.slow(test)
+
+
+def long(test):
+    """Marks a test that every change must pass, but that make test leaves to make test-long."""
+    import pytest
+    return pytest.mark.long(test)

@@ -33,6 +33,7 @@ class Hands(HandsCase):
                     " ('stripe','b','evt_resting','attempts_exhausted','{\"error\": \"23514 x\"}'),"
                     " ('stripe','a','evt_done','payment_for_void_invoice','{\"invoice_id\": \"in_1\"}')")
 
+    @hook.long
     def test_list(self):
         """Filters, pages, a table that fits, JSON with everything."""
         self.fill()
@@ -231,6 +232,7 @@ class Hands(HandsCase):
         self.assertIn("refunded", self.ok("review", "--resolved"))
         self.assertIn("resolved: refunded", self.ok("show", "evt_done"))
 
+    @hook.long
     def test_check(self):
         """Exit codes and performance data of a monitoring plugin; unknown without a database."""
         check = ("status", "--check")
@@ -254,6 +256,7 @@ class Hands(HandsCase):
         code, out, _ = self.run_(*check, url="host=/proc/nowhere dbname=x")
         self.assertEqual((code, out[:19]), (3, "HOOKONCE UNKNOWN - "))
 
+    @hook.long
     def test_errors(self):
         """Bad options, no database, no tables, no rights: a sentence and the right exit code."""
         role = "none%d" % os.getpid()
@@ -316,6 +319,7 @@ class Purge(HandsCase):
                     "CREATE TRIGGER blanked BEFORE UPDATE ON webhook_inbox FOR EACH ROW WHEN (NEW.payload = '{}')"
                     " EXECUTE FUNCTION blanked()" % body)
 
+    @hook.long
     def test_stopped_half_way(self):
         """Stopped or killed half-way it has lost nothing, and the next run goes on."""
         self.old(4000, 40)

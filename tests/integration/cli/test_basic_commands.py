@@ -19,6 +19,7 @@ def run(*args, env=None, stdin=b""):
 
 
 class Commands(hook.Case):
+    @hook.long
     def test_help(self):
         """Help for the program and for each command, on stdout, with 0."""
         for args in (("help", "--all"), ("--help", "--all"), ("-h", "--all")):
@@ -80,6 +81,7 @@ class Commands(hook.Case):
         self.assertEqual((code, out), (4, ""))
         self.assertIn("hookonce migrate", err)
 
+    @hook.long
     def test_migrate(self):
         """migrate applies what is missing, once; psql -f with the files gives the same tables."""
         one, two = hook.Database(migrate=False), hook.Database(migrate=False)
@@ -157,6 +159,7 @@ class Commands(hook.Case):
                 self.assertEqual(" the connection string " in err, not good, err)
                 self.assertNotIn("SECRET", err)
 
+    @hook.long
     def test_database(self):
         """--database takes what the configuration takes: another program's URL, on two lines, in a file or a variable."""
         db = hook.Database()
@@ -192,6 +195,7 @@ class Commands(hook.Case):
         self.assertEqual((code, out), (1, ""))
         self.assertIn("/proc/nowhere cannot be read", err)
 
+    @hook.long
     def test_longest_file(self):
         """64 MiB are read, one byte more is not, and want of memory is called that."""
         with tempfile.NamedTemporaryFile() as f:

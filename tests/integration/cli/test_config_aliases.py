@@ -22,6 +22,7 @@ class Aliases(unittest.TestCase):
         self.assertEqual(run.returncode, code, run.stderr)
         return (run.stdout + run.stderr).replace(f.name, "FILE")
 
+    @hook.long
     def test_same_output(self):
         for template, key, alias, value in ALIASES:
             self.assertEqual(self.config(template % f"{alias} = {value}"), self.config(template % f"{key} = {value}"))

@@ -47,6 +47,7 @@ class Doctor(hook.Case):
         self.assertEqual((people.returncode, people.stderr), (0, ""))
         self.assertRegex(people.stdout, r"(?m)^ok +tables +schema version \d+$")
 
+    @hook.long
     def test_configuration(self):
         """A mistake, an open file, a secret that cannot be the provider's, and one that only the web server has."""
         self.write("nonsense\n")
@@ -79,6 +80,7 @@ class Doctor(hook.Case):
         os.chmod(secret, 0o640)
         self.assertEqual(self.doctor(), {})
 
+    @hook.long
     def test_database(self):
         """It is away, it is another one, it has no tables or this role no rights; each with what to do."""
         for url, word in (("host=/proc/nowhere", "PostgreSQL is running"), (self.db.url + "x", "create the database"),
@@ -103,6 +105,7 @@ class Doctor(hook.Case):
         self.db.sql("REVOKE INSERT ON ledger_entries FROM %s" % role)
         self.assertIn("INSERT on ledger_entries", self.doctor()["rights"])
 
+    @hook.long
     def test_server(self):
         """What the server's own settings would lose, and who else was let at the tables."""
         hook.psql(hook.CONNINFO, "ALTER SYSTEM SET full_page_writes = off")
@@ -130,6 +133,7 @@ class Doctor(hook.Case):
         self.assertIn("check that the secret matches the provider's", failed["inbox"])
         self.assertIn("api_key is a test key", failed["billing"])
 
+    @hook.long
     def test_purge(self):
         """It runs when nothing is older than its own --payload, also before there was anything to blank."""
         def purge(*args):
@@ -155,6 +159,7 @@ class Doctor(hook.Case):
         self.assertEqual(self.doctor(), {})
         self.assertEqual(self.doctor("--sinks").keys(), {"down"})
 
+    @hook.long
     def test_address(self):
         """A signed event through the real web server; and what a web server's own answers mean."""
         web = servers.Instance("lighttpd", "lighttpd-binpath.conf")

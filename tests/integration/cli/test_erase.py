@@ -138,6 +138,7 @@ class Matching(Case):
         for args in (["x" * 513], [" "], ["abc", "--field", ""], ["abc", "--endpoint", ""]):
             self.assertEqual(self.run_("erase", "--yes", *args)[0], 2)
 
+    @hook.long
     def test_short_number(self):
         self.receipt("customer", {"id": 12, "customer_id": 57})
         self.receipt("elsewhere", {"customer_id": 57}, endpoint="blog")

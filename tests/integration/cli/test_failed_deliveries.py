@@ -1,6 +1,7 @@
 """Commands on events that got a 500 response from plain CGI, which buffers them in a file."""
 import dashboard_case
 import health_case
+import hook
 
 
 class FailedDeliveries(health_case.Case):
@@ -11,6 +12,7 @@ class FailedDeliveries(health_case.Case):
         for _ in range(3):
             self.pay(500)
 
+    @hook.long
     def test_find_lists_each_once(self):
         rows = self.ok("find", "evt_").splitlines()[1:]
         self.assertEqual(sorted(row.split()[2] for row in rows), ["evt_1", "evt_2", "evt_3", "evt_4"])
@@ -18,6 +20,7 @@ class FailedDeliveries(health_case.Case):
         page = dashboard_case.Page(self.ask("about?id=evt_", env=self.env).body.decode())
         self.assertEqual(page.texts.count("evt_2"), 1)
 
+    @hook.long
     def test_erased_errors_do_not_return(self):
         self.ok("erase", "jo@example.org", "--yes")
         found = self.ok("find", "evt_")

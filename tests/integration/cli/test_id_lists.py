@@ -3,6 +3,7 @@ import csv
 import io
 import subprocess
 
+import hook
 from action_case import ActionCase
 
 PLAIN = ["evt_1", "4711", "évt:3"]
@@ -20,6 +21,7 @@ class IdLists(ActionCase):
         return subprocess.check_output(["psql", "-X", "-d", self.db.url, *options.split(), "-c",
                                         "SELECT %s FROM webhook_inbox WHERE event_id <> 'other'" % columns])
 
+    @hook.long
     def test_psql(self):
         self.dead_events("other", *PLAIN)
         for options in "-t", "-At", "--csv -t":
@@ -31,6 +33,7 @@ class IdLists(ActionCase):
             self.selects(self.psql(options, "*"), 7)
         self.selects(self.psql("", "jsonb_pretty(payload), event_id"), 7)
 
+    @hook.long
     def test_jq(self):
         self.dead_events(*PLAIN, *ODD)
         listed = self.cli("list", "--json")[0].encode()
@@ -47,6 +50,7 @@ class IdLists(ActionCase):
                 csv.writer(text, delimiter=delimiter, lineterminator=end, quoting=quoting).writerows(rows)
                 self.selects(text.getvalue().encode(encoding), 7)
 
+    @hook.long
     def test_own_tables(self):
         self.dead_events(*PLAIN, *ODD)
         self.dead_messages(*PLAIN, *ODD)

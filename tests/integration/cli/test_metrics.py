@@ -57,6 +57,7 @@ class Metrics(HandsCase):
         now = float(self.db.one("SELECT extract(epoch FROM now())"))
         self.assertLess(abs(got['hookonce_last_event_timestamp_seconds{endpoint="billing"}'] - now), 300)
 
+    @hook.long
     def test_rules(self):
         """The rules of monitoring.md are rules, about metrics that there are, and tell of the first failure and of old metrics."""
         (rules,) = guides.blocks("monitoring", "Prometheus")
@@ -74,6 +75,7 @@ class Metrics(HandsCase):
         for name in re.findall(r"hookonce_\w+", rules):
             self.assertIn("# TYPE %s " % name, said)
 
+    @hook.long
     def test_counters_never_fall(self):
         """What purge takes away is still counted, twice over too."""
         hook.avoid_full_hour()

@@ -2,6 +2,7 @@
 import json
 import re
 
+import hook
 from action_case import ActionCase
 
 SCRIPT_NAMES = r"\b(resting|failing|waiting|behind)\b"
@@ -17,6 +18,7 @@ class Names(ActionCase):
                        UPDATE outbox SET aggregate_id = 'a';
                        UPDATE outbox SET attempts = 0, last_error = NULL WHERE idempotency_key = 'msg_2'""")
 
+    @hook.long
     def test_shown_states_can_be_typed(self):
         for command, key, label, name in (("list", "evt_1", "dead-lettered", "resting"), ("list", "evt_2", "retrying", "failing"),
                                           ("list", "evt_3", "pending", "waiting"), ("outbox", "msg_2", "blocked", "behind")):
@@ -24,6 +26,7 @@ class Names(ActionCase):
             self.assertEqual([row["state"] for row in json.loads(self.cli(command, "--state", label, "--json")[0])], [name])
         self.assertIn("pending, running, retrying, dead-lettered,", self.cli("list", "--state", "x", code=2)[1])
 
+    @hook.long
     def test_no_output_for_people_has_a_script_name(self):
         for line in ("status", "causes", "list", "outbox", "show evt_1", "show evt_2", "outbox show msg_1",
                      "list --help", "retry --help", "skip --help", "outbox --help"):

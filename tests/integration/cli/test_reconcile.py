@@ -315,6 +315,7 @@ class NeverTwice(Case):
         self.assertAnswer(self.deliver(api.events[0], "orders"), 200, "processed")
         return api
 
+    @hook.long
     def test_other_endpoints(self):
         """Each endpoint gets its own events, in whatever order they are asked for, and whether the key
         may read what they are sent or not."""
@@ -428,6 +429,7 @@ class Incomplete(Case):
         advice = self.db.one("SELECT detail ->> 'advice' FROM webhook_reviews WHERE resolved_at IS NULL")
         return shlex.split(re.search("hookonce reconcile ([^;]*);", advice)[1])
 
+    @hook.long
     def test_rare_type(self):
         self.stripe.destinations = None
         self.had("c.d", DAY)
@@ -578,6 +580,7 @@ class Thin(Case):
         self.assertIn(" 1001 done", self.run_()[0])
         self.assertEqual(self.db.count("meters"), 1001)
 
+    @hook.long
     def test_lost_ones(self):
         """Lost thin events are found, page by page, oldest first, and their objects fetched."""
         now, n = int(time.time()), 130

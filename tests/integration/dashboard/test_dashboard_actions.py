@@ -12,6 +12,7 @@ from receiver import Receiver
 
 
 class Actions(ActionCase):
+    @hook.long
     def test_asks_again(self):
         """The rows differ although their number is the same."""
         for action, add, table in (("retry-all", self.dead_events, "webhook_inbox"), ("skip-all", self.dead_events, "webhook_inbox"),

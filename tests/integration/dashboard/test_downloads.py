@@ -18,6 +18,7 @@ class Downloads(dashboard_case.Program):
                 forms[-1][attributes["name"]] = attributes["value"]
         return next(f for f in forms if (f.get("deed") == "export" if payloads else f["action"] == "./export"))
 
+    @hook.long
     def test_filter_and_search(self):
         self.db.sql(insert(3000, endpoint="'e' || n % 2", received_at="now() - n * interval '1 day' + '1 hour'"))
         for view, count in (("events?endpoint=e1&since=200d&before=10d", 95), ("about?id=evt_29", 111)):

@@ -21,6 +21,7 @@ class Passwords(dashboard_case.Program):
         """A page that does not exist needs no database, and has status 404 once the login is accepted."""
         return self.ask(page, who, headers={"Authorization": "Basic " + base64.b64encode(login.encode()).decode()}, env=self.env)
 
+    @hook.long
     def test_the_server_s_word_is_not_enough(self):
         self.assertEqual(self.log_in("anna:pw").status, 500)
         self.users.write_text("\ufeffanna:{0}\r\n#ben:{0}\r\n:{0}\nempty:\nlocked:*\nplain:pw\ncarl:{0}:a comment".format(SHA_OF_PW))
@@ -30,11 +31,13 @@ class Passwords(dashboard_case.Program):
         self.assertEqual(self.log_in("anna:pw", who=None).status, 404)
         self.assertIn(b"<b>carl</b>, with read-only", self.log_in("carl:pw", "setup", who="anna").body)
 
+    @hook.long
     def test_the_hashes_of_htpasswd(self):
         for kind, password in *((kind, "pä:s w") for kind in "msB25d"), *(("m", "x" * n) for n in (0, 1, 16, 17, 200)):
             subprocess.run(["htpasswd", "-cb" + kind, self.users, "anna", password], check=True, capture_output=True)
             self.assertEqual([self.log_in("anna:" + given).status for given in (password, "y" + password)], [404, 401], (kind, password))
 
+    @hook.long
     def test_the_file_of_an_htaccess(self):
         self.env.update(HOOKONCE_USERS="", SCRIPT_FILENAME="%s/hookonce-page.cgi" % self.dir)
         self.users.write_text("admin:" + SHA_OF_PW)

@@ -19,6 +19,7 @@ class PauseAndPreview(dashboard_case.Program):
     def audited(self):
         return [command for command, in self.db.sql("SELECT command FROM hookonce_actions WHERE who IN ('anna', 'eve') ORDER BY id")]
 
+    @hook.long
     def test_pause_preview_resume(self):
         self.assertIn("pause-endpoint", actions(self.page("endpoint?name=shop")))
         self.do(deed="pause-endpoint", endpoint="shop", note="wrong tax")
@@ -31,6 +32,7 @@ class PauseAndPreview(dashboard_case.Program):
         hook.wait_for(lambda: self.db.counts("ledger_entries", "hookonce_pauses") == [1, 0], 60)
         self.assertEqual(self.audited(), ["pause shop", "preview evt_1 --endpoint shop", "resume shop"])
 
+    @hook.long
     def test_skip_a_held_event(self):
         self.do(deed="pause-endpoint", endpoint="shop", note="x")
         self.assertAnswer(self.cgi(hook.paid("evt_1"), "whsec_x", path="/webhooks/shop"), 200, "accepted")
@@ -38,6 +40,7 @@ class PauseAndPreview(dashboard_case.Program):
         self.do(deed="skip", id="shop evt_1", note="x")
         self.assertEqual(self.db.one("SELECT state FROM hookonce_receipts"), "ignored")
 
+    @hook.long
     def test_guards(self):
         for deed in "pause-endpoint", "resume-endpoint", "preview":
             for wrong in {"who": "eve"}, {"token": "x"}:

@@ -28,6 +28,7 @@ class Views(ActionCase):
         self.assertEqual(self.db.count("webhook_inbox", "attempts = 0"), 1)
         self.page("events?since=soon", 400)
 
+    @hook.long
     def test_from_event_to_customer(self):
         self.assertAnswer(self.cgi(hook.paid("evt_1", "in_1", customer="cus_1", currency="ugx", amount_paid=500000)), 200)
         self.assertLessEqual({"about?id=cus_1", "about?id=in_1", "endpoint?name=shop"}, set(links(self.page("event?id=evt_1"))))

@@ -61,6 +61,7 @@ class Backlog(hook.Case):
             costs.append([self.cost(page) for page in pages])
         self.assertEqual([(page, few, many) for page, few, many in zip(pages, *costs) if not 0 < many <= 1.5 * few], [])
 
+    @hook.long
     def test_a_page_costs_a_page(self):
         self.assertFlat(["list -n 5", "show evt_77", "outbox -n 5"], 500)
 
@@ -72,11 +73,13 @@ class Backlog(hook.Case):
     def test_every_page_with_statistics(self):
         self.assertFlat(PAGES, 1000, "VACUUM ANALYZE")
 
+    @hook.long
     def test_totals_read_the_queue_once(self):
         self.site.grow(500)
         for what in "status", "status --check", "status --prometheus", "causes", "/":
             self.assertEqual(self.cost(what, QUEUE_ROWS) // 500, 1, what)
 
+    @hook.long
     def test_totals_of_two_sinks_read_the_queue_once(self):
         self.site.grow(500)
         self.db.sql(MIX)
@@ -133,6 +136,7 @@ class Backlog(hook.Case):
         totals = re.search(r"^pending +(\d+) .*, (\d+) retrying\n(?:paused +(\d+) .*\n)?dead-lettered +(\d+)", self.output("status"), re.M)
         self.assertEqual([int(n) for n in totals.groups(0)], [pending, count["failing"], count["paused"], count["resting"]])
 
+    @hook.long
     def test_lists_and_totals_agree_with_the_view(self):
         self.site.grow(400)
         self.assertTotals()

@@ -116,6 +116,7 @@ class Availability(hook.Case):
                                       " sslmode=disable gssencmode=disable" % (port, self.db.name)}, input=EVENT, capture_output=True)
             self.assertAnswer(hook.Answer(run.stdout, run.stderr.decode()), 200, "processed")
 
+    @hook.long
     def test_silently_dropped(self):
         """An idle connection that answers nothing any more (a firewall forgot it) ends at
         the request's deadline: one 503, then a fresh connection."""
@@ -221,6 +222,7 @@ class Logins(unittest.TestCase):
                     self.assertEqual(count, 1, a)
                     self.assertIn(state, a.log)
 
+    @hook.long
     def test_system_cas(self):
         """They are trusted only with the host name checked, and never in place of the user's own file."""
         ours, others = self.dir + "/data/server.crt", self.dir + "/home/.postgresql/root.crt"
@@ -356,6 +358,7 @@ class Settings(hook.Case):
 
 
 class Contention(hook.Case):
+    @hook.long
     def test_row_lock(self):
         """A lock that is held ends in our time-out first: 503, nothing stored; the
         repeat is processed."""
@@ -373,6 +376,7 @@ class Contention(hook.Case):
         holder.wait()
         self.assertAnswer(self.cgi(EVENT), 200, "processed")
 
+    @hook.long
     def test_slow_handler(self):
         """A handler that is too slow is ended: 503, rolled back; a second delivery waits
         no longer than the lock's limit."""
@@ -459,6 +463,7 @@ class Pooler(hook.Case):
         self.addCleanup(self.pooler.close)
         self.env["DATABASE_URL"] = self.pooler.url(self.db.name)
 
+    @hook.long
     def test_through_the_pooler(self):
         """50 events from two processes over one server connection: all processed, the limits
         in force inside the transaction, nothing left behind on the connection."""
@@ -540,6 +545,7 @@ class Pooler(hook.Case):
         errors = hook.error_lines(offset)
         self.assertLessEqual(len(errors), 1, errors)
 
+    @hook.long
     def test_sessions_of_the_pooler(self):
         """The server's sessions end, or lose what was prepared in them: every event is answered 200 and booked once,
         whether PgBouncer prepares statements itself or not."""

@@ -39,6 +39,7 @@ class Costs(dispatch_case.Dispatch):
         self.addCleanup(report.close)
         report.run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
 
+    @hook.long
     def test_second_purge_writes_nothing(self):
         self.db.sql(RECEIPTS % ("'{\"a\": 1}'", OLD, 1000))
         self.db.sql(MESSAGES % (OLD, 20))

@@ -67,6 +67,7 @@ class Versions(Case):
                 self.assertWorks()
                 self.assertEqual(self.db.sql("SELECT * FROM schema_migrations"), before)
 
+    @hook.long
     def test_we_were_first(self):
         """Under the old name too: migrate gives it up, and knows what was applied."""
         for name, (columns, note) in OTHERS.items():
@@ -110,6 +111,7 @@ class Schema(Case):
         self.assertEqual(done.returncode, code, done.stderr)
         return done.stdout if code == 0 else done.stderr
 
+    @hook.long
     def test_names_are_taken(self):
         """migrate names what is in the way and leaves nothing; in the schema that it proposes all works, and each
         program writes into its own tables."""
@@ -132,6 +134,7 @@ class Schema(Case):
                                      " (SELECT reason FROM hooks.webhook_reviews) FROM hooks.invoices"), [("in_evt_1", "1", "look")])
         self.assertEqual(self.db.one("SELECT count(*) FROM pg_class WHERE relnamespace = 'public'::regnamespace"), "3")
 
+    @hook.long
     def test_behind_a_pooler(self):
         """No start-up option is needed, and what another program left in the session does not count."""
         server = self.db.url.split("host=")[1].split()[0]
@@ -145,6 +148,7 @@ class Schema(Case):
         self.assertEqual(self.db.count("hooks.ledger_entries"), 1)
         self.assertEqual(hook.psql(p.url(self.db.name), "SHOW search_path"), [("pg_temp",)])
 
+    @hook.long
     def test_never_a_second_inbox(self):
         """With a schema named that has none: deliveries go on with the inbox that is there, and migrate asks."""
         self.configure()
@@ -180,6 +184,7 @@ class Schema(Case):
         self.call("migrate")
         self.assertEqual(self.db.count("hooks.webhook_inbox"), 0)
 
+    @hook.long
     def test_a_schema_not_named(self):
         """A command that does not find the tables says where they are."""
         self.configure("schema = hooks")
@@ -203,6 +208,7 @@ class Rights(Case):
     def open_to(self):
         return json.loads(run("status", "--json", "--database", self.db.url).stdout)["open_to"]
 
+    @hook.long
     def test_open_tables(self):
         """Tables of today are closed. Of tables that an older version left open status says to whom, and its REVOKE
         closes them; what roles.sql gave stays."""

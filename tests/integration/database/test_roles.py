@@ -120,6 +120,7 @@ class Roles(hook.Case):
                     self.deliver(env, "/" + mode, body, 200, word)
         self.deliver(env, "/auto", hook.event("evt_fails", "x.y", {}), 200, "accepted")
 
+    @hook.long
     def test_responder(self):
         """It takes deliveries, and cannot read what others booked, bind a function or take an event back."""
         env = self.role(responder=())
@@ -129,6 +130,7 @@ class Roles(hook.Case):
                           "UPDATE outbox SET published_at = now()", "DELETE FROM webhook_inbox", "UPDATE ledger_entries SET amount = 1",
                           "DELETE FROM invoices", "DROP TABLE outbox", "CREATE TABLE mine ()")
 
+    @hook.long
     def test_one_for_all(self):
         """The responder's role as it was before, which works, sends and looks as well."""
         env = self.role(role=())
@@ -149,6 +151,7 @@ class Roles(hook.Case):
         self.assertDenied(env, "INSERT INTO webhook_handlers VALUES ('stripe', '*', 'fails(jsonb)')", "DELETE FROM webhook_inbox",
                           "UPDATE ledger_entries SET amount = 1", "DELETE FROM invoices", "DROP TABLE outbox", "CREATE TABLE mine ()")
 
+    @hook.long
     def test_purge(self):
         """It takes away what is old or names a customer, and changes nothing else."""
         for body in (hook.paid("evt_1"), hook.paid("evt_2")):
@@ -162,6 +165,7 @@ class Roles(hook.Case):
         self.assertDenied(env, "SELECT FROM ledger_entries", "UPDATE outbox SET attempts = 0", "INSERT INTO webhook_inbox SELECT * FROM webhook_inbox",
                           "UPDATE webhook_inbox SET attempts = 0")
 
+    @hook.long
     def test_monitor(self):
         """Without the configuration it sees all that is late, and no payload."""
         env, as_told = self.role(monitor=()), ("status", "--check", "--database")
@@ -181,6 +185,7 @@ class Roles(hook.Case):
                           "SELECT customer_id FROM invoices", "SELECT nextval('outbox_lease_tokens')", "UPDATE webhook_inbox SET attempts = 0",
                           "UPDATE webhook_reviews SET resolved_at = now()", "DELETE FROM webhook_inbox", "CREATE TABLE mine ()")
 
+    @hook.long
     def test_as_told(self):
         """The commands of database.md, one after the other, where nobody may create in public; then each role does its part."""
         names = ["hooks_owner", "hookonce", "hooks_worker", "hooks_monitor"]
@@ -201,6 +206,7 @@ class Roles(hook.Case):
         self.assertIn("nothing to do", self.run_as(owner, "migrate"))
         self.assertEqual(hook.psql(url, "SELECT count(*), (SELECT count(delivered_to) FROM outbox) FROM ledger_entries"), [("2", "2")])
 
+    @hook.long
     def test_schema_of_its_own(self):
         """Where the search_path does not reach the tables, and nobody may call what another role made, roles.sql is told the
         schema, and lets the role in."""

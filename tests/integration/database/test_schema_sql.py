@@ -40,6 +40,7 @@ class SchemaSql(hook.Case):
         with open(os.path.join(hook.ROOT, "db/schema.sql")) as f:
             self.text = f.read()
 
+    @hook.long
     def test_equals_a_migrated_database(self):
         loaded = hook.Database(migrate=False)
         self.addCleanup(loaded.close)

@@ -136,12 +136,14 @@ class StandbyDown(hook.Case):
             hook.wait_for(interrupt, 60)
         self.assertAnswer(response.result(), 503)
 
+    @hook.long
     def test_cancelled(self):
         self.interrupted("pg_cancel_backend")
 
     def test_terminated(self):
         self.interrupted("pg_terminate_backend")
 
+    @hook.long
     def test_settings_of_handlers(self):
         defer(self.db, "SET synchronous_commit = off; SET client_min_messages = error")
         self.interrupted("pg_cancel_backend")

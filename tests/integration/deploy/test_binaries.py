@@ -17,6 +17,7 @@ def elf(program, *options):
 
 class Binary(unittest.TestCase):
     @unittest.skipIf(hook.SANITIZED, "built otherwise")
+    @hook.long
     def test_hardened(self):
         for program in PROGRAMS:
             with self.subTest(program):

@@ -24,6 +24,7 @@ class DefaultDrain(Forward):
     def drains(self):
         return [line for line in read(self.conf).splitlines() if line.startswith("drain")]
 
+    @hook.long
     def test_setup_with_a_forward(self):
         self.setup()
         self.assertRegex(self.setup("--forward", self.app.url, "--dry-run"), "would create +drain = 20s")
@@ -34,6 +35,7 @@ class DefaultDrain(Forward):
         self.deliver(event("evt_1"))
         self.assertEqual(len(self.app.requests), 1)
 
+    @hook.long
     def test_where_it_would_harm(self):
         """The user has decided, it would turn off the sandbox, or a dispatcher runs."""
         self.setup()

@@ -97,6 +97,7 @@ class Demo(unittest.TestCase):
 
     FRESH = ("200 processed", "200 duplicate", "400 signature_mismatch", "200 accepted")
 
+    @hook.long
     def test_once(self):
         """ONCE=1: new, duplicate, refused, one payment; ends with 0; nothing is left. Also
         where everybody may enter, with a taken port, and with PG variables about."""

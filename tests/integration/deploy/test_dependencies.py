@@ -18,6 +18,7 @@ def requested(target):
 
 
 class Targets(unittest.TestCase):
+    @hook.long
     def test_no_unused_tools(self):
         self.assertLessEqual({"postgresql", "lighttpd", "libfcgi-dev"}, requested("run"))
         self.assertEqual(requested("run") & {"apache2", "python3", "php-cli"}, set())

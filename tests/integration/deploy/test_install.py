@@ -105,6 +105,7 @@ class Install(unittest.TestCase):
             self.assertEqual({name: archive.read(name) for name in archive.namelist()}, files)
             self.assertEqual({(f.date_time, f.external_attr >> 16) for f in archive.infolist()}, {((2026, 1, 1, 0, 0, 0), 0o100644)})
 
+    @hook.long
     def test_disk_is_full(self):
         """An install that fails leaves the program that serves deliveries: each is replaced in one step."""
         with tempfile.TemporaryDirectory() as root:
@@ -123,6 +124,7 @@ class Install(unittest.TestCase):
                                            env={"PATH": os.environ["PATH"], "CC": "other-cc"})
         self.assertRegex(plan, "(?m)^other-cc .* -c ")
 
+    @hook.long
     def test_old_libraries_stop_the_build(self):
         headers = {"curl/curlver.h": "LIBCURL_VERSION_NUM 0x074c01", "json-c/json_c_version.h": "JSON_C_VERSION_NUM 0x0e00",
                    "libpq-fe.h": "LIBPQ_FE_H", "openssl/opensslv.h": "OPENSSL_VERSION_NUMBER 0x1010117fL"}

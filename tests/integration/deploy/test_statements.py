@@ -61,6 +61,7 @@ class Statements(unittest.TestCase):
             int main(void) { show(%s); }""" % arguments
         return self.run_here(compiler, "-std=c11", "-Ibuild", "-I" + hook.ROOT + "/include", "-xc", "-", *options, text=source)
 
+    @hook.long
     def test_names_become_positions(self):
         """Sets come first; literals and comments stay as they are; the order of the arguments does not matter."""
         sources = [hook.ROOT + "/src/%s.c" % name for name in ("postgres/db_params", "common/buf")]
@@ -76,6 +77,7 @@ owner = $4
 :paged
 20=1 20=2 20=7 25=ann """)
 
+    @hook.long
     def test_wrong_names_do_not_compile(self):
         """These are errors without -Werror, too."""
         self.generate()

@@ -36,6 +36,7 @@ class Units(dispatch_case.Dispatch):
     def test_every_unit_is_here(self):
         self.assertEqual(sorted(glob.glob(CONF + "/*.service")), sorted([RESPONDER, WORKER, DISPATCH, DASHBOARD, *TIMED]))
 
+    @hook.long
     def test_timed(self):
         """What the timers run: the command line of each unit, under its filters. The provider of reconcile is not asked."""
         self.configure()
@@ -80,6 +81,7 @@ class Units(dispatch_case.Dispatch):
         self.run_(WORKER, "worker")
         self.assertEqual(self.db.count("ledger_entries"), 20)
 
+    @hook.long
     def test_dispatcher(self):
         """By http and by a command; with sinks of type http alone under the worker's filters too, as
         the unit says."""

@@ -52,6 +52,7 @@ class Links(unittest.TestCase):
         for guide, anchors in RELEASED_ANCHORS.items():
             self.assertLessEqual(anchors, guides.anchors(guides.DIRECTORY / (guide + ".md")), guide)
 
+    @hook.long
     def test_guides_that_shipped_files_name_exist(self):
         files = [file for directory in ("db", "httpd-conf", "include", "src") for file in (ROOT / directory).rglob("*")
                  if file.is_file() and file.suffix not in (".md", ".png", ".pyc") and "presets" not in file.parts and "samples" not in file.parts]

@@ -188,6 +188,7 @@ class Order(Case):
         self.cli("outbox", "retry", "--state", "skipped", "--yes")
         self.assertEqual(self.sent(), ["1", "5"])
 
+    @hook.long
     def test_older_event_goes_before_a_failing_one(self):
         """The order also survives the sweep and an operator's retry."""
         self.app.answer = lambda request: 500

@@ -105,6 +105,7 @@ class Causes(Case):
         numbers = iter(range(100))
         self.assertEqual(self.causes(), sorted(sorted("evt_%d" % next(numbers) for _ in group) for group in groups))
 
+    @hook.long
     def test_values_do_not_split_a_cause(self):
         self.assertGroups(
             ["no order 17 for cus_NffrFeUfNV", "no order 4711, 4712 for ann@example.com",
@@ -113,11 +114,13 @@ class Causes(Case):
             ["DbError: Key (email)=(%s) exists at %s" % (name, "some/path/of/the/trace " * 20) for name in ("ann", "christopher robin")],
             [json.dumps({"error": 'TypeError: "%s" is no number' % name}) for name in ("ann", "bob")])
 
+    @hook.long
     def test_different_exceptions_stay_apart(self):
         self.assertGroups(*(["%s: cannot save order %d" % (name, n) for n in (1, 22)] for name in (
             "TypeError", "RangeError", "S3Error", "OAuth2Error", "ActiveRecord::RecordNotFound", "ActiveRecord::RecordInvalid",
             "Illuminate\\Database\\QueryException", "django.db.utils.IntegrityError")))
 
+    @hook.long
     def test_json_and_database_names_are_no_values(self):
         self.assertGroups(['{"error": "no_text"}'], ['{"error": "channel_not_found"}'],
                           ['DbError: relation "orders" does not exist'], ['DbError: relation "users" does not exist'],

@@ -90,6 +90,7 @@ class Actions(Case):
         delivered, = re.findall(r"(?m)^ *(.*?) +forward to app delivered", shown)
         self.assertRegex(shown, r"(?m)^processed +" + re.escape(delivered))
 
+    @hook.long
     def test_only_the_failed_part(self):
         self.two_sinks()
         self.handler()

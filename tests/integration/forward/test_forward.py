@@ -185,6 +185,7 @@ class Selection(Forward):
         for ids in "a2", "a2,b1":
             self.assertRaisesRegex(AssertionError, "lock timeout", self.db.sql, "SET LOCAL lock_timeout = 20;" + call % ids)
 
+    @hook.long
     def test_latest_replaces_a_dead_letter(self):
         self.forward("latest = on", "order = body:repo")
         self.app.answer = lambda request: 500 if b"broken" in request.body else 200

@@ -50,6 +50,7 @@ class Reports(health_case.Case):
         shipped = re.search(r"shipped\[\] = \{(.*?)\}", pathlib.Path(hook.ROOT, "src/outbox/forward/sdk_report.c").read_text(), re.S)[1]
         self.assertLessEqual(names, set(re.findall(r'"(.*?)"', shipped)))
 
+    @hook.long
     def test_notices_end_with_a_current_signed_library(self):
         self.configure("forward = crm\n%s[alerts]\ncommand = touch %s/alerted\nstate = %s/alerts" % (self.sink, self.dir, self.dir))
         self.confirm("node/1.1.9; middleware")
@@ -92,6 +93,7 @@ class Reports(health_case.Case):
         self.confirm(CURRENT)
         self.assertEqual(self.stored(), [CURRENT])
 
+    @hook.long
     def test_no_rollback_stays_until_it_is_resolved(self):
         self.assertIn("review=no_rollback", self.confirm(CURRENT + "; no-rollback"))
         self.confirm(CURRENT + "; no-rollback")

@@ -51,6 +51,7 @@ class Marks(Forward):
 
 
 class Keys(Marks):
+    @hook.long
     def test_only_a_replay_changes_the_key(self):
         self.start("once = on", "header = Hookonce-Key: mine", "header = Hookonce_Key: mine")
         self.attempt(lambda request: 500)

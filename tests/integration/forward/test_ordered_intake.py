@@ -10,6 +10,7 @@ class OrderedIntake(Forward):
                     "CREATE FUNCTION handle(event jsonb) RETURNS void LANGUAGE plpgsql AS $$ BEGIN %s; END $$;" % body
                     + bind("order.handled", "handle(jsonb)"))
 
+    @hook.long
     def test_forward_is_committed_before_the_handler(self):
         self.handler("INSERT INTO effects SELECT mode FROM pg_locks WHERE pid = pg_backend_pid() AND classid = 730947122;"
                      "INSERT INTO effects VALUES (event ->> 'id')")

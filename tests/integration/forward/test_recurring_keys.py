@@ -30,6 +30,7 @@ class RecurringKeys(Forward):
     def wait_a_month(self):
         self.db.sql("UPDATE webhook_inbox SET received_at = received_at - interval '30 days'")
 
+    @hook.long
     def test_rebuilt_inbox(self):
         """An ordinary id keeps its keys, also in the same list."""
         before = self.keys(OPENED, PAID, {**OPENED, "eventId": "gate"})
@@ -41,6 +42,7 @@ class RecurringKeys(Forward):
         self.assertEqual(after[PAID["eventId"]], before[PAID["eventId"]])
         self.assertEqual(after["door"] & before["door"], set())
 
+    @hook.long
     def test_lost_occurrence(self):
         self.keys(OPENED)
         self.wait_a_month()

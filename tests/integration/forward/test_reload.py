@@ -56,6 +56,7 @@ class Case(Forward):
 
 
 class Reload(Case):
+    @hook.long
     def test_forwards_come_and_go(self):
         self.configure(STRIPE)
         process = self.daemon("dispatch")
@@ -103,6 +104,7 @@ class Reload(Case):
         process.terminate()
         self.assertEqual((process.wait(hook.PATIENCE), self.outdated()), (0, []))
 
+    @hook.long
     def test_a_responder_reports_until_the_file_is_corrected(self):
         responder, body = self.start(STRIPE), event("evt_1")
         self.assertEqual(responder.request(hook.signed(body), body).status, 200)
@@ -157,6 +159,7 @@ class RunningAttempts(Case):
         self.end("evt_deploy1", "evt_deploy2")
         return process
 
+    @hook.long
     def test_a_dispatcher(self):
         self.edits_stop_nothing("dispatch")
 

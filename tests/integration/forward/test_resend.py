@@ -30,6 +30,7 @@ class Resend(Forward):
 
 
 class Period(Resend):
+    @hook.long
     def test_all_that_was_unfinished(self):
         self.forward("once = on")
         self.arrive("before", "retried", "during", "after", "skipped")
@@ -95,6 +96,7 @@ class Period(Resend):
 
 
 class Latest(Resend):
+    @hook.long
     def test_superseded_forwards_keep_their_history(self):
         self.forward("latest = on", "order = body:subscription")
         for name, subscription in ("active", 1), ("other", 2), ("cancelled", 1):
@@ -164,6 +166,7 @@ class Dashboard(Program):
                     "UPDATE outbox SET created_at = {1}, published_at = now(), delivered_to = '{{app}}'"
                     " WHERE source_event_id = '{0}'".format(name, when))
 
+    @hook.long
     def test_resend_on_a_site_with_nothing_unsent(self):
         with open(self.conf, "a") as conf:
             conf.write("forward = app\n[sink app]\ntype = stdout\n")

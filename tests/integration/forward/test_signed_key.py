@@ -36,6 +36,7 @@ class SignedKey(Forward):
         request, = self.dispatch()
         self.assertEqual((self.signers(request), request.headers["Hookonce-Trial"]), ([hook.SECRET], None))
 
+    @hook.long
     def test_test_commands_sign_as_the_dispatcher_would(self):
         self.configure("%sforward = plain\nforward = own\n%s%s" % (STRIPE, self.sink("plain"), self.sink("own", "secret = " + SINK_SECRET)))
         self.deliver(event("evt_1"))

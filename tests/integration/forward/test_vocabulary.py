@@ -72,6 +72,7 @@ class Vocabulary(Forward):
     def tearDown(self):
         self.assertFalse(self.found, "\n".join(sorted(self.found)))
 
+    @hook.long
     def test_a_failing_forward(self):
         self.site()
         self.arrive(1)

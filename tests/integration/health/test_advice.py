@@ -4,6 +4,7 @@ import hook
 
 
 class MissingPrograms(health_case.Case):
+    @hook.long
     def test_a_worker_is_no_dispatcher(self):
         self.configure(self.sink)
         self.pay()
@@ -34,6 +35,7 @@ class MissingPrograms(health_case.Case):
 
 
 class Filtered(health_case.Case):
+    @hook.long
     def test_an_erased_event_needs_no_retry(self):
         self.configure("livemode = false")
         self.pay()
@@ -41,6 +43,7 @@ class Filtered(health_case.Case):
         self.ok("erase", "in_1", "--yes")
         self.assertEqual((self.codes(), self.monitor_findings()), ([], []))
 
+    @hook.long
     def test_a_purged_event_needs_no_retry(self):
         self.configure("livemode = false")
         self.pay()

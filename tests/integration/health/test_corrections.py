@@ -33,6 +33,7 @@ class Case(health_case.Case):
 
 
 class Sinks(Case):
+    @hook.long
     def test_a_corrected_type(self):
         self.deliver()  # before there was a sink
         self.age("1 hour", "webhook_inbox", "received_at")
@@ -130,6 +131,7 @@ class Bindings(Case):
         self.db.sql(note("f") + bind("order.sent", "f(jsonb)"))
         self.deliver("order.sent")
 
+    @hook.long
     def test_every_way_to_correct_one(self):
         for n, (wrong, correction) in enumerate((
                 ("'stripe', 'a.piad'", "UPDATE webhook_handlers SET event_type = 'a.paid' WHERE event_type = 'a.piad'"),
@@ -168,6 +170,7 @@ class Bindings(Case):
 
 
 class Endpoints(Case):
+    @hook.long
     def test_a_corrected_account(self):
         self.configure("account = acct_wrong")
         for top in {"account": "acct_1"}, {"account": "acct_2"}, {"context": "acct_1"}:
@@ -190,6 +193,7 @@ class Endpoints(Case):
         self.assertEqual(self.dismiss(self.assertMissed("events_filtered", 2)), "2 skipped\n")
         self.assertEqual(self.db.one("SELECT event_id FROM webhook_inbox WHERE last_error IS NULL"), "evt_2")
 
+    @hook.long
     def test_a_misrouted_event(self):
         first, second = self.event(), self.event()
         for body in first, second:

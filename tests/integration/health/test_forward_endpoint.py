@@ -28,6 +28,7 @@ class ForwardOnly(alert_case.Case):
     def text(self, page):
         return "\n".join(self.page(page, env=self.env).texts)
 
+    @hook.long
     def test_an_outage_in_every_view(self):
         self.fail_on()
         self.assertEqual(self.tick(), ["opened messages_retrying"])
@@ -44,6 +45,7 @@ class ForwardOnly(alert_case.Case):
         for text in *map(self.text, pages), *(self.ok(*command) for command in commands), *self.texts():
             self.assertNotRegex(text.replace(self.url, ""), JARGON)
 
+    @hook.long
     def test_the_remedy_is_for_one_endpoint(self):
         self.fail_on()
         self.pay(path="/shop")
@@ -54,6 +56,7 @@ class ForwardOnly(alert_case.Case):
         self.assertEqual([(f["code"], f["forward_endpoint"]) for f in self.findings()], [("messages_dead", "shop")])
         self.assertIn("confirmed with php/99.0.0 (once = on)", self.ok("status"))
 
+    @hook.long
     def test_the_remedy_is_for_one_of_several_forwards(self):
         self.configure("forward = %s\nforward = crm\n%s" % (self.url, self.sink))
         self.pay()
@@ -65,6 +68,7 @@ class ForwardOnly(alert_case.Case):
         self.do(deed="send-all", **button)
         self.assertEqual(self.codes(), [])
 
+    @hook.long
     def test_an_unconfirmed_forward_is_skipped_as_advised(self):
         self.sink_status = 200
         self.fail_on()
@@ -82,6 +86,7 @@ class ForwardOnly(alert_case.Case):
         self.assertEqual([(f["code"], f["forward_endpoint"], f["count"]) for f in self.findings()],
                          [("messages_retrying", "billing", 1), ("messages_overdue", "shop", 1)])
 
+    @hook.long
     def test_a_snoozed_endpoint_does_not_silence_another(self):
         self.fail_on()
         self.ok("alerts", "snooze", "all", "billing", "--for", "1h")
@@ -100,6 +105,7 @@ class ForwardOnly(alert_case.Case):
         (self.state / "alerts.json").write_text(json.dumps(state))
         self.assertEqual(self.tick(), [])
 
+    @hook.long
     def test_repeated_errors_are_folded(self):
         self.pay()
         for self.sink_status in 500, 500, 404, 500, 500:
@@ -110,6 +116,7 @@ class ForwardOnly(alert_case.Case):
             self.assertEqual(re.findall(r"attempts? .* failed|HTTP \d+", text),
                              ["attempts 1 to 2 failed", "HTTP 500", "attempt 3 failed", "HTTP 404", "attempts 4 to 5 failed", "HTTP 500"])
 
+    @hook.long
     def test_a_list_shows_an_event_and_its_error_once(self):
         self.pay()
         self.fail_on()

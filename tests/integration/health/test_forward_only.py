@@ -148,6 +148,7 @@ class Commands(Site):
         for command in "forward", "pause", "resume", "retry", "skip", "causes":
             self.say(command + " --help")
 
+    @hook.long
     def test_a_stopped_forward_is_resumed_as_advised(self):
         self.configure("forward = " + self.url)
         self.pay()
@@ -191,6 +192,7 @@ class Tenants(Site):
     def dead(self):
         return self.db.sql("SELECT DISTINCT endpoint, sink FROM hookonce_forwards WHERE state = 'resting' ORDER BY 1, 2")
 
+    @hook.long
     def test_a_tenants_page_has_only_its_own_failures(self):
         self.fail_for_tenants("")
         self.assertIn("3 forwards of shops are dead-lettered", self.text("endpoint?name=shops"))
@@ -200,6 +202,7 @@ class Tenants(Site):
         self.attempt(200)
         self.assertNotRegex(self.text("endpoint?name=shops/a"), "(?i)failing|Problems")
 
+    @hook.long
     def test_one_of_a_tenants_several_forwards(self):
         self.fail_for_tenants("forward = crm\n[forward crm]\nurl = " + self.url)
         finding, = (f for f in self.findings("--endpoint", "shops/b") if "crm" in f["command"])

@@ -14,6 +14,7 @@ class FullDisk(Forward):
         run = self.operator(*args, env=hook.environment(), timeout=hook.PATIENCE)
         return run.stdout + run.stderr
 
+    @hook.long
     def test_spooled_deliveries(self):
         self.forward(top="spool = " + os.path.join(self.dir, "spool"))
         self.db.sql(FULL)

@@ -13,6 +13,7 @@ class Lapses(health_case.Case):
     def forward(self, *keys):
         self.configure("forward = crm\n" + self.sink + "\n".join(keys))
 
+    @hook.long
     def test_a_deleted_binding(self):
         self.deliver()  # before there was a handler
         self.db.sql(note("f") + bind("order.paid", "f(jsonb)"))

@@ -23,6 +23,7 @@ class Paths(health_case.Case):
     def reported(self, findings=None):
         return [(f["severity"], f["error"]) for f in findings or self.findings() if f["code"] == "path_unmatched"]
 
+    @hook.long
     def test_order(self):
         self.order("body:items.sku")
         self.arrive(2, items=[{"sku": "A"}, {"sku": "B"}])

@@ -26,6 +26,7 @@ class Case(health_case.Case):
 
 @health_case.repeats_if_stalled
 class Histogram(Case):
+    @hook.long
     def test_both_transports(self):
         self.assertEqual(set(self.histogram().values()), {0})
         self.handler("PERFORM pg_sleep(0.06)")
@@ -51,6 +52,7 @@ class Histogram(Case):
             self.ok("purge", "--responses", "%dd" % days)
             self.assertEqual((self.histogram(), self.db.count("hookonce_durations")), (before, 2 * days + 2))
 
+    @hook.long
     def test_status(self):
         self.history((0, 50, 0), (5, 48, 2), (26, 0, 500))
         times, = json.loads(self.ok("status", "--json"))["response_times"]

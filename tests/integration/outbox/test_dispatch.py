@@ -191,6 +191,7 @@ class Sinks(HeldRetries):
         self.drain()
         self.assertEqual(self.db.count("outbox", "delivered_to = '{all}' AND published_at <= now()"), 3)
 
+    @hook.long
     def test_types_as_people_write_them(self):
         """A type with a comment behind it, in quotation marks, in small letters or in a list is that type, and
         the configuration that is printed says so; what cannot be read is refused, and the message names it."""
@@ -286,6 +287,7 @@ class Failures(HeldRetries):
         tls.load_cert_chain(cert + ".pem", cert)
         self.fails(self.receiver(tls=tls), "ertificate|SSL")
 
+    @hook.long
     def test_long_answers(self):
         """The code decides: an answer of any length, or one that never ends, is not waited for."""
         def flood(request, code):
@@ -515,6 +517,7 @@ class Failures(HeldRetries):
                 self.assertEqual(self.db.count("outbox", "published_at IS NOT NULL"), int(delivered))
                 self.assertEqual(self.db.count("webhook_reviews", "reason = 'message_may_be_there'"), int(not delivered))
 
+    @hook.long
     def test_who_may_have_it(self):
         """When a receiver may first have seen a message is kept for each, whatever the order of the sinks: who
         may have it is not told again after its time, who cannot is."""
@@ -566,6 +569,7 @@ class Hands(HeldRetries):
     def states(self, *args):
         return [(m["id"].split(":")[1][4:] + m["event_type"], m["state"]) for m in json.loads(self.run_("outbox", "--json", *args))]
 
+    @hook.long
     def test_by_hand(self):
         """A message that rests and those behind it: listed, counted by sink, sent again, or given up."""
         r = self.receiver(lambda request: 410)
@@ -739,6 +743,7 @@ class Backlog(Dispatch):
         self.db.sql("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload%s)"
                     " SELECT 'Invoice', '%s_' || n, '%s', '{}'%s FROM generate_series(1, %d) AS n" % (more, name, event_type, values, n))
 
+    @hook.long
     def test_statistics_of_before(self):
         """The server believes that nothing waits, and much does: each statement still reads what it needs
         and no more, so that a backlog does not hold itself up."""

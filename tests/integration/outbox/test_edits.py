@@ -38,6 +38,7 @@ class Edits(Dispatch):
         run = self.cli(*shlex.split(self.finding()["alternative"]), "--yes")
         self.assertEqual(run.returncode, 0, run)
 
+    @hook.long
     def test_changed_filter(self):
         self.edit("event_type = Sent")
         self.assertEqual(self.sent(), ["2Sent"])

@@ -27,6 +27,7 @@ class Messages(Forward):
             lines = [line for line in self.cli("purge", *dry, *args).splitlines() if "without a destination" in line]
             self.assertEqual(lines, ["%d messages without a destination %sredacted or deleted" % (count, would)] if count else [])
 
+    @hook.long
     def test_site_without_sinks(self):
         self.configure(STRIPE)
         self.write(old=401, middle=31, new=29)

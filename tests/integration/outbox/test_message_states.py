@@ -1,6 +1,7 @@
 """The programs and the views agree on the state of a message, which they read from the queue."""
 import json
 
+import hook
 from forward_case import Forward, event
 
 LATER = "now() + interval '1 hour'"
@@ -46,6 +47,7 @@ class States(Forward):
         self.assertEqual(self.listed("--state", ",".join(DELIVERIES)), unfinished)
         self.assertEqual(self.listed(), unfinished)
 
+    @hook.long
     def test_ages_after_the_clock_was_set_back(self):
         self.forward()
         self.deliver(event("evt_1"))
@@ -54,6 +56,7 @@ class States(Forward):
             self.assertEqual([row["age_seconds"] for row in json.loads(self.cli(command, "--json"))], [0])
         self.assertNotRegex(self.cli("status") + self.cli("status", "--json"), r"[ :]-3\d\d\d")
 
+    @hook.long
     def test_a_sink_that_has_never_confirmed(self):
         self.forward("once = on")
         self.deliver(event("evt_1"))

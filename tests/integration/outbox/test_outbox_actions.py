@@ -75,6 +75,7 @@ class Messages(Outbox):
         self.db.sql("UPDATE outbox SET published_at = NULL")  # as the previous release replays
         self.assertEqual(self.sent(), ["Empty"])
 
+    @hook.long
     def test_rows_of_schema_12(self):
         """Skips, redactions and pauses had no columns of their own."""
         self.use_schema_12()
@@ -109,6 +110,7 @@ class Privileges(Outbox):
         self.assertIn("permission denied for table " + privilege.split()[-1], run.stderr)
         self.grant(self.name)
 
+    @hook.long
     def test_dispatch(self):
         put(self.db, "1", "A")
         for privilege in ("DELETE ON hookonce_queue", "ALL ON hookonce_queue", "UPDATE (routing) ON outbox",

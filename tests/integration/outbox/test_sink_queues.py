@@ -142,6 +142,7 @@ class Leases(Queues):
 
 
 class OneSink(Queues):
+    @hook.long
     def test_state_and_retry(self):
         good, bad = self.dead_for_one_sink()
         self.assertEqual((self.states("good"), self.states("bad")), ([], ["resting", "behind", "behind"]))

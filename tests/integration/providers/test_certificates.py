@@ -45,6 +45,7 @@ class Certificates(Shape):
             self.assertAnswer(send(*self.request(provider, junk[0][0])), 200, "duplicate")  # cached
             self.assertEqual(len(self.host.requests), fetches + 1)
 
+    @hook.long
     def test_junk_from_another_address(self):
         self.check_junk([("::ffff:" * (n % 2) + "192.0.2.1", n) for n in range(8)], "192.0.2.2", QUOTA)
 

@@ -73,6 +73,7 @@ class EventIdentity(scheme_case.Shape):
                   for time, token in ((1, "a"), (1, "b"), (2, "b"))]
         self.assertEqual([self.deliver(event) for event in events], [True, False, True])
 
+    @hook.long
     def test_receipts_under_previous_keys(self):
         for name, previous, event in (
                 ("wise", "header:X-Delivery-Id", {"event_type": "balances#credit", "data": {"occurred_at": "10:00"}}),

@@ -123,6 +123,7 @@ class Case(Shape):
 
 
 class Formats(Case):
+    @hook.long
     def test_a_file_with_two_keys(self):
         files = {"both": key("old").public + key_files.pkcs1("new"), "comment": "".join("# " + line for line in key("old").public.splitlines(True)) + key("new").public}
         self.assertEqual(self.trusts("secret", files, "old", "new"), {"both": ["old", "new"], "comment": ["new"]})

@@ -77,6 +77,7 @@ class MollieClassic(Shape):
         self.assertEqual(self.seen(), ["open", "open"])
         self.assertEqual(self.db.count("webhook_inbox", "payload ? 'data'"), 2)
 
+    @hook.long
     def test_api_failure(self):
         """Guarantees 1 and 9: Mollie retries, and status shows the cause."""
         self.api.answer = lambda call: 401

@@ -52,6 +52,7 @@ class ProviderQuirks(scheme_case.Shape):
         self.expect(0, {"id": None, "topic": "ping", "delivery_attempts": 2})
         self.assertEqual(self.db.count("webhook_reviews"), 0)
 
+    @hook.long
     def test_same_event_in_other_bytes(self):
         for name, event, same, other in (
                 ("fireflies", {"event": "meeting.summarized", "meeting_id": "m", "timestamp": 1}, {"timestamp": 2}, {"reprocessed_at": 3}),

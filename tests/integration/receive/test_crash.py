@@ -106,6 +106,7 @@ class Crashes(hook.Case):
                 self.assertOnce("duplicate")
                 self.forget()
 
+    @hook.long
     def test_answer_to_commit_is_lost(self):
         """Every answer to COMMIT is lost: 503, never 2xx; the repeat is a duplicate."""
         completed = []

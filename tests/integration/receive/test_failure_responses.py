@@ -103,6 +103,7 @@ class Answers(hook.Case):
         finally:
             os.rename(socket + ".away", socket)
 
+    @hook.long
     def test_database_away(self):
         """Guarantee 1: what is never sent again is tried until the database is back; the others are asked to send again."""
         self.db.sql(MEND)

@@ -202,6 +202,7 @@ class Sites(hook.Case):
         said.append(r.request(hook.signed(EVENT, **named), EVENT))
         self.assertEqual({answer.status for answer in said}, {200}, said[-1])
 
+    @hook.long
     def test_changed(self):
         """A changed configuration or secret is seen without a restart; one with a mistake is refused, told once, and the
         good one stays. The database session stays too."""
@@ -306,6 +307,7 @@ class Signals(hook.Case):
             self.assertAnswer(hook.fcgi_answer(s), 200, "processed")
         self.assertEqual(r.processes[0].wait(hook.PATIENCE), 0)
 
+    @hook.long
     def test_stop_between_test_and_wait(self):
         """A stop at any moment of a busy loop ends the process within a second; every answer
         that was begun is whole."""
@@ -541,6 +543,7 @@ class Cost(hook.Case):
                 return flights, transactions
 
     @hook.looks_inside
+    @hook.long
     def test_round_trips(self):
         """One flight and one commit for an event, new or again, sync and async alike; none at all for a
         forged one."""

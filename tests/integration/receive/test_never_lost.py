@@ -152,6 +152,7 @@ class NeverLost(every_sender.Case):
         self.assertLessEqual({"processed", "duplicate", "accepted", "parked", "spooled", "handler_failed"}, set(self.outcomes))
         self.assertTrue(self.db.count("webhook_variants") and self.db.count("webhook_reviews", "reason = 'unidentified'"))
 
+    @hook.long
     def test_one_history(self):
         self.run_seed(0, 3)
 

@@ -121,6 +121,7 @@ class Table(Case):
     def configuration(self, path, keys):
         return "".join(self.section(key, self.KEYS[key][0].replace("PATH", path)) for key in keys)
 
+    @hook.long
     def test_every_form_in_every_key(self):
         for path, at, by_index in FORMS:
             self.db.sql("DELETE FROM outbox; DELETE FROM webhook_variants; DELETE FROM webhook_reviews; DELETE FROM webhook_inbox")

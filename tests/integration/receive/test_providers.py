@@ -102,6 +102,7 @@ class Providers(hook.Case):
                 answer = self.send(r, name, body, row[2](row[4], body, t + 900, "age"))
                 self.assertAnswer(answer, ahead, "signature_early" if ahead == 400 else "ignored")
 
+    @hook.long
     def test_rotation(self):
         """Every secret is tried; the log says by its position which one it was."""
         path = self.conf

@@ -96,6 +96,7 @@ class Samples(Case):
         self.assertEqual(self.db.count("hookonce_rejections", "octet_length(request::text) < 2200"), 1)
         self.assertNotIn("\x1b", self.ok("rejected", "--headers"))
 
+    @hook.long
     def test_dashboard(self):
         markup = "<img src=x>"
         self.send([hook.signed(BODY, "whsec_old", headers={"X-Forwarded-For": markup})] * 3)

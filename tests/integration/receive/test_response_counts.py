@@ -82,6 +82,7 @@ class FastCgi(Counted):
         self.assertEqual(r.stop(), [0])
         self.assertEqual(self.db.count("webhook_responders", "ended_at IS NOT NULL"), 1)
 
+    @hook.long
     def test_nothing_came(self):
         """A process that was asked nothing yet is there too; a secret that only the requests bring counts all the same."""
         with open(self.env["HOOKONCE_CONF"], "w") as f:
@@ -117,6 +118,7 @@ class FastCgi(Counted):
         self.assertIn(("", "404", "no_such_endpoint", "300"), self.rows())
         self.assertEqual(self.db.one("SELECT last_error FROM webhook_answers WHERE status = 404"), "/made/up/299")
 
+    @hook.long
     def test_database_away(self):
         """What cannot be written is kept until it can."""
         r = self.responder()
@@ -198,6 +200,7 @@ class Alarms(Counted):
         self.assertEqual(self.check("--crit-failed", "40")[0], 1)
         self.assertEqual(self.check("--crit-failed", "40", "--warn-failed", "40")[0], 0)
 
+    @hook.long
     def test_secret_is_wrong(self):
         body = hook.paid("evt_1")
         r = self.responder()
@@ -254,6 +257,7 @@ class Alarms(Counted):
                     "  WHERE extract(hour FROM timestamp '2020-01-01 03:00' + (at - now())) BETWEEN %d AND %d"
                     % (endpoint, until, weeks, until, *hours))
 
+    @hook.long
     def test_silence(self):
         """An endpoint that is silent is told by its own habit: at three at night a shop that sleeps from
         midnight to six is well, one that never sleeps is not."""
@@ -266,6 +270,7 @@ class Alarms(Counted):
         self.assertIn("shop: silent for 3h", self.check("--warn-silent", "2h")[1])
         self.assertEqual(self.check("--warn-silent", "5d")[0], 0)
 
+    @hook.long
     def test_silence_lasts(self):
         """It is told for as long as the configuration has the endpoint, from receipts and from counts, beside a nightly purge."""
         self.history("billing", 5, (0, 23), "now() - interval '100 days'")

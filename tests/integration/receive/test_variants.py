@@ -68,6 +68,7 @@ class Endpoint(hook.Case):
 
 
 class Variants(Endpoint):
+    @hook.long
     def test_kept_shown_and_applied_once(self):
         for event in (order("opened", 1), order("paid", 1), order("paid", 1), order("paid", 2)):
             self.post(event, {"X-Acme-Shop": event["note"]})
@@ -116,6 +117,7 @@ class Variants(Endpoint):
         self.cli("variants", "apply", "3", "--yes")
         self.assertEqual(self.db.count("ledger_entries"), 1)
 
+    @hook.long
     def test_presets(self):
         for keys, event, change, kind in (
                 ("docusign", {"event": "e", "data": {"envelopeId": "1"}}, {"retryCount": 1}, "retry kept"),
@@ -146,6 +148,7 @@ class Variants(Endpoint):
         self.assertIn("23514", self.cli("variants", "apply", "1", "--yes", fails=True))
         self.assertEqual(self.db.count("webhook_inbox", "processed_at IS NULL AND isfinite(available_at)"), 1)
 
+    @hook.long
     def test_purge(self):
         self.post(order("first"), query="shop=north")
         self.post(order("second"))
@@ -161,6 +164,7 @@ class Variants(Endpoint):
         self.assertEqual((self.variants(), self.db.count("webhook_inbox")), (["conflict pending"], 0))
         self.assertIn("processed", self.cli("variants", "apply", "2", "--yes"))
 
+    @hook.long
     def test_erase(self):
         def deliver(attempt):
             self.post(order("first", attempt), query="user=ann%40example.com")
@@ -179,6 +183,7 @@ class Variants(Endpoint):
         self.post(order("first", unknown_counter=1))
         self.assertEqual(([self.stored(word) for word in ("Bob@", "ann@", "first", "third")], self.reviews()), ([False] * 4, 1))
 
+    @hook.long
     def test_least_privilege(self):
         self.db.sql("REVOKE ALL ON ALL FUNCTIONS IN SCHEMA public FROM PUBLIC; GRANT ALL ON FUNCTION see TO PUBLIC")
         env = {}

@@ -50,6 +50,7 @@ class Listing(Directory):
 
 
 class Maintenance(Directory):
+    @hook.long
     def test_migrate_schemas_of_one_database(self):
         self.site("a", top="schema = a")
         self.site("b", top="schema = b")

@@ -105,6 +105,7 @@ class Files(Tenants):
         for name in "a", "a/", "x" * 64:
             self.assertAnswer(r.request(*request(name, event("evt_1"), secret("a"))), 503)
 
+    @hook.long
     def test_strangers_and_rejections_leave_a_bounded_number_of_rows(self):
         r = self.responder()
         for n in range(200):

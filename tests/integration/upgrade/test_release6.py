@@ -8,6 +8,7 @@ import releases
 from releases import NEW, Old
 
 
+@hook.long
 class Stays(releases.Stays):
     left = "v6"
 
@@ -43,6 +44,7 @@ class Migration(Old):
         self.run_new("migrate")
         self.assertEqual(sorted(self.db.sql(files)), before)
 
+    @hook.long
     def test_rights(self):
         """A web role that is given all that is made gets nothing of new tables; what was given to old ones stays."""
         role = self.db.name + "_web"

@@ -70,6 +70,7 @@ class Cgi(worker_case.WorkerCase):
             self.health(port, "/hookonce.php")
         hook.wait_for(lambda: processed(self.db) == 14)
 
+    @hook.long
     def test_flood(self):
         web = self.serve(servers.Instance("lighttpd", "lighttpd-cgi.conf"))
         add_receipts(self.db, 2000)

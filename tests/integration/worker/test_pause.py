@@ -30,6 +30,7 @@ class Case(PauseCase):
 
 
 class Quick(Case):
+    @hook.long
     def test_modes(self):
         url = self.operator_url()
         for mode in MODES:
@@ -49,6 +50,7 @@ class Quick(Case):
         self.order("other", "sync", "processed")
         self.assertEqual(self.db.count("hookonce_actions", "command ~ '^(pause|resume) '"), 7)
 
+    @hook.long
     def test_forwards(self):
         self.forward("order = all", endpoint="mode = auto")
         self.deliver(event("c", "unbound"))
@@ -65,6 +67,7 @@ class Quick(Case):
         self.cli("resume", "billing")
         self.assertEqual((self.sent(), self.effects()), (["c", "b", "a"], ["b", "a"]))
 
+    @hook.long
     def test_skip(self):
         self.forward("order = all", endpoint="mode = auto")
         self.cli("pause", "billing")

@@ -64,6 +64,7 @@ class Mollie(Retries):
         self.assertEqual(self.db.sql("SELECT event #>> '{data,object,status}' FROM seen"), [(status,) for status in statuses])
         self.assertHealthy()
 
+    @hook.long
     def test_advised_retry_fetches(self):
         self.post("parked")
         self.correct_key()

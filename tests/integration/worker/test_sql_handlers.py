@@ -252,6 +252,7 @@ class Command(hook.Case):
             with self.subTest(wrong):
                 self.assertIn(why, self.trial("invoice.paid", wrong, code=1))
 
+    @hook.long
     def test_trial(self):
         """A trial shows the rows it would have written, and leaves nothing behind."""
         self.db.sql(ORDER + "INSERT INTO orders VALUES ('old', 'x'), ('older', 'x');"
@@ -273,6 +274,7 @@ class Command(hook.Case):
         self.assertRegex(text, r"  orders +1 deleted")
         self.assertEqual(self.everything(), before)
 
+    @hook.long
     def test_trial_in_c(self):
         """The handler in C is tried alike."""
         before = self.everything()
@@ -303,6 +305,7 @@ class Command(hook.Case):
         self.assertIn(deep, out)
         self.assertIn("parked: ?[2Jgone", self.trial("b", hook.event("evt_1", "b", {"id": "x"})))
 
+    @hook.long
     def test_trial_fails(self):
         """What would fail says so, with 4; what would be parked is told with the function's words."""
         self.db.sql(note("picky", "RAISE EXCEPTION 'no such order' USING ERRCODE = 'OR001';") + bind("a", "picky(jsonb)")

@@ -83,6 +83,7 @@ class Bound(WorkerCase):
         self.worker("--drain")
         self.assertEqual(self.db.sql("SELECT event_id FROM notes"), [("evt_2",)])
 
+    @hook.long
     def test_it_deadlocks(self):
         """Functions that lock each other out: tried again inside, and every event ends applied, once."""
         self.db.sql("CREATE TABLE pair (k int PRIMARY KEY, n int NOT NULL); INSERT INTO pair VALUES (1, 0), (2, 0);"
@@ -164,6 +165,7 @@ class Bound(WorkerCase):
 
 
 class Upgrade(hook.Case):
+    @hook.long
     def test_without_the_migration(self):
         """The new program before an old database: refused with what to do, and nothing lost."""
         self.db.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public")

@@ -53,6 +53,7 @@ class Drains(Logged):
         self.deliver(event("evt_2"), "duplicate")
         self.assertEqual([self.statements(pattern) for pattern in (*LOOKS, CLAIMS)], [1, 1, 0])
 
+    @hook.long
     def test_a_slow_application_causes_no_polling(self):
         self.send("evt_1")
         self.app.answer = lambda request: time.sleep(1.2) or 200

@@ -79,6 +79,7 @@ class Modes(WorkerCase):
             fail_with(self.db, "RAISE EXCEPTION '%s', repeat('é', 400)" % ("x" * i + "%"))
             self.assertAnswer(self.cgi(hook.paid("evt_%d" % i)), 200, "accepted")
 
+    @hook.long
     def test_auto_is_slow(self):
         """Auto: a handler beyond the deadline is ended and kept; the answer comes in time."""
         self.configure("auto", "deadline = 3s")
@@ -136,6 +137,7 @@ class Worker(WorkerCase):
         self.assertLessEqual(asked, 5 * took, "questions in %s s" % took)
         self.assertGreater(asked, 0)
 
+    @hook.long
     def test_last_poll_is_visible(self):
         """The worker's last question can be seen, and it goes on after the table was locked."""
         self.worker(wait=False)
@@ -173,6 +175,7 @@ class Worker(WorkerCase):
         self.assertEqual(processed(self.db), 1)
         self.assertEqual(self.db.count("webhook_inbox", "attempts = 0 AND available_at <= now()"), 7)
 
+    @hook.long
     def test_statistics_of_before(self):
         """The server believes that nothing waits, and much does: each statement still finds its receipt by its
         key, so that a backlog does not hold itself up."""
@@ -187,6 +190,7 @@ class Worker(WorkerCase):
                                                      " WHERE relname = 'webhook_inbox'")), 10)
         self.assertLess(read, 100 * 2000)
 
+    @hook.long
     def test_drain(self):
         """--drain works what is due and ends; --max-time begins nothing after its time."""
         add_receipts(self.db, 50)
@@ -327,6 +331,7 @@ class Worker(WorkerCase):
                                      " WHERE processed_at IS NULL ORDER BY 1"), [("evt_3", "P0001"), ("evt_7", "57P01")])
         self.assertIsNone(p.poll())
 
+    @hook.long
     def test_database_goes_away(self):
         """The database is restarted under two workers: they wait, come back by themselves, and
         nothing is lost or done twice."""
@@ -342,6 +347,7 @@ class Worker(WorkerCase):
         self.assertEach(300)
         self.assertIsNone(p.poll())
 
+    @hook.long
     def test_a_worker_that_dies_is_started_again(self):
         """A child killed with -9 is replaced; the parent killed with -9 leaves no orphan."""
         p = self.worker("--jobs", "2", wait=False)
@@ -379,6 +385,7 @@ class Worker(WorkerCase):
         self.assertEach(5000)
         self.assertEqual(self.db.count("webhook_reviews"), 0)
 
+    @hook.long
     def test_several_in_one_commit(self):
         """Fresh receipts are worked sixteen to a transaction; one that fails takes none with it."""
         def commits():
