@@ -178,11 +178,10 @@ function write(source,    base, header, guard, words, n, i, name) {
     print "/* Generated from " source ". */" >(base ".c")
     printf "/* Generated from %s. */\n#ifndef %s\n#define %s\n#include \"postgres/db_named.h\"\n", source, guard, guard >header
     n = split(imports[source], words, " ")
-    printf "" >(base ".d")
-    for (i = 1; i <= n; i++) {
+    for (i = 1; i <= n; i++)
         print "#include \"" words[i] ".h\"" >header
-        print header " " base ".c: " out "/" words[i] ".h\n" out "/" words[i] ".h:" >(base ".d")
-    }
+    for (name in defined) # every file that was read, so also the imports of imports
+        print header " " base ".c: " name "\n" name ":" >(base ".d")
     n = split(defined[source], words, " ")
     for (i = 1; i <= n; i++) {
         name = words[i]
