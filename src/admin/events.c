@@ -78,7 +78,7 @@ static const struct view_column columns[] = {
 const struct view events_view = {
     .columns = columns,
     .from = events_from_sql,
-    .none = "no receipts",
+    .none = "no events",
     .spare = "|del|att|received|",
 };
 
@@ -99,7 +99,7 @@ const struct view_column events_columns[] = {
 const struct view events_cursor_view = {
     .columns = events_columns,
     .from = events_from_cursor_sql,
-    .none = "no receipts",
+    .none = "no events",
 };
 
 static enum status count_events(struct db *db, const struct events_filter *filter, int64_t most,

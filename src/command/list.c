@@ -38,7 +38,7 @@ static enum status list_run(struct command *c)
 
     if (c->period == NULL && filter.state == NULL && filter.cause == NULL) {
         filter.since = (clock_wall() - DAY_SECONDS) * EVENTS_SECOND;
-        view.none = "no receipts in the last 24 hours: try --since 30d";
+        view.none = "no events in the last 24 hours: try --since 30d";
     }
     if (status == ST_OK)
         status = events_list(c->db, &filter, &scan, &rows);

@@ -178,9 +178,9 @@ static void print_response_times(const struct health *health)
 
     for (int n = 0; response_times_at(health, n, &t); n++) {
         if (n == 0)
-            printf("  %-20s %12s %9s %9s %9s\n", "response time", "median", "p95", "longest",
-                   "timeout");
-        printf("  %-20s %12s %9s %9s %9s\n", t.endpoint, response_time_text(t.p50_ms, text[0]),
+            printf("  %-20s %12s %9s %9s %20s\n", "response time", "median", "p95", "longest",
+                   "provider's timeout");
+        printf("  %-20s %12s %9s %9s %20s\n", t.endpoint, response_time_text(t.p50_ms, text[0]),
                response_time_text(t.p95_ms, text[1]), response_time_text(t.max_ms, text[2]),
                t.timeout_ms > 0 ? response_time_text(t.timeout_ms, text[3]) : "-");
     }

@@ -53,7 +53,7 @@ class Hands(HandsCase):
         self.assertEqual(len({r["event_id"] for p in pages for r in p}), 7)
         row = json.loads(self.ok("list", "--json", "--state", "failing"))[0]
         self.assertEqual((row["attempts"], row["last_error"], row["endpoint"]), (2, "P0001 no", "a"))
-        self.assertEqual(self.ok("list", "--state", "resting", "--type", "none"), "no receipts\n")
+        self.assertEqual(self.ok("list", "--state", "resting", "--type", "none"), "no events\n")
 
     def test_narrow_terminal(self):
         """On a terminal of 60 columns no line is longer; ids are whole, and errors stand below."""
@@ -117,7 +117,7 @@ class Hands(HandsCase):
         self.fill()
         code, out, err = self.run_("retry")
         self.assertEqual(code, 1)
-        self.assertIn("2 receipts will be requeued", out)
+        self.assertIn("2 events will be requeued", out)
         self.assertIn("nothing was changed", err)
         self.assertEqual(self.db.count("webhook_inbox", "attempts >= 2"), 2)
         self.assertEqual(self.ok("retry", "--yes", "--state", "resting"), "1 requeued\n")
@@ -171,7 +171,7 @@ class Hands(HandsCase):
                     " $$ INSERT INTO members VALUES (event ->> 'id', 'a@example.org') ON CONFLICT (id) DO UPDATE SET email = excluded.email $$")
         code, out, _ = self.run_("retry", "--processed")
         self.assertEqual(code, 1)
-        self.assertIn("2 receipts will be requeued and processed again", out)
+        self.assertIn("2 events will be requeued and processed again", out)
         self.assertEqual(self.ok("retry", "--processed", "--yes", "evt_1"), "1 requeued\n")
         self.assertEqual(self.ok("retry", "--processed", "--yes"), "1 requeued\n")
         self.assertEqual(self.run_("worker", "--drain")[0], 0)
