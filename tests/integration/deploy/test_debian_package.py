@@ -18,7 +18,9 @@ import hook
 class Package(unittest.TestCase):
     def test_main_job(self):
         folder = os.path.join(hook.BUILD, "deb")
-        subprocess.run(["make", "-s", "-C", hook.ROOT, "B=" + os.path.relpath(hook.BUILD, hook.ROOT), "deb"], check=True, env={**os.environ, "MAKEFLAGS": ""})
+        printed = subprocess.check_output(["make", "-s", "-C", hook.ROOT, "B=" + os.path.relpath(hook.BUILD, hook.ROOT), "deb"], text=True,
+                                          env={**os.environ, "MAKEFLAGS": ""})
+        self.assertNotRegex(printed, "(?m)^W: ", "lintian")
         package, = (p for p in glob.glob(folder + "/hookonce_*.deb"))
         with tempfile.TemporaryDirectory() as root:
             subprocess.run(["dpkg-deb", "-x", package, root], check=True)
