@@ -63,7 +63,7 @@ status --database host=/nonexistent/hookonce
 nonsense""".splitlines()
 
 # Released options that help lists under a newer name. They count as long as the command accepts them.
-RENAMED = {"purge": ("--resting TIME", "--answers TIME"), "status": ("--warn-refused N",)}
+RENAMED = {"doctor": ["--sinks"], "purge": ("--resting TIME", "--answers TIME"), "status": ("--warn-refused N",)}
 USAGE_ERROR = 2
 
 # A member that was null in every row: no type is promised.
@@ -295,8 +295,9 @@ class Old(hook.Case):
         return said
 
     def accepts(self, command, option):
-        name, argument = option.split()
-        run = self.call(command, name, "90d" if argument == "TIME" else "1", "--database", "host=/nonexistent/hookonce")
+        name, *argument = option.split()
+        values = ["90d" if argument == ["TIME"] else "1", "--database", "host=/nonexistent/hookonce"] if argument else ["--help"]
+        run = self.call(command, name, *values)
         return run.returncode != USAGE_ERROR
 
     def said_to_senders(self):
