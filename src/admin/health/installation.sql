@@ -3,7 +3,7 @@
 -- name: installation_missing_handlers
 -- The bindings whose function was dropped or, in a further column, renamed, by provider. Its oid still finds a renamed one.
 -- Reads the catalog directly, because the monitoring role may use neither the function's schema nor
--- webhook_renamed.
+-- webhook_renamed. Quotation marks are ignored: they depend on quote_all_identifiers in the session that bound the function.
 WITH functions AS (
   SELECT format('%I.%I(%s)', nspname, proname, array_to_string(proargtypes::regtype[], ',')) AS name,
          d.oid || '/' || p.oid AS oids
@@ -13,7 +13,7 @@ WITH functions AS (
 SELECT provider, 0, 0, 0, string_agg(event_type, ', ' ORDER BY event_type),
        EXISTS (SELECT FROM functions WHERE oids = substring(known_as FROM '/(.*)'))
   FROM webhook_handlers
- WHERE NOT EXISTS (SELECT FROM functions WHERE name = handler)
+ WHERE NOT EXISTS (SELECT FROM functions WHERE replace(name, '"', '') = replace(handler, '"', ''))
  GROUP BY provider, 6
 
 -- name: installation_daemons
