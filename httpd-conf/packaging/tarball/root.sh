@@ -1,8 +1,8 @@
 #!/bin/sh
 # Builds the sysroot for make dist: Debian 11's C library, the last one whose programs can start on
 # glibc 2.17, and Debian 12's other libraries as static archives.
-#   root.sh DIR ARCH   leaves it in DIR/root, a compiler for it in DIR/cc, and the libraries' licences
-#                      and versions in DIR/licences. ARCH is x86_64 or aarch64.
+#   root.sh DIR [ARCH]   leaves it in DIR/root, a compiler for it in DIR/cc, and the libraries' licences
+#                        and versions in DIR/licences. ARCH is x86_64 or aarch64, by default this machine's.
 # Uses Debian's packages on any Debian release, and fails rather than omit a security update. An
 # existing DIR is kept only if its packages are still the newest. Does not need root.
 #   MIRROR            a Debian mirror (default: the one in apt's sources)
@@ -19,12 +19,13 @@ fail() {
     exit 1
 }
 
-case $2 in
+arch=${2:-$(uname -m)}
+case $arch in
 x86_64) architecture=amd64 ;;
 aarch64) architecture=arm64 ;;
-*) fail "ARCHS can name x86_64 and aarch64, but not $2" ;;
+*) fail "ARCHS can name x86_64 and aarch64, but not $arch" ;;
 esac
-triplet=$2-linux-gnu
+triplet=$arch-linux-gnu
 
 rm -rf "$1/apt"
 mkdir -p "$1/apt/lists"
