@@ -18,7 +18,7 @@ static enum status confirm_and_apply(struct command *c, const struct events_chan
         printf("nothing to %s%s\n", words->verb, hint);
         return ST_OK;
     }
-    if (!cmd_confirmed(c, count, "event", words->effect, &status))
+    if (!cmd_confirmed(c, count, "receipt", words->effect, &status))
         return status;
     status = events_apply(c->db, change, cmd_actor(c, c->value[NOTE]), &changed);
     if (status != ST_OK)

@@ -103,10 +103,10 @@ class Typed(HandsCase):
         """Several, with the blanks that came along, and from a pipe; what names nothing is said, and none is never all."""
         self.fill()
         code, out, err = self.run_("retry", "--dry-run", " evt_1 ", "evt_2\n", "evt_9")
-        self.assertEqual((code, out, err), (0, "2 events would be requeued\n", "hookonce: nothing to retry for: evt_9\n" + NO_WORKER))
+        self.assertEqual((code, out, err), (0, "2 receipts would be requeued\n", "hookonce: nothing to retry for: evt_9\n" + NO_WORKER))
         listed = self.ok("list", "--state", "resting")
         self.assertIn(LONG_ID, listed)
-        self.assertEqual(self.ok("retry", "--dry-run", "-", stdin=listed), "3 events would be requeued\n")
+        self.assertEqual(self.ok("retry", "--dry-run", "-", stdin=listed), "3 receipts would be requeued\n")
         for empty in ("", "\n", listed.splitlines()[0] + "\n"):
             code, out, err = self.run_("retry", "--yes", "-", stdin=empty)
             self.assertEqual((code, out), (1, ""), err)
@@ -136,7 +136,7 @@ class Typed(HandsCase):
         self.assertAnswer(self.cgi(hook.paid("evt_p")), 200, "processed")
         self.db.sql("UPDATE outbox SET last_error = 'x', attempts = 1, available_at = now() + '1 h'")
         before = self.db.sql("SELECT * FROM webhook_inbox ORDER BY event_id"), self.db.sql("SELECT * FROM outbox")
-        for args, said in ((("retry",), "3 events would be requeued"), (("skip", "--state", "resting", "--note", "x"), "3 events would be skipped"),
+        for args, said in ((("retry",), "3 receipts would be requeued"), (("skip", "--state", "resting", "--note", "x"), "3 receipts would be skipped"),
                            (("outbox", "retry"), "1 message would be sent"), (("outbox", "skip"), "1 message would never"), (("erase", "cus_1"), "1 record would be erased")):
             for more in ((), ("--yes",)):
                 self.assertIn(said, self.ok(*args, "--dry-run", *more))
