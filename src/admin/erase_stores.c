@@ -97,11 +97,11 @@ const struct erase_store erase_stores[] = {
      .unprocessed = "event_id ~* :erase_delimited AND :erase_failure_open",
      .blank = delete_failures,
      .columns = {{"event_id", &content}, {"event_type", &text}, {"last_error", &text}}},
-    {"sink queues", "hookonce_queue", "message_id, sink", .columns = {{"last_error", &text}}},
+    {"queues", "hookonce_queue", "message_id, sink", .columns = {{"last_error", &text}}},
     {"attempts", "hookonce_attempts", "message_id, lease_token",
      .endpoint = "SELECT source_endpoint FROM outbox WHERE id = message_id",
      .columns = {{"error", &text}, {"destination", &text}}},
-    {"sinks", "hookonce_sinks", "name",
+    {"destinations", "hookonce_sinks", "name",
      .columns =
          {{"pause_note", &text}, {"resume_note", &text}, {"error", &text}, {"message", &text}}},
     {"pauses", "hookonce_pauses", "endpoint", .endpoint = "endpoint",

@@ -38,7 +38,7 @@ struct dispatcher {
     struct active_attempts active;
     bool warned;    /* the log has asked for privileges */
     bool refreshed; /* routing_refresh has run */
-    bool stored;    /* the database has the destinations' URLs and commands */
+    bool stored;    /* the database has the sinks' URLs and commands */
     bool routes;    /* a sink takes the messages that handlers write */
     bool looked;    /* the next round follows a look */
     struct routing_cursor routing;
@@ -286,7 +286,7 @@ static void store_routes(struct dispatcher *d)
         return;
     d->stored = sink_state_store_routes(db, d->active.conf) == ST_OK;
     if (!d->stored)
-        log_say("cannot record the sinks' URLs and commands (%s)", db_error(db));
+        log_say("cannot record the destinations' URLs and commands (%s)", db_error(db));
 }
 
 /* The routing and the routes are stored only once, or dispatchers with different configurations

@@ -120,7 +120,7 @@ static enum status start_job(const struct command *c, struct job *job)
     if (status == ST_OK && job->dispatches && job->drain && job->conf->sink_count == 0)
         status = cmd_fail(
             ST_CONF,
-            "%s has no destination: add forward = URL to an endpoint, or see hookonce help dispatch",
+            "%s has no destination: add forward = URL to an endpoint, or see man hookonce.conf",
             job->conf->source);
     if (job->dispatches && job->conf->sink_count > 0 && !conf_can_dispatch(job->conf))
         status = ST_CONF; /* cmd_conf has said why */

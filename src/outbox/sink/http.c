@@ -104,7 +104,7 @@ static const char *hint(const struct conf_sink *sink, int code)
                    ? ": redirects are not followed; use the final URL"
                    : ": redirects are not followed; fix url, or list the code in success_codes";
     if (code < 300) /* a route may use such a code to say that it has not applied a forward */
-        return sink->forwarded != NULL ? ": the sink expects another status"
+        return sink->forwarded != NULL ? ": not among the forward's success_codes"
                                        : ": not listed in success_codes";
     return "";
 }

@@ -10,14 +10,14 @@ from forward_case import STRIPE, Forward, event
 # Programs use the log's field, the check's performance data, the findings' codes and the options' aliases, so those keep their names.
 TERMS = re.compile(r"(?i)(?<![a-z_])(?<!alias: --)(sinks?|outbox)(?![a-z_=])")
 REPORTS = ("status", "status --check", "status --check --warn-age 0", "causes", "doctor", "doctor --forwards", "config", "list", "review",
-           "log", "rejected", "find evt_1", "show evt_1", "preview evt_1", "export --csv", "forward list", "forward list --state delivered",
+           "log", "rejected", "find evt_1", "show evt_1", "preview evt_1", "export --format csv", "forward list", "forward list --state delivered",
            "retry --dry-run", "retry --dry-run evt_1", "skip --dry-run evt_1", "forward retry --dry-run", "forward skip --dry-run",
            "forward replay --dry-run --forward billing --since 1h", "forward billing --since 1h --dry-run", "purge --dry-run",
            "erase --dry-run cus_1", "migrate", "handlers", "alerts", "config timeout", "config once", "config order", "config forward")
 MISTAKES = ("forward other --since 1h", "forward list --forward other", "forward retry --forward other --yes", "forward pause other",
             "forward resume other", "forward retry 999 --yes", "forward skip 999 --yes", "forward replay --yes", "forward list --state other",
             "forward list --cause other", "forward", "send --event evt_1 --forward other", "send --event other --forward billing",
-            "check-route --event evt_1 --forward other", "review resolve 999", "review replay 999 --yes")
+            "check-route --event evt_1 --forward other", "review resolve 999 --note seen", "review replay 999 --note again")
 WRONG_SETTINGS = ("forward = other", "forward = ftp://shop", "forward = {url}\ntimeout = 5s", "forward = {url}\nonce = maybe", "once = on",
                   "forward = {url}\nlatest = on", "forward = {url}\ncommand = true", "forward = {url}\n[forwards app]",
                   "forward = app\n[forward app]", "forward = app\n[forward app]\nurl = {url}\nother = 1",
@@ -36,9 +36,14 @@ class Vocabulary(Forward):
         self.found |= {"%s: %s" % (source, line.strip()) for line in text.splitlines() if TERMS.search(line)}
 
     def run_all(self, *commands):
+        """Returns their output."""
+        printed = ""
         for command in commands:
             run = self.operator(*command.split(), env=hook.environment(), timeout=hook.PATIENCE)
+            self.assertNotRegex(run.stderr, "is not a valid option|unknown command", command)
             self.read(command, run.stdout + run.stderr)
+            printed += run.stdout + run.stderr
+        return printed
 
     def browse(self):
         """Follows the dashboard's links, once for each page and set of parameters."""
@@ -77,7 +82,8 @@ class Vocabulary(Forward):
         self.site()
         self.arrive(1)
         self.app.answer = lambda request: 500
-        self.run_all("dispatch --drain", "status", "status --check --warn-age 0", "causes", "doctor", "list", "show evt_1")
+        printed = self.run_all("dispatch --drain --max-attempts 1", "status", "status --check", "causes", "doctor", "list", "show evt_1")
+        self.assertRegex(printed, r"HOOKONCE WARNING - billing order.paid: 1 unsent \(HTTP 500")
 
     @hook.slow
     def test_every_state(self):
@@ -92,7 +98,7 @@ class Vocabulary(Forward):
                                             "Hookonce-Library": "node/1.1.0; middleware; no-rollback"}, b""))
         for self.app.answer in responses:
             self.look("forward resume billing", "forward retry --yes", "dispatch --drain")
-        self.run_all("review replay 1 --yes", "review resolve 2", "review resolve 1", *MISTAKES)
+        self.run_all("review replay 1 --note again", "review resolve 2 --note seen", "review resolve 1 --note seen", *MISTAKES)
         self.arrive(2)
         self.arrive(3)
         self.look("skip evt_2 --yes")
@@ -119,6 +125,12 @@ class Vocabulary(Forward):
         for settings in WRONG_SETTINGS:
             self.configure(STRIPE + settings.format(url=self.app.url) + "\n")
             self.run_all("config", "doctor", "dispatch --drain")
+
+    def test_an_unlisted_success_and_its_erasure(self):
+        self.site("success_codes = 200")
+        self.arrive(1)
+        self.app.answer = lambda request: (202, {}, b"queued for cus_1")
+        self.assertIn("HTTP 202", self.run_all("dispatch --drain", "show evt_1", "erase --dry-run cus_1"))
 
     def test_help(self):
         overview = subprocess.check_output([hook.OPERATOR, "--help"], text=True)
