@@ -7,11 +7,11 @@
 #include <json-c/json_object.h>
 
 /* The option's row. It is exact, so that --se still means --secret. */
+/* clang-format off */
 #define OVERRIDES_OPTION                                                                           \
-    {                                                                                              \
-        "set", "PATH=VALUE", "set a member of the sample; may be repeated", .exact = true,         \
-                                                                            .repeatable = true     \
-    }
+    {"set", "PATH=VALUE", "set a member of the sample; may be repeated", .exact = true,            \
+     .repeatable = true}
+/* clang-format on */
 
 /* Sets each member, and creates missing objects on the way. ST_USAGE: an override is malformed, or
  * its path leads through a value that has no members. ST_NOMEM. */
