@@ -473,7 +473,7 @@ class AfterTheAnswer(WorkerCase):
                 text = f.read().replace(self.db.url, "host=%s user=x dbname=x" % folder)
             with open(self.conf, "w") as f:
                 f.write(text)
-            run = subprocess.run(["strace", "-f", "-e", "trace=poll", hook.FCGI], input=FIRST, capture_output=True,
+            run = subprocess.run(["strace", "-f", "-z", "-e", "trace=poll", hook.FCGI], input=FIRST, capture_output=True,
                                  env={**self.env, **hook.signed(FIRST, "wrong", path="/other"), "ASAN_OPTIONS": "detect_leaks=0"})
         self.assertIn(b"no_such_endpoint", run.stdout)  # starts no timer process, which strace would wait for
         waits = [int(ms) for ms in re.findall(rb"\bpoll\(.*, (\d+)\) += 0", run.stderr, re.M)]
