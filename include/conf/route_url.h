@@ -1,5 +1,5 @@
-/* route_url.h: the URL that an application's route sees, which sign_url = sink has signed in place
- * of the endpoint's. Owns nothing. */
+/* route_url.h: the URL of an application's route: how the route sees it, which other URLs call the
+ * same route, and which one probes its server. Owns nothing. */
 #ifndef HOOKONCE_ROUTE_URL_H
 #define HOOKONCE_ROUTE_URL_H
 
@@ -8,9 +8,21 @@
 /* Returns whether a custom header changes the URL that the route sees. */
 bool route_url_uses(const struct conf_header *header) MUST_CHECK;
 
+/* Returns what follows a URL's host and port: the path, query and fragment. */
+const char *route_url_path(const char *url) MUST_CHECK;
+
 /* Appends the URL that a route reconstructs when url is called with a sink's headers Host and
  * X-Forwarded-Proto. It has no user and no fragment. */
 void route_url(const struct conf_sink *sink, const char *url, struct buf *out);
+
+/* Appends the URL of a probe, which finds out whether a route's server works and must not run the
+ * route: a fixed name beside the route, without the query and the login. Returns false if the URL
+ * names only a server, whose route may take every path. The probe must then only connect. */
+bool route_url_probe(const char *url, struct buf *out) MUST_CHECK;
+
+/* Returns whether a URL calls an HTTP sink's route, however it spells the address. Ignores the
+ * query. */
+bool route_url_calls(const char *url, const struct conf_sink *sink) MUST_CHECK;
 
 /* Returns the endpoint's sink with sign_url = sink whose route a URL calls, or NULL. The host may
  * differ, as it does in development, if the path tells the route from the endpoint. With any, the

@@ -14,6 +14,7 @@
 
 #define WEB_ERROR_MAX 256
 #define WEB_LINK_MAX  1024
+#define WEB_CONNECTED 1 /* in place of an HTTP code: a call with connect_only has connected */
 
 struct web;
 
@@ -25,11 +26,12 @@ struct web_call {
     int timeout_ms;          /* for the whole call, the connection included */
     size_t response_max;     /* bytes to read of the response's body, at most */
     const char *authorities; /* the CAs to trust, in PEM; NULL: those of the system */
+    bool connect_only;       /* connects, and sends no request */
     bool stoppable;          /* a request to stop (stop.h) ends the call within a second */
 };
 
 struct web_response {
-    int code;                  /* HTTP code; 0: no response */
+    int code;                  /* HTTP code, or WEB_CONNECTED; 0: no response */
     bool sent;                 /* part of the request was sent: the server may have acted */
     bool whole;                /* the body ended within response_max */
     bool timed_out;            /* the timeout ended the call */

@@ -22,8 +22,8 @@ struct sink_pool;
 
 /* What is sent. Needed only during sink_pool_start, which copies it. */
 struct sink_message {
-    bool probe;        /* an empty GET, which uses only tenant; its result has only a status */
-    const char *id;    /* the same in every attempt */
+    bool probe;     /* see route_url_probe; it uses only tenant, and its result has only a status */
+    const char *id; /* the same in every attempt */
     const char *token; /* the lease's fencing token */
     const char *event_type;
     const char *aggregate_type;
@@ -54,7 +54,7 @@ struct sink_result {
     bool failed_itself;       /* the receiver reported a failure, not a gateway or a timeout */
     bool seen;                /* if not delivered: the sink may have the message all the same */
     int retry_after;          /* seconds that the receiver asks to wait, 0 when it names none */
-    bool throttles;           /* the receiver asks for a pause: HTTP 429, or Retry-After */
+    bool throttles;           /* the receiver asks for a pause: HTTP 429, or a short Retry-After */
     bool unavailable;         /* a timeout, lost connection or gateway error, as in an outage */
     bool gone;                /* the receiver wants no more messages: HTTP 410 */
     const char *dead_reason;  /* the reason to dead-letter it at once, or NULL */

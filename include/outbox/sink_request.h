@@ -10,6 +10,7 @@
 struct sink_request {
     struct buf url;
     struct buf headers; /* as in struct web_call */
+    bool connect_only;  /* likewise */
 };
 
 /* Fails like scheme_sign. Release the request after a failure too. */

@@ -1,5 +1,10 @@
 #include "conf/route_url.h"
 
+#include "http/loopback.h"
+
+#include <ctype.h>
+#include <stdint.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -27,7 +32,7 @@ static const char *authority_of(const char *url)
     return slashes == NULL ? url : slashes + strlen("://");
 }
 
-static const char *path_of(const char *url)
+const char *route_url_path(const char *url)
 {
     const char *authority = authority_of(url);
 
@@ -37,7 +42,7 @@ static const char *path_of(const char *url)
 /* Appends the Host header that a client derives from a URL: without the user and a default port. */
 static void add_host(const char *url, struct buf *out)
 {
-    const char *host = authority_of(url), *end = path_of(url), *at;
+    const char *host = authority_of(url), *end = route_url_path(url), *at;
     const char *port = strncasecmp(url, "https:", strlen("https:")) == 0 ? ":443" : ":80";
 
     while ((at = memchr(host, '@', (size_t)(end - host))) != NULL)
@@ -49,7 +54,8 @@ static void add_host(const char *url, struct buf *out)
 
 void route_url(const struct conf_sink *sink, const char *url, struct buf *out)
 {
-    const char *host = header_of(sink, HOST), *proto = header_of(sink, PROTO), *path = path_of(url);
+    const char *host = header_of(sink, HOST), *proto = header_of(sink, PROTO),
+               *path = route_url_path(url);
 
     if (proto != NULL)
         buf_format(out, "%s://", proto);
@@ -60,6 +66,50 @@ void route_url(const struct conf_sink *sink, const char *url, struct buf *out)
     else
         add_host(url, out);
     buf_format(out, "%s%.*s", *path == '/' ? "" : "/", (int)strcspn(path, "#"), path);
+}
+
+/* Returns whether a path segment is a file's name, such as deploy.php, and not v1.2. */
+static bool is_file(const char *segment, size_t len)
+{
+    for (size_t i = 0; i + 1 < len; i++) {
+        if (segment[i] == '.' && isalpha((unsigned char)segment[i + 1]))
+            return true;
+    }
+    return false;
+}
+
+/* Returns the length of a path without the part that may select the route. That is the last
+ * segment, or else a script's name and the rest, because the script gets every path below it. An
+ * index file stands for its directory. *found: the path has such a part. */
+static size_t parent_length(const char *path, bool *found)
+{
+    const char *end = path + strcspn(path, "?#"), *route = NULL;
+
+    for (const char *at = path + strspn(path, "/"); at < end; at += strspn(at, "/")) {
+        size_t len = strcspn(at, "/?#");
+
+        if (strncasecmp(at, "index.", strlen("index.")) != 0 || at + len < end)
+            route = at;
+        if (is_file(at, len))
+            break;
+        at += len;
+    }
+    *found = route != NULL;
+    return route != NULL ? (size_t)(route - path) - 1 : 0;
+}
+
+bool route_url_probe(const char *url, struct buf *out)
+{
+    const char *authority = authority_of(url), *path = route_url_path(url);
+    bool has_route;
+    size_t parent = parent_length(path, &has_route);
+
+    buf_add(out, url, (size_t)(authority - url));
+    add_host(url, out);
+    buf_add(out, path, parent);
+    buf_text(out, "/hookonce-probe");
+    return has_route || path[strcspn(path, "?#")] == '?' ||
+           memchr(authority, '@', (size_t)(path - authority)) != NULL;
 }
 
 /* Compares a URL or path with a configured one, in which {tenant} matches any name. Ignores their
@@ -78,14 +128,67 @@ static bool same_target(const char *given, const char *configured)
     return strchr("?#", *given) != NULL;
 }
 
+/* Appends a URL in the form that its usual spellings share: without the scheme, the login, the
+ * query and a final slash, and with one name for this machine. */
+static void add_normalized(const char *url, const char *given_host, struct buf *out)
+{
+    const char *path = route_url_path(url);
+    size_t len = strcspn(path, "?#"), name_len;
+    struct buf host;
+
+    buf_init(&host, CONF_PATH_MAX);
+    if (given_host != NULL)
+        buf_text(&host, given_host);
+    else
+        add_host(url, &host);
+    if (host.len > 0 && !buf_failed(&host)) {
+        char name[CONF_PATH_MAX];
+
+        for (char *c = host.data; *c != '\0'; c++)
+            *c = (char)tolower((unsigned char)*c);
+        name_len = host.data[0] == '[' ? strcspn(host.data, "]") : 0;
+        name_len += strcspn(host.data + name_len, ":");
+        snprintf(name, sizeof(name), "%.*s", (int)name_len, host.data);
+        buf_format(out, "%s%s", loopback_is_host(name) ? "localhost" : name, host.data + name_len);
+    }
+    while (len > 0 && path[len - 1] == '/')
+        len--;
+    buf_format(out, "%.*s/", (int)len, path);
+    buf_release(&host);
+}
+
+static bool same_route(const char *url, const char *configured, const char *configured_host)
+{
+    struct buf a, b;
+    bool same;
+
+    buf_init_secret(&a, INT32_MAX);
+    buf_init_secret(&b, INT32_MAX);
+    add_normalized(url, NULL, &a);
+    add_normalized(configured, configured_host, &b);
+    same = buf_failed(&a) || buf_failed(&b) || same_target(a.data, b.data);
+    buf_wipe(&a);
+    buf_wipe(&b);
+    return same;
+}
+
+/* A Host header names the public address of the same route. */
+bool route_url_calls(const char *url, const struct conf_sink *sink)
+{
+    const char *configured = sink->policy.url;
+
+    return configured != NULL && (same_route(url, configured, NULL) ||
+                                  same_route(url, configured, header_of(sink, HOST)));
+}
+
 const struct conf_sink *route_url_sink(const struct conf_endpoint *endpoint, const char *url,
                                        bool any)
 {
     const struct conf_sink *found = NULL;
-    const char *path = path_of(url);
+    const char *path = route_url_path(url);
     bool endpoint_path =
         same_target(path, endpoint->path) ||
-        (endpoint->policy.url != NULL && same_target(path, path_of(endpoint->policy.url)));
+        (endpoint->policy.url != NULL && same_target(path, route_url_path(endpoint->policy.url)));
 
     for (int i = 0; i < endpoint->forwards.count; i++) {
         const struct conf_sink *sink = endpoint->forwards.sinks[i];
@@ -95,7 +198,7 @@ const struct conf_sink *route_url_sink(const struct conf_endpoint *endpoint, con
         if (same_target(url, sink->policy.url))
             return sink->sign_url == SIGN_URL_SINK ? sink : NULL;
         if (sink->sign_url == SIGN_URL_SINK && found == NULL &&
-            (any || (!endpoint_path && same_target(path, path_of(sink->policy.url)))))
+            (any || (!endpoint_path && same_target(path, route_url_path(sink->policy.url)))))
             found = sink;
     }
     return found;
@@ -113,7 +216,7 @@ const struct conf_sink *route_url_nearest_sink(const struct conf_endpoint *endpo
             continue;
         if (same_target(url, sink->policy.url))
             return sink;
-        if (by_path == NULL && same_target(path_of(url), path_of(sink->policy.url)))
+        if (by_path == NULL && same_target(route_url_path(url), route_url_path(sink->policy.url)))
             by_path = sink;
         if (first == NULL)
             first = sink;

@@ -5,7 +5,7 @@
 #include "common/library.h"
 #include "common/stop.h"
 #include "common/version.h"
-#include "loopback.h"
+#include "http/loopback.h"
 #include "web_curl.h"
 
 #include <stdio.h>
@@ -251,6 +251,7 @@ static void set_options(const struct web *web, const struct web_call *call,
         set(curl, CURLOPT_POSTFIELDS, call->body);
         set(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)call->len);
     }
+    set(curl, CURLOPT_CONNECT_ONLY, call->connect_only ? 1L : 0L);
     set(curl, CURLOPT_TIMEOUT_MS, (long)call->timeout_ms);
     set(curl, CURLOPT_NOSIGNAL, 1L);
     set(curl, CURLOPT_ERRORBUFFER, state->response->error);
@@ -293,6 +294,8 @@ void web_read_result(const struct web *web, CURLcode rc, const struct call_state
     get(web->curl, CURLINFO_REQUEST_SIZE, &request);
     get(web->curl, CURLINFO_RETRY_AFTER, &wait);
     response->code = state->headers_done ? (int)code : 0;
+    if (state->connect_only && rc == CURLE_OK)
+        response->code = WEB_CONNECTED;
     response->sent = request > 0;
     response->timed_out = rc == CURLE_OPERATION_TIMEDOUT;
     response->whole = rc == CURLE_OK;
@@ -305,7 +308,8 @@ void web_read_result(const struct web *web, CURLcode rc, const struct call_state
 enum status web_prepare(struct web *web, const struct web_call *call, struct call_state *state,
                         struct web_response *response)
 {
-    *state = (struct call_state){.response = response, .body_max = call->response_max};
+    *state = (struct call_state){
+        .response = response, .body_max = call->response_max, .connect_only = call->connect_only};
     memset(response, 0, sizeof(*response));
     buf_init(&response->body, call->response_max);
     if (!start_curl(web, response->error))

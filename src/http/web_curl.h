@@ -51,6 +51,7 @@ struct call_state {
     struct curl_slist *headers; /* of the request */
     size_t body_max;
     bool loopback;       /* the URL's host is this machine */
+    bool connect_only;   /* as in struct web_call */
     bool headers_done;   /* all headers of the response have arrived */
     bool truncated;      /* the body is longer than wanted */
     bool quota_spent;    /* X-RateLimit-Remaining: 0 */

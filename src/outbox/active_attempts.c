@@ -369,7 +369,7 @@ static void retire(struct active_attempts *active, int64_t expired)
             recovery_note_probe(active->db, a);
         else if (a->state != ATTEMPT_RETURNED && a->record != RECORD_REJECTED)
             attempt_log(a, active->policy->max_attempts);
-        active->owes_probe |= !a->message.probe && a->verdict == VERDICT_FAILED &&
+        active->owes_probe |= !a->message.probe && attempt_has_failed(a) &&
                               attempt_backoff(a) > RECOVERY_LONG_BACKOFF;
         sdk_notes_add(active->notes, active->conf, a);
         if (a->verdict != VERDICT_DELIVERED || !a->unordered) {

@@ -179,6 +179,11 @@ bool attempt_is_unconfirmed(const struct attempt *a)
     return a->result.delivered && !attempt_is_delivered(a);
 }
 
+bool attempt_has_failed(const struct attempt *a)
+{
+    return a->verdict == VERDICT_FAILED || a->verdict == VERDICT_UNCONFIRMED;
+}
+
 const char *attempt_error(const struct attempt *a)
 {
     if (a->verdict == VERDICT_DELIVERED)
@@ -221,11 +226,13 @@ static int backoff_seconds(const struct attempt *a, int max)
 }
 
 /* Exponential backoff, shortened by a jitter of up to half. The jitter comes from the lease token:
- * multiplying by the golden ratio spreads consecutive tokens evenly. */
+ * multiplying by the golden ratio spreads consecutive tokens evenly. An unconfirmed success starts
+ * with the longest backoff, because it has so few attempts to outlast its cause. */
 double attempt_backoff(const struct attempt *a)
 {
     uint32_t spread = (uint32_t)strtoull(a->message.token, NULL, 10) * 0x9e3779b9U;
-    double seconds = backoff_seconds(a, BACKOFF_MAX) * (1 - spread / 0x1p33);
+    int most = a->verdict == VERDICT_UNCONFIRMED ? BACKOFF_MAX : backoff_seconds(a, BACKOFF_MAX);
+    double seconds = most * (1 - spread / 0x1p33);
     int least = a->result.gone ? GONE_BACKOFF : retry_after(a);
 
     return seconds > least ? seconds : least;

@@ -120,10 +120,12 @@ bool attempt_awaits_record(const struct attempt *a);
 /* Returns whether the application has confirmed a forward, by an echo of its key or by a mark. */
 bool attempt_is_confirmed(const struct attempt *a);
 
-/* The next four functions go by the verdict. This one includes a contradictory forward. */
+/* The next five functions go by the verdict. This one includes a contradictory forward. */
 bool attempt_is_delivered(const struct attempt *a);
 /* Returns whether the application reported a success that does not count. */
 bool attempt_is_unconfirmed(const struct attempt *a);
+/* Returns whether it is retried, if it has attempts left. */
+bool attempt_has_failed(const struct attempt *a);
 /* Returns what went wrong, or NULL. */
 const char *attempt_error(const struct attempt *a);
 /* Returns the review's reason if the delivery is dead-lettered, else NULL. */

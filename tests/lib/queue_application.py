@@ -16,7 +16,9 @@ ERRORS = (Response(None, 500, None, 10),
           Response(None, 410, None, 1),
           Response(None, 502, None, 3),
           Response(None, 503, None, 2),
+          Response(None, 429, None, 1, retry_after=600),
           Response(None, 503, None, 1, retry_after=600),
+          Response(None, 503, None, 1, retry_after=50),
           Response(None, None, None, 2),
           Response("now", 504, None, 3),
           Response("now", None, None, 2),
@@ -31,6 +33,11 @@ UNCONFIRMED_MAX = 3
 # The status for every event, and that for a GET. A route that is running responds to a GET with 405.
 Outage = collections.namedtuple("Outage", "post get")
 OUTAGES = (Outage(REFUSED, REFUSED), Outage(502, 502), Outage(503, 503), Outage(500, 500), Outage(500, 405), Outage(404, 404), Outage(404, 405))
+
+
+def pause_of(response):
+    """Only a 429 can ask for more than a minute."""
+    return response.retry_after if response.status == 429 or response.retry_after <= 60 else 0
 
 
 class Plain:
@@ -75,7 +82,7 @@ class Plain:
             self.work(event, key, response.when)
         result = "delivered" if self.confirms(event, response) else "unconfirmed" if response.status == 200 else "failed"
         self.unconfirmed[event] += result == "unconfirmed"
-        self.run.attempts[event].append(Attempt(now, now, result, response.status, response.retry_after))
+        self.run.attempts[event].append(Attempt(now, now, result, response.status, pause_of(response)))
         return {**self.echo(key, response), **({"Retry-After": response.retry_after} if response.retry_after else {})}
 
     def confirms(self, event, response):

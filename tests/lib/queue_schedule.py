@@ -1,7 +1,8 @@
 """The reference model of the retry rule: when a destination may get each attempt, and by when it must.
 
 Every message keeps its own backoff, and nothing postpones it. A sign of recovery makes the destination's failed messages due,
-at most five times each. A sign is a delivered message, or a probe whose status has changed to one below 500.
+at most five times each. A sign is a delivered message, or a probe whose status has changed to one below 500 during this
+outage. An unconfirmed success has the longest backoff at once.
 
 Jitter, crashes and the order of concurrent results cannot be seen from outside. So the model keeps every state that a delivery
 can be in, and drops those that contradict what happens. It reports a fault when none is left."""
@@ -104,6 +105,8 @@ class Schedule:
         untried = [event for event in ready if event not in run.attempts]
         yield from self.faults_of_holds(run)
         yield from self.faults_of_probes(run)
+        if not any(all(map(can_recover, self.states[event])) for event in self.states if event not in run.attempts):
+            self.probe_statuses |= {None}  # the outage may have seemed to be over
         signs, surely = self.signs(run, untried)
         for event in self.states:
             yield from self.faults_of_attempts(event, run, signs)
@@ -179,10 +182,10 @@ class Schedule:
         if attempts >= self.max_attempts or attempt.result == "unconfirmed":
             yield DEAD
         if attempts < self.max_attempts:
-            backoff = min(HOUR, 2 ** (attempts - state.recoveries))
+            backoff = HOUR if attempt.result == "unconfirmed" else min(HOUR, 2 ** (attempts - state.recoveries))
             least = MINUTE if attempt.status == 410 else attempt.retry_after
             yield State(attempts, state.recoveries, attempt.first + max(backoff / 2, least), run.ended + max(backoff, least),
-                        attempt.result == "failed")  # a sign moves it even after a Retry-After, which holds its destination
+                        True)  # a sign moves it even after a Retry-After, which holds its destination
 
     def leased(self, state, run):
         """The attempt was counted, and has no result."""

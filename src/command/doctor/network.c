@@ -8,6 +8,7 @@
 #include "conf/sink_advice.h"
 #include "conf/tenant.h"
 #include "inbox/receipt.h"
+#include "outbox/sink_request.h"
 #include "provider/key_probe.h"
 
 #include <inttypes.h>
@@ -39,11 +40,13 @@ static void report_unreachable(struct doctor *d, const struct conf_sink *sink,
                   error);
 }
 
-/* Sends a GET, which the receiver cannot mistake for a message. Any response shows that it is
- * running. */
-static void check_sink(struct doctor *d, struct web *web, const struct conf_sink *sink)
+/* Sends the dispatcher's probe. Any response shows that the receiver's server is running. */
+static void check_sink(struct doctor *d, struct web *web, const struct conf_sink *sink,
+                       const struct sink_request *probe)
 {
-    const struct web_call call = {.url = sink->policy.url,
+    const struct web_call call = {.url = probe->url.data,
+                                  .headers = probe->headers.data,
+                                  .connect_only = probe->connect_only,
                                   .timeout_ms = sink->timeout_ms < SINK_MAX_MS ? sink->timeout_ms
                                                                                : SINK_MAX_MS,
                                   .response_max = SINK_RESPONSE_MAX,
@@ -65,8 +68,16 @@ void doctor_sinks(struct doctor *d, const struct conf *conf)
     struct web *web = web_new();
 
     for (int i = 0; web != NULL && i < conf->sink_count; i++) {
-        if (conf->sinks[i].wrong == NULL && conf->sinks[i].type == SINK_HTTP)
-            check_sink(d, web, &conf->sinks[i]);
+        const struct conf_sink *sink = &conf->sinks[i];
+        struct sink_request probe;
+
+        if (sink->wrong != NULL || sink->type != SINK_HTTP)
+            continue;
+        if (sink_request_init(&probe, sink, &(struct sink_message){.probe = true}) == ST_OK)
+            check_sink(d, web, sink, &probe);
+        else
+            doctor_report(d, DOCTOR_FAILED, sink->name, "out of memory");
+        sink_request_release(&probe);
     }
     web_free(web);
 }

@@ -1,6 +1,8 @@
 /* Checks that the web server passes each endpoint on to the responder. */
 #include "doctor.h"
 
+#include "conf/route_url.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -9,6 +11,7 @@ enum { LIST_MAX = 300 };
 /* How the virtual hosts responded to one path. */
 struct survey {
     char passing[LIST_MAX], others[LIST_MAX]; /* lists of URLs, for a message */
+    const char *forward;                      /* a host that was not asked, or NULL */
     bool restricted;                          /* a host may admit only the provider */
     bool down;                                /* a host could not reach its backend */
 };
@@ -37,16 +40,38 @@ static void ask_host(const struct vhost *host, const char *path, struct survey *
     survey->down = survey->down || code > 501;
 }
 
+/* A site that does not pass the path on may have a forward's route there, which must not run. */
+static bool is_forward(const struct conf *conf, const struct vhost *host, const char *path)
+{
+    char url[sizeof(host->url) + CONF_PATH_MAX];
+    size_t len = strlen(host->url);
+
+    snprintf(url, sizeof(url), "%.*s%s", (int)len - (host->url[len - 1] == '/'), host->url, path);
+    for (int i = 0; i < conf->sink_count; i++) {
+        if (route_url_calls(url, &conf->sinks[i]))
+            return true;
+    }
+    return false;
+}
+
 /* exact: the endpoint is known to be meant for these hosts, without a further prefix. */
-static void check_route(struct doctor *d, const struct vhosts *hosts, const char *path, bool exact)
+static void check_route(struct doctor *d, const struct conf *conf, const struct vhosts *hosts,
+                        const char *path, bool exact)
 {
     struct survey survey = {0};
 
-    for (size_t i = 0; i < hosts->count; i++)
-        ask_host(&hosts->of[i], path, &survey);
+    for (size_t i = 0; i < hosts->count; i++) {
+        if (is_forward(conf, &hosts->of[i], path))
+            survey.forward = hosts->of[i].url;
+        else
+            ask_host(&hosts->of[i], path, &survey);
+    }
     if (survey.passing[0] != '\0')
         doctor_report(d, DOCTOR_OK, "route", "%s reaches hookonce at %s%s%s", path, survey.passing,
                       survey.others[0] != '\0' ? "; not at " : "", survey.others);
+    else if (survey.others[0] == '\0' && survey.forward != NULL)
+        doctor_report(d, DOCTOR_NOTE, "route", "%s is not checked: at %s it is a forward's route",
+                      path, survey.forward);
     else if (survey.others[0] == '\0')
         doctor_report(d, DOCTOR_NOTE, "route", "%s is not checked: %s does not respond", path,
                       hosts->of[0].url);
@@ -78,6 +103,6 @@ void doctor_routes(struct doctor *d, const struct conf *conf)
         const struct conf_endpoint *e = &conf->endpoints[i];
 
         if (e->wrong == NULL && conf_has_path(e))
-            check_route(d, &hosts, e->path, conf->base_url != NULL || d->uses_socket);
+            check_route(d, conf, &hosts, e->path, conf->base_url != NULL || d->uses_socket);
     }
 }

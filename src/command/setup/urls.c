@@ -3,6 +3,7 @@
 #include "setup.h"
 
 #include "cli/cmd.h"
+#include "conf/route_url.h"
 #include "vhosts.h"
 
 #include <stdio.h>
@@ -82,16 +83,28 @@ static bool leads_here(const struct conf *conf, const struct vhosts *hosts, cons
            vhosts_receive(hosts, url);
 }
 
+/* Asks for a name beside the route, which must not run without an event. */
+static bool responder_takes(const struct vhosts *hosts, const char *url)
+{
+    struct buf probe;
+    bool taken;
+
+    buf_init_secret(&probe, INT32_MAX);
+    taken = route_url_probe(url, &probe) && !buf_failed(&probe) &&
+            vhosts_passing(hosts, route_url_path(probe.data)) != NULL;
+    buf_wipe(&probe);
+    return taken;
+}
+
 static enum status check_forward(const struct setup *s, const struct conf *conf,
                                  const struct vhosts *hosts)
 {
-    const char *start = s->forward + strcspn(s->forward, ":") + strlen("://");
+    const char *start = route_url_path(s->forward);
     char path[CONF_PATH_MAX];
     bool taken;
 
-    start += strcspn(start, "/?#");
     snprintf(path, sizeof(path), "%.*s", (int)strcspn(start, "?#"), start);
-    taken = s->responder.state == SNIPPET_OTHER ? vhosts_passing(hosts, path) != NULL
+    taken = s->responder.state == SNIPPET_OTHER ? responder_takes(hosts, s->forward)
                                                 : is_own(path) || is_dashboard(s, path);
     if (!(taken || is_endpoint(s, conf, path)) || !leads_here(conf, hosts, s->forward))
         return ST_OK;

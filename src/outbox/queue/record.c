@@ -53,7 +53,7 @@ static void add_verdict(struct jsonbuild out, const struct attempt *a, int max_a
 {
     const char *reason = attempt_dead_reason(a, max_attempts);
     bool may_retry_early =
-        a->verdict == VERDICT_FAILED && reason == NULL && a->early_retries < RECOVERY_EARLY_RETRIES;
+        attempt_has_failed(a) && reason == NULL && a->early_retries < RECOVERY_EARLY_RETRIES;
     char destination[ATTEMPT_DESTINATION_MAX];
 
     attempt_destination(a, destination);

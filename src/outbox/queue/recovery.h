@@ -3,7 +3,7 @@
  * early retry counts as an attempt, but does not double the backoff.
  *
  * A sign is a successful delivery, or a probe with a status below 500 after the status or the URL
- * has changed. The probe is an empty GET, sent once a minute while a long backoff lasts.
+ * has changed. The probe (route_url_probe) is sent once a minute while a long backoff lasts.
  * This module changes only when deliveries are due, so its failures are logged and cost only time.
  * It sets the deadline of db. */
 #ifndef HOOKONCE_OUTBOX_RECOVERY_H

@@ -22,11 +22,16 @@ SELECT count(*) FROM early
 -- name: recovery_take_probes
 -- Returns the sink and the tenant of the destinations to probe now, among those of the space-separated $sinks. 50 seconds
 -- let each run of a cron job take its turn. failing finds each destination with one index look-up.
+-- The status of a destination that no longer fails is forgotten, or the first probe of its next outage could be a sign.
 WITH RECURSIVE failing (destination) AS (
   SELECT ''
   UNION ALL
   SELECT next.* FROM failing, LATERAL (
     SELECT outage || '' FROM hookonce_queue WHERE outage || '' > destination ORDER BY 1 LIMIT 1) AS next
+), forgotten AS (
+  UPDATE hookonce_sinks SET probe_status = NULL
+   WHERE name = ANY (ARRAY(SELECT name FROM hookonce_sinks WHERE probe_status IS NOT NULL AND name NOT IN (TABLE failing)
+                              FOR NO KEY UPDATE SKIP LOCKED))
 )
 INSERT INTO hookonce_sinks AS s (name, probed_at)
 SELECT name, now() FROM failing, concat(destination) AS name

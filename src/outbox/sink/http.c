@@ -11,7 +11,7 @@
 #include <string.h>
 #include <strings.h>
 
-enum { URL_MAX = 65536, PROBE_MAX_MS = 10000 };
+enum { URL_MAX = 65536, PROBE_MAX_MS = 10000, SHORT_PAUSE_SECONDS = 60 };
 
 struct http_attempt {
     struct sink_request request;
@@ -104,7 +104,7 @@ static const char *hint(const struct conf_sink *sink, int code)
                    ? ": redirects are not followed; use the final URL"
                    : ": redirects are not followed; fix url, or list the code in success_codes";
     if (code < 300) /* a route may use such a code to say that it has not applied a forward */
-        return sink->forwarded != NULL ? ": not among the forward's success_codes"
+        return sink->forwarded != NULL ? ": the forward expects another status"
                                        : ": not listed in success_codes";
     return "";
 }
@@ -155,8 +155,17 @@ static void describe_response(struct sink_attempt *a, const struct web_response 
              text, is_target ? ")" : "");
 }
 
+/* Only a rate limit knows when it ends. A long Retry-After with another status is a maintenance
+ * page's advice to search engines, and often says a day when the work takes a minute. */
+static int requested_pause(const struct web_response *response)
+{
+    return response->code == 429 || response->retry_after <= SHORT_PAUSE_SECONDS
+               ? response->retry_after
+               : 0;
+}
+
 /* A failure concerns only its own message, unless the receiver asks for a pause: 410 stops the
- * destination, and 429 and Retry-After throttle it. */
+ * destination, and 429 and a short Retry-After throttle it. */
 static void read_failure(struct sink_attempt *a, struct web_response *response)
 {
     const struct http_attempt *http = a->state;
@@ -164,11 +173,11 @@ static void read_failure(struct sink_attempt *a, struct web_response *response)
     int code = response->code;
 
     result->seen = may_have_acted(response);
-    result->retry_after = response->retry_after;
+    result->retry_after = requested_pause(response);
     result->unavailable = response->timed_out || code == 0 || (code >= 502 && code <= 504);
     result->failed_itself = code >= 400 && (code < 502 || code > 504 || result->echo == ECHO_KEY);
     result->gone = code == 410;
-    result->throttles = code == 429 || response->retry_after > 0;
+    result->throttles = code == 429 || result->retry_after > 0;
     /* Some receivers act and then redirect, so each retry could repeat the effect. Forwards are
      * retried all the same: their route was written for a provider, which would retry too. */
     if ((code == 302 || code == 303) && !http->forward)
@@ -224,7 +233,8 @@ static const char *http_start(struct sink_attempt *a, const struct sink_message 
                             .len = message->len,
                             .timeout_ms = a->sink->timeout_ms,
                             .response_max = EXCERPT_BODY_MAX,
-                            .authorities = a->sink->authorities};
+                            .authorities = a->sink->authorities,
+                            .connect_only = http->request.connect_only};
 
     sink_http_destination(a->sink, message->tenant, a->result.destination);
     if (status != ST_OK)

@@ -1,6 +1,7 @@
 #include "outbox/sink_request.h"
 
 #include "common/clock.h"
+#include "conf/route_url.h"
 #include "conf/tenant.h"
 #include "headers.h"
 #include "provider/scheme_sign.h"
@@ -112,12 +113,6 @@ static bool shadows_key(const char *name)
     return strcasecmp(name, "Hookonce_Key") == 0 || strcasecmp(name, "Hookonce_Signature") == 0;
 }
 
-/* A probe must reach the right site, but gets no credentials: the route should reject it. */
-static bool selects_site(const char *name)
-{
-    return strcasecmp(name, "Host") == 0 || strcasecmp(name, "X-Forwarded-Proto") == 0;
-}
-
 static void add_headers(struct sink_request *r, const struct conf_sink *sink,
                         const struct sink_message *m)
 {
@@ -136,11 +131,9 @@ static void add_headers(struct sink_request *r, const struct conf_sink *sink,
 
         h = (struct sink_header){custom->name, custom->value, (int)strlen(custom->name),
                                  (int)strlen(custom->value)};
-        if (m->probe ? selects_site(custom->name) : m->key == NULL || !shadows_key(custom->name))
+        if (m->key == NULL || !shadows_key(custom->name))
             add_header(r, &h);
     }
-    if (m->probe)
-        return;
     for (const char *lines = m->headers; sink_headers_next(&lines, &h);) {
         if (!sink_header_is_reserved(&h))
             add_header(r, &h);
@@ -163,6 +156,23 @@ static void add_url(struct buf *out, const char *url, const char *tenant, const 
     add_escaped(out, query, " #");
 }
 
+/* A probe must reach the same site without credentials. */
+static void make_probe(struct sink_request *r, const struct conf_sink *sink, const char *tenant)
+{
+    struct buf route;
+
+    buf_init_secret(&route, TEXT_MAX);
+    add_url(&route, sink->policy.url, tenant, "");
+    r->connect_only = buf_failed(&route) || !route_url_probe(route.data, &r->url);
+    buf_wipe(&route);
+    if (tenant != NULL)
+        add_if_absent(&r->headers, "Hookonce-Tenant", tenant);
+    for (int i = 0; i < sink->header_count; i++) {
+        if (route_url_uses(&sink->headers[i]))
+            add_if_absent(&r->headers, sink->headers[i].name, sink->headers[i].value);
+    }
+}
+
 enum status sink_request_init(struct sink_request *request, const struct conf_sink *sink,
                               const struct sink_message *message)
 {
@@ -171,11 +181,16 @@ enum status sink_request_init(struct sink_request *request, const struct conf_si
 
     buf_init_secret(&request->url, TEXT_MAX);
     buf_init_secret(&request->headers, TEXT_MAX);
-    add_url(&request->url, sink->policy.url, message->tenant, query);
-    if (!message->probe && sink->policy.secrets.count > 0)
-        status = sign(request, sink, message);
-    add_headers(request, sink, message);
-    if (buf_failed(&request->url) || buf_failed(&request->headers))
+    request->connect_only = false;
+    if (message->probe) {
+        make_probe(request, sink, message->tenant);
+    } else {
+        add_url(&request->url, sink->policy.url, message->tenant, query);
+        if (sink->policy.secrets.count > 0)
+            status = sign(request, sink, message);
+        add_headers(request, sink, message);
+    }
+    if (request->url.len == 0 || buf_failed(&request->url) || buf_failed(&request->headers))
         return ST_NOMEM;
     return status;
 }

@@ -232,6 +232,20 @@ class Unconfirmed(Marks):
             self.assertEqual((self.state(), self.reviews()), ("failing", []))
 
     @hook.slow
+    def test_it_waits_long_or_for_a_sign(self):
+        self.start("once = on")
+        self.has_confirmed()
+        self.attempt(lambda request: 202)
+        self.assertEqual(self.db.count("hookonce_forwards", "available_at - created_at >= '30 min' AND available_at - now() <= '1 h'"), 1)
+        self.deliver(event("evt_2"))
+        self.app.answer = echo()
+        self.assertEqual(self.sent(), ["evt_2", "evt_1"])
+
+    def test_no_error_suggests_listing_the_status(self):
+        self.start("success_codes = 200")
+        self.attempt(lambda request: 202)
+        self.assertRegex(self.db.message("last_error"), "^HTTP 202: the forward expects another status")
+
     def test_third_success_is_dead_lettered(self):
         self.start("once = on")
         self.has_confirmed()

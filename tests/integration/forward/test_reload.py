@@ -403,7 +403,7 @@ class Routes(Case):
         write(self.dir + "/acme.secret", hook.SECRET)
         tenants = STRIPE.replace(hook.PATH, "/t/{tenant}").replace(hook.SECRET, "file:%s/{tenant}.secret" % self.dir)
         for n, (section, path, url) in enumerate(((STRIPE, hook.PATH, ""), (tenants, "/t/acme", "/{tenant}"))):
-            for response in (410, {}), (503, {"Retry-After": "7200"}):
+            for response in (410, {}), (429, {"Retry-After": "7200"}):
                 with self.subTest(path, response=response):
                     body = event("evt_%d_%d" % (n, response[0]))
                     self.respond(old=response)

@@ -319,11 +319,17 @@ class Failures(HeldRetries):
             self.assertEqual((run.returncode, self.published()), (0, 1), run.stderr)
 
     def test_what_the_receiver_asks(self):
-        """Retry-After is waited for, a day at most."""
+        """The Retry-After of a 429 is waited for, a day at most."""
         for asked, least, most in ("7000", 6900, 7000), ("864000", 86300, 86400):
-            self.fails(self.receiver(lambda request: (503, {"Retry-After": asked}, b"")), "HTTP 503")
+            self.fails(self.receiver(lambda request: (429, {"Retry-After": asked}, b"")), "HTTP 429")
             wait = float(self.db.message("extract(epoch FROM available_at - now())"))
             self.assertTrue(least < wait <= most, wait)
+
+    def test_other_statuses_ask_for_a_minute_at_most(self):
+        for code, asked, hold in (503, "60", "60"), (503, "61", ""), (500, "3600", ""), (403, "Fri, 01 Jan 2100 00:00:00 GMT", ""):
+            self.db.empty("hookonce_sinks")
+            self.fails(self.receiver(lambda request: (code, {"Retry-After": asked}, b"")), "HTTP %d" % code)
+            self.assertEqual(self.db.one("SELECT max(extract(epoch FROM throttled_until - failed_at))::integer FROM hookonce_sinks"), hold, asked)
 
     def test_hangs(self):
         """A timeout delays its own message and does not hold the sink, whether a receiver or a command hangs."""
@@ -339,7 +345,7 @@ class Failures(HeldRetries):
 
     def test_two_fail(self):
         """A sink that asks for a long pause does not hold up what another one lacks."""
-        crm = self.http(self.receiver(lambda request: (503, {"Retry-After": "3000"}, b"")))
+        crm = self.http(self.receiver(lambda request: (429, {"Retry-After": "3000"}, b"")))
         erp = self.http(self.receiver(lambda request: 502))
         for sinks in {"crm": crm, "erp": erp}, {"erp": erp, "crm": crm}:
             with self.subTest(list(sinks)):
@@ -402,8 +408,7 @@ class Failures(HeldRetries):
     def test_receiver_wants_less(self):
         """A receiver that asks for a pause gets none of the messages until it is over, also from the next process;
         other sinks go on."""
-        for code, headers, least, most in ((429, {"Retry-After": "3000"}, 2900, 3001), (503, {"Retry-After": "3000"}, 2900, 3001),
-                                           (429, {}, 0, 3)):
+        for code, headers, least, most in ((429, {"Retry-After": "3000"}, 2900, 3001), (429, {}, 0, 3)):
             with self.subTest(code, headers=headers):
                 self.db.empty("outbox", "webhook_reviews")
                 r, other = self.receiver(lambda request: (code, headers, b"")), self.receiver()

@@ -52,7 +52,7 @@ class Recovery(Dispatch):
         self.assertEqual(self.cron(), [0, 1, 2, 3])
         self.assertIn("crm may have recovered: 4 retries are due now", self.log)
         for probe in self.app.probes:
-            self.assertEqual((probe.path, probe.body, sorted(probe.headers)), ("/hook", b"", ["Accept", "Host", "User-Agent"]))
+            self.assertEqual((probe.path, probe.body, sorted(probe.headers)), ("/hookonce-probe", b"", ["Accept", "Host", "User-Agent"]))
             self.assertEqual(probe.headers["Host"], "crm.example")
 
     def test_success_is_a_sign(self):
@@ -93,6 +93,18 @@ class Recovery(Dispatch):
         self.assertEqual(self.cron(HOUR), [0])
         self.respond(200)
         self.assertEqual(self.cron(), [0])
+
+    @hook.slow
+    def test_status_of_an_earlier_outage_is_forgotten(self):
+        """Otherwise the page that begins this outage would count as a change."""
+        self.begin(1, 502, 502)
+        self.fail_for_hours()
+        self.respond(200)
+        self.assertEqual(self.cron() + self.cron(), [0])
+        self.respond(403, 403)
+        self.add(1)
+        self.fail_for_hours()
+        self.assertEqual((self.cron(), self.db.count("hookonce_queue", "recoveries IS NULL")), ([], 1))
 
     @hook.slow
     def test_another_error_is_no_sign(self):
@@ -182,7 +194,7 @@ class Recovery(Dispatch):
     def test_retry_after_is_respected(self):
         self.begin(3, 502, 502)
         self.fail_for_hours()
-        self.respond((503, {"Retry-After": "600"}, b""))
+        self.respond((429, {"Retry-After": "600"}, b""))
         self.assertEqual(self.cron(), [0])
         self.respond(200, 200)
         self.assertEqual(self.cron() + self.cron(), [])
