@@ -29,6 +29,11 @@ enum status audit_end(struct db *db, struct actor *actor, enum status status,
                       const int64_t *changed) MUST_CHECK;
 /* Logs a change that other transactions have made, even if it changed no rows. */
 enum status audit_record(struct db *db, struct actor *actor, int64_t changed) MUST_CHECK;
+/* Logs an action on an event that changes no row, and adds "VERB by NAME" to the event's history.
+ */
+enum status audit_record_event(struct db *db, struct actor *actor, const char *verb,
+                               const char *provider, const char *endpoint,
+                               const char *event_id) MUST_CHECK;
 
 struct audit_filter {
     const char *period; /* a tstzrange; NULL: any time */

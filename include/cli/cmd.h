@@ -17,6 +17,7 @@
 #include "postgres/db.h"
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 
 /* How an option's argument is read, and what its number means. */
 enum cmd_kind {
@@ -191,6 +192,8 @@ enum status cmd_time(const char *text, const char *option, long *out) MUST_CHECK
 
 /* Prints an action's notes on stderr, also with --yes, so that no warning is silent. */
 void cmd_notes(const struct description *d);
+/* Returns whether a person at a terminal enters y. Any other input means no. */
+bool cmd_reads_yes(FILE *from) MUST_CHECK;
 /* Asks on the terminal: "COUNT WHATs will FATE. Continue?" Returns true after yes, or with --yes.
  * After no, or without a terminal, *status is ST_REFUSED, reported on stderr. With --dry-run prints
  * the count and returns false, with ST_OK. */

@@ -90,6 +90,25 @@ enum status audit_record(struct db *db, struct actor *actor, int64_t changed)
     return db_end(db, status == ST_OK ? write_entry(db, actor, changed) : status);
 }
 
+static const char remember_sql[] =
+    "INSERT INTO hookonce_history (provider, endpoint, event_id, what)"
+    " VALUES ($1, $2, $3, current_setting('hookonce.action'))";
+
+enum status audit_record_event(struct db *db, struct actor *actor, const char *verb,
+                               const char *provider, const char *endpoint, const char *event_id)
+{
+    const int64_t events = 1;
+    struct db_params params = {0};
+    enum status status = audit_begin(db, actor, verb);
+
+    if (status != ST_OK)
+        return status;
+    db_text(&params, provider);
+    db_text(&params, endpoint);
+    db_text(&params, event_id);
+    return audit_end(db, actor, sql_execute(db, remember_sql, &params), &events);
+}
+
 static const struct view_column columns[] = {
     {"at", "at", "time", VIEW_TIME},
     {"who", "who", "actor", VIEW_WORD},

@@ -213,8 +213,7 @@ enum status cmd_db(const struct conf *conf, const char *url, int seconds, struct
     return status;
 }
 
-/* Returns whether a person at a terminal enters y. Any other input means no. */
-static bool reads_yes(FILE *from)
+bool cmd_reads_yes(FILE *from)
 {
     char reply[16] = "";
 
@@ -230,13 +229,13 @@ static bool says_yes(const struct command *c)
     bool yes;
 
     if (!c->piped)
-        return reads_yes(stdin);
+        return cmd_reads_yes(stdin);
     terminal = fopen("/dev/tty", "r");
     if (terminal == NULL) {
         puts("");
         return false;
     }
-    yes = reads_yes(terminal);
+    yes = cmd_reads_yes(terminal);
     fclose(terminal);
     return yes;
 }

@@ -57,6 +57,8 @@ static enum status check_route_run(struct command *c)
         if (counter.command != NULL)
             status = counter_read(&counter, &before);
         if (status == ST_OK)
+            status = live_route_record(c, &route.stored.live, false);
+        if (status == ST_OK)
             status = checks_run(&route, counter.command != NULL ? &counter : NULL);
     }
     route_release(&route);

@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-enum { TIMEOUT_MS = 300000 }; /* allows for a breakpoint */
+enum { TIMEOUT_MS = 300000 /* allows for a breakpoint */, DB_SECONDS = 30 };
 
 static enum status call_target(const struct stored *stored, const struct signed_call *request,
                                const struct trial_key *trial)
@@ -43,6 +43,8 @@ static enum status send_stored(struct command *c, const struct stored_options *o
     struct stored stored;
     enum status status = stored_open(c, options, &stored);
 
+    if (status == ST_OK)
+        status = live_route_admit(c, &stored.live, &trial);
     if (status != ST_OK)
         return status;
     trial.secrets = stored.key_secrets;
@@ -67,7 +69,7 @@ static const struct cmd_option options[] = {
     [EVENT] = {"event", "ID", "send this stored event instead of files", .exact = true},
     [SINK] = {"sink", "NAME", "with --event: use this forward's URL, secret and headers",
               .newer = "forward", .exact = true},
-    [KEY] = {"key", "NAME", "reuse a name to repeat Hookonce-Key (default: a new key)"},
+    [KEY] = {"key", "NAME", "derive Hookonce-Key from this name; reuse it to send a duplicate"},
     {0},
 };
 
@@ -76,24 +78,58 @@ struct sender {
     const char *url;
     struct scheme_signing signing; /* the same for all files */
     struct trial_key *trial;       /* NULL: the target is the endpoint, which needs no key */
+    struct live_route live;        /* has an endpoint if the target is the route of its forward */
 };
 
-static enum status send_file(struct sender *s, const char *path)
+/* A file may hold an event that the inbox has. id gets the event's id. */
+static enum status admit_file(struct command *c, struct sender *s, struct buf *id)
 {
-    struct buf file;
+    struct signed_call request;
+    enum status status = ST_OK;
+
+    if (signer_request(s->url, &s->signing, NULL, &request) == ST_OK)
+        trial_key_event_id(&s->signing, request.url.data, request.headers.data, id);
+    signed_call_release(&request);
+    s->live.event_id = id->data;
+    s->live.sink = NULL;
+    if (id->len > 0)
+        status = live_route_find(c->db, s->url, NULL, &s->live);
+    return status == ST_OK ? live_route_admit(c, &s->live, s->trial) : status;
+}
+
+/* Files need no database, so they are sent without one too. */
+static void watch_live_route(struct command *c, const struct signer *signer, struct sender *s)
+{
+    if (s->trial == NULL || signer->endpoint == NULL ||
+        !live_route_exists(signer->endpoint, s->url))
+        return;
+    if (cmd_db(signer->conf, NULL, DB_SECONDS, &c->db) == ST_OK)
+        s->live.endpoint = signer->endpoint;
+    else
+        (void)cmd_fail(ST_OK, "warning: this is a forward's route, which may apply an event twice: "
+                              "without the database, each file gets a new key");
+}
+
+static enum status send_file(struct command *c, struct sender *s, const char *path)
+{
+    struct buf file, id;
     enum status status = cmd_read(path, &file);
 
     s->signing.body = file.data == NULL ? "" : file.data;
     s->signing.len = file.len;
     s->signing.time = clock_wall();
+    buf_init(&id, INT32_MAX);
+    if (status == ST_OK && s->live.endpoint != NULL)
+        status = admit_file(c, s, &id);
     if (status == ST_OK)
         status = signer_send(s->web, s->url, &s->signing, s->trial, path);
+    buf_release(&id);
     buf_release(&file);
     return status;
 }
 
 /* Sends all files, and returns the first failure. */
-static enum status send_files(const struct command *c, struct sender *s, const struct vhost *host)
+static enum status send_files(struct command *c, struct sender *s, const struct vhost *host)
 {
     enum status status = ST_OK, sent;
 
@@ -101,7 +137,7 @@ static enum status send_files(const struct command *c, struct sender *s, const s
     if (s->web == NULL)
         return cmd_fail(ST_NOMEM, "out of memory");
     for (int i = 0; i < c->count; i++) {
-        sent = send_file(s, c->args[i]);
+        sent = send_file(c, s, c->args[i]);
         if (status == ST_OK)
             status = sent;
     }
@@ -138,7 +174,7 @@ static enum status send_check(struct command *c)
                : cmd_fail(ST_USAGE, "send needs a file or --event: see hookonce send --help");
 }
 
-static enum status run_files(const struct command *c)
+static enum status run_files(struct command *c)
 {
     struct signer signer = {.conf = NULL};
     struct trial_key trial = {.name = c->value[KEY]};
@@ -163,8 +199,11 @@ static enum status run_files(const struct command *c)
         trial.secrets = signer_key_secrets(&signer, s.url);
         trial.conf = signer.conf;
         signer_warn_unused(&signer, c);
+        watch_live_route(c, &signer, &s);
         status = send_files(c, &s, &signer.host);
     }
+    db_free(c->db); /* it belongs to the signer's configuration */
+    c->db = NULL;
     signer_release(&signer);
     buf_release(&url);
     return status;
@@ -185,7 +224,8 @@ const struct cmd cmd_send = {
     .args = "[FILE...]",
     .summary = "sign and post files or a stored event",
     .text = "Prints one line per response. Exits with 1 if any delivery fails.\n"
-            "--event ID --url URL posts a stored event to your application; no state changes.",
+            "--event ID --url URL posts a stored event to your application. At a configured\n"
+            "forward's URL the event has its real key, and the request is recorded.",
     .options = options,
     .needs = CMD_CONFIG,
     .check = send_check,

@@ -140,12 +140,13 @@ enum status stored_open(struct command *c, const struct stored_options *options,
         adopt_signed_url(target);
     if (status == ST_OK)
         status = check_event(out);
-    if (status == ST_OK)
-        out->key_secrets = forward_key_secrets(
-            options->sink != NULL ? target
-                                  : route_url_nearest_sink(target->forwarded, options->url),
-            &target->forwarded->policy);
-    return status;
+    if (status != ST_OK)
+        return status;
+    out->key_secrets = forward_key_secrets(
+        options->sink != NULL ? target : route_url_nearest_sink(target->forwarded, options->url),
+        &target->forwarded->policy);
+    out->live = (struct live_route){.endpoint = target->forwarded, .event_id = out->id};
+    return live_route_find(out->db, target->policy.url, options->sink, &out->live);
 }
 
 /* Adds the key, and whatever else the sink adds to a forward. */

@@ -4,6 +4,7 @@
 #define HOOKONCE_SEND_STORED_H
 
 #include "cli/cmd.h"
+#include "live_route.h"
 #include "signed_call.h"
 #include "trial_key.h"
 
@@ -20,6 +21,7 @@ struct stored {
     const char *id;
     struct conf_sink target;
     struct secrets key_secrets; /* as from forward_key_secrets */
+    struct live_route live;
 };
 
 /* Opens c->conf and c->db, and finds the event's endpoint. ST_REFUSED: there is no such event. */

@@ -29,6 +29,10 @@ enum status trial_key_make(struct trial_key *trial, const char *event_id)
     enum status status;
     struct buf text;
 
+    if (trial->real != NULL) {
+        snprintf(trial->key, sizeof(trial->key), "%s", trial->real);
+        return ST_OK;
+    }
     if (run == 0)
         run = random_bits();
     buf_init(&text, INT32_MAX);
@@ -93,9 +97,8 @@ static void read_id(const struct verified *verified, struct buf *id)
     event_release(&whole);
 }
 
-/* Receives the request as an endpoint would. Appends nothing if an endpoint would reject it. */
-static void find_id(const struct scheme_signing *signing, const char *url, const char *lines,
-                    struct buf *id)
+void trial_key_event_id(const struct scheme_signing *signing, const char *url, const char *lines,
+                        struct buf *id)
 {
     struct buf variables, body;
     const struct http_request request = {.io = &variables, .param = find_variable};
@@ -127,7 +130,7 @@ enum status trial_key_add_headers(struct trial_key *trial, const struct scheme_s
     if (status != ST_OK || buf_failed(lines))
         return status != ST_OK ? status : ST_NOMEM;
     buf_init(&id, TEXT_MAX);
-    find_id(signing, url, lines->data, &id);
+    trial_key_event_id(signing, url, lines->data, &id);
     event_id = id.len > 0 ? id.data : digest;
     status = trial_key_make(trial, trial->subject != NULL ? trial->subject : event_id);
     buf_format(lines, "Hookonce-Event-Id: %s\nHookonce-Key: %s\n", event_id, trial->key);

@@ -1,6 +1,6 @@
 /* trial_key.h: the Hookonce-Key and Hookonce-Event-Id that send, trigger and check-route give a
  * route. A trial key is made from a name and the event's id. It is never the key of a real forward,
- * so a trial cannot make the application ignore one. */
+ * so a trial cannot make the application ignore one. live_route.h has the exception. */
 #ifndef HOOKONCE_TRIAL_KEY_H
 #define HOOKONCE_TRIAL_KEY_H
 
@@ -10,6 +10,7 @@
 
 struct trial_key {
     const char *name;              /* chosen by the user; NULL: a new one in each run */
+    const char *real;              /* the key to send instead; usually NULL */
     const char *subject;           /* stands for the event in the key; NULL: its id does */
     struct secrets secrets;        /* sign the key; borrowed */
     const struct conf *conf;       /* whose secrets the route may quote; may be NULL */
@@ -20,8 +21,12 @@ struct trial_key {
 /* Sets trial->key. ST_INTERNAL, ST_NOMEM. */
 enum status trial_key_make(struct trial_key *trial, const char *event_id) MUST_CHECK;
 
-/* Sets trial->key, and appends its headers to the header lines of a request that is signed for
- * url. The event id is the one under which an endpoint would store the event. */
+/* Appends the id under which an endpoint would store the event of a request that is signed for url;
+ * nothing if it would reject the request. */
+void trial_key_event_id(const struct scheme_signing *signing, const char *url, const char *lines,
+                        struct buf *id);
+
+/* Sets trial->key, and appends its headers to the header lines of such a request. */
 enum status trial_key_add_headers(struct trial_key *trial, const struct scheme_signing *signing,
                                   const char *url, struct buf *lines) MUST_CHECK;
 

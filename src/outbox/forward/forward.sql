@@ -12,6 +12,11 @@
          ORDER BY later.arrived_at DESC, later.message_id * 1 DESC LIMIT 1) AS newer
   WHERE own.message_id = id) IS TRUE
 
+-- part: forward_key
+-- The Hookonce-Key of the forward o. Applications store the key, so this expression must never change. It does not depend
+-- on the row's id or age, which differ if the event is received again after a restore.
+encode(sha256(convert_to(concat_ws(' ', o.idempotency_key, o.payload ->> 'replay'), 'UTF8')), 'hex')
+
 -- part: forward_columns
 -- Returns a row for each forward in $ids, a comma-separated list of message ids, in that order: the receipt, its
 -- endpoint, the forward's Hookonce-Key, and the members of struct forward_facts.
@@ -21,9 +26,9 @@ SELECT w.event_id, w.event_type, w.request, encode(w.raw_body, 'hex'),
        CASE WHEN w.raw_body IS NULL THEN nullif(w.payload, '{}')
             WHEN $any_lists THEN w.payload END,
        o.source_endpoint,
-       -- Applications store the key, so this expression must never change. It does not depend on the row's id or age,
-       -- which differ if the event is received again after a restore.
-       CASE WHEN $with_receipts THEN encode(sha256(convert_to(concat_ws(' ', o.idempotency_key, o.payload ->> 'replay'), 'UTF8')), 'hex') END,
+       CASE WHEN $with_receipts THEN
+         -- include: forward_key
+       END,
        (SELECT true FROM hookonce_applied WHERE message = o.id),
 
 -- part: forward_from
@@ -53,3 +58,18 @@ SELECT event_id, event_type, request, encode(raw_body, 'hex'),
        CASE WHEN raw_body IS NULL THEN nullif(payload, '{}') ELSE payload END
   FROM webhook_inbox
  WHERE provider = $provider AND endpoint = $endpoint AND event_id = $event_id
+
+-- name: forward_identity
+-- Returns the members of struct forward_identity. If the forward was never written or has been purged, its idempotency key
+-- is the one that hookonce_forward would give it.
+SELECT
+       -- include: forward_key
+       , f.id IS NOT NULL, f.confirmed_at IS NOT NULL OR EXISTS (SELECT FROM hookonce_applied WHERE message = f.id)
+  FROM webhook_inbox AS w
+       LEFT JOIN LATERAL (SELECT * FROM outbox
+                           WHERE (source_provider, source_endpoint, source_event_id, sink) = ($provider, $endpoint, $event_id, $sink)
+                           ORDER BY id DESC LIMIT 1) AS f ON true,
+       LATERAL (SELECT coalesce(f.idempotency_key, concat_ws(':', 'webhook', w.event_id, w.provider, w.endpoint, 'to', $sink::text)
+                                                   || coalesce('~' || (w.request -> 'occurrences' ->> w.event_type), '')),
+                       f.payload) AS o (idempotency_key, payload)
+ WHERE w.provider = $provider AND w.endpoint = $endpoint AND w.event_id = $event_id

@@ -84,6 +84,29 @@ enum status forward_request(struct db *db, const struct conf_endpoint *endpoint,
     return status;
 }
 
+enum status forward_identify(struct db *db, const struct conf_endpoint *endpoint,
+                             const char *event_id, const struct conf_sink *sink,
+                             struct forward_identity *out)
+{
+    enum { KEY, QUEUED, CONFIRMED };
+    struct db_rows *rows = NULL;
+    enum status status = db_query(
+        db,
+        SQL(forward_identity, .provider = TEXT(endpoint->policy.scheme->provider),
+            .endpoint = TEXT(endpoint->name), .event_id = TEXT(event_id), .sink = TEXT(sink->name)),
+        &rows);
+
+    if (status == ST_OK && db_rows_count(rows) == 0)
+        status = ST_REFUSED;
+    if (status == ST_OK) {
+        snprintf(out->key, sizeof(out->key), "%s", db_value(rows, 0, KEY));
+        out->queued = db_true(rows, 0, QUEUED);
+        out->confirmed = db_true(rows, 0, CONFIRMED);
+    }
+    db_rows_free(rows);
+    return status;
+}
+
 static enum status sign_key(struct attempt *a, const struct conf_endpoint *endpoint)
 {
     const struct secrets secrets = forward_key_secrets(a->sink, &endpoint->policy);

@@ -1,7 +1,11 @@
 """hookonce send --event."""
 import json
+import os
+import pathlib
+import subprocess
 
 import hook
+import marking_route
 from forward_case import STRIPE, Forward, event
 from receiver import KEY
 
@@ -59,3 +63,107 @@ class SendEvent(Forward):
         self.db.sql("UPDATE webhook_inbox SET payload = '{}', raw_body = NULL")
         self.assertFails(1, "purged or erased", *valid)
         self.assertEqual(len(self.app.requests), 1)
+
+
+class LiveRoute(Forward):
+    """A command that sends a stored event to the route of a configured forward."""
+
+    def setUp(self):
+        super().setUp()
+        self.app.answer = self.route = marking_route.Route(os.path.join(hook._scratch, self.db.name + ".effects"))
+        self.url = self.app.url + "/app"
+
+    def send(self, *args):
+        run = self.operator("send", *args, env=hook.environment(), stdin=subprocess.DEVNULL)
+        self.assertEqual(run.returncode, 0, run)
+        self.said = run.stderr
+        return self.app.requests[-1].headers["Hookonce-Key"]
+
+    def forwarded(self, *keys):
+        self.forward(*keys)
+        self.deliver(event("evt_1"))
+        return self.dispatch()[0].headers["Hookonce-Key"]
+
+    def effects(self):
+        return len(self.route.effects.read_text().split())
+
+    def records(self):
+        return [row[0].rpartition(" by ")[0] for row in self.db.sql("SELECT what FROM hookonce_history ORDER BY at")]
+
+    def test_the_mark_holds(self):
+        key = self.forwarded("once = on")
+        self.assertEqual((self.send("--event", "evt_1", "--url", self.url + "?token=k7Qw2Lr9"), self.effects()), (key, 1))
+        self.assertIn("its route will skip it", self.said)
+        self.assertIn("sent directly to app with its own key by ", self.cli("show", "evt_1"))
+        self.assertEqual(self.db.sql("SELECT command FROM hookonce_actions WHERE command <> 'migrate'"), [("send --event evt_1 --forward app",)])
+
+    @hook.long
+    def test_every_way_to_name_the_route(self):
+        key, file = self.forwarded("once = on"), pathlib.Path(hook._scratch, self.db.name + ".json")
+        file.write_bytes(event("evt_1"))
+        for args in (("--event", "evt_1", "--forward", "app"), (str(file), "--url", self.url),
+                     ("--event", "evt_1", "--url", self.url.replace("127.0.0.1", "user:password@LocalHost") + "/")):
+            self.assertEqual(self.send(*args), key, args)
+        self.assertEqual((self.effects(), self.records()), (1, ["sent directly to app with its own key"] * 3))
+        file.write_bytes(event("evt_not_stored"))
+        self.assertNotIn(key, (self.send("--event", "evt_1", "--url", self.url + "/copy"), self.send(str(file), "--url", self.url)))
+        self.assertEqual(len(self.records()), 3)
+
+    @hook.long
+    def test_the_key_is_the_one_that_a_dispatcher_sends(self):
+        """Before the forward exists, after a replay, and after the forward was purged."""
+        self.forward("event_type = other")
+        self.deliver(event("evt_1"), "ignored")
+        key = self.send("--event", "evt_1", "--forward", "app")
+        self.forward()
+        self.cli("forward", "app", "--since", "1h", "--yes")
+        self.assertEqual((self.dispatch()[0].headers["Hookonce-Key"], self.effects()), (key, 1))
+        self.cli("retry", "--processed", "evt_1", "--yes")
+        replayed = self.dispatch()[0].headers["Hookonce-Key"]
+        self.assertEqual((self.send("--event", "evt_1", "--forward", "app"), self.effects()), (replayed, 2))
+        self.db.empty("outbox")
+        self.assertEqual(self.send("--event", "evt_1", "--forward", "app"), key)
+
+    def test_forwards_that_share_a_route(self):
+        self.configure(STRIPE + "forward = refunds\nforward = orders\n" + "".join(
+            "[forward %s]\nurl = %s\nevent_type = %s\n" % (name, self.url, types) for name, types in (("refunds", "refund.*"), ("orders", "order.*"))))
+        self.deliver(event("evt_1"))
+        key = self.dispatch()[0].headers["Hookonce-Key"]
+        self.assertEqual(self.send("--event", "evt_1", "--url", self.url), key)
+
+    def at_a_terminal(self, reply, *args):
+        keyboard, terminal = os.openpty()
+        with open(keyboard, "wb", 0) as keys, open(terminal) as stdin:
+            keys.write(reply)
+            return subprocess.run([hook.OPERATOR, "send", "--event", "evt_1", "--url", self.url, *args], env=self.env, stdin=stdin,
+                                  capture_output=True, text=True, timeout=hook.PATIENCE)
+
+    @hook.long
+    def test_a_second_effect_is_asked_for_and_recorded(self):
+        self.forwarded("once = on")
+        refused = self.at_a_terminal(b"n\n", "--key", "again")
+        self.assertIn("may apply the event twice: --key gives it a new key. Continue?", refused.stderr)
+        self.assertEqual((refused.returncode, self.effects(), self.records()), (1, 1, []))
+        self.assertEqual(self.at_a_terminal(b"y\n", "--key", "again").returncode, 0)
+        self.assertEqual((self.effects(), self.records()), (2, ["sent directly to app with a new key"]))
+
+    def test_a_route_without_marks(self):
+        self.app.answer = lambda request: 200
+        self.forwarded()
+        self.assertEqual((self.at_a_terminal(b"\n").returncode, len(self.app.requests)), (1, 1))
+        self.send("--event", "evt_1", "--url", self.url)
+        self.assertIn("warning: this is the route of forward app, which may apply the event twice", self.said)
+        self.assertEqual(len(self.records()), 1)
+
+    def test_nothing_is_sent_unrecorded(self):
+        self.forwarded()
+        self.db.sql("ALTER TABLE hookonce_history ADD CHECK (false)")
+        run = self.operator("send", "--event", "evt_1", "--url", self.url, env=hook.environment())
+        self.assertIn("nothing was sent: a request to the route of forward app must be recorded", run.stderr)
+        self.assertEqual((run.returncode > 0, len(self.app.requests)), (True, 1))
+
+    @hook.long
+    def test_check_route_is_recorded(self):
+        self.forwarded("once = on")
+        self.operator("check-route", "--event", "evt_1", "--forward", "app", "--yes", env=hook.environment(), timeout=hook.PATIENCE)
+        self.assertEqual(self.records(), ["sent directly to app with a new key"])

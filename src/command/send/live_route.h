@@ -1,0 +1,35 @@
+/* live_route.h: a stored event that a command sends to the route of a configured forward. That
+ * route applies real events, so the event gets its real key, and the request is recorded. Any other
+ * route counts as a development server. Failures are reported on stderr. */
+#ifndef HOOKONCE_SEND_LIVE_ROUTE_H
+#define HOOKONCE_SEND_LIVE_ROUTE_H
+
+#include "cli/cmd.h"
+#include "outbox/forward_request.h"
+#include "trial_key.h"
+
+struct live_route {
+    const struct conf_endpoint *endpoint;
+    const char *event_id;         /* borrowed */
+    const struct conf_sink *sink; /* NULL: the URL is no forward's, or the event is not stored */
+    struct forward_identity identity;
+};
+
+/* Returns whether a URL calls the route of one of the endpoint's forwards. */
+bool live_route_exists(const struct conf_endpoint *endpoint, const char *url) MUST_CHECK;
+
+/* Finds the forward to url. Of several, it is the one that has the event. named: the forward that
+ * the user has chosen, or NULL. The caller sets route->endpoint and route->event_id. */
+enum status live_route_find(struct db *db, const char *url, const char *named,
+                            struct live_route *route) MUST_CHECK;
+
+/* Gives the trial the event's real key, unless the user has named another. Asks at a terminal if
+ * the route may apply the event, and records the request. Does nothing without route->sink. */
+enum status live_route_admit(struct command *c, const struct live_route *route,
+                             struct trial_key *trial) MUST_CHECK;
+
+/* Only records the request, in the event's history and in the audit log. */
+enum status live_route_record(struct command *c, const struct live_route *route,
+                              bool real_key) MUST_CHECK;
+
+#endif
