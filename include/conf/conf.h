@@ -66,6 +66,10 @@ struct conf_forwards {
     const struct conf_sink *sinks[CONF_SINKS_MAX]; /* all set, unless the endpoint has an error */
 };
 
+/* The note for an endpoint that forwards and has more than one secret. */
+#define CONF_SEVERAL_SECRETS                                                                       \
+    "the endpoint's secrets are equally trusted: an event that any of them verifies is forwarded as genuine. Use several only during a rotation; a test mode or another account needs an endpoint of its own"
+
 struct conf_endpoint {
     const char *name;    /* stored in the column "endpoint" of receipts */
     const char *wrong;   /* why the endpoint is unusable, with file and line; or NULL */

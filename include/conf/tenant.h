@@ -51,6 +51,7 @@ struct tenant_survey {
     char paste_error[CONF_ERROR_MAX]; /* a likely paste error of one tenant; "": none */
     char placeholder[CONF_ERROR_MAX]; /* likewise, a secret that only points elsewhere */
     char empty[CONF_ERROR_MAX];       /* likewise, an empty secret; only without conf */
+    char several[CONF_ERROR_MAX];     /* likewise, several secrets and a forward; only with conf */
     char stray[256];                  /* a file that belongs to no tenant; "": none */
 };
 

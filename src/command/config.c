@@ -59,6 +59,8 @@ static void warn_of_tenants(const struct conf *conf)
             (void)cmd_fail(ST_OK, "warning: %s", survey.placeholder);
         if (survey.paste_error[0] != '\0')
             (void)cmd_fail(ST_OK, "warning: %s", survey.paste_error);
+        if (survey.several[0] != '\0')
+            (void)cmd_fail(ST_OK, "warning: %s", survey.several);
         if (survey.stray[0] != '\0')
             (void)cmd_fail(ST_OK, "warning: endpoint %s: " TENANT_STRAY, e->name, survey.stray);
     }

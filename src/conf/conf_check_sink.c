@@ -426,6 +426,8 @@ void conf_note_requests(struct conf_reader *r, const struct conf_endpoint *e)
         return;
     note_unsigned(r, e);
     note_signed_url(r, e);
+    if (e->written.count > 1 || e->policy.secrets.count > 1)
+        conf_note(r, e->forwards.written[0].line, CONF_SEVERAL_SECRETS);
     for (int i = 0; i < e->forwards.count; i++) {
         if (e->forwards.sinks[i]->latest)
             note_latest(r, e->forwards.sinks[i]);

@@ -102,6 +102,8 @@ static void check_tenants(struct doctor *d, const struct conf *conf, const struc
                       survey.count == 1 ? "" : "s");
     if (survey.paste_error[0] != '\0')
         doctor_report(d, DOCTOR_NOTE, e->name, "%s", survey.paste_error);
+    if (survey.several[0] != '\0')
+        doctor_report(d, DOCTOR_NOTE, e->name, "%s", survey.several);
     if (survey.stray[0] != '\0')
         doctor_report(d, DOCTOR_NOTE, e->name, TENANT_STRAY, survey.stray);
 }

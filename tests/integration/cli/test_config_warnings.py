@@ -62,6 +62,20 @@ class Warnings(hook.Case):
         check = self.run_(text, "status", "--check")
         self.assertEqual((check.returncode, "[secret_placeholder]" in check.stdout), (1, True))
 
+    @hook.long
+    def test_several_secrets_and_a_forward(self):
+        """A test mode's secret would make its events pass as live ones. A rotation needs two, so this is no finding."""
+        os.mkdir(self.dir + "/shops")
+        self.write("shops/anna", "k3y0123456789\nk3y9876543210")
+        second, forward = "secret = k3y9876543210\n", "forward = http://127.0.0.1:9/hook\n"
+        tenants = "[endpoint shops]\npath = /{tenant}\nprovider = shopify\nsecret = file:%s/shops/{tenant}\n" % self.dir
+        for text, noted in (GITHUB + second + forward, True), (tenants + forward, True), (GITHUB + second, False), (GITHUB + forward, False), (tenants, False):
+            for command in "config", "doctor":
+                run = self.run_(text, command)
+                self.assertEqual("secrets are equally trusted" in " ".join((run.stdout + run.stderr).split()), noted, (command, text))
+        for command in ("doctor",), ("status", "--check"):
+            self.assertEqual(*(self.run_(text + forward, *command).returncode for text in (GITHUB + second, GITHUB)))
+
     @hook.slow
     def test_placeholders_wherever_secrets_are(self):
         os.mkdir(self.dir + "/shops")
