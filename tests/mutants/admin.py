@@ -80,7 +80,7 @@ MUTANTS = {
          ["cli/test_find_words.py::Words::test_rows_of_the_previous_release"]),
         ("deliveries wait until a backup lets migrate pass", [("src/admin/schema.c", "{.lock_ms = 500}", "{.lock_ms = 0}")], ["upgrade/test_release6.py::Migration::test_during_a_backup"]),
     ),
-    11: (
+    12: (
         ("an action takes rows that were not counted", [("src/admin/events_change.sql", "(:receipt_qualifies AND (", "(:receipt_qualifies OR (")],
          ["cli/test_actions.py::Confirmation::test_only_counted_events"]),
         ("retry disregards livemode and account", [("src/admin/events_change.c", "&event) == NULL;", "&event) == NULL || true;")],

@@ -18,7 +18,7 @@ MUTANTS = {
          ["health/test_forward_only.py::Commands::test_a_backfill_is_not_taken_for_a_subcommand"]),
         ("an option has another name", [("src/cli/options.c", '{"since", ', '{"from", ')], ["upgrade/test_release6.py::Stays::test_scripts"]),
     ),
-    11: (
+    12: (
         ("--yes overrides --dry-run", [("src/cli/cmd.c", "return !c->dry_run;", "return c->yes;")], ["cli/test_dry_run.py::DryRun::test_database_unchanged"]),
     ),
 }

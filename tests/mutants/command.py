@@ -30,8 +30,12 @@ MUTANTS = {
         ("setup echoes a database password", [("src/cli/prompt.c", "return colon != NULL;", "return colon == text;")],
          ["deploy/test_setup_prompts.py::Prompts::test_only_passwords_are_hidden"]),
     ),
-    11: (
+    12: (
         ("replay without ids runs processed events again", [("src/command/retry.c", "c->count > 0 ? EVENTS_RETRY_OR_REPLAY", "true ? EVENTS_RETRY_OR_REPLAY")],
          ["cli/test_aliases.py::Aliases::test_replay_without_ids"]),
+    ),
+    11: (
+        ("send gives a live route a new key", [("src/command/send/trial_key.c", "trial->real != NULL", "false")],
+         ["forward/test_send_event.py::LiveRoute::test_the_mark_holds"]),
     ),
 }

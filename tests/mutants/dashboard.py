@@ -5,7 +5,7 @@ MUTANTS = {
         ("any login exports payloads", [("src/dashboard/export.c", "&p->query, false", "&p->query, true")],
          ["dashboard/test_downloads.py::Downloads::test_filter_and_search"]),
     ),
-    11: (
+    12: (
         ("another site's login opens the dashboard", [("src/dashboard/login.c", "|| hides_password)", "|| !hides_password)")],
          ["dashboard/test_login.py::Passwords::test_the_server_s_word_is_not_enough"]),
         ("who does not log in is let in", [("src/dashboard/router.c", "if (refusal != NULL) {", "if (false) {"),

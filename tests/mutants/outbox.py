@@ -136,4 +136,14 @@ MUTANTS = {
         ("library: an old one fails the check", [("src/admin/health/libraries.c", ".severity = SEVERITY_OK", ".severity = SEVERITY_WARNING")],
          ["forward/test_library_reports.py::Reports::test_notices_end_with_a_current_signed_library"]),
     ),
+    11: (
+        ("a maintenance page holds every event", [("src/outbox/sink/http.c", "SHORT_PAUSE_SECONDS = 60", "SHORT_PAUSE_SECONDS = 86400")],
+         ["forward/test_no_harm.py::Php::test_hourly_cron_and_drain"]),
+        ("a probe runs a route that takes every path", [("src/outbox/sink/http.c", "= http->request.connect_only", "= false")],
+         ["forward/test_no_harm.py::Php::test_daemon"]),
+        ("false successes use up their attempts at once", [("src/outbox/attempt.c", "VERDICT_UNCONFIRMED ? BACKOFF_MAX", "VERDICT_UNCONFIRMED ? 2")],
+         ["forward/test_no_harm.py::Php::test_daemon"]),
+        ("a probe remembers an earlier outage", [("src/outbox/queue/recovery.sql", "SET probe_status = NULL", "SET probe_status = probe_status")],
+         ["outbox/test_recovery.py::Recovery::test_status_of_an_earlier_outage_is_forgotten"]),
+    ),
 }

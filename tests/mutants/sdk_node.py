@@ -44,7 +44,7 @@ MUTANTS = {
         ("Node uses READ COMMITTED with a binary log of statements", [(MIDDLEWARE, '!values.includes("STATEMENT")', "true")], [MISUSE + "test_mariadb"]),
         ("Node commits a trial in a custom session", [(MIDDLEWARE, "succeeded && !isTrial", "succeeded")], [MISUSE + "test_sqlite"]),
     ),
-    11: (
+    12: (
         ("Node lets a backlog take the whole pool", [(PROTOCOL, "slotsOf(adapter.pool)", "Infinity")], [MISUSE + "test_mariadb"]),
     ),
 }

@@ -36,7 +36,8 @@ GUARANTEES = {
     8: "Exact money",
     9: "Nothing fails in silence",
     10: "What is released stays",
-    11: "Only operators change things on the page",
+    11: "No harm",
+    12: "Only operators change things on the page",
 }
 
 

@@ -1,0 +1,271 @@
+"""Guarantee 11: a site is never worse off behind hookonce.
+
+A provider with Svix's retry schedule (https://docs.svix.com/retries) sends the same events to the sites of harm_sites.py, first directly
+and then through hookonce, on a simulated clock. Each site fails twice. An event arrives just after the first fault. None arrives after
+the second, so hookonce must notice that recovery by itself. Times are minutes since the start."""
+import base64
+import functools
+import hmac
+import http.client
+import json
+import os
+import pathlib
+import subprocess
+import tempfile
+import unittest
+
+import harm_sites
+import hook
+import simulated_time
+from harm_sites import FALSE_SUCCESSES, HOST, INSIDE_THE_ROUTE, SECRET
+from receiver import Route
+from simulated_time import HOUR, MINUTE
+
+RETRY_SECONDS = 5, 5 * MINUTE, 30 * MINUTE, 2 * HOUR, 5 * HOUR, 10 * HOUR, 10 * HOUR
+TEST_MODE_SECRET = "whsec_dGVzdCBtb2RlJ3Mgc2lnbmluZyBzZWNyZXQ="
+
+# The manual's times for the events that a fault has delayed: if a probe can see the recovery, and if it cannot.
+SEEN_MINUTES, UNSEEN_MINUTES = 2, 60
+ARRIVALS = {"before": 0, "first_a": 46, "first_b": 47, "after": 70, "second_a": 226, "second_b": 227}
+FIRST_FAULT = 45, 70
+# The clock stops at these times. They are dense enough during a fault for the backoff to grow long.
+STOPS = (0, 45, 46, 47, 48, 50, 54, 60, 70, 71, 72, 120, 180,
+         225, 226, 227, 228, 229, 230, 232, 236, 240, 250, 251, 252, 265, 282, 300, 305, 306, 307, 310, 360, 365, 420)
+
+
+def faults_of(habit):
+    """A false success has only three attempts, so it heals by itself only if it is short."""
+    return FIRST_FAULT, (225, 250 if habit.fault in FALSE_SUCCESSES else 305)
+
+
+def signed(event_id, time, secret=SECRET):
+    body = json.dumps({"type": "order.paid", "id": event_id}).encode()
+    mac = hmac.digest(base64.b64decode(secret.removeprefix("whsec_")), b"%s.%d.%s" % (event_id.encode(), time, body), "sha256")
+    return body, {"svix-id": event_id, "svix-timestamp": "%d" % time, "svix-signature": "v1," + base64.b64encode(mac).decode()}
+
+
+class Day:
+    """Plays the events and the faults. .applied has the minute of each effect, by habit and event id."""
+
+    def __init__(self, clock, sites):
+        self.clock, self.sites, self.minute = clock, sites, 0
+        self.stops, self.retries = set(STOPS), []
+        self.applied = {site.habit: {} for site in sites}
+
+    def play(self):
+        for site in self.sites:
+            site.reset()
+        self.post_refused_events()
+        while self.stops:
+            self.move_to(min(self.stops))
+            self.change_faults()
+            self.post_due_events()
+            self.settle()
+            self.note_effects()
+        return self
+
+    def move_to(self, minute):
+        self.stops.remove(minute)
+        self.clock.advance(round((minute - self.minute) * MINUTE))
+        self.minute = minute
+        self.time_has_passed()
+
+    def change_faults(self):
+        for site in self.sites:
+            for begin, end in faults_of(site.habit):
+                if self.minute == begin:
+                    site.fail((end - begin) * MINUTE)
+                elif self.minute == end:
+                    site.recover()
+        self.clock.advance(2)  # a rate limit's Retry-After is in whole seconds
+
+    def post_refused_events(self):
+        for site in self.sites:
+            if site.habit.checks == "signature":
+                self.post(site, *signed("test_mode", self.clock.now(), TEST_MODE_SECRET))
+                self.post(site, *signed("replayed", self.clock.now() - HOUR))
+
+    def post_due_events(self):
+        due = [(site, event_id, 0) for event_id, minute in ARRIVALS.items() if minute == self.minute for site in self.sites]
+        for site, event_id, failures in due + [retry for minute, retry in self.retries if minute == self.minute]:
+            if not 200 <= self.post(site, *signed(event_id, self.clock.now())) < 300 and failures < len(RETRY_SECONDS):
+                minute = self.minute + RETRY_SECONDS[failures] / MINUTE
+                self.retries.append((minute, (site, event_id, failures + 1)))
+                self.stops.add(minute)
+
+    def note_effects(self):
+        for site in self.sites:
+            for event_id in site.effects():
+                self.applied[site.habit].setdefault(event_id, self.minute)
+
+    def time_has_passed(self):
+        pass
+
+    def settle(self):
+        pass
+
+
+class Direct(Day):
+    def post(self, site, body, headers):
+        connection = http.client.HTTPConnection("127.0.0.1", site.port, timeout=hook.PATIENCE)
+        try:
+            connection.request("POST", site.habit.url, body, {"Host": HOST, "Content-Type": "application/json", **headers})
+            return connection.getresponse().status
+        except ConnectionRefusedError:
+            return 0
+        finally:
+            connection.close()
+
+
+class ThroughHookonce(Day):
+    """Each site has an endpoint. The endpoint "healthy" forwards to a route that never fails."""
+    settings = ""
+
+    def __init__(self, test):
+        super().__init__(test.clock, test.sites)
+        self.db, self.healthy, directory = hook.Database(), Route(), tempfile.TemporaryDirectory()
+        for cleanup in self.db.close, self.healthy.close, directory.cleanup:
+            test.addCleanup(cleanup)
+        forwards = {"healthy": self.healthy.url + "/hook"}
+        for site in self.sites:
+            forwards[site.habit.name] = "%s\nheader = Host: %s\n%s" % (site.url, HOST, "once = on" * (site.habit.fault in FALSE_SUCCESSES))
+        conf = pathlib.Path(directory.name, "conf")
+        conf.touch(0o600)
+        conf.write_text("database = %s\n%s\n" % (self.db.url, self.settings) + "".join(
+            "[endpoint {0}]\npath = /{0}\nprovider = standard-webhooks\nsecret = {1}\nforward = {2}\ntimeout = 3m\n".format(name, SECRET, lines)
+            for name, lines in forwards.items()))
+        self.env = hook.environment(HOOKONCE_CONF=str(conf), TMPDIR=directory.name, **self.clock.env)
+
+    def run(self, *args):
+        return subprocess.run([hook.OPERATOR, *args], env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
+
+    def post(self, site, body, headers):
+        return hook.cgi(self.env, hook.variables(body, path="/" + (site.habit.name if site else "healthy"), headers=headers), body).status
+
+    def deadline(self, habit, event_id):
+        """By when the manual says that the route has the event. A new event's success is a sign of recovery."""
+        arrival, (first, second) = ARRIVALS[event_id], faults_of(habit)
+        if first[0] <= arrival < first[1]:
+            return self.next_run(first[1] + SEEN_MINUTES)
+        if second[0] <= arrival < second[1]:
+            return self.next_run(second[1] + (UNSEEN_MINUTES if habit.fault in INSIDE_THE_ROUTE else SEEN_MINUTES))
+        return self.first_attempt(arrival)
+
+    def first_attempt(self, minute):
+        return minute
+
+
+class Daemon(ThroughHookonce):
+    def __init__(self, test):
+        super().__init__(test)
+        self.process = subprocess.Popen([hook.OPERATOR, "dispatch"], env=self.env, stderr=subprocess.DEVNULL)
+        test.addCleanup(self.process.wait)
+        test.addCleanup(self.process.kill)
+
+    def next_run(self, minute):
+        return minute
+
+    def settle(self):
+        """Once the daemon has forwarded a new event, it has seen the new time and started its probes. After a second event, it has
+        also acted on their results."""
+        for _ in range(2):
+            count = len(self.healthy.requests)
+            self.post(None, *signed("tick_%d" % count, self.clock.now()))
+            hook.wait_for(lambda: len(self.healthy.requests) > count, 60, "the daemon")
+            hook.wait_for(self.is_idle, 60, "the daemon to finish")
+
+    time_has_passed = settle
+
+    def is_idle(self):
+        """The clock must not jump during a request. The sites close every connection."""
+        ports = ["%04X" % site.port for site in self.sites]
+        connections = [line.split() for line in pathlib.Path("/proc/net/tcp").read_text().splitlines()[1:]]
+        return not any(state in ("01", "02") and remote[-4:] in ports for _, _, remote, state, *_ in connections) and not self.db.count(
+            "hookonce_forwards", "sending OR available_at <= now() AND sink NOT IN (SELECT name FROM hookonce_sinks WHERE throttled_until > now())")
+
+
+class HourlyCron(ThroughHookonce):
+    def next_run(self, minute):
+        return -(-minute // 60) * 60
+
+    first_attempt = next_run
+
+    def settle(self):
+        if self.minute % 60 == 0:
+            run = self.run("worker", "--drain", "--max-time", "4m")
+            assert run.returncode == 0, run
+
+
+class HourlyCronAndDrain(HourlyCron):
+    settings = "drain = 60s"
+    first_attempt = ThroughHookonce.first_attempt
+
+    def post(self, site, body, headers):
+        """The drain has the session of its delivery."""
+        status = super().post(site, body, headers)
+        hook.wait_for(lambda: self.db.count("pg_stat_activity", "datname = current_database() AND backend_type = 'client backend'") == 1, 60, "the drain")
+        return status
+
+
+@functools.lru_cache(None)
+def shifted_cluster():
+    clock = simulated_time.Clock(hook.SERVER)
+    hook.cluster("restart", env={**os.environ, **clock.env})
+    return clock
+
+
+class NoHarm:
+    maxDiff = None
+
+    @classmethod
+    def setUpClass(cls):
+        cls.clock, cls.sites = shifted_cluster(), []
+        for habit in cls.stack.habits:
+            cls.sites.append(cls.stack(habit, cls.clock))
+            cls.addClassCleanup(cls.sites[-1].close)
+        cls.direct = Direct(cls.clock, cls.sites).play().applied
+
+    def harm_to(self, site, day):
+        habit, applied = site.habit, day.applied[site.habit]
+        if site.runs_without_an_event():
+            yield "the route ran %d times without an event" % site.runs_without_an_event()
+        if site.mails():
+            yield "%d error mails, such as %s" % (len(site.mails()), site.mails()[0])
+        if sorted(site.effects()) != sorted(ARRIVALS):
+            yield "the effects are %s" % " ".join(site.effects())
+        if applied.get("after", 0) > day.first_attempt(self.direct[habit]["after"]):
+            yield "the event after the fault came at %s, and directly at %s" % (applied["after"], self.direct[habit]["after"])
+        for event_id in applied.keys() & ARRIVALS.keys():
+            if applied[event_id] > day.deadline(habit, event_id):
+                yield "%s came at %s instead of %s" % (event_id, applied[event_id], day.deadline(habit, event_id))
+
+    def assertHarmless(self, day):
+        day.play()
+        self.assertEqual(day.run("doctor", "--forwards").stdout.count("the application is reachable"), len(self.sites) + 1)
+        self.assertEqual([(site.habit.name, harm) for site in self.sites for harm in self.harm_to(site, day)], [])
+
+    def test_directly(self):
+        """The faults are real, and the routes refuse what they should. A false success loses the event."""
+        for habit, applied in self.direct.items():
+            delayed = {event_id for event_id in ARRIVALS if applied.get(event_id) != ARRIVALS[event_id]}
+            self.assertEqual(delayed, {"first_a", "first_b", "second_a", "second_b"}, habit)
+            self.assertEqual(applied.keys(), ARRIVALS.keys() - (delayed if habit.fault in FALSE_SUCCESSES else set()), habit)
+
+    def test_daemon(self):
+        self.assertHarmless(Daemon(self))
+
+    def test_hourly_cron_and_drain(self):
+        self.assertHarmless(HourlyCronAndDrain(self))
+
+    def test_hourly_cron(self):
+        self.assertHarmless(HourlyCron(self))
+
+
+@hook.slow
+class Php(NoHarm, unittest.TestCase):
+    stack = harm_sites.Php
+
+
+@hook.slow
+class Django(NoHarm, unittest.TestCase):
+    stack = harm_sites.Django
