@@ -69,7 +69,7 @@ static const struct cmd_option options[] = {
     [EVENT] = {"event", "ID", "send this stored event instead of files", .exact = true},
     [SINK] = {"sink", "NAME", "with --event: use this forward's URL, secret and headers",
               .newer = "forward", .exact = true},
-    [KEY] = {"key", "NAME", "derive Hookonce-Key from this name; reuse it to send a duplicate"},
+    [KEY] = {"key", "NAME", "derive Hookonce-Key from NAME; reuse it for a duplicate"},
     {0},
 };
 
