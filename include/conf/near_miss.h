@@ -8,6 +8,8 @@
 #include <stdbool.h>
 
 bool pattern_matches(const char *pattern, const char *value, bool ignore_case) MUST_CHECK;
+/* The same for an event type, which also matches by its previous name (renamed_type.h). */
+bool pattern_matches_type(const char *pattern, const char *type, bool ignore_case) MUST_CHECK;
 /* Returns whether a pattern that does not match a value was probably meant to: the two differ only
  * in case, separators or spelling, or one is a whole part of the other, as main is of
  * refs/heads/main. */

@@ -37,6 +37,7 @@ struct item_states {
 struct statement_needs {
     bool binding;       /* look for a bound function */
     bool exact_only;    /* no pattern applies, because the event has a handler in C */
+    bool renamed;       /* the type has a previous name, which may be the bound one */
     bool update;        /* the receipt is stored already */
     bool older_id;      /* look for a receipt under the event's older id */
     const char *effect; /* of a handler in C, or for a parked event; NULL: none */
@@ -105,7 +106,7 @@ void statement_pad_effect(struct db_params *params);
 /* Returns a statement that chooses bindings as the receive statement does; NULL without memory.
  * before ends with a WITH query "hookonce_given" that has the columns provider, event_type and
  * has_c_handler. after reads the query "bound", which adds handler and shared_transaction. Both
- * must be constants. */
+ * must be constants. A binding to a type's previous name is not found. */
 const char *statement_with_binding(const char *before, const char *after) MUST_CHECK;
 
 #endif

@@ -288,7 +288,7 @@ const char *scheme_joined(const char *where, size_t *len);
 const char *scheme_take_place(const char **where, char room[SCHEME_PLACE_MAX]);
 /* Returns whether a text is a list of event types, separated by spaces, which may end in *. */
 bool scheme_types_valid(const char *types) MUST_CHECK;
-/* Returns whether such a list includes a type. */
+/* Returns whether such a list includes a type, or its previous name (renamed_type.h). */
 bool scheme_types_match(const char *types, const char *type) MUST_CHECK;
 /* Returns whether the provider signs nothing, and sends the secret itself. */
 bool scheme_sends_secret(const struct scheme *scheme);

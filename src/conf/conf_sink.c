@@ -354,7 +354,7 @@ const size_t conf_sink_count = ARRAY_LEN(conf_sink_keys);
 static bool type_matches(const struct conf_patterns *patterns, const char *type)
 {
     for (int i = 0; i < patterns->count; i++) {
-        if (pattern_matches(patterns->of[i], type, true))
+        if (pattern_matches_type(patterns->of[i], type, true))
             return true;
     }
     return patterns->count == 0;

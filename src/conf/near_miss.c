@@ -1,4 +1,5 @@
 #include "conf/near_miss.h"
+#include "provider/renamed_type.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -16,6 +17,14 @@ bool pattern_matches(const char *pattern, const char *value, bool ignore_case)
 
     return (ignore_case ? strncasecmp(pattern, value, len) : strncmp(pattern, value, len)) == 0 &&
            (pattern[len] == '*' || value[len] == '\0');
+}
+
+bool pattern_matches_type(const char *pattern, const char *type, bool ignore_case)
+{
+    const char *previous = renamed_type_previous(type);
+
+    return pattern_matches(pattern, type, ignore_case) ||
+           (previous != NULL && pattern_matches(pattern, previous, ignore_case));
 }
 
 static bool is_word_byte(char c)

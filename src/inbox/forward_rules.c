@@ -3,6 +3,7 @@
 #include "common/digest.h"
 #include "common/jsonbuild.h"
 #include "provider/field.h"
+#include "provider/renamed_type.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -20,15 +21,26 @@ static void add_conditions(struct jsonbuild rule, const struct conf_conditions *
     }
 }
 
+/* hookonce_forward knows only a type's current name, so the filter gets the renamed types that it
+ * selects by their previous one. */
+static void add_types(struct jsonbuild rule, const struct conf_sink *sink)
+{
+    struct jsonbuild types = jsonbuild_add(rule, "types", json_object_new_array());
+    const char *type;
+
+    for (int i = 0; i < sink->event_types.count; i++)
+        jsonbuild_text(types, NULL, sink->event_types.of[i]);
+    for (size_t n = 0; (type = renamed_type_at(n)) != NULL; n++) {
+        if (conf_sink_takes_type(sink, type))
+            jsonbuild_text(types, NULL, type);
+    }
+}
+
 static void add_rule(struct jsonbuild rule, const struct conf_sink *sink)
 {
     jsonbuild_text(rule, "sink", sink->name);
-    if (sink->event_types.count > 0) {
-        struct jsonbuild types = jsonbuild_add(rule, "types", json_object_new_array());
-
-        for (int i = 0; i < sink->event_types.count; i++)
-            jsonbuild_text(types, NULL, sink->event_types.of[i]);
-    }
+    if (sink->event_types.count > 0)
+        add_types(rule, sink);
     if (sink->when.count > 0)
         add_conditions(rule, &sink->when);
     if (sink->order != NULL)

@@ -1,5 +1,7 @@
 #include "inbox/handler.h"
 
+#include "provider/renamed_type.h"
+
 #include <string.h>
 
 /* The tables of handlers: the provider, and the name of the table. */
@@ -15,7 +17,7 @@ static const struct {
 #define TABLE_ROW(provider, name) {provider, name},
     TABLES(TABLE_ROW)};
 
-const struct handler *handler_find(const char *provider, const char *type)
+static const struct handler *find_exact(const char *provider, const char *type)
 {
     const struct handler *handler;
     const char *whose;
@@ -25,6 +27,14 @@ const struct handler *handler_find(const char *provider, const char *type)
             return handler;
     }
     return NULL;
+}
+
+const struct handler *handler_find(const char *provider, const char *type)
+{
+    const struct handler *handler = find_exact(provider, type);
+    const char *previous = renamed_type_previous(type);
+
+    return handler != NULL || previous == NULL ? handler : find_exact(provider, previous);
 }
 
 const struct handler *handler_nth(size_t n, const char **provider)

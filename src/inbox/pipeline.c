@@ -23,6 +23,7 @@ void item_arrays_add(struct item_arrays *arrays, const struct receive_item *item
     add_row(&arrays->effects, &item->params, PARAM_RULES + 1, item->last_of_effect);
     add_row(&arrays->states, &item->params, PARAM_LAST_OF_EFFECT + 1, PARAM_OLDER_ID);
     arrays->needs.binding |= item->needs.binding;
+    arrays->needs.renamed |= item->needs.renamed;
     arrays->needs.older_id |= item->needs.older_id;
     arrays->needs.forward |= item->needs.forward;
     if (item->needs.effect != NULL)

@@ -90,13 +90,18 @@ coalesce(jsonb_set((SELECT $9 #- '{original,secret_tags}'), '{original,secret_ta
 -- most specific binding wins, and only an exact one replaces a handler in C. Because the statement
 -- makes this choice itself, a new binding applies from its COMMIT on.
       LEFT JOIN LATERAL (
-           SELECT handler, shared_transaction FROM webhook_handlers AS b
+           SELECT handler, shared_transaction, b.event_type AS bound_type FROM webhook_handlers AS b
             WHERE b.provider = given.provider
               AND (b.event_type = given.event_type
 -- name: receive_patterns
                    -- Optional: a single event with a handler in C goes without it.
                    OR NOT has_c_handler AND right(b.event_type, 1) = '*'
                       AND starts_with(given.event_type, left(b.event_type, -1))
+-- name: receive_previous_name
+                   -- Optional: a renamed type also matches by its previous name (renamed_type.h).
+                   OR b.event_type = split_part(given.event_type, ':', 2)
+                   OR NOT has_c_handler AND right(b.event_type, 1) = '*'
+                      AND starts_with(split_part(given.event_type, ':', 2), left(b.event_type, -1))
 -- name: receive_matches_end
                   )
 -- name: receive_most_specific
@@ -258,7 +263,13 @@ SELECT event_id, concat_ws(' ', outcome, binding, CASE WHEN called IS NOT NULL
                CASE WHEN outcome = 'processed' AND handler IS NOT NULL
                     THEN webhook_call(handler, w.payload, jsonb_build_object(
                          'provider', $1, 'endpoint', $2, 'event_id', $3, 'event_type', $4,
-                         'account', w.account, 'livemode', w.livemode)) END AS called
+                         'account', w.account, 'livemode', w.livemode)
+-- name: receive_call_by_previous_name
+                         -- Optional: a function gets a renamed type under the name that it is bound to.
+                         || jsonb_build_object('event_type', CASE WHEN starts_with($4, rtrim(bound_type, '*'))
+                                                                  THEN $4 ELSE split_part($4, ':', 2) END)
+-- name: receive_call_end
+                         ) END AS called
           FROM written AS w, hookonce_event) AS applied
 
 
@@ -313,13 +324,16 @@ WITH given AS MATERIALIZED (
     RETURNING w.event_id
 ), compared AS MATERIALIZED (
     SELECT given.*, stored.* FROM given, LATERAL (
-           SELECT w.event_type <> given.event_type
+           SELECT w.event_type <> compared_type
                   OR given.raw_body IS NOT NULL AND w.raw_body IS DISTINCT FROM given.raw_body
                   OR w.payload <> given.payload
                      AND w.payload - 'pending_webhooks' <> given.payload - 'pending_webhooks' AS differs,
-                  w.payload = '{}' AS purged,
+                  w.payload = '{}' AS purged, compared_type,
                   processed_at IS NULL AND attempts = 0 AND available_at < '9000-01-01' AS waits
-             FROM webhook_inbox AS w
+             -- An earlier release may have stored the event under its type's previous name.
+             FROM webhook_inbox AS w,
+                  LATERAL (SELECT CASE WHEN w.event_type = split_part(given.event_type, ':', 2)
+                                       THEN w.event_type ELSE given.event_type END) AS named (compared_type)
             WHERE (w.provider, w.endpoint, w.event_id) = ($1, $2, key) LIMIT 1) AS stored
      -- Reading counted first takes the locks before any variant is kept.
      WHERE (SELECT count(*) FROM counted) >= 0
@@ -330,7 +344,7 @@ WITH given AS MATERIALIZED (
      WHERE EXISTS (SELECT FROM compared WHERE differs)
 ), kept AS MATERIALIZED (
     -- The request context is that of receive_request_of_element.
-    SELECT webhook_keep_variant($1, $2, key, event_type, payload, kept_body, coalesce(
+    SELECT webhook_keep_variant($1, $2, key, compared_type, payload, kept_body, coalesce(
                jsonb_set((SELECT $9 #- '{original,secret_tags}'), '{original,secret_tag}',
                          $9 #> ARRAY['original', 'secret_tags', element::text]), $9), $10) AS variant
       FROM compared WHERE differs AND EXISTS (SELECT FROM turn) ORDER BY n

@@ -2,12 +2,15 @@
 
 #include "inbox/receive.h"
 #include "provider/redelivery.h"
+#include "provider/renamed_type.h"
 
 #include <limits.h>
 
 static void add_identity(const struct delivery *d, int i, const char *id, const struct event *event,
                          struct buf *out)
 {
+    /* The digest is stored, so it must not change when a type is renamed. */
+    const char *previous = renamed_type_previous(event->type);
     struct buf content;
 
     buf_init(&content, INT_MAX);
@@ -15,7 +18,8 @@ static void add_identity(const struct delivery *d, int i, const char *id, const 
     if (buf_failed(&content))
         buf_starve(out);
     else
-        buf_format(out, "%d %s\n%s\n%s\n", i, id, event->type, content.data);
+        buf_format(out, "%d %s\n%s\n%s\n", i, id, previous != NULL ? previous : event->type,
+                   content.data);
     buf_release(&content);
 }
 

@@ -3,6 +3,7 @@
 #include "common/buf.h"
 #include "inbox/handler_invoice.sql.h"
 #include "inbox/receive.sql.h"
+#include "provider/renamed_type.h"
 
 #include <ctype.h>
 #include <limits.h>
@@ -31,7 +32,7 @@ static const struct item_states action_states[] = {
 
 /* The text */
 
-enum { PARTS_MAX = 18 };
+enum { PARTS_MAX = 21 };
 
 /* The parts of a statement, in their order. */
 struct form {
@@ -126,13 +127,15 @@ static const char *text_of(const struct form *form)
     return known->text;
 }
 
-static void add_binding(struct form *form, bool exact_only, bool most_specific)
+static void add_binding(struct form *form, const struct statement_needs *needs)
 {
     add_part(form, receive_binding_sql);
-    if (!exact_only)
+    if (!needs->exact_only)
         add_part(form, receive_patterns_sql);
+    if (needs->renamed)
+        add_part(form, receive_previous_name_sql);
     add_part(form, receive_matches_end_sql);
-    if (!exact_only && most_specific)
+    if ((!needs->exact_only || needs->renamed) && needs->call)
         add_part(form, receive_most_specific_sql);
     add_part(form, receive_binding_end_sql);
 }
@@ -148,6 +151,14 @@ static void add_insert(struct form *form, const struct statement_needs *needs)
     add_part(form, receive_insert_end_sql);
 }
 
+static void add_call(struct form *form, const struct statement_needs *needs)
+{
+    add_part(form, receive_call_sql);
+    if (needs->binding && needs->renamed)
+        add_part(form, receive_call_by_previous_name_sql);
+    add_part(form, receive_call_end_sql);
+}
+
 /* Takes the six steps of receive.sql. */
 const char *statement_text(enum statement_input input, const struct statement_needs *needs)
 {
@@ -157,7 +168,7 @@ const char *statement_text(enum statement_input input, const struct statement_ne
     add_part(&form, input == INPUT_LIST ? receive_given_list_sql : receive_given_sql);
 
     if (needs->binding)
-        add_binding(&form, needs->exact_only, needs->call);
+        add_binding(&form, needs);
     else
         add_part(&form, receive_any_binding_sql);
 
@@ -176,7 +187,10 @@ const char *statement_text(enum statement_input input, const struct statement_ne
     if (needs->forward)
         add_part(&form, receive_forward_sql);
 
-    add_part(&form, needs->call ? receive_call_sql : receive_result_sql);
+    if (needs->call)
+        add_call(&form, needs);
+    else
+        add_part(&form, receive_result_sql);
     return text_of(&form);
 }
 
@@ -186,7 +200,7 @@ const char *statement_with_binding(const char *before, const char *after)
 
     add_part(&form, before);
     add_part(&form, receive_bound_sql);
-    add_binding(&form, false, true);
+    add_binding(&form, &(struct statement_needs){.call = true});
     add_part(&form, after);
     return text_of(&form);
 }
@@ -365,6 +379,7 @@ enum status item_prepare(struct receive_item *item)
     item->needs.binding = needs_binding(item);
     item->needs.call = needs_call(item);
     item->needs.exact_only = receipt->handler != NULL;
+    item->needs.renamed = renamed_type_previous(receipt->event->type) != NULL;
     item->sql = statement_text(INPUT_EVENT, &item->needs);
     return item->sql == NULL ? ST_NOMEM : status;
 }

@@ -4,6 +4,7 @@
 #include "inbox/pipeline.h"
 #include "inbox/receive.h"
 #include "postgres/lost_attempts.h"
+#include "provider/renamed_type.h"
 #include "worker/claim.sql.h"
 
 #include <stdio.h>
@@ -53,11 +54,16 @@ static struct receipt_claim_values bind_claim(const struct claims *claims, int i
 static void list_built_in(struct buf *types)
 {
     const struct handler *handler;
-    const char *provider;
+    const char *provider, *renamed;
 
     buf_init(types, LIST_MAX);
-    for (size_t n = 0; (handler = handler_nth(n, &provider)) != NULL; n++)
+    for (size_t n = 0; (handler = handler_nth(n, &provider)) != NULL; n++) {
         buf_format(types, "%s %s,", provider, handler->type);
+        for (size_t i = 0; (renamed = renamed_type_at(i)) != NULL; i++) {
+            if (strcmp(renamed_type_previous(renamed), handler->type) == 0)
+                buf_format(types, "%s %s,", provider, renamed);
+        }
+    }
 }
 
 /* Claims among the list's next keys, and advances the list past those that need no further look. */

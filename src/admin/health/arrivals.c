@@ -34,7 +34,7 @@ const char *arrivals_value(const struct arrivals *arrivals, int row)
 static bool patterns_match(const struct patterns *patterns, const char *value)
 {
     for (int i = 0; i < patterns->count; i++) {
-        if (pattern_matches(patterns->of[i], value, patterns->ignore_case))
+        if (pattern_matches_type(patterns->of[i], value, patterns->ignore_case))
             return true;
     }
     return patterns->count == 0;

@@ -3,6 +3,7 @@
 #include "provider/scheme.h"
 
 #include "provider/event/place.h"
+#include "provider/renamed_type.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -573,7 +574,7 @@ bool scheme_types_valid(const char *types)
     return types[strspn(types, " ")] != '\0' && strpbrk(types, ",\t") == NULL;
 }
 
-bool scheme_types_match(const char *types, const char *type)
+static bool types_match(const char *types, const char *type)
 {
     for (size_t len; *(types += strspn(types, " ")) != '\0'; types += len) {
         len = strcspn(types, " ");
@@ -582,4 +583,11 @@ bool scheme_types_match(const char *types, const char *type)
             return true;
     }
     return false;
+}
+
+bool scheme_types_match(const char *types, const char *type)
+{
+    const char *previous = renamed_type_previous(type);
+
+    return types_match(types, type) || (previous != NULL && types_match(types, previous));
 }
