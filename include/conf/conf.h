@@ -404,8 +404,10 @@ bool conf_has_sink(const struct conf *conf, enum conf_sink_type type);
 bool conf_routes_messages(const struct conf *conf) MUST_CHECK;
 /* Returns whether a configuration, which may be NULL, has sinks and all of them take forwards. */
 bool conf_only_forwards(const struct conf *conf) MUST_CHECK;
-/* Returns the event_time of a forward's endpoint, or CONF_TIME_OFF. */
+/* Returns the event_time of a forward's endpoint, its preset's object_time, or CONF_TIME_OFF. */
 const char *conf_time_place(const struct conf_sink *sink) MUST_CHECK;
+/* Returns whether that place comes from a preset that has no source for it. */
+bool conf_time_is_unconfirmed(const struct conf_sink *sink) MUST_CHECK;
 /* Returns whether a forward has the key "delay". */
 bool conf_has_delay(const struct conf *conf) MUST_CHECK;
 /* Returns whether a usable endpoint forwards events of a type. Ignores the key "when". */

@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* What a preset was checked against, strongest first. */
+/* What a preset's signature was checked against, strongest first. */
 enum preset_evidence {
     EVIDENCE_PROGRAM,     /* program: the tests run the sending program itself */
     EVIDENCE_SDK,         /* sdk: the provider's SDK, or the source code that sends */
@@ -28,6 +28,13 @@ struct preset {
     enum preset_evidence evidence;
     /* The URLs of all "source" lines; the first supports evidence. Ends with NULL. */
     const char *const *sources;
+    /* The URL where the provider says that event_time is the time of the event, rather than of the
+     * object's creation or of a delivery attempt. NULL: event_time, if any, is unconfirmed. */
+    const char *time_source;
+    /* For an object in whose events event_time is wrong: its member with the time of its last
+     * change, as one of the sources describes it. It applies to a forward whose "order" is a member
+     * of the same object. May be NULL. */
+    const char *object_time;
     const char *setup; /* steps at the provider, without a final full stop */
     const char *note;  /* a limit or caveat that no key expresses; may be NULL */
     const char *yours; /* the "yours = KEY = VALUE" lines, which the user completes; or NULL */

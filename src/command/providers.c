@@ -126,7 +126,7 @@ static void print_evidence_counts(const struct provider *providers, int count)
 
     for (int i = 0; i < count; i++)
         counts[providers[i].preset->evidence]++;
-    putchar('\n');
+    puts("\nThe evidence is for the signature:");
     for (enum preset_evidence level = 0; level < EVIDENCE_LEVELS; level++)
         printf("%3d %-12s %s\n", counts[level], preset_evidence_name(level), evidence_texts[level]);
 }
@@ -201,6 +201,25 @@ static void print_unsigned_parts(const struct scheme *s)
                           "with a business key.");
 }
 
+static void print_event_time(const struct provider *p)
+{
+    const struct preset *preset = p->preset;
+    char text[TEXT_MAX];
+
+    if (endpoint(p)->event_time == NULL)
+        return;
+    if (preset->time_source != NULL)
+        snprintf(text, sizeof(text), "%s, according to %s", endpoint(p)->event_time,
+                 preset->time_source);
+    else
+        snprintf(text, sizeof(text), "%s (unconfirmed)", endpoint(p)->event_time);
+    print_text("Event time:", text);
+    if (preset->object_time == NULL)
+        return;
+    snprintf(text, sizeof(text), "%s, if order is a member of that object", preset->object_time);
+    print_text("", text);
+}
+
 static void print_one(const struct provider *p)
 {
     struct buf text;
@@ -217,10 +236,10 @@ static void print_one(const struct provider *p)
     print_text("Defaults:", buf_failed(&text) ? NULL : text.data);
     buf_release(&text);
     print_text("Recurring:", endpoint(p)->recurring);
-    print_text("Event time:", endpoint(p)->event_time);
+    print_event_time(p);
     print_text("Note:", p->preset->note);
     print_unsigned_parts(scheme_shown(p));
-    print_text("Evidence:", evidence_texts[p->preset->evidence]);
+    print_text("Signature:", evidence_texts[p->preset->evidence]);
     for (int i = 0; p->preset->sources[i] != NULL; i++)
         print_text(i == 0 ? "Source:" : "", p->preset->sources[i]);
 }
@@ -285,6 +304,7 @@ static void add_evidence(struct jsonbuild to, const struct preset *preset)
     jsonbuild_add(to, "payments", json_object_new_boolean(preset->payments));
     jsonbuild_text(to, "evidence", preset_evidence_name(preset->evidence));
     jsonbuild_text(to, "source", preset->sources[0]);
+    jsonbuild_text(to, "event_time_source", preset->time_source);
     sources = jsonbuild_add(to, "sources", json_object_new_array());
     for (int i = 0; preset->sources[i] != NULL; i++)
         jsonbuild_text(sources, NULL, preset->sources[i]);
@@ -445,7 +465,7 @@ const struct cmd cmd_providers = {
     .summary = "list supported providers, or show how to set one up",
     .text = "With NAME, prints a configuration section, the setup steps at the provider, the\n"
             "response it expects, its retries, the defaults that follow from them, what its\n"
-            "signature does not cover, and what the preset was checked against. The\n"
+            "signature does not cover, and what the signature was checked against. The\n"
             "name hmac prints a commented template for any other provider.",
     .needs = CMD_JSON,
     .check = providers_check,

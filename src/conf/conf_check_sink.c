@@ -399,6 +399,12 @@ static void note_latest(struct conf_reader *r, const struct conf_sink *sink)
                           "has no event time, so an older event that arrives late supersedes a "
                           "newer one: set event_time = body:PATH or header:NAME in the endpoint; "
                           "event_time = off removes this note");
+    if (conf_time_is_unconfirmed(sink))
+        note_about_latest(
+            r, sink,
+            "uses the preset's unconfirmed event time, and a wrong time discards newer "
+            "events: check that it grows with each change of an object; setting "
+            "event_time in the endpoint removes this note");
 }
 
 static void note_refused_context(struct conf_reader *r, const struct conf_endpoint *e)

@@ -286,13 +286,6 @@ bool conf_routes_messages(const struct conf *conf)
     return false;
 }
 
-const char *conf_time_place(const struct conf_sink *sink)
-{
-    const char *place = sink->forwarded != NULL ? sink->forwarded->event_time : NULL;
-
-    return place != NULL ? place : CONF_TIME_OFF;
-}
-
 bool conf_has_delay(const struct conf *conf)
 {
     for (int i = 0; i < conf->sink_count; i++) {

@@ -18,7 +18,7 @@ function end_line(    at, key, value) {
     at = index(line, " = ")
     key = substr(line, 1, at - 1)
     value = substr(line, at + 3)
-    if (key ~ /^(title|payments|evidence|setup|note|prompt|cloudevents|sometimes_unsigned|companions|renew|spellings|signature_list|ignores_age)$/) {
+    if (key ~ /^(title|payments|evidence|time_source|object_time|setup|note|prompt|cloudevents|sometimes_unsigned|companions|renew|spellings|signature_list|ignores_age)$/) {
         if (key in row)
             fail(key " is given twice")
         row[key] = value
@@ -45,11 +45,17 @@ function end_file(    name) {
         fail("payments must be on, or left out")
     if (row["keys"] !~ /(^|\n)retry_(window|schedule) = /)
         fail("retry_window or retry_schedule is required")
+    if (row["time_source"] row["object_time"] != "" && row["keys"] !~ /(^|\n)event_time = /)
+        fail("time_source and object_time need event_time")
+    if (row["object_time"] !~ /^(body:.+\..+)?$/)
+        fail("object_time must be body:OBJECT.MEMBER")
     sub(/-/, "_", row["evidence"])
     print "    {.name = " quoted(name) ", .title = " quoted(row["title"]) ","
     print "     .payments = " (row["payments"] == "on") ","
     print "     .evidence = EVIDENCE_" toupper(row["evidence"]) ","
     print "     .sources = (const char *const[]){" row["source"] "NULL},"
+    print "     .time_source = " quoted(row["time_source"]) ","
+    print "     .object_time = " quoted(row["object_time"]) ","
     print "     .setup = " quoted(row["setup"]) ", .note = " quoted(row["note"]) ","
     print "     .prompt = " quoted(row["prompt"]) ","
     print "     .companions = " quoted(row["companions"]) ", .renew = " quoted(row["renew"]) ","

@@ -74,7 +74,7 @@ def names(rows):
 
 
 def provider_list():
-    text, rows = "| Checked against | Presets | Default mode `sync` | Default mode `auto` |\n|---|---|---|---|\n", providers()
+    text, rows = "| Signature checked against | Presets | Default mode `sync` | Default mode `auto` |\n|---|---|---|---|\n", providers()
     for level, title in EVIDENCE.items():
         group = [row for row in rows if row["evidence"] == level]
         text += "| %s | %d | %s | %s |\n" % (title, len(group), names(row for row in group if row["mode"] == "sync"),

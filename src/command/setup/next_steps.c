@@ -103,6 +103,11 @@ static int print_endpoint_steps(const struct setup *s, int number)
         printf("   Complete these lines in %s first:\n%s", s->conf, s->provider->yours);
     printf("%d. At %s: %s.\n   The URL is https://YOUR.SITE%s\n", number++, s->provider->title,
            s->provider->setup, path);
+    if (s->provider->evidence == EVIDENCE_THIRD_PARTY)
+        printf(
+            "   The signature scheme of %s is unconfirmed: only third parties describe it.\n"
+            "   If deliveries are rejected although the secret is right, see hookonce providers %s.\n",
+            s->provider->title, s->provider->name);
     printf("%d. Check the installation: %shookonce doctor %s%s%shttps://YOUR.SITE%s\n", number++,
            s->root ? "sudo " : "", s->named ? "--config " : "", s->named ? s->conf : "",
            s->named ? " " : "", path);

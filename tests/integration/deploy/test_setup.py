@@ -65,6 +65,10 @@ class Setup(hook.Case):
         self.assertIn("\nclaim = email {secret}\n", printed)
         self.assertIn("\npublic_keys = plaid\n", printed)
 
+    def test_unconfirmed_signature_is_named(self):
+        self.assertIn("The signature scheme of Ko-fi is unconfirmed", self.setup("--provider", "kofi", "--secret", "env:SECRET"))
+        self.assertNotIn("unconfirmed", self.setup("--provider", "github", "--secret", "env:SECRET"))
+
     def test_spool(self):
         self.setup("--secret", "env:SECRET")
         with open(self.conf, "a") as f:

@@ -249,7 +249,7 @@ class Warnings(Case):
     def warnings(self, provider, *keys):
         self.configure("[endpoint e]\npath = /e\nprovider = %s\nsecret = whsec_k\nforward = %s\nlatest = on\n%s\n" % (provider, self.app.url, "\n".join(keys)))
         text = self.cli("config")
-        return [word for word in ("has no order", "across event types", "has no event time") if word in text]
+        return [word for word in ("has no order", "across event types", "has no event time", "unconfirmed event time") if word in text]
 
     def test_config(self):
         self.assertEqual(self.warnings("github"), ["has no order", "across event types", "has no event time"])
@@ -264,3 +264,53 @@ class Warnings(Case):
     def test_doctor(self):
         self.warnings("github")
         self.assertRegex(" ".join(self.operator("doctor").stdout.split()), "has no order.*across event types.*has no event time")
+
+    def test_unconfirmed_time(self):
+        keys = "order = all", "event_type = payment.captured"
+        self.assertEqual(self.warnings("razorpay", *keys), ["unconfirmed event time"])
+        for place in "body:created_at", "off":
+            self.assertEqual(self.warnings("razorpay", *keys, "event_time = " + place), [])
+        self.assertEqual(self.warnings("razorpay", "order = body:payload.payment_link.entity.id", "event_type = payment_link.paid"), [])
+        self.configure(presets.section("razorpay", more="forward = %s\norder = all\n" % self.app.url))
+        self.assertNotIn("unconfirmed", self.cli("config"))
+
+    @hook.long
+    def test_every_preset_has_a_source_for_its_time_or_says_unconfirmed(self):
+        for row in guides.providers():
+            with self.subTest(row["provider"]):
+                place, source = row["event_time"], row["event_time_source"]
+                text = " ".join(presets.run("providers", row["provider"])[1].split())
+                if place is None:
+                    self.assertEqual((source, "Event time:" in text), (None, False))
+                    continue
+                self.assertIn("Event time: " + place + (", according to " + source if source else " (unconfirmed)"), text)
+                self.assertRegex(source or "https://none", r"^https://\S+$")
+                self.configure(presets.section(row["provider"], more="forward = %s\n%s\n" % (self.app.url, "\n".join(LATEST))))
+                config = self.operator("config")
+                if source is None:
+                    self.assertIn("unconfirmed event time", config.stdout + config.stderr)
+                else:
+                    self.assertNotIn("unconfirmed", config.stdout + config.stderr)
+
+
+class RazorpayLinks(Case):
+    def changes(self, entity, *keys):
+        """An object is paid an hour after it was partly paid, and the events arrive in reverse. Returns the types sent."""
+        self.configure(presets.section("razorpay", more="forward = %s\nlatest = on\norder = body:payload.%s.entity.id\n%s" % (
+            self.app.url, entity, "".join(key + "\n" for key in keys))))
+        for state, changed in ("paid", NOW - 60), ("partially_paid", NOW - 3660):
+            body = json.dumps({"event": state, "created_at": NOW - 7200 if entity == "payment_link" else changed, "noted": 2 * NOW - 7200 - changed,
+                               "payload": {entity: {"entity": {"id": "x", **({"updated_at": changed} if entity == "payment_link" else {})}}}}).encode()
+            headers = {"X-Razorpay-Event-Id": state, "X-Razorpay-Signature": mac(presets.secret_of("razorpay"), body).hex()}
+            self.assertAnswer(hook.cgi(self.env, hook.variables(body, path="/webhooks/razorpay", headers=headers), body), 200, "accepted")
+        self.dispatch()
+        return [json.loads(request.body)["event"] for request in self.app.requests]
+
+    def test_link_goes_by_its_last_change(self):
+        self.assertEqual(self.changes("payment_link"), ["paid"])
+
+    def test_other_objects_go_by_the_event(self):
+        self.assertEqual(self.changes("invoice"), ["paid"])
+
+    def test_own_event_time_wins(self):
+        self.assertEqual(self.changes("payment_link", "event_time = body:noted"), ["partially_paid"])
