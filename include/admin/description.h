@@ -20,8 +20,9 @@ struct description {
     bool of_forwards; /* may be set beforehand: the notes say "forward", not "sink" */
     const struct action_words *words;
     const struct selection *selection;
-    bool named; /* the operator has named the rows, and given no mere filter */
-    bool warns; /* a note is a warning */
+    bool named;       /* the operator has named the rows, and given no mere filter */
+    bool warns;       /* a note is a warning */
+    char states[256]; /* of the selection: "2 retrying, 1 dead-lettered"; or "" */
     int count;
     struct note {
         /* The action repeats, discards or misses something, or waits for an operator. */

@@ -20,6 +20,7 @@ struct events_filter {
     const char *state;    /* one or more of RECEIPT_STATES, separated by spaces */
     const char *cause;    /* a cause's name, or part of the error */
     const char *ids;      /* separated by newlines; "" matches nothing */
+    bool ids_piped;       /* they are a query's result, not an operator's choice */
     int64_t since, until; /* of received_at; until is exclusive */
     const char *until_id; /* a cursor: also the events at until whose id is smaller */
 };

@@ -11,10 +11,13 @@
 #define MESSAGE_STATES "waiting, sending, failing, resting, behind, published, ignored, skipped"
 /* The states that outbox replay takes. Pending and blocked messages will be sent in any case. */
 #define MESSAGE_STATES_RESENT "failing resting published"
+/* For one sink, it also takes what the sink has missed, and so fills a new one. */
+#define MESSAGE_STATES_RESENT_TO_SINK MESSAGE_STATES_RESENT " ignored"
 
 /* A member that is NULL or 0 does not restrict. */
 struct message_filter {
     const char *ids;  /* separated by newlines */
+    bool ids_piped;   /* as in struct events_filter */
     const char *type; /* may contain * */
     /* Of MESSAGE_STATES, separated by spaces. NULL: unsent messages; for a retry, failed ones. */
     const char *states;
@@ -54,6 +57,13 @@ enum status messages_deliveries(struct db *db, const char *ids, struct db_rows *
 enum status messages_select(struct db *db, enum message_action action,
                             const struct message_filter *filter,
                             struct selection *selection) MUST_CHECK;
+
+/* Returns a row with a state and a count for each state of the selected messages, the most frequent
+ * first. The caller frees the rows. */
+enum status messages_count_states(struct db *db, enum message_action action,
+                                  const struct message_filter *filter,
+                                  const struct selection *selection,
+                                  struct db_rows **rows) MUST_CHECK;
 
 /* The matching messages that a retry leaves out, each counted once. */
 struct messages_excluded {

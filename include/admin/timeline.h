@@ -11,12 +11,13 @@ enum {
     TIMELINE_EVENT,
     TIMELINE_TYPE,
     TIMELINE_STATE,
-    TIMELINE_ERROR = 17,
-    TIMELINE_STEPS = 22, /* the steps in order: [{"at": ..., "what": ...}] */
+    TIMELINE_ERROR = 18,
+    TIMELINE_STEPS = 23, /* the steps in order: [{"at": ..., "what": ...}] */
     TIMELINE_PAYLOAD,
     TIMELINE_REQUEST,
     TIMELINE_VARIANTS, /* for variants_describe */
     TIMELINE_SKIPPED,  /* the number of skipped forwards, which a retry of the event's id sends */
+    TIMELINE_REDACTED,
 };
 
 /* The columns, for printing. */

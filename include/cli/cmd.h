@@ -199,6 +199,9 @@ bool cmd_reads_yes(FILE *from) MUST_CHECK;
  * the count and returns false, with ST_OK. */
 bool cmd_confirmed(const struct command *c, int64_t count, const char *what, const char *fate,
                    enum status *status) MUST_CHECK;
+/* The same for a described selection. The question counts it by state. */
+bool cmd_action_confirmed(const struct command *c, const struct description *d, const char *what,
+                          enum status *status) MUST_CHECK;
 
 /* Reads a whole file ("-": stdin) of at most 64 MiB. Failures are reported on stderr. */
 enum status cmd_read(const char *path, struct buf *out) MUST_CHECK;

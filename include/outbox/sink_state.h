@@ -29,13 +29,10 @@ struct sink_hold {
 /* Returns the tenant if the hold is that of one of the sink's tenants, else NULL. */
 const char *sink_hold_tenant(const struct sink_hold *hold, const char *sink);
 
-#define SINK_RESUME_HINT    " (hookonce outbox resume restarts it)" /* stored in last_error */
+/* Releases up to 1.3.0 have stored these two in last_error. */
+#define SINK_RESUME_HINT    " (hookonce outbox resume restarts it)"
 #define FORWARD_RESUME_HINT " (hookonce forward resume restarts it)"
 #define WITHHELD_ERROR      "the filter of the sink no longer takes this message"
-#define SINK_HOLD_TEXT_MAX  512
-/* Writes and returns why a message waits for a held sink, as valid UTF-8. */
-const char *sink_hold_text(const struct sink_hold *hold, bool is_forward,
-                           char out[SINK_HOLD_TEXT_MAX]);
 
 /* The held sinks, configured here or not. Starts zeroed, and owns the texts of its holds. */
 struct sink_holds {

@@ -49,8 +49,7 @@ WITH deliveries AS MATERIALIZED (
 ), by_error AS (
   SELECT sink, event_type, last_error, test, bool_or(state = 'resting') AS dead, sum(count) AS count, min(since) AS since,
          max(latest) AS latest, max(message_id) AS newest, sum(fingerprint) AS fingerprint
-    FROM messages WHERE state = 'resting' OR last_error IS NOT NULL AND (attempts > 0 OR available_at > now())
-                                           AND NOT :delivery_withheld
+    FROM messages WHERE state = 'resting' OR last_error IS NOT NULL AND :delivery_has_failed AND NOT :delivery_withheld
    GROUP BY 1, 2, 3, 4
 ), by_sink AS (
   SELECT unnest(coalesce(replay_sinks, ARRAY[sink])) AS sink, aggregate_type, finished_sinks,

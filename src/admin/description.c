@@ -1,6 +1,8 @@
 #include "admin/description.h"
 
 #include "admin/description.sql.h"
+#include "admin/forwards.h"
+#include "admin/states.h"
 #include "admin/variants.h"
 #include "common/audience.h"
 #include "common/text.h"
@@ -36,6 +38,38 @@ static void add_count(struct description *d, bool warns, int64_t count, const ch
 
 static const char superseded[] =
     "excluded: superseded by a newer event, for a forward with latest = on";
+
+/* Takes rows with a state and a count, and frees them. */
+static void list_states(struct db_rows *rows, struct description *d)
+{
+    size_t len = 0;
+
+    for (int row = 0; rows != NULL && row < db_rows_count(rows) && len < sizeof(d->states); row++)
+        len += (size_t)snprintf(d->states + len, sizeof(d->states) - len, "%s%s %s",
+                                row > 0 ? ", " : "", db_value(rows, row, 1),
+                                states_label(db_value(rows, row, 0)));
+    db_rows_free(rows);
+}
+
+/* ids: the forwards that are sent again; may be NULL. */
+static enum status note_overruled(struct db *db, const struct conf *conf, const char *ids,
+                                  struct description *d)
+{
+    char latest[FORWARDS_LATEST_MAX];
+    int64_t count = 0;
+    enum status status = ST_OK;
+
+    if (d->named && ids != NULL && forwards_latest_sinks(conf, latest)[0] != '\0')
+        status = sql_count(
+            db,
+            SQL(description_overruled, .filters = EVENTS_FILTERS(&(struct events_filter){0}),
+                .latest_sinks = TEXT(latest), .overrules = BOOL(false), .chosen = TEXT(ids)),
+            &count);
+    add_count(d, true, count,
+              "superseded by a newer event, and sent all the same: the application may end up with "
+              "the older state");
+    return status;
+}
 
 /* Warns of the forwards whose effect a retry may repeat by accident, which replays do not. */
 static enum status note_risky(struct db *db, const struct conf *conf, const char *ids,
@@ -158,6 +192,7 @@ enum status describe_events(struct db *db, const struct conf *conf,
     };
     const struct selection *s = &change->selection;
     const char *endpoint = change->filter.endpoint != NULL ? change->filter.endpoint : "";
+    struct db_rows *states = NULL;
     enum status status;
 
     *d = (struct description){true, &words[change->action], s, .named = change->filter.ids != NULL};
@@ -167,9 +202,13 @@ enum status describe_events(struct db *db, const struct conf *conf,
     if (s->count > 0 && s->missing != NULL)
         add(d, false, "nothing to %s for: %s", d->words->verb, s->missing);
     note_forwards(change, d);
-    if (change->action == EVENTS_SKIP)
-        return ST_OK;
+    status = view_query(db, SQL(description_event_states, .keys = TEXT(s->keys)), &states);
+    list_states(states, d);
+    if (status != ST_OK || change->action == EVENTS_SKIP)
+        return status;
     status = note_risky(db, conf, change->forwards.ids, change->forwards.replay_ids, d);
+    if (status == ST_OK)
+        status = note_overruled(db, conf, change->forwards.ids, d);
     if (status == ST_OK && change->action == EVENTS_RETRY_IGNORED && conf != NULL &&
         !change->handler_only)
         status = note_unforwarded(db, conf, d);
@@ -302,6 +341,7 @@ enum status describe_messages(struct db *db, enum message_action action,
         [MESSAGES_SKIP] = {"skip", "skipped", "never be sent", "is unsent"},
     };
     bool by_period = messages_resends(filter) && filter->ids == NULL;
+    struct db_rows *states;
     enum status status;
 
     *d = (struct description){d->of_forwards, &words[action], selection,
@@ -310,9 +350,13 @@ enum status describe_messages(struct db *db, enum message_action action,
         add(d, false, "not selected: %s", selection->missing);
     else if (selection->count > 0 && selection->missing != NULL)
         add(d, false, "nothing to %s for: %s", d->words->verb, selection->missing);
-    if (action == MESSAGES_SKIP)
-        return ST_OK;
+    status = messages_count_states(db, action, filter, selection, &states);
+    list_states(states, d);
+    if (status != ST_OK || action == MESSAGES_SKIP)
+        return status;
     status = note_excluded(db, filter, d);
+    if (status == ST_OK)
+        status = note_overruled(db, filter->conf, selection->keys, d);
     if (status == ST_OK && by_period)
         status = note_skipped(db, filter, d);
     if (status == ST_OK && by_period)

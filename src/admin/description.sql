@@ -1,3 +1,5 @@
+-- import: admin/sql_parts.sql
+
 -- name: description_beyond_purge
 -- Returns 1 if purge may have deleted messages of the period. A deleted row leaves no trace, but purge deletes by
 -- age: it has not reached the period if it never ran since then, or has kept an event that was finished before it.
@@ -64,3 +66,17 @@ SELECT count(*)
              WHERE (provider, endpoint, event_id, reason) = ('outbox', sink, idempotency_key, 'message_may_be_there')
                AND resolved_at IS NULL))
    AND (SELECT true FROM hookonce_applied WHERE message = id) IS NULL
+
+-- name: description_overruled
+-- with: filters $latest_sinks $overrules
+-- Counts the forwards among $chosen that a newer event has superseded. $overrules is false.
+SELECT count(*) FROM unnest($chosen::bigint[]) AS chosen (id) WHERE :message_superseded
+
+-- name: description_event_states
+-- Counts the events $keys by state. A failed delivery has no receipt.
+SELECT coalesce(e.state, 'not stored'), count(*)
+  FROM unnest($keys::text[]) AS key LEFT JOIN LATERAL (
+       SELECT state FROM webhook_inbox AS w, LATERAL :event_of_receipt AS event
+        WHERE (w.provider, w.endpoint, w.event_id) = (split_part(key, ' ', 1), split_part(key, ' ', 2), substring(key FROM '^[^ ]* [^ ]* (.*)'))
+       OFFSET 0) AS e ON true
+ GROUP BY 1 ORDER BY 2 DESC, 1

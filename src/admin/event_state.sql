@@ -29,12 +29,17 @@ provider, endpoint, event_id, event_type, received_at, available_at, processed_a
 -- name: forward_state
 -- The state of an unsent forward, as in hookonce_forwards, from the columns of :queued_deliveries.
 CASE WHEN available_at = 'infinity' THEN CASE WHEN attempts > 0 THEN 'resting' ELSE 'waiting' END
-     WHEN attempts > 0 THEN CASE WHEN last_error IS NULL THEN 'working' ELSE 'failing' END
-     WHEN last_error IS NOT NULL AND available_at > now() THEN 'failing' ELSE 'waiting' END
+     WHEN attempts > 0 AND last_error IS NULL THEN 'working'
+     WHEN :delivery_has_failed THEN 'failing' ELSE 'waiting' END
 
 -- name: forward_delayed
 -- This row of hookonce_forwards waits for the end of its delay.
 (state = 'waiting' AND available_at > now() AND available_at < '9000-01-01')
+
+-- name: event_hold
+-- Why a forward of the event i is held; null if none is.
+(SELECT string_agg(DISTINCT why, '; ') FROM hookonce_forwards AS d, LATERAL :delivery_hold AS hold
+  WHERE (d.provider, d.endpoint, d.event_id) = (i.provider, i.endpoint, i.event_id) AND finished_at IS NULL)
 
 -- name: unsent_forwards
 -- A relation of all unsent forwards, in one pass over the queue; message_state.sql explains the FULL JOIN. The view

@@ -116,8 +116,9 @@ SELECT string_agg(DISTINCT split_part(endpoint, '/', 1), ', ') FROM :stored_endp
 HAVING NOT coalesce(bool_or(:under_endpoint), false)
 
 -- name: events_remark
--- A column for people: the last error of the event i, or else the delay that it waits for.
-coalesce(last_error, (SELECT 'delayed for another ' || date_trunc('second', min(available_at) - now() + '0.999999 s')
+-- A column for people: the last error of the event i, or else the hold or the delay that it waits for.
+coalesce(last_error, CASE WHEN i.state = 'waiting' THEN :event_hold END,
+                     (SELECT 'delayed for another ' || date_trunc('second', min(available_at) - now() + '0.999999 s')
                         FROM hookonce_forwards AS f
                        WHERE i.state = 'waiting' AND :forward_delayed
                          AND (f.provider, f.endpoint, f.event_id) = (i.provider, i.endpoint, i.event_id)))

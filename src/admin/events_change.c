@@ -127,6 +127,11 @@ enum {
     SUPERSEDED_COUNT
 };
 
+static bool overrules_latest(const struct events_change *change)
+{
+    return change->filter.ids != NULL && !change->filter.ids_piped;
+}
+
 static enum status query_forwards(struct db *db, struct events_change *change)
 {
     const enum events_action action = change->action;
@@ -139,7 +144,7 @@ static enum status query_forwards(struct db *db, struct events_change *change)
             .takes_failed = BOOL(action != EVENTS_REPLAY && action != EVENTS_RETRY_IGNORED),
             .takes_delivered = BOOL(action == EVENTS_REPLAY || action == EVENTS_RETRY_OR_REPLAY),
             .takes_skipped = BOOL(action == EVENTS_RETRY_IGNORED && change->filter.ids != NULL),
-            .is_skip = BOOL(action == EVENTS_SKIP),
+            .is_skip = BOOL(action == EVENTS_SKIP), .overrules = BOOL(overrules_latest(change)),
             .latest_sinks = TEXT(forwards_latest_sinks(change->forwards.conf, latest))),
         &change->forwards.rows);
 }
@@ -266,7 +271,7 @@ static enum status write_forwards(struct db *db, const struct events_change *cha
     const struct db_rows *filtered = change->forwards.filtered;
     enum status status = ST_OK;
 
-    if (change->forwards.count > 0 && change->filter.ids != NULL)
+    if (change->forwards.count > 0 && overrules_latest(change))
         status = forwards_overrule_latest(db);
     if (status == ST_OK && change->forwards.count > 0)
         status = change_forwards(db, change->action, change->forwards.ids,

@@ -16,7 +16,7 @@
  AND :finished_filter
  AND ($cause::text IS NULL OR (processed_at IS NULL OR $states = 'ignored' AND :receipt_filtered) AND :receipt_cause_filter)
  AND CASE WHEN $extra_kind = 'finished' AND processed_at IS NOT NULL
-          THEN payload <> '{}' AND ($states <> 'ignored' OR last_error IS NULL OR :receipt_filtered
+          THEN NOT :receipt_redacted AND ($states <> 'ignored' OR last_error IS NULL OR :receipt_filtered
                                     OR $ids IS NOT NULL AND starts_with(last_error, 'given up'))
           WHEN $extra_kind = 'held' AND :receipt_held THEN true
           ELSE :receipt_failed END)
@@ -51,37 +51,44 @@ SELECT :event_key, event_id FROM (SELECT *, first_at AS received_at FROM :open_f
    AND ($ids IS NULL OR event_id = ANY (string_to_array($ids, E'\n')))
 
 -- name: events_select_forwards
--- with: filters $latest_sinks
+-- with: filters $latest_sinks $overrules
 -- Chooses the forwards that an action would change. $keys: the keys of the receipts that qualify by themselves.
 -- $latest_sinks: the sinks with latest = on.
 -- Returns the receipts to change (keys, number), the keys of all affected events, the forwards (ids, number),
 -- the delivered ones among them (ids, number), and the number of superseded forwards that were left out.
 WITH matching AS NOT MATERIALIZED (
-  SELECT provider, endpoint, event_id, processed_at IS NULL AS unprocessed, :receipt_held AS held
+  SELECT provider, endpoint, event_id, processed_at IS NULL AS unprocessed, :receipt_state AS receipt_state
     FROM webhook_inbox WHERE :event_scope
 ), candidates AS (
   -- The join starts from the receipts if ids are given or delivered forwards are wanted. Otherwise it starts from
   -- the unsent forwards, which are few.
   SELECT *, :event_key AS key, $cause IS NULL OR :message_cause_filter AS has_cause
-    FROM (SELECT f.*, unprocessed, held FROM matching AS w, LATERAL (
+    FROM (SELECT f.*, unprocessed, receipt_state FROM matching AS w, LATERAL (
             SELECT * FROM hookonce_forwards
              WHERE (provider, endpoint, event_id) = (w.provider, w.endpoint, w.event_id) OFFSET 0) AS f
            WHERE $takes_delivered OR $ids IS NOT NULL
           UNION ALL
-          SELECT f.*, unprocessed, held FROM hookonce_forwards AS f, LATERAL (
+          SELECT f.*, unprocessed, receipt_state FROM hookonce_forwards AS f, LATERAL (
             SELECT * FROM matching
              WHERE (provider, endpoint, event_id) = (f.provider, f.endpoint, f.event_id) OFFSET 0) AS w
            WHERE NOT $takes_delivered AND $ids IS NULL AND finished_at IS NULL) AS forwards
 ), with_event_state AS (
   SELECT *, bool_or(unprocessed OR finished_at IS NULL) OVER event AS unfinished,
-         bool_or(state IN ('failing', 'resting')) OVER event AS failed, key IN (SELECT unnest((SELECT $keys::text[]))) AS qualifies
+         bool_or(state IN ('failing', 'resting')) OVER event AS failed, key IN (SELECT unnest((SELECT $keys::text[]))) AS qualifies,
+         :states_worst_first[least(min(array_position(:states_worst_first, state)) OVER event,
+                                   array_position(:states_worst_first, receipt_state))] AS event_state
     FROM candidates WINDOW event AS (PARTITION BY key)
+), unlisted AS (
+  -- An action on failures takes only the events that list shows for its states, whatever the states of their parts.
+  SELECT key FROM with_event_state
+   WHERE $takes_failed AND NOT $takes_delivered AND ($ids IS NULL OR $states IS NOT NULL)
+     AND event_state <> ALL (string_to_array(coalesce($states, 'failing resting'), ' '))
 ), wanted AS (
   SELECT id, key, state = 'processed' AS replayed, :message_superseded AS superseded FROM with_event_state
-   WHERE redacted IS NOT TRUE AND ($is_skip OR NOT sending)
+   WHERE (key IN (TABLE unlisted)) IS NOT TRUE AND redacted IS NOT TRUE AND ($is_skip OR NOT sending)
      AND CASE WHEN state = 'processed' THEN $takes_delivered AND NOT unfinished AND $cause IS NULL
               WHEN state = 'ignored' THEN $takes_skipped
-              WHEN $is_skip AND held AND qualifies THEN true
+              WHEN $is_skip AND receipt_state = 'paused' AND qualifies THEN true
               WHEN state IN ('failing', 'resting')
               THEN $takes_failed AND has_cause AND ($states IS NULL OR state = ANY (string_to_array($states, ' ')))
               ELSE $is_skip AND (failed OR qualifies) AND $states IS NULL AND $cause IS NULL END
@@ -89,6 +96,7 @@ WITH matching AS NOT MATERIALIZED (
   SELECT * FROM wanted WHERE NOT superseded
 ), receipts (key) AS ( -- an event with an unsent forward is not processed, so its handler is not replayed
   SELECT unnest($keys::text[]) EXCEPT SELECT key FROM with_event_state WHERE $takes_delivered AND unfinished AND NOT unprocessed
+  EXCEPT TABLE unlisted
 )
 SELECT ARRAY(TABLE receipts), (SELECT count(*) FROM receipts), ARRAY(TABLE receipts UNION SELECT key FROM chosen),
        array_agg(id), count(*), array_agg(id) FILTER (WHERE replayed), count(*) FILTER (WHERE replayed),

@@ -20,11 +20,30 @@ coalesce(redacted, isfinite(published_at) AND payload = '{}', false)
 CASE WHEN skipped_at IS NOT NULL THEN 'skipped'
      WHEN delivered_to IS NULL THEN 'ignored' ELSE 'published' END
 
+-- name: delivery_has_failed
+-- The delivery waits for another attempt. An operator's retry resets the attempts and makes it due, but keeps the error.
+(attempts > 0 OR last_error IS NOT NULL AND available_at > now())
+
 -- name: delivery_state
 -- The state of an unfinished delivery or message, from the columns of :queued_deliveries.
 CASE WHEN available_at = 'infinity' THEN CASE WHEN attempts > 0 THEN 'resting' ELSE 'behind' END
      WHEN sending THEN 'sending'
-     WHEN attempts > 0 OR last_error IS NOT NULL THEN 'failing' ELSE 'waiting' END
+     WHEN :delivery_has_failed THEN 'failing' ELSE 'waiting' END
+
+-- name: delivery_hold
+-- A lateral relation of at most one row: why the delivery d is held, and until when. A hold changes no delivery, so it shows
+-- in no state. d has the columns sink and endpoint; the endpoint is null unless it is a forward.
+(SELECT concat(subject, ' is ', how, CASE WHEN isfinite(until) THEN ' for another ' || date_trunc('second', until - now() + '0.999999 s')
+                                          ELSE ' until it is resumed' END, ': ' || detail) AS why, until
+   FROM (SELECT CASE WHEN d.endpoint IS NULL THEN 'sink ' ELSE 'forward ' END || name,
+                CASE WHEN paused_at IS NOT NULL THEN 'paused' WHEN gone THEN 'gone' ELSE 'throttled' END,
+                CASE WHEN paused_at IS NOT NULL OR gone THEN 'infinity' ELSE throttled_until END,
+                CASE WHEN paused_at IS NOT NULL THEN pause_note ELSE error END
+           FROM hookonce_sinks WHERE name IN (d.sink, d.sink || '/' || split_part(d.endpoint, '/', 2))
+         UNION ALL
+         SELECT 'endpoint ' || endpoint, 'paused', 'infinity', note
+           FROM hookonce_pauses WHERE endpoint IN (d.endpoint, split_part(d.endpoint, '/', 1))) AS holds (subject, how, until, detail)
+  WHERE until > now() ORDER BY until DESC LIMIT 1)
 
 -- name: delivery_withheld
 -- The sink's filter no longer takes the message (outbox/queue/routing.sql).
@@ -116,7 +135,8 @@ SELECT CASE WHEN $cause::text IS NOT NULL OR string_to_array($states, ' ') <@ '{
 --   $default_states  the states to use if $states is null
 --   $keys            those of a selection
 --   $latest_sinks    as written by forwards_latest_sinks
--- set: message_list filters $latest_sinks $older $default_states $limit $offset $keys $sink $kinds $tenant $is_resend $only_forwards
+--   $overrules       an operator has typed or chosen the $ids
+-- set: message_list filters $latest_sinks $overrules $older $default_states $limit $offset $keys $sink $kinds $tenant $is_resend $only_forwards
 
 -- name: message_rows
 -- The messages that a list considers. messages.c replaces this with one of the next three.
@@ -173,7 +193,7 @@ outbox
 -- with: message_list
 -- Defines "messages" like :messages_with_state, but with only the messages of the sink, each in its state for
 -- that sink. $kinds: the pairs of aggregate type and event type that the sink takes, or null if it is not configured.
--- A message that was published before the sink existed counts as published, so that a replay can fill a new sink.
+-- A message that went only to other sinks is ignored.
 WITH messages AS NOT MATERIALIZED (
   SELECT id, idempotency_key, aggregate_type, aggregate_id, event_type, created_at, delivered_to, o.sink,
          source_provider, source_endpoint, source_event_id, :message_key AS key,
@@ -184,8 +204,8 @@ WITH messages AS NOT MATERIALIZED (
          CROSS JOIN LATERAL (
            SELECT CASE WHEN $sink = ANY (delivered_to) THEN 'published'
                        WHEN $sink = ANY (skipped_sinks) THEN 'skipped'
-                       WHEN published_at IS NOT NULL THEN :finished_state
-                       WHEN $sink <> ALL (replay_sinks) THEN 'published' END) AS finished (outcome)
+                       WHEN published_at IS NOT NULL AND skipped_at IS NOT NULL THEN 'skipped'
+                       WHEN published_at IS NOT NULL OR $sink <> ALL (replay_sinks) THEN 'ignored' END) AS finished (outcome)
          LEFT JOIN LATERAL (
            SELECT *, :delivery_state AS state
              FROM (SELECT true AS queued, attempts, last_error, available_at, sending
@@ -206,9 +226,11 @@ WITH deliveries AS (
   SELECT o.id, key, coalesce(d.sink, o.sink) AS sink, d.attempts, d.due,
          CASE WHEN d.sink IS NULL THEN o.last_error ELSE d.last_error END AS last_error, coalesce(d.state, o.state) AS state
     FROM :messages_with_state AS o LEFT JOIN LATERAL (
-         SELECT sink, attempts_made AS attempts, CASE WHEN available_at < '9000-01-01' THEN available_at END AS due,
-                last_error, :delivery_state AS state
-           FROM :queued_deliveries AS q WHERE message_id = o.id
+         SELECT sink, attempts_made AS attempts,
+                CASE WHEN available_at < '9000-01-01' THEN greatest(available_at, hold.until) END AS due,
+                coalesce(last_error, hold.why) AS last_error, :delivery_state AS state
+           FROM (SELECT *, CASE WHEN o.sink IS NOT NULL THEN o.source_endpoint END AS endpoint
+                   FROM :queued_deliveries AS q WHERE message_id = o.id) AS d LEFT JOIN LATERAL :delivery_hold AS hold ON true
          UNION ALL SELECT unnest(delivered_to), NULL, NULL, NULL, 'published'
          UNION ALL SELECT unnest(skipped_sinks), NULL, NULL, NULL, 'skipped') AS d ON true
    WHERE idempotency_key = ANY (string_to_array($ids, E'\n'))

@@ -118,6 +118,11 @@ static struct filters_values bind_filter(const struct message_filter *filter)
                   .until_id = TEXT(NULL));
 }
 
+static bool overrules_latest(const struct message_filter *filter)
+{
+    return filter->ids != NULL && !filter->ids_piped;
+}
+
 /* action: NULL for a list. keys: those of a selection, or NULL. parts: one of those above, or NULL
  * for all. buf_release(&query->kinds) must follow. */
 static enum status query_init(struct query *query, struct db *db,
@@ -130,6 +135,7 @@ static enum status query_init(struct query *query, struct db *db,
                .limit = INT(filter->limit), .offset = INT(filter->offset), .keys = TEXT(keys),
                .sink = TEXT(sink_name(filter, query->sink)), .kinds = TEXT(NULL),
                .latest_sinks = TEXT(forwards_latest_sinks(filter->conf, query->latest)),
+               .overrules = BOOL(overrules_latest(filter)),
                .tenant = TEXT(filter->sink != NULL ? tenant_of(filter->sink) : NULL),
                .is_resend = BOOL(action == &actions[MESSAGES_RETRY] && messages_resends(filter)),
                .only_forwards = BOOL(filter->only_forwards));
@@ -157,7 +163,7 @@ static const struct view_column columns[] = {
     {"source_endpoint", "source_endpoint", NULL, VIEW_TEXT},
     {"source_event_id", "source_event_id", NULL, VIEW_TEXT},
     {"redacted::text", "redacted", NULL, VIEW_JSON},
-    {"last_error", "last_error", "last error", VIEW_LINE},
+    {"coalesce(last_error, :message_hold)", "last_error", "last error", VIEW_LINE},
     {0},
 };
 
@@ -259,31 +265,50 @@ enum status messages_select(struct db *db, enum message_action action,
     return load(db, &actions[action], filter, messages_page_sql, NULL, selection);
 }
 
+/* Runs a statement that follows the definition of "messages". */
+static enum status summarize(struct db *db, const struct action *action,
+                             const struct message_filter *filter, const char *keys,
+                             const char *statement, struct db_rows **rows)
+{
+    struct query query;
+    struct buf sql;
+    enum status status = query_init(&query, db, filter, action, keys, NULL);
+
+    *rows = NULL;
+    buf_init(&sql, SQL_TEXT_MAX);
+    buf_format(&sql, "%s%s", query.with, statement);
+    if (status == ST_OK)
+        status = buf_failed(&sql) ? ST_NOMEM : sql_query(db, sql.data, &query.params, rows);
+    buf_release(&sql);
+    buf_release(&query.kinds);
+    return status;
+}
+
+enum status messages_count_states(struct db *db, enum message_action action,
+                                  const struct message_filter *filter,
+                                  const struct selection *selection, struct db_rows **rows)
+{
+    return summarize(db, &actions[action], filter, selection->keys, messages_states_sql, rows);
+}
+
 enum status messages_count_excluded(struct db *db, const struct message_filter *filter,
                                     struct messages_excluded *excluded)
 {
     struct message_filter with_sending = *filter;
     char states[sizeof(MESSAGE_STATES) * 2];
-    struct db_rows *rows = NULL;
-    struct query query;
-    struct buf sql;
+    struct db_rows *rows;
     enum status status;
 
     if (messages_resends(filter)) {
         snprintf(states, sizeof(states), "sending %s", filter->states);
         with_sending.states = states;
     }
-    status = query_init(&query, db, &with_sending, &actions[MESSAGES_RETRY], NULL, NULL);
-    buf_init(&sql, SQL_TEXT_MAX);
-    buf_format(&sql, "%s%s", query.with, messages_excluded_sql);
-    if (status == ST_OK)
-        status = buf_failed(&sql) ? ST_NOMEM : sql_query(db, sql.data, &query.params, &rows);
+    status =
+        summarize(db, &actions[MESSAGES_RETRY], &with_sending, NULL, messages_excluded_sql, &rows);
     if (status == ST_OK)
         *excluded = (struct messages_excluded){db_number(rows, 0, 0), db_number(rows, 0, 1),
                                                db_number(rows, 0, 2)};
     db_rows_free(rows);
-    buf_release(&sql);
-    buf_release(&query.kinds);
     return status;
 }
 
@@ -304,7 +329,7 @@ enum status messages_change(struct db *db, enum message_action action,
     if (status != ST_OK)
         return status;
     status = queue_lock(db, selection->keys);
-    if (status == ST_OK && filter->ids != NULL)
+    if (status == ST_OK && overrules_latest(filter))
         status = forwards_overrule_latest(db);
     if (status == ST_OK)
         status =

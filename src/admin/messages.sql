@@ -24,17 +24,23 @@
  AND (NOT $only_forwards OR sink IS NOT NULL)
  AND ($cause IS NULL OR published_at IS NULL AND :message_cause_filter))
 
+-- name: message_hold
+-- A part: why a delivery of this row of "messages" is held; null if none is.
+(SELECT string_agg(DISTINCT why, '; ')
+   FROM (SELECT q.sink, CASE WHEN messages.sink IS NOT NULL THEN source_endpoint END FROM hookonce_queue AS q
+          WHERE message_id = messages.id) AS d (sink, endpoint), LATERAL :delivery_hold AS hold)
+
 -- name: message_superseded
 -- with: message_list
 -- A part: the message "id" is a finished forward that must not be sent again, because its sink is one of those with
 -- latest = on, $latest_sinks, and a newer event has arrived. An unfinished one is left to the dispatcher, which ends it.
--- An operator can send a skipped one by naming it in $ids.
+-- An operator can send a skipped one by typing or choosing its id.
 CASE WHEN $latest_sinks = '' THEN false
      ELSE (SELECT :forward_superseded
              FROM (SELECT id AS wanted) AS message, outbox AS o,
                   substring($latest_sinks, '(?n)^' || o.sink || ' (.+)$') AS time_place
             WHERE o.id = wanted AND o.published_at IS NOT NULL AND time_place IS NOT NULL
-              AND NOT (:can_overrule AND $ids IS NOT NULL AND o.skipped_at IS NOT NULL)) IS TRUE END
+              AND NOT (:can_overrule AND $overrules AND o.skipped_at IS NOT NULL)) IS TRUE END
 
 -- name: messages_excluded
 -- with: message_list
@@ -77,3 +83,10 @@ ORDER BY id LIMIT nullif($limit, 0) OFFSET $offset
 -- with: message_list
 -- Ends that query when the action is confirmed.
 AND (id::text IN (SELECT unnest((SELECT $keys::text[])))) IS TRUE
+
+-- name: messages_states
+-- with: message_list
+-- Counts the messages of a selection by state. Follows the definition of "messages".
+SELECT state, count(*) FROM messages WHERE :messages_filter
+-- include: messages_selected
+ GROUP BY 1 ORDER BY 2 DESC, 1

@@ -34,6 +34,7 @@
     X(receipt_state)                                                                               \
     X(receipt_failed)                                                                              \
     X(receipt_held)                                                                                \
+    X(receipt_redacted)                                                                            \
     X(receipt_filtered)                                                                            \
     X(forwards_finished)                                                                           \
     X(failure_reviews_of_chosen)                                                                   \
@@ -83,6 +84,7 @@
     X(event_of_receipt)                                                                            \
     X(forward_state)                                                                               \
     X(forward_delayed)                                                                             \
+    X(event_hold)                                                                                  \
     X(unsent_forwards)                                                                             \
     X(event_hash)                                                                                  \
     /* events.sql */                                                                               \
@@ -118,6 +120,8 @@
     X(message_redacted)                                                                            \
     X(finished_state)                                                                              \
     X(delivery_state)                                                                              \
+    X(delivery_has_failed)                                                                         \
+    X(delivery_hold)                                                                               \
     X(delivery_withheld)                                                                           \
     X(lease_is_valid)                                                                              \
     X(delay_end)                                                                                   \
@@ -133,6 +137,7 @@
     X(message_rows)                                                                                \
     X(messages_with_state)                                                                         \
     /* messages.sql */                                                                             \
+    X(message_hold)                                                                                \
     X(message_superseded)                                                                          \
     X(messages_filter)                                                                             \
     /* variants.sql */                                                                             \

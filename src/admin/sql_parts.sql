@@ -58,12 +58,16 @@ CASE WHEN processed_at IS NOT NULL THEN coalesce(outcome, 'processed')
      ELSE 'waiting' END
 
 -- name: receipt_failed
--- The receipt is dead-lettered, or waits for its next attempt after a failure.
-(processed_at IS NULL AND (available_at = 'infinity' OR last_error IS NOT NULL AND attempts > 0))
+-- The receipt is dead-lettered, or waits for its next attempt after a failure. The first condition selects the index.
+(processed_at IS NULL AND :receipt_state IN ('failing', 'resting'))
 
 -- name: receipt_held
 -- A pause holds the receipt, by moving available_at beyond the year 9000 (db/021_pauses.sql).
 (processed_at IS NULL AND available_at >= '9000-01-01' AND available_at < 'infinity')
+
+-- name: receipt_redacted
+-- purge or erase has removed the content. They leave the payload {}, which a sender may have posted too.
+(payload = '{}' AND raw_body IS NULL AND request IS NULL)
 
 -- name: receipt_filtered
 -- The endpoint's livemode or account setting excluded the event. The texts are codes (inbox/receipt_codes.h).

@@ -26,8 +26,10 @@ static const struct view_column columns[] = {
     {"due", "next_attempt", NULL, VIEW_TIME},
     {"CASE WHEN NOT isfinite(due) AND e.state = 'resting' THEN 'none: dead-lettered'\n"
      "     WHEN e.state = 'paused' THEN 'when the endpoint is resumed'\n"
+     "     WHEN due <= now() AND i.processed_at IS NOT NULL AND :event_hold IS NOT NULL THEN NULL\n"
      "     ELSE to_char(due AT TIME ZONE 'UTC', :iso_time_format) END",
      NULL, "next attempt", VIEW_TIME_TEXT},
+    {":event_hold", NULL, "held", VIEW_TEXT},
     {"e.processed_at", "processed", NULL, VIEW_TIME},
     {timeline_finished_sql, NULL, "processed", VIEW_TIME},
     {"received_at", "received_at", NULL, VIEW_TEXT},
@@ -44,6 +46,7 @@ static const struct view_column columns[] = {
     [TIMELINE_REQUEST] = {":shown_request", "request", "request", VIEW_JSON},
     [TIMELINE_VARIANTS] = {variants_json_sql, "variants", "variants", VIEW_JSON},
     [TIMELINE_SKIPPED] = {timeline_skipped_sql, "skipped_forwards", NULL, VIEW_NUMBER},
+    [TIMELINE_REDACTED] = {":receipt_redacted::text", "redacted", NULL, VIEW_JSON},
     {"payload", "event", NULL, VIEW_JSON},
     {timeline_forwards_sql, "forwards", NULL, VIEW_JSON},
     {timeline_attempts_sql, "failed_attempts", NULL, VIEW_JSON},

@@ -247,8 +247,9 @@ void cmd_notes(const struct description *d)
         (void)cmd_fail(ST_OK, "%s", d->notes[i].text);
 }
 
-bool cmd_confirmed(const struct command *c, int64_t count, const char *what, const char *fate,
-                   enum status *status)
+/* states: those of the things that are counted, or "". */
+static bool confirm(const struct command *c, int64_t count, const char *what, const char *fate,
+                    const char *states, enum status *status)
 {
     const char *plural = count == 1 ? "" : "s";
 
@@ -257,12 +258,25 @@ bool cmd_confirmed(const struct command *c, int64_t count, const char *what, con
         printf("%" PRId64 " %s%s would %s\n", count, what, plural, fate);
     if (c->dry_run || c->yes)
         return !c->dry_run;
-    printf("%" PRId64 " %s%s will %s. Continue? [y/N] ", count, what, plural, fate);
+    printf("%" PRId64 " %s%s will %s%s%s. Continue? [y/N] ", count, what, plural, fate,
+           states[0] != '\0' ? ": " : "", states);
     fflush(stdout);
     if (says_yes(c))
         return true;
     *status = cmd_fail(ST_REFUSED, "nothing was changed: answer y at a terminal, or use --yes");
     return false;
+}
+
+bool cmd_confirmed(const struct command *c, int64_t count, const char *what, const char *fate,
+                   enum status *status)
+{
+    return confirm(c, count, what, fate, "", status);
+}
+
+bool cmd_action_confirmed(const struct command *c, const struct description *d, const char *what,
+                          enum status *status)
+{
+    return confirm(c, d->selection->count, what, d->words->effect, d->states, status);
 }
 
 enum status cmd_read(const char *path, struct buf *out)

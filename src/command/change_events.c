@@ -6,8 +6,9 @@
 #include <stdio.h>
 
 static enum status confirm_and_apply(struct command *c, const struct events_change *change,
-                                     const struct action_words *words, const char *hint)
+                                     const struct description *d, const char *hint)
 {
+    const struct action_words *words = d->words;
     const int64_t count = change->selection.count;
     int64_t changed;
     enum status status;
@@ -18,7 +19,7 @@ static enum status confirm_and_apply(struct command *c, const struct events_chan
         printf("nothing to %s%s\n", words->verb, hint);
         return ST_OK;
     }
-    if (!cmd_confirmed(c, count, "receipt", words->effect, &status))
+    if (!cmd_action_confirmed(c, d, "receipt", &status))
         return status;
     status = events_apply(c->db, change, cmd_actor(c, c->value[NOTE]), &changed);
     if (status != ST_OK)
@@ -42,6 +43,7 @@ enum status change_events(struct command *c, enum events_action action, const ch
                    .state = c->value[STATE],
                    .cause = c->value[CAUSE],
                    .ids = ids.data,
+                   .ids_piped = c->piped,
                    .since = c->since * EVENTS_SECOND,
                    .until = c->until * EVENTS_SECOND},
     };
@@ -52,7 +54,7 @@ enum status change_events(struct command *c, enum events_action action, const ch
         status = describe_events(c->db, c->conf, &change, &d);
     cmd_notes(&d);
     if (status == ST_OK)
-        status = confirm_and_apply(c, &change, d.words, hint);
+        status = confirm_and_apply(c, &change, &d, hint);
     events_release(&change);
     buf_release(&ids);
     return status;

@@ -105,7 +105,7 @@ static enum status confirm_and_change(struct command *c, enum message_action act
         printf("no matching %ss\n", item);
         return ST_OK;
     }
-    if (!cmd_confirmed(c, d->selection->count, item, d->words->effect, &status))
+    if (!cmd_action_confirmed(c, d, item, &status))
         return status;
     status = messages_change(c->db, action, filter, d->selection,
                              cmd_actor(c, c->value[OUTBOX_NOTE]), &changed);
@@ -123,9 +123,10 @@ static enum status run_action(struct command *c, enum message_action action)
     enum status status = ids_read(c, IDS_MESSAGES, &ids);
 
     filter.ids = ids.data;
+    filter.ids_piped = c->piped;
     if (action == MESSAGES_RETRY && c->aliased &&
         (c->count > 0 || (filter.sink != NULL && c->period != NULL)) && filter.states == NULL)
-        filter.states = MESSAGE_STATES_RESENT; /* outbox replay */
+        filter.states = filter.sink != NULL ? MESSAGE_STATES_RESENT_TO_SINK : MESSAGE_STATES_RESENT;
     if (action == MESSAGES_SKIP && filter.ids != NULL && filter.states == NULL)
         filter.states = "waiting sending failing resting behind ignored";
     if (status == ST_OK)

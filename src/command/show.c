@@ -148,7 +148,7 @@ static void print_receipt(const struct db_rows *rows, int row)
 {
     for (int i = 0; i < TIMELINE_REQUEST; i++) {
         const char *value = view_cell(&timeline_view, rows, row, i);
-        bool blank = i == TIMELINE_PAYLOAD && value != NULL && strcmp(value, "{\n}") == 0;
+        bool blank = i == TIMELINE_PAYLOAD && db_true(rows, row, TIMELINE_REDACTED);
 
         if (value == NULL || timeline_view.columns[i].title == NULL)
             continue;

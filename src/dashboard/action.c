@@ -107,6 +107,8 @@ bool action_confirmed(struct page *p, const struct description *d, const char *n
         page_begin(p, NULL, asks ? effect : count > 0 ? "Done" : "Nothing was changed", 0);
     else if (asks)
         action_report(p, false, "If you confirm, %s", effect);
+    if (asks && d->states[0] != '\0')
+        html_element(&p->html, "p", d->states);
     if (count == 0)
         action_report(p, !d->named, "nothing to %s: no matching %ss", d->words->verb, noun);
     if (asks && !d->named && shown != NULL && strncmp(shown, seen, strcspn(seen, ".")) != 0)

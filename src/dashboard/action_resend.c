@@ -36,8 +36,10 @@ static const char *read_form(const struct page *p, int64_t now, struct resend *r
 
     snprintf(r->sink, sizeof(r->sink), "%s%s%s", sink != NULL ? sink : "",
              tenant != NULL ? "/" : "", tenant != NULL ? tenant : "");
-    r->filter = (struct message_filter){
-        .states = MESSAGE_STATES_RESENT, .period = r->period, .sink = r->sink, .conf = p->conf};
+    r->filter = (struct message_filter){.states = MESSAGE_STATES_RESENT_TO_SINK,
+                                        .period = r->period,
+                                        .sink = r->sink,
+                                        .conf = p->conf};
     if (conf_sink(p->conf, r->sink) == NULL)
         return "This destination is not configured.";
     if (since == NULL || !moment_read(since, clock_wall(), &from) ||

@@ -269,7 +269,7 @@ static enum status dispatch_sweep(const struct queue *q, int *dead, bool *again)
     if (status == ST_OK)
         status = sink_queue_sweep(active->db, active->policy, dead);
     if (status == ST_OK)
-        status = sink_queue_park(active->db, active->conf, active->forwards.data, &parked);
+        status = sink_queue_park(active->db, active->forwards.data, &parked);
     if (parked > 0)
         d->next_unpark = clock_ms() + UNPARK_MS;
     *again = *dead > 0 || parked > 0;

@@ -162,7 +162,7 @@ static const struct {
     [REMEDY_FORWARD] = {"forward ", SUBJECT, ""},
     [REMEDY_FORWARD_SKIP] = {"forward ", SUBJECT, " --skip --note TEXT"},
     [REMEDY_SINK_SKIP] = {"outbox skip --sink ", SUBJECT, "", "forward skip --forward "},
-    [REMEDY_SINK_REPLAY] = {"outbox replay --sink ", SUBJECT, ""},
+    [REMEDY_SINK_REPLAY] = {"outbox replay --sink ", SUBJECT, " --state ignored"},
     [REMEDY_RESUME] = {"outbox resume ", SUBJECT, "", "forward resume "},
     [REMEDY_RESUME_ENDPOINT] = {"resume ", SUBJECT, ""},
 };

@@ -1,38 +1,13 @@
 #include "sweep.h"
 
-#include "common/jsonbuild.h"
 #include "common/random.h"
 #include "outbox/queue/sweep.sql.h"
-#include "outbox/sink_state.h"
 #include "sink_queue.h"
 
-enum status sink_queue_park(struct db *db, const struct conf *conf, const char *forwards,
-                            int *count)
+enum status sink_queue_park(struct db *db, const char *forwards, int *count)
 {
-    struct sink_holds holds = {0};
-    enum status status = sink_holds_load(db, &holds);
-    struct buf json;
-    const struct jsonbuild reasons = {json_object_new_object(), &json};
-
-    buf_init(&json, INT32_MAX);
-    for (int i = 0; i < holds.count; i++) {
-        const struct sink_hold hold = sink_holds_at(&holds, i);
-        const struct conf_sink *sink = conf_sink(conf, hold.name);
-        bool is_forward = sink != NULL && sink->forwarded != NULL;
-        char why[SINK_HOLD_TEXT_MAX];
-
-        if (hold.state != SINK_THROTTLED)
-            jsonbuild_text(reasons, hold.name, sink_hold_text(&hold, is_forward, why));
-    }
-    jsonbuild_finish(reasons);
-    if (status == ST_OK && !buf_failed(&json))
-        status = sink_queue_count(db,
-                                  SQL(sink_queue_park, .forwards = JSON(forwards),
-                                      .reasons = JSON(json.data), .most = INT(SINK_QUEUE_BATCH)),
-                                  count);
-    buf_release(&json);
-    sink_holds_release(&holds);
-    return status;
+    return sink_queue_count(
+        db, SQL(sink_queue_park, .forwards = JSON(forwards), .most = INT(SINK_QUEUE_BATCH)), count);
 }
 
 enum status sink_queue_unpark(struct db *db, const char *forwards, int *count)

@@ -21,15 +21,14 @@ LATERAL (SELECT coalesce(source_endpoint, '') AS endpoint,
           WHERE id = q.message_id OFFSET 0) AS message
 
 -- name: sink_queue_park
--- Parks those among each sink's oldest due deliveries that are stopped, and returns how many. They get the error of
--- $reasons, {destination: text}, so that an operator sees why they wait.
+-- Parks those among each sink's oldest due deliveries that are stopped, and returns how many.
 WITH
 -- include: sweep_stopped
 , affected (name) AS (
   SELECT split_part(name, '/', 1) FROM stopped
   UNION SELECT key FROM jsonb_each_text($forwards) JOIN hookonce_pauses ON starts_with(endpoint, value || '/')
 ), chosen AS (
-  SELECT locked.ctid AS row_version, endpoint, coalesce($reasons ->> affected.name, $reasons ->> stopped_tenant) AS reason
+  SELECT locked.ctid AS row_version, endpoint
     FROM affected, LATERAL (
          SELECT ctid, message_id FROM hookonce_queue
           WHERE sink = affected.name AND NOT blocked AND isfinite(available_at) AND available_at BETWEEN 'epoch' AND now()
@@ -40,8 +39,7 @@ WITH
                        FOR NO KEY UPDATE SKIP LOCKED) AS locked
 ), parked AS (
   UPDATE hookonce_queue
-     SET available_at = timestamptz 'epoch' - (1 + abs(hashtextextended(endpoint, 0) / 8192)) * interval '1 microsecond',
-         last_error = coalesce(reason, last_error)
+     SET available_at = timestamptz 'epoch' - (1 + abs(hashtextextended(endpoint, 0) / 8192)) * interval '1 microsecond'
     FROM chosen WHERE ctid = row_version
   RETURNING 1)
 SELECT count(*) FROM parked

@@ -1,7 +1,6 @@
 #include "outbox/sink_state.h"
 
 #include "common/jsonbuild.h"
-#include "common/jsontext.h"
 #include "common/log.h"
 #include "outbox/queue/sink_queue.h"
 #include "outbox/review_reasons.h"
@@ -48,21 +47,6 @@ const char *sink_hold_tenant(const struct sink_hold *hold, const char *sink)
 
     return strncmp(hold->name, sink, len) == 0 && hold->name[len] == '/' ? hold->name + len + 1
                                                                          : NULL;
-}
-
-const char *sink_hold_text(const struct sink_hold *hold, bool is_forward,
-                           char out[SINK_HOLD_TEXT_MAX])
-{
-    const char *hint = is_forward ? FORWARD_RESUME_HINT : SINK_RESUME_HINT;
-    char *end = out;
-
-    snprintf(out, SINK_HOLD_TEXT_MAX, "%s %s is %s%s%s%s", is_forward ? "forward" : "sink",
-             hold->name, sink_state_name(hold->state), hold->state == SINK_THROTTLED ? "" : hint,
-             hold->detail != NULL ? ": " : "", hold->detail != NULL ? hold->detail : "");
-    for (size_t step = 1; *end != '\0' && step > 0; end += step)
-        step = jsontext_utf8(end, strlen(end));
-    *end = '\0'; /* the last character may have been cut */
-    return out;
 }
 
 enum status sink_holds_load(struct db *db, struct sink_holds *holds)

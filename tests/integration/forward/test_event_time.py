@@ -56,6 +56,19 @@ class Rule(Case):
         self.arrive("older", 120)
         self.assertEqual((self.sent(), self.forwards("skipped_at IS NOT NULL")), ([], ["older"]))
 
+    @hook.long
+    def test_only_a_typed_id_overrules(self):
+        self.forward(*LATEST)
+        self.arrive("newer", 60)
+        for name, command in ("older", ("retry", "--ignored")), ("oldest", ("forward", "retry", "--state", "skipped")):
+            self.arrive(name, 120)
+            self.dispatch()
+            given = name if command[0] == "retry" else self.db.message("idempotency_key", "source_event_id = '%s'" % name)
+            piped = self.operator(*command, "--yes", "-", input=given, env=hook.environment())
+            self.assertEqual((self.sent(), "1 excluded: superseded" in piped.stderr), ([], True), piped)
+            typed = self.operator(*command, "--yes", given, env=hook.environment())
+            self.assertEqual((self.sent(), "1 superseded by a newer event, and sent all the same" in typed.stderr), ([name], True), typed)
+
     def test_event_without_a_usable_time_supersedes_only_its_like(self):
         for created, name in zip((None, "soon", 0, NOW + 3600, [NOW]), "abcde"):
             for i, value in enumerate((NOW - 20, created, created, NOW - 10)):

@@ -371,7 +371,8 @@ class Failures(HeldRetries):
             self.again()
             self.drain("--max-attempts", "2")
         self.assertEqual((len(r.requests), len(other.requests), self.published()), (1, 5, 0))
-        self.assertEqual(self.db.count(hook.MESSAGES, "last_error LIKE 'sink crm is gone (hookonce outbox resume restarts it): HTTP 410%'"), 5)
+        listed = subprocess.check_output([hook.OPERATOR, "outbox", "--json", "--config", self.conf], text=True)
+        self.assertEqual(listed.count("sink crm is gone until it is resumed: HTTP 410"), 4)
         r.answer = lambda request: 200
         subprocess.run([hook.OPERATOR, "review", "resolve", self.db.one("SELECT id FROM webhook_reviews"), "--note", "it is back",
                         "--config", self.conf], check=True, stdout=subprocess.DEVNULL)
@@ -394,7 +395,7 @@ class Failures(HeldRetries):
         put(self.db, "in_1", "A")
         self.drain()
         self.assertEqual((len(crm.requests), len(other.requests)), (0, 1))
-        self.assertIn("sink crm is paused (hookonce outbox resume restarts it): moves house", self.db.message("last_error"))
+        self.assertIn("sink crm is paused until it is resumed: moves house", outbox("--json"))
         outbox("retry", "--yes")
         self.drain()
         self.assertEqual(len(crm.requests), 0)

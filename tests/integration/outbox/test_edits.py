@@ -88,3 +88,18 @@ class Edits(Dispatch):
         self.db.sql("UPDATE hookonce_queue SET available_at = now() - message_id * interval '1 ms'")  # the last to be routed is the first due
         self.edit("event_type = Sent")
         self.assertEqual((self.sent(), self.finding()["count"]), (["2Sent"], 1201))
+
+    @hook.long
+    def test_the_remedy_for_a_mistyped_filter_repeats_nothing(self):
+        self.sent()
+        self.edit("event_type = Payd")
+        for aggregate in "345":
+            put(self.db, aggregate, "Paid")
+        self.assertEqual(self.sent(), [])
+        causes = subprocess.run([hook.OPERATOR, "causes", "--json"], env=self.env, capture_output=True, text=True).stdout
+        remedy, = (finding["command"] for finding in json.loads(causes) if finding["code"] == "filter_unmatched")
+        self.edit("event_type = Paid")
+        listed = subprocess.check_output([hook.OPERATOR, "outbox", "--sink", "crm", "--state", "published,ignored", "--json"], env=self.env)
+        self.assertEqual([row["aggregate_id"] + row["state"] for row in json.loads(listed)], ["1published", "3ignored", "4ignored", "5ignored"])
+        subprocess.run([hook.OPERATOR, *shlex.split(remedy), "--yes"], env=self.env, check=True, capture_output=True)
+        self.assertEqual((self.sent(), len(self.mail.requests)), (["3Paid", "4Paid", "5Paid"], 6))

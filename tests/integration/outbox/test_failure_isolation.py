@@ -199,7 +199,7 @@ class Tenants(Forward):
 
     def test_gone(self):
         self.hold_tenant(410)
-        self.assertEqual(self.forwards("last_error LIKE 'forward shops/a is gone%'"), ["2"])
+        self.assertIn("forward shops/a is gone until it is resumed", self.cli("show", "2"))
         findings = json.loads(self.operator("causes", "--json", env=hook.environment()).stdout)
         self.assertEqual([(f["subject"], f["count"]) for f in findings if f["code"] == "sink_gone"], [("shops/a", 2)])
         self.cli("outbox", "resume", "shops/a")
