@@ -129,7 +129,7 @@ static bool same_target(const char *given, const char *configured)
 }
 
 /* Appends a URL in the form that its usual spellings share: without the scheme, the login, the
- * query and a final slash, and with one name for this machine. */
+ * query and needless slashes, and with one name for this machine. */
 static void add_normalized(const char *url, const char *given_host, struct buf *out)
 {
     const char *path = route_url_path(url);
@@ -151,9 +151,11 @@ static void add_normalized(const char *url, const char *given_host, struct buf *
         snprintf(name, sizeof(name), "%.*s", (int)name_len, host.data);
         buf_format(out, "%s%s", loopback_is_host(name) ? "localhost" : name, host.data + name_len);
     }
-    while (len > 0 && path[len - 1] == '/')
-        len--;
-    buf_format(out, "%.*s/", (int)len, path);
+    for (size_t i = 0; i < len; i++) {
+        if (path[i] != '/' || (i + 1 < len && path[i + 1] != '/'))
+            buf_add(out, path + i, 1);
+    }
+    buf_text(out, "/");
     buf_release(&host);
 }
 

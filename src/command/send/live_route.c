@@ -3,53 +3,95 @@
 #include "common/clock.h"
 #include "conf/route_url.h"
 
+#include <json-c/json_object.h>
+#include <json-c/json_tokener.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 enum { DB_MS = 30000, TEXT_MAX = 256 };
 
-bool live_route_exists(const struct conf_endpoint *endpoint, const char *url)
+static bool is_forward_to(const struct conf_sink *sink, const char *url)
 {
-    for (int i = 0; i < endpoint->forwards.count; i++) {
-        if (route_url_calls(url, endpoint->forwards.sinks[i]))
+    return sink->forwarded != NULL && route_url_calls(url, sink);
+}
+
+bool live_route_exists(const struct conf *conf, const char *url)
+{
+    for (int i = 0; i < conf->sink_count; i++) {
+        if (is_forward_to(&conf->sinks[i], url))
             return true;
     }
     return false;
 }
 
 /* Ranks the forwards that share a route. Their URLs may differ in the query. */
-static int rank(const struct conf_sink *sink, const struct forward_identity *identity,
-                const char *url, const char *named)
+static int rank(const struct live_route *route, const char *named)
 {
-    return 4 * identity->queued + 2 * (named != NULL && strcmp(named, sink->name) == 0) +
-           (strcmp(url, sink->policy.url) == 0);
+    if (route->sink == NULL)
+        return -1;
+    return 4 * route->identity.queued +
+           2 * (named != NULL && strcmp(named, route->sink->name) == 0) +
+           (strcmp(route->url, route->sink->policy.url) == 0);
 }
 
-enum status live_route_find(struct db *db, const char *url, const char *named,
-                            struct live_route *route)
+/* Replaces best with the candidate, if its endpoint has the event and its forward ranks higher. */
+static enum status consider(struct db *db, struct live_route candidate, const char *named,
+                            struct live_route *best)
 {
-    const struct conf_endpoint *e = route->endpoint;
-    int best = -1;
+    enum status status = ST_REFUSED;
 
-    route->sink = NULL;
-    db_until(db, clock_ms() + DB_MS);
-    for (int i = 0; i < e->forwards.count; i++) {
-        const struct conf_sink *sink = e->forwards.sinks[i];
-        struct forward_identity identity;
-        enum status status = route_url_calls(url, sink)
-                                 ? forward_identify(db, e, route->event_id, sink, &identity)
-                                 : ST_REFUSED;
+    if (candidate.endpoint != NULL && candidate.endpoint->wrong == NULL)
+        status = forward_identify(db, candidate.endpoint, candidate.event_id, candidate.sink,
+                                  &candidate.identity);
+    if (status == ST_OK && rank(&candidate, named) > rank(best, named))
+        *best = candidate;
+    return status == ST_OK || status == ST_REFUSED ? ST_OK : cmd_db_fail(db, status);
+}
 
-        if (status != ST_OK && status != ST_REFUSED)
-            return cmd_db_fail(db, status);
-        if (status == ST_OK && rank(sink, &identity, url, named) > best) {
-            best = rank(sink, &identity, url, named);
-            route->sink = sink;
-            route->identity = identity;
-        }
+enum status live_route_find(const struct command *c, const char *named, struct live_route *route)
+{
+    const struct conf_endpoint *given = route->endpoint;
+    struct live_route candidate = *route;
+    enum status status = ST_OK;
+
+    db_until(c->db, clock_ms() + DB_MS);
+    for (int i = 0; i < c->conf->sink_count && status == ST_OK; i++) {
+        candidate.sink = &c->conf->sinks[i];
+        if (!is_forward_to(candidate.sink, route->url))
+            continue;
+        candidate.endpoint = given;
+        status = consider(c->db, candidate, named, route);
+        candidate.endpoint = candidate.sink->forwarded;
+        if (status == ST_OK && candidate.endpoint != given)
+            status = consider(c->db, candidate, named, route);
     }
-    return ST_OK;
+    return status;
+}
+
+static bool is_same_json(const char *a, const char *b)
+{
+    struct json_object *first = json_tokener_parse(a), *second = json_tokener_parse(b);
+    bool same = first != NULL && json_object_equal(first, second) != 0;
+
+    json_object_put(first);
+    json_object_put(second);
+    return same;
+}
+
+/* Nothing shows that a file has the body of a purged event, so it counts as edited. */
+enum status live_route_compare(const struct command *c, const char *body, size_t len,
+                               struct live_route *route)
+{
+    struct signed_request stored;
+    enum status status = forward_request(c->db, route->endpoint, route->event_id, NULL, &stored);
+    const char *original = stored.body.len > 0 ? stored.body.data : "";
+
+    route->edited =
+        status != ST_OK || ((stored.body.len != len || memcmp(original, body, len) != 0) &&
+                            !is_same_json(original, body));
+    signed_request_release(&stored);
+    return status == ST_OK || status == ST_REFUSED ? ST_OK : cmd_db_fail(c->db, status);
 }
 
 /* The entry names the forward in place of the options that were typed, which may hold secrets. */
@@ -65,7 +107,7 @@ enum status live_route_record(struct command *c, const struct live_route *route,
     actor_append(actor, "event", route->event_id);
     actor_append(actor, "forward", route->sink->name);
     snprintf(verb, sizeof(verb), "sent directly to %s with %s key", route->sink->name,
-             real_key ? "its own" : "a new");
+             real_key ? "its own" : "another");
     db_until(c->db, clock_ms() + DB_MS);
     status = audit_record_event(c->db, actor, verb, route->endpoint->policy.scheme->provider,
                                 route->endpoint->name, route->event_id);
@@ -78,36 +120,45 @@ enum status live_route_record(struct command *c, const struct live_route *route,
 }
 
 /* A script cannot be asked, so it gets the same words as a warning. */
-static enum status confirm(const struct live_route *route, const struct trial_key *trial)
+static enum status confirm(const struct command *c, const struct live_route *route, const char *why)
 {
+    FILE *terminal = c->piped ? fopen("/dev/tty", "r") : NULL;
     char risk[TEXT_MAX];
+    bool yes;
 
     snprintf(risk, sizeof(risk),
              "this is the route of forward %s, which may apply the event twice: %s",
-             route->sink->name,
-             trial->name != NULL ? "--key gives it a new key" : "it has confirmed no mark for it");
-    if (!isatty(STDIN_FILENO))
+             route->sink->name, why);
+    if (terminal == NULL && !isatty(STDIN_FILENO))
         return cmd_fail(ST_OK, "warning: %s", risk);
     fflush(stdout);
     fprintf(stderr, "hookonce: %s. Continue? [y/N] ", risk);
-    return cmd_reads_yes(stdin) ? ST_OK : cmd_fail(ST_REFUSED, "nothing was sent");
+    yes = cmd_reads_yes(terminal != NULL ? terminal : stdin);
+    if (terminal != NULL)
+        fclose(terminal);
+    return yes ? ST_OK : cmd_fail(ST_REFUSED, "nothing was sent");
 }
 
 enum status live_route_admit(struct command *c, const struct live_route *route,
                              struct trial_key *trial)
 {
-    bool real_key = trial->name == NULL;
+    bool real_key = trial->name == NULL && !route->edited;
     enum status status = ST_OK;
 
     trial->real = route->sink != NULL && real_key ? route->identity.key : NULL;
     if (route->sink == NULL)
         return ST_OK;
-    if (real_key && route->identity.confirmed)
-        (void)cmd_fail(ST_OK,
-                       "forward %s has applied this event, so its route will skip it; to run it "
-                       "again, add --key with a new name",
-                       route->sink->name);
+    if (trial->name != NULL)
+        status = confirm(c, route, "--key gives it another key");
+    else if (route->edited)
+        status =
+            confirm(c, route, "the file differs from the stored event, so it gets another key");
+    else if (!route->identity.confirmed || strcmp(route->url, route->sink->policy.url) != 0)
+        status = confirm(c, route, "this URL has confirmed no mark for it");
     else
-        status = confirm(route, trial);
+        (void)cmd_fail(ST_OK,
+                       "forward %s has applied this event, so its mark makes the route skip it; to "
+                       "run it again, add --key with a new name",
+                       route->sink->name);
     return status == ST_OK ? live_route_record(c, route, real_key) : status;
 }

@@ -9,21 +9,27 @@
 #include "trial_key.h"
 
 struct live_route {
-    const struct conf_endpoint *endpoint;
-    const char *event_id;         /* borrowed */
+    const char *url, *event_id;           /* borrowed */
+    const struct conf_endpoint *endpoint; /* that has the event; may be NULL until it is found */
     const struct conf_sink *sink; /* NULL: the URL is no forward's, or the event is not stored */
     struct forward_identity identity;
+    bool edited; /* the body to send is not the stored one */
 };
 
-/* Returns whether a URL calls the route of one of the endpoint's forwards. */
-bool live_route_exists(const struct conf_endpoint *endpoint, const char *url) MUST_CHECK;
+/* Returns whether a URL calls the route of a forward. */
+bool live_route_exists(const struct conf *conf, const char *url) MUST_CHECK;
 
-/* Finds the forward to url. Of several, it is the one that has the event. named: the forward that
- * the user has chosen, or NULL. The caller sets route->endpoint and route->event_id. */
-enum status live_route_find(struct db *db, const char *url, const char *named,
+/* Finds the forward to route->url in c->conf. Of several, it is the one that has the event. named:
+ * the forward that the user has chosen, or NULL. */
+enum status live_route_find(const struct command *c, const char *named,
                             struct live_route *route) MUST_CHECK;
 
-/* Gives the trial the event's real key, unless the user has named another. Asks at a terminal if
+/* Sets route->edited for a body from a file. JSON may differ in its layout. */
+enum status live_route_compare(const struct command *c, const char *body, size_t len,
+                               struct live_route *route) MUST_CHECK;
+
+/* Gives the trial the event's real key, unless the user has named another or edited the
+ * event: its mark would make the route skip the real one. Asks at a terminal if
  * the route may apply the event, and records the request. Does nothing without route->sink. */
 enum status live_route_admit(struct command *c, const struct live_route *route,
                              struct trial_key *trial) MUST_CHECK;

@@ -1,10 +1,12 @@
 /* hookonce send: signs and posts files or, with --event, a stored event. */
 #include "cli/cmd.h"
 #include "common/clock.h"
+#include "conf/tenant.h"
 #include "signer.h"
 #include "stored.h"
 
 #include <stdio.h>
+#include <string.h>
 
 enum { TIMEOUT_MS = 300000 /* allows for a breakpoint */, DB_SECONDS = 30 };
 
@@ -76,13 +78,32 @@ static const struct cmd_option options[] = {
 struct sender {
     struct web *web;
     const char *url;
-    struct scheme_signing signing; /* the same for all files */
-    struct trial_key *trial;       /* NULL: the target is the endpoint, which needs no key */
-    struct live_route live;        /* has an endpoint if the target is the route of its forward */
+    struct scheme_signing signing;        /* the same for all files */
+    struct trial_key *trial;              /* NULL: the target is the endpoint, which needs no key */
+    const struct conf_endpoint *endpoint; /* of c->conf, for which the files are signed; or NULL */
 };
 
+/* Opens c->conf and c->db if the URL is a forward's. Files need neither, so they are sent without
+ * them too. */
+static void open_live_route(struct command *c, const struct signer *signer, struct sender *s)
+{
+    const struct conf_lookup lookup = {.need = CONF_ALL_SECRETS};
+    char found[CONF_PATH_MAX], error[CONF_ERROR_MAX];
+
+    conf_find(&lookup, found);
+    if (conf_load(c->config != NULL ? c->config : found, &lookup, &c->conf, error) != ST_OK ||
+        !live_route_exists(c->conf, s->url))
+        return;
+    if (signer->endpoint != NULL)
+        s->endpoint = tenant_endpoint(c->conf, signer->endpoint->name);
+    if (cmd_db(c->conf, NULL, DB_SECONDS, &c->db) != ST_OK)
+        (void)cmd_fail(ST_OK, "warning: this is a forward's route, which may apply an event twice: "
+                              "without the database, each file gets a new key");
+}
+
 /* A file may hold an event that the inbox has. id gets the event's id. */
-static enum status admit_file(struct command *c, struct sender *s, struct buf *id)
+static enum status admit_file(struct command *c, const struct sender *s, struct buf *id,
+                              struct live_route *live)
 {
     struct signed_call request;
     enum status status = ST_OK;
@@ -90,28 +111,17 @@ static enum status admit_file(struct command *c, struct sender *s, struct buf *i
     if (signer_request(s->url, &s->signing, NULL, &request) == ST_OK)
         trial_key_event_id(&s->signing, request.url.data, request.headers.data, id);
     signed_call_release(&request);
-    s->live.event_id = id->data;
-    s->live.sink = NULL;
+    *live = (struct live_route){s->url, id->data, .endpoint = s->endpoint};
     if (id->len > 0)
-        status = live_route_find(c->db, s->url, NULL, &s->live);
-    return status == ST_OK ? live_route_admit(c, &s->live, s->trial) : status;
-}
-
-/* Files need no database, so they are sent without one too. */
-static void watch_live_route(struct command *c, const struct signer *signer, struct sender *s)
-{
-    if (s->trial == NULL || signer->endpoint == NULL ||
-        !live_route_exists(signer->endpoint, s->url))
-        return;
-    if (cmd_db(signer->conf, NULL, DB_SECONDS, &c->db) == ST_OK)
-        s->live.endpoint = signer->endpoint;
-    else
-        (void)cmd_fail(ST_OK, "warning: this is a forward's route, which may apply an event twice: "
-                              "without the database, each file gets a new key");
+        status = live_route_find(c, NULL, live);
+    if (status == ST_OK && live->sink != NULL)
+        status = live_route_compare(c, s->signing.body, s->signing.len, live);
+    return status == ST_OK ? live_route_admit(c, live, s->trial) : status;
 }
 
 static enum status send_file(struct command *c, struct sender *s, const char *path)
 {
+    struct live_route live;
     struct buf file, id;
     enum status status = cmd_read(path, &file);
 
@@ -119,8 +129,9 @@ static enum status send_file(struct command *c, struct sender *s, const char *pa
     s->signing.len = file.len;
     s->signing.time = clock_wall();
     buf_init(&id, INT32_MAX);
-    if (status == ST_OK && s->live.endpoint != NULL)
-        status = admit_file(c, s, &id);
+    c->piped |= strcmp(path, "-") == 0;
+    if (status == ST_OK && c->db != NULL)
+        status = admit_file(c, s, &id, &live);
     if (status == ST_OK)
         status = signer_send(s->web, s->url, &s->signing, s->trial, path);
     buf_release(&id);
@@ -199,11 +210,10 @@ static enum status run_files(struct command *c)
         trial.secrets = signer_key_secrets(&signer, s.url);
         trial.conf = signer.conf;
         signer_warn_unused(&signer, c);
-        watch_live_route(c, &signer, &s);
+        if (s.trial != NULL)
+            open_live_route(c, &signer, &s);
         status = send_files(c, &s, &signer.host);
     }
-    db_free(c->db); /* it belongs to the signer's configuration */
-    c->db = NULL;
     signer_release(&signer);
     buf_release(&url);
     return status;

@@ -145,8 +145,8 @@ enum status stored_open(struct command *c, const struct stored_options *options,
     out->key_secrets = forward_key_secrets(
         options->sink != NULL ? target : route_url_nearest_sink(target->forwarded, options->url),
         &target->forwarded->policy);
-    out->live = (struct live_route){.endpoint = target->forwarded, .event_id = out->id};
-    return live_route_find(out->db, target->policy.url, options->sink, &out->live);
+    out->live = (struct live_route){target->policy.url, out->id, .endpoint = target->forwarded};
+    return live_route_find(c, options->sink, &out->live);
 }
 
 /* Adds the key, and whatever else the sink adds to a forward. */

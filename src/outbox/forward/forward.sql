@@ -61,10 +61,14 @@ SELECT event_id, event_type, request, encode(raw_body, 'hex'),
 
 -- name: forward_identity
 -- Returns the members of struct forward_identity. If the forward was never written or has been purged, its idempotency key
--- is the one that hookonce_forward would give it.
+-- is the one that hookonce_forward would give it. A confirmation counts for the $window seconds in which marks are kept, and
+-- only while the sink's present $route confirms. to_jsonb lets this run on schema 40.
 SELECT
        -- include: forward_key
-       , f.id IS NOT NULL, f.confirmed_at IS NOT NULL OR EXISTS (SELECT FROM hookonce_applied WHERE message = f.id)
+       , f.id IS NOT NULL,
+       coalesce(f.confirmed_at, (SELECT at FROM hookonce_applied WHERE message = f.id))
+         > coalesce(now() - make_interval(secs => nullif($window, 0)), '-infinity')
+       AND (SELECT confirmed AND coalesce((to_jsonb(s) ->> 'route')::integer, $route) = $route FROM hookonce_sinks AS s WHERE name = $sink)
   FROM webhook_inbox AS w
        LEFT JOIN LATERAL (SELECT * FROM outbox
                            WHERE (source_provider, source_endpoint, source_event_id, sink) = ($provider, $endpoint, $event_id, $sink)

@@ -93,7 +93,8 @@ enum status forward_identify(struct db *db, const struct conf_endpoint *endpoint
     enum status status = db_query(
         db,
         SQL(forward_identity, .provider = TEXT(endpoint->policy.scheme->provider),
-            .endpoint = TEXT(endpoint->name), .event_id = TEXT(event_id), .sink = TEXT(sink->name)),
+            .endpoint = TEXT(endpoint->name), .event_id = TEXT(event_id), .sink = TEXT(sink->name),
+            .route = INT(sink->route), .window = INT(sink->window)),
         &rows);
 
     if (status == ST_OK && db_rows_count(rows) == 0)

@@ -92,22 +92,23 @@ class LiveRoute(Forward):
 
     def test_the_mark_holds(self):
         key = self.forwarded("once = on")
-        self.assertEqual((self.send("--event", "evt_1", "--url", self.url + "?token=k7Qw2Lr9"), self.effects()), (key, 1))
-        self.assertIn("its route will skip it", self.said)
+        self.assertEqual((self.send("--event", "evt_1", "--url", self.url), self.effects()), (key, 1))
+        self.assertIn("its mark makes the route skip it", self.said)
         self.assertIn("sent directly to app with its own key by ", self.cli("show", "evt_1"))
         self.assertEqual(self.db.sql("SELECT command FROM hookonce_actions WHERE command <> 'migrate'"), [("send --event evt_1 --forward app",)])
 
     @hook.long
     def test_every_way_to_name_the_route(self):
         key, file = self.forwarded("once = on"), pathlib.Path(hook._scratch, self.db.name + ".json")
-        file.write_bytes(event("evt_1"))
-        for args in (("--event", "evt_1", "--forward", "app"), (str(file), "--url", self.url),
-                     ("--event", "evt_1", "--url", self.url.replace("127.0.0.1", "user:password@LocalHost") + "/")):
+        file.write_text(json.dumps(json.loads(event("evt_1"))))
+        for args in (("--event", "evt_1", "--forward", "app"), (str(file), "--url", self.url), (str(file), "--url", self.url, "--secret", hook.SECRET),
+                     ("--event", "evt_1", "--url", self.url.replace("127.0.0.1", "user:password@LocalHost") + "//?token=k7Qw2Lr9")):
             self.assertEqual(self.send(*args), key, args)
-        self.assertEqual((self.effects(), self.records()), (1, ["sent directly to app with its own key"] * 3))
+        self.assertEqual((self.effects(), self.records()), (1, ["sent directly to app with its own key"] * 4))
+        self.assertEqual(self.db.count("hookonce_actions", "command LIKE 'send%' AND command <> 'send --event evt_1 --forward app'"), 0)
         file.write_bytes(event("evt_not_stored"))
         self.assertNotIn(key, (self.send("--event", "evt_1", "--url", self.url + "/copy"), self.send(str(file), "--url", self.url)))
-        self.assertEqual(len(self.records()), 3)
+        self.assertEqual(len(self.records()), 4)
 
     @hook.long
     def test_the_key_is_the_one_that_a_dispatcher_sends(self):
@@ -123,6 +124,26 @@ class LiveRoute(Forward):
         self.assertEqual((self.send("--event", "evt_1", "--forward", "app"), self.effects()), (replayed, 2))
         self.db.empty("outbox")
         self.assertEqual(self.send("--event", "evt_1", "--forward", "app"), key)
+
+    @hook.long
+    def test_a_file_for_a_later_endpoint(self):
+        """An edited file must not take the key of the real event, which has not been forwarded yet."""
+        self.configure(STRIPE.replace("billing", "first") + STRIPE + "forward = " + self.url)
+        self.deliver(event("evt_1"))
+        file = pathlib.Path(hook._scratch, self.db.name + ".json")
+        file.write_bytes(event("evt_1", amount=1))
+        edited = self.send(str(file), "--url", self.url)
+        self.assertIn("the file differs from the stored event", self.said)
+        key = self.dispatch()[0].headers["Hookonce-Key"]
+        file.write_bytes(event("evt_1"))
+        self.assertEqual((edited == key, self.send(str(file), "--url", self.url), self.effects()), (False, key, 2))
+
+    @hook.long
+    def test_a_new_url_has_no_mark(self):
+        self.forwarded("once = on")
+        self.configure(STRIPE + "forward = app\n[forward app]\nurl = %s/new" % self.app.url)
+        self.send("--event", "evt_1", "--forward", "app")
+        self.assertIn("this URL has confirmed no mark for it", self.said)
 
     def test_forwards_that_share_a_route(self):
         self.configure(STRIPE + "forward = refunds\nforward = orders\n" + "".join(
@@ -142,10 +163,10 @@ class LiveRoute(Forward):
     def test_a_second_effect_is_asked_for_and_recorded(self):
         self.forwarded("once = on")
         refused = self.at_a_terminal(b"n\n", "--key", "again")
-        self.assertIn("may apply the event twice: --key gives it a new key. Continue?", refused.stderr)
+        self.assertIn("may apply the event twice: --key gives it another key. Continue?", refused.stderr)
         self.assertEqual((refused.returncode, self.effects(), self.records()), (1, 1, []))
         self.assertEqual(self.at_a_terminal(b"y\n", "--key", "again").returncode, 0)
-        self.assertEqual((self.effects(), self.records()), (2, ["sent directly to app with a new key"]))
+        self.assertEqual((self.effects(), self.records()), (2, ["sent directly to app with another key"]))
 
     def test_a_route_without_marks(self):
         self.app.answer = lambda request: 200
@@ -166,4 +187,4 @@ class LiveRoute(Forward):
     def test_check_route_is_recorded(self):
         self.forwarded("once = on")
         self.operator("check-route", "--event", "evt_1", "--forward", "app", "--yes", env=hook.environment(), timeout=hook.PATIENCE)
-        self.assertEqual(self.records(), ["sent directly to app with a new key"])
+        self.assertEqual(self.records(), ["sent directly to app with another key"])
