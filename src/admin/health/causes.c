@@ -99,8 +99,8 @@ static void advise_unconfirmed(const struct finding *f, bool never_confirmed,
     if (never_confirmed)
         snprintf(
             out, FINDING_DETAIL_MAX,
-            "once = on is set, but %s has never confirmed a forward: its route has no library or does not call it, or a proxy strips Hookonce-Applied. "
-            "The application has probably applied these, so a retry would repeat their effect. Install the library, or set once = off. "
+            "once = on is set, but %s has never confirmed a forward: its route has no library or does not call it, a proxy strips Hookonce-Applied, or another page responds, such as a bot check. "
+            "Unless it is such a page, the application has probably applied these, so a retry would repeat their effect: install the library, or set once = off. "
             "Then look for the effect of each one%s. If it is there, %s. Retry only the rest",
             application, list, skip);
     else
