@@ -363,6 +363,16 @@ static void note_signed_url(struct conf_reader *r, const struct conf_endpoint *e
     }
 }
 
+static void note_several_secrets(struct conf_reader *r, const struct conf_endpoint *e)
+{
+    char note[CONF_ERROR_MAX];
+
+    if (e->written.count == 0 || (e->written.count == 1 && e->policy.secrets.count <= 1))
+        return;
+    snprintf(note, sizeof(note), CONF_SEVERAL_SECRETS, e->name);
+    conf_note(r, e->written.of[e->written.count - 1].line, note);
+}
+
 /* Returns whether all the events that a forward takes have the same type. */
 static bool takes_one_type(const struct conf_sink *sink)
 {
@@ -432,8 +442,7 @@ void conf_note_requests(struct conf_reader *r, const struct conf_endpoint *e)
         return;
     note_unsigned(r, e);
     note_signed_url(r, e);
-    if (e->written.count > 1 || e->policy.secrets.count > 1)
-        conf_note(r, e->forwards.written[0].line, CONF_SEVERAL_SECRETS);
+    note_several_secrets(r, e);
     for (int i = 0; i < e->forwards.count; i++) {
         if (e->forwards.sinks[i]->latest)
             note_latest(r, e->forwards.sinks[i]);

@@ -281,8 +281,7 @@ static void check_tenant(struct walk *w, const char *name)
         else if (paste_error_in_endpoint(&t->endpoint, error))
             snprintf(w->survey->paste_error, sizeof(w->survey->paste_error), "%s", error);
         if (t->endpoint.forwards.count > 0 && t->endpoint.policy.secrets.count > 1)
-            snprintf(w->survey->several, sizeof(w->survey->several),
-                     "tenant %s: " CONF_SEVERAL_SECRETS, t->name);
+            snprintf(w->survey->several, sizeof(w->survey->several), CONF_SEVERAL_SECRETS, t->name);
     }
     tenant_free(t);
 }

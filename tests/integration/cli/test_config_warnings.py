@@ -72,7 +72,7 @@ class Warnings(hook.Case):
         for text, noted in (GITHUB + second + forward, True), (tenants + forward, True), (GITHUB + second, False), (GITHUB + forward, False), (tenants, False):
             for command in "config", "doctor":
                 run = self.run_(text, command)
-                self.assertEqual("secrets are equally trusted" in " ".join((run.stdout + run.stderr).split()), noted, (command, text))
+                self.assertEqual("are equally trusted" in " ".join((run.stdout + run.stderr).split()), noted, (command, text))
         for command in ("doctor",), ("status", "--check"):
             self.assertEqual(*(self.run_(text + forward, *command).returncode for text in (GITHUB + second, GITHUB)))
 
