@@ -56,7 +56,11 @@ SELECT inbox.*, hour.*,
                                OR NOT has_sequence_privilege('outbox_lease_tokens', 'SELECT, USAGE'))))::bigint AS seconds
           FROM :backlog_messages AS m) AS unsent,
 
-       (SELECT count(*), extract(epoch FROM now() - min(least(created_at, now())))::bigint AS seconds
+       -- A ledger without a sink leaves such a message for each payment, so they are counted in an index alone. The
+       -- condition on delivered_to selects the index that has them by id.
+       (SELECT count(*), CASE WHEN count(*) > 0 THEN (
+                 SELECT extract(epoch FROM now() - least(created_at, now()))::bigint FROM outbox
+                  WHERE published_at = 'infinity' AND delivered_to IS NULL ORDER BY id LIMIT 1) END AS seconds
           FROM outbox WHERE published_at = 'infinity') AS unrouted,
 
        (SELECT running,
@@ -65,12 +69,13 @@ SELECT inbox.*, hour.*,
 
 -- name: health_real_messages
 -- The outbox without test traffic, which must not raise findings: the dead letters, the age of the
--- oldest message that can be sent, and the messages that match no sink.
+-- oldest message that can be sent, and the messages that match no sink. Only a thousand of those are examined for tests.
 SELECT *
   FROM (SELECT sum(count) FILTER (WHERE state = 'resting') AS dead,
                extract(epoch FROM now() - min(least(since, now())) FILTER (WHERE sendable))::bigint AS seconds
           FROM :backlog_messages AS m WHERE NOT test OR :backlog_blocks_real) AS unsent,
-       (SELECT count(*) FROM outbox WHERE published_at = 'infinity' AND NOT test) AS unrouted
+       (SELECT (SELECT count(*) FROM outbox WHERE published_at = 'infinity') - count(*) FILTER (WHERE test)
+          FROM (SELECT test FROM outbox WHERE published_at = 'infinity' ORDER BY aggregate_type, event_type LIMIT 1000) AS first) AS unrouted
 
 -- name: health_api_versions
 -- Counts the events whose API version is not the most common one of their endpoint, among the newest

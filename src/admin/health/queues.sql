@@ -1,4 +1,5 @@
 -- The queries of queues.c. All but queues_unpaused_age and queues_tenants begin with the columns RULE_* of rules.h.
+-- import: outbox/queue/routing.sql
 
 -- name: queues_unsent_forwards
 -- The unsent forwards, by sink and endpoint.
@@ -58,9 +59,13 @@ SELECT extract(epoch FROM now() - least(min(sendable_since),
 
 -- name: queues_unrouted_types
 -- The first five types of the messages that no sink takes.
-SELECT 'outbox', 0, 0, 0, string_agg(format('%s of %s', left(event_type, 60), left(aggregate_type, 60)), ', ')
-  FROM (SELECT DISTINCT aggregate_type, event_type FROM outbox
-         WHERE published_at = 'infinity' AND NOT test ORDER BY 1, 2 LIMIT 5) AS types
+SELECT 'outbox', 0, 0, 0, coalesce(string_agg(format('%s of %s', left(event_type, 60), left(aggregate_type, 60)), ', '), 'tests')
+  FROM (SELECT kind.* FROM (
+          -- include: routing_unrouted
+        ) AS kind
+         WHERE (SELECT true FROM outbox WHERE published_at = 'infinity' AND NOT test
+                                          AND (aggregate_type, event_type) = (kind.aggregate_type, kind.event_type) LIMIT 1)
+         LIMIT 5) AS types
 
 -- name: queues_open_reviews
 -- Open reviews by endpoint and reason. A review that mirrors a sink's state or a dead letter is left out,

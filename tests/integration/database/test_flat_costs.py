@@ -57,6 +57,20 @@ class Costs(dispatch_case.Dispatch):
         self.assertEqual(self.db.count("webhook_inbox", "payload <> '{}'"), 1)
         self.assertLess(self.reads("webhook_inbox"), 20 * 1000)
 
+    @hook.long
+    def test_status_counts_ignored_messages_in_an_index(self):
+        self.configure(out=["type = stdout", "event_type = Other"])
+        self.db.sql(MESSAGES % ("'infinity'", 20000))
+        self.db.sql("VACUUM ANALYZE outbox")
+        self.db.flush_statistics()
+        fetched = "SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_user_tables WHERE relname = 'outbox'"
+        before = int(self.db.one(fetched))
+        causes = subprocess.run([hook.OPERATOR, "causes", "--json"], env=self.env, capture_output=True, text=True).stdout
+        self.db.flush_statistics()
+        self.assertLess(int(self.db.one(fetched)) - before, 10000)
+        self.assertEqual([(f["count"], f["error"]) for f in json.loads(causes) if f["code"] == "messages_unrouted"],
+                         [(20000, "messages that match no sink: T of A")])
+
     @hook.slow
     def test_worker_beside_a_snapshot(self):
         """All are due at the same instant. Each second allows one scan from the beginning."""
