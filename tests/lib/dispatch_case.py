@@ -76,7 +76,7 @@ class Dispatch(hook.Case):
 
     def again(self):
         """As if the wait after a failure were over."""
-        self.db.set_deliveries("available_at = now()", "available_at < 'infinity'")
+        self.db.set_state("due")
 
     def published(self):
         return self.db.count("outbox", "published_at IS NOT NULL")

@@ -87,6 +87,11 @@ SET_DELIVERIES = """
          unrouted AS (UPDATE outbox SET {assignments} WHERE id IN (SELECT id FROM chosen WHERE NOT queued))
     UPDATE hookonce_queue SET {assignments} WHERE message_id IN (SELECT id FROM chosen)"""
 
+# How each state is stored, and which messages can get it. "due" ends a backoff or a lease, and leaves dead letters alone.
+STATES = {"due": ({"available_at": "now()"}, "available_at < '9000-01-01'"),
+          "sending": ({"available_at": "now() + interval '1 hour'", "attempts": 1, "lease_token": 1, "first_sent_at": "now()"}, "true"),
+          "dead": ({"available_at": "'infinity'", "attempts": 1}, "true")}
+
 
 class Database:
     """A fresh database with the tables, dropped by close()."""
@@ -133,6 +138,11 @@ class Database:
         """Changes those columns of the unfinished messages that match, as for messages(): in the queue, or else in the
         initial state of a message that is not routed yet."""
         self.sql(SET_DELIVERIES.format(messages=MESSAGES, assignments=assignments, where=where))
+
+    def set_state(self, state, where="true", **columns):
+        """Puts the unfinished messages that match into one of STATES. columns: further SQL values, such as attempts."""
+        assignments, condition = STATES[state]
+        self.set_deliveries(", ".join("%s = %s" % pair for pair in {**assignments, **columns}.items()), "%s AND (%s)" % (condition, where))
 
     def flush_statistics(self):
         """Ends this session and waits for the others to end: a backend reports its statistics when it exits."""

@@ -71,7 +71,7 @@ class Decisions(ActionCase):
         for _ in range(4):
             self.cli("dispatch", "--drain", "--max-attempts", "4")
             self.db.sql("UPDATE outbox SET created_at = now() - interval '4 days' WHERE sink = 'app'")
-            self.db.set_deliveries("available_at = now()", "sink = 'app' AND available_at < 'infinity'")
+            self.db.set_state("due", "sink = 'app'")
         self.assertEqual(self.open_reasons(), REASONS)
 
     def application(self, request):

@@ -25,8 +25,7 @@ class Warnings(ActionCase):
         if forward == "delivered":
             self.db.sql("UPDATE outbox SET published_at = now(), delivered_to = '{app}' WHERE " + where)
         else:
-            self.db.set_deliveries("attempts = 10, available_at = 'infinity', last_error = '500', first_sent_at = now() - interval '%d days'"
-                                   % (40 if forward == "old" else 1), where)
+            self.db.set_state("dead", where, attempts=10, last_error="'500'", first_sent_at="now() - interval '%d days'" % (40 if forward == "old" else 1))
         return self.db.one("SELECT idempotency_key FROM outbox WHERE " + where)
 
     def confirm(self, page):

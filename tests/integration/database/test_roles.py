@@ -177,7 +177,7 @@ class Roles(hook.Case):
         self.assertRegex(self.run_as(env, *as_told, env["URL"], code=2), "CRITICAL.*messages unsent for 6h 0m")
         self.assertEqual(json.loads(self.run_as(env, "status", "--json", "--database", env["URL"]))["unsent_seconds"] // 60, 360)
         self.assertIn("invoice.paid", self.run_as(env, "status", "--database", env["URL"]))
-        self.db.set_deliveries("available_at = 'infinity', attempts = 1, last_error = 'HTTP 500'")
+        self.db.set_state("dead", last_error="'HTTP 500'")
         self.db.sql("UPDATE webhook_inbox SET processed_at = NULL, outcome = NULL, available_at = 'infinity', attempts = 1, last_error = 'x'")
         self.assertRegex(self.run_as(env, "status", "--json", "--database", env["URL"]), "(?s)events_dead.*messages_dead|messages_dead.*events_dead")
         self.assertDenied(env, "SELECT payload FROM webhook_inbox", "SELECT raw_body FROM webhook_inbox", "SELECT payload FROM outbox",

@@ -15,7 +15,7 @@ class ForwardCost(Forward):
         self.deliver(event("evt_1"))
         self.assertEqual(self.db.sql("SELECT sink FROM hookonce_queue"), [("app",)])
         # The claim as a dispatcher makes it.
-        self.db.sql("UPDATE hookonce_queue SET attempts = 1, lease_token = 1, first_sent_at = now(), available_at = now() + '1 hour'")
+        self.db.set_state("sending")
         self.assertEqual(self.db.sql("SELECT state, attempts, sending, available_at > now() FROM hookonce_forwards"), [("working", "1", "t", "t")])
         self.assertEqual(self.db.sql("SELECT state, attempts FROM hookonce_messages"), [("sending", "1")])
         self.assertRegex(self.cli("outbox"), "sending +1 ")

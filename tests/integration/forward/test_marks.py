@@ -26,7 +26,7 @@ class Marks(Forward):
     def attempt(self, answer):
         """Makes one attempt for each failing forward, however long the machine takes. Returns their number."""
         self.app.answer = answer
-        self.db.sql("UPDATE hookonce_queue SET available_at = now() WHERE isfinite(available_at)")
+        self.db.set_state("due")
         return len(self.dispatch())
 
     def mark(self, request=None):

@@ -36,7 +36,7 @@ class Site(alert_case.Case):
 
     def attempt(self, status, options=""):
         self.sink_status = status
-        self.db.set_deliveries("available_at = now()", "attempts > 0 AND available_at < 'infinity'")
+        self.db.set_state("due", "attempts > 0")
         self.say("dispatch --drain " + options)
         self.age("10 minutes", "outbox", "created_at")
 

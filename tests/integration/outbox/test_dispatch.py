@@ -800,7 +800,7 @@ class Backlog(Dispatch):
     def test_failed_before_its_head(self):
         """One that failed itself before it stood behind another goes out after that, with all its attempts."""
         put(self.db, "in_1", "A", "B")
-        self.db.set_deliveries("attempts = 20, available_at = 'infinity'", "event_type = 'A'")
+        self.db.set_state("dead", "event_type = 'A'", attempts=20)
         self.db.set_deliveries("attempts = 19, last_error = 'HTTP 500'", "event_type = 'B'")
         self.assertEqual(self.drain()[0], "")
         subprocess.run([hook.OPERATOR, "outbox", "skip", "webhook:evt_in_1:A", "--yes", "--config", self.conf], check=True, stdout=subprocess.DEVNULL)
