@@ -222,7 +222,7 @@ class Tenants(Forward):
     @hook.slow
     def test_skip_lifts_no_stop_that_another_event_has_caused(self):
         self.hold_tenant(410)
-        self.db.set_deliveries("attempts = 1", "source_event_id = '2'")
+        self.db.set_deliveries("attempts = 1, last_error = 'HTTP 500'", "source_event_id = '2'")
         self.cli("skip", "2", "--note", "x", "--yes")
         self.assertEqual((self.stops(), self.sent()), (["shops/a"], []))
 
@@ -263,7 +263,7 @@ class Tenants(Forward):
         self.app.answer = lambda request: 200
         forward("a", "3")
         self.assertEqual(self.sent(), ["3", "1"])
-        self.assertEqual([probe.path for probe in self.app.probes], ["/a"])
+        self.assertEqual([(probe.path, probe.headers["Hookonce-Tenant"]) for probe in self.app.probes], [("/hookonce-probe", "a")])
 
     @hook.slow
     def test_tenant_that_is_down(self):
