@@ -211,6 +211,6 @@ class Tenants(Site):
         self.assertEqual(listed.count("invoice.paid"), 2)
         self.assertRegex(listed, r"Filtered by forward\s+shops/b")
         self.assertIn("1 forward of shops to crm is dead-lettered", self.text(""))
-        self.assertIn("6 forwards will be sent again", self.press(deed="send-all"))
+        self.assertIn("4 forwards will be sent again", self.press(deed="send-all"))  # the two that were retried are pending
         self.press(**self.form("endpoint?name=shops/b", "Retry 2 forwards"))
         self.assertEqual(self.dead(), [("shops/a", "crm"), ("shops/a", "shops")])

@@ -153,7 +153,9 @@ class Sinks(Outbox):
         put(self.db, "1", "A")
         self.db.sql("ALTER TABLE hookonce_sinks RENAME gone TO broken")
         p = self.start("--drain")
-        self.assertEqual((p.communicate(timeout=hook.PATIENCE)[0], self.listed("waiting")), ("", ["A"]))
+        printed = p.communicate(timeout=hook.PATIENCE)[0]
+        self.db.sql("ALTER TABLE hookonce_sinks RENAME broken TO gone")
+        self.assertEqual((printed, self.listed("waiting")), ("", ["A"]))
         self.assertNotEqual(p.returncode, 0)
 
     @hook.slow
