@@ -42,15 +42,19 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class Route(Handler):
+    def destination(self):
+        """Events and probes differ in the path's last segment."""
+        return self.path[1:].rpartition("/")[0]
+
     def do_POST(self):
         assert "Content-Length" in self.headers, "a POST without an event: %s" % self.headers.items()
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        status, headers = self.server.site.serve(self.path[1:], body["id"], self.headers["Hookonce-Key"])
+        status, headers = self.server.site.serve(self.destination(), body["id"], self.headers["Hookonce-Key"])
         if status is not None:
             self.respond(status, headers)
 
     def do_GET(self):
-        self.respond(self.server.site.serve_probe(self.path[1:], self.headers))
+        self.respond(self.server.site.serve_probe(self.destination(), self.headers))
 
 
 class Api(Handler):
@@ -136,11 +140,11 @@ class Site:
                  "[endpoint billing]", "path = " + self.path(tenant), "provider = stripe", "secret = %s.secret" % files,
                  "api = " + self.api.url, "api_key = %s.key" % files, *("forward = " + sink for sink in forwards)]
         for sink in forwards:
-            lines += ["[sink %s]" % sink, "url = %s/%s%s" % (self.servers[sink].url, sink, tenant and "/" + tenant), "timeout = 3m",
+            lines += ["[sink %s]" % sink, "url = %s/%s%s/events" % (self.servers[sink].url, sink, tenant and "/" + tenant), "timeout = 3m",
                       FORWARDS[sink], *self.forward_keys[sink]]
         for sink, types in self.filters.items():
             if types:
-                lines += ["[sink %s]" % sink, "type = http", "url = %s/%s" % (self.servers[sink].url, sink), "timeout = 3m",
+                lines += ["[sink %s]" % sink, "type = http", "url = %s/%s/events" % (self.servers[sink].url, sink), "timeout = 3m",
                           "secret = " + "c2VjcmV0" * 5, "idempotency_window = off", "event_type = " + ", ".join(types)]
         self.write(name, "\n".join(lines) + "\n")
 

@@ -34,7 +34,7 @@ MUTANTS = {
          ["forward/test_resend.py::Notes::test_retention"]),
         ("resend: the dashboard confirms an open-ended period", [("src/dashboard/action_resend.c", "to = now + 1", "to = now + 3600")],
          ["forward/test_resend.py::Dashboard::test_resend_on_a_site_with_nothing_unsent"]),
-        ("pause: a skipped event is forwarded", [("src/admin/events_change.sql", "$is_skip AND held", "false AND held")],
+        ("pause: a skipped event is forwarded", [("src/admin/events_change.sql", "$is_skip AND receipt_state", "false AND receipt_state")],
          ["worker/test_pause.py::Quick::test_skip"]),
         ("a preview is committed", [("src/inbox/receive.c", ", .trial = true", "")],
          ["cli/test_preview.py::Preview::test_rows_of_a_held_event"]),
