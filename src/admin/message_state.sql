@@ -223,16 +223,16 @@ WITH messages AS NOT MATERIALIZED (
 -- Defines "deliveries": the state of the messages $ids (ids separated by newlines) for each of their sinks. A message
 -- that is not routed yet, or that no sink takes, has one row.
 WITH deliveries AS (
-  SELECT o.id, key, coalesce(d.sink, o.sink) AS sink, d.attempts, d.due,
+  SELECT o.id, key, coalesce(d.sink, o.sink) AS sink, d.attempts, d.due, d.held,
          CASE WHEN d.sink IS NULL THEN o.last_error ELSE d.last_error END AS last_error, coalesce(d.state, o.state) AS state
     FROM :messages_with_state AS o LEFT JOIN LATERAL (
          SELECT sink, attempts_made AS attempts,
                 CASE WHEN available_at < '9000-01-01' THEN greatest(available_at, hold.until) END AS due,
-                coalesce(last_error, hold.why) AS last_error, :delivery_state AS state
+                hold.why AS held, last_error, :delivery_state AS state
            FROM (SELECT *, CASE WHEN o.sink IS NOT NULL THEN o.source_endpoint END AS endpoint
                    FROM :queued_deliveries AS q WHERE message_id = o.id) AS d LEFT JOIN LATERAL :delivery_hold AS hold ON true
-         UNION ALL SELECT unnest(delivered_to), NULL, NULL, NULL, 'published'
-         UNION ALL SELECT unnest(skipped_sinks), NULL, NULL, NULL, 'skipped') AS d ON true
+         UNION ALL SELECT unnest(delivered_to), NULL, NULL, NULL, NULL, 'published'
+         UNION ALL SELECT unnest(skipped_sinks), NULL, NULL, NULL, NULL, 'skipped') AS d ON true
    WHERE idempotency_key = ANY (string_to_array($ids, E'\n'))
       OR idempotency_key IS NULL AND o.id = ANY (ARRAY(SELECT substring(key FROM '^outbox:([0-9]{1,18})$')::bigint
                                                          FROM unnest(string_to_array($ids, E'\n')) AS key))

@@ -163,7 +163,9 @@ static const struct view_column columns[] = {
     {"source_endpoint", "source_endpoint", NULL, VIEW_TEXT},
     {"source_event_id", "source_event_id", NULL, VIEW_TEXT},
     {"redacted::text", "redacted", NULL, VIEW_JSON},
-    {"coalesce(last_error, :message_hold)", "last_error", "last error", VIEW_LINE},
+    {"last_error", "last_error", NULL, VIEW_TEXT},
+    {":message_hold", "held", NULL, VIEW_TEXT},
+    {"coalesce(last_error, :message_hold)", NULL, "last error", VIEW_LINE},
     {0},
 };
 
@@ -219,7 +221,9 @@ static const struct view_column delivery_columns[] = {
     {"state", "state", "state", VIEW_WORD},
     {"attempts", "attempts", "att", VIEW_NUMBER},
     {"due", "available_at", "next attempt", VIEW_TIME},
-    {"last_error", "last_error", "last error", VIEW_LINE},
+    {"last_error", "last_error", NULL, VIEW_TEXT},
+    {"held", "held", NULL, VIEW_TEXT},
+    {"coalesce(last_error, held)", NULL, "last error", VIEW_LINE},
     {messages_attempts_sql, "failed_attempts", NULL, VIEW_JSON},
     {0},
 };

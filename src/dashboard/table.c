@@ -9,7 +9,7 @@
 
 enum { TITLES_MAX = 1024 };
 
-/* How columns are shown, by their name. */
+/* How columns are shown, by their name or, if they have none, their title. */
 static const struct style {
     const char *column;
     const char *title; /* NULL: the view's */
@@ -24,6 +24,7 @@ static const struct style {
     {"event_id", .class = "id", .link = "event?id", .by_source = true, .in_lead = true},
     {"id", .class = "id", .by_source = true, .in_lead = true},
     {"last_error", .class = "id bad", .in_lead = true, .ditto = "same error as above"},
+    {"last error", .class = "id bad", .in_lead = true, .ditto = "same error as above"},
     {"state", .class = "state", .badge = true},
     {"status", .class = "state", .badge = true},
     {"about", .class = "minor", .link = "about?id"},
@@ -56,10 +57,11 @@ static bool is_number(const struct view_column *column)
 static struct style style_of(const struct view *view, int i)
 {
     const struct view_column *column = &view->columns[i];
+    const char *key = column->name != NULL ? column->name : column->title;
     struct style style = {0};
 
-    for (size_t s = 0; column->name != NULL && s < ARRAY_LEN(styles); s++) {
-        if (strcmp(styles[s].column, column->name) == 0)
+    for (size_t s = 0; s < ARRAY_LEN(styles); s++) {
+        if (strcmp(styles[s].column, key) == 0)
             style = styles[s];
     }
     if (style.title == NULL || column->title == NULL)

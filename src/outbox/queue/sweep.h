@@ -5,8 +5,8 @@
 
 #include "outbox/dispatch.h"
 
-/* Moves some due deliveries of stopped destinations out of the claims' way, and writes the reason
- * into them. forwards: as for sink_queue_claim. Adds their number to *count. */
+/* Moves some due deliveries of stopped destinations out of the claims' way.
+ * forwards: as for sink_queue_claim. Adds their number to *count. */
 enum status sink_queue_park(struct db *db, const char *forwards, int *count) MUST_CHECK;
 /* The reverse, for all destinations that are no longer stopped. Sets the deadline. */
 enum status sink_queue_unpark(struct db *db, const char *forwards, int *count) MUST_CHECK;

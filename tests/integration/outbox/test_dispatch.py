@@ -372,7 +372,7 @@ class Failures(HeldRetries):
             self.drain("--max-attempts", "2")
         self.assertEqual((len(r.requests), len(other.requests), self.published()), (1, 5, 0))
         listed = subprocess.check_output([hook.OPERATOR, "outbox", "--json", "--config", self.conf], text=True)
-        self.assertEqual(listed.count("sink crm is gone until it is resumed: HTTP 410"), 4)
+        self.assertEqual(listed.count("sink crm is gone until it is resumed: HTTP 410"), 5)
         r.answer = lambda request: 200
         subprocess.run([hook.OPERATOR, "review", "resolve", self.db.one("SELECT id FROM webhook_reviews"), "--note", "it is back",
                         "--config", self.conf], check=True, stdout=subprocess.DEVNULL)
