@@ -10,6 +10,7 @@ struct run {
     struct counter *counter;
     struct sdk_report sdk; /* the library, with the flags of all its responses */
     bool pair_unproven;
+    bool needs_order;
     bool rolls_back; /* the forced rollback has held, so a burst changes nothing */
     int failures;
     long double unit; /* by which one event changes the count */
@@ -40,7 +41,8 @@ PRINTF_LIKE(3, 4) static void say(struct run *run, enum verdict verdict, const c
     run->failures += verdict == FAILS;
 }
 
-/* Returns what was counted, as the end of the line of a check that holds. */
+/* Returns what was counted, as the end of the line of a check that holds with at most one effect.
+ */
 static const char *counted(struct run *run)
 {
     if (run->counter == NULL)
@@ -52,9 +54,9 @@ static const char *counted(struct run *run)
 }
 
 /* Allows for the rounding of a floating-point column, but not for a difference between integers. */
-static bool is_one_effect(const struct run *run)
+static bool has_effects(const struct run *run, int count)
 {
-    long double error = run->added - run->unit;
+    long double error = run->added - count * run->unit;
 
     return error * error < 0.25L && error * error <= run->unit * run->unit * 1e-6L;
 }
@@ -64,6 +66,15 @@ static bool is_confirmed(const struct reply *reply)
     return reply->success && reply->echo == ECHO_KEY;
 }
 
+static void note_library(struct run *run, const struct reply *reply)
+{
+    unsigned flags = run->sdk.flags | reply->sdk.flags;
+
+    if (reply->sdk.library[0] != '\0')
+        run->sdk = reply->sdk;
+    run->sdk.flags = flags;
+}
+
 /* Sends the requests, and counts their effects. due: a confirmation promises an effect. */
 static enum status send(struct run *run, enum route_request kind, int copies, bool due)
 {
@@ -71,12 +82,7 @@ static enum status send(struct run *run, enum route_request kind, int copies, bo
     bool confirmed = false;
 
     for (int i = 0; i < copies && status == ST_OK; i++) {
-        const struct sdk_report *sdk = &run->replies[i].sdk;
-        unsigned flags = run->sdk.flags | sdk->flags;
-
-        if (sdk->library[0] != '\0')
-            run->sdk = *sdk;
-        run->sdk.flags = flags;
+        note_library(run, &run->replies[i]);
         confirmed |= is_confirmed(&run->replies[i]);
     }
     if (status != ST_OK || run->counter == NULL)
@@ -285,7 +291,7 @@ static enum status check_pair(struct run *run)
         status = send(run, REQUEST_ORDINARY, 2, true);
     if (status != ST_OK)
         return status;
-    if (run->added != 0 && !is_one_effect(run))
+    if (run->added != 0 && !has_effects(run, 1))
         say(run, FAILS,
             "the count changed by %+.12Lg instead of %+.12Lg: if each event has the same effect, insert the mark before the work, without looking for it first, and make its id the primary key",
             run->added, run->unit);
@@ -297,6 +303,76 @@ static enum status check_pair(struct run *run)
         return explain_no_effect(run);
     else
         say(run, HOLDS, "confirmed%s", counted(run));
+    return ST_OK;
+}
+
+/* An event that fails, as after a deadlock, is sent again alone, as hookonce would retry it. */
+static enum status send_two_events(struct run *run)
+{
+    int first = run->route->event + 1;
+    enum status status = route_send_different(run->route, 2, run->replies);
+
+    for (int i = 0; i < 2 && status == ST_OK; i++) {
+        run->route->event = first + i;
+        if (!run->replies[i].success)
+            status = route_send(run->route, REQUEST_ORDINARY, 1, &run->replies[i]);
+        note_library(run, &run->replies[i]);
+    }
+    return status;
+}
+
+/* Each of the two effects may come late, as from a job. */
+static enum status count_two_effects(struct run *run)
+{
+    enum status status = ST_OK;
+
+    for (int i = 0; i < 2 && status == ST_OK && !has_effects(run, 2); i++) {
+        long double more = 0;
+
+        status = counter_await(run->counter, &more);
+        run->added += more;
+    }
+    return status == ST_OK ? counter_settle(run->counter, &run->added) : status;
+}
+
+/* Only the operator knows whether a forward's order names the row that the events share. */
+static void report_two_effects(struct run *run)
+{
+    run->needs_order = has_effects(run, 1);
+    if (has_effects(run, 2))
+        say(run, HOLDS, "confirmed, 2 effects");
+    else if (run->needs_order && run->route->ordered)
+        say(run, WARNS,
+            "the count changed by %+.12Lg instead of %+.12Lg: check that the forward's order names what the events share, such as the customer",
+            run->added, 2 * run->unit);
+    else
+        say(run, FAILS,
+            "the count changed by %+.12Lg instead of %+.12Lg, as when neither event sees the other's rows: set the forward's order to what they share, such as the customer",
+            run->added, 2 * run->unit);
+}
+
+/* A transaction hides its rows until the commit, so one event can overwrite the other's total. */
+static enum status check_two_events(struct run *run)
+{
+    enum status status;
+
+    if (run->route->options.stored.event_id != NULL || run->pair_unproven) {
+        say(run, UNTRIED, "this needs samples that each have an effect");
+        return ST_OK;
+    }
+    status = send_two_events(run);
+    if (status == ST_OK && run->counter != NULL)
+        status = count_two_effects(run);
+    if (status != ST_OK)
+        return status;
+    if (!is_confirmed(&run->replies[0]))
+        say_unconfirmed(run, &run->replies[0]);
+    else if (!is_confirmed(&run->replies[1]))
+        say_unconfirmed(run, &run->replies[1]);
+    else if (run->counter != NULL)
+        report_two_effects(run);
+    else
+        say(run, HOLDS, "confirmed");
     return ST_OK;
 }
 
@@ -350,15 +426,13 @@ static enum status check_burst(struct run *run)
 static const struct {
     const char *name;
     enum status (*run)(struct run *run);
-    bool needs_previous; /* is skipped unless the check before it holds */
+    bool
+        needs_previous; /* is skipped if the check before it fails, or is skipped for that reason */
 } checks[CHECKS_COUNT] = {
-    {"bad signature", check_bad_signature, false},
-    {"forged key", check_forged_key, false},
-    {"forced rollback", check_rollback, false},
-    {"the event", check_event, false},
-    {"its duplicate", check_duplicate, true},
-    {"concurrent pair", check_pair, true},
-    {"burst", check_burst, true},
+    {"bad signature", check_bad_signature, false}, {"forged key", check_forged_key, false},
+    {"forced rollback", check_rollback, false},    {"the event", check_event, false},
+    {"its duplicate", check_duplicate, true},      {"concurrent pair", check_pair, true},
+    {"two events", check_two_events, true},        {"burst", check_burst, true},
 };
 
 static bool has_jobs(const struct run *run)
@@ -390,6 +464,8 @@ static void conclude(const struct run *run)
         puts("The route's transaction is protected, but its jobs are not.");
     else if (run->pair_unproven)
         puts("Retries are harmless, but concurrent ones could not be tested with this event.");
+    else if (run->needs_order)
+        puts("Retries are harmless, but only the forward's order keeps the count right.");
     else
         puts("The counted effect is applied exactly once.");
 }
@@ -398,13 +474,15 @@ enum status checks_run(struct route *route, struct counter *counter)
 {
     struct run run = {.route = route, .counter = counter};
     enum status status = ST_OK;
+    bool blocked = false;
 
     for (size_t i = 0; i < ARRAY_LEN(checks) && status == ST_OK; i++) {
         run.name = checks[i].name;
         run.added = 0;
         if (run.verdict == FAILS)
             route->event++;
-        if (checks[i].needs_previous && (run.verdict == FAILS || run.verdict == UNTRIED))
+        blocked = checks[i].needs_previous && (blocked || run.verdict == FAILS);
+        if (blocked)
             say(&run, UNTRIED, "the check above must hold first");
         else
             status = checks[i].run(&run);

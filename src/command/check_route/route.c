@@ -20,11 +20,23 @@ struct request {
     struct web_transfer *transfer;
 };
 
+static const struct conf_sink *nearest_sink(const struct conf_endpoint *endpoint, const char *url)
+{
+    return endpoint != NULL ? route_url_nearest_sink(endpoint, url) : NULL;
+}
+
 static int concurrency_of(const struct conf_endpoint *endpoint, const char *url)
 {
-    const struct conf_sink *sink = endpoint != NULL ? route_url_nearest_sink(endpoint, url) : NULL;
+    const struct conf_sink *sink = nearest_sink(endpoint, url);
 
     return sink != NULL ? sink->concurrency : CONF_CONCURRENCY;
+}
+
+static bool has_order(const struct conf_endpoint *endpoint, const char *url)
+{
+    const struct conf_sink *sink = nearest_sink(endpoint, url);
+
+    return sink != NULL && sink->order != NULL;
 }
 
 static enum status open_samples(const struct command *c, struct route *route)
@@ -35,10 +47,11 @@ static enum status open_samples(const struct command *c, struct route *route)
 
     if (status == ST_OK)
         status = signer_target_url(&route->signer, o->stored.url, &route->url);
-    if (status == ST_OK)
+    if (status == ST_OK) {
         route->key_secrets = signer_key_secrets(&route->signer, route->url.data);
-    if (status == ST_OK)
         route->concurrency = concurrency_of(route->signer.endpoint, route->url.data);
+        route->ordered = has_order(route->signer.endpoint, route->url.data);
+    }
     route->conf = route->signer.conf;
     return status;
 }
@@ -192,13 +205,12 @@ static void await(struct route *route, const struct request *requests, int count
     }
 }
 
-/* burst: each request is another event. Otherwise all are the current one. */
-static enum status post(struct route *route, enum route_request kind, int count, bool burst,
-                        struct reply *replies)
+/* different: each request is another event. Otherwise all are the current one. */
+static enum status post(struct route *route, enum route_request kind, int count, bool different,
+                        int64_t silence_ms, struct reply *replies)
 {
     struct request *requests = calloc((size_t)count, sizeof(*requests));
-    int64_t silence_ms = burst ? SILENCE_MS + SILENCE_FACTOR * route->slowest_ms : TIMEOUT_MS;
-    int timeout_ms = burst ? count * TIMEOUT_MS : TIMEOUT_MS; /* a route may serve one at a time */
+    int timeout_ms = (different ? count : 1) * TIMEOUT_MS; /* a route may serve one at a time */
     enum status status = ST_OK;
 
     if (requests == NULL)
@@ -206,7 +218,7 @@ static enum status post(struct route *route, enum route_request kind, int count,
     for (int i = 0; i < count; i++)
         signed_call_init(&requests[i].call);
     for (int i = 0; i < count && status == ST_OK; i++) {
-        route->event += burst;
+        route->event += different;
         status = prepare(route, kind, &requests[i]);
     }
     for (int i = 0; i < count && status == ST_OK; i++) {
@@ -228,11 +240,12 @@ static enum status post(struct route *route, enum route_request kind, int count,
     return status;
 }
 
-enum status route_send(struct route *route, enum route_request kind, int count,
-                       struct reply *replies)
+/* As post, but every request must get a response. */
+static enum status exchange(struct route *route, enum route_request kind, int count, bool different,
+                            struct reply *replies)
 {
     int64_t began = clock_ms();
-    enum status status = post(route, kind, count, false, replies);
+    enum status status = post(route, kind, count, different, TIMEOUT_MS, replies);
 
     if (clock_ms() - began > route->slowest_ms)
         route->slowest_ms = clock_ms() - began;
@@ -243,7 +256,19 @@ enum status route_send(struct route *route, enum route_request kind, int count,
     return status;
 }
 
+enum status route_send(struct route *route, enum route_request kind, int count,
+                       struct reply *replies)
+{
+    return exchange(route, kind, count, false, replies);
+}
+
+enum status route_send_different(struct route *route, int count, struct reply *replies)
+{
+    return exchange(route, REQUEST_ORDINARY, count, true, replies);
+}
+
 enum status route_burst(struct route *route, struct reply *replies)
 {
-    return post(route, REQUEST_ROLLBACK, route->concurrency, true, replies);
+    return post(route, REQUEST_ROLLBACK, route->concurrency, true,
+                SILENCE_MS + SILENCE_FACTOR * route->slowest_ms, replies);
 }

@@ -26,6 +26,7 @@ struct route {
     struct web_multi *web;
     int64_t started;    /* the samples' time */
     int concurrency;    /* how many forwards the dispatcher would send at once */
+    bool ordered;       /* the forward has order */
     int64_t slowest_ms; /* of the responses so far */
     int event, key;     /* the numbers of the current ones; a stored event is always the same */
 };
@@ -55,6 +56,10 @@ void route_release(struct route *route);
  * response, or hookonce itself responded. */
 enum status route_send(struct route *route, enum route_request kind, int count,
                        struct reply *replies) MUST_CHECK;
+
+/* Sends count further events at once, each with its own key. The last becomes the current one.
+ * Errors as for route_send. */
+enum status route_send_different(struct route *route, int count, struct reply *replies) MUST_CHECK;
 
 /* Sends route->concurrency further events at once, each with its own key and a forced rollback.
  * Stops waiting when the route has been silent for much longer than any response has taken. */

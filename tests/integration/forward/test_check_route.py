@@ -11,7 +11,7 @@ from forward_case import Forward, event
 from marking_route import Route
 from receiver import KEY
 
-CHECKS = ["bad signature", "forged key", "forced rollback", "the event", "its duplicate", "concurrent pair", "burst"]
+CHECKS = ["bad signature", "forged key", "forced rollback", "the event", "its duplicate", "concurrent pair", "two events", "burst"]
 SAMPLE = "stripe", "checkout.session.completed"
 
 
@@ -29,7 +29,7 @@ class CheckRoute(Forward):
         self.route = self.app.answer = route(self.effects)
         run = self.command(*(what or SAMPLE), "--url", self.app.url, "--yes", *(("--count", "wc -l <" + self.effects) if count else ()))
         lines = {name.strip(): word + " " + text for word, name, text in re.findall(r"^(ok|warning|FAILED|skipped) +(.{16}) (.*)", run.stdout, re.M)}
-        self.assertEqual(list(lines)[:7], CHECKS, run)
+        self.assertEqual(list(lines)[:len(CHECKS)], CHECKS, run)
         self.assertEqual(run.returncode, int("FAILED" in run.stdout), run)
         self.proven = "exactly once" in run.stdout + run.stderr
         self.assertFalse(self.proven and (run.returncode != 0 or not count), run)
@@ -44,7 +44,7 @@ class CheckRoute(Forward):
 class Basics(CheckRoute):
     def test_a_correct_route(self):
         self.assertEqual((self.check(Route), self.proven), ({}, True))
-        self.assertEqual(len(set(self.route.effects.read_text().split())), 2)
+        self.assertEqual(len(set(self.route.effects.read_text().split())), 4)
 
     def test_without_a_count_nothing_is_proven(self):
         self.assertEqual((self.check(Route, count=False), self.proven), ({}, False))
@@ -242,6 +242,7 @@ class Amounts(CheckRoute):
             run = self.balance(expression)
             self.assertEqual(run.returncode, 0, run)
             self.assertIn("concurrent pair  confirmed, 1 effect of %s\n" % change, run.stdout)
+            self.assertIn("two events       confirmed, 2 effects\n", run.stdout)
 
     def test_an_effect_that_varies(self):
         self.assertRegex(self.balance("print 5000 * NR + (NR == 3)").stdout, r"FAILED +concurrent pair .*\+5001 instead of \+5000")
@@ -249,6 +250,66 @@ class Amounts(CheckRoute):
     def test_set(self):
         self.assertEqual(self.check(Route, *SAMPLE, "--set", "data.object.customer=cus_mine"), {})
         self.assertEqual({json.loads(request.body)["data"]["object"]["customer"] for request in self.app.requests}, {"cus_mine"})
+
+
+class Overlapping(Route):
+    """The transactions of the two events are both open before either commits."""
+
+    def __init__(self, effects):
+        super().__init__(effects)
+        self.both, self.overlapped = threading.Barrier(2, timeout=hook.PATIENCE), set()
+
+    def __call__(self, request):
+        event_id = json.loads(request.body)["id"]
+        if not event_id.endswith(("n2", "n3")) or event_id in self.overlapped:
+            return super().__call__(request)
+        self.overlapped.add(event_id)
+        return self.second(request) if self.both.wait() else super().__call__(request)
+
+    def second(self, request):
+        return super().__call__(request)
+
+
+@hook.slow
+class TwoEvents(CheckRoute):
+    class StaleTotal(Overlapping):
+        def second(self, request):
+            self.marks.add(request.headers["Hookonce-Key"])
+            return self.confirm(request.headers["Hookonce-Key"])
+
+    def test_both_have_their_effect(self):
+        self.assertEqual((self.check(Overlapping), self.proven, len(self.route.overlapped)), ({}, True, 2))
+
+    def test_an_effect_is_lost(self):
+        self.assertFailsOnly(self.StaleTotal, "two events", r"\+1 instead of \+2.*set the forward's order")
+
+    def test_the_remedy_ends_the_failure(self):
+        self.forward("order = body:data.object.customer")
+        (name, line), = self.check(self.StaleTotal).items()
+        self.assertEqual((name, self.proven), ("two events", False))
+        self.assertRegex(line, r"^warning .*\+1 instead of \+2.*check that the forward's order")
+
+    def test_a_failed_event_is_retried_with_its_key(self):
+        class Deadlock(Overlapping):
+            def second(self, request):
+                self.failed = request
+                return 500
+
+        class Broken(Route):
+            def transaction(self, request, key):
+                return 500 if json.loads(request.body)["id"].endswith("n3") else super().transaction(request, key)
+        self.assertEqual((self.check(Deadlock), self.proven), ({}, True))
+        self.assertEqual(len(self.route.effects.read_text().split()), 4)
+        self.assertIn(self.route.failed.headers["Hookonce-Key"], self.route.marks)
+        self.assertFailsOnly(Broken, "two events", "the route failed.*500")
+
+    def test_samples_about_one_object(self):
+        class Idempotent(Route):
+            def work(self, request):
+                if not self.effects.read_text():
+                    super().work(request)
+        problems = self.check(Idempotent, "stripe", "customer.created")
+        self.assertEqual({name: line.split()[0] for name, line in problems.items()}, {"concurrent pair": "warning", "two events": "skipped"})
 
 
 @hook.slow
@@ -303,6 +364,11 @@ class Warnings(CheckRoute):
 
 @hook.slow
 class StoredEvents(CheckRoute):
+    def check(self, *args):
+        problems = super().check(*args)
+        self.assertRegex(problems.pop("two events"), "^skipped")
+        return problems
+
     def test_a_route_with_a_business_key(self):
         class Idempotent(Route):
             def work(self, request):
