@@ -47,11 +47,20 @@ static void fill_member(struct json_object *event, const char *path, const char 
         fill_member(field_step(event, &step), rest, value);
 }
 
+/* Returns whether the member is a flag, such as the success that is a part of Adyen's ids. */
+static bool is_flag(struct json_object *event, const char *path)
+{
+    const char *text = json_object_get_string(field_walk(event, path));
+
+    return text != NULL && (strcmp(text, "true") == 0 || strcmp(text, "false") == 0);
+}
+
 /* As sample_fill, but leaves the place "kept" alone, which may be NULL. */
 static void fill_except(struct json_object *event, const struct scheme_place *places,
                         const char *value, const char *kept)
 {
     char one[SCHEME_PLACE_MAX], part[SCHEME_PLACE_MAX];
+    const bool has_parts = strchr(value, ':') != NULL;
     const char *next, *end;
     size_t len;
 
@@ -61,7 +70,8 @@ static void fill_except(struct json_object *event, const struct scheme_place *pl
         snprintf(one, sizeof(one), "%.*s", (int)len, place);
         snprintf(part, sizeof(part), "%.*s",
                  (int)(end == NULL ? strlen(value) : (size_t)(end - value)), value);
-        if (strncmp(one, "body:", 5) == 0 && (kept == NULL || strcmp(one, kept) != 0))
+        if (strncmp(one, "body:", 5) == 0 && (kept == NULL || strcmp(one, kept) != 0) &&
+            (has_parts || !is_flag(event, one + 5)))
             fill_member(event, one + 5, part);
         value = end == NULL ? value : end + 1;
     }

@@ -44,7 +44,8 @@ void sample_timestamp(const char *provider, int64_t time, struct buf *out);
 void sample_headers(const char *provider, int64_t time, struct buf *lines);
 
 /* Sets the value at the first of the places, if that is in the body. If the place joins several
- * fields, the value "a:b" is split among them; without a colon, each gets all of it. */
+ * fields, the value "a:b" is split among them; without a colon, each gets all of it,
+ * unless it holds true or false. */
 void sample_fill(struct json_object *event, const struct scheme_place *places, const char *value);
 
 /* Appends the body to be signed with the secret added, for a provider that sends it in the body.

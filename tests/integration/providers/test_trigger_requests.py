@@ -22,6 +22,11 @@ class Requests(unittest.TestCase):
         self.assertEqual(code, 0, err)
         return self.app.requests[0]
 
+    def test_an_id_replaces_a_flag_only_with_a_part_of_its_own(self):
+        for given, expected in ("psp", ("psp", "true")), ("psp:CAPTURE:false", ("psp", "false")):
+            item = json.loads(presets.run("trigger", "--print", "--id", given, "adyen", "CAPTURE")[1])["notificationItems"][0]["NotificationRequestItem"]
+            self.assertEqual((item["pspReference"], item["success"]), expected)
+
     def test_further_headers(self):
         headers = self.trigger("shopify", "orders/paid").headers
         for name in "Hmac-Sha256", "Topic", "Webhook-Id", "Shop-Domain", "API-Version":
