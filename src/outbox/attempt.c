@@ -147,7 +147,7 @@ struct attempt *attempt_collect(struct sink_pool *pool, int timeout_ms)
     a->state = ATTEMPT_ENDED;
     a->sent = true;
     a->result = result;
-    if (result.delivered)
+    if (result.delivered && result.echo != ECHO_KEY)
         describe_unconfirmed(&result, a->result.error);
     a->ms = (int)(clock_ms() - a->since);
     return a;

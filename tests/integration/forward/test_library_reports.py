@@ -65,6 +65,11 @@ class Reports(health_case.Case):
         self.assertRegex(self.run_("doctor").stdout, r"\nok +crm .*" + re.escape(shown))
         self.assertIn(shown, self.ask("outbox", env=self.env).body.decode())
 
+    def test_a_failure_beside_a_success_is_the_reviews_whole_error(self):
+        self.confirm(CURRENT + "; failed-after-commit")
+        self.assertEqual(self.db.sql("SELECT detail ->> 'error' FROM webhook_reviews"),
+                         [("HTTP 200: a job or callback failed after the commit: see the application's log",)])
+
     def test_malformed_header_names_no_library(self):
         self.confirm("<script>/1'; function; signed")
         self.assertEqual((self.stored(), self.codes()), ([""], ["library_outdated"]))
