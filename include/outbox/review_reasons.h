@@ -5,7 +5,7 @@
 
 #define REVIEW_UNDELIVERED  "message_undelivered"
 #define REVIEW_MAY_BE_THERE "message_may_be_there" /* a retry could repeat the effect */
-/* The application marked a forward as applied, but also reported a failure. */
+/* The application marked a forward as applied, but reported a failure or lost its response. */
 #define REVIEW_CONTRADICTION "applied_with_error"
 /* A sink's application wrote to a table that cannot roll back. One review stands for the sink. */
 #define REVIEW_NO_ROLLBACK "no_rollback"

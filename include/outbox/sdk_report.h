@@ -18,6 +18,7 @@ enum sdk_flag {
     SDK_ERRORS_UNSEEN = 1 << 5,
     SDK_FAILED_AFTER_COMMIT = 1 << 6,
     SDK_SECOND_CALL = 1 << 7,
+    SDK_DUPLICATE = 1 << 8,
 };
 
 struct sdk_report {

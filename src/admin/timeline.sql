@@ -142,7 +142,7 @@ SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', co
           FROM forwards WHERE applied_at IS NOT NULL
         UNION ALL
         SELECT r.created_at, 5.1, 'contradiction',
-               format('%s marked the event as applied, but reported a failure: review %s is open', f.sink, r.id)
+               format('%s marked the event as applied, but reported a failure or lost its response: review %s is open', f.sink, r.id)
           FROM forwards AS f JOIN messages AS m USING (id), LATERAL (
                SELECT id, created_at FROM webhook_reviews
                 WHERE (provider, endpoint, event_id, reason) = ('outbox', f.sink, m.key, 'applied_with_error')

@@ -21,7 +21,8 @@ static void explain_contradictions(const struct db_rows *rows)
         if (strcmp(db_value(rows, row, REVIEW_REASON), REVIEW_CONTRADICTION) != 0)
             continue;
         puts("\n" REVIEW_CONTRADICTION
-             ": the application marked the event as applied, but reported a failure.\n"
+             ": the application marked the event as applied, but reported a failure\n"
+             "  or lost its response. If only a job is missing, queue it by hand.\n"
              "  If the effect is missing: hookonce review replay ID\n"
              "  If it is there:           hookonce review resolve ID --note TEXT");
         return;

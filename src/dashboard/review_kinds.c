@@ -24,8 +24,8 @@ static const struct review_kind kinds[] = {
      "effect there. Skip it if you find the effect; otherwise fix the receiver and retry it.",
      CHOICES_MESSAGE},
     {REVIEW_CONTRADICTION, "Applied with an error",
-     "The application marked the event as applied, but reported a failure. Replay the event if its "
-     "effect is missing. Resolving accepts it as applied.",
+     "The application marked the event as applied, but reported a failure or lost its response. "
+     "Replay the event if its effect is missing. Resolving accepts it as applied.",
      CHOICES_REPLAY},
     {REVIEW_NO_ROLLBACK, "Table cannot roll back",
      "The application applied a forward, but wrote to a table that cannot roll back, such as a MyISAM table. If a forward fails after such a write, its retry repeats the write. Convert the tables to InnoDB, then resolve the review. It reopens if this happens again.",

@@ -58,6 +58,7 @@ struct attempt *attempt_new(const struct db_rows *rows, int row, const struct co
     /* outbox.ordered is false in forwards from before schema version 26 */
     a->unordered = a->forward && !db_true(rows, row, CLAIM_ORDERED) && sink->order == NULL;
     a->seen_seconds = seen ? db_number(rows, row, CLAIM_SEEN_SECONDS) : -1;
+    a->is_retry = db_true(rows, row, CLAIM_IS_RETRY);
     a->unconfirmed = (int)db_number(rows, row, CLAIM_UNCONFIRMED);
     a->early_retries = (int)db_number(rows, row, CLAIM_EARLY_RETRIES);
     if (db_value(rows, row, CLAIM_OWN_ERROR) != NULL)
@@ -169,6 +170,11 @@ bool attempt_is_confirmed(const struct attempt *a)
     return a->result.echo == ECHO_KEY || a->facts.marked;
 }
 
+bool attempt_follows_lost_confirmation(const struct attempt *a)
+{
+    return a->is_retry && (a->result.report.flags & SDK_DUPLICATE) != 0;
+}
+
 bool attempt_is_delivered(const struct attempt *a)
 {
     return a->verdict == VERDICT_DELIVERED || a->verdict == VERDICT_CONTRADICTORY;
@@ -190,6 +196,8 @@ const char *attempt_error(const struct attempt *a)
         return NULL;
     if (a->verdict == VERDICT_CONTRADICTORY && !a->sent)
         return a->own_error;
+    if (a->verdict == VERDICT_CONTRADICTORY && !a->result.failed_itself)
+        return "an earlier attempt committed, but its confirmation was lost: check that the jobs after the commit have run";
     return a->result.error[0] != '\0' ? a->result.error : NULL;
 }
 

@@ -26,6 +26,7 @@ enum {
     CLAIM_ORDERED,
     CLAIM_LOST_TOKEN, /* of the previous attempt, if that has recorded no result */
     CLAIM_EARLY_RETRIES,
+    CLAIM_IS_RETRY,
 };
 
 enum attempt_state {
@@ -39,8 +40,8 @@ enum attempt_state {
 enum verdict {
     VERDICT_OPEN, /* nothing is decided: it is sent */
     VERDICT_DELIVERED,
-    VERDICT_CONTRADICTORY, /* marked as applied beside the application's own error: it is delivered,
-                              with a review */
+    VERDICT_CONTRADICTORY, /* marked as applied beside the application's own error, or with a job
+                              that may be lost: it is delivered, with a review */
     VERDICT_SUPERSEDED,    /* latest = on, and a newer event has arrived */
     VERDICT_FAILED,        /* it is retried, while attempts are left */
     VERDICT_UNCONFIRMED,   /* once = on, and a success without a confirmation: it is retried too */
@@ -52,6 +53,7 @@ struct forward_facts {
     bool marked;               /* the application has committed a call of hookonce_once */
     bool superseded;           /* its sink has latest = on, and a newer event has arrived */
     bool sink_never_confirmed; /* so the application probably has no library */
+    bool sink_defers_jobs;     /* its route has reported work after the commit, for any event */
 };
 
 struct attempt {
@@ -67,6 +69,7 @@ struct attempt {
 
     /* The delivery's past, from the claim. */
     int64_t seen_seconds; /* since an earlier attempt may have reached the sink; -1: none did */
+    bool is_retry;        /* there was an earlier attempt, perhaps before an operator's retry */
     int unconfirmed;      /* successes without a confirmation */
     int early_retries;    /* attempts that a sign of recovery has brought forward */
     char own_error[SINK_ERROR_MAX]; /* if the application itself failed the previous attempt; else
@@ -119,6 +122,9 @@ bool attempt_awaits_record(const struct attempt *a);
 
 /* Returns whether the application has confirmed a forward, by an echo of its key or by a mark. */
 bool attempt_is_confirmed(const struct attempt *a);
+/* Returns whether an earlier attempt has applied the forward, but its confirmation was lost. Only
+ * that could have told whether the work after the commit succeeded. */
+bool attempt_follows_lost_confirmation(const struct attempt *a);
 
 /* The next five functions go by the verdict. This one includes a contradictory forward. */
 bool attempt_is_delivered(const struct attempt *a);

@@ -125,6 +125,10 @@ MUTANTS = {
     9: (
         ("route: a new URL inherits what the old one has shown", [("src/outbox/sink/route.sql", "s.route <> wanted.route", "false")],
          ["forward/test_reload.py::Routes::test_a_confirmation"]),
+        ("a lost response hides a lost job", [("src/outbox/forward/verdict.c", "&& a->facts.sink_defers_jobs", "&& false")],
+         ["forward/test_lost_jobs.py::LostJobs::test_any_lost_response_opens_a_review"]),
+        ("an event without jobs hides the route's jobs", [("src/outbox/forward/sdk_notes.sql", "WHEN NOT $defers AND s.library", "WHEN false AND s.library")],
+         ["forward/test_lost_jobs.py::LostJobs::test_a_dispatcher_keeps_what_another_has_learnt"]),
         ("library: no-rollback is confirmed silently", [("src/outbox/forward/sdk_notes.c", "notes->no_rollback_row = a->row;", "notes->no_rollback_row = 0;")],
          ["forward/test_library_reports.py::Reports::test_no_rollback_stays_until_it_is_resolved"]),
         ("library: a resolved no_rollback never reopens", [("src/outbox/forward/sdk_notes.sql", "reason = $reason AND resolved_at IS NULL", "reason = $reason")],

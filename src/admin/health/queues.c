@@ -159,7 +159,7 @@ static const struct {
     {"unidentified", FINDING_EVENTS_UNIDENTIFIED,
      .explanation = ": events without a usable id or type"},
     {REVIEW_CONTRADICTION, FINDING_REVIEWS_OPEN,
-     ": the application marked forwards as applied, but reported a failure",
+     ": the application marked forwards as applied, but reported a failure or lost its response",
      "check each event in the application; if its effect is missing, run hookonce review replay "
      "ID, otherwise resolve the review",
      "check each event in the application; replay it if its effect is missing, otherwise resolve "

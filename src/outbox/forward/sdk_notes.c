@@ -10,12 +10,15 @@
 #include <string.h>
 
 enum { STORE_EACH_MS = 5000 };
-enum { MEMORY_NAME, MEMORY_LIBRARY, MEMORY_CONFIRMED, MEMORY_ROUTE }; /* of sdk_notes_stored */
+/* The columns of sdk_notes_stored. */
+enum { MEMORY_NAME, MEMORY_LIBRARY, MEMORY_CONFIRMED, MEMORY_ROUTE, MEMORY_DEFERS };
 
 static void take_row(struct sdk_notes *notes, const struct db_rows *rows, int row)
 {
     notes->confirms_stored = db_true(rows, row, MEMORY_CONFIRMED);
     notes->confirms |= notes->confirms_stored;
+    notes->defers_stored = db_true(rows, row, MEMORY_DEFERS);
+    notes->defers |= notes->defers_stored;
     notes->has_stored = db_value(rows, row, MEMORY_LIBRARY) != NULL;
     if (notes->has_stored)
         snprintf(notes->stored, sizeof(notes->stored), "%s", db_value(rows, row, MEMORY_LIBRARY));
@@ -27,7 +30,7 @@ enum status sdk_notes_load(struct sdk_notes *notes, struct db *db, const struct 
     enum status status = sink_queue_read(db, sdk_notes_stored_sql, NULL, &rows);
 
     for (int i = 0; status == ST_OK && i < conf->sink_count; i++) {
-        notes[i].has_stored = notes[i].confirms_stored = false;
+        notes[i].has_stored = notes[i].confirms_stored = notes[i].defers_stored = false;
         for (int row = 0; row < db_rows_count(rows); row++) {
             if (strcmp(db_value(rows, row, MEMORY_NAME), conf->sinks[i].name) == 0 &&
                 (db_value(rows, row, MEMORY_ROUTE) == NULL ||
@@ -48,6 +51,14 @@ static struct sdk_notes *notes_of(struct sdk_notes *notes, const struct conf *co
     return sink != NULL && sink->route == a->sink->route ? &notes[sink - conf->sinks] : NULL;
 }
 
+/* Returns whether the attempt's verdict depends on something that the notes do not have. */
+static bool lacks_fact(const struct sdk_notes *notes, const struct attempt *a)
+{
+    if (attempt_follows_lost_confirmation(a))
+        return !notes->defers;
+    return a->sink->once && a->result.delivered && !notes->confirms;
+}
+
 enum status sdk_notes_recall(struct sdk_notes *notes, struct db *db, const struct conf *conf,
                              struct attempt *list)
 {
@@ -57,19 +68,20 @@ enum status sdk_notes_recall(struct sdk_notes *notes, struct db *db, const struc
     for (const struct attempt *a = list; a != NULL; a = a->next) {
         struct sdk_notes *known = notes_of(notes, conf, a);
 
-        if (known != NULL && attempt_is_confirmed(a))
+        if (known != NULL && attempt_is_confirmed(a)) {
             known->confirms = true;
+            known->defers |= (a->result.report.flags & SDK_DEFERRED_JOBS) != 0;
+        }
     }
     for (struct attempt *a = list; status == ST_OK && a != NULL; a = a->next) {
         const struct sdk_notes *known = notes_of(notes, conf, a);
 
-        if (!a->sink->once || !a->result.delivered || attempt_is_confirmed(a))
-            continue;
-        if (known != NULL && !known->confirms && !loaded) { /* another dispatcher may know more */
-            status = sdk_notes_load(notes, db, conf);
+        if (known != NULL && !loaded && lacks_fact(known, a)) {
+            status = sdk_notes_load(notes, db, conf); /* another dispatcher may know more */
             loaded = true;
         }
         a->facts.sink_never_confirmed = known == NULL || !known->confirms;
+        a->facts.sink_defers_jobs = known != NULL && known->defers;
     }
     return status;
 }
@@ -83,7 +95,8 @@ void sdk_notes_add(struct sdk_notes *all, const struct conf *conf, const struct 
         return;
     notes->latest = a->result.report;
     sdk_report_format(&notes->latest, reported);
-    notes->changed = !notes->has_stored || strcmp(notes->stored, reported) != 0;
+    notes->changed = !notes->has_stored || strcmp(notes->stored, reported) != 0 ||
+                     (notes->defers && !notes->defers_stored);
     if (attempt_cannot_roll_back(a) && notes->no_rollback_row == 0)
         notes->no_rollback_row = a->row;
 }
@@ -105,11 +118,13 @@ static enum status store_library(struct sdk_notes *notes, struct db *db,
                                  const struct conf_sink *sink)
 {
     const char *library = sdk_report_format(&notes->latest, notes->stored);
-    enum status status = run(db, SQL(sdk_notes_library, .sink = TEXT(sink->name),
-                                     .route = INT(sink->route), .library = TEXT(library)));
+    enum status status =
+        run(db, SQL(sdk_notes_library, .sink = TEXT(sink->name), .route = INT(sink->route),
+                    .library = TEXT(library), .defers = BOOL(notes->defers)));
 
     notes->has_stored = status == ST_OK;
     notes->confirms_stored |= status == ST_OK;
+    notes->defers_stored = notes->defers && status == ST_OK;
     notes->changed = status != ST_OK;
     return status;
 }

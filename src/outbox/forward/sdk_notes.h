@@ -1,7 +1,7 @@
 /* sdk_notes.h: stores what confirmations tell about a sink's application, in hookonce_sinks: that
- * it confirms at all, and the library that it names in Hookonce-Library (outbox/sdk_report.h). The
- * flag no-rollback becomes a review. These writes have transactions of their own, so that their
- * failure cannot affect a delivery. */
+ * it confirms at all, the library that it names in Hookonce-Library (outbox/sdk_report.h), and
+ * whether it has ever reported deferred-jobs. The flag no-rollback becomes a review. These writes
+ * have transactions of their own, so that their failure cannot affect a delivery. */
 #ifndef HOOKONCE_OUTBOX_SDK_NOTES_H
 #define HOOKONCE_OUTBOX_SDK_NOTES_H
 
@@ -11,6 +11,8 @@
 struct sdk_notes {
     bool confirms;        /* it has confirmed a forward */
     bool confirms_stored; /* the database knows that */
+    bool defers;          /* it has reported deferred-jobs */
+    bool defers_stored;   /* the database knows that */
     bool has_stored;      /* the database has a library */
     char stored[SDK_REPORT_MAX];
     bool changed; /* a confirmation has differed from the stored library */
@@ -27,7 +29,7 @@ enum status sdk_notes_load(struct sdk_notes *notes, struct db *db,
 /* Takes note of an ended attempt's confirmation, if it has one. all: like notes above. */
 void sdk_notes_add(struct sdk_notes *all, const struct conf *conf, const struct attempt *a);
 
-/* Sets facts.sink_never_confirmed in the unconfirmed successes of a list. notes as above. */
+/* Sets the facts about their sinks in the attempts of a list. notes as above. */
 enum status sdk_notes_recall(struct sdk_notes *notes, struct db *db, const struct conf *conf,
                              struct attempt *list) MUST_CHECK;
 

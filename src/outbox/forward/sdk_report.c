@@ -20,6 +20,7 @@ static const struct {
     {"errors-unseen", SDK_ERRORS_UNSEEN},
     {"failed-after-commit", SDK_FAILED_AFTER_COMMIT},
     {"second-call", SDK_SECOND_CALL},
+    {"duplicate", SDK_DUPLICATE},
 };
 
 /* The names under which the libraries of src/sdk report. */

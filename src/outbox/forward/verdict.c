@@ -13,6 +13,8 @@ enum verdict verdict_after_sending(const struct attempt *a)
 {
     if (!a->sent && verdict_before_sending(a) != VERDICT_OPEN)
         return verdict_before_sending(a);
+    if (attempt_follows_lost_confirmation(a) && a->facts.sink_defers_jobs)
+        return VERDICT_CONTRADICTORY;
     if (attempt_is_confirmed(a))
         return a->result.failed_itself ? VERDICT_CONTRADICTORY : VERDICT_DELIVERED;
     if (a->result.delivered && !(a->forward && a->sink->once))

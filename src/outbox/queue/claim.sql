@@ -105,7 +105,8 @@ SELECT key, lease_token, event_type, aggregate_type, aggregate_id,
        -- The past. An attempt whose dispatcher died has left a gap in the numbers. An operator's retry restarts them,
        -- and resets first_sent_at.
        CASE WHEN failed_attempt IS NOT NULL AND attempts IN (1, failed_attempt + 1) THEN coalesce(last_error, 'failed') END,
-       (SELECT count(*) FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at), ordered, lost_token, recoveries
+       (SELECT count(*) FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at), ordered, lost_token, recoveries,
+       attempts > 1 OR last_error IS NOT NULL
   FROM leased
        JOIN LATERAL (SELECT coalesce(idempotency_key, 'outbox:' || id) AS key, event_type, aggregate_type, aggregate_id,
                             created_at, payload, sink IS NOT NULL AS forward, ordered

@@ -78,7 +78,8 @@ class Reports(health_case.Case):
     def test_only_a_change_runs_a_statement(self):
         self.db.sql("CREATE TABLE writes ()")
         self.before_writes("INSERT INTO writes SELECT WHERE current_query() ~ 'confirmed = true'")
-        for library, writes in (None, 0), ("", 1), ("", 1), (CURRENT, 2), (CURRENT + "; deferred-jobs", 2), (None, 2):
+        for library, writes in (None, 0), ("", 1), ("", 1), (CURRENT, 2), (CURRENT + "; errors-unseen", 2), (None, 2), \
+                (CURRENT + "; deferred-jobs", 3), (CURRENT, 3), (CURRENT + "; deferred-jobs", 3):
             self.confirm(library)
             self.assertEqual(self.db.count("writes"), writes, library)
 
