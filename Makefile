@@ -420,7 +420,6 @@ check-types: lint-deps
 # A one-file example both declares and runs code.
 PHP_SOURCES = $(filter %.php,$(EXAMPLES) $(SDK_SOURCES)) httpd-conf/hookonce-check.php
 check-php: lint-deps
-	python3 -B tests/tools/embed_forward.py --check src/sdk/php/src/Laravel/ApplyOnce.php src/sdk/wordpress/apply-once.php
 	for f in $(PHP_SOURCES) httpd-conf/*.php tests/data/stacks/*.php; do php -l $$f || exit 1; done
 	phpcs --standard=PSR12 --exclude=PSR1.Files.SideEffects $(PHP_SOURCES)
 

@@ -1,4 +1,4 @@
-"""Mutants of src/sdk/php. The PDO files are built from the shared classes, and the Laravel file has its own copies."""
+"""Mutants of src/sdk/php. The files that users copy are built from the shared classes."""
 FORWARD = "src/sdk/php/src/Forward.php"
 GUARD = "src/sdk/php/src/Guard.php"
 DBAL = "src/sdk/php/src/DbalAdapter.php"
@@ -54,7 +54,7 @@ MUTANTS = {
          [DOCTRINE + "test_a_later_flush_writes_nothing_of_failed_work"]),
         ("PHP commits a trial", [(FORWARD, "if ($this->isTrial && $this->hasWork) {", "if (false) {")],
          [CONFORMANCE + "PdoFunction_SQLite::test_a_trial_is_rolled_back"]),
-        ("Laravel continues after SQLite's rollback", [(LARAVEL, "$this->mayHaveEnded && $this->sqliteHasEnded()", "false")],
+        ("Laravel continues after SQLite's rollback", [(GUARD, "$this->mayHaveEnded && $this->sqliteHasEnded()", "false")],
          [MIDDLEWARES + "LaravelSQLite::test_a_duplicate_key_that_ends_the_transaction"]),
     ),
     5: (
@@ -70,7 +70,7 @@ MUTANTS = {
     10: (
         ("Laravel leaves a queue's after_commit changed", [(LARAVEL, "self::setAfterCommit($queue, $afterCommit);", ";")],
          [IN_LARAVEL + "Jobs::test_nothing_leaks_to_later_requests"]),
-        ("Laravel uses READ COMMITTED with a binary log of statements", [(LARAVEL, "($settings['binlog_format'] ?? '') !== 'STATEMENT'", "true")],
+        ("Laravel uses READ COMMITTED with a binary log of statements", [(FORWARD, "($settings['binlog_format'] ?? '') !== 'STATEMENT'", "true")],
          [IN_LARAVEL + "OnMariaDB::test_a_binary_log_of_statements_keeps_the_isolation_level"]),
     ),
 }

@@ -1,13 +1,14 @@
 """Mutants of the WordPress plugin, by guarantee. tests/tools/mutants.py describes the format."""
 
 PLUGIN = "src/sdk/wordpress/apply-once.php"
+FORWARD = "src/sdk/php/src/Forward.php"
 TESTS = "sdk/test_wordpress.py::"
 WHOLE = TESTS + "WholeRequest::"
 CONFORMANCE = "sdk/test_conformance.py::wordpress_WordPress_MariaDB::"
 
 MUTANTS = {
     1: (
-        ("WordPress accepts MyISAM marks", [(PLUGIN, "$this->marksArePermanent())", "false)")],
+        ("WordPress accepts MyISAM marks", [(FORWARD, "$this->marksArePermanent())", "false)")],
          [CONFORMANCE + "test_a_myisam_mark_confirms_no_duplicate"]),
         ("WordPress ignores a failed statement", [(PLUGIN, "return $error === '' && count($errors) <= $this->earlierErrors ? null", "return true ? null")],
          [CONFORMANCE + "test_a_caught_error_is_not_confirmed_silently"]),
@@ -26,11 +27,11 @@ MUTANTS = {
         ("WordPress runs beside the function", [(PLUGIN, "$this->forward->claim();\n            $this->transaction", "$this->transaction")], [CONFORMANCE + "test_second_call"]),
         ("WordPress ignores the mark of a duplicate after an implicit commit", [(PLUGIN, "$this->forward->insertMark() || throw", "$this->forward->insertMark() ||")],
          [WHOLE + "test_a_duplicate_that_commits_during_an_implicit_commit"]),
-        ("WordPress commits a trial", [(PLUGIN, "if ($this->isTrial && $this->hasWork) {", "if (false) {")],
+        ("WordPress commits a trial", [(FORWARD, "if ($this->isTrial && $this->hasWork) {", "if (false) {")],
          [CONFORMANCE + "test_a_trial_is_rolled_back"]),
     ),
     5: (
-        ("WordPress accepts an unsigned key", [(PLUGIN, "if ($fault !== null) {\n                throw new \\Unexpected", "if (false) {\n                throw new \\Unexpected")],
+        ("WordPress accepts an unsigned key", [(FORWARD, "if ($fault !== null) {\n                throw new \\Unexpected", "if (false) {\n                throw new \\Unexpected")],
          [WHOLE + "test_a_visitor_cannot_store_a_mark"]),
         ("WordPress wraps a whole unsigned request", [(PLUGIN, "new UnsignedRoutes(new self(false))", "(new self(false))->wrapRequest()")],
          [TESTS + "WithoutASecret::test_a_visitor_cannot_roll_back_what_surrounds_the_route"]),

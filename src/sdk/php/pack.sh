@@ -14,15 +14,19 @@ bundle() {
     } | sed -E "s/(^|[^[:alnum:]_\\\\])(Forward|Guard|Statement)\\b/\\1$prefix\\2/g"
 }
 
+laravel() {
+    bundle ApplyOnce Laravel/ApplyOnce Forward Guard Statement Transaction | sed 's/^final class Transaction /final class ApplyOncePdo /'
+}
+
 build examples/php/once.php bundle Copied once Call Adapter PdoAdapter DbalAdapter OrmAdapter Transaction RejectedKey \
     Forward Guard Statement
 build examples/php/OncePDO.php bundle Once OncePDO Forward Guard Statement
 build examples/php/webhook_marks.sql cat webhook_marks.sql
-build examples/laravel/ApplyOnce.php cat src/Laravel/ApplyOnce.php
+build examples/laravel/ApplyOnce.php laravel
 build examples/laravel/2026_01_01_000000_create_webhook_marks_table.php cat migrations/*.php
 
 stage hookonce README.md composer.json webhook_marks.sql migrations/*.php src/*.php src/Laravel/*.php
 install -m 644 "$licence" "$work/hookonce/LICENSE"
 sed -i "s/@VERSION@/$version/" "$work/hookonce/composer.json"
-sed -i 's/^namespace App\\Http\\Middleware;$/namespace Hookonce\\Laravel;/' "$work/hookonce/src/Laravel/ApplyOnce.php"
+laravel | sed 's/^namespace App\\Http\\Middleware;$/namespace Hookonce\\Laravel;/' >"$work/hookonce/src/Laravel/ApplyOnce.php"
 build "packages/hookonce-composer-$version.zip" zip_of hookonce

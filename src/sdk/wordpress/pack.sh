@@ -1,7 +1,9 @@
 # shellcheck shell=sh disable=SC2154
 # Sourced by ../pack.sh.
-build examples/wordpress/apply-once.php cat apply-once.php
+sed '1,/^namespace Hookonce;$/d' ../php/src/Forward.php >"$work/forward"
+build examples/wordpress/apply-once.php sed "/^\/\/ make sdk inserts /r $work/forward" apply-once.php
 
-stage hookonce apply-once.php README.md
+stage hookonce README.md
+cp "$out/examples/wordpress/apply-once.php" "$work/hookonce"
 install -m 644 "$licence" "$work/hookonce/LICENSE"
 build "packages/hookonce-wordpress-$version.zip" zip_of hookonce

@@ -7,7 +7,6 @@ import pathlib
 import re
 import shutil
 import subprocess
-import sys
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
@@ -30,10 +29,6 @@ VERSION = (SDK / "VERSION").read_text().strip()
 class Sources(unittest.TestCase):
     def test_the_version(self):
         self.assertIn("const VERSION = '%s';" % VERSION, (SDK / "php/src/Forward.php").read_text())
-
-    def test_the_generated_copies_are_current(self):
-        files = SDK / "php/src/Laravel/ApplyOnce.php", SDK / "wordpress/apply-once.php"
-        subprocess.run([sys.executable, os.path.join(hook.TESTS, "tools/embed_forward.py"), "--check", *files], check=True)
 
 
 class Installed:

@@ -27,9 +27,8 @@ NOTICES = "wp_set_current_user(%d); do_action('all_admin_notices');"
 
 
 class Source(unittest.TestCase):
-    def test_the_version_and_the_copy_are_current(self):
+    def test_the_version(self):
         self.assertIn(" * Version: %s\n" % VERSION, PLUGIN.read_text())
-        subprocess.run(["python3", os.path.join(hook.TESTS, "tools/embed_forward.py"), "--check", PLUGIN], check=True)
 
     @hook.slow
     def test_the_released_name_of_the_class(self):

@@ -14,8 +14,7 @@
  *     if it failed, or insertMark() threw:  $forward->rollBack(fn () => ROLLBACK);
  *     otherwise:  $headers = $forward->finish(fn () => COMMIT, fn () => ROLLBACK);
  *
- * Files that must work alone carry a copy of the class, which tests/tools/embed_forward.py
- * writes. So the class imports nothing, and calls itself self.
+ * make sdk copies the class into the files that must work alone, so it imports nothing.
  */
 
 declare(strict_types=1);

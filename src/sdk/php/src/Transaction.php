@@ -1,7 +1,5 @@
 <?php
 
-// The Laravel library carries a copy of this class, which tests/tools/embed_forward.py writes.
-
 declare(strict_types=1);
 
 namespace Hookonce;
