@@ -597,7 +597,9 @@ class Psycopg(Branches, Case):
             cursor.execute(ORDER)
             self.old.commit()
             cursor.execute(ORDER)
-        self.assertRaisesRegex(self.old.Error, "must not commit", once, forward(), self.old, work)
+        self.assertRaisesRegex(NotApplied, r"remove its commit\(\)", once, forward(), self.old, work)
+        with self.assertRaises(self.old.ProgrammingError, msg="another error with the same SQLSTATE"):
+            once(forward(), self.old, lambda cursor: cursor.execute("SHOW absent"))
         self.assertStored(0, 0)
 
     def test_a_duplicate_that_has_taken_over_keeps_its_mark(self) -> None:

@@ -7,6 +7,7 @@ import threading
 from typing import Any, AsyncIterator, Callable
 
 from psycopg2 import IntegrityError
+from psycopg2.errors import UndefinedObject
 from psycopg2.extensions import TRANSACTION_STATUS_IDLE, TRANSACTION_STATUS_UNKNOWN, connection, cursor
 from psycopg2.pool import AbstractConnectionPool
 from psycopg2.sql import Composable
@@ -105,5 +106,9 @@ class _Transaction(Transaction):
         try:
             with self.db.cursor() as own:
                 require_none(self._work(own))
+        except UndefinedObject as error:  # also the error of the held cursor, at a commit
+            if self.db.info.transaction_status != TRANSACTION_STATUS_IDLE:
+                raise
+            raise NotApplied("the work must not commit: remove its commit(), because once() commits when the work returns") from error
         finally:
             self.db.cursor_factory = original
