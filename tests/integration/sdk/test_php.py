@@ -182,6 +182,24 @@ class Function(php_apps.Script):
             self.assertIn("has ended", self.php("try { Hookonce\\once($_SERVER, $db, %s); } catch (DomainException) {} %s;" % (work, use)), keep)
             self.assertNothingStored()
 
+    KEEPS = """$add = function (PDO $db, string $id) { static $kept; ($kept ??= $db->prepare('INSERT INTO orders VALUES (json(?))'))->execute([$id]); };
+        function attempt(int $number, callable $work) {
+            $request = ['REQUEST_METHOD' => 'POST', 'HTTP_HOOKONCE_KEY' => str_repeat("$number", 64)];
+            try { Hookonce\\once($request, $GLOBALS['db'], $work); echo 'applied '; } catch (Exception) { echo 'failed '; }
+        }"""
+
+    def test_a_kept_statement_is_usable_after_the_commit(self):
+        printed = self.php(self.KEEPS + "attempt(1, fn ($tx) => $add($tx, '1')); $add($db, '2'); attempt(2, fn ($tx) => $add($tx, '3'));")
+        self.assertEqual((printed, orders(self.store)), ("applied applied ", ["1", "2", "3"]))
+
+    def test_a_kept_statement_belongs_to_the_next_work(self):
+        """Also after a rollback. That work must not get away with catching its error."""
+        printed = self.php(self.KEEPS + """attempt(1, fn ($tx) => [$add($tx, '1'), throw new DomainException()]);
+            attempt(1, fn ($tx) => $add($tx, '2'));
+            $add($db, '3');
+            attempt(2, function ($tx) use ($add) { try { $add($tx, 'malformed'); } catch (PDOException) {} });""")
+        self.assertEqual((printed, orders(self.store)), ("failed applied failed ", ["2", "3"]))
+
     def test_a_helpers_transaction_in_every_form(self):
         printed = self.php("""echo Hookonce\\once($_SERVER, $db, function ($tx) use ($insert) {
                 [$begin, $rollback] = [$tx->prepare('BEGIN IMMEDIATE TRANSACTION'), $tx->prepare("-- undo\\nrollback transaction; ")];

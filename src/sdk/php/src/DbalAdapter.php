@@ -40,7 +40,7 @@ final class DbalAdapter implements Adapter
             $this->swap('transactionNestingLevel', 0); // DBAL has counted it already.
             throw $error;
         }
-        return $this->guard = new Guard($this->pdo = $pdo);
+        return $this->guard = Guard::of($this->pdo = $pdo);
     }
 
     public function perform(Forward $forward, callable $work): mixed

@@ -29,19 +29,34 @@ final class Guard
     private bool $hasCommittedEarly = false;
     private Forward $forward;
     private ?\Closure $depth = null;
+    /** Whether calls outside the work are refused: what has outlived failed work would write without its mark. */
+    private bool $isRevoked = false;
+    /** @var ?\WeakMap<\PDO, \WeakReference<self>> */
+    private static ?\WeakMap $guards = null;
 
-    /**
-     * @param bool $endsWithWork for a handle that only the work gets, as opposed to the application's connection
-     * @param bool $isLenient for an unchanged script, whose stray BEGIN or ROLLBACK does what it does in autocommit
-     */
-    public function __construct(private \PDO $pdo, private bool $endsWithWork = false, private bool $isLenient = false)
+    /** @param bool $isLenient for an unchanged script, whose stray BEGIN or ROLLBACK does what it does in autocommit */
+    public function __construct(private \PDO $pdo, private bool $isLenient = false)
     {
     }
 
-    /** @param ?\Closure(): int $depth returns how many transactions the work has open in its framework */
-    public function start(Forward $forward, ?\Closure $depth = null): void
+    /** For a connection's next transaction. A statement that earlier work has kept still reports to this guard. */
+    public static function of(\PDO $pdo): self
     {
-        [$this->forward, $this->depth, $this->isActive] = [$forward, $depth, true];
+        self::$guards ??= new \WeakMap();
+        $guard = (self::$guards[$pdo] ?? null)?->get();
+        $guard = $guard === null || $guard->isActive ? new self($pdo) : $guard;
+        self::$guards[$pdo] = \WeakReference::create($guard);
+        [$guard->failure, $guard->isNested, $guard->depth] = [null, false, null];
+        return $guard;
+    }
+
+    /**
+     * @param ?\Closure(): int $depth returns how many transactions the work has open in its framework
+     * @param bool $revokes for a handle that only the work gets, as opposed to the application's connection
+     */
+    public function start(Forward $forward, ?\Closure $depth = null, bool $revokes = false): void
+    {
+        [$this->forward, $this->depth, $this->isActive, $this->isRevoked] = [$forward, $depth, true, $revokes];
         [$this->failure, $this->isNested, $this->hasCommittedEarly] = [null, false, false];
     }
 
@@ -126,8 +141,8 @@ final class Guard
 
     private function isWatching(): bool
     {
-        if (!$this->isActive && $this->endsWithWork) {
-            throw new \LogicException('hookonce: the transaction has ended, because the work has returned');
+        if (!$this->isActive && $this->isRevoked) {
+            throw new \LogicException('hookonce: the transaction has ended without a commit');
         }
         return $this->isActive;
     }
@@ -219,7 +234,13 @@ final class Guard
 
     public function commit(): void
     {
-        $this->strictly(fn () => $this->pdo->commit());
+        [$wasRevoked, $this->isRevoked] = [$this->isRevoked, false]; // A subclass's commit() may run callbacks.
+        try {
+            $this->strictly(fn () => $this->pdo->commit());
+        } catch (\Throwable $error) {
+            $this->isRevoked = $wasRevoked;
+            throw $error;
+        }
     }
 
     /** Does nothing if the transaction has ended. */

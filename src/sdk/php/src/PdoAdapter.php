@@ -11,7 +11,6 @@ final class PdoAdapter implements Adapter
 
     public function __construct(private \PDO $pdo)
     {
-        $this->guard = new Guard($pdo, endsWithWork: true);
     }
 
     public function begin(): Guard
@@ -22,13 +21,14 @@ final class PdoAdapter implements Adapter
         if ($isHidden || $this->pdo->inTransaction()) {
             throw new \LogicException(self::ALREADY_OPEN);
         }
+        $this->guard = Guard::of($this->pdo);
         $this->guard->begin();
         return $this->guard;
     }
 
     public function perform(Forward $forward, callable $work): mixed
     {
-        $this->guard->start($forward);
+        $this->guard->start($forward, revokes: true);
         return $work(new Transaction($this->pdo, $this->guard));
     }
 

@@ -255,7 +255,7 @@ final class ApplyOnceTransaction
         }
         $this->db->selectFromWriteConnection('SELECT 1'); // Replaces a connection that was lost while it was idle.
         $this->pdo = $this->db->getPdo();
-        $this->guard = new ApplyOnceGuard($this->pdo);
+        $this->guard = ApplyOnceGuard::of($this->pdo);
         $this->jobs = new ApplyOnceJobs($this->forward, $this->db);
         $table = $this->db->getQueryGrammar()->wrapTable('webhook_marks');
         $this->forward->connect($this->guard, $this->guard->driver(), $table);
