@@ -24,6 +24,7 @@ import subprocess
 import sys
 import tempfile
 
+import conda
 import hook
 import postgres
 
@@ -91,15 +92,19 @@ class MariaDB(Database):
         self.url = "mysql://root@127.0.0.1:%d/app" % self.port
         self.options = ["--no-defaults", "--datadir=%s/data" % self.directory, "--tmpdir=" + self.directory, *self.OPTIONS]
         self.options += ["--user=root"] if os.getuid() == 0 else []
-        run = subprocess.run(["mariadb-install-db", *self.options, "--skip-test-db", "--auth-root-authentication-method=normal"],
-                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        run = subprocess.run(self.installer(), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         assert run.returncode == 0, run.stdout
         self.start()
         self.reset()
 
+    def installer(self):
+        return ["mariadb-install-db", *self.options, "--skip-test-db", "--auth-root-authentication-method=normal"]
+
+    def program(self):
+        return shutil.which("mariadbd", path=os.environ["PATH"] + ":/usr/sbin")
+
     def start(self):
-        program = shutil.which("mariadbd", path=os.environ["PATH"] + ":/usr/sbin")
-        self.process = subprocess.Popen([program, *self.options, "--bind-address=127.0.0.1", "--port=%d" % self.port, "--socket=mysql.sock",
+        self.process = subprocess.Popen([self.program(), *self.options, "--bind-address=127.0.0.1", "--port=%d" % self.port, "--socket=mysql.sock",
                                          "--character-set-server=utf8mb4", "--log-error=%s/log" % self.directory],
                                         stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         atexit.register(self.process.kill)
@@ -135,6 +140,20 @@ class MariaDB(Database):
     def kill(self):
         self.process.kill()
         self.process.wait()
+
+
+class MySQL(MariaDB):
+    """From conda-forge. By default it has a binary log of rows."""
+    OPTIONS = *MariaDB.OPTIONS, "--innodb-doublewrite=OFF", "--sync-binlog=0", "--mysqlx=OFF", "--log-bin-trust-function-creators"
+
+    def installer(self):
+        """The installer's root is known only as root@localhost, which needs name resolution."""
+        with open(self.directory + "/init.sql", "w") as script:
+            script.write("CREATE USER root@'127.0.0.1';\nGRANT ALL ON *.* TO root@'127.0.0.1' WITH GRANT OPTION;\n")
+        return [self.program(), *self.options, "--initialize-insecure", "--init-file=" + script.name]
+
+    def program(self):
+        return conda.program("mysqld")
 
 
 class PostgreSQL(Database):

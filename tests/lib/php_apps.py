@@ -85,7 +85,7 @@ class Doctrine(Pdo):
 
 
 class Laravel(Php):
-    source = "laravel_app.php"
+    source, configures_level = "laravel_app.php", True
     PROVIDERS = ("Bus\\Bus", "Cache\\Cache", "Database\\Database", "Database\\Migration", "Filesystem\\Filesystem",
                  "Foundation\\Providers\\Composer", "Queue\\Queue", "View\\View")
 

@@ -100,7 +100,7 @@ def once(library, framework, *databases, errors_unseen=()):
     lacks = {**unless("sequelize", NO_MODELS), **unless("sequelize typeorm", NO_CALLBACKS), **only("betterSqlite3 nodeSqlite libsql", SYNCHRONOUS),
              **unless("postgresJs betterSqlite3 nodeSqlite libsql knex sequelize typeorm", NO_CLOSE)}
     members = {"variables": {"LIBRARY": library, "FRAMEWORK": framework}, "databases": databases, "errors_unseen": errors_unseen,
-               "lacks": lacks, "refuses": only("pg mysql2 libsqlClient kysely", NO_BLOCKS)}
+               "lacks": lacks, "refuses": only("pg mysql2 libsqlClient kysely", NO_BLOCKS), "configures_level": library in ("prisma", "sequelize", "typeorm")}
     return type(library[0].upper() + library[1:], (Once,), members)
 
 

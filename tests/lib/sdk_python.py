@@ -31,7 +31,7 @@ class FromWheel(stack_apps.Application):
 
 class FlaskSQLAlchemy(FromWheel):
     library, databases, variables = "sqlalchemy", (MariaDB, PostgreSQL, SQLite), {"ADAPTER": "sqlalchemy"}
-    lacks = SQLALCHEMY_LACKS
+    lacks, configures_level = SQLALCHEMY_LACKS, True
 
 
 class AsyncSQLAlchemy(FromWheel):
@@ -59,6 +59,12 @@ class DjangoFunction(FromWheel):
     source, lacks = "django_app.py", DJANGO_LACKS
 
 
+class CopiedDjangoFunction(stack_apps.Django):
+    """Only Debian's Python has MySQL's driver for Django."""
+    method, library, databases, variables = "function", "django", (MariaDB,), {"METHOD": "function"}
+    lacks = DJANGO_LACKS
+
+
 class DjangoMiddleware(DjangoFunction):
     method, databases, variables = "middleware", (PostgreSQL, SQLite), {"METHOD": "middleware", "ATOMIC_REQUESTS": "1"}
 
@@ -68,4 +74,4 @@ class DjangoDecorator(stack_apps.Django):
     lacks = DJANGO_LACKS
 
 
-ADAPTERS = [Psycopg, AsyncPsycopg, Psycopg2, FlaskSQLAlchemy, AsyncSQLAlchemy, DjangoFunction, DjangoMiddleware, DjangoDecorator]
+ADAPTERS = [Psycopg, AsyncPsycopg, Psycopg2, FlaskSQLAlchemy, AsyncSQLAlchemy, DjangoFunction, CopiedDjangoFunction, DjangoMiddleware, DjangoDecorator]

@@ -13,7 +13,7 @@ GEM = pathlib.Path(hook.BUILD, "sdk/packages/hookonce-%s.gem" % VERSION)
 
 class WithGem(stack_apps.Application):
     """Has the built gem, and takes the migration from it."""
-    variables = {"RAILS_ENV": "production"}
+    variables, configures_level = {"RAILS_ENV": "production"}, True
 
     def install(self):
         self.env["GEM_HOME"] = str(self.directory / "gems")

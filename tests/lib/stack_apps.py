@@ -37,14 +37,14 @@ class Application:
     variables = {}
     marks = "webhook_marks"
     errors_unseen = ()
-    sees_body = True
+    sees_body, configures_level = True, False
     exempt, lacks, refuses = {}, {}, {}
 
     def __init__(self, database):
         self.database, self.port = database, hook.free_port()
         self.url = "http://127.0.0.1:%d/stripe" % self.port
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="stack", dir=os.environ.get("TEST_RUN_DIRECTORY")))
-        self.env = hook.environment(APP_DATABASE=database.url, PORT=str(self.port), **self.variables)
+        self.env = hook.environment(APP_DATABASE=database.url, APP_SERVER=type(database).__name__, PORT=str(self.port), **self.variables)
         database.sql("CREATE TABLE orders (id %s PRIMARY KEY, session_id TEXT NOT NULL);"
                      "CREATE TABLE customers (id INTEGER PRIMARY KEY); INSERT INTO customers VALUES (1);"
                      "CREATE TABLE scratch (id INTEGER)" % SERIAL[database.driver])
@@ -79,6 +79,8 @@ class Application:
 
 
 class Django(Application):
+    configures_level = True
+
     def install(self):
         shutil.copytree(EXAMPLES / "django/webhook_marks", self.directory / "webhook_marks")
         shutil.copy(SOURCES / "python_steps.py", self.directory)
@@ -90,7 +92,7 @@ class DjangoAtomicRequests(Django):
 
 
 class Rails(Application):
-    variables = {"RAILS_ENV": "production"}
+    variables, configures_level = {"RAILS_ENV": "production"}, True
 
     def install(self):
         for pattern, place in ("apply_once.rb", "app/controllers/concerns"), ("*_create_webhook_marks.rb", "db/migrate"):

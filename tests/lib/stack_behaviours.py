@@ -94,8 +94,8 @@ def flags(response):
     return response.headers.get("hookonce-library", "").split("; ")[1:]
 
 
-class Behaviours:
-    """A mixin for the conformance suite's Adapter."""
+class Steps:
+    """A mixin for the conformance suite's Adapter, as is Behaviours."""
 
     def play(self, steps, key=KEY, **members):
         for verb in verbs(steps):
@@ -112,6 +112,8 @@ class Behaviours:
         self.clear()
         return rows
 
+
+class Behaviours(Steps):
     def assertLeavesNothing(self, steps):
         """The later request shows that the connection is usable, and gives statements that have escaped the time to arrive."""
         self.assertRolledBack(self.play(steps))

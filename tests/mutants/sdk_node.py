@@ -29,7 +29,7 @@ MUTANTS = {
          [PG + "test_a_duplicate_runs_no_work"]),
         ("Node commits a trial", [(PROTOCOL, "const isTrial = isNew && this.trial;", "const isTrial = false;")], [PG + "test_a_trial_is_rolled_back"]),
         ("Node runs a failed attempt's statements", [(GUARD, "if (!this.open) throw", "if (false) throw")], [POSTGRES_JS + "test_failed_branch"]),
-        ("Node's middleware reads an old snapshot", [(MIDDLEWARE, ", useReadCommitted)", ")")], [EXPRESS + "test_read_committed"]),
+        ("Node reads an old snapshot", [(PROTOCOL, "(session), true);", "(session), false);")], [MYSQL2 + "test_lock_and_sum", EXPRESS + "test_lock_and_sum"]),
         ("Node runs the request's listeners outside the transaction", [(MIDDLEWARE, "context.run(transaction, emit, ...args)", "emit(...args)")],
          [RELEASED + "test_a_body_that_arrives_late"]),
     ),
@@ -41,7 +41,8 @@ MUTANTS = {
         ("Node hides a failed callback", [(PROTOCOL, 'this.flags.push("failed-after-commit");', ";")], [SEQUELIZE + "test_failed_callback"]),
     ),
     10: (
-        ("Node uses READ COMMITTED with a binary log of statements", [(MIDDLEWARE, '!values.includes("STATEMENT")', "true")], [MISUSE + "test_mariadb"]),
+        ("Node uses READ COMMITTED with a binary log of statements", [(PROTOCOL, 'values.includes("STATEMENT")', "false")], [MISUSE + "test_mariadb"]),
+        ("Node lowers SERIALIZABLE", [(PROTOCOL, ' && !values.includes("SERIALIZABLE")', "")], [MYSQL2 + "test_serializable_is_kept"]),
         ("Node commits a trial in a custom session", [(MIDDLEWARE, "succeeded && !isTrial", "succeeded")], [MISUSE + "test_sqlite"]),
     ),
     12: (

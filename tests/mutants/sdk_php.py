@@ -50,6 +50,8 @@ MUTANTS = {
          [CONFORMANCE + "PdoFunction_SQLite::test_helper_rolls_back"]),
         ("PDO runs a statement after the work", [(GUARD, "!$this->isActive && $this->isRevoked", "false")],
          [FUNCTION + "test_the_transaction_ends_with_the_work"]),
+        ("PHP reads an old snapshot", [(FORWARD, "($this->query)('SET TRANSACTION ISOLATION LEVEL READ COMMITTED');", "")],
+         [CONFORMANCE + "PdoFunction_MariaDB::test_lock_and_sum"]),
         ("Doctrine continues on a new connection", [(DBAL, "$this->guard->isActive && $this->guard->refuse(", "false && $this->guard->refuse(")],
          [DOCTRINE + "test_work_that_fails"]),
         ("Doctrine keeps the entities of failed work", [(ORM, "$this->hasWorked && $this->manager->clear();", "")],
@@ -72,7 +74,7 @@ MUTANTS = {
     10: (
         ("Laravel leaves a queue's after_commit changed", [(LARAVEL, "self::setAfterCommit($queue, $afterCommit);", ";")],
          [IN_LARAVEL + "Jobs::test_nothing_leaks_to_later_requests"]),
-        ("Laravel uses READ COMMITTED with a binary log of statements", [(FORWARD, "($settings['binlog_format'] ?? '') !== 'STATEMENT'", "true")],
+        ("Laravel uses READ COMMITTED with a binary log of statements", [(FORWARD, "in_array('STATEMENT', $values, true)", "false")],
          [IN_LARAVEL + "OnMariaDB::test_a_binary_log_of_statements_keeps_the_isolation_level"]),
     ),
 }

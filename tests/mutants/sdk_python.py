@@ -45,6 +45,7 @@ MUTANTS = {
          [CONFORMANCE + "DjangoFunction_SQLite::test_a_duplicate_runs_no_work"]),
         ("Python commits a trial", [(TRANSACTION, "if self.forward.is_trial:\n", "if False:\n")],
          [CONFORMANCE + "DjangoFunction_SQLite::test_a_trial_is_rolled_back"]),
+        ("SQLAlchemy reads an old snapshot", [(SQLALCHEMY, "keeps_level=chosen is not None", "keeps_level=True")], [CONFORMANCE + "FlaskSQLAlchemy_MariaDB::test_lock_and_sum"]),
         ("Python's handle outlives the work", [(GUARD, "if self.has_ended:", "if False:")], [WORK + "test_psycopg"]),
         ("Python continues after SQLite's rollback", [(GUARD, "return bool(driver.in_transaction)", "return True")],
          [MIDDLEWARES + "DjangoSQLite::test_a_duplicate_key_that_ends_the_transaction"]),
@@ -61,6 +62,6 @@ MUTANTS = {
          [CONFORMANCE + "DjangoFunction_SQLite::test_failed_callback"]),
     ),
     10: (
-        ("Django uses READ COMMITTED with a binary log of statements", [(DECORATOR, '"STATEMENT"', '""')], [WORK + "test_django_on_mariadb"]),
+        ("Django uses READ COMMITTED with a binary log of statements", [(TRANSACTION, '"STATEMENT"', '""')], [WORK + "test_django_on_mariadb"]),
     ),
 }

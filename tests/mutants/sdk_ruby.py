@@ -29,7 +29,7 @@ MUTANTS = {
         ("Ruby commits a trial", [(TRANSACTION, "!@succeeded || @forward&.trial?", "!@succeeded")], [FUNCTION + "test_a_trial_is_rolled_back"]),
         ("Rails continues after a reconnection", [(GUARD, "connection.transaction_manager.equal?(@transactions)", "connection")],
          [OWN + "Function::test_misuse_rolls_back"]),
-        ("Rails keeps REPEATABLE READ", [(CONCERN, "read_committed: true", "read_committed: false")], [MIDDLEWARE + "test_read_committed"]),
+        ("Rails keeps REPEATABLE READ", [(TRANSACTION, "{ isolation: :read_committed }", "{}")], [MIDDLEWARE + "test_lock_and_sum"]),
     ),
     5: (
         ("Ruby accepts any signature", [(FORWARD, "OpenSSL.secure_compare(mac, expected)", "mac && expected")], [FUNCTION + "test_bad_signatures"]),
@@ -44,7 +44,7 @@ MUTANTS = {
          [OWN + "Function::test_a_queue_that_is_down_is_reported_with_the_confirmation"]),
     ),
     10: (
-        ("Rails uses READ COMMITTED with a binary log of statements", [(TRANSACTION, " && @marks.read_committed_allowed?", "")],
+        ("Rails uses READ COMMITTED with a binary log of statements", [(TRANSACTION, "values.include?('STATEMENT')", "false")],
          [OWN + "CopiedConcern::test_with_a_binary_log_of_statements"]),
     ),
 }

@@ -349,17 +349,6 @@ export function postgres(pool) {
 }
 
 /**
- * The route was written for autocommit: after it has taken a lock, it expects to read current rows. But with a binary log
- * of statements, MySQL refuses every write to InnoDB at READ COMMITTED.
- * @param {Session["select"]} select
- */
-async function useReadCommitted(select) {
-  const rows = await select("SHOW VARIABLES WHERE Variable_name IN ('log_bin', 'sql_log_bin', 'binlog_format')");
-  const values = rows.flatMap((row) => Object.values(row).map(String)); // the pool may return rows as arrays
-  if (!values.includes("STATEMENT") || values.includes("OFF")) await select("SET TRANSACTION ISOLATION LEVEL READ COMMITTED");
-}
-
-/**
  * The adapter for a pool of the package mysql2/promise.
  * @param {any} pool
  */
@@ -376,7 +365,7 @@ export function mysql(pool) {
     });
     return client;
   }
-  const adapter = mysqlAdapter(pool, (connection) => connection, useReadCommitted);
+  const adapter = mysqlAdapter(pool, (connection) => connection);
   redirect(pool, adapter, {
     query: (transaction, ...args) => transaction.query(pool, "query", args),
     execute: (transaction, ...args) => transaction.query(pool, "execute", args),

@@ -132,16 +132,15 @@ function guardedMysql(connection, guard) {
 /**
  * @param {any} pool A pool of mysql2/promise.
  * @param {(connection: any, guard: Guard) => unknown} expose Returns what the work gets.
- * @param {(select: Session["select"]) => unknown} [prepare] Runs before the transaction begins.
  * @returns {Adapter}
  */
-export function mysqlAdapter(pool, expose = guardedMysql, prepare = undefined) {
+export function mysqlAdapter(pool, expose = guardedMysql) {
   /** @type {Adapter["transaction"]} */
-  async function transaction(run, guard) {
+  async function transaction(run, guard, readCommitted) {
     const connection = await pool.getConnection();
     const session = mysqlSession(connection, expose(connection, guard));
     async function runAndCommit() {
-      await prepare?.(session.select);
+      if (readCommitted) await connection.query("SET TRANSACTION ISOLATION LEVEL READ COMMITTED");
       await connection.query("BEGIN");
       await run(session);
       await connection.query("COMMIT");

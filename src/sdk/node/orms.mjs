@@ -68,7 +68,7 @@ function prismaView(tx, guard) {
 export function prismaAdapter(db) {
   refuseOpenTransaction(typeof db.$extends !== "function");
   /** @type {Adapter["transaction"]} */
-  function transaction(run, guard) {
+  function transaction(run, guard, readCommitted) {
     /** @type {string | undefined} The protocol's latest statement. */
     let own;
     /** @type {Session} */
@@ -91,12 +91,13 @@ export function prismaAdapter(db) {
       await run((session = { tx: prismaView(tx, guard), execute, select: (sql) => tx.$queryRawUnsafe((own = sql)) }));
     }
     // Prisma's default limits, of 2 and 5 seconds, would fail work that succeeds without a transaction.
-    return db.$extends({ query: { $allOperations } }).$transaction(start, { maxWait: TIME_LIMIT_MS, timeout: TIME_LIMIT_MS });
+    const options = { maxWait: TIME_LIMIT_MS, timeout: TIME_LIMIT_MS, ...(readCommitted && { isolationLevel: "ReadCommitted" }) };
+    return db.$extends({ query: { $allOperations } }).$transaction(start, options);
   }
   const dialect = dialectOf(db._activeProvider);
   const driver = db._engineConfig?.adapter;
   const shared = dialect === "sqlite" && driver?.adapterName !== undefined && driver.adapterName !== "@prisma/adapter-libsql";
-  return { pool: driver?.externalPool ?? driver ?? db._engineConfig ?? db, dialect, transaction, shared };
+  return { pool: driver?.externalPool ?? driver ?? db._engineConfig ?? db, dialect, transaction, shared, level: db._engineConfig?.transactionOptions?.isolationLevel };
 }
 
 /**
@@ -154,7 +155,7 @@ export function drizzleAdapter(db) {
   const onPostgresJs = driver === "PostgresJsSession"; // whose own savepoints Drizzle uses
   const client = db.session?.client;
   /** @type {Adapter["transaction"]} */
-  function transaction(run, guard) {
+  function transaction(run, guard, readCommitted) {
     /** @param {any} tx */
     function start(tx) {
       const guarded = connection ? drizzleView(tx, connection(tx.session, guard)) : tx;
@@ -163,7 +164,8 @@ export function drizzleAdapter(db) {
       return run({ tx: view, execute: (sql) => tx.run(sql), select: (sql) => tx.all(sql) });
     }
     if (synchronous) refuseOpenTransaction(client?.inTransaction);
-    return synchronous ? db.transaction(start, { behavior: "immediate" }) : db.transaction(async (/** @type {any} */ tx) => start(tx));
+    if (synchronous) return db.transaction(start, { behavior: "immediate" });
+    return db.transaction(async (/** @type {any} */ tx) => start(tx), readCommitted ? { isolationLevel: "read committed" } : undefined);
   }
   // A Client of pg, or a connection of mysql2, in place of a pool.
   const shared = client?.connectionParameters !== undefined || typeof client?.beginTransaction === "function";
@@ -207,8 +209,8 @@ export function kyselyAdapter(db) {
   const sample = db.withoutPlugins().deleteFrom("t").where("c", "=", 0).compile().sql.split(" where ")[1];
   const dialect = dialectOf({ '"c" = $1': "postgres", "`c` = ?": "mysql", '"c" = ?': "sqlite" }[String(sample)] ?? "this dialect of Kysely");
   /** @type {Adapter["transaction"]} */
-  const transaction = (run, guard) =>
-    db.transaction().execute(async (/** @type {any} */ tx) => {
+  const transaction = (run, guard, readCommitted) =>
+    (readCommitted ? db.transaction().setIsolationLevel("read committed") : db.transaction()).execute(async (/** @type {any} */ tx) => {
       const query = (/** @type {string} */ sql) => tx.withoutPlugins().executeQuery(kyselyQuery(sql));
       await run({ tx: await guardedKysely(tx, guard), execute: async (sql) => (await query(sql)).numAffectedRows, select: async (sql) => (await query(sql)).rows });
     });
@@ -254,7 +256,7 @@ export function knexAdapter(db) {
   refuseOpenTransaction(db.isTransaction);
   const dialect = dialectOf(db.client.dialect);
   /** @type {Adapter["transaction"]} */
-  const transaction = (run, guard) =>
+  const transaction = (run, guard, readCommitted) =>
     db.transaction((/** @type {any} */ tx) => {
       const { commit, rollback } = tx;
       /** @type {string} The protocol's latest statement. */
@@ -262,7 +264,7 @@ export function knexAdapter(db) {
       const session = driverSession(guardKnex(tx, guard, (sql) => sql === own), dialect, (sql) => tx.raw((own = sql)));
       // If this returned the promise, Knex would end the transaction with the methods that the work has.
       (async () => run(session))().then(commit, rollback);
-    });
+    }, readCommitted ? { isolationLevel: "read committed" } : undefined);
   return { pool: db.client.pool ?? db, dialect, transaction };
 }
 
@@ -332,10 +334,10 @@ export function sequelizeAdapter(db) {
   const dialect = dialectOf(db.getDialect());
   hookSequelize(db);
   /** @type {Adapter["transaction"]} */
-  async function transaction(run, guard) {
+  async function transaction(run, guard, readCommitted) {
     /** @type {SequelizeScope["callbacks"]} */
     const callbacks = [];
-    await db.transaction(async (/** @type {any} */ tx) => {
+    await db.transaction(readCommitted ? { isolationLevel: "READ COMMITTED" } : {}, async (/** @type {any} */ tx) => {
       const { commit, rollback } = tx;
       const own = { transaction: tx, hookonce: true };
       try {
@@ -358,7 +360,7 @@ export function sequelizeAdapter(db) {
   }
   const shared = dialect === "sqlite" && (db.options.storage ?? db.options.host ?? ":memory:") === ":memory:";
   const { pool } = db.connectionManager;
-  return { pool: pool?.write ?? pool ?? db, dialect, shared, errorsUnseen: true, transaction };
+  return { pool: pool?.write ?? pool ?? db, dialect, shared, errorsUnseen: true, level: db.options.isolationLevel, transaction };
 }
 
 /**
@@ -411,13 +413,13 @@ async function runInTypeorm(db, runner, ...[run, guard]) {
 export function typeormAdapter(db) {
   const dialect = dialectOf(db.options.type);
   /** @type {Adapter["transaction"]} */
-  async function transaction(run, guard) {
+  async function transaction(run, guard, readCommitted) {
     const runner = db.createQueryRunner();
     refuseOpenTransaction(runner.isTransactionActive);
     if (dialect === "sqlite") guard.sqlite = db.driver.databaseConnection;
     let committing = false;
     try {
-      await runner.startTransaction();
+      await runner.startTransaction(readCommitted ? "READ COMMITTED" : undefined);
       await runInTypeorm(db, runner, run, guard);
       committing = true;
       await runner.commitTransaction();
@@ -433,5 +435,5 @@ export function typeormAdapter(db) {
       await runner.release();
     }
   }
-  return { pool: db.driver.master ?? db.driver.pool ?? db, dialect, shared: dialect === "sqlite", transaction };
+  return { pool: db.driver.master ?? db.driver.pool ?? db, dialect, shared: dialect === "sqlite", level: db.options.isolationLevel, transaction };
 }

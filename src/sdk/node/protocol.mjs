@@ -27,7 +27,9 @@ const TOLERANCE_SECONDS = 300;
  * @typedef {object} Adapter
  * @property {object} pool What the attempts take turns on: the same object for every handle of one pool or connection.
  * @property {"postgres" | "mysql" | "sqlite"} dialect
- * @property {(run: (session: Session) => any, guard: Guard) => any} transaction Commits unless run throws.
+ * @property {(run: (session: Session) => any, guard: Guard, readCommitted?: boolean) => any} transaction Commits unless run
+ *   throws. Without readCommitted, it has the application's isolation level.
+ * @property {unknown} [level] The isolation level that the application has chosen in the library's own options.
  * @property {boolean} [synchronous] The work must not yield, so that no other request can run during the transaction.
  * @property {boolean} [shared] Statements of other requests would join the transaction.
  * @property {boolean} [errorsUnseen] An error that the work catches does not fail the attempt, unless it ends the transaction.
@@ -142,6 +144,7 @@ const NO_SAVEPOINTS = "1178";
 const ACCESS_DENIED = ["ER_TABLEACCESS_DENIED_ERROR", 1142];
 const MARKS_WITHOUT_ROLLBACK = `SELECT 1 AS found FROM information_schema.tables JOIN information_schema.engines USING (engine)
   WHERE table_schema = DATABASE() AND table_name = 'webhook_marks' AND transactions = 'NO'`;
+const SETTINGS = "SHOW VARIABLES WHERE Variable_name IN ('log_bin', 'sql_log_bin', 'binlog_format', 'transaction_isolation', 'tx_isolation')";
 
 /** PostgreSQL evaluates a held cursor at the commit, so every COMMIT fails until this one is closed. */
 const FORBID_COMMIT = "DECLARE hookonce CURSOR WITH HOLD FOR SELECT current_setting('hookonce: the work must not commit')";
@@ -235,6 +238,7 @@ class Attempt {
   #committedEarly;
   /** @type {boolean | undefined} Whether the mark was found after the commit, once that is known. */
   #isStored;
+  #readsCommitted = false;
 
   /**
    * @param {Adapter} adapter
@@ -253,9 +257,9 @@ class Attempt {
 
   /** @returns {Promise<Record<string, string>>} The response headers. */
   async run() {
-    const { mark, adapter, guard } = this;
+    const { mark, guard } = this;
     try {
-      await this.#transaction((session) => (adapter.dialect === "postgres" ? this.#applyWithCursor(session) : this.#applyWithSavepoint(session)));
+      await this.#apply();
     } catch (error) {
       if (error !== TRIAL_ENDED) throw this.#committedEarly ?? error;
       return { "Hookonce-Trial": "rolled-back", "Hookonce-Library": this.#library() };
@@ -270,6 +274,31 @@ class Attempt {
     }
     if (failures.length > 0) this.flags.push("failed-after-commit");
     return mark ? { "Hookonce-Applied": mark.key, "Hookonce-Library": this.#library() } : {};
+  }
+
+  /** Most libraries give no connection before BEGIN. So on MySQL, the transaction starts over if its level was the wrong guess. */
+  async #apply() {
+    const { dialect, level } = this.adapter;
+    if (dialect === "postgres") return this.#transaction((session) => this.#applyWithCursor(session));
+    this.#readsCommitted = dialect === "mysql" && !/serializable|repeatable/i.test(String(level));
+    if (dialect === "mysql" && /repeatable/i.test(String(level))) this.#reportSnapshot();
+    if (this.#readsCommitted) await this.#transaction((session) => this.#applyAtReadCommitted(session), true);
+    if (!this.#readsCommitted) await this.#transaction((session) => this.#applyWithSavepoint(session));
+  }
+
+  /** After it has taken a lock, the work expects to read current rows. @param {Session} session @returns {Steps} */
+  *#applyAtReadCommitted(session) {
+    const values = /** @type {object[]} */ (yield session.select(SETTINGS)).flatMap((row) => Object.values(row).map(String));
+    const logsStatements = values.includes("STATEMENT") && !values.includes("OFF"); // which forbids writes at this level
+    this.#readsCommitted = !logsStatements && !values.includes("SERIALIZABLE");
+    if (this.#readsCommitted) yield* this.#applyWithSavepoint(session);
+    else if (!values.includes("SERIALIZABLE")) this.#reportSnapshot();
+  }
+
+  #reportSnapshot() {
+    if (!this.mark) return;
+    this.flags.push("repeatable-read");
+    console.error("hookonce: repeatable-read: the work may read old rows, even after it takes a lock; allow READ COMMITTED in the connection's settings and in binlog_format");
   }
 
   /** @param {Mark} mark */
@@ -291,7 +320,7 @@ class Attempt {
   }
 
   /** @param {(session: Session) => Steps} steps */
-  async #transaction(steps) {
+  async #transaction(steps, readCommitted = false) {
     /** @type {{ error: unknown } | undefined} */
     let failure;
     let [finished, ended] = [false, false];
@@ -308,7 +337,7 @@ class Attempt {
       }
     }
     try {
-      await this.adapter.transaction((session) => proceed(recorded(session)), this.guard);
+      await this.adapter.transaction((session) => proceed(recorded(session)), this.guard, readCommitted);
     } catch (error) {
       throw failure ? failure.error : error; // some drivers throw the error of their ROLLBACK instead
     } finally {

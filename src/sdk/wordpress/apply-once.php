@@ -355,7 +355,6 @@ final class Transaction
     public function begin(string $key): bool
     {
         $this->key = $key;
-        $this->forward->useReadCommitted();
         $this->run('START TRANSACTION');
         $this->run('SET autocommit = 0');
         if (!$this->forward->insertMark()) {
@@ -405,10 +404,7 @@ final class Transaction
             return;
         }
         $this->isMarkWithdrawn = false;
-        try {
-            $this->forward->useReadCommitted();
-        } catch (RuntimeException) { // A transaction has begun already.
-        }
+        $this->forward->avoidSnapshot();
         $this->forward->insertMark() || throw new RuntimeException('another attempt has stored the mark meanwhile');
     }
 

@@ -23,8 +23,9 @@ from django.views.decorators.csrf import csrf_exempt
 from python_steps import Steps, finish, route
 
 METHOD = os.environ.get("METHOD", "decorator")
-# MySQL's level is not Django's default, so that the decorator has to change it.
-OPTIONS = {"sqlite": {"timeout": 300}, "mysql": {"isolation_level": "repeatable read"}, "postgresql": {"pool": True} if django.VERSION >= (5, 1) else {}}
+# With None, MySQL keeps its own level instead of Django's default, so that the library has to change it.
+OPTIONS = {"sqlite": {"timeout": 300}, "mysql": {"isolation_level": os.environ.get("APP_ISOLATION")},
+           "postgresql": {"pool": True} if django.VERSION >= (5, 1) else {}}
 url = urlsplit(os.environ["APP_DATABASE"])
 settings.configure(
     ALLOWED_HOSTS=["127.0.0.1", "localhost"],

@@ -26,7 +26,7 @@ class Database
     public function run(string $sql): void
     {
         $this->connection->executeStatement($sql);
-        $this->hasSentBegin = stripos($sql, 'BEGIN') === 0;
+        $this->hasSentBegin = $this->hasSentBegin || preg_match('/BEGIN|START/i', $sql);
     }
 
     public function insert(string $name): void

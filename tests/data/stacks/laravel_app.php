@@ -19,6 +19,7 @@ class Routes extends Illuminate\Support\ServiceProvider
     {
         $this->app->make(Contracts\Debug\ExceptionHandler::class)->renderable(fn (DomainException $e) => response(''));
         getenv('APP_USER') && config(['database.connections.shop.username' => getenv('APP_USER')]);
+        getenv('APP_ISOLATION') && config(['database.connections.shop.isolation_level' => getenv('APP_ISOLATION')]);
         if (file_exists('routes.php')) {
             require 'routes.php';
         } elseif (getenv('EXPLICIT')) {

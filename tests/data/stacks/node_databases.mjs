@@ -13,6 +13,7 @@
 //   close(tx), invalid(tx, id), afterCommit(tx, callback)   as in tests/lib/stack_behaviours.py
 const { href, protocol, pathname } = new URL(process.env.APP_DATABASE);
 const kind = { "postgresql:": "pg", "mysql:": "mysql", "sqlite:": "sqlite" }[protocol];
+const isolationLevel = process.env.APP_ISOLATION;
 const PATIENCE_MS = 300_000;
 
 async function pgPool() {
@@ -53,7 +54,8 @@ async function drizzle(driver, client) {
 
 const prismaDrivers = {
   pg: async () => new (await import("@prisma/adapter-pg")).PrismaPg(await pgPool()),
-  mysql: async () => new (await import("@prisma/adapter-mariadb")).PrismaMariaDb(href.replace("mysql:", "mariadb:")),
+  // MySQL, unlike MariaDB, cannot prepare SAVEPOINT.
+  mysql: async () => new (await import("@prisma/adapter-mariadb")).PrismaMariaDb(href.replace("mysql:", "mariadb:"), { useTextProtocol: process.env.APP_SERVER === "MySQL" }),
   sqlite: async () => new (await import("@prisma/adapter-libsql")).PrismaLibSql({ url: `file:${pathname}` }),
 };
 
@@ -89,7 +91,8 @@ export const libraries = {
   },
   async prisma(adapter) {
     const { PrismaClient } = await import(`./prisma/${kind}/client.ts`);
-    const db = new PrismaClient({ adapter: adapter ?? (await prismaDrivers[kind]()) });
+    const transactionOptions = { isolationLevel: { SERIALIZABLE: "Serializable", "REPEATABLE READ": "RepeatableRead" }[isolationLevel] };
+    const db = new PrismaClient({ adapter: adapter ?? (await prismaDrivers[kind]()), transactionOptions });
     // Prisma would reject a NULL before the database does.
     const order = (tx, sessionId) =>
       sessionId === null ? tx.$executeRaw`INSERT INTO orders (session_id) VALUES (NULL)` : (tx ?? db).order.create({ data: { sessionId } });
@@ -120,7 +123,7 @@ export const libraries = {
   },
   async sequelize() {
     const { DataTypes, Sequelize } = await import("sequelize");
-    const db = kind === "sqlite" ? new Sequelize({ dialect: "sqlite", storage: pathname, logging: false }) : new Sequelize(href, { logging: false });
+    const db = kind === "sqlite" ? new Sequelize({ dialect: "sqlite", storage: pathname, logging: false }) : new Sequelize(href, { logging: false, isolationLevel });
     const Order = db.define("order", { session_id: DataTypes.TEXT }, { timestamps: false });
     const order = (transaction, id) => Order.create({ session_id: id }, { transaction });
     const hooks = { beforeValidate: (_, { transaction, name }) => order(transaction, name) };
@@ -140,7 +143,7 @@ export const libraries = {
     const { DataSource, EntitySchema } = await import("typeorm");
     const Order = new EntitySchema({ name: "orders", columns: { id: { type: Number, primary: true, generated: true }, session_id: { type: "text" } } });
     const where = { pg: { type: "postgres", url: href }, mysql: { type: "mysql", url: href }, sqlite: { type: "better-sqlite3", database: pathname } };
-    const db = await new DataSource({ ...where[kind], entities: [Order] }).initialize();
+    const db = await new DataSource({ ...where[kind], entities: [Order], isolationLevel }).initialize();
     const order = (tx, id) => (tx ?? db).getRepository(Order).save({ session_id: id });
     // TypeORM reports nested transactions to its subscribers too. Each runner has a list of callbacks for each level.
     const levels = ({ queryRunner }) => (queryRunner.levels ??= []);

@@ -41,7 +41,7 @@ def sqlalchemy_options(**drivers: str) -> tuple[str, dict[str, Any]]:
     scheme, rest = URL.split("://")
     if scheme == "sqlite":
         return drivers[scheme] + ":///" + rest, {"connect_args": {"timeout": 300}}
-    return drivers[scheme] + "://" + rest, {"pool_pre_ping": True}
+    return drivers[scheme] + "://" + rest, {"pool_pre_ping": True, "isolation_level": os.environ.get("APP_ISOLATION")}
 
 
 def orm_work(session: Any, session_id: str, mode: str) -> None:

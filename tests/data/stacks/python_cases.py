@@ -816,7 +816,13 @@ class DjangoOnMariaDB(Case):
                 self.sql(f"SET sql_log_bin = {log}, binlog_format = {binlog_format}")
                 response = wrapped(RequestFactory().post("/", b"body", "text/plain", **headers))
                 self.assertEqual((response["Hookonce-Applied"], response.content), (KEY, seen))
+                self.assertEqual("; repeatable-read" in response["Hookonce-Library"], seen == b"0")
                 self.assertStored(1, 1)
+        self.setUp()
+        with transaction.atomic(), self.assertLogs("hookonce", "WARNING"):  # a running transaction cannot change its level
+            self.sql("SELECT count(*) FROM customers")
+            response = apply_once(view)(RequestFactory().post("/", b"body", "text/plain", **headers))
+        self.assertEqual((response.content, response["Hookonce-Library"].split("; ")[-1]), (b"0", "repeatable-read"))
 
     def test_the_released_helpers(self) -> None:
         from django.core.exceptions import ImproperlyConfigured

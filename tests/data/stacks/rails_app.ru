@@ -13,6 +13,9 @@ require 'action_controller/railtie'
 require 'hookonce' if ENV['GEM_HOME'] || ENV['RUBYLIB']
 
 ENV['DATABASE_URL'] = ENV.fetch('APP_DATABASE').sub('mysql:', 'mysql2:').sub(%r{sqlite://(.*)}, 'sqlite3:\1?timeout=300000')
+ENV['APP_ISOLATION']&.then do |level|
+  ENV['DATABASE_URL'] += "?init_command=SET SESSION TRANSACTION ISOLATION LEVEL #{level}".gsub(' ', '%20')
+end
 
 class Shop < Rails::Application
   config.load_defaults Rails::VERSION::STRING.to_f

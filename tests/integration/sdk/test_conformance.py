@@ -6,8 +6,9 @@ Each tests/lib/sdk_LANGUAGE.py lists its ADAPTERS, and each gets a class LANGUAG
     SDK=node pytest-3 tests/integration/sdk/test_conformance.py -k _Knex_     one adapter
     STACKS=all pytest-3 tests/integration/sdk/test_conformance.py             every database, and every kind of crash
 
-By default, an adapter runs on its first database, and a middleware's transactions also on its second. Only a language's
-first adapter has its dispatcher and database killed, and only a library's first function and middleware run without a secret.
+By default, an adapter runs on its first database, a middleware's transactions also on its second, and simultaneous events on
+every server. MariaDB also stands for MySQL. Only a language's first adapter has its dispatcher and database killed, and only a
+library's first function and middleware run without a secret.
 
 An adapter is a subclass of stack_apps.Application. Its install() creates webhook_marks and returns the command. It has:
 
@@ -16,11 +17,12 @@ An adapter is a subclass of stack_apps.Application. Its install() creates webhoo
     databases       classes of app_databases, with the one of the default run first
     errors_unseen   the database.driver names for which the library reports that flag
     sees_body       False for a middleware that cannot get the raw body, and so does not compare its digest
+    configures_level  True if the application puts APP_ISOLATION, when that is set, into its library's options for MySQL
     marks           the table of marks, if webhook_marks is only a view of it
     exempt          {name of a test: the reason why it cannot apply}
     lacks, refuses  see tests/lib/stack_behaviours.py, which also describes the events that bring their own work
 
-The application gets APP_DATABASE, PORT, STRIPE_WEBHOOK_SECRET and HOOKONCE_SECRET, which has white space around it.
+The application gets APP_DATABASE, APP_SERVER, PORT, STRIPE_WEBHOOK_SECRET and HOOKONCE_SECRET, which has white space around it.
 The first start also gets MIGRATE. A request during the set-up needs stack_signer.headers(). The application must outlive
 the loss of its database connections, and serve at least four requests at once. For POST /stripe, it
 
@@ -49,17 +51,18 @@ from concurrent.futures import ThreadPoolExecutor
 import guides
 import hook
 import stack_signer
+from app_databases import MariaDB, MySQL
 from example_apps import checkout, orders
 from forward_case import STRIPE, Forward
-from stack_behaviours import Behaviours
+from stack_behaviours import STALL, A, Behaviours, flags
 from stack_case import server, tearDownModule  # noqa: F401
 from stack_crashes import Crashes
 from stack_signer import KEY, SECRET
+from stack_together import OTHER_KEY, Together
 
 EVERYTHING = os.environ.get("STACKS") == "all"
 VERSION = pathlib.Path(hook.ROOT, "src/sdk/VERSION").read_text().strip()
 BODY = checkout("cs")
-OTHER_KEY = KEY[::-1]
 signature = functools.partial(stack_signer.signature, BODY)
 WAITING = {"mysql": "SELECT 1 FROM information_schema.processlist WHERE info LIKE '%INSERT%webhook_marks%' AND id <> connection_id()",
            "pgsql": "SELECT 1 FROM pg_stat_activity WHERE wait_event_type = 'Lock'",
@@ -350,13 +353,17 @@ class AcceptTheKeyInAMiddleware(AcceptTheKey):
         self.assertStored(0, 0)
 
 
-class OnMariaDB(Adapter):
+class WithInnoDB(Adapter):
     def transaction(self, column):
         """A column of the stalled transaction. The table is a cache, which is refreshed only after 0.1 s without a reader."""
         (value,), = self.store.sql("DO sleep(0.11); SELECT %s FROM information_schema.innodb_trx WHERE trx_rows_modified > 0" % column)
         return value
 
+
+class OnMariaDB(WithInnoDB):
     def use_engine(self, table, engine):
+        if engine == "Aria" and self.kind is MySQL:
+            self.skipTest("only MariaDB has Aria")
         self.alter("ALTER TABLE %s ENGINE = %s" % (table, engine), "ALTER TABLE %s ENGINE = InnoDB" % table)
 
     def test_a_killed_connection(self):
@@ -401,7 +408,7 @@ class OnMariaDB(Adapter):
         """The test plays the duplicate. It has written more rows, so the server rolls back the application's transaction."""
         self.alter("CREATE TRIGGER waits BEFORE INSERT ON orders FOR EACH ROW UPDATE customers SET id = id", "DROP TRIGGER waits")
         with ThreadPoolExecutor() as threads, self.store.connect("app") as connection, connection.cursor() as cursor:
-            for sql in "BEGIN", "INSERT INTO scratch SELECT seq FROM seq_1_to_100", "UPDATE customers SET id = id":
+            for sql in "BEGIN", "INSERT INTO scratch VALUES (0)" + ", (0)" * 99, "UPDATE customers SET id = id":
                 cursor.execute(sql)
             response = threads.submit(self.post)
             hook.wait_for(lambda: self.store.sql("SELECT 1 FROM information_schema.processlist WHERE info LIKE 'UPDATE customers%'"), what="the work")
@@ -426,11 +433,54 @@ class OnMariaDB(Adapter):
         self.assertStored(1, 1)
 
 
-class MiddlewareOnMariaDB(OnMariaDB):
+class SimultaneousEvents(Together, Adapter):
+    pass
+
+
+class IsolationLevel(Together, WithInnoDB):
+    def assertLevel(self, level, is_reported=False):
+        """Also without a key, unless a middleware then does nothing."""
+        for key in [KEY] + [None] * (self.stack.method == "function"):
+            self.clear()
+            with ThreadPoolExecutor() as threads:
+                response = threads.submit(self.play, [A, STALL], key)
+                try:
+                    hook.wait_for(lambda: response.done() or (self.shop.directory / "stalled").exists(), what="the work")
+                    self.assertFalse(response.done() and response.result())
+                    self.assertEqual(self.transaction("trx_isolation_level"), level)
+                finally:
+                    self.shop.write("stalled", "201")
+            self.assertOutcome(response.result(), 2, key)
+            self.assertEqual(("repeatable-read" in flags(response.result()), self.rows()), (is_reported and key is not None, "a"))
+
     def test_read_committed(self):
-        with self.stalled("201") as response:
-            self.assertEqual(self.transaction("trx_isolation_level"), "READ COMMITTED")
-        self.assertConfirmed(response.result())
+        self.assertLevel("READ COMMITTED")
+
+    def test_serializable_is_kept(self):
+        """Code that relies on it takes no locks of its own."""
+        self.alter(*("SET GLOBAL TRANSACTION ISOLATION LEVEL " + level for level in ("SERIALIZABLE", "REPEATABLE READ")))
+        self.restart()
+        self.addCleanup(self.shop.kill)
+        self.assertLevel("SERIALIZABLE")
+        self.assertEqual(self.overlap_events([*self.add_to_total(), STALL], self.add_to_total()), (2, 2))
+
+    def test_a_level_in_the_configuration(self):
+        """A middleware's route was written for autocommit, where REPEATABLE READ keeps no snapshot between statements."""
+        if not self.stack.configures_level:
+            self.skipTest("the library has no such option")
+        self.addCleanup(self.shop.kill)
+        self.restart(APP_ISOLATION="SERIALIZABLE")
+        self.assertLevel("SERIALIZABLE")
+        self.restart(APP_ISOLATION="REPEATABLE READ")
+        self.assertLevel(*("REPEATABLE READ", True) if self.stack.method == "function" else ["READ COMMITTED"])
+
+    def test_a_binary_log_of_statements_is_reported(self):
+        if self.kind is not MySQL:
+            self.skipTest("this server has no binary log")
+        self.alter("SET GLOBAL binlog_format = STATEMENT", "SET GLOBAL binlog_format = ROW")
+        self.restart()
+        self.addCleanup(self.shop.kill)
+        self.assertLevel("REPEATABLE READ", is_reported=True)
 
 
 class OnPostgreSQL(Adapter):
@@ -494,9 +544,11 @@ def suites(stack, kind, adapters):
     """The mixins with the tests of an adapter on a database. Without STACKS=all, the costly ones do not repeat what adapters share."""
     middleware = stack.method == "middleware"
     first = EVERYTHING or kind is stack.databases[0]
-    if first or (middleware and kind is stack.databases[1]):
+    if kind.driver != "sqlite":
+        yield from [IsolationLevel] * (kind.driver == "mysql") + [SimultaneousEvents]
+    if first or (middleware and kind in stack.databases[1:2]):
         yield from (ApplyTheEvent, OrdinaryCode)
-        yield from {"mysql": [MiddlewareOnMariaDB if middleware else OnMariaDB], "pgsql": [OnPostgreSQL], "sqlite": []}[kind.driver]
+        yield from {"mysql": [OnMariaDB], "pgsql": [OnPostgreSQL], "sqlite": []}[kind.driver]
         if kind.driver != "sqlite":
             yield WithFewPrivileges
     if first:
@@ -509,7 +561,7 @@ def suites(stack, kind, adapters):
 
 def define_classes(language, adapters):
     for stack in adapters:
-        for kind in stack.databases:
+        for kind in [*stack.databases] + [MySQL] * (MariaDB in stack.databases):
             name, bases = "_".join((language, stack.__name__, kind.__name__)), list(suites(stack, kind, adapters))
             if bases:
                 members = {"stack": stack, "kind": kind, "thorough": EVERYTHING or OncePerLanguage in bases}

@@ -197,15 +197,11 @@ class LoggingMariaDB(MariaDB):
 class OnMariaDB(Case):
     kind = LoggingMariaDB
 
-    def test_only_the_middleware_uses_read_committed(self):
-        results = self.handle(request("/middleware", "isolation"), request("/explicit", "isolation", key=KEY[::-1]))
-        self.assertEqual([result.seen for result in results], [["READ COMMITTED"], ["REPEATABLE READ"]])
-
     def test_a_binary_log_of_statements_keeps_the_isolation_level(self):
         self.store.sql("SET GLOBAL binlog_format = STATEMENT")
         self.addCleanup(self.store.sql, "SET GLOBAL binlog_format = MIXED")
         result, = self.handle(request("/middleware", "isolation"))
-        self.assertEqual((result.applied, result.seen), (True, ["REPEATABLE READ"]))
+        self.assertEqual((result.applied, result.seen, result.flags), (True, ["REPEATABLE READ"], ["repeatable-read"]))
 
     def test_the_jobs_of_work_that_committed_implicitly_do_not_leak(self):
         failed, later = self.handle(request("/middleware", "job other", "sql TRUNCATE scratch", "abort 500"), request("/middleware", key=KEY[::-1]))

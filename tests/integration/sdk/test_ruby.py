@@ -326,6 +326,7 @@ class CopiedConcern(Jobs, OrdinaryCode, unittest.TestCase):
         self.shop.start()
         self.assertEqual(self.post(), (201, KEY))
         self.assertStored(1)
+        self.assertIn("hookonce: repeatable-read", (self.shop.directory / "log").read_text())
 
 
 # Stripe's gem is in no package registry that the tests use. This has the part of its interface that the guide calls.

@@ -444,6 +444,7 @@ class BinaryLogOfStatements(SharedSite, unittest.TestCase):
     def test_writes_are_possible(self):
         self.assertFails("404", 404)
         self.assertOnce("")
+        self.assertIn("hookonce: repeatable-read", self.shop.errors())
 
 
 @hook.slow

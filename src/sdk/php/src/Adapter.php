@@ -9,8 +9,8 @@ interface Adapter
 {
     public const ALREADY_OPEN = 'hookonce: once() needs its own transaction, but one is already open';
 
-    /** Returns the guard of the transaction's connection. */
-    public function begin(): Guard;
+    /** Connects the forward, and then begins. Returns the guard of the transaction's connection. */
+    public function begin(Forward $forward): Guard;
 
     /** Starts the guard, calls the work with its handle, and returns its result. */
     public function perform(Forward $forward, callable $work): mixed;

@@ -74,12 +74,11 @@ final class Call
     public function run(callable $work): array
     {
         try {
-            $this->guard = $this->db->begin();
+            $this->guard = $this->db->begin($this->forward);
         } catch (\Throwable $error) {
             $this->forward->unclaim();
             throw $error;
         }
-        $this->forward->connect($this->guard, $this->guard->driver());
         try {
             $this->forward->insertMark() && $this->perform($work);
         } catch (\Throwable $error) {

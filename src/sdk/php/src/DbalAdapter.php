@@ -24,7 +24,7 @@ final class DbalAdapter implements Adapter
     {
     }
 
-    public function begin(): Guard
+    public function begin(Forward $forward): Guard
     {
         $this->db instanceof PrimaryReadReplicaConnection && $this->db->ensureConnectedToPrimary();
         $pdo = $this->db->getNativeConnection();
@@ -34,13 +34,15 @@ final class DbalAdapter implements Adapter
         if ($this->db->isTransactionActive()) {
             throw new \LogicException(self::ALREADY_OPEN);
         }
+        $this->guard = Guard::of($this->pdo = $pdo);
+        $forward->connect($this->guard, $this->guard->driver());
         try {
             $this->db->beginTransaction();
         } catch (\Throwable $error) {
             $this->swap('transactionNestingLevel', 0); // DBAL has counted it already.
             throw $error;
         }
-        return $this->guard = Guard::of($this->pdo = $pdo);
+        return $this->guard;
     }
 
     public function perform(Forward $forward, callable $work): mixed

@@ -7,8 +7,7 @@
  *
  *     $forward = Forward::accept('name', 'middleware', $header, $body);  // null: not a forward
  *     $forward->claim();                               // throws for a second call in the request
- *     $forward->connect($query, 'mysql');
- *     $forward->useReadCommitted();                    // only a middleware
+ *     $forward->connect($query, 'mysql');              // also chooses the isolation level
  *     BEGIN
  *     if ($forward->insertMark()) { the work }
  *     if it failed, or insertMark() threw:  $forward->rollBack(fn () => ROLLBACK);
@@ -35,6 +34,8 @@ final class Forward
     /** PostgreSQL evaluates a held cursor at the commit, so any commit fails while this one is open. */
     private const FORBID_COMMIT = 'DECLARE hookonce CURSOR WITH HOLD FOR '
         . "SELECT current_setting('hookonce: the work must not commit')";
+    private const SETTINGS = 'SHOW VARIABLES WHERE Variable_name IN '
+        . "('log_bin', 'sql_log_bin', 'binlog_format', 'transaction_isolation', 'tx_isolation')";
     /** How many requests' calls a long-running process remembers. */
     private const REMEMBERED_CALLS = 256;
 
@@ -214,26 +215,38 @@ final class Forward
      *     the number of changed rows. It throws on failure.
      * @param string $driver as PDO names it
      * @param string $table as SQL, with any prefix and quotes
+     * @param bool $keepsLevel whether the application has chosen the isolation level
      */
-    public function connect(callable $query, string $driver, string $table = 'webhook_marks'): void
-    {
+    public function connect(
+        callable $query,
+        string $driver,
+        string $table = 'webhook_marks',
+        bool $keepsLevel = false,
+    ): void {
         [$this->query, $this->isMysql, $this->table] = [$query, $driver === 'mysql', $table];
         $this->usesCursor = $driver === 'pgsql' && $this->key !== null;
+        if ($this->isMysql && !$this->avoidSnapshot($keepsLevel) && $this->key !== null) {
+            $this->flag('repeatable-read');
+            error_log('hookonce: repeatable-read: the work may read old rows, even after it takes a lock; '
+                . "allow READ COMMITTED in the connection's settings and in binlog_format");
+        }
     }
 
-    /**
-     * Lets the next transaction see current rows, as code that was written for autocommit expects.
-     * With a binary log of statements, MySQL would refuse every write at that level, so it stays as it is.
-     */
-    public function useReadCommitted(): void
+    /** Returns whether MySQL's next transaction will read current rows, as work that has taken a lock expects. */
+    public function avoidSnapshot(bool $keepsLevel = false): bool
     {
-        if (!$this->isMysql) {
-            return;
-        }
-        $rows = ($this->query)("SHOW VARIABLES WHERE Variable_name IN ('log_bin', 'sql_log_bin', 'binlog_format')");
-        $settings = array_column($rows, 1, 0);
-        if (($settings['binlog_format'] ?? '') !== 'STATEMENT' || in_array('OFF', $settings, true)) {
+        try {
+            $values = array_column(($this->query)(self::SETTINGS), 1);
+            if (array_intersect($values, ['READ-COMMITTED', 'SERIALIZABLE']) !== []) {
+                return true;
+            }
+            if ($keepsLevel || (in_array('STATEMENT', $values, true) && !in_array('OFF', $values, true))) {
+                return false; // A binary log of statements forbids writes at READ COMMITTED.
+            }
             ($this->query)('SET TRANSACTION ISOLATION LEVEL READ COMMITTED');
+            return true;
+        } catch (\Throwable) { // A transaction has begun. If the connection is lost, the framework must notice that.
+            return false;
         }
     }
 

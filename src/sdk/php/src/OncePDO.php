@@ -136,7 +136,6 @@ class OncePDO extends \PDO
             throw new \PDOException('hookonce: applyOnce() needs its own transaction, but one is already open');
         }
         $forward->connect($this->guard, $this->guard->driver());
-        $forward->useReadCommitted();
         $this->guard->begin();
         $this->forward = $forward;
         http_response_code(self::NO_STATUS);

@@ -27,10 +27,10 @@ final class OrmAdapter implements Adapter
         $this->connection = new DbalAdapter($manager->getConnection(), fn (string $sql) => $this->noteRollback($sql));
     }
 
-    public function begin(): Guard
+    public function begin(Forward $forward): Guard
     {
         $this->manager->isOpen() || throw new \LogicException('hookonce: the entity manager is closed');
-        return $this->guard = $this->connection->begin();
+        return $this->guard = $this->connection->begin($forward);
     }
 
     public function perform(Forward $forward, callable $work): mixed

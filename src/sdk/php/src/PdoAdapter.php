@@ -13,7 +13,7 @@ final class PdoAdapter implements Adapter
     {
     }
 
-    public function begin(): Guard
+    public function begin(Forward $forward): Guard
     {
         // Both classes hide their transaction from inTransaction().
         $isHidden = $this->pdo instanceof Transaction
@@ -22,6 +22,7 @@ final class PdoAdapter implements Adapter
             throw new \LogicException(self::ALREADY_OPEN);
         }
         $this->guard = Guard::of($this->pdo);
+        $forward->connect($this->guard, $this->guard->driver());
         $this->guard->begin();
         return $this->guard;
     }

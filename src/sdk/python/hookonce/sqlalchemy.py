@@ -248,6 +248,9 @@ class _Transaction(Transaction):
     async def atomic(self) -> AsyncIterator[None]:
         self.connection.begin()
         try:
+            if self.is_mysql:
+                chosen = self.connection.get_execution_options().get("isolation_level") or getattr(self.connection.dialect, "_on_connect_isolation_level")
+                await self.avoid_snapshot(keeps_level=chosen is not None)
             self._require_transaction()
             yield
             self.connection.commit()

@@ -29,6 +29,7 @@ INSERT_FINISHED = "INSERT INTO webhook_marks (id, created_at) SELECT :finished, 
 FORBID_COMMIT = "DECLARE hookonce CURSOR WITH HOLD FOR SELECT current_setting('hookonce: the work must not commit')"
 MARKS_WITHOUT_ROLLBACK = """SELECT 1 FROM information_schema.tables JOIN information_schema.engines USING (engine)
     WHERE table_schema = DATABASE() AND table_name = 'webhook_marks' AND transactions = 'NO'"""
+SETTINGS = "SHOW VARIABLES WHERE Variable_name IN ('log_bin', 'sql_log_bin', 'binlog_format', 'transaction_isolation', 'tx_isolation')"
 CONVERT_MARKS = "webhook_marks cannot roll back: run ALTER TABLE webhook_marks ENGINE = InnoDB"
 ENDED_EARLY = "the work has caught a database error, or its transaction has ended early"
 SECOND_CALL = "once() was called twice in one request, which has only one mark: do all the work in one call"
@@ -118,6 +119,17 @@ class Transaction(ABC):
     def positional(self, sql: str) -> tuple[str, list[str] | None]:
         """Returns a statement and its parameters for a driver whose placeholder is %s."""
         return re.sub(r":\w+", "%s", sql), [self.ids[name] for name in re.findall(r":(\w+)", sql)] or None
+
+    async def avoid_snapshot(self, keeps_level: bool) -> None:
+        """Precedes a transaction's first statement on MySQL. Work that has taken a lock expects to read current rows."""
+        values = {value for _, value in await self.execute(SETTINGS)}
+        if values & {"READ-COMMITTED", "SERIALIZABLE"}:
+            return
+        keeps_level |= "STATEMENT" in values and "OFF" not in values  # such a binary log forbids writes at READ COMMITTED
+        if (keeps_level or not await self._succeeds("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")) and self.forward.key:
+            self.forward.flag("repeatable-read")
+            log.warning("hookonce: repeatable-read: the work may read old rows, even after it takes a lock; "
+                        "allow READ COMMITTED in the connection's settings and in binlog_format")
 
     async def insert_mark(self) -> None:
         """If another request has just inserted the key, this waits for that transaction."""

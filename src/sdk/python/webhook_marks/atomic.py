@@ -96,6 +96,8 @@ class Atomic(Transaction):
     async def atomic(self) -> AsyncIterator[None]:
         with transaction.atomic(self.alias):
             self.guard.driver = self.database.connection
+            if self.is_mysql:
+                await self.avoid_snapshot(keeps_level=self.database.isolation_level is not None and "function" in self.forward.flags)
             if self.forward.key is not None:
                 transaction.on_commit(self._read_marks, self.alias)
             yield

@@ -6,7 +6,6 @@
 """
 from __future__ import annotations
 
-import contextlib
 import inspect
 from functools import wraps
 from typing import Any, Callable
@@ -126,7 +125,6 @@ class _ViewTransaction(Atomic):
         self.response = _own_response(200)  # for a duplicate
 
     def respond(self) -> HttpResponse:
-        self._use_read_committed()
         complete(self.run())
         if self.has_failed_callback:
             self.response = _own_response(500, "The event is committed, but an on_commit callback has failed\n")
@@ -135,15 +133,6 @@ class _ViewTransaction(Atomic):
         else:
             self._add_headers()
         return self.response
-
-    def _use_read_committed(self) -> None:
-        """Django's default on MySQL, unless the settings choose another level. A running transaction cannot change it."""
-        if self.is_mysql and self.database.isolation_level != "read committed":
-            with contextlib.suppress(Error), self.database.cursor() as cursor:
-                cursor.execute("SHOW VARIABLES WHERE Variable_name IN ('log_bin', 'sql_log_bin', 'binlog_format')")
-                # With a binary log of statements, MySQL refuses every write to InnoDB at READ COMMITTED.
-                if dict(cursor.fetchall()) != {"log_bin": "ON", "sql_log_bin": "ON", "binlog_format": "STATEMENT"}:
-                    cursor.execute("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
 
     def _call_view(self) -> None:
         self.response = self.view()

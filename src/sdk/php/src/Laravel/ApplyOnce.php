@@ -258,10 +258,8 @@ final class ApplyOnceTransaction
         $this->guard = ApplyOnceGuard::of($this->pdo);
         $this->jobs = new ApplyOnceJobs($this->forward, $this->db);
         $table = $this->db->getQueryGrammar()->wrapTable('webhook_marks');
-        $this->forward->connect($this->guard, $this->guard->driver(), $table);
-        if ($this->isMiddleware && $this->outerLevel === 0) {
-            $this->forward->useReadCommitted();
-        }
+        $keepsLevel = !$this->isMiddleware && $this->db->getConfig('isolation_level') !== null;
+        $this->forward->connect($this->guard, $this->guard->driver(), $table, $keepsLevel);
         $this->db->beginTransaction();
         $this->isOpen = true;
         $this->db->beginTransaction(); // With a second level, a stray DB::commit() commits nothing.

@@ -91,10 +91,10 @@ module Hookonce
       SQL
     end
 
-    # With a binary log of statements, MySQL refuses every write to InnoDB at READ COMMITTED.
-    def read_committed_allowed?
-      settings = rows("SHOW VARIABLES WHERE variable_name IN ('log_bin', 'sql_log_bin', 'binlog_format')").to_h
-      settings.values_at('log_bin', 'sql_log_bin', 'binlog_format') != %w[ON ON STATEMENT]
+    # The values of MySQL's variables that decide the isolation level.
+    def settings
+      rows("SHOW VARIABLES WHERE Variable_name IN ('log_bin', 'sql_log_bin', 'binlog_format', " \
+           "'transaction_isolation', 'tx_isolation')").map(&:last)
     end
 
     private

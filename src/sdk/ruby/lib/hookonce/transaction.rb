@@ -3,11 +3,14 @@
 module Hookonce
   # Runs one request's work in a transaction with its mark. The function and the concern share it.
   class Transaction
+    SNAPSHOT = 'repeatable-read: the work may read old rows, even after it takes a lock; ' \
+               "allow READ COMMITTED in the connection's settings and in binlog_format"
+
     # The forward is nil for a request without a key.
-    def self.run(pool, forward, table: 'webhook_marks', read_committed: false, &work)
+    def self.run(pool, forward, table: 'webhook_marks', &work)
       raise NotApplied, 'Hookonce.once and apply_once must run outside each other' if Jobs.holding?
 
-      Slots.with_connection(pool, forward) { |connection| new(connection, forward, table).run(read_committed, &work) }
+      Slots.with_connection(pool, forward) { |connection| new(connection, forward, table).run(&work) }
     end
 
     def initialize(connection, forward, table)
@@ -23,18 +26,17 @@ module Hookonce
 
     # Yields the work's connection unless the request is a duplicate, and returns the response's headers. If the block
     # returns false, rolls back and returns nil.
-    def run(read_committed, &work)
+    def run(&work)
       refuse_unsafe_connection
-      BusyWait.in_ruby(@connection) { apply(read_committed, &work) }
+      BusyWait.in_ruby(@connection) { apply(&work) }
     ensure
       @work&.close
     end
 
     private
 
-    def apply(read_committed, &work)
-      options = read_committed && lower_isolation? ? { isolation: :read_committed } : {}
-      errors = transact(options, &work)
+    def apply(&work)
+      errors = transact(isolation, &work)
       report('deferred-jobs') if @jobs.deferred?
       return confirm(errors + @jobs.release) if committed?
 
@@ -57,7 +59,24 @@ module Hookonce
       defined?(Rails.env) ? Rails.env.test? : ENV.values_at('APP_ENV', 'RACK_ENV').compact.first == 'test'
     end
 
-    def lower_isolation? = @marks.mysql? && !@connection.transaction_open? && @marks.read_committed_allowed?
+    # Returns the transaction's options. Work that has taken a lock expects to read current rows.
+    def isolation
+      return {} if !@marks.mysql? || @connection.transaction_open?
+
+      values = @marks.settings << @pool.try(:pool_transaction_isolation_level).to_s.upcase
+      return {} if values.include?('SERIALIZABLE')
+      return { isolation: :read_committed } unless keeps_snapshot?(values)
+
+      Log.write(:warn, SNAPSHOT) if @forward
+      report('repeatable-read')
+      {}
+    end
+
+    # A binary log of statements forbids writes at READ COMMITTED. The configuration may name a level in any option.
+    def keeps_snapshot?(values)
+      is_chosen = values.last == 'REPEATABLE_READ' || @pool.db_config.configuration_hash.to_s.match?(/repeatable.read/i)
+      (values.include?('STATEMENT') && !values.include?('OFF')) || (is_chosen && !@forward&.reported?('middleware'))
+    end
 
     # Returns the errors of after_commit callbacks, which must keep neither other callbacks nor the jobs from running.
     def transact(options, &work)

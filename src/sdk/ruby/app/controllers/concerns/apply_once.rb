@@ -57,7 +57,7 @@ module ApplyOnce
   # Returns the protocol's headers, or nil after an error status.
   def commit_with_mark(forward)
     duplicate = true
-    headers = Hookonce::Transaction.run(apply_once_db.connection_pool, forward, table: Mark.table_name, read_committed: true) do
+    headers = Hookonce::Transaction.run(apply_once_db.connection_pool, forward, table: Mark.table_name) do
       duplicate = false
       yield
       response.successful?
