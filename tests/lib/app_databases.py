@@ -84,7 +84,8 @@ class SQLite(Database):
 class MariaDB(Database):
     driver, host, user, name = "mysql", "127.0.0.1", "root", "app"
     OPTIONS = ("--innodb-log-file-size=8M", "--innodb-buffer-pool-size=16M", "--innodb-flush-log-at-trx-commit=2",
-               "--innodb-flush-method=fsync", "--skip-name-resolve", "--lock-wait-timeout=%d" % hook.PATIENCE)
+               "--innodb-flush-method=fsync", "--skip-name-resolve", "--lock-wait-timeout=%d" % hook.PATIENCE,
+               "--innodb-lock-wait-timeout=%d" % (hook.PATIENCE * 2))
 
     def __init__(self):
         super().__init__()
@@ -171,6 +172,7 @@ class PostgreSQL(Database):
     def start(self):
         base = os.path.join(os.environ.get("TEST_RUN_DIRECTORY", hook.NOWHERE), "base")  # copying it is faster than initdb
         hook.cluster("start", self.directory, "listen_addresses = '127.0.0.1'", "port = %d" % self.port, "fsync = off",
+                     "lock_timeout = %d" % (hook.PATIENCE * 2000),
                      env={**os.environ, "EMPTY_CLUSTER": base if os.path.exists(base) else ""})
 
     def sql(self, text, database="app"):

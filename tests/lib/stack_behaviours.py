@@ -42,6 +42,7 @@ from example_apps import checkout
 from stack_signer import KEY
 
 BACKLOG = 16  # as many forwards as the dispatcher sends to one route at once
+MARK_WAIT = 5  # seconds
 A, B, C, D = (["insert", name] for name in "abcd")
 RAISE, STALL, ROLLBACK = ["raise"], ["stall"], ["rollback"]
 
@@ -102,6 +103,10 @@ class Steps:
             if verb in self.shop.lacks:
                 self.skipTest(self.shop.lacks[verb])
         return self.post(key=key, body=event(steps, **members))
+
+    def retried_after_a_long_wait(self, response, started, retry):
+        """On a slow machine, a duplicate's wait for the mark may have reached its limit."""
+        return retry() if response.status >= 500 and time.monotonic() - started > MARK_WAIT else response
 
     def rows(self):
         return "".join(sorted(name for name, in self.store.sql("SELECT session_id FROM orders")))
@@ -206,13 +211,13 @@ class Behaviours(Steps):
             first = threads.submit(self.play, [A, ["catch", [sql("ROLLBACK /* hidden */")]], STALL])
             try:
                 hook.wait_for(lambda: first.done() or (self.shop.directory / "stalled").exists(), what="the work")
-                second = threads.submit(self.play, [B])
-                deadline = time.monotonic() + 2  # a library that has refused the statement still holds the key
+                started, second = time.monotonic(), threads.submit(self.play, [B])
+                deadline = started + 2  # a library that has refused the statement still holds the key
                 hook.wait_for(lambda: second.done() or time.monotonic() > deadline, what="the duplicate")
             finally:
                 self.shop.write("stalled", "raise")
         self.assertGreaterEqual(first.result().status, 500)
-        self.assertOutcome(second.result(), 2, KEY)
+        self.assertOutcome(self.retried_after_a_long_wait(second.result(), started, lambda: self.play([B])), 2, KEY)
         self.assertOutcome(self.play([B]), 2, KEY)
         self.assertEqual(self.rows(), "b")
 

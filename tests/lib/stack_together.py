@@ -13,6 +13,7 @@ OTHER_KEY = KEY[::-1]
 # MySQL's table is a cache, which is refreshed only after 0.1 s without a reader.
 BLOCKED = {"mysql": "DO sleep(0.11); SELECT 1 FROM information_schema.innodb_trx WHERE trx_state = 'LOCK WAIT'",
            "pgsql": "SELECT 1 FROM pg_stat_activity WHERE wait_event_type = 'Lock'"}
+LOCK_TIMEOUT = {"mysql": "@@innodb_lock_wait_timeout", "pgsql": "current_setting('lock_timeout')"}
 
 
 class Together(Steps):
@@ -96,3 +97,25 @@ class Together(Steps):
     def test_add_to_a_total(self):
         work = [self.read("id", "scratch"), A, sql("UPDATE scratch SET id = id + 1")]
         self.assertAsWithoutHookonce([*work, STALL], work, (2, 2))
+
+    def test_an_attempt_that_hangs(self):
+        """The server would let the retry wait for longer than the test does."""
+        self.assertOutcome(self.post(key=None), 2)  # a new WordPress site writes shared rows in its first request
+        self.clear()
+        with self.stalled("201") as first:
+            self.assertOutcome(self.post(), 5)
+            self.assertEqual(self.store.sql(BLOCKED[self.store.driver]), [])
+            self.assertOutcome(self.post(key=OTHER_KEY), 2, OTHER_KEY)
+        self.assertOutcome(first.result(), 2, KEY)
+        self.assertOutcome(self.post(), 2, KEY)
+        self.assertEqual(self.rows(), "cscs")
+        if "sql" not in self.shop.lacks:
+            self.assertKeepsItsTimeout()
+
+    def assertKeepsItsTimeout(self):
+        """Also on the connections of the failed retry and of the duplicate. A pool may hand them out in turn."""
+        self.clear()
+        timeout = LOCK_TIMEOUT[self.store.driver]
+        for number in range(1, 9):
+            self.assertOutcome(self.play([sql("INSERT INTO orders (session_id) SELECT " + timeout)], str(number) * 64), 2, str(number) * 64)
+        self.assertEqual(self.store.sql("SELECT DISTINCT session_id FROM orders"), self.store.sql("SELECT " + timeout))

@@ -25,7 +25,7 @@ MUTANTS = {
          [RELEASED + "test_a_rollback_cannot_undo_a_query_of_the_pool"]),
     ),
     2: (
-        ("Node runs the work for a duplicate", [(PROTOCOL, "DO NOTHING RETURNING id${more}`)).length > 0", "DO NOTHING RETURNING id${more}`)).length >= 0")],
+        ("Node runs the work for a duplicate", [(PROTOCOL, "${more}`)).length > 0", "${more}`)).length >= 0")],
          [PG + "test_a_duplicate_runs_no_work"]),
         ("Node commits a trial", [(PROTOCOL, "const isTrial = isNew && this.trial;", "const isTrial = false;")], [PG + "test_a_trial_is_rolled_back"]),
         ("Node runs a failed attempt's statements", [(GUARD, "if (!this.open) throw", "if (false) throw")], [POSTGRES_JS + "test_failed_branch"]),
@@ -46,6 +46,7 @@ MUTANTS = {
         ("Node commits a trial in a custom session", [(MIDDLEWARE, "succeeded && !isTrial", "succeeded")], [MISUSE + "test_sqlite"]),
     ),
     12: (
+        ("Node leaves its lock timeout to the work", [(PROTOCOL, "yield session.execute(RESTORE_WAIT.mysql);", "")], [MYSQL2 + "test_an_attempt_that_hangs"]),
         ("Node lets a backlog take the whole pool", [(PROTOCOL, "slotsOf(adapter.pool)", "Infinity")], [MISUSE + "test_mariadb"]),
     ),
 }

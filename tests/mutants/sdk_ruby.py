@@ -13,7 +13,7 @@ MUTANTS = {
         ("Ruby accepts MyISAM", [(TRANSACTION, "inserted ? @marks.irreversible? : @marks.table_irreversible?", "false")],
          [MIDDLEWARE + "test_myisam_marks_are_refused"]),
         ("Ruby ignores a rescued error", [(GUARD, "@error = error unless", "nil unless")], [MIDDLEWARE + "test_a_caught_error_is_not_confirmed_silently"]),
-        ("Ruby confirms a mark that failed work has committed", [(MARKS, "insert(unfinished(key)) if key", "nil")],
+        ("Ruby confirms a mark that failed work has committed", [(MARKS, "insert_row(unfinished(key)) if key", "nil")],
          [MIDDLEWARE + "test_failed_work_that_has_committed_waits_for_the_operator"]),
         ("Ruby lets the work commit on PostgreSQL", [(MARKS, "CURSOR WITH HOLD", "CURSOR")], [OWN + "Function::test_the_driver_cannot_end_the_transaction"]),
         ("Ruby skips a second call", [(FORWARD, "second_call(env['hookonce.call']) if", "nil if")], [FUNCTION + "test_second_call"]),
@@ -25,7 +25,7 @@ MUTANTS = {
     2: (
         ("Ruby ignores a nested rollback", [(NESTING, "**options, requires_new: true", "**options")], [FUNCTION + "test_failed_validation"]),
         ("Ruby's handle outlives the call", [(HANDLE, "def revoke = @guard = nil", "def revoke = nil")], [OWN + "Function::test_the_handle_ends_with_the_call"]),
-        ("Ruby runs the work for a duplicate", [(MARKS, "{conflict}\", 'Hookonce') == 1", "{conflict}\", 'Hookonce') >= 0")], [FUNCTION + "test_a_duplicate_runs_no_work"]),
+        ("Ruby runs the work for a duplicate", [(MARKS, "{ending}\", 'Hookonce') == 1", "{ending}\", 'Hookonce') >= 0")], [FUNCTION + "test_a_duplicate_runs_no_work"]),
         ("Ruby commits a trial", [(TRANSACTION, "!@succeeded || @forward&.trial?", "!@succeeded")], [FUNCTION + "test_a_trial_is_rolled_back"]),
         ("Rails continues after a reconnection", [(GUARD, "connection.transaction_manager.equal?(@transactions)", "connection")],
          [OWN + "Function::test_misuse_rolls_back"]),

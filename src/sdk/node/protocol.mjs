@@ -146,6 +146,13 @@ const MARKS_WITHOUT_ROLLBACK = `SELECT 1 AS found FROM information_schema.tables
   WHERE table_schema = DATABASE() AND table_name = 'webhook_marks' AND transactions = 'NO'`;
 const SETTINGS = "SHOW VARIABLES WHERE Variable_name IN ('log_bin', 'sql_log_bin', 'binlog_format', 'transaction_isolation', 'tx_isolation')";
 
+// A retry waits five seconds for the attempt that holds its mark. The work then gets the application's own timeout back.
+const LIMIT_WAIT = {
+  postgres: "set_config('lock_timeout', CASE WHEN set_config('hookonce.timeout', current_setting('lock_timeout'), true) IS NOT NULL THEN '5s' END, true)",
+  mysql: "SET @hookonce_timeout = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = 5",
+};
+const RESTORE_WAIT = { postgres: "set_config('lock_timeout', current_setting('hookonce.timeout'), true)", mysql: "SET innodb_lock_wait_timeout = @hookonce_timeout" };
+
 /** PostgreSQL evaluates a held cursor at the commit, so every COMMIT fails until this one is closed. */
 const FORBID_COMMIT = "DECLARE hookonce CURSOR WITH HOLD FOR SELECT current_setting('hookonce: the work must not commit')";
 const ALLOW_COMMIT = "CLOSE hookonce";
@@ -173,10 +180,19 @@ export class Mark {
    * @returns {Steps<boolean>}
    */
   *insert(session, more = "") {
+    if (this.dialect === "postgres") {
+      const insert = `INSERT INTO webhook_marks (id) SELECT '${this.key}' FROM ${LIMIT_WAIT.postgres} ON CONFLICT DO NOTHING`;
+      return (yield session.select(`${insert} RETURNING ${RESTORE_WAIT.postgres}${more}`)).length > 0;
+    }
     const mark = `INTO webhook_marks (id) VALUES ('${this.key}')`;
-    if (this.dialect === "postgres") return (yield session.select(`INSERT ${mark} ON CONFLICT DO NOTHING RETURNING id${more}`)).length > 0;
     if (this.dialect === "sqlite") return (yield session.select(`INSERT OR IGNORE ${mark} RETURNING id`)).length > 0;
-    const inserted = Number(yield session.execute(`INSERT IGNORE ${mark}`));
+    let inserted;
+    yield session.execute(LIMIT_WAIT.mysql);
+    try {
+      inserted = Number(yield session.execute(`INSERT IGNORE ${mark}`));
+    } finally {
+      yield session.execute(RESTORE_WAIT.mysql);
+    }
     if (Number.isNaN(inserted)) throw new TypeError("hookonce: this MySQL driver is not supported");
     // In a table that cannot roll back, an existing mark may be one that a concurrent attempt is about to delete.
     const unsafe = inserted ? yield* cannotRollBack(session) : (yield session.select(MARKS_WITHOUT_ROLLBACK)).length > 0;

@@ -13,13 +13,17 @@ CREATE SCHEMA webhook_work;
 -- work it only inserts the mark. Returns 'applied', 'duplicate', or for a trial 'rolled-back'.
 CREATE FUNCTION public.apply_webhook(key text, trial boolean, work text, args jsonb) RETURNS text
 LANGUAGE plpgsql SET search_path = public, extensions AS $$
+DECLARE
+    own_timeout text = current_setting('lock_timeout');
 BEGIN
     IF key IS NOT NULL THEN
-        -- A concurrent duplicate waits here for the first transaction.
+        -- A concurrent duplicate waits here for the first transaction, but not for one that hangs.
+        SET LOCAL lock_timeout = '5s';
         INSERT INTO public.webhook_marks (id) VALUES (key) ON CONFLICT (id) DO NOTHING;
         IF NOT FOUND THEN
             RETURN 'duplicate';
         END IF;
+        PERFORM set_config('lock_timeout', own_timeout, true);
     END IF;
     IF work IS NOT NULL THEN
         EXECUTE format('SELECT webhook_work.%I($1)', work) USING args;

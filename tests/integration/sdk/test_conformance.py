@@ -46,6 +46,7 @@ import importlib
 import os
 import pathlib
 import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import guides
@@ -54,7 +55,7 @@ import stack_signer
 from app_databases import MariaDB, MySQL
 from example_apps import checkout, orders
 from forward_case import STRIPE, Forward
-from stack_behaviours import STALL, A, Behaviours, flags
+from stack_behaviours import STALL, A, Behaviours, Steps, flags
 from stack_case import server, tearDownModule  # noqa: F401
 from stack_crashes import Crashes
 from stack_signer import KEY, SECRET
@@ -250,7 +251,7 @@ class WithoutASecret(Adapter):
             self.assertDuplicate(self.post(Hookonce_Signature=signature(secrets=["whsec_other"])))
 
 
-class ApplyTheEvent(Adapter):
+class ApplyTheEvent(Steps, Adapter):
     def test_a_duplicate_runs_no_work(self):
         self.assertConfirmed(self.post())
         self.assertEqual(self.store.sql("SELECT id FROM webhook_marks"), [(KEY,)])
@@ -261,11 +262,12 @@ class ApplyTheEvent(Adapter):
 
     def overlap(self, ending):
         """Returns the responses to a forward that ends in this mode, and to a duplicate that has arrived meanwhile."""
+        started = time.monotonic()
         with self.stalled(ending) as first:
             second = self.threads.submit(self.post)
             hook.wait_for(lambda: second.done() or len(self.keys()) == 2 and self.store.sql(WAITING[self.store.driver]), what="the duplicate")
-            self.assertFalse(second.done() and second.result())
-        return first.result(), second.result()
+            self.assertFalse(second.done() and second.result().status < 500)
+        return first.result(), self.retried_after_a_long_wait(second.result(), started, self.post)
 
     def test_a_duplicate_waits_for_a_commit(self):
         first, second = self.overlap("201")

@@ -211,8 +211,8 @@ final class Forward
 
     /**
      * @param callable(string): (list<list<mixed>>|int) $query runs a statement on the transaction's connection,
-     *     unprepared and without reconnecting. It returns the rows of SELECT and SHOW, and otherwise
-     *     the number of changed rows. It throws on failure.
+     *     unprepared and without reconnecting. It returns the rows of SELECT, SHOW and RETURNING, and
+     *     otherwise the number of changed rows. It throws on failure.
      * @param string $driver as PDO names it
      * @param string $table as SQL, with any prefix and quotes
      * @param bool $keepsLevel whether the application has chosen the isolation level
@@ -254,7 +254,7 @@ final class Forward
     public function insertMark(): bool
     {
         if ($this->key !== null) {
-            $isNew = $this->insert($this->key);
+            $isNew = $this->insertKey();
             if ($isNew ? $this->hasPermanentWrites() : $this->marksArePermanent()) {
                 $isNew && ($this->query)("DELETE FROM $this->table WHERE id = '$this->key'");
                 throw new \RuntimeException("hookonce: the table $this->table cannot roll back; convert it to InnoDB");
@@ -267,6 +267,25 @@ final class Forward
         }
         ($this->query)($this->usesCursor ? self::FORBID_COMMIT : 'SAVEPOINT webhook');
         return $this->hasWork = true;
+    }
+
+    /** A retry waits five seconds for the attempt that holds its mark. The work gets the application's timeout back. */
+    private function insertKey(): bool
+    {
+        if ($this->usesCursor) {
+            return [] !== ($this->query)("INSERT INTO $this->table (id) SELECT '$this->key'
+                FROM set_config('lock_timeout', CASE WHEN set_config('hookonce.timeout',
+                    current_setting('lock_timeout'), true) IS NOT NULL THEN '5s' END, true)
+                ON CONFLICT (id) DO NOTHING
+                RETURNING set_config('lock_timeout', current_setting('hookonce.timeout'), true)");
+        }
+        $set = fn (string $values) => $this->isMysql && ($this->query)("SET $values");
+        $set('@hookonce_timeout = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = 5');
+        try {
+            return $this->insert($this->key);
+        } finally {
+            $set('innodb_lock_wait_timeout = @hookonce_timeout');
+        }
     }
 
     /** Returns whether the id is new. accept() has checked that the key is only hex digits. */

@@ -218,9 +218,9 @@ final class Guard
      */
     public function __invoke(string $sql): array|int
     {
-        // Preparing SHOW WARNINGS on the server could clear the warnings.
-        $attributes = $this->driver() === 'mysql' ? [\PDO::ATTR_EMULATE_PREPARES => true] : [];
-        $hasRows = str_starts_with($sql, 'SELECT') || str_starts_with($sql, 'SHOW');
+        // Preparing on the server costs round trips, and could clear MySQL's warnings.
+        $attributes = in_array($this->driver(), ['mysql', 'pgsql'], true) ? [\PDO::ATTR_EMULATE_PREPARES => true] : [];
+        $hasRows = preg_match('/^(SELECT|SHOW)| RETURNING /', $sql);
         return $this->strictly(
             fn () => $hasRows ? $this->pdo->query($sql)->fetchAll(\PDO::FETCH_NUM) : $this->pdo->exec($sql),
             $attributes,

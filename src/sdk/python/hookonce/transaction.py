@@ -20,6 +20,12 @@ T = TypeVar("T")
 Rows = Sequence[Sequence[Any]]
 
 INSERT_MARK = "INSERT INTO webhook_marks (id, created_at) VALUES (:key, CURRENT_TIMESTAMP)"
+# A retry waits five seconds for the attempt that holds its mark. The work then gets the application's own timeout back.
+INSERT_MARK_IN_POSTGRESQL = """INSERT INTO webhook_marks (id, created_at) SELECT :key, CURRENT_TIMESTAMP
+    FROM set_config('lock_timeout', CASE WHEN set_config('hookonce.timeout', current_setting('lock_timeout'), true) IS NOT NULL THEN '5s' END, true)
+    RETURNING set_config('lock_timeout', current_setting('hookonce.timeout'), true)"""
+LIMIT_WAIT = "SET @hookonce_timeout = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = 5"
+RESTORE_WAIT = "SET innodb_lock_wait_timeout = @hookonce_timeout"
 SELECT_MARKS = "SELECT id FROM webhook_marks WHERE id IN (:key, :unfinished, :finished)"
 DELETE_MARK = "DELETE FROM webhook_marks WHERE id = :key"
 INSERT_UNFINISHED = "INSERT INTO webhook_marks (id, created_at) VALUES (:unfinished, CURRENT_TIMESTAMP)"
@@ -34,6 +40,7 @@ CONVERT_MARKS = "webhook_marks cannot roll back: run ALTER TABLE webhook_marks E
 ENDED_EARLY = "the work has caught a database error, or its transaction has ended early"
 SECOND_CALL = "once() was called twice in one request, which has only one mark: do all the work in one call"
 
+MYSQL = "mysql", "mariadb"
 DENIED = 1142  # MySQL's error for a missing privilege
 INCOMPLETE_ROLLBACK = 1196  # MySQL's warning
 NO_SAVEPOINTS = 1178  # MariaDB's error for a savepoint in a transaction that has used an Aria table
@@ -84,6 +91,18 @@ def is_marked(key: str, stored: Collection[str]) -> bool:
     return key in stored
 
 
+async def insert_mark(execute: Callable[[str], Awaitable[object]], dialect: str) -> None:
+    """If another request has just inserted the key, this waits for that transaction."""
+    if dialect not in MYSQL:
+        await execute(INSERT_MARK_IN_POSTGRESQL if dialect == "postgresql" else INSERT_MARK)
+        return
+    await execute(LIMIT_WAIT)
+    try:
+        await execute(INSERT_MARK)
+    finally:
+        await execute(RESTORE_WAIT)
+
+
 class _RollBack(Exception):
     """Leaves atomic() without a commit, for a duplicate or a trial."""
 
@@ -94,8 +113,8 @@ class Transaction(ABC):
     integrity_error: type[Exception]
 
     def __init__(self, forward: Forward, dialect: str) -> None:
-        self.forward = forward
-        self.is_postgresql, self.is_mysql = dialect == "postgresql", dialect in ("mysql", "mariadb")
+        self.forward, self.dialect = forward, dialect
+        self.is_postgresql, self.is_mysql = dialect == "postgresql", dialect in MYSQL
         self.ids = mark_ids(forward.key or "")
         self.guard = Guard(self.is_mysql)
         self._conflict: Exception | None = None
@@ -130,10 +149,6 @@ class Transaction(ABC):
             self.forward.flag("repeatable-read")
             log.warning("hookonce: repeatable-read: the work may read old rows, even after it takes a lock; "
                         "allow READ COMMITTED in the connection's settings and in binlog_format")
-
-    async def insert_mark(self) -> None:
-        """If another request has just inserted the key, this waits for that transaction."""
-        await self.execute(INSERT_MARK)
 
     async def read_back(self) -> Rows:
         async with self.atomic():
@@ -200,7 +215,7 @@ class Transaction(ABC):
 
     async def _claim(self) -> None:
         try:
-            await self.insert_mark()
+            await insert_mark(self.execute, self.dialect)
         except self.integrity_error as error:
             # A duplicate writes nothing. In such a table, another attempt may be about to delete the mark.
             if self.is_mysql and await self.execute(MARKS_WITHOUT_ROLLBACK):

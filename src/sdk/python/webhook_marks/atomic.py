@@ -48,10 +48,6 @@ def open_forward(alias: str | None = None) -> Atomic | None:
     return next((wrapper for wrapper in wrappers if isinstance(wrapper, Atomic)), None)
 
 
-def create_mark(alias: str, key: str | None) -> None:
-    _model().objects.using(alias).create(id=key)
-
-
 def stored_marks(alias: str, key: str) -> list[str]:
     return list(_model().objects.using(alias).filter(id__in=mark_ids(key).values()).values_list("id", flat=True))
 
@@ -123,9 +119,6 @@ class Atomic(Transaction):
         with self.database.cursor() as cursor, self.database.wrap_database_errors:
             cursor.cursor.execute(*self.positional(sql))
             return list(cursor.fetchall()) if cursor.description else [()] * cursor.rowcount
-
-    async def insert_mark(self) -> None:
-        create_mark(self.alias, self.forward.key)
 
     async def read_back(self) -> Rows:
         return [(id,) for id in self._stored or stored_marks(self.alias, self.ids["key"])]

@@ -16,9 +16,9 @@ from django.http import HttpRequest, HttpResponse
 
 from hookonce.forward import Forward, Rejected
 from hookonce.guard import DUPLICATE_KEY, NotApplied, is_duplicate_key, undoes_or_ends_a_block
-from hookonce.transaction import CONVERT_MARKS, MARKS_WITHOUT_ROLLBACK, complete, is_marked, only_call
+from hookonce.transaction import CONVERT_MARKS, MARKS_WITHOUT_ROLLBACK, complete, insert_mark as _insert_mark, is_marked, only_call
 
-from .atomic import Atomic, configured_secret, create_mark, open_forward, stored_marks
+from .atomic import Atomic, configured_secret, open_forward, stored_marks
 
 __all__ = ["DUPLICATE_KEY", "Guard", "NotApplied", "apply_once", "confirm", "insert_mark", "require_innodb"]
 
@@ -54,9 +54,11 @@ def insert_mark(database: str, key: str) -> bool:
     This, confirm(), require_innodb() and Guard serve views that hold their own transaction. Unlike once(), they neither
     verify the key's signature nor roll a trial back.
     """
+    async def execute(sql: str) -> None:
+        cursor.execute(sql.replace(":key", "%s"), [key] if ":key" in sql else None)
     try:
-        with transaction.atomic(database):
-            create_mark(database, key)
+        with transaction.atomic(database), connections[database].cursor() as cursor:
+            complete(_insert_mark(execute, connections[database].vendor))
     except IntegrityError:
         return False
     return True

@@ -7,6 +7,9 @@ module Hookonce
     NO_SAVEPOINTS = 1178 # MariaDB's error for a savepoint in a transaction that has used an Aria table
     COMMAND_DENIED = 1142 # MySQL's error for a missing privilege
     SAVEPOINT = 'hookonce_work'
+    LIMIT_WAIT = "set_config('lock_timeout', CASE WHEN set_config('hookonce.timeout', current_setting('lock_timeout'), true) " \
+                 "IS NOT NULL THEN '5s' END, true)"
+    RESTORE_WAIT = "set_config('lock_timeout', current_setting('hookonce.timeout'), true)"
 
     # The number of a MySQL error or warning: mysql2, Trilogy and Rails' SQLWarning each have their own name for it.
     def self.mysql_code(error) = (error&.cause.try(:error_number) || error&.cause.try(:error_code) || error.try(:code)).to_i
@@ -19,13 +22,15 @@ module Hookonce
 
     def mysql? = @connection.adapter_name.match?(/mysql|trilogy/i)
 
-    # Returns whether the key is new. If another request has just inserted it, waits for that transaction.
+    # Returns whether the key is new. A retry waits five seconds for the attempt that holds its mark. The work then gets
+    # the application's own timeout back.
     def insert(key)
-      conflict = ' ON CONFLICT (id) DO NOTHING' if @connection.supports_insert_conflict_target?
-      values = "#{@connection.quote(key)}, CURRENT_TIMESTAMP"
-      @connection.update("INSERT INTO #{@table} (id, created_at) VALUES (#{values})#{conflict}", 'Hookonce') == 1
-    rescue ActiveRecord::RecordNotUnique
-      false
+      return insert_row(key, "SELECT %s FROM #{LIMIT_WAIT}", " RETURNING #{RESTORE_WAIT}") if cursor?(key)
+
+      is_limited = mysql? && (run('SET @hookonce_timeout = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = 5') || true)
+      insert_row(key)
+    ensure
+      run('SET innodb_lock_wait_timeout = @hookonce_timeout') if is_limited
     end
 
     def delete(id) = @connection.delete("DELETE FROM #{@table} WHERE id = #{@connection.quote(id)}", 'Hookonce')
@@ -37,7 +42,7 @@ module Hookonce
         return run("DECLARE hookonce CURSOR WITH HOLD FOR SELECT current_setting('hookonce: the work must not commit')")
       end
 
-      insert(unfinished(key)) if key
+      insert_row(unfinished(key)) if key
       @connection.create_savepoint(SAVEPOINT)
     end
 
@@ -98,6 +103,14 @@ module Hookonce
     end
 
     private
+
+    def insert_row(id, source = 'VALUES (%s)', ending = '')
+      conflict = ' ON CONFLICT (id) DO NOTHING' if @connection.supports_insert_conflict_target?
+      row = format(source, "#{@connection.quote(id)}, CURRENT_TIMESTAMP")
+      @connection.update("INSERT INTO #{@table} (id, created_at) #{row}#{conflict}#{ending}", 'Hookonce') == 1
+    rescue ActiveRecord::RecordNotUnique
+      false
+    end
 
     def unfinished(key) = "#{key[0, 53]}-unfinished"
 
