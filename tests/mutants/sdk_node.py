@@ -12,6 +12,7 @@ MUTANTS = {
          [DRIZZLE + "test_a_caught_error_is_not_confirmed_silently"]),
         ("Node does not read the mark back", [(PROTOCOL, "if (!isStored) throw", "if (false) throw")],
          [SQLITE + "test_the_mark_is_read_back"]),
+        ("Node trusts TypeORM's commit", [(ORMS, "readsBack: true", "readsBack: false")], [MISUSE + "test_postgresql"]),
         ("Node accepts MyISAM", [(PROTOCOL, '"1196"', '"0"')], [MYSQL2 + "test_myisam_marks_are_refused"]),
         ("Node confirms unfinished work", [(PROTOCOL, "!ids.includes(this.unfinished) ||", "true ||")],
          [MYSQL2 + "test_failed_work_that_has_committed_waits_for_the_operator"]),

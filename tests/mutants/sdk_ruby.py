@@ -10,7 +10,7 @@ OWN = "sdk/test_ruby.py::"
 MUTANTS = {
     1: (
         ("Rails commits after an error status", [(CONCERN, "response.successful?", "true")], [RELEASED + "test_failures_are_retried"]),
-        ("Ruby accepts MyISAM", [(TRANSACTION, "inserted ? @marks.irreversible? : @marks.table_irreversible?", "false")],
+        ("Ruby accepts MyISAM", [(TRANSACTION, "inserted ? new_mark_irreversible? : @marks.table_irreversible?", "false")],
          [MIDDLEWARE + "test_myisam_marks_are_refused"]),
         ("Ruby ignores a rescued error", [(GUARD, "@error = error unless", "nil unless")], [MIDDLEWARE + "test_a_caught_error_is_not_confirmed_silently"]),
         ("Ruby confirms a mark that failed work has committed", [(MARKS, "insert_row(unfinished(key)) if key", "nil")],

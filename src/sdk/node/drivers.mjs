@@ -97,8 +97,8 @@ export function pgAdapter(pool, expose = (client, guard) => guardedMethods(clien
       return rowsOf(await results);
     }
     let committed = false;
-    /** @type {(last: string, query: string) => Promise<object[]>} */
-    const commitAndRead = (last, query) => ((committed = true), select(`${last}; COMMIT; BEGIN; ${query}; COMMIT`));
+    /** @type {(last: string, query?: string) => Promise<object[]>} */
+    const commitAndRead = (last, query) => ((committed = true), select(`${last}; COMMIT${query ? `; BEGIN; ${query}; COMMIT` : ""}`));
     async function runAndCommit() {
       await run({ tx: expose(client, guard), execute: select, select, commitAndRead });
       if (!committed) await client.query("COMMIT");

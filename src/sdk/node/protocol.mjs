@@ -19,8 +19,8 @@ const TOLERANCE_SECONDS = 300;
  * @property {any} tx What the work gets.
  * @property {(sql: string) => unknown} execute On MySQL, returns the number of affected rows.
  * @property {(sql: string) => object[] | PromiseLike<object[]>} select
- * @property {(last: string, query: string) => Promise<object[]>} [commitAndRead] In one round trip, runs a last statement,
- *   commits, and runs the query in a transaction of its own. If a session has it, select also takes several statements.
+ * @property {(last: string, query?: string) => Promise<object[]>} [commitAndRead] In one round trip, runs a last statement,
+ *   commits, and runs any query in a transaction of its own. If a session has it, select also takes several statements.
  */
 
 /**
@@ -30,6 +30,7 @@ const TOLERANCE_SECONDS = 300;
  * @property {(run: (session: Session) => any, guard: Guard, readCommitted?: boolean) => any} transaction Commits unless run
  *   throws. Without readCommitted, it has the application's isolation level.
  * @property {unknown} [level] The isolation level that the application has chosen in the library's own options.
+ * @property {boolean} [readsBack] The application can send statements between the protocol's last one and the commit.
  * @property {boolean} [synchronous] The work must not yield, so that no other request can run during the transaction.
  * @property {boolean} [shared] Statements of other requests would join the transaction.
  * @property {boolean} [errorsUnseen] An error that the work catches does not fail the attempt, unless it ends the transaction.
@@ -157,16 +158,21 @@ const RESTORE_WAIT = { postgres: "set_config('lock_timeout', current_setting('ho
 const FORBID_COMMIT = "DECLARE hookonce CURSOR WITH HOLD FOR SELECT current_setting('hookonce: the work must not commit')";
 const ALLOW_COMMIT = "CLOSE hookonce";
 
+/** @type {WeakSet<object>} The pools whose table of marks has been seen to roll back. */
+const checkedPools = new WeakSet();
+
 /** The rows of one key in webhook_marks. */
 export class Mark {
   /**
    * @param {Adapter["dialect"]} dialect
    * @param {string} key
+   * @param {object} pool
    */
-  constructor(dialect, key) {
+  constructor(dialect, key, pool = {}) {
     if (!/^[0-9a-f]{64}$/.test(key)) throw new TypeError("hookonce: a key must be 64 lowercase hex digits");
     this.dialect = dialect;
     this.key = key;
+    this.pool = pool;
     this.prefix = key.slice(0, 53);
     // MySQL and SQLite cannot keep the work from committing, so these rows record whether it has finished.
     this.unfinished = `${this.prefix}-unfinished`;
@@ -195,8 +201,8 @@ export class Mark {
     }
     if (Number.isNaN(inserted)) throw new TypeError("hookonce: this MySQL driver is not supported");
     // In a table that cannot roll back, an existing mark may be one that a concurrent attempt is about to delete.
-    const unsafe = inserted ? yield* cannotRollBack(session) : (yield session.select(MARKS_WITHOUT_ROLLBACK)).length > 0;
-    if (!unsafe) return inserted > 0;
+    const unsafe = inserted ? !checkedPools.has(this.pool) && (yield* cannotRollBack(session)) : (yield session.select(MARKS_WITHOUT_ROLLBACK)).length > 0;
+    if (!unsafe) return inserted > 0 && Boolean(checkedPools.add(this.pool));
     if (inserted) yield session.execute(`DELETE FROM webhook_marks WHERE id = '${this.key}'`);
     throw new Error("hookonce: webhook_marks cannot roll back; convert it to InnoDB");
   }
@@ -252,7 +258,7 @@ const endedEarly = (cause) => new Error("hookonce: the work has caught a databas
 class Attempt {
   /** @type {Error | undefined} Set if the work is complete, but has committed by itself. */
   #committedEarly;
-  /** @type {boolean | undefined} Whether the mark was found after the commit, once that is known. */
+  /** @type {boolean | undefined} Whether a successful commit has stored the mark, once that is known. */
   #isStored;
   #readsCommitted = false;
 
@@ -264,7 +270,7 @@ class Attempt {
    */
   constructor(adapter, forward, guard, work) {
     this.adapter = adapter;
-    this.mark = forward && new Mark(adapter.dialect, forward.key);
+    this.mark = forward && new Mark(adapter.dialect, forward.key, adapter.pool);
     this.trial = forward?.trial;
     this.guard = guard;
     this.work = work;
@@ -374,8 +380,9 @@ class Attempt {
     if (isNew) yield* this.#runWork(session, "SELECT 1 AS found FROM pg_cursors WHERE name = 'hookonce'");
     const isTrial = isNew && this.trial;
     try {
-      if (together && !isTrial) this.#isStored = yield* mark.isStored({ select: (query) => commitAndRead(ALLOW_COMMIT, query) });
-      else yield execute(ALLOW_COMMIT);
+      if (together && !isNew) this.#isStored = yield* mark.isStored({ select: (query) => commitAndRead(ALLOW_COMMIT, query) });
+      else yield (together && !isTrial ? commitAndRead : execute)(ALLOW_COMMIT);
+      if (isNew && !this.adapter.readsBack) this.#isStored = true; // only the mark's own, intact transaction can close the cursor
     } catch (error) {
       throw hasCode(error, ["25P02", "34000"]) ? endedEarly(error) : error; // the transaction is aborted, or the cursor is gone
     }
@@ -403,7 +410,7 @@ class Attempt {
     }
     yield* this.#reportNoRollback(session);
     if (this.trial) throw TRIAL_ENDED;
-    if (mark) yield* mark.finish(session);
+    if (mark && (yield* mark.finish(session)) && !this.adapter.readsBack) this.#isStored = true;
   }
 
   /**

@@ -378,6 +378,12 @@ describe("requests", () => {
     assert.deepEqual(await stored(key), [0, 0]);
   });
 
+  test("a subscriber of TypeORM that aborts the commit is noticed", { skip: kind !== "postgresql" }, async () => {
+    const [key, typeorm] = [unique(), await libraries.typeorm()];
+    typeorm.db.subscribers.push({ beforeTransactionCommit: ({ queryRunner }) => queryRunner.query("SELECT 1 / 0").catch(ignore) });
+    await assert.rejects(once(forward(key), typeorm.db, (tx) => typeorm.order(tx, key)), /not committed/);
+  });
+
   test("a mark that cannot roll back is not trusted", { skip: kind !== "mysql" }, async () => {
     const key = unique();
     await once(forward(key), db, ignore);

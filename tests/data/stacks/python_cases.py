@@ -275,6 +275,11 @@ class SQLAlchemy(Branches, Case):
             self.assertRaises(ZeroDivisionError, self.apply, ORDER, lambda session: session.commit(), lambda _: 1 / 0, request=request)
             self.assertStored(0, 0)
 
+    def test_a_listener_that_loses_the_commit(self) -> None:
+        self.sa.event.listen(self.engine, "commit", lambda connection: connection.connection.rollback())
+        self.assertRaisesRegex(NotApplied, "not committed", self.apply, ORDER)
+        self.assertStored(0, 0)
+
     def test_a_rollback_after_a_duplicate_key_keeps_the_mark(self) -> None:
         for _ in range(2):
             self.assertIn("Hookonce-Applied", self.apply(CUSTOMER, lambda session: session.rollback(), ORDER, lambda session: session.commit()))

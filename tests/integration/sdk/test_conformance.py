@@ -72,6 +72,9 @@ LOSE_MARKS = {"mysql": "CREATE TRIGGER lose AFTER INSERT ON orders FOR EACH ROW 
               "pgsql": "CREATE FUNCTION lose() RETURNS trigger SECURITY DEFINER LANGUAGE plpgsql AS 'BEGIN DELETE FROM public.webhook_marks; RETURN NULL; END';"
                        "CREATE TRIGGER lose AFTER INSERT ON orders EXECUTE FUNCTION lose()",
               "sqlite": "CREATE TRIGGER lose AFTER INSERT ON orders BEGIN DELETE FROM webhook_marks; END"}
+SKIP_MARKS = {"pgsql": "CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';"
+                       "CREATE TRIGGER skip BEFORE INSERT ON webhook_marks FOR EACH ROW EXECUTE FUNCTION skip()",
+              "sqlite": "CREATE TRIGGER skip BEFORE INSERT ON webhook_marks BEGIN SELECT raise(IGNORE); END"}
 
 
 class Adapter:
@@ -312,7 +315,18 @@ class ApplyTheEvent(Steps, Adapter):
 
     def test_the_mark_is_read_back(self):
         self.alter(LOSE_MARKS[self.store.driver], "DROP FUNCTION lose CASCADE" if self.store.driver == "pgsql" else "DROP TRIGGER lose")
-        self.assertOutcome(self.post(), 5)
+        response = self.post()
+        if self.store.driver == "pgsql" and response.status < 300:  # the closed cursor has proven the commit
+            self.assertStored(1, 0)
+        else:
+            self.assertOutcome(response, 5)
+
+    def test_an_insert_that_stores_nothing_is_no_duplicate(self):
+        if self.store.driver == "mysql":
+            self.skipTest("MySQL's triggers cannot skip a row")
+        self.alter(SKIP_MARKS[self.store.driver], "DROP FUNCTION skip CASCADE" if self.store.driver == "pgsql" else "DROP TRIGGER skip")
+        response = self.post()
+        self.assertTrue(response.status >= 500 or orders(self.store) == ["cs"], response.raw[:2000])
 
     def test_a_mark_that_cannot_be_stored(self):
         """Only a duplicate key means that the event has been applied."""
@@ -376,7 +390,15 @@ class OnMariaDB(WithInnoDB):
         self.assertStored(1, 1)
 
     def test_myisam_marks_are_refused(self):
+        """A process may remember that the table was sound. It still reports the change."""
+        self.assertConfirmed(self.post())
+        self.clear()
         self.use_engine(self.stack.marks, "MyISAM")
+        response = self.post()
+        self.assertTrue(response.status >= 500 or "no-rollback" in flags(response), response.raw[:2000])
+        self.clear()
+        self.restart()
+        self.assertRolledBack(self.post())
         self.assertEqual(self.store.sql(guides.blocks("marks", "MySQL and MariaDB")[0]), [(self.stack.marks, "MyISAM")])
         self.assertRolledBack(self.post())
 
@@ -400,6 +422,7 @@ class OnMariaDB(WithInnoDB):
 
     def test_aria_marks_are_refused(self):
         self.use_engine(self.stack.marks, "Aria")
+        self.restart()
         self.assertRolledBack(self.post())
 
     def test_aria_effects_are_committed_and_reported(self):

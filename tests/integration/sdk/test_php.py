@@ -254,6 +254,10 @@ class Function(php_apps.Script):
         self.assertRegex(self.php(code % "parent::commit()"), "^pdo/.*; failed-after-commit$")
         self.assertIn("the broker is down", pathlib.Path(self.directory, "errors").read_text())
 
+    def test_a_subclass_that_loses_the_commit(self):
+        self.assertIn("the mark is missing", self.php("""class Database extends PDO { function commit(): bool { return $this->rollBack(); } }
+            Hookonce\\once($_SERVER, new Database('sqlite:' . getenv('DATABASE')), $insert);"""))
+
     def test_the_work_can_read_the_error_of_a_query(self):
         printed = self.php("""$db->setAttribute(PDO::ATTR_ERRMODE, PDO::ERRMODE_SILENT);
             Hookonce\\once($_SERVER, $db, function ($tx) use ($insert, &$seen) {

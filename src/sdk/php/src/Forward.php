@@ -255,7 +255,8 @@ final class Forward
     {
         if ($this->key !== null) {
             $isNew = $this->insertKey();
-            if ($isNew ? $this->hasPermanentWrites() : $this->marksArePermanent()) {
+            // The lookup takes one round trip instead of three, but would start a snapshot before the work does.
+            if ($isNew && $this->hasFlag('repeatable-read') ? $this->hasPermanentWrites() : $this->marksArePermanent()) {
                 $isNew && ($this->query)("DELETE FROM $this->table WHERE id = '$this->key'");
                 throw new \RuntimeException("hookonce: the table $this->table cannot roll back; convert it to InnoDB");
             }
@@ -305,12 +306,13 @@ final class Forward
      * Ends the transaction of successful work or of a duplicate, and returns the response's headers.
      * If it throws, it has ended the transaction too, and confirmationIfMarked() tells whether that was committed.
      *
+     * @param bool $isDirect whether $commit runs no code of the application, which could abort the transaction unseen
      * @return array<string, string>
      */
-    public function finish(callable $commit, callable $rollBack): array
+    public function finish(callable $commit, callable $rollBack, bool $isDirect = false): array
     {
         try {
-            $this->hasWork && $this->endWork();
+            $isIntact = $this->hasWork && $this->endWork();
             if ($this->isTrial && $this->hasWork) {
                 $rollBack();
                 return ['Hookonce-Trial' => 'rolled-back', 'Hookonce-Library' => $this->library()];
@@ -321,11 +323,11 @@ final class Forward
             $this->confirmationIfMarked() === [] && $this->unclaim();
             throw $error;
         }
-        return $this->key === null ? [] : $this->confirmation();
+        return $this->key === null ? [] : $this->confirmation(isProven: $isIntact && $isDirect);
     }
 
-    /** The cursor or the savepoint is usable only if the transaction has neither ended nor been aborted. */
-    private function endWork(): void
+    /** Returns whether a commit will store the mark. The cursor and the savepoint fail in any other transaction. */
+    private function endWork(): bool
     {
         $error = null;
         try {
@@ -341,6 +343,7 @@ final class Forward
             $reason = 'the transaction has ended early, or the work has caught a database error';
             throw new \RuntimeException("hookonce: $reason", 0, $error);
         }
+        return $this->usesCursor || $isFinished;
     }
 
     /** Returns whether the unfinished row was there. A user who may not delete it adds a finished row instead. */
@@ -388,9 +391,9 @@ final class Forward
      *
      * @return array<string, string>
      */
-    private function confirmation(): array
+    private function confirmation(bool $isProven = false): array
     {
-        $mark = $this->readMark();
+        $mark = $isProven ? ['exists' => true, 'isUnfinished' => false] : $this->readMark();
         if (!$mark['exists']) {
             throw new \RuntimeException('hookonce: the mark is missing after the commit');
         }
@@ -469,7 +472,7 @@ final class Forward
         return array_intersect($codes, [self::INCOMPLETE_ROLLBACK, self::NO_SAVEPOINTS]) !== [];
     }
 
-    /** For a duplicate, which writes nothing. In such a table, another attempt may be about to delete the mark. */
+    /** A duplicate must ask too: in such a table, another attempt may be about to delete the mark. */
     private function marksArePermanent(): bool
     {
         $name = trim($this->table, '`');

@@ -41,7 +41,7 @@ def once(request: Request, db: Connection[Row] | ConnectionPool[Connection[Row]]
         if isinstance(db, Connection):
             return complete(_Transaction(forward, db, work).apply())
         with slot(db, db.max_size or None, db.timeout), db.connection() as connection:
-            return complete(_Transaction(forward, connection, work).apply())
+            return complete(_Transaction(forward, connection, work, is_private=True).apply())
 
 
 async def once_async(request: Request, db: AsyncConnection[Row] | AsyncConnectionPool[AsyncConnection[Row]],
@@ -56,7 +56,7 @@ async def once_async(request: Request, db: AsyncConnection[Row] | AsyncConnectio
         if isinstance(db, AsyncConnection):
             return await _AsyncTransaction(forward, db, work).apply()
         async with async_slot(db, db.max_size or None, db.timeout), db.connection() as connection:
-            return await _AsyncTransaction(forward, connection, work).apply()
+            return await _AsyncTransaction(forward, connection, work, is_private=True).apply()
 
 
 def _is_pool(db: object, kind: str) -> bool:
@@ -132,11 +132,12 @@ def _guarded_connection(base: Any) -> Any:
 class _Base(Transaction):
     integrity_error = IntegrityError
 
-    def __init__(self, forward: Forward, db: Any, work: Callable[[Any], Any]) -> None:
+    def __init__(self, forward: Forward, db: Any, work: Callable[[Any], Any], is_private: bool = False) -> None:
         if db.info.transaction_status not in (TransactionStatus.IDLE, TransactionStatus.UNKNOWN):
             raise NotApplied("once() cannot run inside an open transaction: commit first, and give each request its own connection")
         super().__init__(forward, "postgresql")
         self.guard.driver = self.db = db
+        self.commits_directly = is_private  # the application has no unguarded handle of this connection
         self.handle, self._work = _guarded_connection(db.__class__)(db, self.guard), work
 
     async def work(self) -> None:

@@ -47,6 +47,7 @@ NO_SAVEPOINTS = 1178  # MariaDB's error for a savepoint in a transaction that ha
 
 _working: ContextVar[Transaction | None] = ContextVar("hookonce_transaction", default=None)
 _calls_lock = threading.Lock()
+_checked: set[object] = set()  # the databases whose table of marks has been seen to roll back
 
 
 def enclosing() -> Transaction | None:
@@ -111,6 +112,8 @@ class Transaction(ABC):
     """One attempt to apply a request. A subclass adapts it to a database library."""
 
     integrity_error: type[Exception]
+    database_id: object = None  # for MySQL
+    commits_directly = False  # the application cannot send a statement between the protocol's last one and the commit
 
     def __init__(self, forward: Forward, dialect: str) -> None:
         self.forward, self.dialect = forward, dialect
@@ -119,6 +122,7 @@ class Transaction(ABC):
         self.guard = Guard(self.is_mysql)
         self._conflict: Exception | None = None
         self._committed_early = False
+        self.is_proven = False  # a successful commit has stored the mark
 
     @abstractmethod
     def atomic(self) -> AsyncContextManager[object]:
@@ -201,12 +205,13 @@ class Transaction(ABC):
             raise NotApplied("the work has committed the transaction itself, for example with TRUNCATE")
 
     async def confirm(self) -> dict[str, str]:
-        """Reads the mark back, because PostgreSQL turns the COMMIT of a failed transaction into a rollback."""
+        """Reads the mark back if in doubt, because PostgreSQL turns the COMMIT of a failed transaction into a rollback."""
         if self.forward.key is None:
             return {}
         if self.was_trial:
             return self.forward.response_headers("Hookonce-Trial", "rolled-back")
-        stored = [id if isinstance(id, str) else bytes(id).decode() for id, in await self.read_back()]
+        rows = [[self.forward.key]] if self.is_proven else await self.read_back()
+        stored = [id if isinstance(id, str) else bytes(id).decode() for id, in rows]
         if not is_marked(self.forward.key, stored):
             raise self._conflict or NotApplied("the mark was not committed")
         if self.guard.failure:  # a branch that the work has left behind has lost a statement
@@ -222,9 +227,10 @@ class Transaction(ABC):
                 raise NotApplied(CONVERT_MARKS) from None
             self._conflict = error
             raise _RollBack from None
-        if await self._cannot_roll_back():
+        if self.database_id not in _checked and await self._cannot_roll_back():
             await self.execute(DELETE_MARK)
             raise NotApplied(CONVERT_MARKS)
+        _checked.add(self.database_id)
         if not self.is_postgresql:
             with contextlib.suppress(self.integrity_error):  # the row remains if only the mark has been deleted
                 await self.execute(INSERT_UNFINISHED)
@@ -242,7 +248,7 @@ class Transaction(ABC):
             await self._succeeds("COMMIT")  # SQLite objects if it is in autocommit
             self._committed_early = True
             return
-        await self._finish()
+        self.is_proven = (await self._finish() or self.is_postgresql) and self.commits_directly
         if await self._cannot_roll_back():
             self.forward.flag("no-rollback")
             log.warning("hookonce: no-rollback: the work wrote to a table that cannot roll back; convert it to InnoDB")

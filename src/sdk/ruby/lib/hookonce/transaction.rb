@@ -3,6 +3,7 @@
 module Hookonce
   # Runs one request's work in a transaction with its mark. The function and the concern share it.
   class Transaction
+    CHECKED = Concurrent::Map.new # for each table of marks, whether it has been seen to roll back
     SNAPSHOT = 'repeatable-read: the work may read old rows, even after it takes a lock; ' \
                "allow READ COMMITTED in the connection's settings and in binlog_format"
 
@@ -106,11 +107,13 @@ module Hookonce
 
     def insert_mark
       inserted = @marks.insert(@key)
-      return inserted unless inserted ? @marks.irreversible? : @marks.table_irreversible?
+      return inserted unless inserted ? new_mark_irreversible? : @marks.table_irreversible?
 
       @marks.delete(@key) if inserted
       raise NotApplied, "#{@table} cannot roll back: convert it to InnoDB"
     end
+
+    def new_mark_irreversible? = !(CHECKED[[@pool.db_config, @table]] ||= !@marks.irreversible?)
 
     def confirm(errors)
       errors.each { |error| Log.write(:error, "after the commit: #{error.full_message(highlight: false)}") }
