@@ -15,7 +15,7 @@ MUTANTS = {
     1: (
         ("PDO commits after die()", [(PDO, "($exitIsSuccess || http_response_code() !== self::NO_STATUS)", "true")],
          [MIDDLEWARES + "PdoPostgreSQL::test_die_is_retried"]),
-        ("PDO ignores the Status header", [(PDO, "$header === false || headers_sent()", "true")],
+        ("PDO ignores the Status header", [(FORWARD, "$header === false || headers_sent()", "true")],
          [MIDDLEWARES + "PdoPostgreSQL::test_a_status_header_alone"]),
         ("PDO ignores a swallowed error", [(GUARD, "$result === false && $this->noteError(", "false && $this->noteError(")],
          [CONFORMANCE + "SilentPdoFunction_MariaDB::test_a_caught_error_is_not_confirmed_silently"]),

@@ -70,7 +70,7 @@ final class ApplyOnce
                 . ' hookonce endpoint, or its forward_secret if it has one. Until then, anybody can mark an event as'
                 . ' applied, and only some kinds of webhook route are protected.');
         }
-        if (self::header('Hookonce-Key') !== null) {
+        if (Forward::header($_SERVER, 'Hookonce-Key') !== null) {
             $isSigned ? (new self(true))->wrapRequest() : new UnsignedRoutes(new self(false));
         }
     }
@@ -84,16 +84,10 @@ final class ApplyOnce
         });
     }
 
-    private static function header(string $name): ?string
-    {
-        $variable = strtoupper(strtr($name, '-', '_'));
-        return $_SERVER[$name === 'Content-Type' ? $variable : "HTTP_$variable"] ?? null;
-    }
-
     private function wrapRequest(): void
     {
         $this->begin();
-        $this->cache = CacheJournal::start(self::header('Hookonce-Key'));
+        $this->cache = CacheJournal::start(Forward::header($_SERVER, 'Hookonce-Key'));
         // Starting cron writes a row of wp_options, for which every visitor would wait until the commit.
         remove_action('init', 'wp_cron');
         add_filter('pre_http_request', [$this, 'deferRequest'], PHP_INT_MAX, 3);
@@ -110,7 +104,7 @@ final class ApplyOnce
             $this->forward = $this->accept();
             $this->forward->claim();
             $this->transaction = new Transaction($this->forward, fn (string $reason) => $this->abort($reason));
-            if ($this->transaction->begin(self::header('Hookonce-Key'))) {
+            if ($this->transaction->begin(Forward::header($_SERVER, 'Hookonce-Key'))) {
                 return;
             }
             $this->finish(200) && $this->response->replace(200, 'Already applied');
@@ -125,7 +119,7 @@ final class ApplyOnce
 
     private function accept(): Forward
     {
-        $header = static fn (string $name): ?string => self::header($name);
+        $header = static fn (string $name): ?string => Forward::header($_SERVER, $name);
         $body = static fn (): string => (string) file_get_contents('php://input');
         $forward = Forward::accept('wordpress', 'middleware', $header, $body);
         if (!$this->isSigned && $header('Hookonce-Trial') !== null) {

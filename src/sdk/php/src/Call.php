@@ -54,10 +54,7 @@ final class Call
         if (!is_array($request) || !isset($request['REQUEST_METHOD'])) { // Another array would never have a key.
             throw new \TypeError('hookonce: the request must be $_SERVER, a PSR-7 request or a Symfony request');
         }
-        $header = function (string $name) use ($request): ?string {
-            $variable = strtoupper(strtr($name, '-', '_'));
-            return $request[$name === 'Content-Type' ? $variable : "HTTP_$variable"] ?? null;
-        };
+        $header = fn (string $name): ?string => Forward::header($request, $name);
         return [$header, fn (): ?string => PHP_SAPI === 'cli' ? null : file_get_contents('php://input')];
     }
 

@@ -114,6 +114,27 @@ final class Forward
         return null;
     }
 
+    /** @param array<string, mixed> $server a request's server variables */
+    public static function header(array $server, string $name): ?string
+    {
+        $variable = strtoupper(strtr($name, '-', '_'));
+        return $server[$name === 'Content-Type' ? $variable : "HTTP_$variable"] ?? null;
+    }
+
+    /** CGI and php-fpm take the status from a Status header, which http_response_code() does not report. */
+    public static function adoptStatusHeader(?int $noStatus = null): void
+    {
+        $header = current(preg_grep('/^Status:\s*\d{3}\b/i', headers_list()));
+        if ($header === false || headers_sent()) {
+            return;
+        }
+        header_remove('Status');
+        $status = trim(substr($header, strlen('Status:')));
+        if ($status[0] !== '2' || http_response_code() === $noStatus) { // A success never replaces an error.
+            header("HTTP/1.1 $status");
+        }
+    }
+
     /** Returns why the signature is invalid, or null if it is valid. */
     private static function signatureFault(
         string $key,

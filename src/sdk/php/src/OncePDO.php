@@ -82,7 +82,7 @@ class OncePDO extends \PDO
         }
         register_shutdown_function(function () use ($exitIsSuccess): void {
             $fatal = (error_get_last()['type'] ?? 0) & (E_ERROR | E_PARSE | E_COMPILE_ERROR | E_USER_ERROR);
-            self::adoptStatusHeader();
+            Forward::adoptStatusHeader(self::NO_STATUS);
             $this->finish(!$fatal && ($exitIsSuccess || http_response_code() !== self::NO_STATUS));
         });
         try {
@@ -115,10 +115,7 @@ class OncePDO extends \PDO
     /** Responds, and returns null, if the key is rejected. */
     private static function accept(#[\SensitiveParameter] ?string $secret): ?Forward
     {
-        $header = static function (string $name): ?string {
-            $variable = strtoupper(strtr($name, '-', '_'));
-            return $_SERVER[$name === 'Content-Type' ? $variable : "HTTP_$variable"] ?? null;
-        };
+        $header = static fn (string $name): ?string => Forward::header($_SERVER, $name);
         $body = static fn (): ?string => PHP_SAPI === 'cli' ? null : file_get_contents('php://input');
         try {
             return Forward::accept('pdo', 'middleware', $header, $body, $secret);
@@ -149,7 +146,7 @@ class OncePDO extends \PDO
             return;
         }
         [$forward, $this->forward, self::$open, $this->guard->isActive] = [$this->forward, null, null, false];
-        self::adoptStatusHeader();
+        Forward::adoptStatusHeader(self::NO_STATUS);
         $isSuccess = http_response_code() === self::NO_STATUS || intdiv((int) http_response_code(), 100) === 2;
         $failure = $completed && $isSuccess
             ? $this->guard->fault()
@@ -185,20 +182,6 @@ class OncePDO extends \PDO
             header('Cache-Control: no-store');
         } elseif (http_response_code() === self::NO_STATUS) {
             http_response_code(200);
-        }
-    }
-
-    /** CGI and php-fpm take the status from a Status header, which http_response_code() does not report. */
-    private static function adoptStatusHeader(): void
-    {
-        $header = current(preg_grep('/^Status:\s*\d{3}\b/i', headers_list()));
-        if ($header === false || headers_sent()) {
-            return;
-        }
-        header_remove('Status');
-        $status = trim(substr($header, strlen('Status:')));
-        if ($status[0] !== '2' || http_response_code() === self::NO_STATUS) { // A success never replaces an error.
-            header("HTTP/1.1 $status");
         }
     }
 

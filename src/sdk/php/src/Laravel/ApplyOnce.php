@@ -381,7 +381,7 @@ final class ApplyOnceTransaction
     private function afterExit(): void
     {
         $fatal = (error_get_last()['type'] ?? 0) & (E_ERROR | E_PARSE | E_COMPILE_ERROR | E_USER_ERROR);
-        self::adoptStatusHeader();
+        ApplyOnceForward::adoptStatusHeader();
         $isSuccess = intdiv((int) http_response_code(), 100) === 2;
         [$headers, $isApplied] = [[], false];
         try {
@@ -398,20 +398,6 @@ final class ApplyOnceTransaction
         if ($isSuccess && !headers_sent()) {
             array_walk($headers, fn (string $value, string $name) => header("$name: $value"));
             $isApplied || header('HTTP/1.1 500 Internal Server Error');
-        }
-    }
-
-    /** CGI and php-fpm take the status from a Status header, which http_response_code() does not report. */
-    private static function adoptStatusHeader(): void
-    {
-        $header = current(preg_grep('/^Status:\s*\d{3}\b/i', headers_list()));
-        if ($header === false || headers_sent()) {
-            return;
-        }
-        header_remove('Status');
-        $status = trim(substr($header, strlen('Status:')));
-        if ($status[0] !== '2') { // A success never replaces an error.
-            header("HTTP/1.1 $status");
         }
     }
 }
