@@ -222,6 +222,7 @@ function guardedQuery(value, sql, guard) {
  * @returns {any}
  */
 export function guardedPostgresJs(sql, guard, block) {
+  requireMembers("postgres.js", sql.unsafe("SELECT 1"), "handler", "strings"); // a query is sent only when it is awaited
   /** @type {(name: string, args: any[]) => unknown} */
   function nest(name, args) {
     const [options, callback] = args[0]?.raw ? [[], (/** @type {any} */ inner) => inner(...args)] : [args.slice(0, -1), args.at(-1)];
@@ -251,6 +252,15 @@ export function postgresJsAdapter(sql) {
   const transaction = (run, guard) =>
     sql.begin((/** @type {any} */ tx) => run({ tx: guardedPostgresJs(tx, guard), execute: (text) => tx.unsafe(text), select: (text) => tx.unsafe(text) }));
   return { pool: sql, dialect: "postgres", errorsUnseen: true, transaction };
+}
+
+/**
+ * Another version of a library may have renamed a private member, and the work would then go unguarded.
+ * @type {(library: string, object: any, ...names: string[]) => void}
+ */
+export function requireMembers(library, object, ...names) {
+  const missing = names.find((name) => object[name] === undefined);
+  if (missing) throw new TypeError(`hookonce: this version of ${library} is not supported, because it lacks ${missing}`);
 }
 
 /**

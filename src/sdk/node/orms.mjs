@@ -1,5 +1,5 @@
 // The adapters for ORMs and query builders. Each uses the library's own transaction, and imports nothing from it.
-import { LIBSQL_METHODS, guardedMethods, guardedPostgresJs, guardedSqlite, refuseOpenTransaction, textOf } from "./drivers.mjs";
+import { LIBSQL_METHODS, guardedMethods, guardedPostgresJs, guardedSqlite, refuseOpenTransaction, requireMembers, textOf } from "./drivers.mjs";
 import { hasCode, withParents } from "./guard.mjs";
 import { TIME_LIMIT_MS } from "./slots.mjs";
 /** @import { Block, Guard } from "./guard.mjs" */
@@ -67,6 +67,7 @@ function prismaView(tx, guard) {
  */
 export function prismaAdapter(db) {
   refuseOpenTransaction(typeof db.$extends !== "function");
+  requireMembers("Prisma", db, "_activeProvider", "_engineConfig");
   /** @type {Adapter["transaction"]} */
   function transaction(run, guard, readCommitted) {
     /** @type {string | undefined} The protocol's latest statement. */
@@ -95,9 +96,9 @@ export function prismaAdapter(db) {
     return db.$extends({ query: { $allOperations } }).$transaction(start, options);
   }
   const dialect = dialectOf(db._activeProvider);
-  const driver = db._engineConfig?.adapter;
+  const driver = db._engineConfig.adapter;
   const shared = dialect === "sqlite" && driver?.adapterName !== undefined && driver.adapterName !== "@prisma/adapter-libsql";
-  return { pool: driver?.externalPool ?? driver ?? db._engineConfig ?? db, dialect, transaction, shared, level: db._engineConfig?.transactionOptions?.isolationLevel };
+  return { pool: driver?.externalPool ?? driver ?? db._engineConfig, dialect, transaction, shared, level: db._engineConfig.transactionOptions?.isolationLevel };
 }
 
 /**
@@ -124,6 +125,7 @@ const DRIZZLE_CONNECTIONS = {
  * @param {object} members
  */
 function drizzleView(tx, members) {
+  requireMembers("Drizzle", tx.session, ...Object.keys(members));
   const session = { __proto__: tx.session, ...members };
   const query = Object.entries(tx.query ?? {}).map(([table, builder]) => [table, { __proto__: builder, session }]);
   return { __proto__: tx, session, query: Object.fromEntries(query) };
@@ -136,6 +138,7 @@ function drizzleView(tx, members) {
  * @returns {object}
  */
 function drizzleNesting(tx, guard) {
+  requireMembers("Drizzle", tx, "nestedIndex");
   // Drizzle names a savepoint after the handle's depth, which is not unique if an outer handle is used inside it.
   const transaction = (/** @type {(tx: unknown) => unknown} */ work) =>
     guard.nest((body, nestedIndex) => tx.transaction.call({ __proto__: tx, nestedIndex }, body), work, (inner) => drizzleNesting(inner, guard));
@@ -415,7 +418,9 @@ export function typeormAdapter(db) {
   /** @type {Adapter["transaction"]} */
   async function transaction(run, guard, readCommitted) {
     const runner = db.createQueryRunner();
+    requireMembers("TypeORM", runner, "transactionDepth", "broadcaster");
     refuseOpenTransaction(runner.isTransactionActive);
+    if (dialect === "sqlite") requireMembers("TypeORM", db.driver, "databaseConnection");
     if (dialect === "sqlite") guard.sqlite = db.driver.databaseConnection;
     let committing = false;
     try {

@@ -309,6 +309,7 @@ final class Transaction
         if (!$this->wpdb->dbh instanceof mysqli) {
             throw new RuntimeException('this plugin needs MySQL or MariaDB');
         }
+        Forward::requireProperties($this->wpdb::class, 'reconnect_retries');
         $this->table = $this->wpdb->prefix . 'webhook_marks';
         $this->prepareTable();
         $this->connection = $this->wpdb->dbh;

@@ -378,6 +378,23 @@ describe("requests", () => {
     assert.deepEqual(await stored(key), [0, 0]);
   });
 
+  test("a library without a private member is refused", { skip: kind !== "postgresql" }, async () => {
+    const without = (object, name) => Object.assign(object, { [name]: undefined });
+    /** Changes what a method passes to its callback. */
+    const passing = (db, name, change) => ((original) => (db[name] = (work) => original((tx) => work(change(tx)))))(db[name].bind(db));
+    const renames = {
+      prisma: (db) => without(db, "_engineConfig"),
+      drizzle: (db) => passing(db, "transaction", (tx) => without(tx, "nestedIndex")),
+      postgresJs: (db) => passing(db, "begin", (tx) => Object.assign(tx, { unsafe: () => ({}) })),
+      typeorm: (db) => (db.createQueryRunner = () => without(db.driver.createQueryRunner(), "transactionDepth")),
+    };
+    for (const [name, rename] of Object.entries(renames)) {
+      const { db } = await libraries[name]();
+      rename(db);
+      await assert.rejects(once(forward(), db, assert.fail), /not supported, because it lacks/, name);
+    }
+  });
+
   test("a subscriber of TypeORM that aborts the commit is noticed", { skip: kind !== "postgresql" }, async () => {
     const [key, typeorm] = [unique(), await libraries.typeorm()];
     typeorm.db.subscribers.push({ beforeTransactionCommit: ({ queryRunner }) => queryRunner.query("SELECT 1 / 0").catch(ignore) });

@@ -595,6 +595,11 @@ class Psycopg(Branches, Case):
         self.assertRaises(NotApplied, once, forward(None), self.new, roll_back)
         self.assertStored(0, 0)
 
+    def test_a_version_without_a_private_member_is_refused(self) -> None:
+        from hookonce.psycopg import once
+        del self.new._num_transactions
+        self.assertRaisesRegex(NotApplied, "lacks _num_transactions", once, forward(), self.new, self.fail)
+
     def test_psycopg2s_commit_fails(self) -> None:
         from hookonce.psycopg2 import once
 

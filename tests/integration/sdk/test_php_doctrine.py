@@ -1,9 +1,10 @@
 """Guarantees 1 and 2 for what Doctrine adds to the conformance suite: the entity manager's pending changes, and DBAL's connection."""
+import pathlib
 import shutil
 
 import hook
 from example_apps import orders
-from php_apps import Script
+from php_apps import SHARE, Script
 from stack_apps import SOURCES
 from stack_signer import KEY
 
@@ -92,3 +93,10 @@ class Doctrine(Script):
         self.assertIn("caught a database error", self.once("$try(fn () => $dbal->executeStatement('DELETE FROM no'));", db="$dbal", parameters=parameters))
         self.assertEqual(self.once("$add('a');", after="$add('b'); $manager->flush();", parameters=parameters), KEY)
         self.assertEqual(orders(self.store), ["a", "b"])
+
+    def test_a_version_without_a_private_property_is_refused(self):
+        source = pathlib.Path(SHARE, "php/Doctrine/DBAL/Connection.php").read_text()
+        pathlib.Path(self.directory, "Connection.php").write_text(source.replace("transactionNestingLevel", "depth"))
+        self.PRELUDE += "require 'Doctrine/DBAL/autoload.php'; require 'Connection.php';"
+        self.assertIn("it lacks transactionNestingLevel", self.once("$add('cs');"))
+        self.assertNothingStored()

@@ -190,6 +190,13 @@ class OrdinaryCode(Requests):
                 self.assertEqual(self.assertAsOutside(A, "@connection." + begin, "Row.insert({ session_id: 'b' })", "@connection." + end % word), rows)
         self.assertAsOutside(sql("BEGIN"), "Row.create!(session_id: 'a')", sql("COMMIT"))
 
+    def test_a_version_without_a_private_member_is_refused(self):
+        row = "row = Row.new(session_id: 'a'); row.remove_instance_variable(:@_start_transaction_state); "
+        self.assertRefused("lacks @_start_transaction_state", row + "@connection.add_transaction_record(row)")
+        self.play("ActiveRecord::ConnectionAdapters::Transaction.undef_method(:full_rollback?)", key=None, plain=True)
+        self.addCleanup(lambda: self.shop.kill() or self.shop.start())
+        self.assertRefused("lacks full_rollback?", A)
+
     def test_what_a_savepoint_cannot_imitate(self):
         self.assertRefused("isolation level", "Row.transaction(isolation: :serializable) {}")
         self.assertRefused("cannot send", sql("START TRANSACTION READ ONLY"))

@@ -34,6 +34,7 @@ final class DbalAdapter implements Adapter
         if ($this->db->isTransactionActive()) {
             throw new \LogicException(self::ALREADY_OPEN);
         }
+        Forward::requireProperties(Connection::class, '_conn', 'transactionNestingLevel', 'isRollbackOnly');
         $this->guard = Guard::of($this->pdo = $pdo);
         $forward->connect($this->guard, $this->guard->driver());
         try {
@@ -48,6 +49,7 @@ final class DbalAdapter implements Adapter
     public function perform(Forward $forward, callable $work): mixed
     {
         $property = property_exists(Connection::class, '_driver') ? '_driver' : 'driver';
+        Forward::requireProperties(Connection::class, $property);
         $driver = $this->swap($property, $this->withoutReconnection($this->db->getDriver()));
         $nestsWithSavepoints = $this->swap('nestTransactionsWithSavepoints', true); // DBAL 4 always does.
         $plain = (fn (): Driver\Connection => $this->_conn)->call($this->db);

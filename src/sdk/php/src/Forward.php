@@ -135,6 +135,15 @@ final class Forward
         }
     }
 
+    /** Another version of a framework may have renamed a private property, and the work would then go unguarded. */
+    public static function requireProperties(string $class, string ...$names): void
+    {
+        foreach ($names as $name) {
+            property_exists($class, $name)
+                || throw new \LogicException("hookonce: this version of $class is not supported: it lacks $name");
+        }
+    }
+
     /** Returns why the signature is invalid, or null if it is valid. */
     private static function signatureFault(
         string $key,

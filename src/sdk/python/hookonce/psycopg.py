@@ -23,6 +23,7 @@ __all__ = ["once", "once_async"]
 
 Row = TypeVar("Row")
 Steps = Generator[Any, Any, Any]
+_OVERRIDDEN = "_start_query", "_exec_command", "_commit_gen", "_rollback_gen", "_num_transactions"  # private, so a version may rename them
 
 
 def once(request: Request, db: Connection[Row] | ConnectionPool[Connection[Row]], work: Callable[[Connection[Row]], None], *,
@@ -135,6 +136,9 @@ class _Base(Transaction):
     def __init__(self, forward: Forward, db: Any, work: Callable[[Any], Any], is_private: bool = False) -> None:
         if db.info.transaction_status not in (TransactionStatus.IDLE, TransactionStatus.UNKNOWN):
             raise NotApplied("once() cannot run inside an open transaction: commit first, and give each request its own connection")
+        for owner, name in (Cursor, "_execute_gen"), *((db, name) for name in _OVERRIDDEN):
+            if not hasattr(owner, name):
+                raise NotApplied(f"this version of psycopg is not supported, because it lacks {name}")
         super().__init__(forward, "postgresql")
         self.guard.driver = self.db = db
         self.commits_directly = is_private  # the application has no unguarded handle of this connection

@@ -253,6 +253,8 @@ final class ApplyOnceTransaction
         if (self::$running !== null || ($this->outerLevel > 0 && !app()->runningUnitTests())) {
             throw new LogicException('hookonce: ApplyOnce needs its own transaction, but one is already open');
         }
+        ApplyOnceForward::requireProperties(Connection::class, 'pdo');
+        ApplyOnceForward::requireProperties(Queue::class, 'dispatchAfterCommit', 'createPayloadCallbacks');
         $this->db->selectFromWriteConnection('SELECT 1'); // Replaces a connection that was lost while it was idle.
         $this->pdo = $this->db->getPdo();
         $this->guard = ApplyOnceGuard::of($this->pdo);

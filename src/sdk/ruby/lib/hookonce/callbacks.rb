@@ -13,8 +13,6 @@ module Hookonce
 
     # Takes a transaction that has just begun. Rails has no public way to separate a savepoint's callbacks.
     def separate(transaction)
-      return unless transaction.instance_variable_defined?(:@run_commit_callbacks)
-
       transaction.instance_variable_set(:@run_commit_callbacks, true)
       transaction.define_singleton_method(:full_rollback?) { true } # Rails then restores the records in memory.
       hold = method(:hold)
