@@ -34,6 +34,7 @@ An adapter may have:
 An application that has "pool read" must accept BACKLOG + 1 requests at once. What it writes to standard error is not examined.
 """
 import json
+import pathlib
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -72,6 +73,15 @@ NO_ROWS = {
     "stray rollback": [A, ["catch", [sql("ROLLBACK")]], ["catch", [B]]],
     "unfinished helper": [A, sql("BEGIN"), B],
     "closed session": [A, ["catch", [["close"]]], ["catch", [B]]],
+}
+# For each meaning in transaction_statements.txt: the steps before and after such a statement, and the rows that remain.
+AROUND = {
+    "begin": ([A], [B, sql("ROLLBACK"), C], "ac"),
+    "commit": ([A, sql("BEGIN"), B], [sql("BEGIN"), C, sql("ROLLBACK")], "ab"),
+    "rollback": ([A, sql("BEGIN"), B], [C], "ac"),
+    "savepoint": ([A, sql("BEGIN"), B, sql("SAVEPOINT mine"), C], [D, sql("COMMIT")], "abd"),
+    "other": ([A, B], [C], "ac"),
+    "refused": ([A, sql("BEGIN"), B], [C, sql("COMMIT")], ""),
 }
 # These have tests of their own.
 OTHERS = "backlog", "second call", "failed callback", "hidden commit"
@@ -136,6 +146,18 @@ class Behaviours(Steps):
                 self.clear()
             self.assertOutcome(self.play(steps, key), 2, key)
             self.assertEqual(self.rows(), expected)
+
+    def test_transaction_statements(self):
+        letter, wrong = {"mysql": "M", "pgsql": "P", "sqlite": "S"}[self.store.driver], []
+        lines = pathlib.Path(hook.TESTS, "data/transaction_statements.txt").read_text().splitlines()
+        for meaning, databases, text in (line.split(None, 2) for line in lines if line and line[0] != "#"):
+            if letter in databases:
+                self.clear()
+                before, after, rows = AROUND[meaning]
+                response = self.play([*before, sql(text.replace("\\n", "\n")), *after])
+                if (response.status // 100, self.rows()) != (2 if rows else 5, rows):
+                    wrong.append((meaning, text, response.status, self.rows()))
+        self.assertFalse(wrong, "transaction_statements.txt")
 
     def test_backlog(self):
         steps, keys = [A, STALL, ["pool read"], B], ["%064x" % (number << 200) for number in range(1, BACKLOG + 1)]

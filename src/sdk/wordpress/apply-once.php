@@ -277,8 +277,9 @@ final class UnsignedRoutes
 final class Transaction
 {
     private const COMMENTS = '~^(?:\s+|/\*.*?\*/|--[^\n]*)+~s';
-    private const CONTROL = '~^(?|(BEGIN|START\s+TRANSACTION|COMMIT|ROLLBACK)\b(?![\w\s]*\bTO\b)([\w\s,]*)'
-        . '|SET\s+(?:SESSION\s+|@@(?:SESSION\.)?)?autocommit\s*=\s*(0|1|OFF|ON)())(?:[\s;]|/\*.*?\*/)*$~is';
+    private const CONTROL = '~^(?|(BEGIN|START\s+TRANSACTION|COMMIT|ROLLBACK)\b(?:\s|/\*.*?\*/)*+(?![\w\s]*\bTO\b)'
+        . '([\w\s,]*)|SET\s+(?:SESSION\s+|@@(?:SESSION\.)?)?autocommit\s*=\s*(0|1|OFF|ON)())'
+        . '(?:[\s;]|/\*.*?\*/|--[^\n]*+)*$~is';
     private const READ = '/^(?:SELECT|SHOW|DESC|DESCRIBE|EXPLAIN|SET)\b/i';
     private const DDL = '/^(?:CREATE|ALTER|DROP|RENAME|TRUNCATE)\b(?!\s+(?:OR\s+REPLACE\s+)?TEMPORARY\b)/i';
     private const UNLOCK = '/^(?:SELECT|DO)\s+RELEASE_LOCK\s*\(\s*([\'"])[^\'"]*\1\s*\)(\s+AS\s+\w+)?[\s;]*$/i';

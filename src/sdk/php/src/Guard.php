@@ -12,11 +12,11 @@ final class Guard
 {
     /** Supplies the empty result of a statement that intercept() has taken. */
     public const NO_ROWS = 'SELECT 1 LIMIT 0';
-    private const COMMENTS = '(?:\s|/\*(?!!).*?\*/|--[^\n]*)*+';
+    private const COMMENTS = '(?:\s|/\*.*?\*/|--[^\n]*)*+';
     /** A statement that is wholly BEGIN, COMMIT or ROLLBACK. The groups are its verb and its options. */
     private const CONTROL = '~^' . self::COMMENTS . '(BEGIN|START(?=\s+TRANSACTION)|COMMIT|END|ROLLBACK|ABORT)\b'
-        . '(?:\s+(?:DEFERRED|IMMEDIATE|EXCLUSIVE)\b)?+(?:\s+(?:WORK|TRANSACTION)\b)?+(?!\s+TO\b)\s*+([\w\s,]*+)'
-        . '(?:' . self::COMMENTS . ';)*+' . self::COMMENTS . '$~isD';
+        . '(?:\s+(?:DEFERRED|IMMEDIATE|EXCLUSIVE)\b)?+(?:\s+(?:WORK|TRANSACTION)\b)?+' . self::COMMENTS
+        . '(?!TO\b)([\w\s,]*+)(?:' . self::COMMENTS . ';)*+' . self::COMMENTS . '$~isD';
 
     /** True while the work runs. */
     public bool $isActive = false;

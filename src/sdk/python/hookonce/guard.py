@@ -11,7 +11,7 @@ from typing import Any, Iterator, NoReturn
 # PostgreSQL's SQLSTATE, MySQL's error number, and SQLite's codes for a primary and a unique key.
 DUPLICATE_KEY = ("23505", 1062, 1555, 2067)
 
-_COMMENT = r"/\*(?!M?!)(?:[^*]|\*(?!/))*\*/|--[^\n]*(?:\n|\Z)"  # MySQL executes /*! ... */
+_COMMENT = r"/\*(?:[^*]|\*(?!/))*\*/|--[^\n]*(?:\n|\Z)"
 _START = rf"(?:\s|{_COMMENT})*"
 _CONTROL = re.compile(_START + r"(BEGIN|START\s+TRANSACTION|COMMIT|END|ROLLBACK|ABORT)\b(.*)", re.I | re.S)
 _SAVEPOINT = re.compile(_START + r"(SAVEPOINT|RELEASE|ROLLBACK(?:\s+WORK|\s+TRANSACTION)?\s+TO)\s+(?:SAVEPOINT\s+)?([^\s;]+)", re.I)
