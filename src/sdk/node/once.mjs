@@ -38,6 +38,9 @@ const ADAPTERS = [
  * @param {boolean | undefined} dedicated
  */
 function adapterFor(db, dedicated) {
+  if (db?.orm && db.contract) {
+    throw new TypeError("hookonce: once() does not support Prisma 8; pass a pool of pg and write the work in SQL, or use a plain forward");
+  }
   const [, create] = (db && ADAPTERS.find(([matches]) => matches(db))) ?? [];
   if (!create) {
     // The transactions of postgres.js, Sequelize, libsql and TypeORM, which have types of their own.

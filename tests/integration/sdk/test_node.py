@@ -159,6 +159,16 @@ class Misuse(unittest.TestCase):
         self.assertEqual(run.returncode, 0, run.stdout.partition("failing tests")[2])
         self.assertIn("applyOnce() refuses", run.stdout)
 
+    def test_prisma_8_is_refused(self):
+        script = """import postgres from "@prisma/orm-postgres/runtime";
+            import { defineContract, postgres18, postgresDriver } from "@prisma/orm-postgres/contract-builder";
+            const contract = defineContract({ requiredCapabilities: [...postgres18, ...postgresDriver] }, () => ({ models: {} }));
+            const { once } = await import(process.argv[1]);
+            await once({ headers: {} }, postgres({ contract }), () => {}).catch((error) => console.log(error.message));"""
+        printed = subprocess.check_output([sdk_node.node(), "--input-type=module", "-e", script, SOURCES / "index.mjs"],
+                                          cwd=npm.install("@prisma/orm-postgres@8.0.1"), text=True, timeout=hook.PATIENCE)
+        self.assertIn("does not support Prisma 8", printed)
+
     def test_postgresql(self):
         self.assertCases(PostgreSQL, "pg", "postgresJs", "postgresJs3", "drizzlePostgresJs", "sequelize")
 
