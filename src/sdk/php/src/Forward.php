@@ -286,7 +286,8 @@ final class Forward
         if ($this->key !== null) {
             $isNew = $this->insertKey();
             // The lookup takes one round trip instead of three, but would start a snapshot before the work does.
-            if ($isNew && $this->hasFlag('repeatable-read') ? $this->hasPermanentWrites() : $this->marksArePermanent()) {
+            $mustProbe = $isNew && $this->hasFlag('repeatable-read');
+            if ($mustProbe ? $this->hasPermanentWrites() : $this->marksArePermanent()) {
                 $isNew && ($this->query)("DELETE FROM $this->table WHERE id = '$this->key'");
                 throw new \RuntimeException("hookonce: the table $this->table cannot roll back; convert it to InnoDB");
             }

@@ -45,6 +45,12 @@ module Hookonce
     # Fails the attempt, even if the work rescues the error.
     def refuse(reason) = raise(NotApplied, doom(reason))
 
+    # For private members of Active Record, which another version may have renamed.
+    def require_members(object, *names)
+      missing = names.find { |name| !object.respond_to?(name, true) && !object.instance_variables.include?(name) }
+      refuse("this version of Active Record is not supported, because it lacks #{missing}") if missing
+    end
+
     # Fails the attempt at its next statement, or at its end.
     def doom(reason) = (@faults << reason).first
 

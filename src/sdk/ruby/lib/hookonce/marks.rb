@@ -27,7 +27,8 @@ module Hookonce
     def insert(key)
       return insert_row(key, "SELECT %s FROM #{LIMIT_WAIT}", " RETURNING #{RESTORE_WAIT}") if cursor?(key)
 
-      is_limited = mysql? && (run('SET @hookonce_timeout = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = 5') || true)
+      run('SET @hookonce_timeout = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = 5') if mysql?
+      is_limited = mysql?
       insert_row(key)
     ensure
       run('SET innodb_lock_wait_timeout = @hookonce_timeout') if is_limited

@@ -29,7 +29,7 @@ module Hookonce
     end
 
     def around
-      require_members(@ours, :@run_commit_callbacks, :full_rollback?, :commit_records)
+      @guard.require_members(@ours, :@run_commit_callbacks, :full_rollback?, :commit_records)
       replace_methods
       yield.tap { @guard.doom('the work has left a transaction open, or has ended ours') if @begun || in_block? }
     ensure
@@ -40,12 +40,6 @@ module Hookonce
     def released? = @released
 
     private
-
-    # Callbacks uses these private members, which another version may have renamed.
-    def require_members(object, *names)
-      missing = names.find { |name| !object.respond_to?(name, true) && !object.instance_variables.include?(name) }
-      @guard.refuse("this version of Active Record is not supported, because it lacks #{missing}") if missing
-    end
 
     def replace_methods
       HANDLED.each { |name| replace(name, name) }
@@ -77,7 +71,7 @@ module Hookonce
     end
 
     def add_transaction_record(original, record, *args)
-      require_members(record, :@_start_transaction_state) if record.is_a?(ActiveRecord::Base)
+      @guard.require_members(record, :@_start_transaction_state) if record.is_a?(ActiveRecord::Base)
       @callbacks.detach(record)
       original.call(record, *args)
     end
