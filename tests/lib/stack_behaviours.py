@@ -193,6 +193,11 @@ class Behaviours(Steps):
         self.assertOutcome(self.play([A], None, second=[B]), 2)
         self.assertEqual((self.rows(), expected), ("ab", "ab"))
 
+    def test_a_callback_is_reported_and_its_duplicate_too(self):
+        """With both flags, hookonce knows that a lost response may hide a lost job."""
+        for flag in "deferred-jobs", "duplicate":
+            self.assertEqual({"deferred-jobs", "duplicate"} & set(flags(self.play([A, ["after commit", [B]]]))), {flag})
+
     def test_failed_callback(self):
         response = self.play([A, ["after commit", [RAISE]]])
         self.assertEqual(response.headers.get("hookonce-applied"), KEY, response.raw[:2000])

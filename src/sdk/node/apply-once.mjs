@@ -102,11 +102,11 @@ async function respond(begin, forward, route, request, response, rest) {
  * @returns {Promise<Record<string, string>>}
  */
 async function applyInSession(begin, { key, trial, flags }, route) {
-  const library = { "Hookonce-Library": [LIBRARY, ...flags, "errors-unseen"].join("; ") };
   const session = await begin();
   let broken = false;
   try {
     const isNew = await session.insertMark(key);
+    const library = { "Hookonce-Library": [LIBRARY, ...(isNew ? [] : ["duplicate"]), ...flags, "errors-unseen"].join("; ") };
     const succeeded = !isNew || (await route());
     const isTrial = isNew && trial;
     await session.end(succeeded && !isTrial);

@@ -89,6 +89,8 @@ export class Guard {
   sqlite;
   /** @type {unknown[]} What the application's callbacks have thrown after the commit. */
   errorsAfterCommit = [];
+  /** Whether the application has callbacks for after the commit. */
+  defersWork = false;
 
   /** @type {GuardedTransaction | undefined} */
   #transaction;

@@ -295,6 +295,7 @@ function guardSequelize(tx, scope) {
   tx.afterCommit = (/** @type {Function} */ callback) => {
     if (typeof callback !== "function") throw new TypeError("afterCommit() needs a function");
     callbacks.push({ block, run: () => callback.call(tx, tx) });
+    guard.defersWork = true;
   };
   if (block) tx.rollback = () => (tx.finished ? rollback() : guard.undo(block, rollback));
   else Object.assign(tx, { commit: async () => {}, rollback: async () => guard.refuseToEnd() });
@@ -425,7 +426,9 @@ export function typeormAdapter(db) {
     let committing = false;
     try {
       await runner.startTransaction(readCommitted ? "READ COMMITTED" : undefined);
-      await runInTypeorm(db, runner, run, guard);
+      await runInTypeorm(db, runner, run, guard).finally(() => {
+        guard.defersWork ||= db.subscribers.some((/** @type {any} */ subscriber) => subscriber.afterTransactionCommit);
+      });
       committing = true;
       await runner.commitTransaction();
     } catch (error) {

@@ -258,6 +258,7 @@ const endedEarly = (cause) => new Error("hookonce: the work has caught a databas
 class Attempt {
   /** @type {Error | undefined} Set if the work is complete, but has committed by itself. */
   #committedEarly;
+  #hasRunWork = false;
   /** @type {boolean | undefined} Whether a successful commit has stored the mark, once that is known. */
   #isStored;
   #readsCommitted = false;
@@ -336,9 +337,10 @@ class Attempt {
   }
 
   #library() {
+    const outcome = !this.#hasRunWork ? ["duplicate"] : this.guard.defersWork ? ["deferred-jobs"] : [];
     // PostgreSQL aborts the transaction at an error, so no driver can hide one.
     const unseen = this.adapter.errorsUnseen && this.adapter.dialect !== "postgres";
-    return [LIBRARY, ...this.flags, ...(unseen ? ["errors-unseen"] : [])].join("; ");
+    return [LIBRARY, ...outcome, ...this.flags, ...(unseen ? ["errors-unseen"] : [])].join("; ");
   }
 
   /** @param {(session: Session) => Steps} steps */
@@ -420,6 +422,7 @@ class Attempt {
    */
   *#runWork(session, sign) {
     const { guard, adapter } = this;
+    this.#hasRunWork = true;
     // The query fails in a transaction that PostgreSQL has aborted, and that the work may still repair with a savepoint.
     const hasEnded = () => sign && Promise.resolve(session.select(sign)).then((rows) => rows.length === 0, () => adapter.dialect !== "postgres");
     guard.start({ execute: session.execute, hasEnded, dialect: adapter.dialect, errorsUnseen: adapter.errorsUnseen });

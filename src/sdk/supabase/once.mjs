@@ -85,9 +85,9 @@ async function apply(request, client, work, args, secret) {
 
   const library = { "Hookonce-Library": secret ? `${LIBRARY}; signed` : LIBRARY };
   const trial = request.headers.get("Hookonce-Trial") === "rollback";
-  if ((await call(client, "apply_webhook", { key, trial, work, args })) === "rolled-back") {
-    return { "Hookonce-Trial": "rolled-back", ...library };
-  }
+  const outcome = await call(client, "apply_webhook", { key, trial, work, args });
+  if (outcome === "rolled-back") return { "Hookonce-Trial": "rolled-back", ...library };
+  if (outcome === "duplicate") library["Hookonce-Library"] += "; duplicate";
   if ((await call(client, "webhook_applied", { key })) !== true) throw new Error("hookonce: the mark was not committed");
   return { "Hookonce-Applied": key, ...library };
 }

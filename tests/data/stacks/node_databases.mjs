@@ -147,16 +147,25 @@ export const libraries = {
     const order = (tx, id) => (tx ?? db).getRepository(Order).save({ session_id: id });
     // TypeORM reports nested transactions to its subscribers too. Each runner has a list of callbacks for each level.
     const levels = ({ queryRunner }) => (queryRunner.levels ??= []);
+    const listener = {}; // It hears commits only while there are callbacks, because that adds the flag deferred-jobs.
     db.subscribers.push({
       afterTransactionStart: (event) => void levels(event).push([]),
-      afterTransactionRollback: (event) => void levels(event).pop(),
-      async afterTransactionCommit(event) {
+      afterTransactionRollback: (event) => void (levels(event).pop(), levels(event).length === 0 && delete listener.afterTransactionCommit),
+      beforeTransactionCommit(event) {
         const callbacks = levels(event).pop();
-        if (event.queryRunner.isTransactionActive) levels(event).at(-1).push(...callbacks);
-        else for (const callback of callbacks) await callback();
+        (levels(event).at(-1) ?? (event.queryRunner.due = [])).push(...callbacks);
       },
-    });
-    const afterCommit = (tx, callback) => (tx ? levels(tx).at(-1).push(callback) : db.transaction(async (own) => afterCommit(own, callback)));
+    }, listener);
+    async function runDue({ queryRunner }) {
+      if (queryRunner.isTransactionActive) return;
+      delete listener.afterTransactionCommit;
+      for (const callback of queryRunner.due) await callback();
+    }
+    function afterCommit(tx, callback) {
+      if (!tx) return db.transaction(async (own) => afterCommit(own, callback));
+      listener.afterTransactionCommit = runDue;
+      levels(tx).at(-1).push(callback);
+    }
     return {
       db,
       order,

@@ -38,7 +38,10 @@ class ApplicationRecord < ActiveRecord::Base
   self.abstract_class = true
 end
 
-class Order < ApplicationRecord
+class Order < ApplicationRecord; end
+
+# Its callbacks add the flag deferred-jobs.
+class WatchedOrder < Order
   after_commit { File.read('mode') == 'late' ? raise('after_commit fails') : FileUtils.touch('committed') }
 
   attr_accessor :follow_up
@@ -173,8 +176,10 @@ module Work
     def call(body)
       mode = File.read('mode')
       prepare(mode)
-      order = Order.create!(session_id: JSON.parse(body).dig('data', 'object', 'id')) unless mode == 'swallow'
-      enqueue(order, File.read('queue')) if File.exist?('queue')
+      way = File.read('queue') if File.exist?('queue')
+      model = ['', 'duplicate', 'stall'].include?(mode) && !way&.start_with?('after the commit') ? Order : WatchedOrder
+      order = model.create!(session_id: JSON.parse(body).dig('data', 'object', 'id')) unless mode == 'swallow'
+      enqueue(order, way) if way
       finish(mode == 'stall' ? stall : mode)
     end
 

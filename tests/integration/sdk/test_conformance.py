@@ -163,7 +163,7 @@ class Adapter:
         self.assertRegex(name, r"^[a-z0-9-]+/")
         self.assertEqual(name, "%s/%s" % (self.stack.library, VERSION))
         unseen = self.store.driver in self.stack.errors_unseen and (not duplicate or "errors-unseen" in flags)
-        self.assertCountEqual(flags, [self.stack.method, *more] + ["signed"] * self.signed + ["errors-unseen"] * unseen)
+        self.assertCountEqual(flags, [self.stack.method, *more] + ["duplicate"] * duplicate + ["signed"] * self.signed + ["errors-unseen"] * unseen)
 
     def assertNotCached(self, response):
         if self.stack.method == "middleware":

@@ -327,7 +327,7 @@ class Function(php_apps.Script):
         signed = "pdo/%s; function; signed" % VERSION
         self.assertRegex(self.php(call % "'whsec_other'", HOOKONCE_SECRET=SECRET), r"^Hookonce\\RejectedKey 403")
         self.assertEqual(self.php(call % "''", HOOKONCE_SECRET=SECRET), signed)
-        self.assertEqual(self.php("define('HOOKONCE_SECRET', '%s');" % SECRET + call % "null", HOOKONCE_SECRET="whsec_other"), signed)
+        self.assertEqual(self.php("define('HOOKONCE_SECRET', '%s');" % SECRET + call % "null", HOOKONCE_SECRET="whsec_other"), signed + "; duplicate")
         middleware = "require 'OncePDO.php'; (new Hookonce\\OncePDO('sqlite::memory:'))->applyOnce(fn () => 0, secret: 'whsec_other');"
         self.assertIn("does not match", self.php(middleware))
 

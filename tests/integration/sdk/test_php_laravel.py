@@ -134,7 +134,7 @@ class Use(Case):
 
     def test_a_second_call_that_is_caught(self):
         results = self.handle(request("/catching", calls=2), request("/catching"))
-        self.assertEqual([(result.applied, result.flags, result.orders) for result in results], [(True, ["second-call"], 1), (True, [], 1)])
+        self.assertEqual([(result.applied, result.flags, result.orders) for result in results], [(True, ["second-call"], 1), (True, ["duplicate"], 1)])
 
     def test_unprepared_statements_of_a_helper(self):
         insert = "sql INSERT INTO orders (session_id) VALUES ('helper')"
@@ -186,7 +186,7 @@ class Use(Case):
             self.shop.run("cache.php")
             if entry:
                 files[0].unlink()
-            self.assertEqual([result.flags for result in self.handle(*map(request, PATHS))], [["signed"]] * 2, entry)
+            self.assertEqual([result.flags for result in self.handle(*map(request, PATHS))], [["signed"], ["signed", "duplicate"]], entry)
 
 
 class LoggingMariaDB(MariaDB):

@@ -418,7 +418,7 @@ class Guide(Requests, Forward):
     def test_a_wrapped_controller_also_after_a_reload(self):
         for key in KEY, KEY[::-1]:
             self.assertEqual([self.post(key=key, path="/pay") for _ in range(2)], [(200, key)] * 2)
-            self.assertEqual(self.flags(), ["middleware", "signed"])
+            self.assertEqual(self.flags(), ["middleware", "signed", "duplicate"])
             self.shop.write("app/models/new_%s.rb" % key, "class New%s; end" % key.capitalize())
         self.assertStored(2)
 

@@ -292,6 +292,7 @@ final class Forward
                 throw new \RuntimeException("hookonce: the table $this->table cannot roll back; convert it to InnoDB");
             }
             if (!$isNew) {
+                $this->flag('duplicate');
                 return false;
             }
             // Work that commits the mark early commits this row too, which withholds the confirmation.

@@ -226,6 +226,7 @@ class Transaction(ABC):
             if self.is_mysql and await self.execute(MARKS_WITHOUT_ROLLBACK):
                 raise NotApplied(CONVERT_MARKS) from None
             self._conflict = error
+            self.forward.flag("duplicate")
             raise _RollBack from None
         if self.database_id not in _checked and await self._cannot_roll_back():
             await self.execute(DELETE_MARK)

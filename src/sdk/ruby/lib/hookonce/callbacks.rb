@@ -11,6 +11,9 @@ module Hookonce
       @locked = {}.compare_by_identity # for each record with optimistic locking: itself and its copies
     end
 
+    # Whether the work has saved a record whose model has an after_commit callback.
+    def deferred? = @deferred
+
     # Takes a transaction that has just begun. Rails has no public way to separate a savepoint's callbacks.
     def separate(transaction)
       transaction.instance_variable_set(:@run_commit_callbacks, true)
@@ -70,6 +73,7 @@ module Hookonce
       transaction.singleton_class.remove_method(:commit_records)
       @held << transaction
       transaction.records&.grep(ActiveRecord::Base)&.uniq(&:__id__)&.each do |record|
+        @deferred ||= !record.class._commit_callbacks.empty?
         @snapshots[record] = [transaction, (copy_of(record) if callbacks?(record.class))]
       end
     end

@@ -38,7 +38,7 @@ module Hookonce
 
     def apply(&work)
       errors = transact(isolation, &work)
-      report('deferred-jobs') if @jobs.deferred?
+      report('deferred-jobs') if @jobs.deferred? || @callbacks.deferred?
       return confirm(errors + @jobs.release) if committed?
 
       @forward.trial_result if @succeeded
@@ -107,6 +107,7 @@ module Hookonce
 
     def insert_mark
       inserted = @marks.insert(@key)
+      report('duplicate') unless inserted
       return inserted unless inserted ? new_mark_irreversible? : @marks.table_irreversible?
 
       @marks.delete(@key) if inserted
