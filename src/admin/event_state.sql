@@ -37,9 +37,10 @@ CASE WHEN available_at = 'infinity' THEN CASE WHEN attempts > 0 THEN 'resting' E
 (state = 'waiting' AND available_at > now() AND available_at < '9000-01-01')
 
 -- name: event_hold
--- Why a forward of the event i is held; null if none is.
-(SELECT string_agg(DISTINCT why, '; ') FROM hookonce_forwards AS d, LATERAL :delivery_hold AS hold
-  WHERE (d.provider, d.endpoint, d.event_id) = (i.provider, i.endpoint, i.event_id) AND finished_at IS NULL)
+-- Why a forward of the event i is held; null if none is. In WHERE, the filter would invite a scan of all unfinished forwards.
+(SELECT string_agg(DISTINCT why, '; ') FILTER (WHERE finished_at IS NULL)
+   FROM hookonce_forwards AS d, LATERAL :delivery_hold AS hold
+  WHERE (d.provider, d.endpoint, d.event_id) = (i.provider, i.endpoint, i.event_id))
 
 -- name: unsent_forwards
 -- A relation of all unsent forwards, in one pass over the queue; message_state.sql explains the FULL JOIN. The view
