@@ -19,6 +19,7 @@ enum sdk_flag {
     SDK_FAILED_AFTER_COMMIT = 1 << 6,
     SDK_SECOND_CALL = 1 << 7,
     SDK_DUPLICATE = 1 << 8,
+    SDK_REPEATABLE_READ = 1 << 9,
 };
 
 struct sdk_report {

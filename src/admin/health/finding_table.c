@@ -140,6 +140,9 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
         {"middleware_unsigned", "unsigned", NULL, REMEDY_DOCTOR,
          "set HOOKONCE_SECRET in the application to the forward_secret, or else to the endpoint's secret; "
          "if the endpoint has only a public key, first set forward_secret"},
+    [FINDING_REPEATABLE_READ] =
+        {"repeatable_read", "isolation", NULL, REMEDY_DOCTOR,
+         "allow READ COMMITTED in the application's connection settings and in MySQL's binlog_format, or read shared rows with FOR UPDATE"},
     [FINDING_NO_ROLLBACK] = {"no_rollback", "open", NULL, REMEDY_REVIEW,
                              "convert the application's tables to InnoDB, then resolve the review"},
     [FINDING_SPOOL_UNUSABLE] = {"spool_unusable", "spooled", "spool", REMEDY_DOCTOR,

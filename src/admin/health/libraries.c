@@ -26,6 +26,11 @@ static void evaluate_library(struct health *h, const char *sink, const struct sd
                      "the middleware %s has no secret, so a forged request could mark an event as "
                      "applied before it arrives",
                      report->library);
+    f.code = FINDING_REPEATABLE_READ;
+    if (report->flags & SDK_REPEATABLE_READ)
+        findings_add(&h->findings, &f,
+                     "the application's transactions stay at REPEATABLE READ, so its work may read "
+                     "old rows even after it takes a lock");
 }
 
 static void classify_no_rollback(struct health *h, struct finding *f,

@@ -452,6 +452,10 @@ static void warn(struct run *run)
     if (run->sdk.flags & SDK_ERRORS_UNSEEN)
         say(run, WARNS,
             "this driver hides them from the library: never catch a database error inside the transaction");
+    run->name = "isolation level";
+    if (run->sdk.flags & SDK_REPEATABLE_READ)
+        say(run, WARNS,
+            "the work may read old rows, even after it takes a lock: allow READ COMMITTED in the connection's settings and in binlog_format");
 }
 
 static void conclude(const struct run *run)

@@ -20,6 +20,7 @@ static const struct {
     {"errors-unseen", SDK_ERRORS_UNSEEN},
     {"failed-after-commit", SDK_FAILED_AFTER_COMMIT},
     {"second-call", SDK_SECOND_CALL},
+    {"repeatable-read", SDK_REPEATABLE_READ},
     {"duplicate", SDK_DUPLICATE},
 };
 
@@ -71,7 +72,8 @@ struct sdk_report sdk_report_parse(const char *header)
 static const char *write_setup(const struct sdk_report *report, const char *first, const char *next,
                                const char *end, char out[SDK_REPORT_MAX])
 {
-    unsigned setup = report->flags & (SDK_FUNCTION | SDK_MIDDLEWARE | SDK_SIGNED);
+    unsigned setup =
+        report->flags & (SDK_FUNCTION | SDK_MIDDLEWARE | SDK_SIGNED | SDK_REPEATABLE_READ);
     char *to = stpcpy(out, report->library);
 
     for (size_t i = 0; i < ARRAY_LEN(flags); i++) {

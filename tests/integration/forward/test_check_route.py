@@ -347,9 +347,10 @@ class Bursts(CheckRoute):
 class Warnings(CheckRoute):
     def test_what_a_library_reports(self):
         class Reports(Route):
-            secret, library = None, "test/1.2.0; function; deferred-jobs; errors-unseen"
+            secret, library = None, "test/1.2.0; function; deferred-jobs; errors-unseen; repeatable-read"
         problems = self.check(Reports)
-        self.assertEqual({name: line.split()[0] for name, line in problems.items()}, dict.fromkeys(("forged key", "deferred jobs", "caught errors"), "warning"))
+        self.assertEqual({name: line.split()[0] for name, line in problems.items()},
+                         dict.fromkeys(("forged key", "deferred jobs", "caught errors", "isolation level"), "warning"))
         self.assertFalse(self.proven)
 
     def test_an_effect_after_the_response(self):

@@ -590,6 +590,13 @@ def middleware_unsigned(t):
 
 
 @scenario
+def repeatable_read(t):
+    confirm(t, "mine/1.0; function; repeatable-read; deferred-jobs")
+    yield "ok"
+    yield confirm(t, "mine/1.0; function")
+
+
+@scenario
 def no_rollback(t):
     confirm(t, "mine/1.0; function; no-rollback")
     yield "warning"
