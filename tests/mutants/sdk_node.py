@@ -12,7 +12,7 @@ MUTANTS = {
          [DRIZZLE + "test_a_caught_error_is_not_confirmed_silently"]),
         ("Node does not read the mark back", [(PROTOCOL, "if (!isStored) throw", "if (false) throw")],
          [SQLITE + "test_the_mark_is_read_back"]),
-        ("Node trusts TypeORM's commit", [(ORMS, "readsBack: true", "readsBack: false")], [MISUSE + "test_postgresql"]),
+        ("Node trusts a library's COMMIT", [(PROTOCOL, "if (together && isNew) this", "if (isNew) this")], [MISUSE + "test_postgresql"]),
         ("Node accepts MyISAM", [(PROTOCOL, '"1196"', '"0"')], [MYSQL2 + "test_myisam_marks_are_refused"]),
         ("Node confirms unfinished work", [(PROTOCOL, "!ids.includes(this.unfinished) ||", "true ||")],
          [MYSQL2 + "test_failed_work_that_has_committed_waits_for_the_operator"]),
@@ -47,7 +47,7 @@ MUTANTS = {
         ("Node commits a trial in a custom session", [(MIDDLEWARE, "succeeded && !isTrial", "succeeded")], [MISUSE + "test_sqlite"]),
     ),
     12: (
-        ("Node leaves its lock timeout to the work", [(PROTOCOL, "yield session.execute(RESTORE_WAIT.mysql);", "")], [MYSQL2 + "test_an_attempt_that_hangs"]),
+        ("Node leaves its lock timeout to the work", [(PROTOCOL, "    yield session.execute(RESTORE_WAIT.mysql);", "")], [MYSQL2 + "test_an_attempt_that_hangs"]),
         ("Node lets a backlog take the whole pool", [(PROTOCOL, "slotsOf(adapter.pool)", "Infinity")], [MISUSE + "test_mariadb"]),
     ),
 }

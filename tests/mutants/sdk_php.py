@@ -22,8 +22,6 @@ MUTANTS = {
         ("PDO ignores an error in a subclass's method", [(GUARD, "$caller ? null : $error", "null")], [FUNCTION + "test_the_methods_of_a_subclass"]),
         ("PHP does not read the mark back", [(FORWARD, "if (!$mark['exists']) {", "if (false) {")],
          [CONFORMANCE + "PdoFunction_SQLite::test_the_mark_is_read_back"]),
-        ("PDO trusts the commit() of a subclass", [("src/sdk/php/src/PdoAdapter.php", "->isInternal()", "->isPublic()")],
-         [FUNCTION + "test_a_subclass_that_loses_the_commit"]),
         ("PHP confirms work that has committed only a part", [(FORWARD, "if ($mark['isUnfinished']) {", "if (false) {")],
          [FUNCTION + "test_a_script_that_commits"]),
         ("PHP lets the work commit on PostgreSQL", [(FORWARD, "CURSOR WITH HOLD", "CURSOR")], [MIDDLEWARES + "PdoPostgreSQL::test_a_hidden_commit_fails"]),

@@ -18,7 +18,6 @@ MUTANTS = {
          [CONFORMANCE + "DjangoFunction_SQLite::test_a_caught_error_is_not_confirmed_silently"]),
         ("Python does not read the mark back", [(TRANSACTION, "if not is_marked(self.forward.key, stored):", "if False:")],
          [CONFORMANCE + "DjangoFunction_SQLite::test_the_mark_is_read_back"]),
-        ("SQLAlchemy trusts a commit that has listeners", [(SQLALCHEMY, "not connection.dispatch.commit", "True")], [WORK + "test_sqlalchemy_on_sqlite"]),
         ("Python confirms work that is partly committed", [(TRANSACTION, "await self.execute(INSERT_UNFINISHED)", "pass")],
          [CONFORMANCE + "FlaskSQLAlchemy_MariaDB::test_failed_work_that_has_committed_waits_for_the_operator"]),
         ("Python lets the work commit on PostgreSQL", [(TRANSACTION, "CURSOR WITH HOLD FOR", "CURSOR FOR")], [WORK + "test_psycopg"]),

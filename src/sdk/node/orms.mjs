@@ -173,7 +173,7 @@ export function drizzleAdapter(db) {
   // A Client of pg, or a connection of mysql2, in place of a pool.
   const shared = client?.connectionParameters !== undefined || typeof client?.beginTransaction === "function";
   const pool = (dialect === "mysql" && client?.pool) || (client ?? db);
-  return { pool, dialect, synchronous, shared, errorsUnseen: !connection || onPostgresJs, readsBack: !connection, transaction };
+  return { pool, dialect, synchronous, shared, errorsUnseen: !connection || onPostgresJs, transaction };
 }
 
 /** @param {string} sql */
@@ -443,5 +443,5 @@ export function typeormAdapter(db) {
       await runner.release();
     }
   }
-  return { pool: db.driver.master ?? db.driver.pool ?? db, dialect, shared: dialect === "sqlite", readsBack: true, level: db.options.isolationLevel, transaction };
+  return { pool: db.driver.master ?? db.driver.pool ?? db, dialect, shared: dialect === "sqlite", level: db.options.isolationLevel, transaction };
 }

@@ -30,7 +30,6 @@ const TOLERANCE_SECONDS = 300;
  * @property {(run: (session: Session) => any, guard: Guard, readCommitted?: boolean) => any} transaction Commits unless run
  *   throws. Without readCommitted, it has the application's isolation level.
  * @property {unknown} [level] The isolation level that the application has chosen in the library's own options.
- * @property {boolean} [readsBack] The application can send statements between the protocol's last one and the commit.
  * @property {boolean} [synchronous] The work must not yield, so that no other request can run during the transaction.
  * @property {boolean} [shared] Statements of other requests would join the transaction.
  * @property {boolean} [errorsUnseen] An error that the work catches does not fail the attempt, unless it ends the transaction.
@@ -197,8 +196,10 @@ export class Mark {
     try {
       inserted = Number(yield session.execute(`INSERT IGNORE ${mark}`));
     } finally {
-      yield session.execute(RESTORE_WAIT.mysql);
+      // After a failure the connection may be lost, and this error must not replace the first.
+      if (inserted === undefined) yield* succeeds(() => session.execute(RESTORE_WAIT.mysql));
     }
+    yield session.execute(RESTORE_WAIT.mysql);
     if (Number.isNaN(inserted)) throw new TypeError("hookonce: this MySQL driver is not supported");
     // In a table that cannot roll back, an existing mark may be one that a concurrent attempt is about to delete.
     const unsafe = inserted ? !checkedPools.has(this.pool) && (yield* cannotRollBack(session)) : (yield session.select(MARKS_WITHOUT_ROLLBACK)).length > 0;
@@ -384,7 +385,8 @@ class Attempt {
     try {
       if (together && !isNew) this.#isStored = yield* mark.isStored({ select: (query) => commitAndRead(ALLOW_COMMIT, query) });
       else yield (together && !isTrial ? commitAndRead : execute)(ALLOW_COMMIT);
-      if (isNew && !this.adapter.readsBack) this.#isStored = true; // only the mark's own, intact transaction can close the cursor
+      // Only the mark's own transaction can close the cursor. A library's COMMIT would prove nothing: some repeat one that has failed.
+      if (together && isNew) this.#isStored = true;
     } catch (error) {
       throw hasCode(error, ["25P02", "34000"]) ? endedEarly(error) : error; // the transaction is aborted, or the cursor is gone
     }
@@ -412,7 +414,7 @@ class Attempt {
     }
     yield* this.#reportNoRollback(session);
     if (this.trial) throw TRIAL_ENDED;
-    if (mark && (yield* mark.finish(session)) && !this.adapter.readsBack) this.#isStored = true;
+    if (mark) yield* mark.finish(session);
   }
 
   /**

@@ -379,7 +379,7 @@ final class Transaction
         $this->restoreMark();
         $this->unfinished && $this->options->write();
         $this->isOpen = false;
-        return $this->forward->finish(fn () => $this->run('COMMIT'), [$this, 'rollBack'], isDirect: true);
+        return $this->forward->finish(fn () => $this->run('COMMIT'), [$this, 'rollBack']);
     }
 
     /**

@@ -401,6 +401,17 @@ describe("requests", () => {
     await assert.rejects(once(forward(key), typeorm.db, (tx) => typeorm.order(tx, key)), /not committed/);
   });
 
+  test("a failed COMMIT that Sequelize repeats is noticed", { skip: kind !== "postgresql" }, async () => {
+    const [key, sequelize] = [unique(), await libraries.sequelize()];
+    sequelize.db.options.retry = { max: 3 };
+    async function work(tx) {
+      await sequelize.order(tx, key);
+      await sequelize.raw(tx, "DECLARE fails CURSOR WITH HOLD FOR SELECT current_setting('fails at the commit')");
+    }
+    await assert.rejects(once(forward(key), sequelize.db, work), /not committed/);
+    assert.deepEqual(await stored(key), [0, 0]);
+  });
+
   test("a mark that cannot roll back is not trusted", { skip: kind !== "mysql" }, async () => {
     const key = unique();
     await once(forward(key), db, ignore);

@@ -316,7 +316,7 @@ class ApplyTheEvent(Steps, Adapter):
     def test_the_mark_is_read_back(self):
         self.alter(LOSE_MARKS[self.store.driver], "DROP FUNCTION lose CASCADE" if self.store.driver == "pgsql" else "DROP TRIGGER lose")
         response = self.post()
-        if self.store.driver == "pgsql" and response.status < 300:  # the closed cursor has proven the commit
+        if self.store.driver == "pgsql" and self.stack.library == "node" and response.status < 300:  # with pg, the cursor proves the commit
             self.assertStored(1, 0)
         else:
             self.assertOutcome(response, 5)

@@ -89,8 +89,7 @@ final class Call
     private function finish(): array
     {
         try {
-            $isDirect = $this->db instanceof PdoAdapter && $this->db->commitsDirectly();
-            return $this->forward->finish([$this->db, 'commit'], [$this->db, 'rollBack'], $isDirect);
+            return $this->forward->finish([$this->db, 'commit'], [$this->db, 'rollBack']);
         } catch (\Throwable $error) {
             // A retry would be skipped as a duplicate, so the flag must go out with this response.
             $headers = $this->forward->hasFlag('failed-after-commit') ? $this->forward->confirmationIfMarked() : [];

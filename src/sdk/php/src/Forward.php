@@ -338,13 +338,12 @@ final class Forward
      * Ends the transaction of successful work or of a duplicate, and returns the response's headers.
      * If it throws, it has ended the transaction too, and confirmationIfMarked() tells whether that was committed.
      *
-     * @param bool $isDirect whether $commit runs no code of the application, which could abort the transaction unseen
      * @return array<string, string>
      */
-    public function finish(callable $commit, callable $rollBack, bool $isDirect = false): array
+    public function finish(callable $commit, callable $rollBack): array
     {
         try {
-            $isIntact = $this->hasWork && $this->endWork();
+            $this->hasWork && $this->endWork();
             if ($this->isTrial && $this->hasWork) {
                 $rollBack();
                 return ['Hookonce-Trial' => 'rolled-back', 'Hookonce-Library' => $this->library()];
@@ -355,11 +354,11 @@ final class Forward
             $this->confirmationIfMarked() === [] && $this->unclaim();
             throw $error;
         }
-        return $this->key === null ? [] : $this->confirmation(isProven: $isIntact && $isDirect);
+        return $this->key === null ? [] : $this->confirmation();
     }
 
-    /** Returns whether a commit will store the mark. The cursor and the savepoint fail in any other transaction. */
-    private function endWork(): bool
+    /** The cursor or the savepoint is usable only if the transaction has neither ended nor been aborted. */
+    private function endWork(): void
     {
         $error = null;
         try {
@@ -375,7 +374,6 @@ final class Forward
             $reason = 'the transaction has ended early, or the work has caught a database error';
             throw new \RuntimeException("hookonce: $reason", 0, $error);
         }
-        return $this->usesCursor || $isFinished;
     }
 
     /** Returns whether the unfinished row was there. A user who may not delete it adds a finished row instead. */
@@ -423,9 +421,9 @@ final class Forward
      *
      * @return array<string, string>
      */
-    private function confirmation(bool $isProven = false): array
+    private function confirmation(): array
     {
-        $mark = $isProven ? ['exists' => true, 'isUnfinished' => false] : $this->readMark();
+        $mark = $this->readMark();
         if (!$mark['exists']) {
             throw new \RuntimeException('hookonce: the mark is missing after the commit');
         }

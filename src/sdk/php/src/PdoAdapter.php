@@ -38,11 +38,6 @@ final class PdoAdapter implements Adapter
         $this->guard->commit();
     }
 
-    public function commitsDirectly(): bool
-    {
-        return (new \ReflectionMethod($this->pdo, 'commit'))->isInternal();
-    }
-
     public function rollBack(): void
     {
         $this->guard->rollBack();

@@ -42,7 +42,7 @@ def once(request: Request, db: Connection[Row] | ConnectionPool[Connection[Row]]
         if isinstance(db, Connection):
             return complete(_Transaction(forward, db, work).apply())
         with slot(db, db.max_size or None, db.timeout), db.connection() as connection:
-            return complete(_Transaction(forward, connection, work, is_private=True).apply())
+            return complete(_Transaction(forward, connection, work).apply())
 
 
 async def once_async(request: Request, db: AsyncConnection[Row] | AsyncConnectionPool[AsyncConnection[Row]],
@@ -57,7 +57,7 @@ async def once_async(request: Request, db: AsyncConnection[Row] | AsyncConnectio
         if isinstance(db, AsyncConnection):
             return await _AsyncTransaction(forward, db, work).apply()
         async with async_slot(db, db.max_size or None, db.timeout), db.connection() as connection:
-            return await _AsyncTransaction(forward, connection, work, is_private=True).apply()
+            return await _AsyncTransaction(forward, connection, work).apply()
 
 
 def _is_pool(db: object, kind: str) -> bool:
@@ -133,7 +133,7 @@ def _guarded_connection(base: Any) -> Any:
 class _Base(Transaction):
     integrity_error = IntegrityError
 
-    def __init__(self, forward: Forward, db: Any, work: Callable[[Any], Any], is_private: bool = False) -> None:
+    def __init__(self, forward: Forward, db: Any, work: Callable[[Any], Any]) -> None:
         if db.info.transaction_status not in (TransactionStatus.IDLE, TransactionStatus.UNKNOWN):
             raise NotApplied("once() cannot run inside an open transaction: commit first, and give each request its own connection")
         for owner, name in (Cursor, "_execute_gen"), *((db, name) for name in _OVERRIDDEN):
@@ -141,7 +141,6 @@ class _Base(Transaction):
                 raise NotApplied(f"this version of psycopg is not supported, because it lacks {name}")
         super().__init__(forward, "postgresql")
         self.guard.driver = self.db = db
-        self.commits_directly = is_private  # the application has no unguarded handle of this connection
         self.handle, self._work = _guarded_connection(db.__class__)(db, self.guard), work
 
     async def work(self) -> None:

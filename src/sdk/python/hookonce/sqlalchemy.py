@@ -198,7 +198,7 @@ class _Transaction(Transaction):
         self.db, self.connection, self.handle, self._work = db, connection, handle, work
         self.session: Session = getattr(handle, "sync_session", handle)
         self._previous = previous
-        self.database_id, self.commits_directly = connection.engine.url, not connection.dispatch.commit
+        self.database_id = connection.engine.url
         self.guard.driver = connection.connection.driver_connection
         self.sqlite: Any = self.guard.driver if connection.dialect.name == "sqlite" else None
         self._has_written = False  # since the session's last commit or rollback

@@ -113,7 +113,6 @@ class Transaction(ABC):
 
     integrity_error: type[Exception]
     database_id: object = None  # for MySQL
-    commits_directly = False  # the application cannot send a statement between the protocol's last one and the commit
 
     def __init__(self, forward: Forward, dialect: str) -> None:
         self.forward, self.dialect = forward, dialect
@@ -122,7 +121,6 @@ class Transaction(ABC):
         self.guard = Guard(self.is_mysql)
         self._conflict: Exception | None = None
         self._committed_early = False
-        self.is_proven = False  # a successful commit has stored the mark
 
     @abstractmethod
     def atomic(self) -> AsyncContextManager[object]:
@@ -205,13 +203,12 @@ class Transaction(ABC):
             raise NotApplied("the work has committed the transaction itself, for example with TRUNCATE")
 
     async def confirm(self) -> dict[str, str]:
-        """Reads the mark back if in doubt, because PostgreSQL turns the COMMIT of a failed transaction into a rollback."""
+        """Reads the mark back, because PostgreSQL turns the COMMIT of a failed transaction into a rollback."""
         if self.forward.key is None:
             return {}
         if self.was_trial:
             return self.forward.response_headers("Hookonce-Trial", "rolled-back")
-        rows = [[self.forward.key]] if self.is_proven else await self.read_back()
-        stored = [id if isinstance(id, str) else bytes(id).decode() for id, in rows]
+        stored = [id if isinstance(id, str) else bytes(id).decode() for id, in await self.read_back()]
         if not is_marked(self.forward.key, stored):
             raise self._conflict or NotApplied("the mark was not committed")
         if self.guard.failure:  # a branch that the work has left behind has lost a statement
@@ -249,7 +246,7 @@ class Transaction(ABC):
             await self._succeeds("COMMIT")  # SQLite objects if it is in autocommit
             self._committed_early = True
             return
-        self.is_proven = (await self._finish() or self.is_postgresql) and self.commits_directly
+        await self._finish()
         if await self._cannot_roll_back():
             self.forward.flag("no-rollback")
             log.warning("hookonce: no-rollback: the work wrote to a table that cannot roll back; convert it to InnoDB")

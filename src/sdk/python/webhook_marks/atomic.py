@@ -83,7 +83,7 @@ class Atomic(Transaction):
         self._pool: Any = getattr(self.database, "pool", None) if self.is_postgresql and self.database.connection is None else None
         is_autocommit = self.database.settings_dict["AUTOCOMMIT"] if self._pool else self.database.get_autocommit()
         self.is_nested = not is_autocommit or self.database.in_atomic_block
-        self.database_id, self.commits_directly = self.alias, not self.is_nested
+        self.database_id = self.alias
         self._stored: list[str] = []
 
     def slot(self) -> ContextManager[None]:
@@ -105,7 +105,7 @@ class Atomic(Transaction):
     def _read_marks(self) -> None:
         """Precedes the work's callbacks, which may leave the connection unusable."""
         with contextlib.suppress(Error):
-            self._stored = [] if self.is_proven else stored_marks(self.alias, self.ids["key"])
+            self._stored = stored_marks(self.alias, self.ids["key"])
 
     def _isolate(self, callback: Callable[[], object]) -> Callable[[], None]:
         """After a callback has raised, Django would drop the others."""

@@ -56,9 +56,7 @@ module Hookonce
     end
 
     # Transactional tests are the one place where an outer transaction is harmless.
-    def testing?
-      defined?(Rails.env) ? Rails.env.test? : ENV.values_at('APP_ENV', 'RACK_ENV').compact.first == 'test'
-    end
+    def testing? = defined?(Rails.env) ? Rails.env.test? : ENV.values_at('APP_ENV', 'RACK_ENV').compact.first == 'test'
 
     # Returns the transaction's options. Work that has taken a lock expects to read current rows.
     def isolation
