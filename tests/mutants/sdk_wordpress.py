@@ -1,6 +1,6 @@
 """Mutants of the WordPress plugin, by guarantee. tests/tools/mutants.py describes the format."""
 
-PLUGIN = "src/sdk/wordpress/apply-once.php"
+PLUGIN = "src/sdk/wordpress/apply-once.in.php"
 FORWARD = "src/sdk/php/src/Forward.php"
 TESTS = "sdk/test_wordpress.py::"
 WHOLE = TESTS + "WholeRequest::"

@@ -15,7 +15,7 @@ bundle() {
 }
 
 laravel() {
-    bundle ApplyOnce Laravel/ApplyOnce Forward Guard Statement Transaction | sed 's/^final class Transaction /final class ApplyOncePdo /'
+    bundle ApplyOnce Laravel/ApplyOnce.in Forward Guard Statement Transaction | sed 's/^final class Transaction /final class ApplyOncePdo /'
 }
 
 build examples/php/once.php bundle Copied once Call Adapter PdoAdapter DbalAdapter OrmAdapter Transaction RejectedKey \
@@ -25,8 +25,9 @@ build examples/php/webhook_marks.sql cat webhook_marks.sql
 build examples/laravel/ApplyOnce.php laravel
 build examples/laravel/2026_01_01_000000_create_webhook_marks_table.php cat migrations/*.php
 
-stage hookonce README.md composer.json webhook_marks.sql migrations/*.php src/*.php src/Laravel/*.php
+stage hookonce README.md composer.json webhook_marks.sql migrations/*.php src/*.php
 install -m 644 "$licence" "$work/hookonce/LICENSE"
 sed -i "s/@VERSION@/$version/" "$work/hookonce/composer.json"
+mkdir "$work/hookonce/src/Laravel"
 laravel | sed 's/^namespace App\\Http\\Middleware;$/namespace Hookonce\\Laravel;/' >"$work/hookonce/src/Laravel/ApplyOnce.php"
 build "packages/hookonce-composer-$version.zip" zip_of hookonce
