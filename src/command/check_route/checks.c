@@ -41,8 +41,7 @@ PRINTF_LIKE(3, 4) static void say(struct run *run, enum verdict verdict, const c
     run->failures += verdict == FAILS;
 }
 
-/* Returns what was counted, as the end of the line of a check that holds with at most one effect.
- */
+/* Returns the end of the line of a check that holds with at most one effect: what was counted. */
 static const char *counted(struct run *run)
 {
     if (run->counter == NULL)
@@ -426,8 +425,7 @@ static enum status check_burst(struct run *run)
 static const struct {
     const char *name;
     enum status (*run)(struct run *run);
-    bool
-        needs_previous; /* is skipped if the check before it fails, or is skipped for that reason */
+    bool needs_previous; /* a failure skips all such checks that directly follow it */
 } checks[CHECKS_COUNT] = {
     {"bad signature", check_bad_signature, false}, {"forged key", check_forged_key, false},
     {"forced rollback", check_rollback, false},    {"the event", check_event, false},
