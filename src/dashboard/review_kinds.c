@@ -25,7 +25,8 @@ static const struct review_kind kinds[] = {
      CHOICES_MESSAGE},
     {REVIEW_CONTRADICTION, "Applied with an error",
      "The application marked the event as applied, but reported a failure or lost its response. "
-     "Replay the event if its effect is missing. Resolving accepts it as applied.",
+     "Replay the event if its effect is missing; if only a job is missing, queue it by hand. "
+     "Resolving accepts it as applied.",
      CHOICES_REPLAY},
     {REVIEW_NO_ROLLBACK, "Table cannot roll back",
      "The application applied a forward, but wrote to a table that cannot roll back, such as a MyISAM table. If a forward fails after such a write, its retry repeats the write. Convert the tables to InnoDB, then resolve the review. It reopens if this happens again.",
