@@ -927,10 +927,12 @@ class Crashes(Dispatch):
         jobs = self.start("--jobs", "8", "--lease", "3s")
         person.start()
         self.addCleanup(over.append, True)
+        killed = []
         for done in (0.2, 0.4):  # two of them die with messages in hand
             hook.wait_for(lambda: self.published() > aggregates * each * done, 120, "some messages")
             children = subprocess.run(["pgrep", "-P", str(jobs.pid)], capture_output=True, text=True).stdout.split()
-            os.kill(int(children[0]), signal.SIGKILL)
+            killed.append(next(child for child in children if child not in killed))  # the first may not be reaped yet
+            os.kill(int(killed[-1]), signal.SIGKILL)
         hook.wait_for(lambda: self.published() == aggregates * each, 120, "all messages")
         over.append(True)
         person.join()
