@@ -1,4 +1,4 @@
--- The hookonce schema, version 44
+-- The hookonce schema, version 45
 --
 -- This file is for reading: it shows the result of all migrations. To install or upgrade, run hookonce migrate,
 -- which also revokes a host's default grants. Privileges are in roles.sql.
@@ -832,8 +832,8 @@ CREATE TABLE ledger_entries (
 -- A handler writes messages in its own transaction. A dispatcher routes each message, by adding a row to
 -- hookonce_queue for every sink that takes it, and then sends it. A forward needs no routing, because its sink is
 -- known: it is queued when it is written. While a delivery is unfinished, only its row in hookonce_queue describes
--- it. outbox holds the message and its final result.
--- What is labelled "For 1.2.0" remains only because that release's programs name it. The next release drops it.
+-- it. outbox holds the message and its final result. The triggers on outbox make the queue follow SQL that finishes,
+-- replays, redacts or deletes a message.
 
 -- Outgoing messages and forwards. The statement that applies an event sets hookonce.source, from which the source_*
 -- columns take their defaults. The statement's start time in that setting keeps it from outliving the statement.
@@ -844,7 +844,7 @@ CREATE TABLE outbox (
     -- Each sink gets the messages of one aggregate in order.
     aggregate_id    text        NOT NULL,
     event_type      text        NOT NULL,
-    -- The message's body. In a forward, the event id, and the time of its last replay, which changes its Hookonce-Key.
+    -- The message's body. In a forward, the event id, and a replay from before schema version 45.
     payload         jsonb       NOT NULL,
     created_at      timestamptz NOT NULL DEFAULT now(),
     -- When it was sent to all its sinks, or skipped. infinity: no sink takes it.
@@ -857,14 +857,10 @@ CREATE TABLE outbox (
     attempts        integer     NOT NULL DEFAULT 0,
     -- When finished: why it was skipped, or the error beside a mark.
     last_error      text,
-    -- For 1.2.0.
-    lease_token     bigint,
     -- The sinks that have received it.
     delivered_to    text[],
     -- When finished: since when a sink may have it.
     first_sent_at   timestamptz,
-    -- For 1.2.0.
-    seen_by         jsonb,
     -- With the next two columns, the key of the receipt whose handler wrote the message.
     source_provider text        DEFAULT nullif(split_part(current_setting('hookonce.source', true),
         encode(timestamptz_send(statement_timestamp()), 'hex'), 2), ''),
@@ -884,7 +880,7 @@ CREATE TABLE outbox (
     redacted        boolean     DEFAULT false,
     -- Set only in a forward, which goes to this sink alone.
     sink            text,
-    -- A hash of the sinks and filters that routed it. Null: not routed yet. 0: route it again. 1: a queued forward.
+    -- A hash of the sinks and filters that routed it. Null: not routed. 0: route it again. 1: a queued forward.
     routing         bigint,
     -- A replay goes only to these sinks.
     replay_sinks    text[],
@@ -894,6 +890,16 @@ CREATE TABLE outbox (
     ordered         boolean     NOT NULL DEFAULT false,
     -- When a forward was delivered with its key echoed in Hookonce-Applied.
     confirmed_at    timestamptz,
+    -- True if latest has skipped this forward.
+    superseded      boolean     NOT NULL DEFAULT false,
+    -- The time of a forward's last replay, which changes its Hookonce-Key.
+    replay          text,
+    -- The HTTP status with which a forward was delivered.
+    response_status integer,
+    -- How long that attempt took.
+    response_ms     integer,
+    -- The start of that response. Secrets are masked.
+    response        text,
     PRIMARY KEY (id),
     UNIQUE (idempotency_key)
 );
@@ -904,10 +910,7 @@ CREATE INDEX hookonce_outbox_new ON outbox (id) WHERE published_at IS NULL AND c
 -- Finds the unsent messages that were routed under another configuration.
 CREATE INDEX hookonce_outbox_routed ON outbox (routing) WHERE published_at IS NULL AND sink IS NULL AND routing <> 0;
 
--- Finds unsent messages by time. attempts >= 0 is always true: it reserves the index for statements that repeat it.
-CREATE INDEX outbox_unpublished ON outbox (available_at) WHERE published_at IS NULL AND attempts >= 0;
-
--- Finds the unsent messages of an aggregate.
+-- Finds the unsent messages.
 CREATE INDEX outbox_order ON outbox (aggregate_type, aggregate_id, id) WHERE published_at IS NULL;
 
 -- Finds messages that no sink took, once a sink for them is configured.
@@ -991,15 +994,18 @@ END $$;
 CREATE TRIGGER hookonce_erased_key BEFORE INSERT ON outbox FOR EACH ROW
     WHEN (NEW.idempotency_key LIKE '%@%') EXECUTE FUNCTION hookonce_erased_key();
 
--- Marks a message as redacted, and skips it if it is unsent.
-CREATE FUNCTION hookonce_message_redacted() RETURNS trigger LANGUAGE plpgsql AS $$
+-- Marks a message as redacted, and skips it if it is unsent. Removes its responses, which may quote personal data.
+CREATE FUNCTION hookonce_message_redacted() RETURNS trigger
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
 BEGIN
+    PERFORM set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true);
     NEW.redacted := true;
+    NEW.response := NULL;
+    DELETE FROM hookonce_attempts WHERE message_id = OLD.id;
     IF isfinite(NEW.published_at) IS NOT TRUE THEN
         NEW.published_at := now();
         NEW.skipped_at := now();
         NEW.last_error := 'skipped';
-        NEW.lease_token := NULL;
     END IF;
     RETURN NEW;
 END $$;
@@ -1010,22 +1016,21 @@ CREATE TRIGGER hookonce_message_redacted BEFORE UPDATE OF payload, redacted ON o
     EXECUTE FUNCTION hookonce_message_redacted();
 
 -- Prepares a finished message to be sent again, to replay_sinks or to all sinks. A redacted one is left alone.
--- A delivered forward gets a new Hookonce-Key if hookonce.replaying is on.
 CREATE FUNCTION hookonce_message_replayed() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
     IF coalesce(NEW.redacted, NEW.payload = '{}' AND isfinite(OLD.published_at)) THEN
         RETURN NULL;
     END IF;
-    NEW.skipped_at := NULL;
     NEW.routing := NULL;
+    NEW.skipped_at := NULL;
+    NEW.superseded := false;
     NEW.confirmed_at := NULL;
+    NEW.response_status := NULL;
+    NEW.response_ms := NULL;
+    NEW.response := NULL;
     IF NEW.replay_sinks IS NOT DISTINCT FROM OLD.replay_sinks THEN
         NEW.replay_sinks := NULL;
         NEW.skipped_sinks := NULL;
-    END IF;
-    -- The value is a time, because a counter would repeat after a restore.
-    IF OLD.sink = ANY (OLD.delivered_to) AND current_setting('hookonce.replaying', true) = 'on' THEN
-        NEW.payload := NEW.payload || jsonb_build_object('replay', extract(epoch FROM clock_timestamp())::text);
     END IF;
     RETURN NEW;
 END $$;
@@ -1035,270 +1040,292 @@ CREATE TRIGGER hookonce_message_replayed BEFORE UPDATE OF published_at ON outbox
     WHEN (OLD.published_at IS NOT NULL AND NEW.published_at IS NULL)
     EXECUTE FUNCTION hookonce_message_replayed();
 
--- Sets confirmed_at in the update that finishes a forward.
-CREATE FUNCTION hookonce_forward_confirmed() RETURNS trigger LANGUAGE plpgsql AS $$
+-- Deletes the deliveries of a message, and returns what its result keeps of them.
+CREATE FUNCTION hookonce_dequeue(message bigint, OUT most_attempts integer, OUT sent_since timestamptz) LANGUAGE plpgsql AS $$
 BEGIN
-    NEW.confirmed_at := NEW.published_at;
+    WITH removed AS (
+        DELETE FROM hookonce_queue WHERE message_id = message RETURNING *
+    ), unsettled AS (
+        INSERT INTO hookonce_unsettled SELECT order_key FROM removed WHERE order_key IS NOT NULL AND state <> 'blocked'
+    )
+    SELECT max(attempts), min(first_sent_at) INTO most_attempts, sent_since FROM removed;
+END $$;
+
+-- Dequeues a message that is skipped or redacted before it was sent.
+CREATE FUNCTION hookonce_message_withdrawn() RETURNS trigger
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+BEGIN
+    PERFORM set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true);
+    SELECT greatest(NEW.attempts, most_attempts), coalesce(NEW.first_sent_at, sent_since), NULL
+      INTO NEW.attempts, NEW.first_sent_at, NEW.routing FROM hookonce_dequeue(OLD.id);
     RETURN NEW;
 END $$;
 
--- The dispatcher lists the confirmed forwards in hookonce.confirmed, as ",ID,ID,".
-CREATE TRIGGER hookonce_forward_confirmed BEFORE UPDATE OF delivered_to ON outbox FOR EACH ROW
-    WHEN (strpos(current_setting('hookonce.confirmed', true), ',' || NEW.id::text || ',') > 0)
-    EXECUTE FUNCTION hookonce_forward_confirmed();
+-- Does not run for a dispatcher's updates, which clear routing. Triggers fire in name order, so it follows
+-- hookonce_message_redacted.
+CREATE TRIGGER hookonce_message_withdrawn BEFORE UPDATE OF published_at, redacted ON outbox FOR EACH ROW
+    WHEN (OLD.published_at IS NULL AND NEW.published_at IS NOT NULL AND NEW.routing IS NOT NULL)
+    EXECUTE FUNCTION hookonce_message_withdrawn();
 
--- Deletes the deliveries of a message that was skipped, superseded, redacted or deleted, and unblocks their
--- successors. Has a message routed again if it has gained a sink.
-CREATE FUNCTION hookonce_message_changed() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER
-SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
-DECLARE
-    finished boolean := TG_OP <> 'UPDATE' OR NEW.published_at IS NOT NULL;
-    tried record;
-    keys bigint[];
-    after_ids bigint[];
+-- Deletes all that belongs to a deleted message. A foreign key would make TRUNCATE outbox fail.
+CREATE FUNCTION hookonce_message_deleted() RETURNS trigger
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
 BEGIN
     PERFORM set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true);
     IF TG_OP = 'TRUNCATE' THEN
         DELETE FROM hookonce_queue;
-        RETURN NULL;
-    ELSIF TG_WHEN = 'BEFORE' THEN
-        SELECT max(attempts) AS attempts, min(first_sent_at) AS since INTO tried
-          FROM (SELECT attempts, first_sent_at FROM hookonce_queue WHERE message_id = OLD.id FOR UPDATE) AS deliveries;
-        IF NEW.published_at IS NOT NULL OR NEW.redacted OR cardinality(NEW.skipped_sinks) > coalesce(cardinality(OLD.skipped_sinks), 0) THEN
-            NEW.attempts := greatest(NEW.attempts, tried.attempts);
-            NEW.first_sent_at := coalesce(NEW.first_sent_at, tried.since);
-        END IF;
-        RETURN coalesce(NEW, OLD);
-    END IF;
-    WITH gone AS (
-      DELETE FROM hookonce_queue
-       WHERE message_id = OLD.id AND (finished OR sink = ANY (NEW.delivered_to || NEW.skipped_sinks))
-      RETURNING order_key, CASE WHEN follows THEN 0 ELSE message_id END AS after_id, blocked)
-    SELECT array_agg(order_key), array_agg(after_id) INTO keys, after_ids FROM gone WHERE NOT blocked;
-    IF keys IS NOT NULL THEN
-        PERFORM hookonce_queue_advance(keys, after_ids);
-    END IF;
-    IF finished THEN
-        RETURN NULL;
-    END IF;
-
-    IF NEW.skipped_sinks IS NOT DISTINCT FROM OLD.skipped_sinks AND NOT EXISTS (SELECT FROM hookonce_queue WHERE message_id = OLD.id)
-       OR NOT coalesce(NEW.delivered_to || NEW.skipped_sinks, '{}') @> (OLD.delivered_to || OLD.skipped_sinks)
-       OR NEW.replay_sinks IS DISTINCT FROM OLD.replay_sinks THEN
-        UPDATE outbox SET routing = 0 WHERE id = OLD.id; -- another sink may need it
-    ELSIF NEW.lease_token IS NULL OR NEW.skipped_sinks IS DISTINCT FROM OLD.skipped_sinks THEN
-        PERFORM hookonce_queue_summarize(ARRAY[OLD.id]);
-    END IF;
-    RETURN NULL;
-END $$;
-
--- Locks the message's rows first, so that a statement waits for all of its own before it unblocks others. Keeps
--- their attempts as the final result.
-CREATE TRIGGER hookonce_message_changing
-    BEFORE DELETE OR UPDATE OF published_at, delivered_to, redacted, skipped_sinks ON outbox FOR EACH ROW
-    WHEN (OLD.published_at IS NULL AND OLD.routing IS NOT NULL
-          AND current_setting('hookonce.summarizing', true) IS DISTINCT FROM 'on')
-    EXECUTE FUNCTION hookonce_message_changed();
-
--- Does not run for the updates of hookonce_queue_summarize.
-CREATE TRIGGER hookonce_message_changed
-    AFTER UPDATE OF published_at, available_at, attempts, last_error, lease_token, delivered_to, first_sent_at,
-                    redacted, replay_sinks, skipped_sinks ON outbox FOR EACH ROW
-    WHEN (OLD.published_at IS NULL AND OLD.routing IS NOT NULL
-          AND current_setting('hookonce.summarizing', true) IS DISTINCT FROM 'on')
-    EXECUTE FUNCTION hookonce_message_changed();
-
--- Deletes the rows of a deleted message.
-CREATE TRIGGER hookonce_message_deleted AFTER DELETE ON outbox FOR EACH ROW
-    WHEN (OLD.published_at IS NULL AND OLD.routing IS NOT NULL) EXECUTE FUNCTION hookonce_message_changed();
-
--- Empties the queues with the outbox.
-CREATE TRIGGER hookonce_messages_truncated AFTER TRUNCATE ON outbox EXECUTE FUNCTION hookonce_message_changed();
-
--- Deletes the marks in hookonce_applied with their forwards. A foreign key would make TRUNCATE outbox fail.
-CREATE FUNCTION hookonce_unmark() RETURNS trigger
-LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-BEGIN
-    PERFORM set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true);
-    IF TG_OP = 'DELETE' THEN
-        DELETE FROM hookonce_applied WHERE message = OLD.id;
-    ELSE
+        DELETE FROM hookonce_attempts;
         DELETE FROM hookonce_applied;
+        DELETE FROM hookonce_arrivals;
+        RETURN NULL;
+    END IF;
+    IF OLD.published_at IS NULL THEN
+        PERFORM hookonce_dequeue(OLD.id);
+    END IF;
+    DELETE FROM hookonce_attempts WHERE message_id = OLD.id;
+    IF OLD.sink IS NOT NULL THEN
+        DELETE FROM hookonce_applied WHERE message = OLD.id;
+        DELETE FROM hookonce_arrivals WHERE message_id = OLD.id;
     END IF;
     RETURN NULL;
 END $$;
 
--- Deletes the mark of one forward.
-CREATE TRIGGER hookonce_unmark AFTER DELETE ON outbox FOR EACH ROW
-    WHEN (OLD.sink IS NOT NULL) EXECUTE FUNCTION hookonce_unmark();
+-- For one message.
+CREATE TRIGGER hookonce_message_deleted AFTER DELETE ON outbox FOR EACH ROW EXECUTE FUNCTION hookonce_message_deleted();
 
--- Deletes all marks.
-CREATE TRIGGER hookonce_unmark_all AFTER TRUNCATE ON outbox EXECUTE FUNCTION hookonce_unmark();
+-- For all messages.
+CREATE TRIGGER hookonce_messages_truncated AFTER TRUNCATE ON outbox EXECUTE FUNCTION hookonce_message_deleted();
 
--- One row for each delivery to a sink that is still to be made. These rules prevent deadlocks:
--- - Lock the message in outbox before changing its rows here. Only hookonce_queue_advance does not.
+-- One row for each delivery to a sink that is still to be made. contributing.md has the diagram of the states:
+--   new       ordered, and not yet placed by a dispatcher
+--   blocked   waits for an earlier delivery of its aggregate
+--   pending   is first attempted at available_at
+--   sending   is leased until available_at, and then due again
+--   retrying  has failed, and is attempted again at available_at
+--   dead      waits for an operator
+--   withheld  its sink's filter no longer takes the message
+-- An aggregate has at most one delivery that is pending, sending or retrying: its head. The others are its line.
+-- A hold is a row of hookonce_sinks or hookonce_pauses, and changes no delivery. These rules prevent deadlocks:
+-- - Whoever waits for a row here has locked its message in outbox first.
 -- - A dispatcher that holds a row here skips locked rows of both tables, so anyone may wait for it.
--- - To block a row, hold FOR SHARE on an earlier unblocked one, whose deleter then sees the blocked row.
+-- - Only hookonce_queue_settle makes a head, under a lock that only dispatchers take.
 CREATE TABLE hookonce_queue (
     -- outbox.id
     message_id     bigint        NOT NULL,
-    -- A hash of sink and aggregate. Rows with equal keys are sent in order.
-    order_key      bigint        NOT NULL,
-    -- The next attempt, or the end of the lease. infinity: dead-lettered. After the year 9000: withheld by a changed filter. Before 1970: parked while its destination is stopped.
+    -- A hash of sink and aggregate. Rows with equal keys are sent in order. Null: unordered.
+    order_key      bigint,
+    -- When it is next due.
     available_at   timestamptz   NOT NULL,
     -- The fencing token of the dispatcher that is sending it.
     lease_token    bigint,
     -- Since when the sink may have the message.
     first_sent_at  timestamptz,
     -- Counted before sending.
-    attempts       integer       NOT NULL,
-    -- True while it waits for an earlier row with the same order_key.
-    blocked        boolean       NOT NULL DEFAULT false,
-    -- True if it was routed after such a row, but could not be blocked.
-    follows        boolean       NOT NULL DEFAULT false,
+    attempts       integer       NOT NULL DEFAULT 0,
     -- As in [sink NAME].
     sink           text          NOT NULL,
     -- Why the last attempt failed.
     last_error     text,
-    -- For an ordered forward, as in hookonce_arrivals. Such rows are sent in this order instead of by id.
-    arrived_at     timestamptz,
     -- The number of a forward's last attempt, if the application itself reported its failure.
     failed_attempt integer,
     -- When a forward's attempts succeeded without a confirmation. Times before first_sent_at do not count.
     unconfirmed_at timestamptz[],
     -- The destination, as in hookonce_sinks, whose recovery makes this failed delivery due.
     outage         text,
-    -- For 1.2.0.
-    counted_at     timestamptz,
-    -- For 1.2.0.
-    probes         smallint,
-    -- Its early retries: how often a sign of recovery has made it due.
-    recoveries     smallint,
     -- The end of a new forward's delay.
     delayed_until  timestamptz,
     -- The earliest delayed_until of this forward and of those that it has superseded.
     first_due_at   timestamptz,
     -- An operator has chosen to send this forward, so those up to this id do not supersede it.
     overrules      bigint,
-    PRIMARY KEY (message_id, sink)
+    -- See above.
+    state          text          NOT NULL,
+    -- The tenant of a forward's endpoint, or empty. With sink, the destination.
+    tenant         text          NOT NULL DEFAULT '',
+    -- With message_id, its place in the aggregate: a forward's arrival. Rows with the default go first.
+    ordered_at     timestamptz   NOT NULL DEFAULT '1970-01-01 00:00:00+00'::timestamp with time zone,
+    -- If it was queued under latest = on: the endpoint's event_time, or off.
+    latest         text,
+    -- True if this forward had been finished before.
+    resent         boolean       NOT NULL DEFAULT false,
+    -- Since when the forwards that it has superseded were waiting.
+    waiting_since  timestamptz,
+    -- How often a sign of recovery has made it due.
+    early_retries  smallint      NOT NULL DEFAULT 0,
+    PRIMARY KEY (message_id, sink),
+    CHECK (isfinite(available_at)),
+    CHECK (state IN ('new', 'blocked', 'pending', 'sending', 'retrying', 'dead', 'withheld'))
 ) WITH (autovacuum_vacuum_scale_factor = 0.02, autovacuum_vacuum_threshold = 1000, vacuum_truncate = off);
 
--- Finds a sink's due deliveries. A queue's statistics are always stale, so each query fits only one index.
-CREATE INDEX hookonce_queue_due ON hookonce_queue (sink, available_at, message_id)
-    WHERE NOT blocked AND isfinite(available_at);
+-- Finds a destination's due deliveries.
+CREATE INDEX hookonce_queue_due ON hookonce_queue (sink, state, tenant, available_at, message_id)
+    WHERE state IN ('pending', 'sending', 'retrying');
 
--- Finds the next row of an aggregate. "* 1" keeps the planner from using this index for a look-up by message_id.
-CREATE INDEX hookonce_queue_order ON hookonce_queue (order_key, (message_id * 1));
+-- Finds the deliveries that a dispatcher must place.
+CREATE INDEX hookonce_queue_new ON hookonce_queue (message_id) WHERE state = 'new';
 
--- Finds the first row of an aggregate without reading the dead entries of delivered rows.
-CREATE INDEX hookonce_queue_heads ON hookonce_queue ((~order_key)) WHERE blocked::integer = 0;
+-- Has the line of each aggregate, in order.
+CREATE INDEX hookonce_queue_line ON hookonce_queue (order_key, ordered_at, message_id)
+    WHERE state IN ('new', 'blocked', 'dead', 'withheld') AND order_key IS NOT NULL;
 
--- Finds the aggregates that have a blocked row. The cast reserves the index for that look-up.
-CREATE INDEX hookonce_queue_blocked ON hookonce_queue (order_key) WHERE blocked::integer = 1;
+-- Guarantees that an aggregate has at most one head.
+CREATE UNIQUE INDEX hookonce_queue_head ON hookonce_queue (order_key)
+    WHERE state NOT IN ('new', 'blocked', 'dead', 'withheld') AND order_key IS NOT NULL;
 
--- Finds the rows that have used up their attempts. A first attempt does not write to it.
-CREATE INDEX hookonce_queue_retried ON hookonce_queue ((attempts + 0))
-    WHERE attempts + 0 > 1 AND available_at < 'infinity';
+-- Finds the dead-lettered, running or retrying rows among many others.
+CREATE INDEX hookonce_queue_attempted ON hookonce_queue (state, attempts) WHERE attempts > 0 OR last_error IS NOT NULL;
 
--- Lets lists find the dead-lettered, running or retrying rows among many others.
-CREATE INDEX hookonce_queue_attempted
-    ON hookonce_queue ((CASE WHEN available_at = 'infinity' THEN 'resting' WHEN last_error IS NULL THEN 'working' ELSE 'failing' END))
-    WHERE attempts > 0 OR last_error IS NOT NULL;
+-- Finds the deliveries that wait for a destination to recover.
+CREATE INDEX hookonce_queue_outage ON hookonce_queue (outage, available_at) WHERE outage IS NOT NULL;
 
--- Finds the next ordered forward of an aggregate. "# 1" reserves the index for that look-up.
-CREATE INDEX hookonce_queue_arrival ON hookonce_queue ((order_key # 1), arrived_at, (message_id * 1))
-    WHERE blocked AND arrived_at IS NOT NULL;
+-- Aggregates that may need another head, as after an operator's skip. A dispatcher settles them, and deletes the rows.
+CREATE TABLE hookonce_unsettled (
+    -- As in hookonce_queue.
+    order_key bigint NOT NULL
+);
+ALTER TABLE hookonce_unsettled REPLICA IDENTITY FULL;
 
--- For 1.2.0.
-CREATE INDEX hookonce_queue_outage ON hookonce_queue (outage, (message_id - 0)) WHERE outage IS NOT NULL;
+-- Lets the views find an aggregate.
+CREATE INDEX hookonce_unsettled_key ON hookonce_unsettled (order_key);
 
--- Finds the deliveries that wait for a destination, by time. "|| ''" reserves the index for that look-up.
-CREATE INDEX hookonce_queue_outage_due ON hookonce_queue ((outage || ''), available_at) WHERE outage || '' IS NOT NULL;
+-- Places the oldest new deliveries: each is superseded, becomes the head of its aggregate, or is blocked. Also settles
+-- the unsettled aggregates. Returns how many of both were decided.
+CREATE FUNCTION hookonce_queue_admit(most integer) RETURNS integer
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    arrived   record;
+    unsettled bigint[];
+    undecided integer;
+BEGIN
+    PERFORM pg_advisory_xact_lock('hookonce_queue'::regclass::oid::integer, 45);
+    SELECT count(*), array_agg(ctid) AS rows, array_agg(order_key) AS keys,
+           coalesce(array_agg(message_id) FILTER (WHERE latest IS NOT NULL), '{}') AS under_latest
+      INTO arrived
+      FROM (SELECT ctid, * FROM hookonce_queue WHERE state = 'new' ORDER BY message_id LIMIT most FOR NO KEY UPDATE SKIP LOCKED) AS oldest;
+    WITH taken AS (DELETE FROM hookonce_unsettled
+                    WHERE order_key = ANY (ARRAY(SELECT order_key FROM hookonce_unsettled ORDER BY 1 LIMIT most)) RETURNING order_key)
+    SELECT ARRAY(SELECT DISTINCT order_key FROM taken) INTO unsettled;
+    IF arrived.count = 0 AND unsettled = '{}' THEN
+        RETURN 0;
+    END IF;
+    undecided := hookonce_queue_settle(ARRAY(SELECT DISTINCT unnest(arrived.keys || unsettled)), arrived.under_latest);
+    -- Those that were superseded, or have become heads, are no longer at their ctid.
+    UPDATE hookonce_queue SET state = 'blocked' WHERE ctid = ANY (arrived.rows);
+    RETURN arrived.count + greatest(cardinality(unsettled) - undecided, 0);
+END $$;
 
--- Follows the routing or the delivery of messages that the caller has locked. Notes which sinks have received a
--- message, and finishes a message that has no delivery left. The others lose their state from before routing.
--- delivered: {"ID": "{the sinks that have just received it}", "attempts": {"ID": 1}, "first_sent_at": {"ID": "TIME"}}
+-- Decides the order of these aggregates. It first applies latest, also to the forwards that are being admitted. The
+-- first delivery of each then becomes its head, unless it is dead-lettered or withheld, or a later one is being sent.
+-- Returns the number of aggregates that stay unsettled, because another transaction has locked one of their rows.
+CREATE FUNCTION hookonce_queue_settle(keys bigint[], admitted bigint[] DEFAULT '{}') RETURNS integer
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    candidates bigint[];
+    undecided  bigint[] := '{}';
+    turn       record;
+BEGIN
+    PERFORM pg_advisory_xact_lock('hookonce_queue'::regclass::oid::integer, 45);
+
+    -- Under latest, the front of the line is examined too. A forward further back is examined when it comes forward.
+    candidates := ARRAY(
+        SELECT unnest(admitted)
+        UNION
+        SELECT front.message_id FROM unnest(keys) AS key, LATERAL (
+                 SELECT message_id FROM hookonce_queue WHERE order_key = key AND state NOT IN ('new', 'blocked', 'dead', 'withheld')
+                 UNION ALL
+                 (SELECT message_id FROM hookonce_queue WHERE order_key = key AND state IN ('new', 'blocked', 'dead', 'withheld')
+                   ORDER BY ordered_at, message_id LIMIT 10)) AS front
+         WHERE (SELECT latest FROM hookonce_queue WHERE order_key = key AND state IN ('new', 'blocked', 'dead', 'withheld')
+                 ORDER BY ordered_at DESC, message_id DESC LIMIT 1) IS NOT NULL);
+    IF candidates <> '{}' THEN
+        undecided := ARRAY(SELECT hookonce_queue_supersede(candidates));
+    END IF;
+
+    FOR turn IN
+        SELECT key, first.ctid AS first, first.state, head.ctid AS head, head.message_id AS head_message
+          FROM unnest(keys) AS key
+               CROSS JOIN LATERAL (SELECT ctid, state, ordered_at, message_id FROM hookonce_queue
+                                    WHERE order_key = key AND state IN ('new', 'blocked', 'dead', 'withheld')
+                                    ORDER BY ordered_at, message_id LIMIT 1) AS first
+               LEFT JOIN LATERAL (SELECT ctid, ordered_at, message_id, state = 'sending' AND available_at > now() AS leased FROM hookonce_queue
+                                   WHERE order_key = key AND state NOT IN ('new', 'blocked', 'dead', 'withheld') LIMIT 1) AS head ON true
+         WHERE head.ctid IS NULL OR NOT leased AND (first.ordered_at, first.message_id) < (head.ordered_at, head.message_id)
+    LOOP
+        -- A row that has changed since it was read has another ctid, and is not found.
+        IF turn.head IS NOT NULL THEN
+            UPDATE hookonce_queue SET state = 'blocked', lease_token = NULL
+             WHERE ctid = (SELECT ctid FROM hookonce_queue
+                            WHERE ctid = turn.head AND (SELECT true FROM outbox WHERE id = turn.head_message FOR UPDATE SKIP LOCKED)
+                              FOR NO KEY UPDATE SKIP LOCKED);
+            IF NOT FOUND THEN
+                undecided := undecided || turn.key;
+                CONTINUE;
+            END IF;
+        END IF;
+        CONTINUE WHEN turn.state IN ('dead', 'withheld');
+        UPDATE hookonce_queue SET state = CASE attempts WHEN 0 THEN 'pending' ELSE 'retrying' END, available_at = greatest(available_at, now())
+         WHERE ctid = (SELECT ctid FROM hookonce_queue WHERE ctid = turn.first FOR NO KEY UPDATE SKIP LOCKED);
+        IF NOT FOUND THEN
+            undecided := undecided || turn.key;
+        END IF;
+    END LOOP;
+
+    IF undecided <> '{}' THEN
+        INSERT INTO hookonce_unsettled SELECT DISTINCT unnest(undecided);
+    END IF;
+    RETURN (SELECT count(DISTINCT key) FROM unnest(undecided) AS key);
+END $$;
+
+-- Ends deliveries to one sink, whose messages the caller has locked. outcome: delivered, skipped or superseded.
+-- Returns the aggregates that the caller must settle.
+-- results: {"ID": {"echoed": true, "status": 200, "duration_ms": 12, "response": "ok", "error": "beside a mark"}}
+CREATE FUNCTION hookonce_queue_finish(ids bigint[], target text, outcome text, results jsonb DEFAULT '{}') RETURNS SETOF bigint
+LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+    delivered text[] := CASE outcome WHEN 'delivered' THEN ARRAY[target] END;
+    skipped   text[] := CASE outcome WHEN 'skipped' THEN ARRAY[target] END;
+    finished  bigint[];
+BEGIN
+    IF outcome = 'superseded' THEN
+        PERFORM hookonce_queue_inherit(ids);
+    END IF;
+    -- A message is finished with its last delivery, unless it must be routed again.
+    WITH last AS (
+        UPDATE outbox
+           SET published_at = now(), routing = NULL, delivered_to = delivered_to || delivered, skipped_sinks = skipped_sinks || skipped,
+               skipped_at = CASE WHEN outcome <> 'delivered' OR skipped_sinks IS NOT NULL THEN now() END, superseded = outcome = 'superseded',
+               (attempts, first_sent_at) = (SELECT greatest(max(attempts), cardinality(delivered), 0), min(first_sent_at)
+                                              FROM hookonce_queue WHERE message_id = id),
+               (last_error, confirmed_at, response_status, response_ms, response) = (
+                 SELECT CASE WHEN outcome = 'superseded' THEN 'superseded by a newer event'
+                             WHEN outcome = 'skipped' OR skipped_sinks IS NOT NULL THEN 'skipped' ELSE error END,
+                        CASE WHEN echoed THEN now() END, status, duration_ms, r.response
+                   FROM jsonb_to_record(results -> id::text) AS r (error text, echoed boolean, status integer, duration_ms integer, response text))
+         WHERE id = ANY (ids) AND nullif(routing, 0) IS NOT NULL
+           AND (SELECT true FROM hookonce_queue WHERE message_id = id AND sink <> target LIMIT 1) IS NULL
+        RETURNING id)
+    SELECT ARRAY(TABLE last) INTO finished;
+    IF cardinality(finished) < cardinality(ids) THEN
+        UPDATE outbox SET delivered_to = delivered_to || delivered, skipped_sinks = skipped_sinks || skipped
+         WHERE id = ANY (ARRAY(SELECT unnest(ids) EXCEPT SELECT unnest(finished)));
+    END IF;
+    RETURN QUERY
+    WITH removed AS (DELETE FROM hookonce_queue WHERE message_id = ANY (ids) AND sink = target RETURNING order_key, state)
+    SELECT DISTINCT order_key FROM removed WHERE order_key IS NOT NULL AND state <> 'blocked';
+END $$;
+
+-- For 1.3.0, like the next function: lets its dispatcher record the attempts that were running during the migration.
 CREATE FUNCTION hookonce_queue_summarize(ids bigint[], delivered jsonb DEFAULT NULL, routed bigint DEFAULT NULL)
-RETURNS void LANGUAGE plpgsql SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
-DECLARE
-    was      text := current_setting('hookonce.summarizing', true);
-    setting  text; -- an assignment costs less than PERFORM
-    finished bigint[];
-    queued   bigint[];
+RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-    SELECT array_agg(id) FILTER (WHERE is_queued IS NULL), array_agg(id) FILTER (WHERE is_queued)
-      INTO finished, queued
-      FROM unnest(ids) AS m (id) LEFT JOIN LATERAL (SELECT true FROM hookonce_queue WHERE message_id = m.id LIMIT 1) AS q (is_queued) ON true;
-    setting := set_config('hookonce.summarizing', 'on', true);
-    IF finished IS NOT NULL THEN
-        UPDATE outbox
-           SET routing = coalesce(routed, routing),
-               delivered_to = delivered_to || (delivered ->> id::text)::text[],
-               published_at = CASE WHEN coalesce(routed, routing) = 0 THEN NULL
-                                   WHEN delivered ? id::text OR delivered_to || skipped_sinks IS NOT NULL THEN now()
-                                   ELSE 'infinity' END,
-               skipped_at = CASE WHEN coalesce(routed, routing) <> 0 AND skipped_sinks IS NOT NULL THEN now() END,
-               last_error = CASE WHEN skipped_sinks IS NOT NULL THEN 'skipped' END,
-               attempts = greatest(attempts, (delivered -> 'attempts' ->> id::text)::integer, (delivered ? id::text)::integer),
-               first_sent_at = coalesce(first_sent_at, (delivered -> 'first_sent_at' ->> id::text)::timestamptz,
-                                        CASE WHEN delivered ? id::text THEN now() END),
-               available_at = now(), lease_token = NULL, seen_by = NULL
-         WHERE id = ANY (finished) AND coalesce(published_at, '-infinity') = '-infinity';
-    END IF;
-    IF queued IS NOT NULL THEN
-        UPDATE outbox
-           SET routing = coalesce(routed, routing),
-               delivered_to = delivered_to || (delivered ->> id::text)::text[],
-               available_at = now(), attempts = 0, last_error = NULL, first_sent_at = NULL, lease_token = NULL, seen_by = NULL
-         WHERE id = ANY (queued) AND coalesce(published_at, '-infinity') = '-infinity'
-           AND (routed IS NOT NULL OR delivered ? id::text OR attempts > 0 OR first_sent_at IS NOT NULL);
-    END IF;
-    setting := set_config('hookonce.summarizing', coalesce(was, ''), true);
+    PERFORM hookonce_queue_finish(ARRAY[id], sink, 'delivered') FROM unnest(ids) AS id, unnest((delivered ->> id::text)::text[]) AS sink;
 END $$;
 
--- Unblocks the next row of each order key after its predecessor was deleted. Waits for no lock: the dispatcher's
--- upkeep finds the rows that are missed.
-CREATE FUNCTION hookonce_queue_advance(order_keys bigint[], after_ids bigint[])
-RETURNS void LANGUAGE plpgsql SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
-DECLARE
-    head record;
+-- For 1.3.0.
+CREATE FUNCTION hookonce_queue_advance(order_keys bigint[], after_ids bigint[]) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-    FOR head IN SELECT locked.*
-                  FROM unnest(order_keys, after_ids) AS gone (key, id),
-                       LATERAL (SELECT order_key, message_id, sink FROM hookonce_queue
-                                 WHERE (order_key, message_id * 1) > (gone.key, gone.id) AND order_key <= gone.key
-                                 ORDER BY order_key, message_id * 1 LIMIT 1) AS successor,
-                       LATERAL (SELECT message_id, sink FROM hookonce_queue
-                                 WHERE message_id = successor.message_id AND sink = successor.sink AND blocked
-                                   AND arrived_at IS NULL
-                                   FOR NO KEY UPDATE SKIP LOCKED) AS locked LOOP
-        UPDATE hookonce_queue SET blocked = false, available_at = greatest(available_at, now())
-         WHERE message_id = head.message_id AND sink = head.sink;
-    END LOOP;
-    -- Ordered forwards go by arrival instead of by id.
-    FOR head IN SELECT earliest.* FROM unnest(order_keys) AS gone (key),
-                       LATERAL (SELECT order_key, message_id, arrived_at FROM hookonce_queue
-                                 WHERE order_key # 1 = gone.key # 1 AND blocked AND arrived_at IS NOT NULL
-                                 ORDER BY arrived_at, message_id * 1 LIMIT 1) AS earliest LOOP
-        -- A claim would block the head again behind an unblocked row with a lower id, so that row must not wait.
-        UPDATE hookonce_queue SET follows = false WHERE message_id = ANY (ARRAY(
-            SELECT message_id FROM hookonce_queue
-             WHERE (~order_key) = (~head.order_key) AND blocked::integer = 0 AND message_id + 0 < head.message_id AND follows
-               FOR NO KEY UPDATE SKIP LOCKED));
-        CONTINUE WHEN EXISTS (SELECT FROM hookonce_queue WHERE (~order_key) = (~head.order_key) AND blocked::integer = 0
-                                 AND (arrived_at, message_id + 0) < (head.arrived_at, head.message_id));
-        UPDATE hookonce_queue SET blocked = false, follows = false, available_at = greatest(available_at, now())
-         WHERE message_id = (SELECT message_id FROM hookonce_queue WHERE message_id = head.message_id AND blocked
-                                FOR NO KEY UPDATE SKIP LOCKED);
-    END LOOP;
+    INSERT INTO hookonce_unsettled SELECT key FROM unnest(order_keys) AS key WHERE key IS NOT NULL;
 END $$;
-
--- For 1.2.0.
-CREATE FUNCTION hookonce_seen_since(first_sent_at timestamptz, seen_by jsonb, unfinished boolean, sink text)
-RETURNS timestamptz LANGUAGE sql STABLE AS $$
-    SELECT CASE WHEN unfinished OR seen_by IS NULL THEN first_sent_at
-                ELSE first_sent_at + make_interval(secs => (seen_by ->> sink)::float8) END
-$$;
 
 -- The failed attempts to deliver a message: for each sink, the first one and the latest nine.
 CREATE TABLE hookonce_attempts (
@@ -1322,30 +1349,6 @@ CREATE TABLE hookonce_attempts (
     error       text        NOT NULL,
     PRIMARY KEY (message_id, lease_token)
 );
-
--- Deletes a message's attempts with its content, because a response may quote personal data.
-CREATE FUNCTION hookonce_forget_attempts() RETURNS trigger
-LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
-BEGIN
-    PERFORM set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true);
-    IF TG_OP = 'TRUNCATE' THEN
-        DELETE FROM hookonce_attempts;
-    ELSE
-        DELETE FROM hookonce_attempts WHERE message_id = OLD.id;
-    END IF;
-    RETURN NULL;
-END $$;
-
--- Runs when purge or erase redacts a message, or the receipt of a forward.
-CREATE TRIGGER hookonce_attempts_redacted AFTER UPDATE OF payload, redacted ON outbox FOR EACH ROW
-    WHEN (NEW.redacted) EXECUTE FUNCTION hookonce_forget_attempts();
-
--- Deletes the attempts of a deleted message.
-CREATE TRIGGER hookonce_attempts_deleted AFTER DELETE ON outbox FOR EACH ROW
-    EXECUTE FUNCTION hookonce_forget_attempts();
-
--- Deletes all attempts.
-CREATE TRIGGER hookonce_attempts_truncated AFTER TRUNCATE ON outbox EXECUTE FUNCTION hookonce_forget_attempts();
 
 -- Enforces the rate of a sink across all dispatchers.
 CREATE TABLE hookonce_rates (
@@ -1384,18 +1387,15 @@ CREATE TABLE hookonce_sinks (
     library           text,
     -- True once the application has confirmed a forward.
     confirmed         boolean     NOT NULL DEFAULT false,
-    -- For 1.2.0.
-    failing_since     timestamptz,
-    -- For 1.2.0.
-    down              text,
     -- When it last got a probe, which is an empty GET.
     probed_at         timestamptz,
     -- The status code of the last probe that has ended; 0: there was no response, or the URL is new.
     probe_status      smallint,
     -- A short digest of the URL or command that the responses in this row came from; null: not known yet.
     route             integer,
-    PRIMARY KEY (name),
-    CHECK (down IN ('unavailable', 'errors'))
+    -- True once its route has reported work after the commit.
+    defers_jobs       boolean     NOT NULL DEFAULT false,
+    PRIMARY KEY (name)
 );
 
 -- Copies a sink's state to the reviews sink_paused and sink_stopped: the reverse of hookonce_sink_from_review.
@@ -1445,13 +1445,13 @@ CREATE FUNCTION hookonce_forward(provider text, endpoint text, event_ids text[],
 LANGUAGE plpgsql SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 #variable_conflict use_column
 DECLARE
-    rule       jsonb;
-    target     text;
-    selected   text[]; -- the events that meet the conditions of "when"
-    matching   record; -- arrays with an element for each event that passes the filters
-    key_suffix text;
-    setting    text;   -- an assignment costs less than PERFORM
-    tenant     text := coalesce(nullif(split_part($2, '/', 2), '') || '/', '');
+    rule     jsonb;
+    target   text;
+    selected text[]; -- the events that meet the conditions of "when"
+    matching record; -- arrays with an element for each event that passes the filters
+    written  record; -- the same for each new forward
+    tenant   text := split_part($2, '/', 2);
+    prefix   text := coalesce(nullif(tenant, '') || '/', '');
 BEGIN
     FOR n IN 0..jsonb_array_length(sinks) - 1 LOOP
         rule := sinks -> n;
@@ -1473,12 +1473,11 @@ BEGIN
                                                         WHERE hookonce_matches(value, patterns))
                                        ELSE hookonce_matches(hookonce_place(place, payload, request), patterns) END));
         END IF;
-        SELECT array_agg(event) AS events, array_agg(event_type) AS types, array_agg(test) AS tests,
-               array_agg(occurrence) AS occurrences,
-               array_agg(tenant || CASE WHEN ordered_by IS NULL THEN 'event:' || event
-                                        WHEN octet_length(ordered_by) <= 255 THEN ordered_by
-                                        ELSE encode(sha256(convert_to(ordered_by, 'UTF8')), 'hex') END) AS aggregates,
-               array_agg(ordered_by IS NOT NULL) AS ordered, count(ordered_by) > 0 AS any_ordered
+        -- aggregates maps each ordered event to its aggregate, and is null if there is none.
+        SELECT array_agg(event) AS events, array_agg(event_type) AS types, array_agg(test) AS tests, array_agg(occurrence) AS occurrences,
+               jsonb_object_agg(event, prefix || CASE WHEN octet_length(ordered_by) <= 255 THEN ordered_by
+                                                      ELSE encode(sha256(convert_to(ordered_by, 'UTF8')), 'hex') END)
+                 FILTER (WHERE ordered_by IS NOT NULL) AS aggregates
           INTO matching
           FROM unnest(selected) AS event, LATERAL (
                SELECT event_type, test, hookonce_place(rule ->> 'order', payload, request) AS ordered_by,
@@ -1494,38 +1493,33 @@ BEGIN
             RETURN QUERY SELECT unnest(matching.events);
             CONTINUE;
         END IF;
-        -- The forwards of an aggregate are written one transaction at a time. Several events lock the whole sink: a
-        -- lock for each could deadlock, or fill the lock table.
-        IF matching.any_ordered AND cardinality(event_ids) > 1 THEN
+        -- The forwards of an aggregate commit in the order of their arrival. Several events lock the whole sink: a lock for
+        -- each could deadlock, or fill the lock table.
+        IF matching.aggregates IS NOT NULL AND cardinality(event_ids) > 1 THEN
             PERFORM pg_advisory_xact_lock(730947121, hashtext(current_schema || ':' || target));
-        ELSIF matching.any_ordered THEN
+        ELSIF matching.aggregates IS NOT NULL THEN
             PERFORM pg_advisory_xact_lock_shared(730947121, hashtext(current_schema || ':' || target)),
-                    pg_advisory_xact_lock(730947122, hashtext(current_schema || ':' || target || ':' || matching.aggregates[1]));
+                    pg_advisory_xact_lock(730947122, hashtext(concat_ws(':', current_schema, target, matching.aggregates ->> event_ids[1])));
         END IF;
 
-        -- The setting makes the trigger hookonce_enqueue add the forwards to the sink's queue, with this delay. A responder
-        -- may read only the key of a message, so the event id is cut out of that. The key of an event with a recurring
-        -- id ends in the time of this occurrence, because a restore or a purge makes the inbox use the id again.
-        setting := set_config('hookonce.forwarding', coalesce(rule ->> 'delay_ms', '0'), true);
-        key_suffix := concat_ws(':', '', $1, $2, 'to', target);
-        RETURN QUERY
-        INSERT INTO outbox (sink, aggregate_type, aggregate_id, event_type, payload, idempotency_key,
-                            source_provider, source_endpoint, source_event_id, test, ordered, routing)
-        SELECT target, 'forward:' || target, aggregate, type, jsonb_build_object('event_id', event),
-               concat('webhook:', event, key_suffix, '~' || occurrence), $1, $2, event, test, ordered, 1
-          FROM unnest(matching.events, matching.types, matching.tests, matching.aggregates, matching.ordered,
-                      matching.occurrences) AS m (event, type, test, aggregate, ordered, occurrence)
-            ON CONFLICT (idempotency_key) DO NOTHING
-        RETURNING left(substr(rtrim(idempotency_key, '~0123456789'), length('webhook:') + 1),
-                       -length(rtrim(key_suffix, '~0123456789')));
-        setting := set_config('hookonce.forwarding', '', true);
-
-        IF FOUND AND rule @> '{"latest": true}' THEN
-            setting := set_config('hookonce.event_time', coalesce(rule ->> 'time', ''), true);
-            -- Each site's function has its own type of argument, so an untyped NULL would match them all.
-            PERFORM hookonce_supersede(NULL::hookonce_applied, target, aggregate)
-               FROM unnest(matching.aggregates) AS aggregate GROUP BY aggregate;
+        -- The key of an event with a recurring id ends in the time of this occurrence, because a restore or a purge makes the
+        -- inbox use the id again.
+        WITH inserted AS (
+            INSERT INTO outbox (sink, aggregate_type, aggregate_id, event_type, payload, idempotency_key,
+                                source_provider, source_endpoint, source_event_id, test, ordered, routing)
+            SELECT target, 'forward:' || target, coalesce(matching.aggregates ->> event, prefix || 'event:' || event), type,
+                   jsonb_build_object('event_id', event), concat(concat_ws(':', 'webhook', event, $1, $2, 'to', target), '~' || occurrence),
+                   $1, $2, event, test, (matching.aggregates ? event) IS TRUE, 1
+              FROM unnest(matching.events, matching.types, matching.tests, matching.occurrences) AS m (event, type, test, occurrence)
+                ON CONFLICT (idempotency_key) DO NOTHING
+            RETURNING id, source_event_id)
+        SELECT array_agg(id) AS ids, array_agg(source_event_id) AS events INTO written FROM inserted;
+        CONTINUE WHEN written.ids IS NULL;
+        IF matching.aggregates IS NOT NULL THEN
+            PERFORM hookonce_note_arrivals($1, $2, rule, written.ids, written.events, matching.aggregates);
         END IF;
+        RETURN QUERY SELECT unnest(written.events)
+                       FROM hookonce_enqueue(written.ids, target, tenant, (rule ->> 'delay_ms')::integer * interval '1 millisecond', false);
     END LOOP;
 END $$;
 
@@ -1583,151 +1577,91 @@ BEGIN
                     WHERE value = p OR right(p, 1) = '*' AND starts_with(value, left(p, -1)));
 END $$;
 
--- When the event of each ordered forward arrived. order and latest go by this time, however late an event is stored.
+-- The event of each ordered forward, and the rule under which it was first queued. No row is ever changed.
 CREATE TABLE hookonce_arrivals (
     -- outbox.id
-    message_id bigint      NOT NULL,
+    message_id  bigint      NOT NULL,
     -- As in hookonce_queue.
-    order_key  bigint      NOT NULL,
-    -- Forwards with equal times are ordered by id. Under latest, hookonce_order_by_time may move it back.
-    arrived_at timestamptz NOT NULL,
-    -- Under latest: the endpoint's event_time from which event_us was read. Null: it has not been read.
-    time_place text,
-    -- When the event happened by the provider's clock, in microseconds since 1970. Null: unknown.
-    event_us   bigint,
+    order_key   bigint      NOT NULL,
+    -- When the event arrived, however late it was stored. Forwards with equal times are ordered by id.
+    arrived_at  timestamptz NOT NULL,
+    -- Under latest = on: the endpoint's event_time, or off.
+    time_place  text,
+    -- The time at that place, in microseconds since 1970. Null: unknown.
+    event_us    bigint,
+    -- The forward's order key in the configuration. Null before schema version 45.
+    order_place text,
     PRIMARY KEY (message_id)
 );
 
--- Finds the newest forward of an aggregate, and the one that precedes a given time.
+-- Finds the last arrivals of an aggregate.
 CREATE INDEX hookonce_arrivals_order ON hookonce_arrivals (order_key, arrived_at, (message_id * 1));
 
--- Returns the order_key of a forward, as a dispatcher computes it when it routes a message.
+-- Finds its newest events by the provider's time. On a large table, migrate builds it concurrently.
+CREATE INDEX hookonce_arrivals_time ON hookonce_arrivals (order_key, event_us) WHERE event_us IS NOT NULL;
+
+-- Returns the order_key of a forward.
 CREATE FUNCTION hookonce_order_key(sink text, aggregate_id text) RETURNS bigint LANGUAGE sql IMMUTABLE AS $$
     SELECT hashtextextended(sink, hashtextextended(aggregate_id, hashtextextended('forward:' || sink, 0)))
 $$;
 
--- Queues an ordered forward at its place by arrival among the unsent forwards of its aggregate. For a new forward it
--- first decides when that was, under the aggregate's advisory lock, which the caller holds.
-CREATE FUNCTION hookonce_enqueue_ordered(forward bigint, target text, key bigint, provider text, endpoint text, event_id text)
-RETURNS void LANGUAGE plpgsql SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
+-- Writes the arrivals of the new forwards that are ordered, under the advisory lock of hookonce_forward.
+CREATE FUNCTION hookonce_note_arrivals(provider text, endpoint text, rule jsonb, forwards bigint[], events text[], aggregates jsonb)
+RETURNS void LANGUAGE plpgsql AS $$
+#variable_conflict use_column
+BEGIN
+    INSERT INTO hookonce_arrivals (message_id, order_key, arrived_at, order_place, time_place, event_us)
+    SELECT id, key,
+           -- An event that is arriving now is the newest, even if it waited for a lock or a clock was set back.
+           CASE WHEN arrival < now() THEN arrival
+                ELSE greatest(arrival, (SELECT arrived_at FROM hookonce_arrivals WHERE order_key = key ORDER BY arrived_at DESC LIMIT 1)) END,
+           rule ->> 'order', time_place, event_us
+      FROM unnest(forwards, events) AS forward (id, event),
+           hookonce_order_key(rule ->> 'sink', aggregates ->> event) AS key,
+           (SELECT CASE WHEN rule @> '{"latest": true}' THEN coalesce(rule ->> 'time', 'off') END) AS under_latest (time_place),
+           LATERAL (
+             -- An event that was stored late says when it arrived. A spool that did not say so has left a row in the history.
+             SELECT least(received_at, timestamptz 'epoch' + (request ->> 'arrived_us')::bigint * interval '1 microsecond',
+                          CASE WHEN received_at < now() AND (request ? 'arrived_us') IS NOT TRUE
+                               THEN (SELECT min(at) FROM hookonce_history WHERE (endpoint, event_id) = ($2, event)) END) AS arrival,
+                    CASE WHEN time_place <> 'off' THEN hookonce_event_time(time_place, payload, request, received_at) END AS event_us
+               FROM webhook_inbox WHERE (provider, endpoint, event_id) = ($1, $2, event) OFFSET 0) AS receipt
+     WHERE key IS NOT NULL;
+END $$;
+
+-- The one way into the queue, for new and resent forwards alike. One that has an arrival is ordered.
+CREATE FUNCTION hookonce_enqueue(forwards bigint[], sink text, tenant text, delay interval, resent boolean) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    INSERT INTO hookonce_queue (message_id, sink, tenant, state, order_key, ordered_at, latest, resent, available_at, delayed_until, first_due_at)
+    SELECT id, sink, tenant, CASE WHEN order_key IS NULL THEN 'pending' ELSE 'new' END, order_key, coalesce(arrived_at, 'epoch'), time_place,
+           resent, coalesce(now() + delay, now()), now() + delay, now() + delay
+      FROM unnest(forwards) AS id LEFT JOIN LATERAL (SELECT * FROM hookonce_arrivals WHERE message_id = id OFFSET 0) AS arrival ON true;
+END $$;
+
+-- Queues the unfinished forwards among these locked messages that are in no queue, and returns their ids.
+CREATE FUNCTION hookonce_requeue(messages bigint[]) RETURNS bigint[]
+LANGUAGE plpgsql SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
-    arrival   timestamptz;
-    newest    timestamptz;
-    resent    boolean;
-    waits     boolean;
+    forwards bigint[] := ARRAY(
+        SELECT message FROM unnest(messages) AS message
+         WHERE (SELECT published_at IS NULL AND sink IS NOT NULL FROM outbox WHERE id = message)
+           AND (SELECT true FROM hookonce_queue WHERE message_id = message LIMIT 1) IS NULL);
 BEGIN
-    SELECT (SELECT arrived_at FROM hookonce_arrivals WHERE message_id = forward),
-           (SELECT arrived_at FROM hookonce_arrivals WHERE order_key = key ORDER BY arrived_at DESC LIMIT 1)
-      INTO arrival, newest;
-    resent := arrival IS NOT NULL;
-    IF NOT resent THEN
-        -- An event that was stored late says when it arrived. A spool that did not say so has left a row in the history.
-        SELECT least(received_at, timestamptz 'epoch' + (request ->> 'arrived_us')::bigint * interval '1 microsecond',
-                     CASE WHEN received_at < now() AND (request ? 'arrived_us') IS NOT TRUE
-                          THEN (SELECT min(at) FROM hookonce_history AS h WHERE (h.endpoint, h.event_id) = (w.endpoint, w.event_id)) END)
-          INTO arrival FROM webhook_inbox AS w
-         WHERE (w.provider, w.endpoint, w.event_id) = ($4, $5, $6);
-        -- An event that is arriving now is the newest, even if it waited for a lock or a clock was set back.
-        IF arrival >= now() THEN
-            arrival := greatest(arrival, newest);
-        END IF;
-        INSERT INTO hookonce_arrivals VALUES (forward, key, coalesce(arrival, now())) RETURNING arrived_at INTO arrival;
-    END IF;
-
-    -- The lock keeps the preceding forward in the queue, so that whoever deletes it sees this one and unblocks it.
-    waits := EXISTS (SELECT FROM hookonce_queue
-                      WHERE message_id = (SELECT message_id FROM hookonce_arrivals
-                                           WHERE order_key = key AND (arrived_at, message_id * 1) < (arrival, forward)
-                                           ORDER BY arrived_at DESC, message_id * 1 DESC LIMIT 1)
-                        FOR KEY SHARE SKIP LOCKED);
-    -- That one may have been skipped, while an earlier one is unsent. A claim then blocks a new forward, by its id. A
-    -- resent one may have the lower id, and is blocked here; the sweep unblocks it if the earlier one has just left.
-    IF resent AND NOT waits THEN
-        waits := EXISTS (SELECT FROM hookonce_queue WHERE (~order_key) = (~key) AND blocked::integer = 0
-                            AND (arrived_at, message_id + 0) < (arrival, forward));
-    END IF;
-    IF resent OR arrival < newest THEN
-        -- Forwards that arrived later must wait for this one, unless they are being sent or applied.
-        WITH later AS MATERIALIZED (
-          SELECT message_id FROM hookonce_queue
-           WHERE (~order_key) = (~key) AND blocked::integer = 0 AND (arrived_at, message_id + 0) > (arrival, forward)
-             AND (lease_token IS NULL OR available_at <= now())
-             AND (SELECT true FROM outbox WHERE id = message_id FOR UPDATE SKIP LOCKED)
-             FOR NO KEY UPDATE SKIP LOCKED
-        )
-        UPDATE hookonce_queue SET blocked = true WHERE message_id = ANY (ARRAY(TABLE later));
-    END IF;
-    INSERT INTO hookonce_queue (message_id, sink, order_key, arrived_at, available_at, attempts, blocked, follows)
-    VALUES (forward, target, key, arrival, now(), 0, waits, (NOT waits AND NOT resent AND arrival >= newest) IS TRUE);
+    -- A forward from before schema version 26 shows only by its aggregate that it is ordered, and may have no arrival.
+    WITH requeued AS (
+        UPDATE outbox
+           SET routing = 1,
+               ordered = ordered OR aggregate_id <> concat(nullif(split_part(source_endpoint, '/', 2), '') || '/', 'event:', source_event_id)
+         WHERE id = ANY (forwards)
+        RETURNING *)
+    INSERT INTO hookonce_arrivals (message_id, order_key, arrived_at)
+    SELECT id, hookonce_order_key(sink, aggregate_id), created_at FROM requeued WHERE ordered
+        ON CONFLICT DO NOTHING;
+    PERFORM hookonce_enqueue(array_agg(id), sink, split_part(coalesce(source_endpoint, ''), '/', 2), NULL, true)
+       FROM outbox WHERE id = ANY (forwards) GROUP BY sink, source_endpoint;
+    RETURN forwards;
 END $$;
-
--- The one way into the queue, for new and resent forwards alike.
-CREATE FUNCTION hookonce_enqueue_forwards(forwards outbox[]) RETURNS void LANGUAGE plpgsql AS $$
-BEGIN
-    PERFORM hookonce_enqueue_ordered(id, sink, hookonce_order_key(sink, aggregate_id), source_provider, source_endpoint, source_event_id)
-       FROM unnest(forwards) WHERE ordered;
-    INSERT INTO hookonce_queue (message_id, sink, order_key, available_at, attempts)
-    SELECT id, sink, hookonce_order_key(sink, aggregate_id), now(), 0 FROM unnest(forwards) WHERE NOT ordered;
-END $$;
-
--- Calls it with the owner's privileges, because a responder may not write to the queues.
-CREATE FUNCTION hookonce_enqueue() RETURNS trigger
-LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
-DECLARE
-    -- An assignment, because it costs less than PERFORM.
-    path text := set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true);
-    delay interval;
-BEGIN
-    IF TG_OP = 'INSERT' THEN
-        PERFORM hookonce_enqueue_forwards(ARRAY(SELECT ROW(f.*)::outbox FROM forwards AS f WHERE routing = 1));
-        IF current_setting('hookonce.forwarding') <> '0' THEN
-            delay := current_setting('hookonce.forwarding')::integer * interval '1 millisecond';
-            UPDATE hookonce_queue SET available_at = available_at + delay, delayed_until = now() + delay, first_due_at = now() + delay
-             WHERE message_id = ANY (ARRAY(SELECT id FROM forwards));
-        END IF;
-        RETURN NULL;
-    END IF;
-    -- A forward that was finished before schema version 26 shows only by its arrival that it is ordered.
-    NEW.ordered := NEW.ordered OR EXISTS (SELECT FROM hookonce_arrivals WHERE message_id = NEW.id);
-    PERFORM hookonce_enqueue_forwards(ARRAY[NEW::outbox])
-      WHERE (NEW.sink = ANY (NEW.delivered_to || NEW.skipped_sinks)) IS NOT TRUE
-        AND NOT EXISTS (SELECT FROM hookonce_queue WHERE message_id = NEW.id);
-    -- The setting says that an operator has chosen these messages one by one.
-    IF OLD.skipped_at IS NOT NULL AND current_setting('hookonce.chosen', true) = 'on' THEN
-        UPDATE hookonce_queue SET overrules = (SELECT max(message_id) FROM hookonce_arrivals) WHERE message_id = NEW.id;
-    END IF;
-    PERFORM hookonce_queue_summarize(ARRAY[NEW.id], NULL, 1);
-    RETURN NULL;
-END $$;
-
--- For new forwards. Runs only for the statement of hookonce_forward.
-CREATE TRIGGER hookonce_enqueue AFTER INSERT ON outbox REFERENCING NEW TABLE AS forwards
-    WHEN (current_setting('hookonce.forwarding', true) <> '') EXECUTE FUNCTION hookonce_enqueue();
-
--- For a forward that is resent, or that a dispatcher has found in no queue.
-CREATE TRIGGER hookonce_enqueue_again AFTER UPDATE OF published_at, routing ON outbox FOR EACH ROW
-    WHEN (NEW.published_at IS NULL AND NEW.sink IS NOT NULL AND coalesce(NEW.routing, 0) = 0)
-    EXECUTE FUNCTION hookonce_enqueue();
-
--- Deletes the rows of hookonce_arrivals with their forwards.
-CREATE FUNCTION hookonce_forget_arrival() RETURNS trigger
-LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off AS $$
-BEGIN
-    PERFORM set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true);
-    IF TG_OP = 'DELETE' THEN
-        DELETE FROM hookonce_arrivals WHERE message_id = OLD.id;
-    ELSE
-        DELETE FROM hookonce_arrivals;
-    END IF;
-    RETURN NULL;
-END $$;
-
--- Deletes the row of one forward.
-CREATE TRIGGER hookonce_forget_arrival AFTER DELETE ON outbox FOR EACH ROW
-    WHEN (OLD.sink IS NOT NULL) EXECUTE FUNCTION hookonce_forget_arrival();
-
--- Deletes all rows.
-CREATE TRIGGER hookonce_forget_arrivals AFTER TRUNCATE ON outbox EXECUTE FUNCTION hookonce_forget_arrival();
 
 -- The marks of hookonce_once. A marked forward is not sent again, so a deliberate replay deletes its mark.
 CREATE TABLE hookonce_applied (
@@ -1798,14 +1732,22 @@ BEGIN
     END IF;
 
     -- A statement of its own sees what was committed while the first one waited for the lock. A request that has timed
-    -- out may get here after its forward has lost its turn: it was blocked behind an event that arrived earlier, and is
+    -- out may get here after its forward has lost its turn: an event that arrived earlier is in line, and this one is
     -- sent again later; or it has left the queue unsent, and a later event has arrived.
     INSERT INTO hookonce_applied (message)
     SELECT forward
-     WHERE NOT coalesce((SELECT blocked AND first_sent_at IS NOT NULL FROM hookonce_queue WHERE message_id = forward LIMIT 1),
-                        (SELECT true FROM outbox, hookonce_arrivals AS own, hookonce_arrivals AS later
-                          WHERE id = forward AND skipped_at IS NOT NULL AND own.message_id = forward AND later.order_key = own.order_key
-                            AND (later.arrived_at, later.message_id * 1) > (own.arrived_at, forward) LIMIT 1),
+     WHERE NOT coalesce((SELECT first_sent_at IS NOT NULL AND (state <> 'sending' OR available_at <= now())
+                                AND ((SELECT (ordered_at, message_id) < (q.ordered_at, forward) FROM hookonce_queue
+                                       WHERE order_key = q.order_key AND state IN ('new', 'blocked', 'dead', 'withheld')
+                                       ORDER BY ordered_at, message_id LIMIT 1)
+                                     OR (SELECT (ordered_at, message_id) < (q.ordered_at, forward) FROM hookonce_queue
+                                          WHERE order_key = q.order_key AND state NOT IN ('new', 'blocked', 'dead', 'withheld')))
+                           FROM hookonce_queue AS q WHERE message_id = forward LIMIT 1),
+                        (SELECT superseded OR EXISTS (
+                                  SELECT FROM hookonce_arrivals AS own, hookonce_arrivals AS later
+                                   WHERE own.message_id = forward AND later.order_key = own.order_key
+                                     AND (later.arrived_at, later.message_id) > (own.arrived_at, forward))
+                           FROM outbox WHERE id = forward AND skipped_at IS NOT NULL),
                         false)
         ON CONFLICT DO NOTHING;
     RETURN FOUND;
@@ -1845,119 +1787,95 @@ BEGIN
               FROM outbox WHERE id = arrival.message_id);
 END $$;
 
--- Notes the times of an aggregate's recent events. Then moves the older events that arrived after the newest one to
--- just before it, so that all that goes by hookonce_arrivals agrees on the newest. Returns the place that it has used.
-CREATE FUNCTION hookonce_order_by_time(key bigint, unsent bigint[], INOUT place text)
-LANGUAGE plpgsql SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
-DECLARE
-    recent bigint[];
-    newest hookonce_arrivals;
-BEGIN
-    IF place = 'off' THEN
-        RETURN;
-    END IF;
-    -- An earlier call has left the newest event last. The margin is for those that no call has read from this place.
-    recent := unsent || ARRAY(SELECT message_id FROM hookonce_arrivals WHERE order_key = key
-                               ORDER BY arrived_at DESC, message_id * 1 DESC LIMIT 20);
-    IF place IS NULL THEN -- the programs of 1.2.0 name none
-        place := coalesce((SELECT time_place FROM hookonce_arrivals WHERE message_id = ANY (recent) AND time_place IS NOT NULL
-                            ORDER BY message_id + 0 DESC LIMIT 1), 'off');
-    END IF;
-    UPDATE hookonce_arrivals AS a SET time_place = place, event_us = hookonce_forward_time(a, place)
-     WHERE message_id = ANY (ARRAY(SELECT message_id FROM hookonce_arrivals
-                                    WHERE message_id = ANY (recent) AND coalesce(time_place, 'off') <> place FOR UPDATE SKIP LOCKED));
-    SELECT * INTO newest
-      FROM (SELECT * FROM hookonce_arrivals WHERE message_id = ANY (recent) AND time_place = place AND event_us IS NOT NULL
-             ORDER BY event_us DESC, arrived_at DESC, message_id DESC OFFSET 0) AS timed
-     WHERE (SELECT last_error IS DISTINCT FROM 'superseded by a newer event' FROM outbox WHERE id = message_id) LIMIT 1;
-    UPDATE hookonce_arrivals SET arrived_at = newest.arrived_at - interval '1 microsecond'
-     WHERE message_id = ANY (ARRAY(SELECT message_id FROM hookonce_arrivals
-                                    WHERE order_key = key AND arrived_at >= newest.arrived_at
-                                      AND time_place = place AND event_us < newest.event_us FOR UPDATE SKIP LOCKED));
-END $$;
-
 -- The rule of latest = on: a newer event of the forward's aggregate has arrived, whether or not that has been sent.
--- place: the endpoint's event_time. attempted: an attempt has just ended, and its result is not recorded yet.
+-- place: null for a queued forward, which has its own rule; for a finished one, the event_time under which it would be
+-- resent. attempted: an attempt has just ended, and its result is not recorded yet.
 CREATE FUNCTION hookonce_superseded(forward bigint, place text, attempted boolean DEFAULT false) RETURNS boolean
-LANGUAGE plpgsql STABLE SET enable_seqscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
+LANGUAGE plpgsql STABLE SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     own      hookonce_arrivals := (SELECT a FROM hookonce_arrivals AS a WHERE message_id = forward);
-    own_us   bigint := hookonce_forward_time(own, place);
-    since    timestamptz := own.arrived_at;
+    own_us   bigint;
     delivery record;
+    resend   boolean := place IS NOT NULL;
 BEGIN
-    SELECT overrules, first_due_at <= now() AND last_error IS NULL AND NOT attempted AS is_overdue
+    SELECT latest, resent, overrules, first_due_at <= now() AND attempts = (state = 'sending')::integer AND NOT attempted AS is_overdue
       INTO delivery FROM hookonce_queue WHERE message_id = forward;
-    -- Unless hookonce_order_by_time has placed this forward, a newer event may have arrived before it.
-    IF own_us IS NOT NULL AND own.time_place IS DISTINCT FROM place THEN
-        since := (SELECT min(arrived_at) FROM (SELECT arrived_at FROM hookonce_arrivals WHERE order_key = own.order_key AND arrived_at <= since
-                                                ORDER BY arrived_at DESC LIMIT 20) AS earlier);
+    resend := resend OR delivery.resent;
+    place := coalesce(place, delivery.latest);
+    -- For 1.3.0, which stored no rule: its forwards come under that of their aggregate's newest.
+    IF place IS NULL AND own.order_place IS NULL AND NOT resend THEN
+        place := (SELECT time_place FROM hookonce_arrivals WHERE order_key = own.order_key ORDER BY arrived_at DESC LIMIT 1);
     END IF;
+    IF place IS NULL THEN
+        RETURN false;
+    END IF;
+    own_us := hookonce_forward_time(own, place);
     RETURN EXISTS (
-        SELECT FROM (SELECT message_id, arrived_at, hookonce_forward_time(a, place) AS event_us FROM hookonce_arrivals AS a
-                      WHERE order_key = own.order_key AND arrived_at >= since
-                        AND message_id + 0 <> forward AND message_id + 0 > coalesce(delivery.overrules, 0)
-                      ORDER BY arrived_at DESC OFFSET 0) AS other
-         -- A time counts only against a time, and an arrival only between events without one or with the same.
-         WHERE (event_us IS NULL) = (own_us IS NULL)
-           AND (coalesce(event_us, 0), arrived_at, message_id) > (coalesce(own_us, 0), own.arrived_at, forward)
+        -- The 20 newest by the provider's time and by arrival are enough: a miss only sends an event.
+        SELECT FROM (SELECT (a).*, hookonce_forward_time(a, place) AS us
+                       FROM ((SELECT a FROM hookonce_arrivals AS a WHERE order_key = own.order_key AND event_us >= own_us
+                               ORDER BY event_us DESC LIMIT 20)
+                             UNION ALL
+                             (SELECT a FROM hookonce_arrivals AS a WHERE order_key = own.order_key ORDER BY arrived_at DESC LIMIT 20)) AS recent
+                      WHERE (a).message_id <> forward OFFSET 0) AS other
+         -- A time counts only against a time. Equal times prove nothing, so arrival decides them only for a resend.
+         WHERE (us > own_us OR us IS NOT DISTINCT FROM own_us AND (us IS NULL OR resend) AND (arrived_at, message_id) > (own.arrived_at, forward))
+           -- Under another order, the same value may name another object. A forward that was queued later needs the same rule.
+           AND (order_place <> own.order_place) IS NOT TRUE AND (message_id < forward OR resend OR time_place = place)
+           AND message_id > coalesce(delivery.overrules, 0)
            -- Skipping the newer event gives the turn back to the forwards that were written before it. An event that was
-           -- itself superseded, perhaps by another event_time, has no turn to keep.
-           AND (SELECT skipped_at IS NULL OR id < forward AND last_error IS DISTINCT FROM 'superseded by a newer event'
-                  FROM outbox WHERE id = other.message_id)
+           -- itself superseded has no turn to keep.
+           AND (SELECT skipped_at IS NULL OR id < forward AND NOT superseded FROM outbox WHERE id = other.message_id)
            -- Otherwise nothing would be sent for as long as events follow each other within the delay.
            AND (delivery.is_overdue
                 AND (SELECT delayed_until > now() FROM hookonce_queue WHERE message_id = other.message_id LIMIT 1)) IS NOT TRUE);
 END $$;
 
--- For latest = on: skips the superseded forwards of an aggregate, except one that is being sent or applied. The setting
--- hookonce.event_time has the place of the events' time. anchor is always null; its type tells the function which
--- schema the tables are in.
-CREATE FUNCTION hookonce_supersede(anchor hookonce_applied, sink text, aggregate_id text) RETURNS void
-LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
-#variable_conflict use_column
+-- Ends the superseded ones among these forwards, except one that is being sent. Returns the aggregates of those that
+-- another transaction has locked.
+CREATE FUNCTION hookonce_queue_supersede(forwards bigint[]) RETURNS SETOF bigint LANGUAGE plpgsql AS $$
 DECLARE
-    older     bigint[];
-    first_due timestamptz;
-    unsent    bigint[];
-    place     text;
+    older  bigint[] := ARRAY(SELECT id FROM unnest(forwards) AS id WHERE hookonce_superseded(id, NULL));
+    locked bigint[];
+    ending record;
 BEGIN
-    PERFORM set_config('search_path', format('pg_catalog, %s, pg_temp', typnamespace::regnamespace), true)
-       FROM pg_type WHERE oid = pg_typeof(anchor);
-    unsent := ARRAY(SELECT id FROM outbox
-                     WHERE published_at IS NULL AND aggregate_type = 'forward:' || $2 AND aggregate_id = $3 AND sink = $2);
-    place := hookonce_order_by_time(hookonce_order_key($2, $3), unsent, nullif(current_setting('hookonce.event_time', true), ''));
-    older := ARRAY(
-        SELECT id FROM outbox
-         WHERE id = ANY (unsent) AND coalesce(published_at, '-infinity') = '-infinity'
-           AND (SELECT true FROM hookonce_queue WHERE message_id = id AND lease_token IS NOT NULL AND available_at > now()) IS NULL
-           AND hookonce_superseded(id, place)
-           FOR UPDATE SKIP LOCKED);
     IF older = '{}' THEN
         RETURN;
     END IF;
-    first_due := (SELECT min(first_due_at) FROM hookonce_queue WHERE message_id = ANY (older));
+    -- An application that is applying a forward has locked it with hookonce_once.
+    locked := ARRAY(SELECT id FROM outbox WHERE id = ANY (older) FOR UPDATE SKIP LOCKED);
     -- A statement of its own sees the leases and the marks that were committed just before the locks were taken.
-    WITH ended AS (
-        UPDATE outbox
-           SET (published_at, lease_token, delivered_to, skipped_at, last_error) = (
-               SELECT now(), NULL::bigint, CASE WHEN applied THEN ARRAY[$2] END, CASE WHEN NOT applied THEN now() END,
-                      CASE WHEN NOT applied THEN 'superseded by a newer event' END
-                 FROM (SELECT (SELECT true FROM hookonce_applied WHERE message = id) IS TRUE) AS mark (applied))
-         WHERE id = ANY (older)
-           AND (SELECT true FROM hookonce_queue WHERE message_id = id AND lease_token IS NOT NULL AND available_at > now()) IS NULL
-        RETURNING idempotency_key
-    )
-    UPDATE webhook_reviews SET resolved_at = now(), note = 'superseded by a newer event'
-     WHERE provider = 'outbox' AND endpoint IN ('', $2) AND event_id = ANY (ARRAY(SELECT * FROM ended))
-       AND resolved_at IS NULL;
-    IF first_due IS NOT NULL THEN
-        UPDATE hookonce_queue SET first_due_at = first_due WHERE message_id = ANY (ARRAY(
-            SELECT message_id FROM hookonce_queue
-             WHERE message_id = ANY (unsent) AND first_due_at > first_due
-               AND (SELECT true FROM outbox WHERE id = message_id FOR NO KEY UPDATE SKIP LOCKED)
-               FOR NO KEY UPDATE SKIP LOCKED));
-    END IF;
+    FOR ending IN
+        SELECT sink, (SELECT true FROM hookonce_applied WHERE message = message_id) IS TRUE AS applied, array_agg(message_id) AS ids
+          FROM (SELECT message_id, sink FROM hookonce_queue
+                 WHERE message_id = ANY (locked) AND (state <> 'sending' OR available_at <= now()) FOR UPDATE SKIP LOCKED) AS idle
+         GROUP BY 1, 2
+    LOOP
+        PERFORM hookonce_queue_finish(ending.ids, ending.sink, CASE WHEN ending.applied THEN 'delivered' ELSE 'superseded' END);
+        UPDATE webhook_reviews SET resolved_at = now(), note = 'superseded by a newer event'
+         WHERE provider = 'outbox' AND endpoint IN ('', ending.sink) AND resolved_at IS NULL
+           AND event_id = ANY (ARRAY(SELECT idempotency_key FROM outbox WHERE id = ANY (ending.ids)));
+    END LOOP;
+    RETURN QUERY SELECT order_key FROM hookonce_queue WHERE message_id = ANY (older) AND (state <> 'sending' OR available_at <= now());
+END $$;
+
+-- The last forward in the line takes over the waiting time of these, which are superseded.
+CREATE FUNCTION hookonce_queue_inherit(superseded bigint[]) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    ended record;
+BEGIN
+    FOR ended IN
+        SELECT order_key, min(first_due_at) AS first_due_at,
+               min(least(waiting_since, coalesce(delayed_until, (SELECT created_at FROM outbox WHERE id = message_id)))) AS waiting_since
+          FROM hookonce_queue WHERE message_id = ANY ($1) AND NOT resent GROUP BY order_key
+    LOOP
+        UPDATE hookonce_queue
+           SET first_due_at = least(first_due_at, ended.first_due_at),
+               waiting_since = least(waiting_since, CASE WHEN ended.waiting_since <= now() THEN ended.waiting_since END)
+         WHERE ctid = (SELECT ctid FROM hookonce_queue
+                        WHERE order_key = ended.order_key AND state IN ('new', 'blocked', 'dead', 'withheld') AND message_id <> ALL ($1)
+                        ORDER BY ordered_at DESC, message_id DESC LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED);
+    END LOOP;
 END $$;
 
 
@@ -2228,43 +2146,66 @@ $$;
 -- The views run with their owner's privileges. Except for outbox_events they show no payload, so a monitoring role
 -- can read them. The state 'resting' means dead-lettered.
 
--- The unfinished deliveries of each message, for the views below. The first that is being sent, dead-lettered,
--- scheduled or blocked stands for the message. For a message that is in no queue, the views use its row in outbox.
-CREATE VIEW hookonce_queued AS
-SELECT message_id, bool_or(sending) AS sending, max(attempts) AS attempts,
-       coalesce(max(available_at) FILTER (WHERE sending),
-                max(available_at) FILTER (WHERE available_at = 'infinity' AND attempts > 0), min(available_at)) AS available_at,
-       coalesce(min(last_error) FILTER (WHERE available_at = 'infinity' AND attempts > 0),
-                min(last_error) FILTER (WHERE attempts > 0), min(last_error)) AS last_error
-  FROM (SELECT message_id, last_error, sending,
-               CASE WHEN blocked AND NOT sending THEN 'infinity' WHEN available_at < 'epoch' THEN now()
-                    ELSE available_at END AS available_at,
-               CASE WHEN blocked AND NOT sending THEN 0 ELSE attempts END AS attempts
-          FROM hookonce_queue,
-               LATERAL (SELECT lease_token IS NOT NULL AND available_at > now() AND isfinite(available_at)) AS lease (sending)
-       ) AS deliveries
- GROUP BY message_id;
+-- The one translation of a delivery's state into the names that commands, JSON and views use: state for a message,
+-- and event_state for a forward's event. The delivery with the lowest rank leads its message: it stands for it.
+CREATE VIEW hookonce_queue_states AS
+SELECT message_id, sink, shown AS state,
+       CASE shown WHEN 'behind' THEN 'waiting'
+                  WHEN 'sending' THEN CASE WHEN last_error IS NULL THEN 'working' ELSE 'failing' END
+                  ELSE shown END AS event_state,
+       array_position('{sending,resting,failing,waiting,behind}', shown) AS rank,
+       attempts, last_error, first_sent_at, state = 'withheld' AS withheld,
+       CASE WHEN shown NOT IN ('behind', 'resting') AND state <> 'withheld' THEN available_at END AS due_at,
+       delayed_until, waiting_since
+  FROM hookonce_queue AS q, LATERAL (
+       SELECT CASE state
+              WHEN 'new' THEN 'waiting'
+              WHEN 'blocked' THEN coalesce((SELECT 'waiting' FROM hookonce_unsettled WHERE order_key = q.order_key LIMIT 1), 'behind')
+              WHEN 'pending' THEN 'waiting'
+              WHEN 'sending' THEN CASE WHEN available_at > now() THEN 'sending' ELSE 'failing' END
+              WHEN 'retrying' THEN 'failing'
+              WHEN 'withheld' THEN 'failing'
+              WHEN 'dead' THEN 'resting' END OFFSET 0) AS released (shown);
+
+-- All unfinished deliveries with their messages, for totals and searches. A message that is in no queue has one row,
+-- with the attempts that a release before 1.0.0 may have left in outbox.
+CREATE VIEW hookonce_unsent AS
+SELECT * FROM (
+  SELECT id, coalesce(q.sink, o.sink) AS sink, o.sink IS NOT NULL AS forward, provider, endpoint, event_id,
+         aggregate_type, aggregate_id, event_type, test, created_at, routing, delivered_to, skipped_sinks, replay_sinks,
+         message_id IS NOT NULL AS queued,
+         o.sink IS NOT NULL OR message_id IS NULL
+           OR q.sink = (SELECT sink FROM hookonce_queue_states WHERE message_id = id ORDER BY rank, attempts DESC, sink LIMIT 1) AS leads,
+         coalesce(state, unqueued_state) AS state, coalesce(event_state, unqueued_state) AS event_state,
+         coalesce(q.attempts, o.attempts) AS attempts, CASE WHEN message_id IS NULL THEN o.last_error ELSE q.last_error END AS last_error,
+         withheld IS TRUE AS withheld,
+         least(waiting_since, CASE WHEN delayed_until > now() THEN now() ELSE coalesce(delayed_until, created_at) END) AS waits_since
+    FROM (SELECT id, sink, aggregate_type, aggregate_id, event_type, test, created_at, routing, delivered_to, skipped_sinks, replay_sinks,
+                 CASE WHEN sink IS NOT NULL THEN source_provider END AS provider,
+                 CASE WHEN sink IS NOT NULL THEN source_endpoint END AS endpoint,
+                 CASE WHEN sink IS NOT NULL THEN source_event_id END AS event_id, attempts, last_error,
+                 CASE WHEN attempts = 0 THEN 'waiting' WHEN isfinite(available_at) THEN 'failing' ELSE 'resting' END AS unqueued_state
+            FROM outbox WHERE published_at IS NULL) AS o
+         -- A FULL JOIN is a hash or merge join, however stale the statistics are. OFFSET 0 keeps it one.
+         FULL JOIN hookonce_queue_states AS q ON message_id = id
+  OFFSET 0) AS joined
+ WHERE id IS NOT NULL;
 
 -- Forwards, with the state names of events: a delivered one is processed, and a skipped one is ignored.
 CREATE VIEW hookonce_forwards AS
-SELECT id, source_provider AS provider, source_endpoint AS endpoint, source_event_id AS event_id, sink,
-       CASE WHEN published_at IS NOT NULL THEN CASE WHEN sink = ANY (delivered_to) THEN 'processed' ELSE 'ignored' END
-            WHEN m.available_at = 'infinity' THEN CASE WHEN m.attempts > 0 THEN 'resting' ELSE 'waiting' END
-            WHEN m.attempts > 0 THEN CASE WHEN m.last_error IS NULL THEN 'working' ELSE 'failing' END
-            WHEN m.last_error IS NOT NULL AND m.available_at > now() THEN 'failing'
-            ELSE 'waiting' END AS state,
-       m.attempts, m.last_error, created_at, CASE WHEN published_at IS NULL THEN m.available_at END AS available_at,
+SELECT id, source_provider AS provider, source_endpoint AS endpoint, source_event_id AS event_id, o.sink,
+       CASE WHEN published_at IS NULL THEN coalesce(event_state, 'waiting')
+            WHEN o.sink = ANY (delivered_to) THEN 'processed' ELSE 'ignored' END AS state,
+       coalesce(q.attempts, o.attempts) AS attempts, CASE WHEN message_id IS NULL THEN o.last_error ELSE q.last_error END AS last_error,
+       created_at,
+       CASE WHEN message_id IS NOT NULL THEN coalesce(due_at, 'infinity') WHEN published_at IS NULL THEN available_at END AS available_at,
        published_at AS finished_at, coalesce((SELECT at FROM hookonce_applied WHERE message = id), confirmed_at) AS applied_at,
-       published_at IS NULL
-         AND coalesce(q.sending, lease_token IS NOT NULL AND o.available_at > now() AND isfinite(o.available_at)) AS sending,
-       redacted, test
+       state IS NOT DISTINCT FROM 'sending' AS sending, redacted, test
   FROM outbox AS o
        -- DISTINCT ON keeps this a look-up, and lets PostgreSQL leave it out if a query uses none of its columns.
-       LEFT JOIN LATERAL (SELECT DISTINCT ON (message_id) * FROM hookonce_queued
-                           WHERE message_id = id AND published_at IS NULL) AS q ON message_id = id,
-       LATERAL (SELECT coalesce(q.available_at, o.available_at), coalesce(q.attempts, o.attempts),
-                       CASE WHEN message_id IS NULL THEN o.last_error ELSE q.last_error END) AS m (available_at, attempts, last_error)
- WHERE sink IS NOT NULL;
+       LEFT JOIN LATERAL (SELECT DISTINCT ON (message_id) * FROM hookonce_queue_states
+                           WHERE message_id = id AND published_at IS NULL) AS q ON message_id = id
+ WHERE o.sink IS NOT NULL;
 
 -- For the health check, which may not read payloads: what filters saw of each event that can still be recovered.
 -- filters has a digest of each pattern that the sinks had when the event was stored.
@@ -2326,21 +2267,8 @@ SELECT created_at, aggregate_type, aggregate_id, event_type,
        attempts, published_at, delivered_to, last_error
   FROM outbox WHERE published_at IS NOT NULL
 UNION ALL
-SELECT created_at, aggregate_type, aggregate_id, event_type,
-       CASE WHEN available_at = 'infinity' THEN CASE WHEN attempts > 0 THEN 'resting' ELSE 'behind' END
-            WHEN sending THEN 'sending'
-            WHEN attempts > 0 OR last_error IS NOT NULL THEN 'failing' ELSE 'waiting' END,
-       attempts, NULL, delivered_to, last_error
-  FROM ( -- A FULL JOIN is a hash or merge join, however stale the statistics are. OFFSET 0 keeps it one.
-    SELECT id, created_at, aggregate_type, aggregate_id, event_type, delivered_to,
-           coalesce(q.available_at, o.available_at) AS available_at, coalesce(q.attempts, o.attempts) AS attempts,
-           CASE WHEN message_id IS NULL THEN o.last_error ELSE q.last_error END AS last_error,
-           coalesce(sending, lease_token IS NOT NULL AND o.available_at > now()) AS sending
-      FROM (SELECT id, created_at, aggregate_type, aggregate_id, event_type, delivered_to, available_at, attempts, last_error,
-                   lease_token FROM outbox WHERE published_at IS NULL) AS o
-           FULL JOIN hookonce_queued AS q ON message_id = id
-    OFFSET 0) AS unfinished
- WHERE id IS NOT NULL;
+SELECT created_at, aggregate_type, aggregate_id, event_type, state, attempts, NULL, delivered_to, last_error
+  FROM hookonce_unsent WHERE leads;
 
 -- Reviews, without their details.
 CREATE VIEW hookonce_reviews AS
@@ -2426,11 +2354,10 @@ INSERT INTO hookonce_versions (version, name) VALUES
     (27, 'confirmations'), (28, 'when_lists'), (29, 'store_search'), (30, 'corrections'), (31, 'libraries'),
     (32, 'retired'), (33, 'sites'), (34, 'queue_state'), (35, 'queue_views'), (36, 'costs'), (37, 'attempted'),
     (38, 'paths'), (39, 'tokens'), (40, 'search_terms'), (41, 'one_state'), (42, 'retries'), (43, 'event_times'),
-    (44, 'routes');
+    (44, 'routes'), (45, 'delivery_states');
 
 -- Only the owner may call these functions, and the roles that roles.sql names.
 REVOKE ALL ON FUNCTION hookonce_advance_sequences, hookonce_binding_removed, hookonce_cascade_forwards,
-    hookonce_enqueue, hookonce_enqueue_forwards, hookonce_enqueue_ordered, hookonce_erased_key, hookonce_forget,
-    hookonce_forget_arrival, hookonce_forget_attempts, hookonce_hold, hookonce_keep_rejections,
-    hookonce_message_changed, hookonce_once, hookonce_pad, hookonce_sink_from_review, hookonce_sink_to_review,
-    hookonce_supersede, hookonce_unmark, webhook_mark_test FROM PUBLIC;
+    hookonce_erased_key, hookonce_forget, hookonce_hold, hookonce_keep_rejections, hookonce_message_deleted,
+    hookonce_message_redacted, hookonce_message_withdrawn, hookonce_once, hookonce_pad, hookonce_sink_from_review,
+    hookonce_sink_to_review, webhook_mark_test FROM PUBLIC;

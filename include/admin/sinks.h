@@ -25,9 +25,11 @@ struct sink_backlog {
 };
 /* Totals the queue in one pass, and fills in one entry for each configured sink; conf may be NULL.
  * tenant: SECTION/TENANT, to count only its forwards; or NULL.
- * Needs an open transaction, whose later statements can use the parts of admin/backlog.sql. */
+ * *backlog gets the parameters for the parts of admin/backlog.sql; the caller frees it in any case.
+ * Needs an open transaction. */
+enum { BACKLOG_TOTALS, BACKLOG_FAILURES };
 enum status sinks_measure(struct db *db, const struct conf *conf, const char *tenant,
-                          struct sink_backlog *sinks) MUST_CHECK;
+                          struct sink_backlog *sinks, struct db_rows **backlog) MUST_CHECK;
 /* The same in a transaction of its own. */
 enum status sinks_backlog(struct db *db, const struct conf *conf,
                           struct sink_backlog *sinks) MUST_CHECK;

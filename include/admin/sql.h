@@ -19,13 +19,11 @@ struct sql_part {
 /* Appends sql with its parts filled in. extra: parts that the caller chooses at run time, ending
  * with one that has no name; may be NULL. */
 void sql_expand(struct buf *out, const char *sql, const struct sql_part *extra);
-/* The same, with the further parts that depend on the session's db_schema_version. */
-void sql_expand_for(const struct db *db, struct buf *out, const char *sql);
 /* Returns the expanded form of a constant, for the functions of db.h that need a text that lives as
  * long as the process. Returns NULL without memory. */
 const char *sql_expand_constant(const char *sql) MUST_CHECK;
 
-/* As db_query and db_count, with the parts of sql_expand_for filled in. */
+/* As db_query and db_count, with the shared parts filled in. */
 enum status sql_query(struct db *db, const char *sql, const struct db_params *params,
                       struct db_rows **rows) MUST_CHECK;
 enum status sql_count(struct db *db, const char *sql, const struct db_params *params,

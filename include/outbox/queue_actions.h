@@ -7,16 +7,28 @@
 #ifndef HOOKONCE_OUTBOX_QUEUE_ACTIONS_H
 #define HOOKONCE_OUTBOX_QUEUE_ACTIONS_H
 
+#include "conf/conf.h"
 #include "postgres/db.h"
 
 enum status queue_lock(struct db *db, const char *ids) MUST_CHECK;
 
+#define QUEUE_RULES_MAX (CONF_SINKS_MAX * (CONF_NAME_MAX + 2 * SCHEME_PLACE_MAX + 3) + 1)
+/* Writes and returns the sinks' present rules for latest, under which forwards are resent. conf may
+ * be NULL: each forward then keeps the rule under which it was first queued. */
+const char *queue_rules(const struct conf *conf, char out[QUEUE_RULES_MAX]);
+
+/* How finished forwards are resent. */
+struct queue_resend {
+    const char *rules; /* from queue_rules */
+    bool overrules;    /* the operator has named them, so no event stored by now supersedes them */
+    bool replays;      /* a delivered one gets a new key, so that it is applied again */
+};
+
 /* Makes unfinished deliveries due, with a fresh count of attempts, and resends finished messages.
- * A forward keeps its key. */
-enum status queue_retry(struct db *db, const char *ids, const char *sink) MUST_CHECK;
-/* The same, but a forward that was delivered gets a new key, so that it is applied again. */
-enum status queue_replay(struct db *db, const char *ids) MUST_CHECK;
-/* Discards deliveries, and unblocks those that wait for them. */
+ */
+enum status queue_retry(struct db *db, const char *ids, const char *sink,
+                        const struct queue_resend *resend) MUST_CHECK;
+/* Discards deliveries. A dispatcher then unblocks those that wait for them. */
 enum status queue_skip(struct db *db, const char *ids, const char *sink) MUST_CHECK;
 
 /* Ends the backoff of the deliveries to a destination, SINK or SINK/TENANT. Locks them itself. */

@@ -58,10 +58,10 @@ struct sink_result {
     bool unavailable;         /* a timeout, lost connection or gateway error, as in an outage */
     bool gone;                /* the receiver wants no more messages: HTTP 410 */
     const char *dead_reason;  /* the reason to dead-letter it at once, or NULL */
-    /* One line of UTF-8. After a success that lacks the echo for once = on: the response's text. */
-    char error[SINK_ERROR_MAX];
+    char error[SINK_ERROR_MAX]; /* one line of UTF-8 */
+    char response[SINK_ERROR_MAX]; /* likewise: the start of a successful response to a forward */
 
-    /* For the history of failed attempts: */
+    /* For the history of attempts: */
     int status;                             /* the HTTP or exit status; 0: there was none */
     char destination[SINK_DESTINATION_MAX]; /* the URL without its secrets, in UTF-8; or "" */
 };

@@ -54,7 +54,6 @@ enum status sink_state_fail(struct db *db, const char *name, int route, const ch
                             const char *message, int seconds, int64_t *changed) MUST_CHECK;
 /* Stores the sinks' routes, and forgets what earlier ones have shown. No transaction may be open.
  */
-#define SINK_ROUTES_VERSION 44 /* of the schema, which this needs */
 enum status sink_state_store_routes(struct db *db, const struct conf *conf) MUST_CHECK;
 /* *changed is 0 if the sink is paused already. note may be NULL. */
 enum status sink_state_pause(struct db *db, const char *name, const char *note,

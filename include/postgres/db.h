@@ -21,10 +21,10 @@
 #define DB_BATCH_MAX  16
 #define DB_STALL_MS   250
 
-/* The oldest schema version that these programs work on: that of the previous release. */
-#define DB_SCHEMA_OLDEST 40
-/* The version from which latest goes by the provider's time, and delay has an effect. */
-#define DB_SCHEMA_EVENT_TIMES 43
+/* The oldest schema version that these programs work on. */
+#define DB_SCHEMA_OLDEST 45
+/* The same for a responder's session (db_set_receiver): that of the previous release. */
+#define DB_SCHEMA_OLDEST_RECEIVING 44
 
 struct db;
 struct db_rows; /* a result's rows; freed by the caller with db_rows_free */
@@ -83,13 +83,9 @@ void db_require_inbox(struct db *db, bool required);
  * with ST_DB_SCHEMA if there is no inbox. Only callers that create, migrate or diagnose the schema
  * turn it off, and they may then assume nothing about the tables. Returns the previous setting. */
 bool db_require_schema(struct db *db, bool required);
-/* Returns the schema version that the gate has found, for a feature that needs a later one than
- * DB_SCHEMA_OLDEST. It is known after the session's first transaction; before that, and for a role
- * that may not read it, DB_SCHEMA_OLDEST is returned. */
-int db_schema_version(const struct db *db);
-/* Asks for the version again if the known one is lower than wanted. In an open transaction, the
- * version stays that of its beginning. */
-enum status db_refresh_schema_version(struct db *db, int wanted) MUST_CHECK;
+/* For work that a responder's session does beside receiving. Fails with ST_DB_SCHEMA_OLD if the
+ * version is below DB_SCHEMA_OLDEST. No transaction may be open. */
+enum status db_require_current_schema(struct db *db) MUST_CHECK;
 /* Returns whether two sessions are known to reach the same inbox: each after a transaction. */
 bool db_same_inbox(const struct db *a, const struct db *b) MUST_CHECK;
 /* Makes the gate check the next transaction too, so that a session notices a migration. */

@@ -46,8 +46,8 @@ struct queue_kind {
     void (*release)(const struct queue *q, int i);
     /* Sets *again if it has left some rows for another sweep, or made some due. */
     enum status (*sweep)(const struct queue *q, int *dead_lettered, bool *again);
-    /* May be NULL. Unless thorough is set, its cost must not depend on the backlog. */
-    enum status (*upkeep)(const struct queue *q, bool thorough);
+    /* May be NULL. Its cost must not depend on the backlog. */
+    enum status (*upkeep)(const struct queue *q);
     /* Locks one due row if there is a synchronous standby. That changes nothing, but makes COMMIT
      * wait for the standby. */
     const char *probe_sql;

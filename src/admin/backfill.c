@@ -26,9 +26,6 @@ enum status backfill_select(struct db *db, struct backfill *backfill)
     forward_rules(backfill->sink->forwarded, backfill->sink, &backfill->rules);
     if (buf_failed(&backfill->rules))
         return ST_NOMEM;
-    status = db_refresh_schema_version(db, DB_SCHEMA_EVENT_TIMES);
-    if (status != ST_OK)
-        return status;
     status = sql_query(db,
                        SQL(backfill_select,
                            .backfill_sink = bind_sink(backfill, backfill->sink->forwarded->name),
@@ -69,8 +66,7 @@ static enum status create_forwards(struct db *db, const struct backfill *backfil
     enum status status =
         db_query(db,
                  SQL(backfill_create, .backfill_sink = bind_sink(backfill, endpoint),
-                     .event_ids = TEXT(db_value(backfill->batches, row, IDS)),
-                     .skips = BOOL(backfill->skips)),
+                     .event_ids = TEXT(db_value(backfill->batches, row, IDS))),
                  &created);
 
     if (status == ST_OK)

@@ -19,14 +19,15 @@ WITH stored AS MATERIALIZED (
            WHERE (source_provider, source_endpoint, source_event_id, sink) = ($provider, endpoint, event_id, $rules #>> '{0,sink}')
            LIMIT 1) IS TRUE AS forwarded,
          CASE WHEN $rules -> 0 ? 'latest' THEN hookonce_place($rules #>> '{0,order}', payload, request) END AS series,
-         CASE WHEN time_place <> 'off' THEN :event_time END AS event_us
+         CASE WHEN time_place <> 'off' THEN hookonce_event_time(time_place, payload, request, received_at) END AS event_us
     FROM webhook_inbox, (SELECT $rules #>> '{0,time}') AS rule (time_place)
    WHERE provider = $provider AND (endpoint = $endpoint OR starts_with(endpoint, $endpoint || '/')) AND received_at >= lower($period::tstzrange)
      AND ($rules -> 0 ? 'latest' OR received_at < coalesce(upper($period::tstzrange), 'infinity'))
 ), matching AS (
   SELECT *, series IS NOT NULL
-            AND row_number() OVER (PARTITION BY endpoint, series, event_us IS NULL
-                                   ORDER BY event_us DESC, arrived_at DESC, forwarded DESC, event_id DESC) > 1 AS superseded
+            AND CASE WHEN event_us IS NOT NULL THEN event_us < max(event_us) OVER (PARTITION BY endpoint, series)
+                     ELSE row_number() OVER (PARTITION BY endpoint, series, event_us
+                                             ORDER BY arrived_at DESC, forwarded DESC, event_id DESC) > 1 END AS superseded
     FROM stored
    WHERE forwarded OR endpoint || ' ' || event_id IN (
            SELECT endpoint || ' ' || hookonce_forward($provider, endpoint, array_agg(event_id), jsonb_set($rules, '{0,preview}', 'true'))
@@ -55,13 +56,11 @@ SELECT n / 1000, array_agg(event_id ORDER BY n), 0, 0, 0, 0, endpoint, NULL, NUL
 -- name: backfill_create
 -- with: backfill_sink
 -- Creates the forwards of the events $event_ids, and returns the number and the event ids of the new ones.
--- $skips: they will be skipped, so they must not supersede a forward that is waiting.
 -- The lock makes a concurrent purge skip the receipts, and does not delay redeliveries.
 SELECT count(*), array_agg(event_id)
   FROM hookonce_forward($provider, $endpoint, ARRAY(
          SELECT id FROM unnest($event_ids::text[]) AS id
-          WHERE (SELECT true FROM webhook_inbox WHERE (provider, endpoint, event_id) = ($provider, $endpoint, id) FOR KEY SHARE)),
-         CASE WHEN $skips THEN $rules::jsonb #- '{0,latest}' ELSE $rules END) AS event_id
+          WHERE (SELECT true FROM webhook_inbox WHERE (provider, endpoint, event_id) = ($provider, $endpoint, id) FOR KEY SHARE)), $rules) AS event_id
 
 -- name: backfill_forward_ids
 -- with: backfill_sink

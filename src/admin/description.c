@@ -1,7 +1,7 @@
 #include "admin/description.h"
 
 #include "admin/description.sql.h"
-#include "admin/forwards.h"
+#include "outbox/queue_actions.h"
 #include "admin/states.h"
 #include "admin/variants.h"
 #include "common/audience.h"
@@ -55,15 +55,15 @@ static void list_states(struct db_rows *rows, struct description *d)
 static enum status note_overruled(struct db *db, const struct conf *conf, const char *ids,
                                   struct description *d)
 {
-    char latest[FORWARDS_LATEST_MAX];
+    char rules[QUEUE_RULES_MAX];
     int64_t count = 0;
     enum status status = ST_OK;
 
-    if (d->named && ids != NULL && forwards_latest_sinks(conf, latest)[0] != '\0')
+    if (d->named && ids != NULL)
         status = sql_count(
             db,
             SQL(description_overruled, .filters = EVENTS_FILTERS(&(struct events_filter){0}),
-                .latest_sinks = TEXT(latest), .overrules = BOOL(false), .chosen = TEXT(ids)),
+                .rules = TEXT(queue_rules(conf, rules)), .overrules = BOOL(false), .chosen = TEXT(ids)),
             &count);
     add_count(d, true, count,
               "superseded by a newer event, and sent all the same: the application may end up with "

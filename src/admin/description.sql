@@ -68,7 +68,7 @@ SELECT count(*)
    AND (SELECT true FROM hookonce_applied WHERE message = id) IS NULL
 
 -- name: description_overruled
--- with: filters $latest_sinks $overrules
+-- with: filters $rules $overrules
 -- Counts the forwards among $chosen that a newer event has superseded. $overrules is false.
 SELECT count(*) FROM unnest($chosen::bigint[]) AS chosen (id) WHERE :message_superseded
 

@@ -26,15 +26,9 @@ provider, endpoint, event_id, event_type, received_at, available_at, processed_a
                         array_position(:states_worst_first, unsent[1]) < coalesce(array_position(:states_worst_first, own.state), 9)
                 ) AS forwards (finished, overrides))
 
--- name: forward_state
--- The state of an unsent forward, as in hookonce_forwards, from the columns of :queued_deliveries.
-CASE WHEN available_at = 'infinity' THEN CASE WHEN attempts > 0 THEN 'resting' ELSE 'waiting' END
-     WHEN attempts > 0 AND last_error IS NULL THEN 'working'
-     WHEN :delivery_has_failed THEN 'failing' ELSE 'waiting' END
-
 -- name: forward_delayed
 -- This row of hookonce_forwards waits for the end of its delay.
-(state = 'waiting' AND available_at > now() AND available_at < '9000-01-01')
+(state = 'waiting' AND available_at > now() AND isfinite(available_at))
 
 -- name: event_hold
 -- Why a forward of the event i is held; null if none is. In WHERE, the filter would invite a scan of all unfinished forwards.
@@ -43,14 +37,14 @@ CASE WHEN available_at = 'infinity' THEN CASE WHEN attempts > 0 THEN 'resting' E
   WHERE (d.provider, d.endpoint, d.event_id) = (i.provider, i.endpoint, i.event_id))
 
 -- name: unsent_forwards
--- A relation of all unsent forwards, in one pass over the queue; message_state.sql explains the FULL JOIN. The view
--- looks a forward up in the queue only if its state is selected, here for the rare forward that is in no queue.
-(SELECT provider, endpoint, event_id, coalesce(state, (SELECT state FROM hookonce_forwards WHERE id = joined.id)) AS state,
-        CASE WHEN state IS NULL THEN (SELECT last_error FROM outbox WHERE id = joined.id) ELSE last_error END AS last_error
-   FROM (SELECT * FROM (SELECT id, provider, endpoint, event_id FROM hookonce_forwards WHERE finished_at IS NULL) AS f
-                       FULL JOIN (SELECT message_id, last_error, :forward_state AS state
-                                    FROM :queued_deliveries AS d OFFSET 0) AS q ON message_id = id OFFSET 0) AS joined
-  WHERE id IS NOT NULL)
+-- A relation of all unsent forwards, in one pass over the queue.
+(SELECT provider, endpoint, event_id, event_state AS state, last_error FROM hookonce_unsent WHERE forward)
+
+-- name: unfinished_work
+-- A relation of all that events wait for: their unprocessed receipts and their unsent forwards.
+(SELECT provider, endpoint, event_id, :receipt_state AS state, last_error FROM webhook_inbox WHERE processed_at IS NULL
+ UNION ALL
+ SELECT * FROM :unsent_forwards AS f)
 
 -- name: event_hash
 -- An event's primary key as 64 bits, for large sets of events: a number takes less time and memory than :event_key.

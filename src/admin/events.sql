@@ -39,10 +39,7 @@
 -- Candidates for a cause, or for states of unfinished events, from one pass over the queue. Each error is compared with
 -- the cause only once.
 (WITH work AS (
-   SELECT * FROM (SELECT provider, endpoint, event_id, :receipt_state AS state, last_error FROM webhook_inbox
-                   WHERE processed_at IS NULL AND ($states IS DISTINCT FROM 'resting' OR available_at = 'infinity')
-                  UNION ALL
-                  SELECT provider, endpoint, event_id, state, last_error FROM :unsent_forwards AS f) AS unfinished
+   SELECT * FROM :unfinished_work AS unfinished
     WHERE :endpoint_filter AND CASE WHEN $cause::text IS NULL THEN state = ANY (string_to_array($states, ' '))
                                     ELSE state <> 'waiting' OR last_error IS NOT NULL END
  ), errors AS MATERIALIZED (
@@ -85,8 +82,8 @@ SELECT CASE WHEN count(*) = $wanted AND min(received_at) BETWEEN 'epoch' AND '99
 -- Counts up to $most deliveries that match the filters for state and cause. For a cause it only samples the first
 -- failures.
 SELECT count(*)
-  FROM (SELECT last_error FROM :queued_deliveries AS d
-         WHERE ($states::text IS NULL OR :forward_state = ANY (string_to_array($states, ' ')))
+  FROM (SELECT last_error FROM hookonce_queue_states
+         WHERE ($states::text IS NULL OR event_state = ANY (string_to_array($states, ' ')))
            AND ($cause::text IS NULL OR last_error IS NOT NULL) LIMIT $most) AS first
  WHERE $cause IS NULL OR :message_cause_filter
 

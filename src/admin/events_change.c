@@ -3,7 +3,6 @@
  * because a forward failed. */
 #include "admin/backfill.h"
 #include "admin/events.h"
-#include "admin/forwards.h"
 #include "inbox/event_filter.h"
 #include "inbox/receipt_codes.h"
 #include "outbox/queue_actions.h"
@@ -135,7 +134,7 @@ static bool overrules_latest(const struct events_change *change)
 static enum status query_forwards(struct db *db, struct events_change *change)
 {
     const enum events_action action = change->action;
-    char latest[FORWARDS_LATEST_MAX];
+    char rules[QUEUE_RULES_MAX];
 
     return view_query(
         db,
@@ -145,7 +144,7 @@ static enum status query_forwards(struct db *db, struct events_change *change)
             .takes_delivered = BOOL(action == EVENTS_REPLAY || action == EVENTS_RETRY_OR_REPLAY),
             .takes_skipped = BOOL(action == EVENTS_RETRY_IGNORED && change->filter.ids != NULL),
             .is_skip = BOOL(action == EVENTS_SKIP), .overrules = BOOL(overrules_latest(change)),
-            .latest_sinks = TEXT(forwards_latest_sinks(change->forwards.conf, latest))),
+            .rules = TEXT(queue_rules(change->forwards.conf, rules))),
         &change->forwards.rows);
 }
 
@@ -190,9 +189,7 @@ enum status events_select(struct db *db, const struct conf *conf, struct events_
     change->receipts = change->selection.count;
     if (status != ST_OK || change->handler_only)
         return status;
-    status = db_refresh_schema_version(db, DB_SCHEMA_EVENT_TIMES);
-    if (status == ST_OK)
-        status = query_forwards(db, change);
+    status = query_forwards(db, change);
     if (status == ST_OK && change->action == EVENTS_RETRY_IGNORED && conf != NULL)
         status = query_filtered(db, change);
     return status == ST_OK ? select_events(db, change) : status;
@@ -236,7 +233,7 @@ static enum status forward_filtered(struct db *db, const struct conf *conf,
 }
 
 static enum status change_forwards(struct db *db, enum events_action action, const char *ids,
-                                   const char *replays, const char *receipts, int64_t *changed)
+                                   const char *replays, const char *receipts, const struct queue_resend *resend, int64_t *changed)
 {
     bool skips = action == EVENTS_SKIP;
     struct db_rows *rows = NULL;
@@ -252,7 +249,7 @@ static enum status change_forwards(struct db *db, enum events_action action, con
     if (status == ST_OK && db_value(rows, 0, 0) != NULL) {
         *changed += db_number(rows, 0, 1);
         status = skips ? queue_skip(db, db_value(rows, 0, 0), NULL)
-                       : queue_replay(db, db_value(rows, 0, 0));
+                       : queue_retry(db, db_value(rows, 0, 0), NULL, resend);
     }
     db_rows_free(rows);
     return status;
@@ -260,7 +257,9 @@ static enum status change_forwards(struct db *db, enum events_action action, con
 
 enum status events_replay_forwards(struct db *db, const char *ids, int64_t *changed)
 {
-    return change_forwards(db, EVENTS_REPLAY, ids, ids, NULL, changed);
+    static const struct queue_resend resend = {.rules = "", .replays = true};
+
+    return change_forwards(db, EVENTS_REPLAY, ids, ids, NULL, &resend, changed);
 }
 
 /* Changes the selected forwards and creates the missing ones. receipts: the keys of the receipts
@@ -269,13 +268,13 @@ static enum status write_forwards(struct db *db, const struct events_change *cha
                                   const char *receipts, int64_t *changed)
 {
     const struct db_rows *filtered = change->forwards.filtered;
+    char rules[QUEUE_RULES_MAX];
+    const struct queue_resend resend = {queue_rules(change->forwards.conf, rules), overrules_latest(change), .replays = true};
     enum status status = ST_OK;
 
-    if (change->forwards.count > 0 && overrules_latest(change))
-        status = forwards_overrule_latest(db);
-    if (status == ST_OK && change->forwards.count > 0)
+    if (change->forwards.count > 0)
         status = change_forwards(db, change->action, change->forwards.ids,
-                                 change->forwards.replay_ids, receipts, changed);
+                                 change->forwards.replay_ids, receipts, &resend, changed);
     if (status == ST_OK && filtered != NULL && db_rows_count(filtered) > 0)
         status = forward_filtered(db, change->forwards.conf, filtered);
     return status;

@@ -51,9 +51,9 @@ SELECT :event_key, event_id FROM (SELECT *, first_at AS received_at FROM :open_f
    AND ($ids IS NULL OR event_id = ANY (string_to_array($ids, E'\n')))
 
 -- name: events_select_forwards
--- with: filters $latest_sinks $overrules
+-- with: filters $rules $overrules
 -- Chooses the forwards that an action would change. $keys: the keys of the receipts that qualify by themselves.
--- $latest_sinks: the sinks with latest = on.
+-- $rules: as written by queue_rules.
 -- Returns the receipts to change (keys, number), the keys of all affected events, the forwards (ids, number),
 -- the delivered ones among them (ids, number), and the number of superseded forwards that were left out.
 WITH matching AS NOT MATERIALIZED (

@@ -1,7 +1,6 @@
 #include "admin/messages.h"
 
 #include "admin/attempts.h"
-#include "admin/forwards.h"
 #include "admin/message_state.sql.h"
 #include "admin/messages.sql.h"
 #include "admin/sql_parts.sql.h"
@@ -18,17 +17,14 @@ static const char unsent_states[] = "waiting sending failing resting behind";
 static const struct action {
     const char *default_states, *audit_verb;
     const char *eligible; /* SQL: the messages that the action can change */
-    enum status (*change)(struct db *db, const char *ids, const char *sink);
 } actions[] = {
     [MESSAGES_RETRY] = {.default_states = "failing resting",
                         .audit_verb = "sent again",
                         .eligible =
-                            "state <> 'sending' AND NOT redacted AND NOT :message_superseded",
-                        .change = queue_retry},
+                            "state <> 'sending' AND NOT redacted AND NOT :message_superseded"},
     [MESSAGES_SKIP] = {.default_states = unsent_states,
                        .audit_verb = "skipped",
-                       .eligible = "state NOT IN ('published', 'skipped')",
-                       .change = queue_skip},
+                       .eligible = "state NOT IN ('published', 'skipped')"},
 };
 
 bool messages_resends(const struct message_filter *filter)
@@ -80,14 +76,16 @@ static enum status find_kinds(struct db *db, const struct message_filter *filter
 
 static const struct sql_part first_messages[] = {{"message_rows", messages_first_sql}, {0}};
 static const struct sql_part attempted_messages[] = {{"message_rows", messages_attempted_sql}, {0}};
-static const struct sql_part plausible_messages[] = {{"message_rows", messages_plausible_sql}, {0}};
+static const struct sql_part unsent_messages[] = {{"message_rows", messages_unsent_sql}, {0}};
+static const struct sql_part all_messages[] = {{"message_rows", "outbox"}, {0}};
 
 /* A filter, ready to run. */
 struct query {
     struct db_params params; /* the set message_list */
     const char *with;        /* defines the relation "messages" */
+    const struct sql_part *parts; /* define the rows that it considers */
     struct buf kinds;
-    char sink[CONF_ENDPOINT_MAX + 1], latest[FORWARDS_LATEST_MAX];
+    char sink[CONF_ENDPOINT_MAX + 1], rules[QUEUE_RULES_MAX];
 };
 
 /* Returns the filter's sink without a tenant, or NULL. */
@@ -97,17 +95,6 @@ static const char *sink_name(const struct message_filter *filter, char out[CONF_
         return NULL;
     snprintf(out, CONF_ENDPOINT_MAX + 1, "%.*s", (int)strcspn(filter->sink, "/"), filter->sink);
     return out;
-}
-
-/* Returns the definition of the relation "messages". A search among all unfinished messages joins
- * the queue, instead of looking each one up. */
-static const char *choose_relation(const struct message_filter *filter, bool is_page)
-{
-    if (filter->sink != NULL)
-        return messages_for_sink_sql;
-    if (filter->ids != NULL || is_page || messages_resends(filter))
-        return messages_view.with;
-    return "WITH messages AS NOT MATERIALIZED :unfinished_with_state\n";
 }
 
 static struct filters_values bind_filter(const struct message_filter *filter)
@@ -124,7 +111,7 @@ static bool overrules_latest(const struct message_filter *filter)
 }
 
 /* action: NULL for a list. keys: those of a selection, or NULL. parts: one of those above, or NULL
- * for all. buf_release(&query->kinds) must follow. */
+ * for all that can match. buf_release(&query->kinds) must follow. */
 static enum status query_init(struct query *query, struct db *db,
                               const struct message_filter *filter, const struct action *action,
                               const char *keys, const struct sql_part *parts)
@@ -134,20 +121,21 @@ static enum status query_init(struct query *query, struct db *db,
                .default_states = TEXT(action != NULL ? action->default_states : unsent_states),
                .limit = INT(filter->limit), .offset = INT(filter->offset), .keys = TEXT(keys),
                .sink = TEXT(sink_name(filter, query->sink)), .kinds = TEXT(NULL),
-               .latest_sinks = TEXT(forwards_latest_sinks(filter->conf, query->latest)),
+               .rules = TEXT(queue_rules(filter->conf, query->rules)),
                .overrules = BOOL(overrules_latest(filter)),
                .tenant = TEXT(filter->sink != NULL ? tenant_of(filter->sink) : NULL),
                .is_resend = BOOL(action == &actions[MESSAGES_RETRY] && messages_resends(filter)),
                .only_forwards = BOOL(filter->only_forwards));
-    enum status status = find_kinds(db, filter, parts,
-                                    PARAMS(messages_kinds, .message_list = values), &query->kinds);
+    enum status status;
 
-    if (status == ST_OK && action != NULL)
-        status = db_refresh_schema_version(db, DB_SCHEMA_EVENT_TIMES);
+    if (parts == NULL)
+        parts = filter->ids != NULL || messages_resends(filter) ? all_messages : unsent_messages;
+    status = find_kinds(db, filter, parts, PARAMS(messages_kinds, .message_list = values), &query->kinds);
     values.kinds = TEXT(query->kinds.data);
     query->params = (struct db_params){0};
     BIND(&query->params, messages_filter, .message_list = values);
-    query->with = choose_relation(filter, parts != NULL);
+    query->with = filter->sink != NULL ? messages_for_sink_sql : messages_view.with;
+    query->parts = parts;
     return status;
 }
 
@@ -188,7 +176,7 @@ static enum status list_among(struct db *db, const struct message_filter *filter
     enum status status = query_init(&query, db, filter, NULL, NULL, parts);
 
     view.with = query.with;
-    view.parts = parts;
+    view.parts = query.parts;
     *rows = NULL;
     if (status == ST_OK)
         status = view_select(db, &view, &query.params, rows);
@@ -212,7 +200,7 @@ enum status messages_list(struct db *db, const struct message_filter *filter, st
         if (status != ST_OK || few != 0)
             return status == ST_OK ? list_among(db, filter, attempted_messages, rows) : status;
     }
-    return list_among(db, filter, filter->sink != NULL ? plausible_messages : NULL, rows);
+    return list_among(db, filter, NULL, rows);
 }
 
 static const struct view_column delivery_columns[] = {
@@ -252,8 +240,8 @@ static enum status load(struct db *db, const struct action *action,
 
     *selection = (struct selection){0};
     buf_init(&sql, SQL_TEXT_MAX);
-    buf_format(&sql, "%sSELECT id, key FROM messages WHERE :messages_filter AND %s %s", query.with,
-               action->eligible, ending);
+    sql_expand(&sql, query.with, query.parts);
+    buf_format(&sql, "SELECT id, key FROM messages WHERE :messages_filter AND %s %s", action->eligible, ending);
     if (status == ST_OK)
         status = buf_failed(&sql)
                      ? ST_NOMEM
@@ -280,7 +268,8 @@ static enum status summarize(struct db *db, const struct action *action,
 
     *rows = NULL;
     buf_init(&sql, SQL_TEXT_MAX);
-    buf_format(&sql, "%s%s", query.with, statement);
+    sql_expand(&sql, query.with, query.parts);
+    buf_text(&sql, statement);
     if (status == ST_OK)
         status = buf_failed(&sql) ? ST_NOMEM : sql_query(db, sql.data, &query.params, rows);
     buf_release(&sql);
@@ -321,25 +310,32 @@ static enum status remember(struct db *db, const char *keys)
     return sql_execute(db, SQL(messages_remember, .ids = TEXT(keys)));
 }
 
+static enum status change(struct db *db, enum message_action action,
+                          const struct message_filter *filter, const char *ids)
+{
+    char sink[CONF_ENDPOINT_MAX + 1], rules[QUEUE_RULES_MAX];
+    const struct queue_resend resend = {queue_rules(filter->conf, rules), .overrules = overrules_latest(filter)};
+
+    return action == MESSAGES_SKIP ? queue_skip(db, ids, sink_name(filter, sink))
+                                   : queue_retry(db, ids, sink_name(filter, sink), &resend);
+}
+
 enum status messages_change(struct db *db, enum message_action action,
                             const struct message_filter *filter, const struct selection *selection,
                             struct actor *actor, int64_t *changed)
 {
     struct selection locked = {0};
-    char sink[CONF_ENDPOINT_MAX + 1];
     enum status status = audit_begin(db, actor, actions[action].audit_verb);
 
     *changed = 0;
     if (status != ST_OK)
         return status;
     status = queue_lock(db, selection->keys);
-    if (status == ST_OK && overrules_latest(filter))
-        status = forwards_overrule_latest(db);
     if (status == ST_OK)
         status =
             load(db, &actions[action], filter, messages_selected_sql, selection->keys, &locked);
     if (status == ST_OK && locked.count > 0)
-        status = actions[action].change(db, locked.keys, sink_name(filter, sink));
+        status = change(db, action, filter, locked.keys);
     if (status == ST_OK && locked.count > 0)
         status = remember(db, locked.keys);
     *changed = locked.count;

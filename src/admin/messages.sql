@@ -2,6 +2,7 @@
 -- parsed once and the plan does not depend on its length.
 
 -- import: admin/message_state.sql
+-- import: outbox/queue/actions.sql
 
 -- name: messages_filter
 -- with: message_list
@@ -32,15 +33,14 @@
 
 -- name: message_superseded
 -- with: message_list
--- A part: the message "id" is a finished forward that must not be sent again, because its sink is one of those with
--- latest = on, $latest_sinks, and a newer event has arrived. An unfinished one is left to the dispatcher, which ends it.
--- An operator can send a skipped one by typing or choosing its id.
-CASE WHEN $latest_sinks = '' THEN false
-     ELSE (SELECT :forward_superseded
-             FROM (SELECT id AS wanted) AS message, outbox AS o,
-                  substring($latest_sinks, '(?n)^' || o.sink || ' (.+)$') AS time_place
-            WHERE o.id = wanted AND o.published_at IS NOT NULL AND time_place IS NOT NULL
-              AND NOT (:can_overrule AND $overrules AND o.skipped_at IS NOT NULL)) IS TRUE END
+-- A part: the message "id" is a finished forward that must not be sent again, because it comes under latest and a newer
+-- event has arrived. An unfinished one is left to the dispatcher, which ends it. An operator can send a skipped one by
+-- typing or choosing its id.
+(SELECT hookonce_superseded(id, place)
+   FROM (SELECT id AS wanted) AS message, outbox AS o, LATERAL (SELECT
+          -- include: queue_resend_rule
+        OFFSET 0) AS under (place)
+  WHERE o.id = wanted AND o.published_at IS NOT NULL AND place IS NOT NULL AND NOT ($overrules AND o.skipped_at IS NOT NULL)) IS TRUE
 
 -- name: messages_excluded
 -- with: message_list

@@ -72,7 +72,7 @@ static const char kinds_sql[] =
 
 static const char dispatched_sql[] =
     "SELECT (EXISTS (SELECT FROM webhook_workers WHERE queue = 'messages')\n"
-    "        OR EXISTS (SELECT FROM outbox WHERE delivered_to IS NOT NULL\n"
+    "        OR EXISTS (SELECT FROM outbox WHERE delivered_to IS NOT NULL OR published_at = 'infinity'\n"
     "                                         OR routing IS NOT NULL AND sink IS NULL))::integer";
 
 static bool is_taken(const struct conf *conf, const struct db_rows *kinds, int row)

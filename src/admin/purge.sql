@@ -45,8 +45,7 @@ SELECT (SELECT count(*) FROM blanked), (SELECT count(*) FROM deleted)
 -- name: purge_preview
 -- Counts what a purge would change, in the order of enum purge_count.
 WITH unsent AS (
-  SELECT concat_ws(' ', source_provider, source_endpoint, source_event_id) AS key, state
-    FROM :unfinished_with_state AS m WHERE sink IS NOT NULL
+  SELECT :event_key AS key, state FROM :unsent_forwards AS f
 )
 SELECT receipts.*,
        (SELECT count(*) FROM outbox WHERE published_at < messages AND (payload <> '{}' OR published_at < keys) AND sink IS NULL),
@@ -77,21 +76,16 @@ SELECT receipts.*,
 -- as skipped, and keep the content of a receipt that another forward still needs.
 WITH old AS (
   SELECT id FROM outbox
-   WHERE id = ANY (ARRAY(SELECT id FROM :unfinished_messages AS m WHERE state = 'resting' AND sink IS NOT NULL AND id > $after_id))
-     AND coalesce(published_at, '-infinity') = '-infinity'
+   WHERE id = ANY (ARRAY(SELECT message_id FROM hookonce_queue WHERE state = 'dead' AND attempts > 0)) AND sink IS NOT NULL AND id > $after_id
      AND (SELECT received_at FROM webhook_inbox
            WHERE (provider, endpoint, event_id) = (source_provider, source_endpoint, source_event_id))
          < now() - make_interval(secs => $seconds)
    ORDER BY id LIMIT 1000 FOR UPDATE SKIP LOCKED
 ), dead AS (
   -- The lock reads the delivery again: an operator may have retried it since this statement began.
-  SELECT message_id FROM hookonce_queue
-   WHERE message_id = ANY (ARRAY(TABLE old)) AND available_at = 'infinity' FOR UPDATE SKIP LOCKED
+  SELECT message_id FROM hookonce_queue WHERE message_id = ANY (ARRAY(TABLE old)) AND state = 'dead' FOR UPDATE SKIP LOCKED
 ), discarded AS (
-  UPDATE outbox SET redacted = true, payload = '{}'
-   WHERE id = ANY (ARRAY(TABLE old))
-     AND CASE WHEN (SELECT true FROM hookonce_queue WHERE message_id = id LIMIT 1) THEN id IN (TABLE dead)
-              ELSE available_at = 'infinity' END
+  UPDATE outbox SET redacted = true, payload = '{}' WHERE id = ANY (ARRAY(TABLE dead))
   RETURNING source_provider, source_endpoint, source_event_id, idempotency_key
 ), resolved AS (
   UPDATE webhook_reviews SET resolved_at = now(), note = 'given up by purge', detail = '{}'

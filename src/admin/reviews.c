@@ -1,7 +1,6 @@
 #include "admin/reviews.h"
 
 #include "admin/events.h"
-#include "admin/forwards.h"
 #include "admin/reviews.sql.h"
 #include "common/audience.h"
 #include "inbox/receipt_codes.h"

@@ -67,43 +67,29 @@ static void sum_up(const struct conf_sink *sink, const struct db_rows *rows,
     }
 }
 
-static const char reads_outbox_sql[] = "SELECT has_table_privilege('outbox', 'SELECT')::integer";
 /* The planner expects a group for each message, and would sort them all instead of hashing. */
 static const char no_sort_sql[] = "SET LOCAL enable_sort = off";
 static const char sort_again_sql[] = "SET LOCAL enable_sort TO DEFAULT";
 
-static enum status measure_backlog(struct db *db, const char *tenant)
+static enum status measure_backlog(struct db *db, const char *tenant, struct db_rows **backlog)
 {
-    int64_t reads_outbox = 0;
-    enum status status = db_count(db, reads_outbox_sql, NULL, &reads_outbox);
-    const struct sql_part parts[] = {
-        {"sourced_outbox", reads_outbox != 0 ? backlog_outbox_sql : backlog_monitored_outbox_sql},
-        {"delay_end", ":delayed_until"},
-        {0}};
-    struct buf sql;
+    enum status status = db_script(db, no_sort_sql);
 
+    *backlog = NULL;
     if (status == ST_OK)
-        status = db_script(db, no_sort_sql);
-    if (status != ST_OK)
-        return status;
-    buf_init(&sql, SQL_TEXT_MAX);
-    sql_expand(&sql, SQL_TEXT(backlog_measure), parts);
-    status = buf_failed(&sql)
-                 ? ST_NOMEM
-                 : sql_execute(db, sql.data, PARAMS(backlog_measure, .tenant = TEXT(tenant)));
-    buf_release(&sql);
+        status = sql_query(db, SQL(backlog_measure, .tenant = TEXT(tenant)), backlog);
     return status == ST_OK ? db_script(db, sort_again_sql) : status;
 }
 
 enum status sinks_measure(struct db *db, const struct conf *conf, const char *tenant,
-                          struct sink_backlog *sinks)
+                          struct sink_backlog *sinks, struct db_rows **backlog)
 {
     struct db_rows *rows = NULL;
-    enum status status = measure_backlog(db, tenant);
+    enum status status = measure_backlog(db, tenant, backlog);
 
     if (status != ST_OK || conf == NULL || conf->sink_count == 0)
         return status;
-    status = sql_query(db, sinks_backlog_sql, NULL, &rows);
+    status = sql_query(db, SQL(sinks_backlog, .backlog = VALUES(backlog, .totals = TEXT(db_value(*backlog, 0, BACKLOG_TOTALS)))), &rows);
     for (int i = 0; status == ST_OK && i < conf->sink_count; i++)
         sum_up(&conf->sinks[i], rows, &sinks[i]);
     db_rows_free(rows);
@@ -112,9 +98,13 @@ enum status sinks_measure(struct db *db, const struct conf *conf, const char *te
 
 enum status sinks_backlog(struct db *db, const struct conf *conf, struct sink_backlog *sinks)
 {
+    struct db_rows *backlog = NULL;
     enum status status = view_begin_totals(db);
 
-    return db_end(db, status == ST_OK ? sinks_measure(db, conf, NULL, sinks) : status);
+    if (status == ST_OK)
+        status = sinks_measure(db, conf, NULL, sinks, &backlog);
+    db_rows_free(backlog);
+    return db_end(db, status);
 }
 
 enum status sinks_libraries(struct db *db, struct db_rows **rows)

@@ -1,5 +1,7 @@
+-- import: admin/backlog.sql
+
 -- name: sinks_backlog
--- Follows backlog_measure.
+-- with: backlog
 SELECT aggregate_type, event_type, coalesce(finished_sinks, ''), count, failing, dead,
        greatest(extract(epoch FROM now() - since), 0)::bigint, sink
   FROM :backlog_sinks AS totals

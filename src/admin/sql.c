@@ -1,7 +1,5 @@
 #include "admin/sql.h"
 
-#include "outbox/forward/forward.sql.h"
-
 #include "admin/backlog.sql.h"
 #include "admin/erase.sql.h"
 #include "admin/event_state.sql.h"
@@ -17,7 +15,6 @@
 #include "admin/sql_parts.sql.h"
 #include "admin/timeline.sql.h"
 #include "admin/variants.sql.h"
-#include "outbox/forward/forward.sql.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -82,9 +79,9 @@
     X(states_worst_first)                                                                          \
     X(receipt_columns)                                                                             \
     X(event_of_receipt)                                                                            \
-    X(forward_state)                                                                               \
     X(forward_delayed)                                                                             \
     X(event_hold)                                                                                  \
+    X(unfinished_work) \
     X(unsent_forwards)                                                                             \
     X(event_hash)                                                                                  \
     /* events.sql */                                                                               \
@@ -119,20 +116,8 @@
     X(message_key)                                                                                 \
     X(message_redacted)                                                                            \
     X(finished_state)                                                                              \
-    X(delivery_state)                                                                              \
-    X(delivery_has_failed)                                                                         \
+    X(unqueued_state) \
     X(delivery_hold)                                                                               \
-    X(delivery_withheld)                                                                           \
-    X(lease_is_valid)                                                                              \
-    X(delay_end)                                                                                   \
-    X(queued_deliveries)                                                                           \
-    X(deliveries_summary)                                                                          \
-    X(queued_messages)                                                                             \
-    X(message_progress)                                                                            \
-    X(unfinished_outbox)                                                                           \
-    X(unfinished_messages)                                                                         \
-    X(message_columns)                                                                             \
-    X(unfinished_with_state)                                                                       \
     X(attempted_deliveries)                                                                        \
     X(message_rows)                                                                                \
     X(messages_with_state)                                                                         \
@@ -146,19 +131,6 @@
 
 #define ROW(name) {#name, name##_sql},
 static const struct sql_part shared_parts[] = {PARTS(ROW){0}};
-
-/* The parts that sql_expand_for adds. Each has a stand-in for the schema of 1.2.0. */
-static const struct sql_part current_parts[] = {
-    {"forward_superseded", "hookonce_superseded(id, time_place)"},
-    {"can_overrule", "true"},
-    {"event_time", "hookonce_event_time(time_place, payload, request, received_at)"},
-    {"delayed_until", "delayed_until"},
-    {0}};
-static const struct sql_part schema_40_parts[] = {{"forward_superseded", forward_superseded_40_sql},
-                                                  {"can_overrule", "false"},
-                                                  {"event_time", "NULL::bigint"},
-                                                  {"delayed_until", "NULL::timestamptz"},
-                                                  {0}};
 
 static const char *find_part(const struct sql_part *parts, const char *name, size_t len)
 {
@@ -189,12 +161,6 @@ void sql_expand(struct buf *out, const char *sql, const struct sql_part *extra)
         sql = name + len;
     }
     buf_text(out, sql);
-}
-
-void sql_expand_for(const struct db *db, struct buf *out, const char *sql)
-{
-    sql_expand(out, sql,
-               db_schema_version(db) < DB_SCHEMA_EVENT_TIMES ? schema_40_parts : current_parts);
 }
 
 const char *sql_expand_constant(const char *sql)
@@ -234,7 +200,7 @@ enum status sql_query(struct db *db, const char *sql, const struct db_params *pa
 
     *rows = NULL;
     buf_init(&text, SQL_TEXT_MAX);
-    sql_expand_for(db, &text, sql);
+    sql_expand(&text, sql, NULL);
     status = buf_failed(&text) ? ST_NOMEM : db_query(db, text.data, params, rows);
     buf_release(&text);
     return status;
@@ -247,7 +213,7 @@ enum status sql_count(struct db *db, const char *sql, const struct db_params *pa
     enum status status;
 
     buf_init(&text, SQL_TEXT_MAX);
-    sql_expand_for(db, &text, sql);
+    sql_expand(&text, sql, NULL);
     status = buf_failed(&text) ? ST_NOMEM : db_count(db, text.data, params, count);
     buf_release(&text);
     return status;

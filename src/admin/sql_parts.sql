@@ -256,6 +256,4 @@ left(md5(:message_error_source), 8)
  AND ($cause::text IS NULL OR processed_at IS NULL AND (:event_key IN (SELECT unnest((SELECT ARRAY(
         SELECT :event_key FROM webhook_inbox WHERE processed_at IS NULL AND :receipt_cause_filter
         UNION ALL
-        SELECT :event_key FROM hookonce_forwards
-         WHERE finished_at IS NULL
-           AND (id IN (SELECT unnest(ARRAY(SELECT id FROM :unfinished_messages AS m WHERE :message_cause_filter)))) IS TRUE))))) IS TRUE))
+        SELECT :event_key FROM :unsent_forwards AS f WHERE :message_cause_filter))))) IS TRUE))

@@ -28,7 +28,7 @@ WITH watched (bucket, key) AS (
   SELECT floor(date_part('epoch', received_at))::bigint, concat(:event_key, ' ', deliveries)
     FROM webhook_inbox WHERE received_at >= (SELECT $horizon::timestamptz) AND :event_scope
   UNION ALL
-  SELECT -1 - message_id / 32, concat(message_id, :forward_state, attempts, last_error) FROM :queued_deliveries AS d
+  SELECT -1 - message_id / 32, concat(message_id, event_state, attempts, last_error) FROM hookonce_queue_states
 ), sums (entry) AS (
   SELECT bucket || ':' || :key_fingerprint FROM watched GROUP BY bucket
 ), changed (bucket) AS MATERIALIZED (

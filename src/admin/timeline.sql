@@ -29,8 +29,9 @@
    FROM (SELECT sink, state, attempts, last_error, redacted,
                 to_char(available_at AT TIME ZONE 'UTC', :iso_time_format) AS next_attempt,
                 to_char(finished_at AT TIME ZONE 'UTC', :iso_time_format) AS finished,
-                to_char(applied_at AT TIME ZONE 'UTC', :iso_time_format) AS applied
-           FROM hookonce_forwards
+                to_char(applied_at AT TIME ZONE 'UTC', :iso_time_format) AS applied, delivered.*
+           FROM hookonce_forwards AS forward, LATERAL (
+                SELECT response_status AS status, response_ms AS duration_ms, response FROM outbox WHERE id = forward.id) AS delivered
           WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id)) AS f)
 
 -- name: timeline_skipped
@@ -169,7 +170,11 @@ SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', co
         UNION ALL
         SELECT at, 4.1, NULL, format('%s: %s', subject, :attempts_omitted), NULL, NULL FROM attempts AS a WHERE omitted > 0
         UNION ALL
-        SELECT at, 4.2, 'attempt', format('%s: %s', subject, what), error, detail FROM folded WHERE subject IS NOT NULL) AS steps,
+        SELECT at, 4.2, 'attempt', format('%s: %s', subject, what), error, detail FROM folded WHERE subject IS NOT NULL
+        UNION ALL
+        SELECT published_at, 4.8, 'response', format('forward to %s: attempt %s succeeded', sink, attempts), response,
+               concat_ws(', ', 'status ' || response_status, response_ms || ' ms')
+          FROM messages WHERE response_ms IS NOT NULL AND last_error IS NULL AND NOT $for_json) AS steps,
        to_char(at AT TIME ZONE 'UTC', :iso_time_format) AS utc)
 
 -- name: timeline_subjects

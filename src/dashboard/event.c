@@ -28,6 +28,7 @@ static const struct kind {
 } kinds[] = {
     {"received", .note = "Stored in the inbox"},
     {"attempt", .badge = "Failed", .tone = TONE_BAD},
+    {"response", .badge = "Succeeded", .tone = TONE_GOOD},
     {"booked", "Same transaction as the receipt", "Committed", .tone = TONE_GOOD},
     {"applied", "In the application's own transaction", "Applied once", TONE_GOOD, true},
     {"contradiction", "Replay it, or resolve its review", "Needs review", TONE_WARN, true},

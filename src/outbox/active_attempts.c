@@ -122,7 +122,7 @@ static enum status read_claim(struct active_attempts *active, const struct db_ro
             return ST_NOMEM; /* the other rows are due again when their leases end */
         if (!active->claims[i].demand.newest)
             sink_cursor_pass(&active->claims[i].cursors[attempt_tier(a)],
-                             db_number(rows, row, CLAIM_DUE_US), a->row);
+                             db_number(rows, row, CLAIM_DUE_US), a->row, got[i][attempt_tier(a)] == 0);
         got[i][attempt_tier(a)]++;
         *list = a;
         list = &a->next;
@@ -167,9 +167,9 @@ static bool end_claim(struct sink_claim *claim, const int got[TIERS], int64_t be
     return left > 0;
 }
 
-/* Claims what the sinks want. *starved and *again as in active_attempts_claim. */
+/* Claims what the sinks want. *starved as in active_attempts_claim. */
 static enum status claim_demands(struct active_attempts *active, struct attempt **list,
-                                 bool *starved, bool *again)
+                                 bool *starved)
 {
     int64_t began = clock_ms();
     int got[CONF_SINKS_MAX][TIERS] = {{0}};
@@ -182,9 +182,7 @@ static enum status claim_demands(struct active_attempts *active, struct attempt 
     }
     status = sink_queue_claim(active->db, active->policy, active->conf, active->forwards.data,
                               active->claims, &rows);
-    if (status == ST_OK && db_rows_count(rows) > 0 && db_value(rows, 0, CLAIM_ROW) == NULL)
-        *again = true;
-    else if (status == ST_OK)
+    if (status == ST_OK)
         status = read_claim(active, rows, began + active->policy->lease_seconds * INT64_C(1000),
                             got, list);
     db_rows_free(rows);
@@ -237,8 +235,7 @@ static enum status apply_rates(struct active_attempts *active, struct attempt *l
     return status;
 }
 
-enum status active_attempts_claim(struct active_attempts *active, int batch, bool *starved,
-                                  bool *again)
+enum status active_attempts_claim(struct active_attempts *active, int batch, bool *starved)
 {
     struct attempt *claimed = NULL;
     enum status status;
@@ -249,7 +246,7 @@ enum status active_attempts_claim(struct active_attempts *active, int batch, boo
     status = apply_rates(active, NULL);
     if (status != ST_OK || !collect_demands(active, batch))
         return status;
-    status = claim_demands(active, &claimed, starved, again);
+    status = claim_demands(active, &claimed, starved);
     active_attempts_refill(active);
     if (status == ST_OK)
         status = forward_prepare(active->db, claimed);
@@ -372,7 +369,7 @@ static void retire(struct active_attempts *active, int64_t expired)
         active->owes_probe |= !a->message.probe && attempt_has_failed(a) &&
                               attempt_backoff(a) > RECOVERY_LONG_BACKOFF;
         sdk_notes_add(active->notes, active->conf, a);
-        if (a->verdict != VERDICT_DELIVERED || !a->unordered) {
+        if (a->verdict != VERDICT_DELIVERED || a->ordered) {
             if (!a->inherited)
                 sink_scheduler_notify(scheduler_of(active, a));
             active->may_have_successors = true;

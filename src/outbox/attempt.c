@@ -55,8 +55,7 @@ struct attempt *attempt_new(const struct db_rows *rows, int row, const struct co
     a->row = db_number(rows, row, CLAIM_ROW);
     a->number = (int)db_number(rows, row, CLAIM_NUMBER);
     a->forward = db_true(rows, row, CLAIM_FORWARD);
-    /* outbox.ordered is false in forwards from before schema version 26 */
-    a->unordered = a->forward && !db_true(rows, row, CLAIM_ORDERED) && sink->order == NULL;
+    a->ordered = db_true(rows, row, CLAIM_ORDERED);
     a->seen_seconds = seen ? db_number(rows, row, CLAIM_SEEN_SECONDS) : -1;
     a->is_retry = db_true(rows, row, CLAIM_IS_RETRY);
     a->unconfirmed = (int)db_number(rows, row, CLAIM_UNCONFIRMED);
@@ -134,7 +133,7 @@ static void describe_unconfirmed(const struct sink_result *result, char error[SI
               "may have happened; look for a rollback, or a route without the library";
 
     snprintf(error, SINK_ERROR_MAX, "the application reported success, but %s%s%.*s", lack,
-             result->error[0] != '\0' ? "; it responded: " : "", SINK_ERROR_MAX / 2, result->error);
+             result->response[0] != '\0' ? "; it responded: " : "", SINK_ERROR_MAX / 2, result->response);
 }
 
 struct attempt *attempt_collect(struct sink_pool *pool, int timeout_ms)

@@ -51,7 +51,7 @@ enum verdict {
 /* What the database knows about a forward besides its queue row. */
 struct forward_facts {
     bool marked;               /* the application has committed a call of hookonce_once */
-    bool superseded;           /* its sink has latest = on, and a newer event has arrived */
+    bool superseded;           /* it was queued under latest, and a newer event has arrived */
     bool sink_never_confirmed; /* so the application probably has no library */
     bool sink_defers_jobs;     /* its route has reported work after the commit, for any event */
 };
@@ -63,7 +63,7 @@ struct attempt {
     int64_t row;    /* outbox.id */
     int number;     /* from 1 */
     bool forward;   /* outbox.sink is set */
-    bool unordered; /* a forward that is alone in its aggregate, so no delivery waits for it */
+    bool ordered; /* other deliveries may wait for it */
     bool inherited; /* it began under an earlier configuration, to which sink belongs */
     enum attempt_state state;
 

@@ -1,5 +1,4 @@
-/* The dispatcher's loop. Each round records results, routes new messages, claims deliveries, and
- * then lets the sinks work. */
+/* The dispatcher's loop. Each round records results, routes new messages and places them in their order, claims deliveries, and then lets the sinks work. */
 #include "outbox/dispatch.h"
 
 #include "active_attempts.h"
@@ -20,7 +19,6 @@
 enum {
     ROUTING_SHARE = 10, /* while all sinks have work, routing takes a tenth of the time */
     RECORD_RETRY_MS = 20,
-    UNPARK_MS = 1000, /* between two checks for resumed destinations, if there is no look */
     WAKE_MS = 4, /* while attempts are running, the least time between two wake-ups that count */
 };
 
@@ -40,11 +38,11 @@ struct dispatcher {
     bool refreshed; /* routing_refresh has run */
     bool stored;    /* the database has the sinks' URLs and commands */
     bool routes;    /* a sink takes the messages that handlers write */
+    bool places;    /* that, or a forward is ordered: new deliveries wait for route */
     bool looked;    /* the next round follows a look */
     struct routing_cursor routing;
     bool more_to_route;
     int64_t next_route, next_wake; /* clock_ms */
-    int64_t next_unpark;           /* INT64_MAX: no delivery is known to be parked */
     int64_t earliest_route;        /* after a wake-up */
 };
 
@@ -60,7 +58,7 @@ static enum status explain_denial(struct dispatcher *d, enum status status)
  * whether routing has work. */
 static void wake(struct dispatcher *d)
 {
-    if (d->routes && !d->looked)
+    if (d->places && !d->looked)
         d->next_route = 0;
     for (int i = 0; i < d->active.conf->sink_count; i++)
         d->active.schedulers[i].next_poll = 0;
@@ -72,7 +70,7 @@ static void take_wake_up(struct dispatcher *d, int wake_fd)
     if (clock_ms() < d->next_wake || !wake_take(wake_fd))
         return;
     d->next_wake = clock_ms() + WAKE_MS;
-    if (d->routes && d->earliest_route < d->next_route)
+    if (d->places && d->earliest_route < d->next_route)
         d->next_route = d->earliest_route;
     for (int i = 0; i < d->active.conf->sink_count; i++)
         sink_scheduler_notify(&d->active.schedulers[i]);
@@ -105,22 +103,24 @@ static enum status route(struct dispatcher *d, bool *again)
 {
     struct active_attempts *active = &d->active;
     int64_t began = clock_ms();
-    int count = 0;
+    int routed = 0, placed = 0;
     enum status status = ST_OK;
 
     if (began < d->next_route)
         return ST_OK;
     db_until(active->db, began + SINK_QUEUE_MS);
     if (conf_can_route(active->conf))
-        status = routing_next(active->db, active->conf, active->forwards.data, &d->routing, &count);
-    d->more_to_route = count == ROUTING_BATCH;
-    if (status == ST_OK && !d->more_to_route)
+        status = routing_next(active->db, active->conf, active->forwards.data, &d->routing, &routed);
+    if (status == ST_OK && routed < ROUTING_BATCH)
         active->rerouting = 0;
+    if (status == ST_OK)
+        status = routing_admit(active->db, &placed);
+    d->more_to_route = routed == ROUTING_BATCH || placed >= ADMISSION_BATCH;
     d->earliest_route = began + (active->rerouting ? 0 : (clock_ms() - began) * ROUTING_SHARE);
     d->next_route = d->more_to_route ? d->earliest_route : began + active->policy->poll_ms;
-    for (int i = 0; count > 0 && i < active->conf->sink_count; i++)
+    for (int i = 0; placed > 0 && i < active->conf->sink_count; i++)
         sink_scheduler_notify(&active->schedulers[i]);
-    *again = count > 0;
+    *again = routed + placed > 0;
     return status;
 }
 
@@ -132,40 +132,25 @@ static void rewind_cursors(struct dispatcher *d)
         d->active.claims[i] = (struct sink_claim){0};
 }
 
-/* Makes the deliveries of resumed destinations due, however those were resumed. */
-static enum status unpark(struct dispatcher *d, bool *any)
-{
-    enum status status;
-    int count = 0;
-
-    if (clock_ms() < d->next_unpark)
-        return ST_OK;
-    status = sink_queue_unpark(d->active.db, d->active.forwards.data, &count);
-    d->next_unpark = clock_ms() + UNPARK_MS;
-    if (count > 0)
-        rewind_cursors(d);
-    *any |= count > 0;
-    return status;
-}
-
 static enum status dispatch_look(const struct queue *q, struct queue_outlook *outlook)
 {
-    enum { UNROUTED = 2, PARKED };
+    enum { UNROUTED = 2, UNPLACED };
     struct dispatcher *d = q->self;
     struct db_rows *rows;
-    enum status status = queue_look_query(q->db, dispatch_look_sql, outlook, &rows);
+    /* A responder's session, in which a drain runs, also accepts the previous schema. */
+    enum status status = db_require_current_schema(q->db);
 
+    if (status == ST_OK)
+        status = queue_look_query(q->db, dispatch_look_sql, outlook, &rows);
     if (status != ST_OK)
         return explain_denial(d, status);
-    d->more_to_route = db_true(rows, 0, UNROUTED);
-    d->next_unpark = db_true(rows, 0, PARKED) ? 0 : INT64_MAX;
+    d->more_to_route = db_true(rows, 0, UNROUTED) || db_true(rows, 0, UNPLACED);
     db_rows_free(rows);
-    status = unpark(d, &outlook->due);
     d->next_route = d->more_to_route ? 0 : clock_ms() + d->active.policy->poll_ms;
     outlook->due |= d->more_to_route || d->active.list != NULL;
     d->looked = outlook->due;
     rewind_cursors(d);
-    return status != ST_OK || outlook->due ? status : active_attempts_record(&d->active);
+    return outlook->due ? ST_OK : active_attempts_record(&d->active);
 }
 
 /* Runs a round. To the loop of queue.h, that is a claim of one item; or of none, if nothing is in
@@ -186,13 +171,11 @@ static enum status dispatch_claim(const struct queue *q, int batch, int *count)
     if (status == ST_OK)
         status = route(d, &again);
     if (status == ST_OK)
-        status = unpark(d, &again);
-    if (status == ST_OK)
-        status = active_attempts_claim(active, batch, &starved, &again);
+        status = active_attempts_claim(active, batch, &starved);
     if (starved && d->more_to_route)
         d->next_route = 0;
     /* while attempts ran, a pause may have kept routing or a sink from polling */
-    again |= !was_idle && (d->routes || d->more_to_route || active->may_have_successors);
+    again |= !was_idle && (d->places || d->more_to_route || active->may_have_successors);
     *count = again || active->list != NULL || any_sink_resumes(d, q);
     d->looked = active->may_have_successors = false;
     return explain_denial(d, status);
@@ -254,36 +237,26 @@ static void dispatch_finish(const struct queue *q, bool continued)
     active_attempts_finish(&((struct dispatcher *)q->self)->active, q->until_ms, continued);
 }
 
-/* Handles the due deliveries that no claim takes: dead-letters those without attempts left, and
- * parks those of stopped destinations. Results are recorded first, so that a last attempt that
- * succeeded is not dead-lettered. */
+/* Results are recorded first, so that a last attempt that succeeded is not dead-lettered. */
 static enum status dispatch_sweep(const struct queue *q, int *dead, bool *again)
 {
     struct dispatcher *d = q->self;
     struct active_attempts *active = &d->active;
     int64_t deadline = db_deadline(active->db);
     enum status status = active_attempts_record(active);
-    int parked = 0;
 
     db_until(active->db, deadline);
     if (status == ST_OK)
         status = sink_queue_sweep(active->db, active->policy, dead);
-    if (status == ST_OK)
-        status = sink_queue_park(active->db, active->forwards.data, &parked);
-    if (parked > 0)
-        d->next_unpark = clock_ms() + UNPARK_MS;
-    *again = *dead > 0 || parked > 0;
+    *again = *dead > 0;
     return status;
 }
 
-/* Tried at each upkeep until it succeeds, which may need a migration. Sending does not wait. */
+/* Tried at each upkeep until it succeeds. Sending does not wait. */
 static void store_routes(struct dispatcher *d)
 {
     struct db *db = d->active.db;
 
-    if (db_refresh_schema_version(db, SINK_ROUTES_VERSION) != ST_OK ||
-        db_schema_version(db) < SINK_ROUTES_VERSION)
-        return;
     d->stored = sink_state_store_routes(db, d->active.conf) == ST_OK;
     if (!d->stored)
         log_say("cannot record the destinations' URLs and commands (%s)", db_error(db));
@@ -291,7 +264,7 @@ static void store_routes(struct dispatcher *d)
 
 /* The routing and the routes are stored only once, or dispatchers with different configurations
  * would keep undoing each other's. */
-static enum status repair(struct dispatcher *d, bool thorough)
+static enum status repair(struct dispatcher *d)
 {
     struct active_attempts *active = &d->active;
     bool restored;
@@ -302,30 +275,27 @@ static enum status repair(struct dispatcher *d, bool thorough)
     if (status == ST_OK && !d->stored)
         store_routes(d);
     if (status == ST_OK && !d->refreshed) {
-        if (conf_has_delay(active->conf) && db_schema_version(active->db) < DB_SCHEMA_EVENT_TIMES)
-            log_say("delay has no effect on this schema version: run hookonce migrate");
         if (conf_can_route(active->conf))
             status = routing_refresh(active->db, active->conf, &active->rerouting);
         d->refreshed = status == ST_OK;
     }
     if (status == ST_OK && d->routes)
         status = routing_adopt(active->db, active->conf);
-    if (status != ST_OK)
-        return status;
-    active_attempts_probe(active);
-    return sink_queue_unblock(active->db, thorough);
+    if (status == ST_OK)
+        active_attempts_probe(active);
+    return status;
 }
 
 /* A role that could claim a message but not record the result would send it again and again, so the
  * check of the privileges must pass. A slow repair must not stop the work. */
-static enum status dispatch_upkeep(const struct queue *q, bool thorough)
+static enum status dispatch_upkeep(const struct queue *q)
 {
     struct dispatcher *d = q->self;
     enum status status = d->refreshed ? ST_OK : sink_queue_check_privileges(q->db);
 
     if (status != ST_OK)
         return explain_denial(d, status);
-    status = repair(d, thorough);
+    status = repair(d);
     if (status != ST_DB_TIMEOUT)
         return status;
     log_say("timed out checking the queues (%s)", db_error(q->db));
@@ -365,9 +335,11 @@ struct dispatcher *dispatch_new(const struct outbox_policy *policy, const struct
         return NULL;
     d->active = (struct active_attempts){.conf = conf, .policy = policy, .pool = pool, .db = db};
     d->routes = conf_routes_messages(conf) && conf_can_route(conf);
-    for (int i = 0; i < conf->sink_count; i++)
+    d->places = d->routes;
+    for (int i = 0; i < conf->sink_count; i++) {
         sink_scheduler_init(&d->active.schedulers[i], &conf->sinks[i], policy, conf->sink_count);
-    d->next_unpark = INT64_MAX;
+        d->places |= conf->sinks[i].order != NULL;
+    }
     if (list_forwards(conf, &d->active.forwards) == ST_OK)
         return d;
     dispatch_free(d);

@@ -337,16 +337,6 @@ enum status db_query(struct db *db, const char *sql, const struct db_params *par
     return status;
 }
 
-enum status db_refresh_schema_version(struct db *db, int wanted)
-{
-    int64_t one;
-
-    if (db_schema_version(db) >= wanted)
-        return ST_OK;
-    db_recheck_schema(db);
-    return db_count(db, "SELECT 1", NULL, &one);
-}
-
 enum status db_count(struct db *db, const char *sql, const struct db_params *params, int64_t *count)
 {
     struct db_rows *rows;

@@ -18,14 +18,39 @@ bool db_require_schema(struct db *db, bool required)
     return previous;
 }
 
-int db_schema_version(const struct db *db)
-{
-    return db->gate.version > DB_SCHEMA_OLDEST ? db->gate.version : DB_SCHEMA_OLDEST;
-}
-
 void db_recheck_schema(struct db *db)
 {
     db->gate.passed = false;
+}
+
+static int oldest_version(const struct gate *gate)
+{
+    return gate->receiver ? DB_SCHEMA_OLDEST_RECEIVING : DB_SCHEMA_OLDEST;
+}
+
+static enum status too_old(struct db *db, int required)
+{
+    snprintf(db->error, sizeof(db->error), "----- version %d or later is required%s", required,
+             ADVICE(": run hookonce migrate", ""));
+    return ST_DB_SCHEMA_OLD;
+}
+
+/* The version is 0 for a role that may not read it, which the catalogue has then checked. */
+static bool is_current(const struct gate *gate)
+{
+    return !gate->receiver || gate->version >= DB_SCHEMA_OLDEST || (gate->passed && gate->version == 0);
+}
+
+enum status db_require_current_schema(struct db *db)
+{
+    int64_t one;
+    enum status status;
+
+    if (is_current(&db->gate))
+        return ST_OK;
+    db_recheck_schema(db);
+    status = db_count(db, "SELECT 1", NULL, &one);
+    return status != ST_OK || is_current(&db->gate) ? status : too_old(db, DB_SCHEMA_OLDEST);
 }
 
 static bool failed_with(const struct db *db, const char *sqlstate)
@@ -53,9 +78,7 @@ static enum status take_result(struct db *db, enum status status, struct db_rows
     /* the failing cast, a missing hookonce_versions, a missing column: see db_gate.sql */
     if (!failed_with(db, "22P02") && !failed_with(db, "42P01") && !failed_with(db, "42703"))
         return status;
-    snprintf(db->error, sizeof(db->error), "----- version %d or later is required%s",
-             DB_SCHEMA_OLDEST, ADVICE(": run hookonce migrate", ""));
-    return ST_DB_SCHEMA_OLD;
+    return too_old(db, oldest_version(&db->gate));
 }
 
 static struct db_step first_step(const struct gate *gate, struct db_params *params)
@@ -80,7 +103,7 @@ size_t gate_steps(const struct db *db, struct db_step *steps,
 {
     if (db->gate.off || db->gate.passed)
         return 0;
-    BIND(&params[1], gate, .oldest = INT(DB_SCHEMA_OLDEST));
+    BIND(&params[1], gate, .oldest = INT(oldest_version(&db->gate)));
     steps[0] = first_step(&db->gate, &params[0]);
     steps[1] = (struct db_step){
         .sql = db->gate.by_catalogue ? db_gate_catalogue_sql : db_gate_version_sql,

@@ -42,11 +42,13 @@ SELECT concat(current_database(), ' ', (SELECT encode(timestamptz_send(min(appli
        (NULL::webhook_inbox).padding
 
 -- name: db_gate_catalogue
+-- with: gate
 -- The same check for a role that sees no row of hookonce_versions, such as the purge role of
--- db/roles.sql. It recognizes version 40 by a column that this version added, and must change with
+-- db/roles.sql. It recognizes version $oldest by a column that this version added, and must change with
 -- DB_SCHEMA_OLDEST. It also asks for a function: a copy without functions has lost its keys and triggers too.
 SELECT current_database(), to_regclass('webhook_handlers')::oid,
        CASE WHEN EXISTS (SELECT FROM pg_class AS inbox JOIN pg_proc ON pronamespace = relnamespace
                           WHERE inbox.oid = 'webhook_inbox'::regclass AND proname = 'hookonce_binding_removed')
-                 AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('hookonce_filtering') AND attname = 'object_digest')
+                 AND EXISTS (SELECT FROM pg_attribute WHERE attrelid = to_regclass('hookonce_sinks')
+                                                        AND attname = CASE $oldest WHEN 44 THEN 'route' ELSE 'defers_jobs' END)
             THEN '0' ELSE 'the schema is too old: run hookonce migrate' END::integer

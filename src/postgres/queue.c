@@ -210,7 +210,7 @@ static enum status queue_upkeep(const struct queue *q, struct queue_state *state
     if (status == ST_OK)
         status = ready_for_chore(q);
     if (status == ST_OK && q->kind->upkeep != NULL)
-        status = q->kind->upkeep(q, !q->drain || upkeep_take_thorough(q));
+        status = q->kind->upkeep(q);
     if (status == ST_OK) /* a timeout may have ended the session */
         status = ready(q, CLAIM_MS);
     if (status != ST_OK)

@@ -7,13 +7,12 @@
 
 #include <stdatomic.h>
 
-enum { THOROUGH_SECONDS = 300 };
 enum { SLOTS = 4096, CANDIDATES = 8 /* the slots that a queue may use */ };
 
 /* A race between two writers costs at most one upkeep too many or too few. */
 struct slot {
     _Atomic uint32_t queue, settings;     /* hashes */
-    _Atomic int64_t done_at, thorough_at; /* clock_wall, because the memory outlives a reboot */
+    _Atomic int64_t done_at; /* clock_wall, because the memory outlives a reboot */
 };
 
 static uint64_t mix(uint64_t hash, uint64_t value)
@@ -59,7 +58,6 @@ static struct slot *slot_of(const struct queue *q)
             oldest = slot;
     }
     oldest->settings = 0;
-    oldest->thorough_at = clock_wall();
     oldest->queue = queue;
     return oldest;
 }
@@ -81,13 +79,6 @@ bool upkeep_take(const struct queue *q)
     if (slot == NULL || slot->settings != settings_hash(q))
         return true;
     return renew(&slot->done_at, UPKEEP_SECONDS);
-}
-
-bool upkeep_take_thorough(const struct queue *q)
-{
-    struct slot *slot = slot_of(q);
-
-    return slot != NULL && renew(&slot->thorough_at, THOROUGH_SECONDS);
 }
 
 void upkeep_done(const struct queue *q)

@@ -13,8 +13,6 @@
 /* Returns whether this process must do the upkeep now. Others then skip it, but only if the
  * previous one has succeeded: nothing is claimed before the upkeep's checks have passed once. */
 bool upkeep_take(const struct queue *q) MUST_CHECK;
-/* Returns true for one upkeep in five minutes, which may then read the whole backlog. */
-bool upkeep_take_thorough(const struct queue *q) MUST_CHECK;
 /* Notes that the upkeep has succeeded. */
 void upkeep_done(const struct queue *q);
 /* Makes the upkeep due for every process. */

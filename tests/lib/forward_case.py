@@ -51,7 +51,7 @@ class Forward(Shape):
 
     def again(self):
         """Makes failed and dead-lettered forwards due."""
-        self.db.set_deliveries("available_at = now(), attempts = 0", "attempts > 0")
+        self.db.set_state("retried", "attempts > 0")
 
     def forwards(self, where="true"):
         return [row[0] for row in self.db.messages("source_event_id", "sink IS NOT NULL AND " + where, "ORDER BY id")]

@@ -78,19 +78,23 @@ server_session = functools.lru_cache(None)(postgres.Session)  # in which databas
 MESSAGES = """(SELECT id, aggregate_type, aggregate_id, event_type, idempotency_key, created_at, published_at, delivered_to,
                       sink, source_provider, source_endpoint, source_event_id, skipped_at, confirmed_at, redacted, ordered, test, d.*
                  FROM outbox AS o, LATERAL (
-                      SELECT attempts, CASE WHEN blocked THEN 'infinity' ELSE available_at END AS available_at, last_error,
-                             lease_token, first_sent_at, true AS queued FROM hookonce_queue WHERE message_id = id
-                      UNION ALL SELECT attempts, available_at, last_error, lease_token, first_sent_at, false
+                      SELECT attempts, CASE WHEN state IN ('blocked', 'dead') THEN 'infinity' ELSE available_at END AS available_at,
+                             last_error, lease_token, first_sent_at, true AS queued, state FROM hookonce_queue WHERE message_id = id
+                      UNION ALL SELECT attempts, available_at, last_error, NULL, first_sent_at, false, NULL
                       ORDER BY queued DESC, attempts DESC, available_at LIMIT 1) AS d) AS messages"""
 SET_DELIVERIES = """
     WITH chosen AS (SELECT id, queued FROM {messages} WHERE published_at IS NULL AND ({where})),
-         unrouted AS (UPDATE outbox SET {assignments} WHERE id IN (SELECT id FROM chosen WHERE NOT queued))
-    UPDATE hookonce_queue SET {assignments} WHERE message_id IN (SELECT id FROM chosen)"""
+         unrouted AS (UPDATE outbox SET {unrouted} WHERE id IN (SELECT id FROM chosen WHERE NOT queued))
+    UPDATE hookonce_queue SET {queued} WHERE message_id IN (SELECT id FROM chosen)"""
 
-# How each state is stored, and which messages can get it. "due" ends a backoff or a lease, and leaves dead letters alone.
-STATES = {"due": ({"available_at": "now()"}, "available_at < '9000-01-01'"),
-          "sending": ({"available_at": "now() + interval '1 hour'", "attempts": 1, "lease_token": 1, "first_sent_at": "now()"}, "true"),
-          "dead": ({"available_at": "'infinity'", "attempts": 1}, "true")}
+# How each state is stored in the queue, and what differs for a message that is not routed yet, as releases before 1.0.0 left it.
+# "due" ends a backoff or a lease, and leaves dead letters alone.
+STATES = {"due": ({"available_at": "now()"}, {"available_at": "CASE WHEN isfinite(available_at) THEN now() ELSE available_at END"}),
+          "retried": ({"state": "CASE WHEN state = 'blocked' THEN state WHEN order_key IS NULL THEN 'pending' ELSE 'new' END",
+                       "available_at": "now()", "attempts": 0, "lease_token": "NULL", "outage": "NULL"}, {}),
+          "sending": ({"state": "'sending'", "available_at": "now() + interval '1 hour'", "attempts": 1, "lease_token": 1, "first_sent_at": "now()"}, {}),
+          "retrying": ({"state": "'retrying'", "available_at": "now() + interval '1 hour'", "attempts": 1, "lease_token": "NULL"}, {}),
+          "dead": ({"state": "'dead'", "attempts": 1, "lease_token": "NULL", "outage": "NULL"}, {"available_at": "'infinity'"})}
 
 
 class Database:
@@ -137,12 +141,16 @@ class Database:
     def set_deliveries(self, assignments, where="true"):
         """Changes those columns of the unfinished messages that match, as for messages(): in the queue, or else in the
         initial state of a message that is not routed yet."""
-        self.sql(SET_DELIVERIES.format(messages=MESSAGES, assignments=assignments, where=where))
+        self.sql(SET_DELIVERIES.format(messages=MESSAGES, queued=assignments, unrouted=assignments, where=where))
 
     def set_state(self, state, where="true", **columns):
         """Puts the unfinished messages that match into one of STATES. columns: further SQL values, such as attempts."""
-        assignments, condition = STATES[state]
-        self.set_deliveries(", ".join("%s = %s" % pair for pair in {**assignments, **columns}.items()), "%s AND (%s)" % (condition, where))
+        def assignments(values, without=()):
+            return ", ".join("%s = %s" % pair for pair in values.items() if pair[0] not in without)
+
+        queued, unrouted = STATES[state]
+        self.sql(SET_DELIVERIES.format(messages=MESSAGES, where=where, queued=assignments({**queued, **columns}),
+                                       unrouted=assignments({**queued, **unrouted, **columns}, ("state", "lease_token", "outage"))))
 
     def flush_statistics(self):
         """Ends this session and waits for the others to end: a backend reports its statistics when it exits."""

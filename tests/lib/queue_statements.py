@@ -27,5 +27,5 @@ def statement(name, **values):
 
 
 def claim_values(sink, most):
-    tiers = [{"retries": retries, "most": most} for retries in (False, True)]
+    tiers = [{"states": states, "most": most} for states in (["pending"], ["sending", "retrying"])]
     return {"sinks": {sink: {"most": most, "tiers": tiers}}, "forwards": {}, "lease_seconds": 3600, "max_attempts": 100}

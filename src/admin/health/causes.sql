@@ -5,6 +5,8 @@
 -- match what retry and skip compute, so they are made of the shared parts of sql_parts.sql, which also
 -- explains the narrow and the broad key. Grouping by the whole error first leaves few keys to compute.
 
+-- import: admin/backlog.sql
+
 -- name: causes_events
 -- Receipts that are dead-lettered, or wait for a retry.
 WITH errors AS MATERIALIZED (
@@ -19,6 +21,7 @@ WITH errors AS MATERIALIZED (
 )
 
 -- name: causes_messages
+-- with: backlog_with_failures
 -- Messages that are dead-lettered, or wait for a retry.
 -- unconfirmed is true if the newest message of a group got a success response without a confirmation.
 WITH errors AS MATERIALIZED (

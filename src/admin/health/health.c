@@ -50,25 +50,20 @@ static enum status load_session(struct health *h, struct db *db)
 }
 
 /* Stores the numbers of a one-row result through the pointers in columns, which ends with NULL. */
-static enum status load_numbers(struct health *h, struct db *db, const char *sql,
+static enum status load_numbers(struct health *h, struct db *db, const char *sql, const struct db_params *params,
                                 int64_t *const *columns)
 {
     struct db_rows *rows;
-    enum status status = health_query(h, db, sql, NULL, &rows);
+    enum status status = health_query(h, db, sql, params, &rows);
 
     for (int i = 0; status == ST_OK && columns[i] != NULL; i++)
         *columns[i] = db_number(rows, 0, i);
     return status;
 }
 
-static const char keep_backlog_sql[] = "SELECT current_setting('hookonce.backlog_forwards'),\n"
-                                       "       current_setting('hookonce.backlog_events')";
-
 static enum status load_backlog(struct health *h, struct db *db)
 {
-    enum status status = sinks_measure(db, h->conf, h->tenant, h->sinks);
-
-    return status == ST_OK ? health_query(h, db, keep_backlog_sql, NULL, &h->backlog) : status;
+    return sinks_measure(db, h->conf, h->tenant, h->sinks, &h->backlog);
 }
 
 static enum status load_queues(struct health *h, struct db *db)
@@ -95,12 +90,12 @@ static enum status load_queues(struct health *h, struct db *db)
                                 NULL};
     int64_t *const versions[] = {&q->other_versions, NULL};
     int64_t *const real[] = {&q->real.dead, &q->real.seconds, &q->real.unrouted, NULL};
-    enum status status = load_numbers(h, db, health_queues_sql, columns);
+    enum status status = load_numbers(h, db, SQL(health_queues, .backlog = health_backlog(h)), columns);
 
     if (status == ST_OK)
-        status = load_numbers(h, db, health_real_messages_sql, real);
+        status = load_numbers(h, db, SQL(health_real_messages, .backlog = health_backlog(h)), real);
     return status == ST_OK && h->readable.payloads
-               ? load_numbers(h, db, health_api_versions_sql, versions)
+               ? load_numbers(h, db, health_api_versions_sql, NULL, versions)
                : status;
 }
 
@@ -140,7 +135,7 @@ static enum status load_responses(struct health *h, struct db *db)
     if (status == ST_OK)
         status = health_query(h, db, SQL(activity, .endpoints = TEXT(names.data)), &h->endpoints);
     buf_release(&names);
-    return status == ST_OK ? load_numbers(h, db, health_responders_sql, responders) : status;
+    return status == ST_OK ? load_numbers(h, db, health_responders_sql, NULL, responders) : status;
 }
 
 /* Runs in one snapshot, so that figures and findings agree. A rule may depend on earlier ones. */
@@ -269,6 +264,7 @@ void health_release(struct health *health)
     db_rows_free(health->unexpected_roles);
     db_rows_free(health->pauses);
     db_rows_free(health->libraries);
+    db_rows_free(health->backlog);
     health->endpoints = health->response_times = health->pauses = health->unexpected_roles = NULL;
     health->libraries = health->confirming = health->backlog = NULL;
     health->database = NULL;
@@ -282,31 +278,22 @@ enum status health_event_types(struct db *db, struct db_rows **rows)
     return view_query(db, health_event_types_sql, NULL, rows);
 }
 
-static const char restore_backlog_sql[] =
-    "SELECT num_nulls(set_config('hookonce.backlog_forwards', $1, true),\n"
-    "                 set_config('hookonce.backlog_events', $2, true))";
-
 /* Runs a query that uses the totals of forwards and events, as health_load has measured them. */
-static enum status query_with_backlog(struct db *db, const struct health *health, const char *sql,
-                                      const struct db_params *params, struct db_rows **rows)
+static enum status query_totals(struct db *db, const char *sql, const struct db_params *params,
+                                struct db_rows **rows)
 {
-    struct db_params backlog = {0};
     enum status status = view_begin_totals(db);
 
-    for (int i = 0; i < 2; i++)
-        db_text(&backlog, health->backlog != NULL ? db_value(health->backlog, 0, i) : NULL);
-    if (status == ST_OK)
-        status = sql_execute(db, restore_backlog_sql, &backlog);
     return db_end(db, status == ST_OK ? sql_query(db, sql, params, rows) : status);
 }
 
 enum status health_event_states(struct db *db, const struct health *health, struct db_rows **rows)
 {
-    return query_with_backlog(db, health, health_event_states_sql, NULL, rows);
+    return query_totals(db, SQL(health_event_states, .backlog = health_backlog(health)), rows);
 }
 
 enum status health_traffic(struct db *db, const struct health *health, const char *endpoint,
                            struct db_rows **rows)
 {
-    return query_with_backlog(db, health, SQL(health_traffic, .tenant = TEXT(endpoint)), rows);
+    return query_totals(db, SQL(health_traffic, .backlog = health_backlog(health), .tenant = TEXT(endpoint)), rows);
 }

@@ -2,8 +2,9 @@
 -- must be able to run all but health_api_versions.
 --
 -- A receipt with available_at = 'infinity' is a dead letter, and one that is due after the year 9000 is
--- held by a pause. A message with that value cannot be sent (message_state.sql), and one with
--- published_at = 'infinity' matches no sink.
+-- held by a pause. A message with published_at = 'infinity' matches no sink.
+
+-- import: admin/backlog.sql
 
 -- name: health_session
 -- The database's clock and name, whether this is a standby, and the members of health.readable.
@@ -23,6 +24,7 @@ SELECT extract(epoch FROM now())::bigint,
        :planner_settings
 
 -- name: health_queues
+-- with: backlog
 -- One row with the sizes and ages of the queues, in the order of load_queues in health.c.
 SELECT inbox.*, hour.*,
        (SELECT count(*) FROM webhook_reviews WHERE resolved_at IS NULL),
@@ -68,6 +70,7 @@ SELECT inbox.*, hour.*,
           FROM webhook_worker_status WHERE queue = 'receipts') AS workers
 
 -- name: health_real_messages
+-- with: backlog
 -- The outbox without test traffic, which must not raise findings: the dead letters, the age of the
 -- oldest message that can be sent, and the messages that match no sink. Only a thousand of those are examined for tests.
 SELECT *
@@ -111,6 +114,7 @@ SELECT event_type, count(*), sum(deliveries - 1)
  GROUP BY event_type ORDER BY 2 DESC, 1 LIMIT 20
 
 -- name: health_event_states
+-- with: backlog
 -- One row with the columns STATES_* of health.h. An event has the state of its unsent forwards, as in list.
 -- The oldest pending event is usually that of the first forward, but a backfill or a spool may have queued an older one
 -- later. That takes a look-up for each forward, so in a large backlog only a thousand are examined.
@@ -137,6 +141,7 @@ SELECT coalesce(sum(count) FILTER (WHERE pending), 0),
   FROM states
 
 -- name: health_traffic
+-- with: backlog
 -- A row for each endpoint that has a receipt from the last 48 hours, or an unprocessed one. The
 -- columns are TRAFFIC_* of health.h. Tenants are added up under their section.
 -- In the bars, the unsent forwards of the sink that lacks the most count as unprocessed events. They are counted in the

@@ -70,20 +70,6 @@ static void add_outdated_schema(struct health *h, enum severity severity)
                      advice);
 }
 
-/* Reports the keys of a forward that have no effect before a migration. */
-static void add_ineffective_keys(struct health *h, const struct conf_sink *sink)
-{
-    const bool timed = sink->latest && strcmp(conf_time_place(sink), CONF_TIME_OFF) != 0;
-    const struct finding f = {
-        .code = FINDING_SCHEMA_OUTDATED, .severity = SEVERITY_WARNING, .subject = sink->name};
-
-    if (timed || sink->delay_ms > 0)
-        findings_add(&h->findings, &f, "%s%s%s before schema version %d",
-                     sink->delay_ms > 0 ? "delay has no effect" : "",
-                     timed && sink->delay_ms > 0 ? ", and " : "",
-                     timed ? "latest goes by arrival" : "", DB_SCHEMA_EVENT_TIMES);
-}
-
 void evaluate_failure(struct health *h, const char *error)
 {
     struct finding f = {.severity = SEVERITY_CRITICAL, .subject = "database"};
@@ -92,7 +78,7 @@ void evaluate_failure(struct health *h, const char *error)
         add_critical(h, FINDING_CONFIG_UNUSABLE, "configuration", error);
         return;
     }
-    if (h->failure == ST_DB_SCHEMA_OLD) { /* no delivery can be stored */
+    if (h->failure == ST_DB_SCHEMA_OLD) { /* nothing is sent, and perhaps nothing stored */
         add_outdated_schema(h, SEVERITY_CRITICAL);
         return;
     }
@@ -308,11 +294,6 @@ enum status evaluate_installation(struct health *h, struct db *db)
                      "this server is a standby: it stores no deliveries, and its data may be old");
     if (h->schema_version > 0 && h->schema_version < h->schema_needed)
         add_outdated_schema(h, SEVERITY_WARNING);
-    for (int i = 0; h->conf != NULL && i < h->conf->sink_count; i++) {
-        if (h->schema_version > 0 && h->schema_version < DB_SCHEMA_EVENT_TIMES &&
-            h->conf->sinks[i].forwarded != NULL)
-            add_ineffective_keys(h, &h->conf->sinks[i]);
-    }
     if (h->gone_seconds >= RESTART_SECONDS)
         findings_add(&h->findings, &down, "no responder has run for %s",
                      text_age(h->gone_seconds, age));

@@ -16,7 +16,7 @@ WITH home AS MATERIALIZED (
     FROM home, pg_class WHERE relname = ANY ((SELECT $tables::name[])::name[]) AND relnamespace = schema
 ), function_grants AS MATERIALIZED (
   SELECT proname, grantee FROM home, pg_proc, aclexplode(proacl)
-   WHERE proname IN ('webhook_keep_variant', 'hookonce_queue_advance', 'hookonce_hold') AND pronamespace = schema
+   WHERE proname IN ('webhook_keep_variant', 'hookonce_queue_settle', 'hookonce_hold') AND pronamespace = schema
 ), grantees (grantee, receives) AS (
   SELECT grantee, attname = 'deliveries' AND privilege_type = 'UPDATE'
     FROM tables JOIN pg_attribute ON attrelid = tables.oid, aclexplode(attacl)
@@ -140,7 +140,7 @@ SELECT 'database', 0, 0, 0, * FROM obstacles
 -- works the queues. Only the narrow grants of db/roles.sql show that: a responder may have broad ones for its handlers.
 workers (grantee) AS (
   SELECT grantee FROM function_grants GROUP BY 1
-  HAVING bool_or(proname = 'hookonce_queue_advance') AND NOT bool_or(proname = 'hookonce_hold')
+  HAVING bool_or(proname = 'hookonce_queue_settle') AND NOT bool_or(proname = 'hookonce_hold')
    UNION
   SELECT grantee FROM tables JOIN pg_attribute ON attrelid = tables.oid AND attname = 'first_sent_at', aclexplode(attacl)
    WHERE relname = 'outbox' AND privilege_type = 'UPDATE'

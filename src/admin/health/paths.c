@@ -186,8 +186,7 @@ static bool list_paths(const struct health *h, struct buf *out)
         }
         add_rules(list, (struct use){e, "previous_id", .is_sole = false}, e->own.older_id);
         add_decoded(list, e);
-        if (h->schema_version >= DB_SCHEMA_EVENT_TIMES)
-            add_event_time(list, e);
+        add_event_time(list, e);
     }
     any = list.node == NULL || json_object_array_length(list.node) > 0;
     jsonbuild_finish(list);

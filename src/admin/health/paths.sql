@@ -43,7 +43,7 @@ SELECT section, extract(epoch FROM since)::bigint, extract(epoch FROM latest)::b
   FROM jsonb_to_recordset($argument) AS p (section text, key text, place text, types text, by_index boolean, is_sole boolean),
        LATERAL (
        WITH sample AS MATERIALIZED (
-         SELECT received_at, CASE WHEN key = 'event_time' THEN (SELECT :event_time::text FROM (SELECT place) AS given (time_place))
+         SELECT received_at, CASE WHEN key = 'event_time' THEN hookonce_event_time(place, payload, request, received_at)::text
                                   WHEN by_index THEN payload #>> hookonce_steps(substr(place, 6))
                                   ELSE hookonce_place(place, payload, NULL) END IS NOT NULL AS has_value
            FROM (SELECT * FROM ranked

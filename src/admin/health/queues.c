@@ -104,12 +104,12 @@ static enum status evaluate_sink(struct health *h, struct db *db, const struct c
 
 static enum status evaluate_forwarding(struct health *h, struct db *db)
 {
-    enum status status = rule_run(h, db, queues_unsent_forwards_sql, NULL, classify_unsent);
+    enum status status = rule_run(h, db, SQL(queues_unsent_forwards, .backlog = health_backlog(h)), classify_unsent);
 
     if (status == ST_OK)
-        status = rule_run(h, db, queues_routed_sql, NULL, classify_routed);
+        status = rule_run(h, db, SQL(queues_routed, .backlog = health_backlog(h)), classify_routed);
     if (status == ST_OK)
-        status = rule_run(h, db, queues_unqueued_sql, NULL, classify_unqueued);
+        status = rule_run(h, db, SQL(queues_unqueued, .backlog = health_backlog(h)), classify_unqueued);
     for (int i = 0; status == ST_OK && i < h->sink_count; i++)
         status = evaluate_sink(h, db, &h->conf->sinks[i]);
     return status;
@@ -142,7 +142,7 @@ static enum status evaluate_pauses(struct health *h, struct db *db)
         return ST_OK;
     for (int row = 0; row < db_rows_count(h->pauses); row++)
         evaluate_pause(h, row);
-    status = sql_count(db, queues_unpaused_age_sql, NULL, &seconds);
+    status = sql_count(db, SQL(queues_unpaused_age, .backlog = health_backlog(h)), &seconds);
     if (seconds < h->queues.unsent_seconds)
         h->queues.unsent_seconds = seconds;
     return status;
@@ -187,7 +187,7 @@ static void classify_reviews(struct health *h, struct finding *f, const struct d
 
 static enum status evaluate_reviews(struct health *h, struct db *db)
 {
-    return rule_run(h, db, SQL(queues_open_reviews, .for_tenant = BOOL(h->tenant != NULL)),
+    return rule_run(h, db, SQL(queues_open_reviews, .backlog = health_backlog(h), .for_tenant = BOOL(h->tenant != NULL)),
                     classify_reviews);
 }
 
@@ -267,7 +267,7 @@ static enum status evaluate_holds(struct health *h, struct db *db)
         if (!sink_is_stopped(h, hold.name))
             continue;
         if (of_tenant && tenants == NULL)
-            status = health_query(h, db, queues_tenants_sql, NULL, &tenants);
+            status = health_query(h, db, SQL(queues_tenants, .backlog = health_backlog(h)), &tenants);
         if (status != ST_OK)
             return status;
         evaluate_hold(h, &hold,

@@ -1,7 +1,9 @@
 -- The queries of queues.c. All but queues_unpaused_age and queues_tenants begin with the columns RULE_* of rules.h.
+-- import: admin/backlog.sql
 -- import: outbox/queue/routing.sql
 
 -- name: queues_unsent_forwards
+-- with: backlog
 -- The unsent forwards, by sink and endpoint.
 SELECT sink, extract(epoch FROM min(since))::bigint, extract(epoch FROM max(latest))::bigint, sum(count), endpoint
   FROM :backlog_forwards AS f
@@ -9,6 +11,7 @@ SELECT sink, extract(epoch FROM min(since))::bigint, extract(epoch FROM max(late
  GROUP BY sink, endpoint
 
 -- name: queues_routed
+-- with: backlog
 -- The unsent messages of handlers by sink, and those that its filter withholds. The detail is the number of the latter.
 SELECT sink, extract(epoch FROM min(since))::bigint, extract(epoch FROM max(latest))::bigint, sum(count),
        sum(count) FILTER (WHERE withheld)
@@ -16,12 +19,14 @@ SELECT sink, extract(epoch FROM min(since))::bigint, extract(epoch FROM max(late
  GROUP BY sink
 
 -- name: queues_unqueued
--- Unsent messages that are marked as routed but are in no queue, as after a trigger was disabled.
+-- with: backlog
+-- Unsent messages that are marked as routed but are in no queue, as after the queue's table was lost.
 SELECT 'outbox', extract(epoch FROM min(since))::bigint, extract(epoch FROM max(latest))::bigint, sum(count)
   FROM :backlog_messages AS m WHERE lost
 HAVING count(*) > 0
 
 -- name: queues_tenants
+-- with: backlog
 -- For each tenant of a sink, as SINK/TENANT: its unsent forwards, and the age in seconds of the oldest one
 -- that can be sent.
 SELECT name, sum(count), extract(epoch FROM now() - min(sendable_since))::bigint
@@ -49,6 +54,7 @@ HAVING bool_and(outcome = 'ignored')
                     WHERE coalesce(sink = $sink, event_type ILIKE ANY (ARRAY(TABLE patterns))))
 
 -- name: queues_unpaused_age
+-- with: backlog
 -- The age in seconds of the oldest message that can be sent, not counting the forwards that a pause
 -- holds. The sink of a paused tenant still serves the other tenants, so their forwards do count.
 SELECT extract(epoch FROM now() - least(min(sendable_since),
@@ -68,6 +74,7 @@ SELECT 'outbox', 0, 0, 0, coalesce(string_agg(format('%s of %s', left(event_type
          LIMIT 5) AS types
 
 -- name: queues_open_reviews
+-- with: backlog
 -- Open reviews by endpoint and reason. A review that mirrors a sink's state or a dead letter is left out,
 -- because those have findings of their own. $for_tenant: the backlog is one tenant's, so it may lack those dead letters.
 SELECT endpoint, extract(epoch FROM since)::bigint, extract(epoch FROM latest)::bigint, count, reason

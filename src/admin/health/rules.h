@@ -5,6 +5,7 @@
 #ifndef HOOKONCE_HEALTH_RULES_H
 #define HOOKONCE_HEALTH_RULES_H
 
+#include "admin/backlog.sql.h"
 #include "admin/health.h"
 
 enum { CRON_LATE_SECONDS = 4500 }; /* some hosts run cron jobs only hourly */
@@ -13,6 +14,8 @@ enum { CRON_LATE_SECONDS = 4500 }; /* some hosts run cron jobs only hourly */
  * keeps them until health_release. */
 enum status health_query(struct health *h, struct db *db, const char *sql,
                          const struct db_params *params, struct db_rows **rows) MUST_CHECK;
+/* Returns the parameters of a query that uses the totals of admin/backlog.sql. */
+struct backlog_values health_backlog(const struct health *h) MUST_CHECK;
 
 /* The first columns of every rule's query. Times are in seconds since 1970. */
 enum { RULE_SUBJECT, RULE_SINCE, RULE_LATEST, RULE_COUNT, RULE_DETAIL, RULE_COLUMNS };

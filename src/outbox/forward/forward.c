@@ -21,12 +21,11 @@ static bool needs_facts(const struct attempt *a, enum attempt_state state)
 static enum status read_forwards(struct db *db, const struct attempt *list,
                                  enum attempt_state state, struct db_rows **rows)
 {
-    bool lists = false, latest = false;
+    bool lists = false;
     enum status status;
-    struct buf ids, places;
+    struct buf ids;
 
     buf_init(&ids, INT32_MAX);
-    buf_init(&places, INT32_MAX);
     for (const struct attempt *a = list; a != NULL; a = a->next) {
         const struct conf_endpoint *e = a->sink->forwarded;
 
@@ -34,23 +33,13 @@ static enum status read_forwards(struct db *db, const struct attempt *list,
             continue;
         buf_format(&ids, "%s%" PRId64, ids.len == 0 ? "" : ",", a->row);
         lists |= e != NULL && e->wrong == NULL && e->policy.scheme->each != NULL;
-        buf_format(&places, "%s ", a->sink->latest ? conf_time_place(a->sink) : "");
-        latest |= a->sink->latest;
     }
-    status = buf_failed(&places) ? ST_NOMEM : buf_status(&ids, ST_INTERNAL);
-    if (status == ST_OK && latest)
-        status = db_refresh_schema_version(db, DB_SCHEMA_EVENT_TIMES);
+    status = buf_status(&ids, ST_INTERNAL);
     if (status == ST_OK && ids.len > 0)
-        status =
-            sink_queue_read(db,
-                            db_schema_version(db) < DB_SCHEMA_EVENT_TIMES ? forward_messages_40_sql
-                                                                          : forward_messages_sql,
-                            PARAMS(forward_batch, .ids = TEXT(ids.data),
+        status = sink_queue_read(db, SQL(forward_messages, .ids = TEXT(ids.data),
                                    .with_receipts = BOOL(state == ATTEMPT_CLAIMED),
-                                   .any_lists = BOOL(lists), .time_places = TEXT(places.data)),
-                            rows);
+                                   .any_lists = BOOL(lists)), rows);
     buf_release(&ids);
-    buf_release(&places);
     return status;
 }
 

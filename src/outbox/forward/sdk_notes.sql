@@ -1,21 +1,14 @@
 -- import: outbox/sink/route.sql
 
 -- name: sdk_notes_stored
-SELECT name, replace(library, '; deferred-jobs', ''), confirmed, to_jsonb(s) ->> 'route', library LIKE '%; deferred-jobs'
-  FROM hookonce_sinks AS s WHERE strpos(name, '/') = 0
-
--- part: sdk_notes_updated
--- The flag deferred-jobs stays, because only some of a route's events may have jobs.
-excluded.library || CASE WHEN NOT $defers AND s.library LIKE '%; deferred-jobs' THEN '; deferred-jobs' ELSE '' END
+SELECT name, library, confirmed, route, defers_jobs FROM hookonce_sinks WHERE strpos(name, '/') = 0
 
 -- name: sdk_notes_library
-INSERT INTO hookonce_sinks AS s (name, library, confirmed)
-SELECT $sink, $library || CASE WHEN $defers THEN '; deferred-jobs' ELSE '' END, true WHERE
+-- defers_jobs stays true, because only some of a route's events may have jobs.
+INSERT INTO hookonce_sinks AS s (name, library, confirmed, defers_jobs) SELECT $sink, $library, true, $defers WHERE
 -- include: same_route
-ON CONFLICT (name) DO UPDATE SET confirmed = true, library =
--- include: sdk_notes_updated
- WHERE NOT s.confirmed OR s.library IS DISTINCT FROM
--- include: sdk_notes_updated
+ON CONFLICT (name) DO UPDATE SET confirmed = true, library = $library, defers_jobs = s.defers_jobs OR $defers
+ WHERE NOT s.confirmed OR s.library IS DISTINCT FROM $library OR $defers AND NOT s.defers_jobs
 
 -- name: sdk_notes_confirmed
 -- For a confirmation that names no library: a mark of hookonce_once, or a command's output.

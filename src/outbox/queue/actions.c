@@ -2,6 +2,8 @@
 
 #include "outbox/queue/actions.sql.h"
 
+#include <stdio.h>
+
 static enum status execute(struct db *db, const char *sql, const struct db_params *params)
 {
     struct db_rows *rows = NULL;
@@ -11,17 +13,38 @@ static enum status execute(struct db *db, const char *sql, const struct db_param
     return status;
 }
 
-/* Runs queue_release, and then the statements, which end with NULL. */
-static enum status change(struct db *db, const char *const *statements, const char *ids,
-                          const char *sink, bool resends)
+static struct queue_action_values bind_action(const char *ids, const char *sink,
+                                              const struct queue_resend *resend)
 {
-    const struct db_params *params =
-        PARAMS(queue_action, .ids = TEXT(ids), .sink = TEXT(sink),
-               .note = TEXT(resends ? "sent again" : "skipped"), .resends = BOOL(resends));
+    return VALUES(queue_action, .ids = TEXT(ids), .sink = TEXT(sink),
+                  .note = TEXT(resend != NULL ? "sent again" : "skipped"),
+                  .resends = BOOL(resend != NULL), .replays = BOOL(resend != NULL && resend->replays),
+                  .rules = TEXT(resend != NULL ? resend->rules : NULL),
+                  .overrules = BOOL(resend != NULL && resend->overrules));
+}
+
+/* Runs queue_release, and then the statements, which end with NULL. */
+static enum status change(struct db *db, const char *const *statements,
+                          struct queue_action_values values)
+{
+    const struct db_params *params = PARAMS(queue_release, .queue_action = values);
     enum status status = execute(db, queue_release_sql, params);
 
     for (; status == ST_OK && *statements != NULL; statements++)
         status = execute(db, *statements, params);
+    return status;
+}
+
+static enum status requeue_forwards(struct db *db, struct queue_action_values values)
+{
+    struct db_rows *rows = NULL;
+    enum status status = db_query(db, SQL(queue_requeue, .queue_action = values), &rows);
+
+    if (status == ST_OK) {
+        values.ids = TEXT(db_value(rows, 0, 0));
+        status = execute(db, SQL(queue_set_rule, .queue_action = values));
+    }
+    db_rows_free(rows);
     return status;
 }
 
@@ -30,23 +53,19 @@ enum status queue_lock(struct db *db, const char *ids)
     return execute(db, SQL(queue_lock, .ids = TEXT(ids)));
 }
 
-enum status queue_retry(struct db *db, const char *ids, const char *sink)
+enum status queue_retry(struct db *db, const char *ids, const char *sink,
+                        const struct queue_resend *resend)
 {
     static const char *const for_all[] = {queue_retry_sql, queue_resend_sql, NULL};
     static const char *const for_one[] = {queue_retry_sql, queue_forget_resend_sql,
                                           queue_resend_to_sink_sql, NULL};
+    const struct queue_action_values values = bind_action(ids, sink, resend);
     /* The queue's statistics are stale, and a scan would compare each row with each id. */
     enum status status = db_script(db, "SET LOCAL enable_seqscan = off; SET LOCAL jit = off");
 
-    return status == ST_OK ? change(db, sink == NULL ? for_all : for_one, ids, sink, true) : status;
-}
-
-/* The trigger hookonce_message_replayed reads the setting. */
-enum status queue_replay(struct db *db, const char *ids)
-{
-    enum status status = db_script(db, "SET LOCAL hookonce.replaying = on");
-
-    return status == ST_OK ? queue_retry(db, ids, NULL) : status;
+    if (status == ST_OK)
+        status = change(db, sink == NULL ? for_all : for_one, values);
+    return status == ST_OK ? requeue_forwards(db, values) : status;
 }
 
 enum status queue_skip(struct db *db, const char *ids, const char *sink)
@@ -54,10 +73,26 @@ enum status queue_skip(struct db *db, const char *ids, const char *sink)
     const char *const statements[] = {sink == NULL ? queue_skip_sql : queue_skip_for_sink_sql,
                                       NULL};
 
-    return change(db, statements, ids, sink, false);
+    return change(db, statements, bind_action(ids, sink, NULL));
 }
 
 enum status queue_make_due(struct db *db, const char *destination)
 {
     return execute(db, SQL(queue_make_due, .destination = TEXT(destination)));
+}
+
+const char *queue_rules(const struct conf *conf, char out[QUEUE_RULES_MAX])
+{
+    size_t len = 0;
+
+    out[0] = '\0';
+    for (int i = 0; conf != NULL && i < conf->sink_count && len < QUEUE_RULES_MAX; i++) {
+        const struct conf_sink *sink = &conf->sinks[i];
+        const char *tab = sink->latest ? "\t" : "";
+
+        len += (size_t)snprintf(out + len, QUEUE_RULES_MAX - len, "%s%s%s%s%s\n", sink->name, tab,
+                                sink->latest ? sink->order : "", tab,
+                                sink->latest ? conf_time_place(sink) : "");
+    }
+    return out;
 }

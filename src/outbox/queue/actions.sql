@@ -1,27 +1,37 @@
 -- An operator's changes to the queues. $ids is an array of message ids, and $sink the only sink to change, or null.
 -- The array is written as ANY ((SELECT $ids::bigint[])::bigint[]), so that it is parsed once and the plan does not depend
 -- on its length.
--- set: queue_action $ids $sink $note $resends
+-- set: queue_action $ids $sink $note $resends $replays $rules $overrules
 
 -- name: queue_lock
 SELECT FROM outbox WHERE id = ANY ((SELECT $ids::bigint[])::bigint[]) ORDER BY id FOR UPDATE
 
+-- part: queue_resend_rule
+-- The place of the event's time if the forward o comes under latest when it is resent; else null. Today's rule counts if
+-- it has the order under which the forward was queued, and the forward's own if its sink is not configured.
+-- $rules: a line for each sink; its name, and with latest = on its order and time places, separated by tabs.
+(SELECT CASE WHEN rule IS NULL THEN time_place WHEN (rule[2] <> order_place) IS NOT TRUE THEN rule[3] END
+   FROM hookonce_arrivals, string_to_array(substring($rules::text, '(?n)^' || o.sink || '(?:\t.*)?$'), E'\t') AS rule
+  WHERE message_id = o.id)
+
 -- name: queue_retry
 -- with: queue_action
--- Makes unfinished deliveries due, with a fresh count of attempts. What a filter withholds stays so.
+-- Makes unfinished deliveries due, with a fresh count of attempts. A dead letter goes back into the line of its aggregate.
+-- What a filter withholds stays so.
 UPDATE hookonce_queue
-   SET attempts = 0, available_at = now(), lease_token = NULL, first_sent_at = NULL, outage = NULL, recoveries = NULL
- WHERE message_id = ANY ((SELECT $ids::bigint[])::bigint[]) AND ($sink::text IS NULL OR sink = $sink)
-   AND (available_at < '9000-01-01' OR available_at = 'infinity')
+   SET state = CASE WHEN state IN ('new', 'blocked') THEN state WHEN state = 'dead' AND order_key IS NOT NULL THEN 'new' ELSE 'pending' END,
+       attempts = 0, available_at = now(), lease_token = NULL, first_sent_at = NULL, outage = NULL, early_retries = 0
+ WHERE message_id = ANY ((SELECT $ids::bigint[])::bigint[]) AND ($sink::text IS NULL OR sink = $sink) AND state <> 'withheld'
 
 -- name: queue_resend
 -- with: queue_action
--- Starts the messages that are in no queue afresh. Clearing published_at queues a forward, and has any other message
--- routed to all of its sinks again.
+-- Starts the messages that are in no queue afresh: they are routed to all of their sinks again. With $replays, a delivered
+-- forward gets a new key. That is made from a time, because a counter would repeat after a restore.
 UPDATE outbox
-   SET attempts = 0, available_at = now(), first_sent_at = NULL, published_at = NULL,
+   SET attempts = 0, available_at = now(), first_sent_at = NULL, published_at = NULL, routing = NULL,
        delivered_to = CASE WHEN published_at IS NULL THEN delivered_to END,
-       last_error = CASE WHEN published_at IS NULL THEN last_error END
+       last_error = CASE WHEN published_at IS NULL THEN last_error END,
+       replay = CASE WHEN $replays AND sink = ANY (delivered_to) THEN extract(epoch FROM clock_timestamp())::text ELSE replay END
  WHERE id = ANY ((SELECT $ids::bigint[])::bigint[])
    AND (SELECT true FROM hookonce_queue WHERE message_id = id LIMIT 1) IS NULL
 
@@ -43,23 +53,37 @@ UPDATE outbox
        replay_sinks = CASE WHEN published_at IS NOT NULL OR replay_sinks IS NOT NULL
                            THEN array_append(array_remove(replay_sinks, $sink), $sink) END,
        last_error = CASE WHEN published_at IS NULL THEN last_error END,
-       (attempts, available_at, first_sent_at) = (
-         SELECT attempts, available_at, first_sent_at WHERE published_at IS NULL AND routing IS NOT NULL
-         UNION ALL
-         SELECT 0, now(), NULL WHERE published_at IS NOT NULL OR routing IS NULL)
+       attempts = 0, available_at = now(), first_sent_at = NULL, routing = CASE WHEN routing IS NOT NULL THEN 0 END
  WHERE id = ANY ((SELECT $ids::bigint[])::bigint[])
    AND (SELECT true FROM hookonce_queue WHERE message_id = id AND sink = $sink) IS NULL
 
+-- name: queue_requeue
+-- with: queue_action
+-- Follows a resend, because forwards need no routing. Returns those that it has queued.
+SELECT hookonce_requeue($ids::bigint[])
+
+-- name: queue_set_rule
+-- with: queue_action
+-- For the forwards of queue_requeue. With $overrules, no event that is stored by now supersedes the resent forwards, and those that
+-- would have been superseded go first.
+UPDATE hookonce_queue AS q
+   SET (latest, overrules, ordered_at) = (
+       SELECT place, CASE WHEN $overrules THEN (SELECT max(message_id) FROM hookonce_arrivals) END,
+              CASE WHEN $overrules AND place IS NOT NULL AND hookonce_superseded(id, place) THEN 'epoch' ELSE ordered_at END
+         FROM (SELECT q.message_id AS id, q.sink) AS o, LATERAL (SELECT
+                -- include: queue_resend_rule
+              OFFSET 0) AS under (place))
+ WHERE message_id = ANY ((SELECT $ids::bigint[])::bigint[]) AND order_key IS NOT NULL
+
 -- name: queue_skip
 -- with: queue_action
--- The trigger hookonce_message_changed deletes the deliveries, here and in the next statement.
+-- The trigger hookonce_message_withdrawn deletes the deliveries.
 UPDATE outbox SET published_at = now(), skipped_at = now(), last_error = 'skipped'
  WHERE id = ANY ((SELECT $ids::bigint[])::bigint[])
 
 -- name: queue_skip_for_sink
 -- with: queue_action
-UPDATE outbox SET skipped_sinks = array_append(skipped_sinks, $sink)
- WHERE id = ANY ((SELECT $ids::bigint[])::bigint[])
+INSERT INTO hookonce_unsettled SELECT hookonce_queue_finish($ids::bigint[], $sink, 'skipped')
 
 -- name: queue_release
 -- with: queue_action
@@ -88,7 +112,5 @@ UPDATE hookonce_sinks
 -- name: queue_make_due
 -- Ends the backoff of the failed deliveries to a destination, SINK or SINK/TENANT.
 UPDATE hookonce_queue SET available_at = now()
- WHERE sink = split_part($destination, '/', 1) AND NOT blocked AND isfinite(available_at)
-   AND available_at > now() AND available_at < '9000-01-01' AND attempts > 0 AND lease_token IS NULL
-   AND (SELECT true FROM outbox
-         WHERE id = message_id AND split_part($destination, '/', 2) IN ('', split_part(source_endpoint, '/', 2)) FOR NO KEY UPDATE)
+ WHERE state = 'retrying' AND sink = split_part($destination, '/', 1) AND split_part($destination, '/', 2) IN ('', tenant)
+   AND available_at > now() AND (SELECT true FROM outbox WHERE id = message_id FOR NO KEY UPDATE)

@@ -15,9 +15,9 @@ void sink_cursor_begin(struct sink_cursor *c)
         *c = (struct sink_cursor){.rescan = c->rescan};
 }
 
-void sink_cursor_pass(struct sink_cursor *c, int64_t due_us, int64_t message_id)
+void sink_cursor_pass(struct sink_cursor *c, int64_t due_us, int64_t message_id, bool first)
 {
-    if (due_us > c->due_us || (due_us == c->due_us && message_id > c->message_id)) {
+    if (first || due_us < c->due_us || (due_us == c->due_us && message_id < c->message_id)) {
         c->due_us = due_us;
         c->message_id = message_id;
     }
@@ -35,7 +35,7 @@ static struct jsonbuild add_tier(struct jsonbuild tiers, enum tier tier, int mos
 {
     const struct jsonbuild options = jsonbuild_add(tiers, NULL, json_object_new_object());
 
-    jsonbuild_add(options, "retries", json_object_new_boolean(tier == TIER_RETRIES));
+    jsonbuild_text(options, "states", tier == TIER_RETRIES ? "{sending,retrying}" : "{pending}");
     jsonbuild_number(options, "most", most);
     return options;
 }

@@ -1,72 +1,67 @@
--- The notes at the top of sink_queue.sql apply here too. The parts are conditions on a delivery q of hookonce_queue.
+-- The notes at the top of sink_queue.sql apply here too.
 -- import: outbox/queue/sink_queue.sql
 
--- part: claim_earlier
--- An unblocked delivery of the same aggregate that must be sent first.
-SELECT true FROM hookonce_queue
- WHERE (~order_key) = (~q.order_key) AND blocked::integer = 0 AND message_id + 0 < q.message_id LIMIT 1
+-- part: claim_tenants
+-- The tenants for which the sink "wanted" has deliveries in the state of_state, and that are neither held nor paused. Each
+-- costs one index look-up. The empty tenant stands for a sink without tenants.
+WITH RECURSIVE found (tenant) AS (
+  SELECT ''
+  UNION ALL
+  SELECT next.* FROM found, LATERAL (
+    SELECT tenant FROM hookonce_queue
+     WHERE state IN ('pending', 'sending', 'retrying') AND (sink, state) = (wanted.name, of_state) AND tenant > found.tenant
+     ORDER BY tenant LIMIT 1) AS next
+)
+SELECT tenant FROM found
+ WHERE tenant = '' OR wanted.name || '/' || tenant NOT IN (TABLE held)
+                      AND concat($forwards ->> wanted.name, '/', tenant) NOT IN (SELECT endpoint FROM hookonce_pauses)
 
--- part: claim_is_head
--- No delivery of the aggregate must be sent first. If q was routed behind others, a blocked one counts too.
-CASE WHEN q.follows
-     THEN (SELECT true FROM hookonce_queue
-            WHERE order_key = q.order_key AND message_id * 1 < q.message_id ORDER BY message_id * 1 DESC LIMIT 1)
-     ELSE (
-       -- include: claim_earlier
-     ) END IS NULL
-
--- part: claim_is_after_cursor
--- The tier is read from its cursor on, or from its newest delivery. Parked deliveries (sweep.sql) are due before 1970.
-(available_at, message_id) > (
-  greatest('epoch', timestamptz 'epoch' + tier.due_us * interval '1 microsecond',
-           CASE WHEN tier.caught_up THEN now() - interval '5 seconds' END,
-           (SELECT available_at FROM hookonce_queue
-             WHERE tier.newest AND sink = wanted.name AND NOT blocked AND isfinite(available_at)
-               AND available_at <= now() AND attempts = 0
-             ORDER BY available_at DESC LIMIT 1)),
-  coalesce(tier.after_id, 0))
-
--- part: claim_overlaps_none
--- A replayed message waits while a later one of its aggregate is in flight.
-(SELECT true FROM hookonce_queue
-  WHERE (~order_key) = (~q.order_key) AND blocked::integer = 0 AND message_id + 0 > q.message_id
-    AND lease_token IS NOT NULL AND available_at > now() AND available_at < 'infinity' LIMIT 1) IS NULL
-
--- part: claim_locks_message
--- FOR UPDATE skips the message while an application's transaction that called hookonce_once is open. The forward of a
--- tenant that is paused or held is skipped too.
-(SELECT true FROM outbox
-  WHERE (outbox.sink IS NULL OR strpos(source_endpoint, '/') = 0
-         OR source_endpoint NOT IN (SELECT endpoint FROM hookonce_pauses)
-            AND outbox.sink || '/' || split_part(source_endpoint, '/', 2) NOT IN (TABLE held))
-    AND id = message_id FOR UPDATE SKIP LOCKED)
+-- part: claim_due
+-- Follows a select list: the due deliveries in the state of_state to one tenant.
+FROM hookonce_queue AS q
+WHERE state IN ('pending', 'sending', 'retrying') AND (sink, state, tenant) = (wanted.name, of_state, open.tenant)
+  AND available_at <= now()
 
 -- part: claim_tier
--- Locks the first due deliveries in a tier of a sink. One that is no head will be blocked, which needs a lock on an
--- earlier one.
-SELECT q.ctid AS row_version, head, available_at AS due_at, lease_token AS lost_token
-  FROM hookonce_queue AS q, LATERAL (SELECT
-         -- include: claim_is_head
-       OFFSET 0) AS place (head)
- WHERE sink = wanted.name AND NOT blocked AND isfinite(available_at) AND available_at <= now()
-   AND (attempts > 0) = tier.retries AND attempts < $max_attempts AND
-   -- include: claim_is_after_cursor
-   AND
-   -- include: claim_overlaps_none
-   AND CASE WHEN head OR (
-              -- include: claim_earlier
-              FOR SHARE SKIP LOCKED) THEN
-         -- include: claim_locks_message
-       END
- ORDER BY available_at, message_id LIMIT tier.most
-   FOR NO KEY UPDATE OF q SKIP LOCKED
+-- Locks the first due deliveries in a tier of a sink. The tenant that has waited longest is served first, from the tier's
+-- cursor on. With tier.newest, only the newest delivery is taken.
+SELECT of_tenant.*
+  FROM (SELECT of_state, tenant, start.*
+          FROM unnest(tier.states) AS of_state, LATERAL (
+                 -- include: claim_tenants
+               ) AS open, LATERAL (
+                 (SELECT available_at, message_id
+                    -- include: claim_due
+                    AND tier.newest IS NULL
+                    AND (available_at, message_id) > (greatest(timestamptz 'epoch' + coalesce(tier.due_us, 0) * interval '1 microsecond',
+                                                               CASE WHEN tier.caught_up THEN now() - interval '5 seconds' END),
+                                                      coalesce(tier.after_id, 0))
+                   ORDER BY 1, 2 LIMIT 1)
+                 UNION ALL
+                 (SELECT available_at, message_id
+                    -- include: claim_due
+                    AND tier.newest ORDER BY 1 DESC, 2 DESC LIMIT 1)) AS start (start_at, start_id)
+         ORDER BY CASE WHEN tier.newest THEN start_at END DESC, start_at, start_id OFFSET 0) AS open, LATERAL (
+       SELECT ctid AS row_version, available_at AS due_at, lease_token AS lost_token
+         -- include: claim_due
+         AND (available_at, message_id) >= (start_at, start_id) AND attempts < $max_attempts
+         AND CASE
+             -- An earlier event has been stored late, and will take this one's place.
+             WHEN order_key IS NOT NULL
+                  AND (SELECT state = 'new' AND (ordered_at, message_id) < (q.ordered_at, q.message_id) FROM hookonce_queue
+                        WHERE order_key = q.order_key AND state IN ('new', 'blocked', 'dead', 'withheld')
+                        ORDER BY ordered_at, message_id LIMIT 1) THEN false
+             -- FOR UPDATE skips the message while an application's transaction that called hookonce_once is open.
+             ELSE (SELECT true FROM outbox WHERE id = message_id FOR UPDATE SKIP LOCKED) END
+        ORDER BY available_at, message_id LIMIT tier.most FOR NO KEY UPDATE OF q SKIP LOCKED) AS of_tenant
+ LIMIT tier.most
 
 -- name: sink_queue_claim
--- Leases due deliveries, and blocks those that turn out to have an earlier delivery in their aggregate.
---   $sinks     {sink: {most, tiers: [{retries, most, newest, and the members of its struct sink_cursor}]}}
+-- Leases due deliveries. One whose lease has expired is due again.
+--   $sinks     {sink: {most, tiers: [{states, most, newest, and the members of its struct sink_cursor}]}}
 --              A tier has the sink's untried deliveries or its retries. Tiers are read in order until the sink has its most.
 --   $forwards  {sink: the endpoint that forwards to it, or ""}
--- Returns the CLAIM_ columns of attempt.h, or a single row of nulls if deliveries were blocked but none was leased.
+-- Returns the CLAIM_ columns of attempt.h.
 WITH held AS (
   -- include: sink_queue_held
 ), wanted AS (
@@ -78,22 +73,18 @@ WITH held AS (
   SELECT of_sink.* FROM wanted, LATERAL (
     SELECT of_tier.*
       FROM jsonb_to_recordset(options -> 'tiers')
-           AS tier (retries boolean, most integer, newest boolean, due_us bigint, after_id bigint, caught_up boolean), LATERAL (
+           AS tier (states text[], most integer, newest boolean, due_us bigint, after_id bigint, caught_up boolean), LATERAL (
              -- include: claim_tier
            ) AS of_tier
      LIMIT (options ->> 'most')::integer) AS of_sink
-), behind AS (
-  -- A row that has changed since this statement's snapshot has another ctid, and is left to the next claim.
-  UPDATE hookonce_queue SET blocked = true, attempts = 0, lease_token = NULL, outage = NULL, recoveries = NULL
-    FROM due WHERE ctid = row_version AND NOT head
-  RETURNING message_id
 ), leased AS (
+  -- A row that has changed since this statement's snapshot has another ctid, and is left to the next claim.
   UPDATE hookonce_queue
-     SET attempts = attempts + 1, available_at = now() + make_interval(secs => $lease_seconds),
+     SET state = 'sending', attempts = attempts + 1, available_at = now() + make_interval(secs => $lease_seconds),
          lease_token = nextval('outbox_lease_tokens'), first_sent_at = coalesce(first_sent_at, now())
-    FROM due WHERE ctid = row_version AND head
+    FROM due WHERE ctid = row_version
   RETURNING message_id, sink, lease_token, attempts, first_sent_at, due_at, lost_token, failed_attempt, last_error,
-            unconfirmed_at, recoveries
+            unconfirmed_at, early_retries, order_key
 )
 SELECT key, lease_token, event_type, aggregate_type, aggregate_id,
        CASE WHEN forward THEN '' -- its body is in the receipt
@@ -105,13 +96,11 @@ SELECT key, lease_token, event_type, aggregate_type, aggregate_id,
        -- The past. An attempt whose dispatcher died has left a gap in the numbers. An operator's retry restarts them,
        -- and resets first_sent_at.
        CASE WHEN failed_attempt IS NOT NULL AND attempts IN (1, failed_attempt + 1) THEN coalesce(last_error, 'failed') END,
-       (SELECT count(*) FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at), ordered, lost_token, recoveries,
+       (SELECT count(*) FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at), order_key IS NOT NULL, lost_token, early_retries,
        attempts > 1 OR last_error IS NOT NULL
-  FROM leased
-       JOIN LATERAL (SELECT coalesce(idempotency_key, 'outbox:' || id) AS key, event_type, aggregate_type, aggregate_id,
-                            created_at, payload, sink IS NOT NULL AS forward, ordered
-                       FROM outbox WHERE id = message_id OFFSET 0) AS message ON true
-       FULL JOIN (SELECT FROM behind LIMIT 1) AS any_blocked ON true
+  FROM leased, LATERAL (SELECT coalesce(idempotency_key, 'outbox:' || id) AS key, event_type, aggregate_type, aggregate_id,
+                               created_at, payload, sink IS NOT NULL AS forward
+                          FROM outbox WHERE id = message_id OFFSET 0) AS message
 
 -- name: sink_queue_lost
 -- Adds the attempts whose expired leases a claim has taken over to the history. Returns the rows for lost_attempts.h.

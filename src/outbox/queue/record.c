@@ -49,6 +49,25 @@ static void add_unfinished(struct jsonbuild out, const struct attempt *a, const 
     add_flag(out, "seen", attempt_seen(a));
 }
 
+/* Adds what a delivered forward keeps of its last attempt. */
+static void add_delivered(struct jsonbuild out, const struct attempt *a)
+{
+    struct jsonbuild result;
+
+    jsonbuild_text(out, "outcome", "delivered");
+    if (!a->forward)
+        return;
+    result = jsonbuild_add(out, "result", json_object_new_object());
+    jsonbuild_text(result, "error", attempt_error(a));
+    add_flag(result, "echoed", a->result.echo == ECHO_KEY);
+    if (a->sent)
+        jsonbuild_number(result, "duration_ms", a->ms);
+    if (a->result.status != 0)
+        jsonbuild_number(result, "status", a->result.status);
+    if (a->result.response[0] != '\0')
+        jsonbuild_text(result, "response", a->result.response);
+}
+
 static void add_verdict(struct jsonbuild out, const struct attempt *a, int max_attempts)
 {
     const char *reason = attempt_dead_reason(a, max_attempts);
@@ -59,16 +78,14 @@ static void add_verdict(struct jsonbuild out, const struct attempt *a, int max_a
     attempt_destination(a, destination);
     if (a->sent && (a->verdict == VERDICT_DELIVERED || may_retry_early))
         jsonbuild_text(out, "destination", destination);
-    add_flag(out, "echoed", a->result.echo == ECHO_KEY);
     if (attempt_error(a) != NULL)
         add_error(out, a);
     if (a->verdict == VERDICT_DELIVERED) {
-        jsonbuild_text(out, "outcome", "delivered");
-        add_flag(out, "unordered", a->unordered);
+        add_delivered(out, a);
     } else if (a->verdict == VERDICT_SUPERSEDED) {
         jsonbuild_text(out, "outcome", "superseded");
     } else if (a->verdict == VERDICT_CONTRADICTORY) {
-        jsonbuild_text(out, "outcome", "contradictory");
+        add_delivered(out, a);
         jsonbuild_text(out, "reason", REVIEW_CONTRADICTION);
         jsonbuild_text(out, "advice", "also marked as applied; replay it if the effect is missing");
     } else {

@@ -9,15 +9,15 @@
 
 -- part: record_ours
 -- Reads the results, and locks the deliveries that still have our lease token. The outcome is
---   delivered, contradictory or superseded, which finish the delivery; failed or dead;
+--   delivered or superseded, which finish the delivery; failed or dead;
 --   returned (it was never started) or running (its lease is renewed).
-WITH result AS (
+WITH given AS (
   SELECT * FROM jsonb_to_recordset($results) AS r (
     token bigint, id bigint, outcome text,
     -- For recovery.h: where it was delivered, or whose recovery makes it due again.
     destination text,
-    -- The forward's key was echoed; no delivery waits for this one.
-    echoed boolean, unordered boolean,
+    -- For a finished delivery: what hookonce_queue_finish stores in its message.
+    result jsonb,
     -- For an unfinished delivery: the seconds until it is due again, and whether the sink may have the message.
     wait float8, seen boolean,
     -- A later claim returns these as the delivery's past.
@@ -25,68 +25,48 @@ WITH result AS (
     -- For hookonce_attempts, and for the review to open.
     started_ms_ago bigint, duration_ms integer, status integer, url text, reason text, advice text)
 ), ours AS (
-  SELECT * FROM result, LATERAL (
-    SELECT sink, attempts FROM hookonce_queue WHERE message_id = id AND lease_token = token FOR UPDATE SKIP LOCKED) AS delivery
+  SELECT * FROM given, LATERAL (
+    SELECT sink, attempts, order_key FROM hookonce_queue WHERE message_id = id AND lease_token = token FOR UPDATE SKIP LOCKED) AS delivery
    -- A forward is not superseded while an application's transaction that called hookonce_once is open.
-   WHERE CASE outcome WHEN 'superseded' THEN (SELECT true FROM outbox WHERE id = result.id FOR UPDATE SKIP LOCKED)
-                      ELSE (SELECT true FROM outbox WHERE id = result.id FOR NO KEY UPDATE SKIP LOCKED) END
+   WHERE CASE outcome WHEN 'superseded' THEN (SELECT true FROM outbox WHERE id = given.id FOR UPDATE SKIP LOCKED)
+                      ELSE (SELECT true FROM outbox WHERE id = given.id FOR NO KEY UPDATE SKIP LOCKED) END
 )
 
 -- part: record_tokens
-(SELECT coalesce(json_object_agg(token, token IN (SELECT token FROM ours)), '{}') FROM result
+(SELECT coalesce(json_object_agg(token, token IN (SELECT token FROM ours)), '{}') FROM given
   WHERE token IN (SELECT token FROM ours)
      OR (SELECT true FROM hookonce_queue WHERE message_id = id AND lease_token = token) IS NULL)
 
--- part: record_confirmations
--- The trigger hookonce_forward_confirmed sets confirmed_at, which the dispatcher's role may not update.
-FROM set_config('hookonce.confirmed', concat(',', (SELECT string_agg(id || ',', '') FROM result WHERE echoed)), true)
+-- part: record_finished
+-- Finishes deliveries, and returns the aggregates that they have led.
+SELECT key FROM (SELECT array_agg(id) AS ids, sink, outcome, jsonb_object_agg(id, result) AS results
+                   FROM ours WHERE outcome IN ('delivered', 'superseded') GROUP BY sink, outcome) AS batch,
+                hookonce_queue_finish(ids, sink, outcome, results) AS key
 
 -- name: sink_queue_record_delivered
 -- with: record
--- Deletes the deliveries, notes in their messages which sinks have them, and unblocks their successors.
 -- The second column lists the destinations for which this is a sign of recovery.
 -- include: record_ours
-, delivered AS (
-  DELETE FROM hookonce_queue
-   WHERE message_id = ANY (ARRAY(SELECT id FROM ours)) AND lease_token = ANY (ARRAY(SELECT token FROM ours))
-  RETURNING message_id, sink, order_key, attempts, first_sent_at, lease_token
-), by_message AS (
-  SELECT message_id, array_agg(sink)::text AS sinks, max(attempts) AS attempts, min(first_sent_at) AS since
-    FROM delivered GROUP BY 1
-)
 SELECT
   -- include: record_tokens
   , (SELECT string_agg(destination, ' ') FROM (SELECT DISTINCT destination FROM ours) AS signs WHERE (
        -- include: recovery_waiting
        LIMIT 1) IS NOT NULL),
-    (SELECT hookonce_queue_summarize(
-              array_agg(message_id),
-              jsonb_object_agg(message_id, sinks) || jsonb_build_object('attempts', jsonb_object_agg(message_id, attempts),
-                                                                        'first_sent_at', jsonb_object_agg(message_id, since)))
-       FROM by_message),
-    (SELECT hookonce_queue_advance(array_agg(order_key), array_agg(message_id)) FROM delivered
-      WHERE lease_token NOT IN (SELECT token FROM ours WHERE unordered) HAVING count(*) > 0)
--- include: record_confirmations
+    (SELECT hookonce_queue_settle(array_agg(key)) FROM (
+       -- include: record_finished
+     ) AS ended HAVING count(*) > 0)
 
 -- name: sink_queue_record_others
 -- with: record
 -- include: record_ours
-, closed AS (
-  -- These forwards keep an error. The trigger hookonce_message_changed deletes their deliveries.
-  UPDATE outbox
-     SET (published_at, attempts, delivered_to, skipped_at, last_error) = (
-         SELECT now(), attempts, CASE outcome WHEN 'contradictory' THEN ARRAY[sink] END,
-                CASE outcome WHEN 'superseded' THEN now() END,
-                CASE outcome WHEN 'superseded' THEN 'superseded by a newer event' ELSE error END
-           FROM ours WHERE id = outbox.id)
-   WHERE id = ANY (ARRAY(SELECT id FROM ours WHERE outcome IN ('contradictory', 'superseded')))
-), unfinished AS (
+, unfinished AS (
   SELECT * FROM ours WHERE outcome IN ('failed', 'dead', 'returned', 'running')
 ), kept AS (
   UPDATE hookonce_queue
-     SET (lease_token, attempts, available_at, first_sent_at, last_error, failed_attempt, unconfirmed_at, outage) = (
-         SELECT CASE WHEN outcome = 'running' THEN token END, attempts - (outcome = 'returned')::integer,
-                CASE WHEN outcome = 'dead' THEN 'infinity' ELSE now() + make_interval(secs => wait) END,
+     SET (state, lease_token, attempts, available_at, first_sent_at, last_error, failed_attempt, unconfirmed_at, outage) = (
+         SELECT CASE WHEN outcome = 'running' THEN 'sending' WHEN outcome = 'dead' THEN 'dead'
+                     WHEN outcome = 'returned' AND attempts = 1 THEN 'pending' ELSE 'retrying' END,
+                CASE WHEN outcome = 'running' THEN token END, attempts - (outcome = 'returned')::integer, now() + make_interval(secs => wait),
                 CASE WHEN seen THEN first_sent_at END, coalesce(error, last_error),
                 CASE WHEN error IS NULL THEN failed_attempt WHEN failed_itself THEN attempts END,
                 nullif(ARRAY(SELECT at FROM unnest(unconfirmed_at) AS at WHERE at >= first_sent_at
@@ -94,6 +74,7 @@ SELECT
                 destination
            FROM unfinished WHERE token = lease_token)
    WHERE message_id = ANY (ARRAY(SELECT id FROM unfinished)) AND lease_token = ANY (ARRAY(SELECT token FROM unfinished))
+  RETURNING order_key, state
 ), failure AS (
   SELECT * FROM ours WHERE duration_ms IS NOT NULL
 ), remembered AS (
@@ -121,15 +102,22 @@ SELECT
 )
 SELECT
   -- include: record_tokens
-  , NULL, (SELECT count(*) FROM reviewed)
--- include: record_confirmations
+  , NULL, (SELECT count(*) FROM reviewed),
+  -- While an attempt ran, an earlier event may have been stored, or a newer one that supersedes it.
+  (SELECT hookonce_queue_settle(array_agg(key)) FROM (
+     -- include: record_finished
+     UNION SELECT order_key FROM kept WHERE order_key IS NOT NULL AND state <> 'sending') AS ended HAVING count(*) > 0)
 
 -- name: sink_queue_reject
 -- Stands in for a result that the database has refused, for example because of somebody's trigger or constraint.
-UPDATE hookonce_queue
-   SET lease_token = NULL, last_error = $error, failed_attempt = NULL, outage = NULL,
-       available_at = CASE WHEN $dead THEN 'infinity' ELSE now() + make_interval(secs => $wait) END
- WHERE (SELECT true FROM outbox WHERE id = $message FOR NO KEY UPDATE) AND message_id = $message AND lease_token = $token::bigint
+WITH rejected AS (
+  UPDATE hookonce_queue
+     SET state = CASE WHEN $dead THEN 'dead' ELSE 'retrying' END, available_at = now() + make_interval(secs => $wait),
+         lease_token = NULL, last_error = $error, failed_attempt = NULL, outage = NULL
+   WHERE (SELECT true FROM outbox WHERE id = $message FOR NO KEY UPDATE) AND message_id = $message AND lease_token = $token::bigint
+  RETURNING order_key
+)
+INSERT INTO hookonce_unsettled SELECT order_key FROM rejected WHERE order_key IS NOT NULL
 
 -- name: sink_queue_reject_review
 INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)

@@ -5,10 +5,7 @@
 #include "outbox/queue/recovery.sql.h"
 #include "sink_queue.h"
 
-enum {
-    PROBES_VERSION = 42, /* of the schema, which has the probes' columns */
-    PROBES_MAX = 100,    /* at a time; among more destinations, they take turns */
-};
+enum { PROBES_MAX = 100 }; /* at a time; among more destinations, they take turns */
 
 static void report(const struct db *db, enum status status)
 {
@@ -42,7 +39,7 @@ struct attempt *recovery_probes(struct db *db, const struct conf *conf)
             buf_format(&sinks, "%s%s", sinks.len > 0 ? " " : "", conf->sinks[i].name);
     }
     db_until(db, clock_ms() + SINK_QUEUE_MS);
-    if (sinks.len > 0 && !buf_failed(&sinks) && db_schema_version(db) >= PROBES_VERSION)
+    if (sinks.len > 0 && !buf_failed(&sinks))
         report(db, sink_queue_query(db,
                                     SQL(recovery_take_probes, .sinks = TEXT(sinks.data),
                                         .most = INT(PROBES_MAX)),

@@ -6,13 +6,12 @@
 -- part: recovery_waiting
 -- The deliveries that a sign at "destination" brings forward. One that is due within a minute spends no early retry.
 SELECT ctid FROM hookonce_queue
- WHERE outage || '' = destination AND available_at > now() + interval '1 minute' AND available_at < 'infinity'
-   AND lease_token IS NULL
+ WHERE outage = destination AND available_at > now() + interval '1 minute' AND lease_token IS NULL
 
 -- name: recovery_bring_forward
 -- Returns how many were made due.
 WITH early AS (
-  UPDATE hookonce_queue SET available_at = now(), outage = NULL, recoveries = coalesce(recoveries, 0) + 1
+  UPDATE hookonce_queue SET available_at = now(), outage = NULL, early_retries = early_retries + 1
    WHERE ctid = ANY (ARRAY(SELECT waiting.* FROM (SELECT $destination) AS sign (destination), LATERAL (
                              -- include: recovery_waiting
                              LIMIT $most FOR NO KEY UPDATE SKIP LOCKED) AS waiting))
@@ -27,7 +26,7 @@ WITH RECURSIVE failing (destination) AS (
   SELECT ''
   UNION ALL
   SELECT next.* FROM failing, LATERAL (
-    SELECT outage || '' FROM hookonce_queue WHERE outage || '' > destination ORDER BY 1 LIMIT 1) AS next
+    SELECT outage FROM hookonce_queue WHERE outage > destination ORDER BY 1 LIMIT 1) AS next
 ), forgotten AS (
   UPDATE hookonce_sinks SET probe_status = NULL
    WHERE name = ANY (ARRAY(SELECT name FROM hookonce_sinks WHERE probe_status IS NOT NULL AND name NOT IN (TABLE failing)

@@ -136,6 +136,17 @@ enum status routing_next(struct db *db, const struct conf *conf, const char *for
     return status;
 }
 
+/* A decision that a crash undoes is made again, and the claim that depends on it commits it. */
+enum status routing_admit(struct db *db, int *count)
+{
+    struct db_rows *rows;
+    enum status status = sink_queue_read(db, SQL(routing_admit, .most = INT(ADMISSION_BATCH)), &rows);
+
+    *count = status == ST_OK ? (int)db_number(rows, 0, 0) : 0;
+    db_rows_free(rows);
+    return status;
+}
+
 enum status routing_refresh(struct db *db, const struct conf *conf, int *count)
 {
     return sink_queue_repeat(

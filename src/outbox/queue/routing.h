@@ -21,6 +21,10 @@ int64_t routing_hash(const struct conf *conf);
  * sink_queue_claim. */
 enum status routing_next(struct db *db, const struct conf *conf, const char *forwards,
                          struct routing_cursor *cursor, int *count) MUST_CHECK;
+#define ADMISSION_BATCH 250
+/* Gives up to ADMISSION_BATCH new deliveries their place in the order, and as many aggregates that
+ * have lost their head a new one. *count says how many were decided. */
+enum status routing_admit(struct db *db, int *count) MUST_CHECK;
 /* Has unsent messages routed again, and adds them to *count, if they were routed under other sinks
  * or filters. That adds deliveries and withholds others, but removes none. */
 enum status routing_refresh(struct db *db, const struct conf *conf, int *count) MUST_CHECK;

@@ -15,7 +15,7 @@ SELECT aggregate_type, event_type, array_agg(id), bool_and(sink IS NOT NULL), ma
  GROUP BY 1, 2
 
 -- name: routing_enqueue
--- Adds messages to the queues of their sinks, and returns how many messages were routed.
+-- Adds messages to the queues of their sinks as new, and returns how many messages were routed.
 --   $kinds [{ids, sinks}]
 --   $forwards as in claim.sql
 WITH wanted AS MATERIALIZED (
@@ -23,69 +23,66 @@ WITH wanted AS MATERIALIZED (
    -- Dispatchers take turns. Otherwise one with --drain could find all messages locked by another, and exit.
    WHERE (SELECT true FROM pg_advisory_xact_lock('hookonce_queue'::regclass::oid::integer, 18))
 ), candidate AS (
-  -- A message that cannot be locked holds back the later ones of its aggregate. A forward gets here only if the
-  -- trigger hookonce_enqueue_again is disabled.
+  -- A message that cannot be locked holds back the later ones of its aggregate. A forward gets here after a replay by SQL.
   SELECT o.*, CASE WHEN o.sink IS NULL THEN sinks ELSE ARRAY[o.sink] END AS sinks, aggregate,
          bool_and(o.id IS NOT NULL AND busy IS NULL) OVER (PARTITION BY aggregate ORDER BY wanted.id) AS in_order
     FROM wanted
          CROSS JOIN LATERAL (SELECT hashtextextended(aggregate_id, hashtextextended(aggregate_type, 0)) AS aggregate
                                FROM outbox WHERE id = wanted.id OFFSET 0) AS unlocked
-         LEFT JOIN LATERAL (
-           SELECT id, sink, routing, available_at, attempts, last_error, first_sent_at, delivered_to, replay_sinks, skipped_sinks
-             FROM outbox
-            WHERE id = wanted.id AND coalesce(published_at, '-infinity') = '-infinity' AND coalesce(routing, 0) = 0
-              FOR NO KEY UPDATE SKIP LOCKED) AS o ON true
+         LEFT JOIN LATERAL (SELECT id, sink, published_at, routing, available_at, attempts, last_error, first_sent_at,
+                                   delivered_to, replay_sinks, skipped_sinks
+                              FROM outbox WHERE id = wanted.id OFFSET 0 FOR NO KEY UPDATE SKIP LOCKED) AS o
+                ON published_at IS NULL AND coalesce(routing, 0) = 0
          LEFT JOIN LATERAL (
            -- Locks the deliveries that refiltered may change.
            SELECT true FROM hookonce_queue AS q
-            WHERE o.routing = 0 AND o.sink IS NULL AND message_id = o.id
+            WHERE o.routing = 0 AND message_id = o.id
               AND (SELECT true FROM hookonce_queue WHERE message_id = q.message_id AND sink = q.sink
                       FOR UPDATE SKIP LOCKED) IS NULL LIMIT 1) AS others (busy) ON true
 ), message AS (
   SELECT *, CASE WHEN routing = 0 THEN (SELECT array_agg(sink) FROM hookonce_queue WHERE message_id = id) END AS queued
     FROM candidate WHERE in_order
 ), delivery AS (
-  -- A message that is not queued yet keeps the attempts that an earlier release left in outbox.
-  -- A sink that is added to a queued message starts from zero.
-  SELECT id, name, hashtextextended(name, aggregate) AS key,
-         CASE WHEN queued IS NOT NULL OR available_at = '-infinity' THEN now()
-              WHEN attempts = 0 AND (available_at = 'infinity' OR num_nonnulls(sink, replay_sinks, skipped_sinks) > 0)
-              THEN now() ELSE available_at END AS available_at,
-         CASE WHEN queued IS NULL THEN attempts ELSE 0 END AS attempts,
-         CASE WHEN queued IS NULL THEN last_error END AS last_error,
-         CASE WHEN queued IS NULL THEN first_sent_at END AS first_sent_at
-    FROM message, unnest(sinks) AS name
+  SELECT message.*, name FROM message, unnest(sinks) AS name
    WHERE (name = ANY (delivered_to || skipped_sinks || queued)) IS NOT TRUE AND (name = ANY (replay_sinks)) IS NOT FALSE
-), placed AS MATERIALIZED (
-  -- blocked is null if the aggregate has earlier deliveries but none can be locked. The claim then decides.
-  SELECT *, CASE WHEN row_number() OVER (PARTITION BY key ORDER BY id) > 1 THEN nullif(attempts <= 0, false)
-                 WHEN (SELECT true FROM hookonce_queue WHERE order_key = key AND message_id * 1 < id
-                        ORDER BY message_id * 1 DESC LIMIT 1) IS NULL THEN false
-                 WHEN attempts <= 0
-                 THEN (SELECT true FROM hookonce_queue WHERE (~order_key) = (~key) AND blocked::integer = 0
-                          AND message_id + 0 < id LIMIT 1 FOR SHARE SKIP LOCKED) END AS blocked
-    FROM delivery
 ), added AS (
-  INSERT INTO hookonce_queue (message_id, sink, order_key, available_at, attempts, last_error, first_sent_at, blocked, follows)
-  SELECT id, name, key, available_at, attempts, last_error, first_sent_at, blocked IS TRUE, blocked IS NULL
-    FROM placed
+  -- A message that was never routed keeps the attempts that a release before 1.0.0 has left in outbox.
+  INSERT INTO hookonce_queue (message_id, sink, order_key, state, available_at, attempts, last_error, first_sent_at)
+  SELECT id, name, hashtextextended(name, aggregate), CASE WHEN attempts > 0 AND NOT isfinite(available_at) THEN 'dead' ELSE 'new' END,
+         CASE WHEN isfinite(available_at) THEN available_at ELSE now() END, attempts, last_error, first_sent_at
+    FROM delivery WHERE sink IS NULL
   ON CONFLICT DO NOTHING
-  RETURNING 1
 ), refiltered AS (
-  -- A delivery is withheld while its sink's filter does not take the message: it is due after the year 9000. One that is
-  -- being sent or dead-lettered stays as it is, and so does one whose sink is not configured, because no claim takes it.
+  -- A delivery is withheld while its sink's filter does not take the message. One that is being sent or dead-lettered
+  -- stays as it is, and so does one whose sink is not configured, because no claim takes it.
   UPDATE hookonce_queue
-     SET available_at = CASE WHEN available_at < '9000-01-01' THEN '9999-01-01' ELSE now() END,
-         last_error = CASE WHEN available_at < '9000-01-01' THEN $withheld END, lease_token = NULL, outage = NULL
-   WHERE message_id = ANY (ARRAY(SELECT id FROM message WHERE queued IS NOT NULL)) AND $forwards ? sink
-     AND available_at < 'infinity' AND (lease_token IS NULL OR available_at <= now())
-     AND (available_at < '9000-01-01') = ((message_id, sink) NOT IN (SELECT id, unnest(sinks) FROM message))
+     SET state = CASE state WHEN 'withheld' THEN 'new' ELSE 'withheld' END, last_error = CASE WHEN state <> 'withheld' THEN $withheld END,
+         available_at = now(), lease_token = NULL, outage = NULL
+   WHERE message_id = ANY (ARRAY(SELECT id FROM message WHERE queued IS NOT NULL AND sink IS NULL)) AND $forwards ? sink
+     AND state <> 'dead' AND (state <> 'sending' OR available_at <= now())
+     AND (state = 'withheld') = ((message_id, sink) IN (SELECT id, unnest(sinks) FROM message))
+  RETURNING order_key, state
+), unsettled AS (
+  INSERT INTO hookonce_unsettled SELECT DISTINCT order_key FROM refiltered WHERE state = 'withheld'
+), unfinished AS (
+  SELECT id FROM delivery UNION SELECT id FROM message WHERE queued IS NOT NULL
+), routed AS (
+  UPDATE outbox SET routing = $hash, available_at = now(), attempts = 0, last_error = NULL, first_sent_at = NULL
+   WHERE id = ANY (ARRAY(TABLE unfinished EXCEPT SELECT id FROM delivery WHERE sink IS NOT NULL))
+), finished AS (
+  UPDATE outbox
+     SET routing = NULL, published_at = CASE WHEN delivered_to || skipped_sinks IS NULL THEN 'infinity' ELSE now() END,
+         skipped_at = CASE WHEN skipped_sinks IS NOT NULL THEN now() END, last_error = CASE WHEN skipped_sinks IS NOT NULL THEN 'skipped' END
+   WHERE id = ANY (ARRAY(SELECT id FROM message EXCEPT TABLE unfinished))
 )
-SELECT count(*), (SELECT count(*) FROM added),
-       hookonce_queue_summarize(array_agg(id), NULL, $hash),
+SELECT count(*), (SELECT hookonce_requeue(array_agg(id)) FROM delivery WHERE sink IS NOT NULL HAVING count(*) > 0),
        -- Tells hookonce status that a dispatcher has run.
        nextval('outbox_lease_tokens')
   FROM message
+
+-- name: routing_admit
+-- Gives up to $most new deliveries their place in the order. Returns 0 if there was nothing to decide.
+SELECT hookonce_queue_admit($most::integer)
 
 -- name: routing_ignored
 -- Returns, for the log, those of the messages $ids that no sink took.
@@ -98,23 +95,23 @@ SELECT coalesce(idempotency_key, 'outbox:' || id), event_type, aggregate_id FROM
 WITH routed AS NOT MATERIALIZED (
   SELECT id, routing FROM outbox WHERE published_at IS NULL AND sink IS NULL AND routing <> 0
 ), stale AS (
-  UPDATE outbox SET routing = 0
-   WHERE id = ANY (ARRAY(SELECT id FROM outbox
-                          WHERE id = ANY (ARRAY((SELECT id FROM routed WHERE routing < $hash ORDER BY routing)
-                                                UNION ALL
-                                                (SELECT id FROM routed WHERE routing > $hash ORDER BY routing) LIMIT $most))
-                            AND coalesce(published_at, '-infinity') = '-infinity'
-                          ORDER BY id FOR NO KEY UPDATE))
-  RETURNING 1)
-SELECT count(*) FROM stale
+  SELECT id, published_at FROM outbox
+   WHERE id = ANY (ARRAY((SELECT id FROM routed WHERE routing < $hash ORDER BY routing)
+                         UNION ALL
+                         (SELECT id FROM routed WHERE routing > $hash ORDER BY routing) LIMIT $most))
+   ORDER BY id FOR NO KEY UPDATE
+), reset AS (
+  UPDATE outbox SET routing = 0 WHERE id = ANY (ARRAY(SELECT id FROM stale WHERE published_at IS NULL)) RETURNING 1
+)
+SELECT count(*) FROM reset
 
 -- name: routing_requeue
--- Has the unsent messages routed or queued again that are in no queue, because a trigger was disabled. Returns how many.
+-- Has the unsent messages routed again that are in no queue, as after the table was lost. Returns how many.
 WITH unqueued AS (
   UPDATE outbox SET routing = 0
    WHERE published_at IS NULL AND routing <> 0 AND NOT EXISTS (SELECT FROM hookonce_queue WHERE message_id = id)
-  RETURNING 1)
-SELECT count(*) FROM unqueued
+  RETURNING id)
+SELECT count(*), hookonce_requeue(array_agg(id)) FROM unqueued
 
 -- name: routing_unrouted
 -- Finds the kinds of the messages that no sink took, with one index look-up for each kind.
@@ -136,8 +133,10 @@ SELECT aggregate_type, event_type FROM kind
 -- There may be years of them, so one call takes a limited number.
 WITH adopted AS (
   UPDATE outbox SET published_at = NULL, available_at = now(), attempts = 0
-   WHERE id = ANY (ARRAY(SELECT id FROM outbox
-                          WHERE published_at = 'infinity' AND aggregate_type = $aggregate_type AND event_type = $event_type
-                          ORDER BY id + 0 LIMIT 10000 FOR NO KEY UPDATE))
+   WHERE id = ANY (ARRAY(SELECT id FROM (SELECT id FROM outbox
+                                          WHERE published_at = 'infinity' AND aggregate_type = $aggregate_type AND event_type = $event_type
+                                         OFFSET 0) AS of_kind
+                          ORDER BY id LIMIT 10000))
+     AND NOT isfinite(published_at)
   RETURNING 1)
 SELECT count(*) FROM adopted

@@ -18,7 +18,7 @@ enum status sink_queue_batch(struct db *db, const struct db_statement *statement
 /* The same for one statement. */
 enum status sink_queue_query(struct db *db, const char *sql, const struct db_params *params,
                              struct db_rows **rows) MUST_CHECK;
-/* The same for a statement that writes nothing; rows must not be NULL. */
+/* The same for a statement that writes nothing that must last; rows must not be NULL. */
 enum status sink_queue_read(struct db *db, const char *sql, const struct db_params *params,
                             struct db_rows **rows) MUST_CHECK;
 /* Like sink_queue_query, for a statement whose first value is a count, which is added to *count. */

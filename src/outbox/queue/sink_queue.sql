@@ -1,22 +1,39 @@
 -- The statements in this directory work on hookonce_queue, which has a row for each message that a sink still needs: a
--- delivery. db/schema.sql states the lock rules.
+-- delivery. db/schema.sql has its states, its lock rules, and the functions that decide its order.
 --
 -- A queue's statistics are always stale: it may have been empty when it was analyzed, and hold a large backlog now.
--- PostgreSQL then sees no harm in reading all of it. These idioms prevent that; tests/bench/planner.py measures each.
---   message_id + 0, message_id * 1,   The condition fits only the index that has the same expression.
---   ~order_key, blocked::integer
---   (SELECT true ... LIMIT 1)         A look-up for each row, where EXISTS could become a join or a hash.
---   LATERAL (... OFFSET 0)            The same for a join.
---   id = ANY (ARRAY(...))             The same for an UPDATE or DELETE. So is a change by ctid.
+-- PostgreSQL then sees no harm in reading all of it. So a query either finds deliveries by id and names no state, or
+-- repeats the states of exactly one partial index. Joins are written as look-ups:
+--   (SELECT true ... LIMIT 1)   in place of EXISTS
+--   LATERAL (... OFFSET 0)      in place of a join
+--   id = ANY (ARRAY(...))       in an UPDATE or DELETE; or a change by ctid
 
 -- part: sink_queue_held
 -- The destinations that get no messages.
 SELECT name FROM hookonce_sinks WHERE paused_at IS NOT NULL OR gone OR throttled_until > now()
 
+-- part: sink_queue_fronts
+-- Follows WITH RECURSIVE. Defines "fronts": the earliest due time in each state of each destination that is not held. It
+-- takes one index look-up for each, whatever the backlog.
+every_front AS (
+  (SELECT sink, state, tenant, available_at FROM hookonce_queue
+    WHERE state IN ('pending', 'sending', 'retrying') ORDER BY 1, 2, 3, 4 LIMIT 1)
+  UNION ALL
+  SELECT next.* FROM every_front AS previous, LATERAL (
+    SELECT sink, state, tenant, available_at FROM hookonce_queue
+     WHERE state IN ('pending', 'sending', 'retrying') AND (sink, state, tenant) > (previous.sink, previous.state, previous.tenant)
+     ORDER BY 1, 2, 3, 4 LIMIT 1) AS next
+), held AS (
+  -- include: sink_queue_held
+), fronts AS (
+  SELECT * FROM every_front WHERE sink NOT IN (TABLE held) AND sink || '/' || tenant NOT IN (TABLE held)
+)
+
 -- name: sink_queue_privileges
 -- Fails unless the role may both claim and record. EXPLAIN checks the privileges and changes nothing.
 EXPLAIN
-WITH routed AS (UPDATE outbox SET routing = NULL, first_sent_at = NULL WHERE false),
+WITH finished AS (UPDATE outbox SET routing = NULL, first_sent_at = NULL, response = NULL WHERE false),
      recorded AS (DELETE FROM hookonce_queue WHERE false),
+     settled AS (INSERT INTO hookonce_unsettled SELECT * FROM hookonce_unsettled WHERE false),
      remembered AS (INSERT INTO hookonce_attempts SELECT * FROM hookonce_attempts WHERE false)
 SELECT FROM hookonce_sinks, hookonce_pauses, hookonce_arrivals

@@ -211,10 +211,10 @@ static bool http_advance(struct sink_attempt *a)
         a->result.delivered = true;
     else
         read_failure(a, response);
-    /* PHP responds to an uncaught exception with 200 while it displays errors. */
-    if (a->result.delivered && a->sink->once && a->result.echo != ECHO_KEY &&
-        response->body.len > 0)
-        quote_response(a, response, a->result.error);
+    /* A success may report a problem too: PHP responds to an uncaught exception with 200 while it
+     * displays errors. */
+    if (a->result.delivered && http->forward && response->body.len > 0)
+        quote_response(a, response, a->result.response);
     if (sdk_report_failure(&a->result.report) != NULL) {
         a->result.failed_itself = true;
         snprintf(a->result.error, SINK_ERROR_MAX, "HTTP %d: %s", response->code,

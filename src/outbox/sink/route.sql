@@ -1,9 +1,8 @@
 -- What responses have shown belongs to a sink's route: its URL or command (conf_sink.route).
 
 -- part: same_route
--- Whether a response from $route still counts for the destination $sink. to_jsonb lets this run on schema 40.
-((SELECT (to_jsonb(known) ->> 'route')::integer FROM hookonce_sinks AS known
-   WHERE name = split_part($sink, '/', 1) FOR NO KEY UPDATE) <> $route) IS NOT TRUE
+-- Whether a response from $route still counts for the destination $sink.
+((SELECT route FROM hookonce_sinks WHERE name = split_part($sink, '/', 1) FOR NO KEY UPDATE) <> $route) IS NOT TRUE
 
 -- name: route_store
 -- Stores $routes, {sink: route}, and forgets what other routes have shown. A row without a route keeps what it has.
@@ -17,7 +16,7 @@ WITH wanted (sink, route) AS (
       ON CONFLICT (name) DO UPDATE SET route = excluded.route
 ), forgotten AS (
   UPDATE hookonce_sinks
-     SET route = moved.route, confirmed = false, library = NULL, probe_status = 0, probed_at = NULL,
+     SET route = moved.route, confirmed = false, library = NULL, defers_jobs = false, probe_status = 0, probed_at = NULL,
          gone = false, throttled_until = NULL, error = NULL, message = NULL, resume_note = $note
     FROM moved WHERE split_part(name, '/', 1) = sink
 ), released AS (
@@ -26,8 +25,7 @@ WITH wanted (sink, route) AS (
    WHERE ctid = ANY (ARRAY(
            SELECT q.ctid FROM moved JOIN hookonce_queue AS q USING (sink)
             WHERE EXISTS (SELECT FROM hookonce_sinks WHERE split_part(name, '/', 1) = moved.sink AND (gone OR throttled_until > now()))
-              AND NOT blocked AND isfinite(available_at) AND available_at > now() AND available_at < '9000-01-01'
-              AND attempts > 0 AND lease_token IS NULL FOR NO KEY UPDATE OF q SKIP LOCKED))
+              AND state = 'retrying' AND available_at > now() FOR NO KEY UPDATE OF q SKIP LOCKED))
 )
 UPDATE webhook_reviews SET resolved_at = now(), note = $note
  WHERE provider = 'sink' AND endpoint IN (SELECT sink FROM moved) AND reason = $reason AND resolved_at IS NULL
