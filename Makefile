@@ -445,6 +445,7 @@ check-man:
 # Parameters have names, except in the receive statement, whose positions are an interface for handlers in C.
 check-sql:
 	@awk -v lint=1 -f src/postgres/statements.awk $(filter-out src/inbox/receive.sql src/inbox/handler_%,$(call in_src,sql))
+	@python3 tests/tools/queue_sql.py db/schema.sql $(filter src/outbox/% src/admin/message% src/admin/backlog%,$(call in_src,sql))
 
 # Every header compiles alone.
 check-headers:

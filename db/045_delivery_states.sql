@@ -37,10 +37,24 @@ UPDATE outbox SET superseded = true
                         WHERE last_error = 'superseded by a newer event'));
 
 ALTER TABLE hookonce_arrivals ADD order_place text;
--- On a large table hookonce migrate builds the index afterwards, without blocking deliveries.
+-- On a large table hookonce migrate builds the indexes afterwards, without blocking deliveries.
 DO $$ BEGIN
     IF pg_relation_size('hookonce_arrivals') < 8388608 THEN
         CREATE INDEX IF NOT EXISTS hookonce_arrivals_time ON hookonce_arrivals (order_key, event_us) WHERE event_us IS NOT NULL;
+        CREATE INDEX IF NOT EXISTS hookonce_arrivals_last ON hookonce_arrivals (order_key, arrived_at, message_id) WHERE order_key IS NOT NULL;
+        DROP INDEX IF EXISTS hookonce_arrivals_order;
+    END IF;
+END $$;
+DO $$ BEGIN
+    IF pg_relation_size('outbox') < 8388608 THEN
+        CREATE INDEX IF NOT EXISTS hookonce_outbox_retention ON outbox (coalesce(redacted, false), published_at, created_at)
+         WHERE sink IS NULL AND published_at IS NOT NULL;
+    END IF;
+END $$;
+DO $$ BEGIN
+    IF pg_relation_size('webhook_inbox') < 8388608 THEN
+        CREATE INDEX IF NOT EXISTS webhook_inbox_retention ON webhook_inbox ((purged_digest IS NULL OR raw_body IS NOT NULL), processed_at)
+         WHERE processed_at IS NOT NULL;
     END IF;
 END $$;
 
@@ -125,7 +139,7 @@ SELECT * FROM (
          message_id IS NOT NULL AS queued,
          o.sink IS NOT NULL OR message_id IS NULL
            OR q.sink = (SELECT sink FROM hookonce_queue_states WHERE message_id = id ORDER BY rank, attempts DESC, sink LIMIT 1) AS leads,
-         coalesce(state, unqueued_state) AS state, coalesce(event_state, unqueued_state) AS event_state,
+         coalesce(state, unqueued_state) AS state, coalesce(event_state, nullif(unqueued_state, 'behind'), 'waiting') AS event_state,
          coalesce(q.attempts, o.attempts) AS attempts, CASE WHEN message_id IS NULL THEN o.last_error ELSE q.last_error END AS last_error,
          withheld IS TRUE AS withheld,
          least(waiting_since, CASE WHEN delayed_until > now() THEN now() ELSE coalesce(delayed_until, created_at) END) AS waits_since
@@ -133,7 +147,8 @@ SELECT * FROM (
                  CASE WHEN sink IS NOT NULL THEN source_provider END AS provider,
                  CASE WHEN sink IS NOT NULL THEN source_endpoint END AS endpoint,
                  CASE WHEN sink IS NOT NULL THEN source_event_id END AS event_id, attempts, last_error,
-                 CASE WHEN attempts = 0 THEN 'waiting' WHEN isfinite(available_at) THEN 'failing' ELSE 'resting' END AS unqueued_state
+                 CASE WHEN attempts = 0 THEN CASE WHEN isfinite(available_at) THEN 'waiting' ELSE 'behind' END
+                      WHEN isfinite(available_at) THEN 'failing' ELSE 'resting' END AS unqueued_state
             FROM outbox WHERE published_at IS NULL) AS o
          -- A FULL JOIN is a hash or merge join, however stale the statistics are. OFFSET 0 keeps it one.
          FULL JOIN hookonce_queue_states AS q ON message_id = id
@@ -349,7 +364,8 @@ BEGIN
                  SELECT CASE WHEN outcome = 'superseded' THEN 'superseded by a newer event'
                              WHEN outcome = 'skipped' OR skipped_sinks IS NOT NULL THEN 'skipped' ELSE error END,
                         CASE WHEN echoed THEN now() END, status, duration_ms, r.response
-                   FROM jsonb_to_record(results -> id::text) AS r (error text, echoed boolean, status integer, duration_ms integer, response text))
+                   FROM jsonb_to_record(nullif(results -> id::text, 'null'))
+                        AS r (error text, echoed boolean, status integer, duration_ms integer, response text))
          WHERE id = ANY (ids) AND nullif(routing, 0) IS NOT NULL
            AND (SELECT true FROM hookonce_queue WHERE message_id = id AND sink <> target LIMIT 1) IS NULL
         RETURNING id)
@@ -398,7 +414,7 @@ BEGIN
     place := coalesce(place, delivery.latest);
     -- For 1.3.0, which stored no rule: its forwards come under that of their aggregate's newest.
     IF place IS NULL AND own.order_place IS NULL AND NOT resend THEN
-        place := (SELECT time_place FROM hookonce_arrivals WHERE order_key = own.order_key ORDER BY arrived_at DESC LIMIT 1);
+        place := (SELECT time_place FROM hookonce_arrivals WHERE order_key = own.order_key ORDER BY arrived_at DESC, message_id DESC LIMIT 1);
     END IF;
     IF place IS NULL THEN
         RETURN false;
@@ -410,7 +426,8 @@ BEGIN
                        FROM ((SELECT a FROM hookonce_arrivals AS a WHERE order_key = own.order_key AND event_us >= own_us
                                ORDER BY event_us DESC LIMIT 20)
                              UNION ALL
-                             (SELECT a FROM hookonce_arrivals AS a WHERE order_key = own.order_key ORDER BY arrived_at DESC LIMIT 20)) AS recent
+                             (SELECT a FROM hookonce_arrivals AS a WHERE order_key = own.order_key
+                               ORDER BY arrived_at DESC, message_id DESC LIMIT 20)) AS recent
                       WHERE (a).message_id <> forward OFFSET 0) AS other
          -- A time counts only against a time. Equal times prove nothing, so arrival decides them only for a resend.
          WHERE (us > own_us OR us IS NOT DISTINCT FROM own_us AND (us IS NULL OR resend) AND (arrived_at, message_id) > (own.arrived_at, forward))
@@ -487,7 +504,7 @@ BEGIN
     LOOP
         -- A row that has changed since it was read has another ctid, and is not found.
         IF turn.head IS NOT NULL THEN
-            UPDATE hookonce_queue SET state = 'blocked', lease_token = NULL
+            UPDATE hookonce_queue SET state = 'blocked', attempts = 0, lease_token = NULL, outage = NULL, early_retries = 0
              WHERE ctid = (SELECT ctid FROM hookonce_queue
                             WHERE ctid = turn.head AND (SELECT true FROM outbox WHERE id = turn.head_message FOR UPDATE SKIP LOCKED)
                               FOR NO KEY UPDATE SKIP LOCKED);
@@ -530,7 +547,7 @@ BEGIN
     END IF;
     undecided := hookonce_queue_settle(ARRAY(SELECT DISTINCT unnest(arrived.keys || unsettled)), arrived.under_latest);
     -- Those that were superseded, or have become heads, are no longer at their ctid.
-    UPDATE hookonce_queue SET state = 'blocked' WHERE ctid = ANY (arrived.rows);
+    UPDATE hookonce_queue SET state = 'blocked', attempts = 0 WHERE ctid = ANY (arrived.rows);
     RETURN arrived.count + greatest(cardinality(unsettled) - undecided, 0);
 END $$;
 

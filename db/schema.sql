@@ -81,6 +81,10 @@ CREATE INDEX webhook_inbox_unprocessed
 -- Lists and searches by time. On a large table, migrate builds it concurrently.
 CREATE INDEX webhook_inbox_time ON webhook_inbox (received_at);
 
+-- Lets purge find the receipts to redact, and the redacted ones to delete, without reading the others.
+CREATE INDEX webhook_inbox_retention ON webhook_inbox ((purged_digest IS NULL OR raw_body IS NOT NULL), processed_at)
+ WHERE processed_at IS NOT NULL;
+
 -- Marks test traffic, which the request context identifies. The setting hookonce.test passes the mark on to the
 -- messages that the event's handler writes.
 CREATE FUNCTION webhook_mark_test() RETURNS trigger
@@ -916,6 +920,10 @@ CREATE INDEX outbox_order ON outbox (aggregate_type, aggregate_id, id) WHERE pub
 -- Finds messages that no sink took, once a sink for them is configured.
 CREATE INDEX outbox_nobodys ON outbox (aggregate_type, event_type) WHERE published_at = 'infinity';
 
+-- Lets purge find the messages to redact or delete without reading the others.
+CREATE INDEX hookonce_outbox_retention ON outbox (coalesce(redacted, false), published_at, created_at)
+ WHERE sink IS NULL AND published_at IS NOT NULL;
+
 -- Finds the messages and forwards of an event.
 CREATE INDEX outbox_source ON outbox (source_event_id) WHERE source_event_id IS NOT NULL;
 
@@ -1098,7 +1106,7 @@ CREATE TRIGGER hookonce_messages_truncated AFTER TRUNCATE ON outbox EXECUTE FUNC
 
 -- One row for each delivery to a sink that is still to be made. contributing.md has the diagram of the states:
 --   new       ordered, and not yet placed by a dispatcher
---   blocked   waits for an earlier delivery of its aggregate
+--   blocked   waits for an earlier delivery of its aggregate, and then has all its attempts
 --   pending   is first attempted at available_at
 --   sending   is leased until available_at, and then due again
 --   retrying  has failed, and is attempted again at available_at
@@ -1210,7 +1218,7 @@ BEGIN
     END IF;
     undecided := hookonce_queue_settle(ARRAY(SELECT DISTINCT unnest(arrived.keys || unsettled)), arrived.under_latest);
     -- Those that were superseded, or have become heads, are no longer at their ctid.
-    UPDATE hookonce_queue SET state = 'blocked' WHERE ctid = ANY (arrived.rows);
+    UPDATE hookonce_queue SET state = 'blocked', attempts = 0 WHERE ctid = ANY (arrived.rows);
     RETURN arrived.count + greatest(cardinality(unsettled) - undecided, 0);
 END $$;
 
@@ -1253,7 +1261,7 @@ BEGIN
     LOOP
         -- A row that has changed since it was read has another ctid, and is not found.
         IF turn.head IS NOT NULL THEN
-            UPDATE hookonce_queue SET state = 'blocked', lease_token = NULL
+            UPDATE hookonce_queue SET state = 'blocked', attempts = 0, lease_token = NULL, outage = NULL, early_retries = 0
              WHERE ctid = (SELECT ctid FROM hookonce_queue
                             WHERE ctid = turn.head AND (SELECT true FROM outbox WHERE id = turn.head_message FOR UPDATE SKIP LOCKED)
                               FOR NO KEY UPDATE SKIP LOCKED);
@@ -1300,7 +1308,8 @@ BEGIN
                  SELECT CASE WHEN outcome = 'superseded' THEN 'superseded by a newer event'
                              WHEN outcome = 'skipped' OR skipped_sinks IS NOT NULL THEN 'skipped' ELSE error END,
                         CASE WHEN echoed THEN now() END, status, duration_ms, r.response
-                   FROM jsonb_to_record(results -> id::text) AS r (error text, echoed boolean, status integer, duration_ms integer, response text))
+                   FROM jsonb_to_record(nullif(results -> id::text, 'null'))
+                        AS r (error text, echoed boolean, status integer, duration_ms integer, response text))
          WHERE id = ANY (ids) AND nullif(routing, 0) IS NOT NULL
            AND (SELECT true FROM hookonce_queue WHERE message_id = id AND sink <> target LIMIT 1) IS NULL
         RETURNING id)
@@ -1594,8 +1603,8 @@ CREATE TABLE hookonce_arrivals (
     PRIMARY KEY (message_id)
 );
 
--- Finds the last arrivals of an aggregate.
-CREATE INDEX hookonce_arrivals_order ON hookonce_arrivals (order_key, arrived_at, (message_id * 1));
+-- Finds the last arrivals of an aggregate. It is partial, so that it is never scanned for a message_id alone.
+CREATE INDEX hookonce_arrivals_last ON hookonce_arrivals (order_key, arrived_at, message_id) WHERE order_key IS NOT NULL;
 
 -- Finds its newest events by the provider's time. On a large table, migrate builds it concurrently.
 CREATE INDEX hookonce_arrivals_time ON hookonce_arrivals (order_key, event_us) WHERE event_us IS NOT NULL;
@@ -1804,7 +1813,7 @@ BEGIN
     place := coalesce(place, delivery.latest);
     -- For 1.3.0, which stored no rule: its forwards come under that of their aggregate's newest.
     IF place IS NULL AND own.order_place IS NULL AND NOT resend THEN
-        place := (SELECT time_place FROM hookonce_arrivals WHERE order_key = own.order_key ORDER BY arrived_at DESC LIMIT 1);
+        place := (SELECT time_place FROM hookonce_arrivals WHERE order_key = own.order_key ORDER BY arrived_at DESC, message_id DESC LIMIT 1);
     END IF;
     IF place IS NULL THEN
         RETURN false;
@@ -1816,7 +1825,8 @@ BEGIN
                        FROM ((SELECT a FROM hookonce_arrivals AS a WHERE order_key = own.order_key AND event_us >= own_us
                                ORDER BY event_us DESC LIMIT 20)
                              UNION ALL
-                             (SELECT a FROM hookonce_arrivals AS a WHERE order_key = own.order_key ORDER BY arrived_at DESC LIMIT 20)) AS recent
+                             (SELECT a FROM hookonce_arrivals AS a WHERE order_key = own.order_key
+                               ORDER BY arrived_at DESC, message_id DESC LIMIT 20)) AS recent
                       WHERE (a).message_id <> forward OFFSET 0) AS other
          -- A time counts only against a time. Equal times prove nothing, so arrival decides them only for a resend.
          WHERE (us > own_us OR us IS NOT DISTINCT FROM own_us AND (us IS NULL OR resend) AND (arrived_at, message_id) > (own.arrived_at, forward))
@@ -2176,7 +2186,7 @@ SELECT * FROM (
          message_id IS NOT NULL AS queued,
          o.sink IS NOT NULL OR message_id IS NULL
            OR q.sink = (SELECT sink FROM hookonce_queue_states WHERE message_id = id ORDER BY rank, attempts DESC, sink LIMIT 1) AS leads,
-         coalesce(state, unqueued_state) AS state, coalesce(event_state, unqueued_state) AS event_state,
+         coalesce(state, unqueued_state) AS state, coalesce(event_state, nullif(unqueued_state, 'behind'), 'waiting') AS event_state,
          coalesce(q.attempts, o.attempts) AS attempts, CASE WHEN message_id IS NULL THEN o.last_error ELSE q.last_error END AS last_error,
          withheld IS TRUE AS withheld,
          least(waiting_since, CASE WHEN delayed_until > now() THEN now() ELSE coalesce(delayed_until, created_at) END) AS waits_since
@@ -2184,7 +2194,8 @@ SELECT * FROM (
                  CASE WHEN sink IS NOT NULL THEN source_provider END AS provider,
                  CASE WHEN sink IS NOT NULL THEN source_endpoint END AS endpoint,
                  CASE WHEN sink IS NOT NULL THEN source_event_id END AS event_id, attempts, last_error,
-                 CASE WHEN attempts = 0 THEN 'waiting' WHEN isfinite(available_at) THEN 'failing' ELSE 'resting' END AS unqueued_state
+                 CASE WHEN attempts = 0 THEN CASE WHEN isfinite(available_at) THEN 'waiting' ELSE 'behind' END
+                      WHEN isfinite(available_at) THEN 'failing' ELSE 'resting' END AS unqueued_state
             FROM outbox WHERE published_at IS NULL) AS o
          -- A FULL JOIN is a hash or merge join, however stale the statistics are. OFFSET 0 keeps it one.
          FULL JOIN hookonce_queue_states AS q ON message_id = id

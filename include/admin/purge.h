@@ -39,9 +39,9 @@ struct purge {
     void *context;
     void (*index_progress)(int percent, int64_t elapsed_ms); /* as in search.h */
 
-    /* Results, zero on entry. The purge is complete when next_block reaches blocks. */
+    /* Results, zero on entry. The purge is complete when batches_done reaches batches. */
     int64_t counts[PURGE_COUNTS], pending_variants;
-    int64_t blocks, next_block;
+    int batches, batches_done; /* of receipts */
 };
 
 /* Fills in the counts and changes nothing. */

@@ -4,7 +4,7 @@
 
 #include "postgres/db.h"
 
-enum { ERASE_COLUMNS_MAX = 8 };
+enum { ERASE_COLUMNS_MAX = 9 };
 
 /* What a match in a column causes. */
 struct erase_treatment {

@@ -18,7 +18,8 @@ CASE WHEN skipped_at IS NOT NULL THEN 'skipped'
 
 -- name: unqueued_state
 -- The state of an unfinished message o that is in no queue, as in hookonce_unsent.
-CASE WHEN o.attempts = 0 THEN 'waiting' WHEN isfinite(o.available_at) THEN 'failing' ELSE 'resting' END
+CASE WHEN o.attempts = 0 THEN CASE WHEN isfinite(o.available_at) THEN 'waiting' ELSE 'behind' END
+     WHEN isfinite(o.available_at) THEN 'failing' ELSE 'resting' END
 
 -- name: delivery_hold
 -- A lateral relation of at most one row: why the delivery d is held, and until when. A hold changes no delivery, so it shows

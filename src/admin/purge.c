@@ -5,6 +5,7 @@
 #include "common/clock.h"
 #include "common/jsonbuild.h"
 #include "common/stop.h"
+#include "outbox/queue/routing.sql.h"
 #include "stats/response_counts_db.sql.h"
 
 #include <inttypes.h>
@@ -41,10 +42,10 @@ static const struct purge_step {
 
 /* Runs one transaction and pauses as long as it took, so that deliveries get the disk too. */
 static enum status run_batch(struct db *db, const char *sql, const struct db_params *params,
-                             bool by_index, struct db_rows **rows)
+                             struct db_rows **rows)
 {
     const struct db_limits limits = {
-        .statement_ms = PURGE_STEP_MS, .lock_ms = 5000, .by_index = by_index};
+        .statement_ms = PURGE_STEP_MS, .lock_ms = 5000, .by_index = true};
     const char *text = sql_expand_constant(sql);
     int64_t began = clock_ms(), took;
     enum status status;
@@ -66,9 +67,11 @@ struct sinks {
     int64_t dispatched;
 };
 
-static const char kinds_sql[] =
-    "SELECT DISTINCT aggregate_type, event_type FROM outbox\n"
-    " WHERE sink IS NULL AND (published_at IS NULL OR published_at = 'infinity')";
+/* The kinds of the unsent messages, and of those that no sink took. */
+static const char *const kinds_sql[] = {
+    "SELECT DISTINCT aggregate_type, event_type FROM outbox WHERE sink IS NULL AND published_at IS NULL",
+    routing_unrouted_sql,
+};
 
 static const char dispatched_sql[] =
     "SELECT (EXISTS (SELECT FROM webhook_workers WHERE queue = 'messages')\n"
@@ -87,19 +90,23 @@ static bool is_taken(const struct conf *conf, const struct db_rows *kinds, int r
 static enum status find_taken_kinds(struct db *db, const struct conf *conf, struct buf *kinds)
 {
     const struct jsonbuild root = {json_object_new_array(), kinds};
-    struct db_rows *rows = NULL;
-    enum status status = db_query(db, kinds_sql, NULL, &rows);
+    enum status status = ST_OK;
 
-    for (int row = 0; status == ST_OK && row < db_rows_count(rows); row++) {
-        if (is_taken(conf, rows, row)) {
-            const struct jsonbuild kind = jsonbuild_add(root, NULL, json_object_new_array());
+    for (size_t i = 0; i < ARRAY_LEN(kinds_sql) && status == ST_OK; i++) {
+        struct db_rows *rows = NULL;
 
-            jsonbuild_text(kind, NULL, db_value(rows, row, 0));
-            jsonbuild_text(kind, NULL, db_value(rows, row, 1));
+        status = db_query(db, kinds_sql[i], NULL, &rows);
+        for (int row = 0; status == ST_OK && row < db_rows_count(rows); row++) {
+            if (is_taken(conf, rows, row)) {
+                const struct jsonbuild kind = jsonbuild_add(root, NULL, json_object_new_array());
+
+                jsonbuild_text(kind, NULL, db_value(rows, row, 0));
+                jsonbuild_text(kind, NULL, db_value(rows, row, 1));
+            }
         }
+        db_rows_free(rows);
     }
     jsonbuild_finish(root);
-    db_rows_free(rows);
     return buf_failed(kinds) ? ST_NOMEM : status;
 }
 
@@ -141,7 +148,7 @@ static enum status run_step(struct db *db, const struct purge_step *step, struct
         struct db_rows *rows;
 
         bind_step(&params, purge, step->age, from, sinks);
-        status = run_batch(db, step->sql, &params, false, &rows);
+        status = run_batch(db, step->sql, &params, &rows);
         if (status != ST_OK)
             return status;
         purge->counts[step->count] += db_number(rows, 0, 0);
@@ -167,40 +174,47 @@ static enum status run_steps(struct db *db, struct purge *purge)
     return status;
 }
 
-static enum status purge_blocks(struct db *db, struct purge *purge)
+static enum status purge_batch(struct db *db, struct purge *purge, int64_t first_block)
 {
-    int64_t end = purge->next_block + purge->batch_blocks;
     struct db_rows *rows;
     enum status status = run_batch(db,
-                                   SQL(purge_receipts, .first_block = INT(purge->next_block),
-                                       .end_block = INT(end < purge->blocks ? end : purge->blocks),
+                                   SQL(purge_receipts, .first_block = INT(first_block),
+                                       .end_block = INT(first_block + purge->batch_blocks),
                                        .payload_seconds = INT(purge->seconds[PURGE_PAYLOADS]),
                                        .key_seconds = INT(purge->seconds[PURGE_KEYS])),
-                                   true, &rows);
+                                   &rows);
 
     if (status == ST_OK) {
         purge->counts[PURGED_PAYLOADS] += db_number(rows, 0, 0);
         purge->counts[PURGED_RECEIPTS] += db_number(rows, 0, 1);
-        purge->next_block += purge->batch_blocks;
+        purge->batches_done++;
     }
     db_rows_free(rows);
     return status;
 }
 
-/* The inbox's size in blocks. It is read once, because rows that are added during the purge are too
- * young to be purged. An empty table still gets one batch, which reports missing privileges. */
-static const char blocks_sql[] =
-    "SELECT greatest(1, pg_relation_size('webhook_inbox') / current_setting('block_size')::bigint)";
-
+/* With nothing to purge, the first block still gets a batch, which reports missing privileges. */
 static enum status purge_receipts(struct db *db, struct purge *purge)
 {
-    enum status status = db_count(db, blocks_sql, NULL, &purge->blocks);
+    static const struct db_limits limits = {.statement_ms = SCAN_MS, .by_index = true};
+    struct db_rows *starts = NULL;
+    enum status status;
+    int found;
 
-    while (status == ST_OK && purge->next_block < purge->blocks && !stop_requested()) {
-        status = purge_blocks(db, purge);
+    db_until(db, clock_ms() + SCAN_MS);
+    status = db_transaction(db, &limits,
+                            SQL(purge_batches, .blocks = INT(purge->batch_blocks),
+                                .payload_seconds = INT(purge->seconds[PURGE_PAYLOADS]),
+                                .key_seconds = INT(purge->seconds[PURGE_KEYS])),
+                            &starts);
+    found = status == ST_OK ? db_rows_count(starts) : 0;
+    purge->batches = found > 0 ? found : 1;
+    while (status == ST_OK && purge->batches_done < purge->batches && !stop_requested()) {
+        status = purge_batch(db, purge, found > 0 ? db_number(starts, purge->batches_done, 0) : 0);
         if (purge->progress != NULL)
             purge->progress(purge, purge->context);
     }
+    db_rows_free(starts);
     return status;
 }
 

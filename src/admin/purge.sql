@@ -1,5 +1,13 @@
 -- The statements of purge.c. To blank a row is to remove its content and keep its key.
 
+-- name: purge_batches
+-- Returns the first block of each batch of $blocks blocks that has a receipt to purge. The condition fits
+-- the index webhook_inbox_retention.
+SELECT DISTINCT (ctid::text::point)[0]::bigint / $blocks * $blocks FROM webhook_inbox
+ WHERE (purged_digest IS NULL OR raw_body IS NOT NULL) IS TRUE AND processed_at < now() - make_interval(secs => $payload_seconds)
+    OR (purged_digest IS NULL OR raw_body IS NOT NULL) IS FALSE AND processed_at < now() - make_interval(secs => $key_seconds)
+ ORDER BY 1
+
 -- name: purge_receipts
 -- Purges the processed receipts in the blocks from $first_block to before $end_block: blanks them after
 -- $payload_seconds, and deletes them after $key_seconds. A trigger blanks the request. Returns the numbers of blanked
@@ -129,16 +137,16 @@ SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM chosen
 WITH old AS (
   SELECT id, published_at < now() - make_interval(secs => $key_seconds) AS done
     FROM outbox
-   WHERE published_at < now() - make_interval(secs => $seconds) AND id > $after_id AND sink IS NULL
-     AND (payload <> '{}' OR published_at < now() - make_interval(secs => $key_seconds))
-   ORDER BY id LIMIT 5000 FOR UPDATE SKIP LOCKED
+   WHERE sink IS NULL AND (NOT coalesce(redacted, false) AND published_at < now() - make_interval(secs => $seconds) AND payload <> '{}'
+                           OR coalesce(redacted, false) IN (false, true)
+                              AND published_at < now() - make_interval(secs => greatest($seconds, $key_seconds)))
+   LIMIT 5000 FOR UPDATE SKIP LOCKED
 ), deleted AS (
-  DELETE FROM outbox AS o USING old WHERE o.id = old.id AND done RETURNING 1
+  DELETE FROM outbox WHERE id = ANY (ARRAY(SELECT id FROM old WHERE done)) RETURNING 1
 ), blanked AS (
-  UPDATE outbox AS o SET payload = '{}' FROM old
-   WHERE o.id = old.id AND NOT done RETURNING 1
+  UPDATE outbox SET payload = '{}' WHERE id = ANY (ARRAY(SELECT id FROM old WHERE NOT done)) RETURNING 1
 )
-SELECT (SELECT count(*) FROM deleted) + (SELECT count(*) FROM blanked), max(id) FROM old
+SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM (TABLE deleted UNION ALL TABLE blanked) AS purged
 
 -- name: purge_untaken_messages
 -- with: purge_step
@@ -153,7 +161,7 @@ SELECT (SELECT count(*) FROM deleted) + (SELECT count(*) FROM blanked), max(id) 
    FROM outbox, (SELECT now() - make_interval(secs => nullif($message_seconds, -1)), now() - make_interval(secs => greatest($key_seconds, $message_seconds)))
                 AS cutoff (redaction, expiry)
   WHERE sink IS NULL AND created_at < greatest(redaction, expiry)
-    AND (published_at = 'infinity'
+    AND (published_at = 'infinity' AND NOT coalesce(redacted, false)
          OR published_at IS NULL AND routing IS NULL AND attempts = 0 AND available_at <= now()
             AND num_nonnulls(delivered_to, replay_sinks, skipped_sinks) = 0
             AND (NOT $dispatched OR created_at < expiry
@@ -171,13 +179,13 @@ SELECT count(*) FROM :purge_untaken_messages AS untaken
 -- Blanks or deletes messages that no sink takes. A trigger marks the blanked ones as skipped, so that a later sink
 -- does not get them; purge_messages deletes those.
 WITH old AS (
-  SELECT * FROM :purge_untaken_messages AS untaken WHERE id > $after_id ORDER BY id LIMIT 5000 FOR UPDATE SKIP LOCKED
+  SELECT * FROM :purge_untaken_messages AS untaken LIMIT 5000 FOR UPDATE SKIP LOCKED
 ), deleted AS (
-  DELETE FROM outbox AS o USING old WHERE o.id = old.id AND expired RETURNING 1
+  DELETE FROM outbox WHERE id = ANY (ARRAY(SELECT id FROM old WHERE expired)) RETURNING 1
 ), blanked AS (
-  UPDATE outbox AS o SET payload = '{}', redacted = true FROM old WHERE o.id = old.id AND NOT expired RETURNING 1
+  UPDATE outbox SET payload = '{}', redacted = true WHERE id = ANY (ARRAY(SELECT id FROM old WHERE NOT expired)) RETURNING 1
 )
-SELECT (SELECT count(*) FROM deleted) + (SELECT count(*) FROM blanked), max(id) FROM old
+SELECT count(*), CASE WHEN count(*) > 0 THEN 0 END FROM (TABLE deleted UNION ALL TABLE blanked) AS purged
 
 -- name: purge_attempts
 -- with: purge_step

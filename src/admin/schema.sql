@@ -18,6 +18,12 @@ SELECT min(CASE
                ('hookonce_outbox_routed', 'outbox', '(routing) WHERE published_at IS NULL AND sink IS NULL AND routing <> 0', NULL),
                ('hookonce_outbox_unsent', 'outbox',
                 '(id) WHERE published_at IS NOT NULL AND (delivered_to IS NULL OR last_error IS NOT NULL OR skipped_at IS NOT NULL)', NULL),
+               ('webhook_inbox_retention', 'webhook_inbox',
+                '((purged_digest IS NULL OR raw_body IS NOT NULL), processed_at) WHERE processed_at IS NOT NULL', NULL),
+               ('hookonce_outbox_retention', 'outbox',
+                '(coalesce(redacted, false), published_at, created_at) WHERE sink IS NULL AND published_at IS NOT NULL', NULL),
+               ('hookonce_arrivals_last', 'hookonce_arrivals', '(order_key, arrived_at, message_id) WHERE order_key IS NOT NULL',
+                'hookonce_arrivals_order'),
                ('hookonce_arrivals_time', 'hookonce_arrivals', '(order_key, event_us) WHERE event_us IS NOT NULL', NULL),
                ('outbox_source', 'outbox', '(source_event_id) WHERE source_event_id IS NOT NULL', NULL))
        AS wanted (name, on_table, definition, replaces)

@@ -55,10 +55,10 @@ struct progress {
 static void show_progress(const struct purge *p, void *context)
 {
     struct progress *progress = context;
-    int64_t now = clock_ms(), done = p->next_block < p->blocks ? p->next_block : p->blocks;
-    int percent = (int)(done * 100 / p->blocks);
-    int64_t left = done == 0 ? 0 : (now - progress->began) * (p->blocks - done) / done / 1000;
-    bool bar = progress->bar, last = bar && (done == p->blocks || stop_requested());
+    int64_t now = clock_ms(), done = p->batches_done;
+    int percent = (int)(done * 100 / p->batches);
+    int64_t left = done == 0 ? 0 : (now - progress->began) * (p->batches - done) / done / 1000;
+    bool bar = progress->bar, last = bar && (done == p->batches || stop_requested());
     char age[TEXT_AGE_MAX];
 
     if (progress->hidden || (!last && now - progress->shown < (bar ? BAR_MS : LINE_MS)))
@@ -119,7 +119,7 @@ static enum status purge(struct command *c)
     stop_install();
     status = purge_run(c->db, &p, cmd_actor(c, NULL));
     print_counts(&p, "");
-    if (status == ST_OK && p.next_block < p.blocks)
+    if (status == ST_OK && p.batches_done < p.batches)
         status = cmd_fail(ST_REFUSED, "purge was interrupted: run it again to continue");
     return status;
 }

@@ -3,7 +3,7 @@
 
 -- name: dispatch_look
 -- Returns the members of struct queue_outlook, whether a message needs routing, and whether an order must be decided. The
--- end of a sink's throttling counts as a due time.
+-- end of a sink's throttling counts as a due time. So does an expired lease at a held destination, which a sweep may end.
 WITH RECURSIVE
 -- include: sink_queue_fronts
 SELECT min(available_at) <= now(),
@@ -17,7 +17,7 @@ SELECT min(available_at) <= now(),
        (SELECT true FROM outbox WHERE published_at IS NULL AND coalesce(routing, 0) = 0 ORDER BY id LIMIT 1),
        (SELECT true FROM hookonce_queue WHERE state = 'new' ORDER BY message_id LIMIT 1)
          OR (SELECT true FROM hookonce_unsettled ORDER BY order_key LIMIT 1)
-  FROM fronts AS f
+  FROM fronts AS f WHERE open OR state = 'sending'
 
 -- name: dispatch_probe
 -- Checks that commits are confirmed. If there is a synchronous standby, locks one unsent message: nothing changes, but

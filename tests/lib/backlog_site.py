@@ -15,29 +15,28 @@ forward = app
 type = http
 url = http://127.0.0.1:%d/
 """
-# For each state, a delivery's available_at, attempts, last_error and blocked. None is due, so a drain sends nothing.
-STATES = {"pending": "now() + interval '1 day', 0, NULL::text, false",
-          "retrying": "now() + interval '1 day', 2, 'HTTP 500', false",
-          "dead-lettered": "'infinity'::timestamptz, 10, 'HTTP 422', false",
-          "blocked": "now(), 0, NULL::text, true"}
-# Copies evt_0 and its forward, with the triggers off. Four consecutive events share an order key.
+# For each state, a delivery's available_at, attempts, last_error and state. None is due, so a drain sends nothing.
+STATES = {"pending": "now() + interval '1 day', 0, NULL::text, 'pending'",
+          "retrying": "now() + interval '1 day', 2, 'HTTP 500', 'retrying'",
+          "dead-lettered": "now(), 10, 'HTTP 422', 'dead'",
+          "blocked": "now(), 0, NULL::text, 'blocked'"}
+# Copies evt_0 and its forward, with the triggers off. Only blocked ones are ordered.
 GROW = """
 SET LOCAL session_replication_role = replica;
 CREATE TEMP VIEW copies AS
 SELECT n, 'evt_' || n AS event, (SELECT received_at FROM webhook_inbox WHERE event_id = 'evt_0') + n * interval '0.5 s' AS at, s.*
   FROM generate_series({first}, {last}) AS n,
-       LATERAL (SELECT * FROM (VALUES {states}) AS s (turn, due, tries, error, blocked) WHERE turn = n % {count} OFFSET 0) AS s;
+       LATERAL (SELECT * FROM (VALUES {states}) AS s (turn, due, tries, error, state) WHERE turn = n % {count} OFFSET 0) AS s;
 INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, raw_body, request, outcome, received_at, processed_at)
 SELECT provider, endpoint, event, event_type, payload, raw_body, request, outcome, at, at
   FROM webhook_inbox, copies WHERE event_id = 'evt_0';
 INSERT INTO outbox (id, sink, aggregate_type, aggregate_id, event_type, payload, idempotency_key, source_provider, source_endpoint,
-                    source_event_id, test, routing, created_at, available_at, attempts, last_error) OVERRIDING SYSTEM VALUE
+                    source_event_id, test, routing, created_at) OVERRIDING SYSTEM VALUE
 SELECT id + n, sink, aggregate_type, md5((n / 4)::text), event_type, jsonb_build_object('event_id', event),
-       replace(idempotency_key, 'evt_0', event), source_provider, source_endpoint, event, false, routing, at,
-       CASE WHEN blocked THEN 'infinity' ELSE due END, tries, error
+       replace(idempotency_key, 'evt_0', event), source_provider, source_endpoint, event, false, routing, at
   FROM outbox, copies WHERE id = 1;
-INSERT INTO hookonce_queue (message_id, sink, order_key, available_at, attempts, last_error, blocked)
-SELECT 1 + n, 'app', hookonce_order_key('app', md5((n / 4)::text)), due, tries, error, blocked FROM copies;
+INSERT INTO hookonce_queue (message_id, sink, order_key, available_at, attempts, last_error, state)
+SELECT 1 + n, 'app', CASE state WHEN 'blocked' THEN n / 4 END, due, tries, error, state FROM copies;
 SELECT setval(pg_get_serial_sequence('outbox', 'id'), 1 + {last});
 DROP VIEW copies"""
 BUFFERS = "SELECT sum(heap_blks_hit + heap_blks_read + coalesce(idx_blks_hit + idx_blks_read, 0)) FROM pg_statio_user_tables"

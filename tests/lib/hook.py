@@ -152,6 +152,11 @@ class Database:
         self.sql(SET_DELIVERIES.format(messages=MESSAGES, where=where, queued=assignments({**queued, **columns}),
                                        unrouted=assignments({**queued, **unrouted, **columns}, ("state", "lease_token", "outage"))))
 
+    def place(self):
+        """Decides the order of the new deliveries, as a dispatcher does before it claims."""
+        while self.one("SELECT hookonce_queue_admit(250)") != "0":
+            pass
+
     def flush_statistics(self):
         """Ends this session and waits for the others to end: a backend reports its statistics when it exits."""
         self.session.close()

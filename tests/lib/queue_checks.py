@@ -205,7 +205,8 @@ class CheckedSite(queue_site.Site):
         def is_done():
             self.read_states()
             late[:] = ["%r to %s" % (event, app.name) for app in self.apps.values() for event in self.ready(app) if event not in app.run.attempts and is_due(app, event)]
-            return not late and not self.db.count("outbox", "published_at IS NULL AND coalesce(routing, 0) = 0")
+            return not late and not (self.db.count("outbox", "published_at IS NULL AND coalesce(routing, 0) = 0")
+                                     or self.db.count("hookonce_queue", "state = 'new'") or self.db.count("hookonce_unsettled"))
         late = []
         session = "datname = current_database() AND application_name = 'hookonce dispatch' AND backend_start > to_timestamp(%f)" % self.routes[0].run.began
         self.serve_until(lambda: self.db.count("pg_stat_activity", session), "the daemon to start")

@@ -382,8 +382,9 @@ class History(CheckedSite):
             app.schedule.lift_hold(self.clock.now(), surely=True)
 
     def resend(self, app, *period):
+        unfinished = list(app.unfinished)
         self.operate("outbox", "replay", "--sink", app.name, *period, "--yes")
-        app.model.resend()
+        app.model.resend(unfinished)
         self.yield_to_leases(app, app.model.arrivals)
         for event in app.model.arrivals:
             app.schedule.restart(event, self.clock.now(), surely=False)

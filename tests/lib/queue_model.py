@@ -19,6 +19,7 @@ class Model:
         self.wanted = set()  # the application must end up with these, unless they are outdated
         self.discarded = set()  # skipped or superseded: not sent again, unless the operator names them
         self.ahead = set()  # these were being sent when another event was queued, which therefore cannot precede them
+        self.resent = set()  # these had been finished, and were queued again
         self.named = {}  # by unfinished event: how many were queued when the operator named it
 
     def queue(self, event, arrival):
@@ -32,6 +33,7 @@ class Model:
     def send_anyway(self, event):
         self.discarded.remove(event)
         self.wanted.add(event)
+        self.resent.add(event)
         self.named[event] = len(self.arrivals)
 
     def finish(self, event):
@@ -41,17 +43,22 @@ class Model:
     def redact(self, event):
         self.wanted.discard(event)
 
-    def resend(self):
+    def resend(self, unfinished):
         """A resend leaves out what is outdated at that moment, even if the newer event is skipped afterwards."""
+        self.resent |= set(self.arrivals) - set(unfinished)
         self.wanted = {event for event in self.wanted if not self.outdated(event)}
 
     def precedes(self, first, second):
-        """order goes by arrival. latest goes by the provider's time, and arrival breaks ties."""
+        """order goes by arrival. latest goes by the provider's time, and sends ties in the order of their arrival."""
         if self.policy == "unordered" or (first.aggregate, first.tenant) != (second.aggregate, second.tenant):
             return False
         if self.policy == "latest" and first.created != second.created:
             return first.created < second.created
         return self.arrivals[first] < self.arrivals[second]
+
+    def is_newer(self, newer, event):
+        """Equal times prove nothing, except against a resend."""
+        return self.precedes(event, newer) and (newer.created > event.created or event in self.resent)
 
     def outdated(self, event, racing=()):
         """Under latest, a newer event outdates an event, sent or not, unless it was queued after the event and then discarded,
@@ -59,12 +66,12 @@ class Model:
         return self.policy == "latest" and any(
             position < self.arrivals[event][1] or newer not in self.discarded and not self.outdated(newer, racing)
             for newer, (_, position) in self.arrivals.items()
-            if self.precedes(event, newer) and newer not in racing and position >= self.named.get(event, 0))
+            if self.is_newer(newer, event) and newer not in racing and position >= self.named.get(event, 0))
 
     def may_be_superseded(self, event):
         """An event that the operator has named may yield to any newer one that is queued after that, even to an outdated one."""
         queued_since = list(self.arrivals)[self.named.get(event, len(self.arrivals)):]
-        return self.outdated(event) or self.policy == "latest" and any(self.precedes(event, newer) for newer in queued_since)
+        return self.outdated(event) or self.policy == "latest" and any(self.is_newer(newer, event) for newer in queued_since)
 
     def owed(self, applied):
         return sorted(event for event in self.wanted if event not in applied and not self.outdated(event))

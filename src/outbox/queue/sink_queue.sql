@@ -13,8 +13,8 @@
 SELECT name FROM hookonce_sinks WHERE paused_at IS NOT NULL OR gone OR throttled_until > now()
 
 -- part: sink_queue_fronts
--- Follows WITH RECURSIVE. Defines "fronts": the earliest due time in each state of each destination that is not held. It
--- takes one index look-up for each, whatever the backlog.
+-- Follows WITH RECURSIVE. Defines "fronts": the earliest due time in each state of each destination, and whether that is open, so not held.
+-- It takes one index look-up for each, whatever the backlog.
 every_front AS (
   (SELECT sink, state, tenant, available_at FROM hookonce_queue
     WHERE state IN ('pending', 'sending', 'retrying') ORDER BY 1, 2, 3, 4 LIMIT 1)
@@ -26,7 +26,7 @@ every_front AS (
 ), held AS (
   -- include: sink_queue_held
 ), fronts AS (
-  SELECT * FROM every_front WHERE sink NOT IN (TABLE held) AND sink || '/' || tenant NOT IN (TABLE held)
+  SELECT *, sink NOT IN (TABLE held) AND sink || '/' || tenant NOT IN (TABLE held) AS open FROM every_front
 )
 
 -- name: sink_queue_privileges

@@ -22,5 +22,5 @@ WITH RECURSIVE
   UPDATE hookonce_rates SET next_at = at + next_in_us * interval '1 microsecond' FROM permits WHERE sink = $sink
 )
 SELECT granted, (greatest(next_in_us - $early_us, 0) + 999) / 1000,
-       granted < $wanted OR EXISTS (SELECT FROM fronts WHERE sink = $sink AND available_at <= now())
+       granted < $wanted OR EXISTS (SELECT FROM fronts WHERE sink = $sink AND open AND available_at <= now())
   FROM permits

@@ -24,14 +24,14 @@ EXEMPT = {
     "hookonce_origin": "known_as",
     "hookonce_pauses": "endpoint",
     "hookonce_signatures": "digest events",
-    "hookonce_arrivals": "time_place",
+    "hookonce_arrivals": "time_place order_place",
     "hookonce_rates": "sink",
-    "hookonce_sinks": "name backfilled_filter library down",
+    "hookonce_sinks": "name backfilled_filter library",
     "hookonce_versions": "name",
     "invoices": "status currency",
     "ledger_entries": "kind currency",
-    "hookonce_queue": "sink outage",
-    "outbox": "sink replay_sinks skipped_sinks delivered_to seen_by source_provider source_endpoint",
+    "hookonce_queue": "sink outage state tenant latest",
+    "outbox": "sink replay_sinks skipped_sinks delivered_to replay source_provider source_endpoint",
     "webhook_answers": "endpoint process reason",
     "webhook_failures": "provider endpoint reason",
     "webhook_handlers": "provider event_type handler known_as",
@@ -162,7 +162,7 @@ class Erasing(Case):
         content = [(table, column, kind) for table, column, kind, _ in columns
                    if re.search("text|char|json|bytea|xml", kind) and column not in EXEMPT.get(table, "").split()]
         for n, (table, column, kind) in enumerate(content):
-            row = {c: {("kind", "text"): "retry", ("status", "text"): "paid"}.get((c, k), "now" if k == "timestamptz" else str(n))
+            row = {c: {("kind", "text"): "retry", ("state", "text"): "pending", ("status", "text"): "paid"}.get((c, k), "now" if k == "timestamptz" else str(n))
                    for t, c, k, required in columns if t == table and required == "t"}
             self.insert(table, **{**row, column: {"to": KIM} if "json" in kind else KIM})
         out = self.ok("erase", KIM, "--yes", "--unprocessed", "--note", "asked by <%s>" % KIM.upper(), url=self.purge_role())

@@ -11,6 +11,7 @@ class Superseded(Program):
                                % (self.db.url, STRIPE, hook.free_port()))
         for body in event("older"), event("newer"):
             self.assertAnswer(hook.cgi(hook.environment(HOOKONCE_CONF=self.conf), hook.signed(body), body), 200, "accepted")
+        self.db.place()
         self.db.sql("UPDATE webhook_inbox SET outcome = 'processed'")  # as by a handler
         self.assertNotIn("Send anyway", self.page("event?id=newer").texts)
         self.assertNotIn("Send anyway", self.page("event?id=older", who="carl").texts)
@@ -21,4 +22,4 @@ class Superseded(Program):
         self.assertIn("the application may end up with the older state", " ".join(question.texts))
         self.assertEqual(self.db.count("hookonce_forwards", "state = 'ignored'"), 1)
         self.do(deed="retry", **{field["name"]: field["value"] for tag, field in question.seen if tag == "input" and field.get("type") == "hidden"})
-        self.assertEqual(self.db.sql("SELECT state, hookonce_superseded(id, 'off') FROM hookonce_forwards"), [("waiting", "f")] * 2)
+        self.assertEqual(self.db.sql("SELECT state, hookonce_superseded(id, NULL) FROM hookonce_forwards"), [("waiting", "f")] * 2)

@@ -22,8 +22,8 @@ NUMBER = "substr(event_id, 5)::integer"
 MIX = """
 INSERT INTO outbox (sink, aggregate_type, aggregate_id, event_type, payload, source_provider, source_endpoint, source_event_id, routing)
 SELECT 'crm', 'forward:crm', id, event_type, payload, source_provider, source_endpoint, source_event_id, 1 FROM outbox WHERE id % 3 > 0;
-INSERT INTO hookonce_queue (message_id, sink, order_key, available_at, attempts, last_error)
-SELECT id, sink, id, CASE id % 7 WHEN 1 THEN 'infinity' ELSE now() END, id % 7 / 3, CASE id % 7 WHEN 6 THEN 'a "b", {{c}}' END
+INSERT INTO hookonce_queue (message_id, sink, state, available_at, attempts, last_error)
+SELECT id, sink, ('{{blocked,pending,sending,dead,retrying,retrying}}'::text[])[id % 7], now() + interval '1 hour', id % 7 / 3, CASE id % 7 WHEN 6 THEN 'a "b", {{c}}' END
   FROM outbox WHERE sink = 'crm' AND id % 7 > 0;
 UPDATE outbox SET published_at = now(), delivered_to = CASE WHEN id % 2 = 0 THEN ARRAY[sink] END WHERE id % 11 < 4;
 UPDATE webhook_inbox SET processed_at = NULL, outcome = NULL, attempts = {n} % 13 / 2,
@@ -198,5 +198,5 @@ class Backlog(hook.Case):
 
         self.db.sql("ALTER DATABASE %s SET log_statement = 'all'" % self.db.name)
         self.assertEqual(plans(), 0)
-        self.db.sql("ALTER TABLE outbox DISABLE TRIGGER hookonce_enqueue")
+        self.db.sql("ALTER TABLE outbox DISABLE TRIGGER hookonce_message_withdrawn")
         self.assertEqual(plans(), 1)

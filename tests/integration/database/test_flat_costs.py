@@ -58,6 +58,20 @@ class Costs(dispatch_case.Dispatch):
         self.assertLess(self.reads("webhook_inbox"), 20 * 1000)
 
     @hook.long
+    def test_idle_purge_reads_no_history(self):
+        self.configure(out=["type = stdout", "event_type = Other"])
+        self.db.sql(RECEIPTS % ("'{\"a\": 1}'", OLD, 3000) + ";" + RECEIPTS % ("'{\"a\": 1}'", "now()", 3000))
+        for published_at in (OLD, "now()", "'infinity'"):
+            self.db.sql(MESSAGES % (published_at, 3000))
+        self.db.sql("UPDATE outbox SET delivered_to = '{out}' WHERE isfinite(published_at)")
+        self.assertRegex(self.run_("purge", "--outbox", "30d"), "(?s)^3000 messages .*3000 payloads redacted")
+        self.db.sql("VACUUM ANALYZE")
+        self.db.flush_statistics()
+        before = self.reads("webhook_inbox") + self.reads("outbox")
+        self.run_("purge", "--outbox", "30d")
+        self.assertLess(self.reads("webhook_inbox") + self.reads("outbox") - before, 1000)
+
+    @hook.long
     def test_status_counts_ignored_messages_in_an_index(self):
         self.configure(out=["type = stdout", "event_type = Other"])
         self.db.sql(MESSAGES % ("'infinity'", 20000))
@@ -104,16 +118,16 @@ class Costs(dispatch_case.Dispatch):
         hook.wait_for(lambda: processed(self.db) == self.published() == 2)
 
     def test_cursor_returns_for_a_skipped_delivery(self):
-        """a's second message is skipped while its head is locked, and the claim of b moves the cursor past both."""
+        """a's head is skipped while it is locked, and the claim of b moves the cursor past it."""
         self.configure(out=self.gated_command())
         self.db.sql("INSERT INTO hookonce_sinks (name, paused_at) VALUES ('out', now())")
         dispatch_case.put(self.db, "a", "First", "Second")
         dispatch_case.put(self.db, "b", "Other")
         self.drain()
-        self.db.sql("DELETE FROM hookonce_sinks; UPDATE hookonce_queue SET blocked = false, follows = blocked, available_at = " + OLD)
+        self.db.sql("DELETE FROM hookonce_sinks; UPDATE hookonce_queue SET available_at = " + OLD)
         with servers.Lock(self.db, "SELECT FROM hookonce_queue ORDER BY message_id LIMIT 1 FOR UPDATE"):
             dispatcher = self.start("--drain")
-            hook.wait_for(lambda: self.db.count("hookonce_queue", "lease_token IS NOT NULL") == 1)
+            hook.wait_for(lambda: self.db.count("hookonce_queue", "state = 'sending'") == 1)
         self.open_gate()
         self.assertEqual(dispatcher.wait(hook.PATIENCE), 0)
         with open(self.dir + "/seen") as seen:

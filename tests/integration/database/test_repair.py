@@ -223,8 +223,8 @@ class Remains(Case):
 
     def test_disabled_trigger(self):
         structure = dump(self.db, "-s")
-        self.db.sql("ALTER TABLE outbox DISABLE TRIGGER hookonce_enqueue")
-        self.assertIn("disabled trigger hookonce_enqueue: run hookonce migrate", self.doctor())
+        self.db.sql("ALTER TABLE outbox DISABLE TRIGGER hookonce_message_withdrawn")
+        self.assertIn("disabled trigger hookonce_message_withdrawn: run hookonce migrate", self.doctor())
         self.assertRepairs(structure)
 
     def test_the_newest_versions_are_not_recorded(self):

@@ -12,6 +12,7 @@ from forward_case import STRIPE, Forward, event
 from receiver import Receiver
 
 RULES = '[{"sink": "app", "order": "all"}]'
+LATEST_RULES = '[{"sink": "app", "order": "all", "latest": true, "time": "off"}]'
 
 
 class Case(Forward):
@@ -36,12 +37,12 @@ class Case(Forward):
         session.run("BEGIN")
         return session, session.run("SELECT hookonce_once('app', '%s')" % event_id)[0][0]
 
-    def store(self, *arrivals):
+    def store(self, *arrivals, rules=RULES):
         """Stores and forwards the events that arrived at these seconds of 1970, which are also their ids."""
         for arrival in arrivals:
             self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, processed_at, request)"
                         " VALUES ('stripe', 'billing', '{0}', 't', '{{\"id\": {0}}}', now(), '{{\"arrived_us\": {0}000000}}');"
-                        "SELECT hookonce_forward('stripe', 'billing', '{{{0}}}', '{1}')".format(arrival, RULES))
+                        "SELECT hookonce_forward('stripe', 'billing', '{{{0}}}', '{1}')".format(arrival, rules))
 
 
 class Latest(Case):
@@ -90,16 +91,19 @@ class Latest(Case):
 
     def test_replayed_older_event_does_not_supersede(self):
         self.forward("latest = on")
-        self.store(2, 1)
-        self.db.sql("SELECT hookonce_supersede(NULL, 'app', aggregate_id) FROM outbox LIMIT 1")
+        self.store(2, 1, rules=LATEST_RULES)
+        self.db.place()
         self.cli("outbox", "replay", "--state", "skipped", "--sink", "app", "--since", "1d", "--yes")
         self.assertEqual((self.sent(), self.forwards("skipped_at IS NOT NULL")), (["2"], ["1"]))
 
     @hook.slow
     def test_turned_on_with_a_backlog(self):
+        """The rule discards only what was queued under it."""
         self.store(2, 1)
         self.forward("latest = on")
-        self.assertEqual((self.sent(), self.forwards("skipped_at IS NOT NULL")), (["2"], ["1"]))
+        for name in "34":
+            self.deliver(event(name))
+        self.assertEqual((self.sent(), self.forwards("skipped_at IS NOT NULL")), (["1", "2", "4"], ["3"]))
 
     @hook.slow
     def test_variant_from_before_the_sink(self):
@@ -117,6 +121,7 @@ class Latest(Case):
         self.forward("latest = on")
         for name in "12":
             self.deliver(event(name))
+        self.db.place()
         self.assertEqual([self.begin_once(name)[1] for name in "12"], ["f", "t"])
 
     @hook.slow
@@ -199,9 +204,8 @@ class Order(Case):
         self.assertEqual(self.begin_once("5")[1], "f", "a stale request must not overtake")
         self.app.answer = lambda request: 200
         self.assertEqual(self.sent(), [])
-        for _ in "1", "5":
-            self.cli("retry", "--yes")
-            self.dispatch()
+        self.cli("retry", "--yes")
+        self.dispatch()
         self.assertEqual(self.received()[2:], ["1", "2", "5"])
 
     @hook.slow

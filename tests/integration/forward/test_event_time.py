@@ -1,4 +1,4 @@
-"""latest = on never discards the newer state: the provider's time decides, and arrival breaks ties."""
+"""latest = on never discards the newer state: the provider's time decides, and equal times prove nothing."""
 import itertools
 import json
 import shutil
@@ -8,6 +8,7 @@ import time
 import guides
 import hook
 import presets
+import simulated_time
 from forward_case import STRIPE, Forward, event
 from receiver import Receiver
 from scheme_case import b64, mac
@@ -21,7 +22,7 @@ class Case(Forward):
         self.deliver(event(name, **members, **({} if seconds_ago is None else {"created": NOW - seconds_ago})))
 
     def store(self, name, created, arrived=None, **rule):
-        """Stores and forwards an event as a responder does. Without time in the rule, as one of 1.2.0 does."""
+        """Stores and forwards an event as a responder does."""
         self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, processed_at, request)"
                     " VALUES ('stripe', 'billing', '{0}', 't', '{1}', now(), '{2}');"
                     "SELECT hookonce_forward('stripe', 'billing', '{{{0}}}', '{3}')".format(
@@ -29,6 +30,7 @@ class Case(Forward):
                         json.dumps([{"sink": "app", "order": "body:object", "latest": True, **rule}])))
 
     def unsent(self):
+        self.db.place()
         return self.forwards("published_at IS NULL")
 
 
@@ -41,13 +43,63 @@ class Rule(Case):
             name = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJ"[n] + "%d"
             for i in stored:
                 self.store(name % i, times[i], NOW - 10 + arrivals[i], time="body:created")
-            expected.append(name % max(1, 2, key=arrivals.__getitem__))
-        self.assertEqual(self.unsent(), expected)
-        # The dispatchers of 1.2.0 go by the order of hookonce_arrivals alone.
-        self.assertEqual(self.forwards("id IN (SELECT DISTINCT ON (order_key) message_id FROM hookonce_arrivals"
-                                       " ORDER BY order_key, arrived_at DESC, message_id DESC)"), expected)
+            expected.append([name % i for i in sorted((1, 2), key=arrivals.__getitem__)])
+        self.assertCountEqual(self.unsent(), sum(expected, []))
         self.forward("order = body:object", "latest = on")
-        self.assertCountEqual(self.sent(), expected)
+        sent = self.sent()
+        self.assertEqual([[name for name in sent if name[0] == names[0][0]] for names in expected], expected, "ties go by arrival")
+
+    def test_resend_of_a_tie_goes_by_arrival(self):
+        self.forward(*LATEST)
+        for name in "first", "second":
+            self.arrive(name, 60)
+        self.assertEqual(self.sent(), ["first", "second"])
+        self.assertIn("1 requeued", self.cli("forward", "replay", "--forward", "app", "--since", "1h", "--yes"))
+        self.assertEqual(self.sent(), ["second"])
+
+    def test_replay_by_sql_keeps_the_rule(self):
+        self.forward(*LATEST)
+        for name, seconds_ago in ("older", 120), ("newer", 60):
+            self.arrive(name, seconds_ago)
+            self.assertEqual(self.sent(), [name])
+        self.db.sql("UPDATE outbox SET published_at = NULL, delivered_to = NULL")
+        self.assertEqual((self.sent(), self.forwards("skipped_at IS NOT NULL")), (["newer"], ["older"]))
+
+    def test_another_order_discards_nothing(self):
+        """Neither in the backlog nor in a resend, and not even if the two keys have the same value."""
+        self.forward("order = all")
+        for name in "12":
+            self.arrive(name, 90 - int(name), thing=name)
+        self.forward("order = body:customer", "latest = on")
+        self.arrive("3", 60, customer=7)
+        self.forward("order = body:thing", "latest = on")
+        self.arrive("4", 30, thing=7)
+        self.assertCountEqual(self.sent(), "1234")
+        self.cli("forward", "replay", "--forward", "app", "--since", "1h", "--yes")
+        self.assertCountEqual(self.sent(), "1234")
+
+    @hook.long
+    def test_removing_the_key_stops_discarding(self):
+        self.forward(*LATEST)
+        self.arrive("1", 120)
+        self.forward("order = all")
+        self.arrive("2", 60)
+        self.assertEqual(self.sent(), ["1", "2"])
+        self.cli("forward", "replay", "--forward", "app", "--since", "1h", "--yes")
+        self.assertEqual(self.sent(), ["1", "2"])
+
+    @hook.long
+    def test_waiting_time_is_inherited(self):
+        self.forward(*LATEST)
+        self.app.answer = lambda request: 500
+        for n in range(4):
+            self.arrive(str(n), 60 - n)
+            self.dispatch("--max-attempts", "1" if n == 1 else "100")
+            simulated_time.age(self.db, 4 * simulated_time.MINUTE)
+        self.arrive("last", 0)
+        self.assertEqual(self.unsent(), ["last"])
+        self.assertGreaterEqual(float(self.db.one("SELECT extract(epoch FROM now() - waits_since) FROM hookonce_unsent")), 16 * 60)
+        self.assertNotEqual(self.operator("status", "--check").returncode, 0)
 
     def test_older_event_after_the_newer_one_was_delivered(self):
         self.forward(*LATEST)
@@ -78,42 +130,45 @@ class Rule(Case):
         self.forward("order = body:object", "latest = on")
         self.assertEqual([name for name in self.sent() if name[0] == "a"], ["a3", "a4"])
 
-    def test_events_of_the_previous_release(self):
-        self.store("a1", NOW - 20)
+    def test_forwards_whose_rule_was_not_stored(self):
+        """1.3.0 has noted no rule for these. They come under that of a new event of their object."""
+        for name, seconds_ago in ("a1", 20), ("b0", 30), ("c0", 30), ("c1", 20):
+            self.store(name, NOW - seconds_ago, latest=False)
+        self.db.sql("UPDATE hookonce_arrivals SET order_place = NULL")
         self.store("a0", NOW - 30, time="body:created")
         self.store("b1", NOW - 20, time="body:created")
-        self.store("b0", NOW - 30)
-        self.store("c0", NOW - 30)
-        self.store("c1", NOW - 20, time="body:created")
-        self.assertEqual(self.unsent(), ["a1", "b1", "c1"])
+        self.assertEqual(self.unsent(), ["a1", "c0", "c1", "b1"])
 
     def test_event_that_was_superseded_by_arrival_supersedes_nothing(self):
         """The route would otherwise get none of them."""
-        self.store("a2", NOW - 10)
-        self.store("a1", NOW - 20)
-        self.store("a0", NOW - 30, time="body:created")
+        self.store("a2", NOW - 10, time="off")
+        self.store("a1", NOW - 30, time="off")
         self.assertEqual(self.unsent(), ["a1"])
+        self.store("a0", NOW - 20, time="body:created")
+        self.assertIn("a0", self.unsent())
 
     @hook.slow
     def test_turned_on_with_a_backlog(self):
+        """The backlog is kept, but counts against an older event."""
         self.forward("order = all")
-        for name, seconds_ago in ("0", 180), ("2", 60), ("1", 120):
+        for name, seconds_ago in ("0", 180), ("2", 60):
             self.arrive(name, seconds_ago)
         self.forward(*LATEST)
-        self.assertEqual(self.sent(), ["2"])
+        self.arrive("1", 120)
+        self.assertEqual(self.sent(), ["0", "2"])
 
     @hook.slow
     def test_changed_key(self):
-        """Times from two places are never compared."""
+        """Times from two places are never compared, and each forward keeps its rule."""
         self.forward(*LATEST, endpoint="event_time = body:sent")
         self.arrive("1", 300, sent=NOW)
         self.forward(*LATEST)
         self.arrive("2", 200, sent=NOW - 100)
         self.arrive("0", 400, sent=NOW)
-        self.assertEqual(self.unsent(), ["2"])
+        self.assertEqual(self.unsent(), ["1", "2"])
         self.forward(*LATEST, endpoint="event_time = off")
         self.arrive("last", 500)
-        self.assertEqual(self.sent(), ["last"])
+        self.assertEqual(self.sent(), ["1", "2", "last"])
 
     @hook.slow
     def test_order_alone_goes_by_arrival(self):
@@ -187,6 +242,7 @@ class Operator(Case):
         self.forward(*LATEST)
         self.arrive("newer", 60)
         self.arrive("older", 120)
+        self.db.place()
         self.assertIn("hookonce retry --ignored older", self.cli("show", "older"))
         self.cli("forward", "replay", "--state", "skipped", "--forward", "app", "--since", "1h", "--yes")
         self.assertEqual(self.unsent(), ["newer"])

@@ -19,7 +19,7 @@ class ForwardCost(Forward):
         self.assertEqual(self.db.sql("SELECT state, attempts, sending, available_at > now() FROM hookonce_forwards"), [("working", "1", "t", "t")])
         self.assertEqual(self.db.sql("SELECT state, attempts FROM hookonce_messages"), [("sending", "1")])
         self.assertRegex(self.cli("outbox"), "sending +1 ")
-        self.db.sql("DELETE FROM hookonce_queue; SELECT hookonce_queue_summarize('{1}', '{\"1\": \"{app}\"}')")
+        self.db.sql("SELECT hookonce_queue_finish('{1}', 'app', 'delivered')")
         self.assertEqual(self.db.sql("TABLE updates"), [("t",)])
         self.assertEqual(self.db.messages("attempts, delivered_to, first_sent_at IS NOT NULL"), [("1", "{app}", "t")])
 

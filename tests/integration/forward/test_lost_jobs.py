@@ -102,7 +102,7 @@ class LostJobs(Forward):
         self.deliver(event("evt_1"))
         self.deliver(event("evt_2"))
         self.assertEqual(self.sent(), ["evt_1", "evt_2"])
-        self.assertEqual(self.db.sql("SELECT library FROM hookonce_sinks"), [("shop/2.0; function; deferred-jobs",)])
+        self.assertEqual(self.db.sql("SELECT library, defers_jobs FROM hookonce_sinks"), [("shop/2.0; function", "t")])
 
     @hook.slow
     def test_a_dispatcher_that_dies_loses_the_response(self):

@@ -365,7 +365,7 @@ class Routes(Case):
     def is_dead_after_one_attempt(self, event_id):
         self.deliver(event(event_id))
         self.assertEqual(self.sent(), [event_id])
-        return self.db.count("hookonce_queue", "available_at = 'infinity'") == 1
+        return self.db.count("hookonce_queue", "state = 'dead'") == 1
 
     def confirm_at(self, target):
         self.respond(old=CONFIRMS)

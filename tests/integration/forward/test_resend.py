@@ -63,7 +63,8 @@ class Period(Resend):
         self.db.set_deliveries("attempts = 12")
         self.dispatch()
         self.resend(self.db.one("SELECT idempotency_key FROM outbox WHERE source_event_id = 'old'"), "--yes")
-        self.assertEqual(self.db.count("hookonce_queue", "blocked AND available_at > now() + interval '10 minutes'"), 1)
+        self.db.place()
+        self.assertEqual(self.db.count("hookonce_queue", "state = 'blocked' AND available_at > now() + interval '10 minutes'"), 1)
         # "old" fails once more, so that "new" ends the outage while "waiting" is still blocked.
         self.db.set_deliveries("attempts = 12", "source_event_id = 'old'")
         self.assertIn("old", self.sent())

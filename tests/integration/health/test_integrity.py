@@ -224,14 +224,12 @@ class Tampering(Roles):
                 self.ok("migrate", "--database", self.db.url)
                 self.assertAllSee()
 
-    def test_forwards_written_while_the_trigger_did_not_fire(self):
+    def test_forwards_that_are_in_no_queue(self):
         self.forward()
-        for n, state in enumerate(("DISABLE", "ENABLE REPLICA"), 1):
-            with self.subTest(state):
-                self.db.sql("ALTER TABLE outbox %s TRIGGER hookonce_enqueue" % state)
-                self.assertAllSee("schema_outdated")
+        for n, loss in enumerate(("DELETE FROM hookonce_queue", "TRUNCATE hookonce_queue"), 1):
+            with self.subTest(loss):
                 self.pay()
-                self.db.sql("ALTER TABLE outbox ENABLE TRIGGER hookonce_enqueue")
+                self.db.sql(loss)
                 self.assertAllSee("messages_overdue")
                 self.follow(self.findings()[0])
                 self.ok("dispatch", "--drain")

@@ -175,19 +175,14 @@ class Sinks(HeldRetries):
         self.assertEqual([json.loads(q.body)["type"] for q in r.requests], ["Paid", "Sent"])
         told(1)
 
-    def test_tables_of_before(self):
-        """After migrate, it sends the messages that a release without the column seen_by left behind."""
+    def test_messages_of_early_releases(self):
+        """Releases before 1.0.0 kept the state of an unsent message in outbox."""
         r = self.receiver()
         self.configure(all=self.http(r))
-        self.db.sql("DROP INDEX outbox_nobodys; ALTER TABLE outbox DROP COLUMN seen_by; DELETE FROM hookonce_versions WHERE version = 8")
         put(self.db, "in_1", "Sent", "Paid")
         put(self.db, "in_2", "Paid")
         self.db.sql("UPDATE outbox SET published_at = 'infinity' WHERE event_type = 'Sent';"
                     "UPDATE outbox SET attempts = 1, last_error = 'HTTP 500', first_sent_at = now() WHERE event_type = 'Paid'")
-        env, role = self.role()
-        self.db.sql("GRANT UPDATE (first_sent_at) ON outbox TO " + role)
-        subprocess.run([hook.OPERATOR, "migrate", "--config", self.conf], check=True, stdout=subprocess.DEVNULL)
-        self.assertEqual(self.db.one("SELECT has_column_privilege('%s', 'outbox', 'seen_by', 'UPDATE')" % role), "t")
         self.drain()
         self.assertEqual(self.db.count("outbox", "delivered_to = '{all}' AND published_at <= now()"), 3)
 
@@ -655,7 +650,7 @@ class Hands(HeldRetries):
         put(self.db, "in_2", "A")
         p = self.start()
         hook.wait_for(lambda: os.path.exists(self.dir + "/seen"))
-        self.db.set_deliveries("attempts = 0, available_at = now(), lease_token = NULL")
+        self.db.set_state("retried")
         p.terminate()
         self.open_gate()
         self.assertEqual(p.wait(hook.PATIENCE), 0)

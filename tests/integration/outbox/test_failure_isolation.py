@@ -222,12 +222,12 @@ class Tenants(Forward):
     @hook.slow
     def test_skip_lifts_no_stop_that_another_event_has_caused(self):
         self.hold_tenant(410)
-        self.db.set_deliveries("attempts = 1, last_error = 'HTTP 500'", "source_event_id = '2'")
+        self.db.set_state("retrying", "source_event_id = '2'", last_error="'HTTP 500'")
         self.cli("skip", "2", "--note", "x", "--yes")
         self.assertEqual((self.stops(), self.sent()), (["shops/a"], []))
 
     @hook.slow
-    def test_parked_backlog_follows_every_kind_of_resume(self):
+    def test_held_backlog_follows_every_kind_of_resume(self):
         """Also if another tenant stays stopped, and in the order of the events."""
         stop = "INSERT INTO hookonce_sinks (name, %s) VALUES ('%s', %s)"
         self.db.sql(stop % ("gone", "shops/b", "true"))
@@ -241,8 +241,9 @@ class Tenants(Forward):
             for name in events:
                 self.deliver(event(name), path="/a")
             self.db.sql("DELETE FROM hookonce_sinks WHERE name <> 'shops/b';" + hold)
-            self.assertEqual((self.sent(), self.db.count("hookonce_queue", "available_at < 'epoch'")), ([], 3), hold)
-            self.assertEqual(self.db.count("hookonce_forwards", "state = 'waiting' AND available_at = now()"), 3)
+            versions = self.db.sql("SELECT xmin, state FROM hookonce_queue")
+            self.assertEqual((self.sent(), self.db.sql("SELECT xmin, state FROM hookonce_queue")), ([], versions), "a hold changes no delivery")
+            self.assertEqual(self.db.count("hookonce_forwards", "state = 'waiting' AND available_at <= now()"), 3)
             self.db.sql(resume)
             self.assertEqual(self.sent(), events, hold)
 

@@ -5,13 +5,13 @@ import hook
 from forward_case import Forward, event
 
 LATER = "now() + interval '1 hour'"
-# For each state of a message: its delivery's available_at, attempts, last_error, lease_token and blocked.
+# For each state of a message: its delivery's available_at, attempts, last_error, lease_token and stored state.
 DELIVERIES = {
-    "waiting": "now(), 0, NULL, NULL, false",
-    "sending": LATER + ", 1, NULL, 7, false",
-    "resting": "'infinity', 5, 'HTTP 410', NULL, false",
-    "failing": LATER + ", 2, 'HTTP 500', NULL, false",
-    "behind": "now(), 0, NULL, NULL, true",
+    "waiting": "now(), 0, NULL, NULL, 'pending'",
+    "sending": LATER + ", 1, NULL, 7, 'sending'",
+    "resting": "now(), 5, 'HTTP 410', NULL, 'dead'",
+    "failing": LATER + ", 2, 'HTTP 500', NULL, 'retrying'",
+    "behind": "now(), 0, NULL, NULL, 'blocked'",
 }
 WORST_FIRST = ["sending", "resting", "failing", "waiting", "behind"]
 
@@ -22,8 +22,8 @@ class States(Forward):
         message = self.db.one("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload, routing)"
                               " VALUES ('a', '%s', 'T', '[1]', 7) RETURNING id" % name)
         for number, state in enumerate(states):
-            self.db.sql("INSERT INTO hookonce_queue (message_id, sink, order_key, available_at, attempts, last_error, lease_token, blocked)"
-                        " VALUES (%s, 'sink%d', 0, %s)" % (message, number, DELIVERIES[state]))
+            self.db.sql("INSERT INTO hookonce_queue (message_id, sink, available_at, attempts, last_error, lease_token, state)"
+                        " VALUES (%s, 'sink%d', %s)" % (message, number, DELIVERIES[state]))
 
     def listed(self, *args):
         return sorted((row["aggregate_id"], row["state"], str(row["attempts"]), row["last_error"] or "")

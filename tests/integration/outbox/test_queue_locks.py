@@ -15,8 +15,11 @@ def record(leases):
     return statement("sink_queue_record_delivered", results=[{"token": token, "id": row, "outcome": "delivered"} for row, token in leases.items()])
 
 
-def sweep(max_attempts=100):
-    return statement("sink_queue_sweep", max_attempts=max_attempts) + ";" + statement("sink_queue_unblock", start=0, most=32)
+def sweep(max_attempts):
+    return statement("sink_queue_sweep", max_attempts=max_attempts)
+
+
+ADMIT = "SELECT hookonce_queue_admit(9)"
 
 
 class QueueLocks(hook.Case):
@@ -41,58 +44,78 @@ class QueueLocks(hook.Case):
         hook.wait_for(lambda: self.db.count("pg_locks", "NOT granted AND pid = " + pid))
         return result
 
+    def queue(self, *ids):
+        self.db.sql(route(*ids))
+        self.db.place()
+
     def claim(self, most=9):
         """Returns {message: lease token}."""
         return {int(row[6]): row[1] for row in self.db.sql(statement("sink_queue_claim", **claim_values("crm", most))) if row[6]}
 
     def deliver_all(self):
-        """Returns the messages of each round. Without a sweep, a lost wake-up shows."""
+        """Returns the messages of each round. New and unsettled aggregates are decided only once, so a lost wake-up shows."""
         rounds = []
+        self.db.place()
         while leases := self.claim():
             self.db.sql(record(leases))
             rounds.append(sorted(leases))
         return rounds
 
-    def test_route_while_heads_are_recorded(self):
-        """Both heads are claimed after the router's snapshot, and one is being deleted."""
-        self.db.sql(route(1, 4))
-        other_router, router = self.begin(route(1)), self.begin()
-        routed = self.start_waiting(router, route(2, 5))
+    def test_admit_while_the_head_is_recorded(self):
+        """The second is blocked behind a head whose deletion is waiting to settle."""
+        self.queue(1)
         leases = self.claim()
-        last = int(self.db.one("SELECT message_id FROM hookonce_queue ORDER BY order_key DESC"))
-        recorder = self.begin(record({last: leases.pop(last)}))
-        other_router.run("COMMIT")
-        hook.wait_for(lambda: routed.done() or self.db.count("pg_locks", "NOT granted AND locktype = 'transactionid'"))
-        self.assertEqual(recorder.run(record(leases))[0][0], "{}")
-        self.assertEqual(routed.result()[0][0], "2")
+        self.db.sql(route(2))
+        admitter, recorder = self.begin(ADMIT), self.begin()
+        recorded = self.start_waiting(recorder, record(leases))
+        admitter.run("COMMIT")
+        recorded.result()
         recorder.run("COMMIT")
-        router.run("COMMIT")
-        self.db.sql(record(leases))
-        self.assertEqual(self.deliver_all(), [[2, 5]])
+        self.assertEqual(list(self.claim()), [2])
 
-    def test_route_while_messages_are_skipped(self):
-        """Skipping both unblocks the second and then deletes it."""
-        self.db.sql(route(1, 2))
+    def test_record_while_a_successor_is_admitted(self):
+        self.queue(1)
+        leases = self.claim()
+        self.db.sql(route(2))
+        recorder, admitter = self.begin(record(leases)), self.begin()
+        admitted = self.start_waiting(admitter, ADMIT)
+        recorder.run("COMMIT")
+        admitted.result()
+        admitter.run("COMMIT")
+        self.assertEqual(list(self.claim()), [2])
+
+    def test_admit_while_messages_are_skipped(self):
+        """The third is blocked behind two that are being deleted. No dispatcher waits for the operator."""
+        self.queue(1, 2)
         operator = self.begin("UPDATE outbox SET published_at = now() WHERE id <= 2")
-        self.db.sql(route(3, 4))
-        self.assertEqual(list(self.claim(most=1)), [4])
+        self.queue(3, 4)
+        self.assertEqual(list(self.claim()), [4])
         operator.run("COMMIT")
+        self.assertEqual(self.db.sql("SELECT state FROM hookonce_queue_states WHERE message_id = 3"), [("waiting",)])
         self.assertEqual(self.deliver_all(), [[3]])
 
     def test_no_overtaking_while_an_aggregate_has_no_head(self):
-        self.db.sql(route(1, 2))
+        self.queue(1, 2)
         operator = self.begin("SELECT FROM hookonce_queue WHERE message_id = 2 FOR UPDATE")
-        recorder = self.begin(record(self.claim()))
-        self.db.sql(route(3))
-        recorder.run("COMMIT")
+        self.db.sql(record(self.claim()))
+        self.queue(3)
         operator.run("COMMIT")
         self.assertEqual(self.claim(), {})
-        self.db.sql(sweep())
         self.assertEqual(self.deliver_all(), [[2], [3]])
 
-    def test_sweep_and_new_filter_skip_a_locked_delivery(self):
+    def test_head_waits_for_an_earlier_one_that_is_not_placed_yet(self):
+        self.queue(2)
         self.db.sql(route(1))
-        self.db.sql("UPDATE hookonce_queue SET attempts = 1; UPDATE outbox SET routing = 0 WHERE id = 1")
+        self.assertEqual(self.claim(), {})
+        self.assertEqual(self.deliver_all(), [[1], [2]])
+
+    def test_database_refuses_a_second_head(self):
+        self.queue(1, 2)
+        self.assertRaisesRegex(Exception, "hookonce_queue_head", self.db.sql, "UPDATE hookonce_queue SET state = 'pending'")
+
+    def test_sweep_and_new_filter_skip_a_locked_delivery(self):
+        self.queue(1)
+        self.db.sql("UPDATE hookonce_queue SET state = 'retrying', attempts = 1; UPDATE outbox SET routing = 0 WHERE id = 1")
         holder = self.begin("SELECT FROM hookonce_queue FOR SHARE")
         steps = sweep(1), route(1, sinks=[])
         self.assertEqual([self.db.one(step) for step in steps], ["0", "0"])
@@ -100,15 +123,12 @@ class QueueLocks(hook.Case):
         self.assertEqual([self.db.one(step) for step in steps], ["1", "1"])
 
     def test_crosswise_skips(self):
-        """Each skips a head, and the message that the other one unblocks."""
-        self.db.sql(route(1, 2, 3, 4, 5, 6))
-        self.db.sql("CREATE FUNCTION gate() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_xact_lock_shared(1); RETURN NULL; END';"
-                    "CREATE TRIGGER gate AFTER UPDATE ON hookonce_queue EXECUTE FUNCTION gate()")
-        gate = self.begin("SELECT pg_advisory_xact_lock(1)")
-        skip = ("SET LOCAL enable_hashjoin = off; SET LOCAL enable_mergejoin = off; SET LOCAL enable_seqscan = off;"
-                "UPDATE outbox SET published_at = now() FROM unnest(ARRAY[%d, %d]) AS n WHERE id = n; COMMIT")
-        skips = [self.start_waiting(self.begin(), skip % ids) for ids in ((1, 5), (4, 2))]
-        gate.run("COMMIT")
-        for result in skips:
-            result.result()
+        """Each skips a head, and the successor of the other one's."""
+        self.queue(1, 2, 3, 4, 5, 6)
+        skip = "UPDATE outbox SET published_at = now() WHERE id = %d"
+        operators = self.begin(skip % 1), self.begin(skip % 4)
+        for operator, successor in zip(operators, (5, 2)):
+            operator.run(skip % successor)
+        for operator in operators:
+            operator.run("COMMIT")
         self.assertEqual(self.deliver_all(), [[3, 6]])

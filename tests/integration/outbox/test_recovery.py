@@ -104,7 +104,7 @@ class Recovery(Dispatch):
         self.respond(403, 403)
         self.add(1)
         self.fail_for_hours()
-        self.assertEqual((self.cron(), self.db.count("hookonce_queue", "recoveries IS NULL")), ([], 1))
+        self.assertEqual((self.cron(), self.db.count("hookonce_queue", "early_retries = 0")), ([], 1))
 
     @hook.slow
     def test_another_error_is_no_sign(self):
@@ -137,7 +137,7 @@ class Recovery(Dispatch):
         self.db.sql("UPDATE hookonce_queue SET available_at = now() + interval '1 minute'")
         self.add(1)
         self.cron(0)
-        self.assertEqual(self.db.count("hookonce_queue", "recoveries IS NULL"), 1)
+        self.assertEqual(self.db.count("hookonce_queue", "early_retries = 0"), 1)
 
     @hook.slow
     def test_failures_postpone_nothing(self):
@@ -151,8 +151,8 @@ class Recovery(Dispatch):
     def test_sign_reaches_a_large_backlog(self):
         self.begin(1, 502, 502)
         self.fail_for_hours()
-        self.db.sql("INSERT INTO hookonce_queue (message_id, sink, order_key, available_at, attempts, outage, blocked)"
-                    " SELECT -n, sink, n, available_at, attempts, outage, true FROM hookonce_queue, generate_series(1, 2500) AS n")
+        self.db.sql("INSERT INTO hookonce_queue (message_id, sink, order_key, available_at, attempts, outage, state)"
+                    " SELECT -n, sink, n, available_at, attempts, outage, 'blocked' FROM hookonce_queue, generate_series(1, 2500) AS n")
         self.respond(200)
         self.cron()
         self.assertEqual(self.db.count("hookonce_queue", "available_at <= now()"), 2500)

@@ -211,7 +211,7 @@ class Soak(hook.Case):
         for _ in range(5):
             for table, done in (("webhook_inbox", "processed_at"), ("outbox", "published_at")):
                 self.db.sql("UPDATE %s SET available_at = now() WHERE %s IS NULL AND available_at < 'infinity'" % (table, done))
-            self.db.sql("UPDATE hookonce_queue SET available_at = now() WHERE available_at > now() AND available_at < 'infinity';"
+            self.db.sql("UPDATE hookonce_queue SET available_at = now() WHERE available_at > now();"
                         "UPDATE hookonce_sinks SET throttled_until = NULL")
             for command in ("worker", "dispatch"):
                 self.assertEqual(self.operator(command, "--drain").wait(300), 0)
@@ -230,7 +230,7 @@ class Soak(hook.Case):
                          [(str(t["invoices"]), str(t["amount"]), str(t["invoices"]))])
         self.assertEqual(self.db.sql("SELECT count(*), sum(amount_paid) FROM invoices WHERE status = 'paid'"), [(str(t["invoices"]), str(t["amount"]))])
         self.assertEqual(self.db.sql("SELECT count(*), count(published_at) FROM outbox WHERE sink IS NULL"), [(str(t["invoices"]),) * 2])
-        self.assertEqual(self.db.sql("SELECT last_error, sink, attempts, available_at FROM hookonce_queue ORDER BY blocked"), [])
+        self.assertEqual(self.db.sql("SELECT last_error, sink, attempts, state FROM hookonce_queue"), [])
         self.assertEqual(self.db.count("outbox", "published_at IS NULL"), 0)
         self.assertEqual(os.listdir(os.path.dirname(self.conf) + "/spool/new"), [])
         self.assertEqual(len(self.got), t["invoices"])

@@ -41,7 +41,7 @@ class IdleDrain(hook.Case):
 
     def test_paused_sink(self):
         self.db.sql("INSERT INTO hookonce_sinks (name, paused_at) VALUES ('app', now())")
-        self.assertFlat(self.grow_due, settling_drains=1)
+        self.assertFlat(self.grow_due)
 
     def test_removed_sink(self):
         self.assertFlat(lambda size: (self.grow_due(size), self.db.sql("UPDATE hookonce_queue SET sink = 'former'")))
@@ -56,13 +56,13 @@ class IdleDrain(hook.Case):
     def test_abandoned_last_attempt_behind_held_deliveries(self):
         self.grow_due(500)
         self.db.sql("INSERT INTO hookonce_sinks (name, paused_at) VALUES ('app', now())")
-        self.db.set_deliveries("attempts = 100, available_at = now()", "id = 500")
+        self.db.set_state("sending", "id = 500", attempts=100, available_at="now()")
         self.assertIn("1 messages reached the attempt limit", self.site.run("worker --drain")[1])
 
-    def test_missed_successor_among_many_aggregates(self):
+    def test_successor_of_a_deleted_head_among_many_aggregates(self):
         self.site.grow(4000)
+        self.db.sql("UPDATE hookonce_queue SET order_key = 100 WHERE message_id = 402")
         self.drain()
-        self.db.sql("DELETE FROM hookonce_queue WHERE message_id IN (401, 402, 403)")
-        self.clock.advance(300)
+        self.db.sql("DELETE FROM outbox WHERE id = 402")
         self.site.run("worker --drain")
-        self.assertEqual(self.db.sql("SELECT blocked, attempts > 0 FROM hookonce_queue WHERE message_id = 404"), [("f", "t")])
+        self.assertEqual(self.db.sql("SELECT state, attempts FROM hookonce_queue WHERE message_id = 404"), [("retrying", "1")])

@@ -16,7 +16,7 @@ from worker_case import add_receipts, processed
 DRAIN = "drain = 60s"
 HEARTBEAT, PRIVILEGES = "INSERT INTO webhook_workers", "^EXPLAIN"
 UPKEEP = "webhook_workers|pg_class|^EXPLAIN|hookonce_origin|synchronous_standby_names|last attempt"
-LOOKS = r"^SELECT \(SELECT available_at <= now\(\)", "^WITH RECURSIVE first"
+LOOKS = r"^SELECT \(SELECT available_at <= now\(\)", r"^WITH RECURSIVE\s+every_front"
 CLAIMS = r"^SELECT key, floor|nextval\('outbox_lease_tokens'\)"
 
 
