@@ -161,6 +161,8 @@ enum status do_page(struct page *p)
     else
         status = action->run(p, action, NULL);
     if (p->unconfirmed > 0) {
+        if (p->code == 200) /* a script must not take the question for success */
+            p->code = 409;
         page_primary(p, action->name, "Confirm");
         buf_text(&p->html, "</form>\n");
     }

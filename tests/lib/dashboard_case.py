@@ -81,10 +81,16 @@ class Program(Receipts):
         self.assertEqual(answer.status, status, answer)
         return Page(answer.body.decode())
 
-    def do(self, status=200, who="anna", headers=None, token=None, **fields):
+    def post(self, who="anna", headers=None, token=None, **fields):
         """A form of the page, sent with its token."""
         if self.cookie is None:
             self.ask("events")
         fields["token"] = self.cookie.split("=")[1] if token is None else token
-        return self.page("do", status, who=who, method="POST", body=urllib.parse.urlencode(fields, True).encode(),
-                         headers={**ORIGIN, **(headers or {})})
+        return self.ask("do", who, "POST", urllib.parse.urlencode(fields, True).encode(), {**ORIGIN, **(headers or {})})
+
+    def do(self, status=None, **form):
+        """The page that a form leads to. By default, a question must have the status 409, and a result 200."""
+        answer = self.post(**form)
+        page = Page(answer.body.decode())
+        self.assertEqual(answer.status, status or (409 if "Confirm" in page.texts else 200), answer)
+        return page

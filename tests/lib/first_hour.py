@@ -53,7 +53,7 @@ class Reader:
     def browse(self, path, *args):
         cookies = str(self.host.root / "tmp/cookies")
         status, page = self.host.curl("/hooks/" + path, "-u", self.login, "-b", cookies, "-c", cookies, "-L", *args)
-        assert status == 200, page
+        assert status == (409 if ">Confirm</button>" in page else 200), page
         return page
 
     def click(self, page, label):

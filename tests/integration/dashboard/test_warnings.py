@@ -41,7 +41,7 @@ class Warnings(ActionCase):
         """Both give the warning, and the same other notes. The dashboard acts only after the confirmation."""
         before = self.db.sql(STATE)
         printed = [ADVICE.sub("", line.removeprefix("hookonce: ")) for line in self.cli(*command.split(), "--dry-run")[1].splitlines()]
-        page = self.do(**form)
+        page = self.do(409, **form)
         shown = [ADVICE.sub("", text) for text in page.notices if not text.startswith("If you confirm")]
         self.assertEqual(shown, printed)
         self.assertRegex("\n".join(shown), warning)
