@@ -45,6 +45,10 @@ enum status timeline_reviews(struct db *db, const char *event_id, const char *en
  * ledger entry. */
 enum status timeline_has_traces(struct db *db, const char *event_id, bool *yes) MUST_CHECK;
 
+/* Sets *yes if a row of timeline_load waits for its handler, and not only for its forwards. */
+enum status timeline_awaits_handler(struct db *db, const struct db_rows *receipts, int row,
+                                    bool *yes) MUST_CHECK;
+
 enum { TIMELINE_SUBJECT_LABEL, TIMELINE_SUBJECT_WORD };
 /* Lists the customer and the object of a row of timeline_load. The caller frees the subjects. */
 enum status timeline_subjects(struct db *db, const struct db_rows *receipts, int row,

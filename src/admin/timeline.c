@@ -91,6 +91,25 @@ enum status timeline_has_traces(struct db *db, const char *event_id, bool *yes)
     return status;
 }
 
+static const char awaits_handler_sql[] =
+    "SELECT count(*) FROM webhook_inbox\n"
+    " WHERE (provider, endpoint, event_id) = ($1, $2, $3) AND processed_at IS NULL";
+
+enum status timeline_awaits_handler(struct db *db, const struct db_rows *receipts, int row,
+                                    bool *yes)
+{
+    struct db_params params = {0};
+    int64_t found = 0;
+    enum status status;
+
+    db_text(&params, db_value(receipts, row, TIMELINE_PROVIDER));
+    db_text(&params, db_value(receipts, row, TIMELINE_ENDPOINT));
+    db_text(&params, db_value(receipts, row, TIMELINE_EVENT));
+    status = db_count(db, awaits_handler_sql, &params, &found);
+    *yes = found != 0;
+    return status;
+}
+
 enum status timeline_subjects(struct db *db, const struct db_rows *receipts, int row,
                               struct db_rows **subjects)
 {

@@ -107,8 +107,11 @@ bool action_confirmed(struct page *p, const struct description *d, const char *n
         page_begin(p, NULL, asks ? effect : count > 0 ? "Done" : "Nothing was changed", 0);
     else if (asks)
         action_report(p, false, "If you confirm, %s", effect);
-    if (asks && d->states[0] != '\0')
-        html_element(&p->html, "p", d->states);
+    if (asks && d->states[0] != '\0') {
+        buf_text(&p->html, "<p>Selected: ");
+        html_element(&p->html, "span", d->states);
+        buf_text(&p->html, "</p>\n");
+    }
     if (count == 0)
         action_report(p, !d->named, "nothing to %s: no matching %ss", d->words->verb, noun);
     if (asks && !d->named && shown != NULL && strncmp(shown, seen, strcspn(seen, ".")) != 0)
@@ -130,6 +133,7 @@ void action_report(struct page *p, bool good, const char *format, ...)
     vsnprintf(line, sizeof(line), format, args);
     va_end(args);
     ui_notice(&p->html, good ? TONE_GOOD : TONE_WARN, line);
+    p->must_be_read |= !good;
 }
 
 void action_check_logged(struct page *p, const struct actor *actor)
@@ -217,6 +221,8 @@ enum status action_events(struct page *p, const struct action *action, const cha
         change.action = EVENTS_RETRY_IGNORED;
         actor_append(&actor, "ignored", NULL);
     }
+    if (change.action == EVENTS_REPLAY)
+        actor_append(&actor, "processed", NULL);
     return status == ST_OK ? select_and_apply(p, &change, &actor) : status;
 }
 

@@ -12,6 +12,7 @@
 /* Adds the command's output, and releases it. */
 static void add_output(struct page *p, struct child *child)
 {
+    p->must_be_read = true;
     ui_card(&p->html, NULL);
     if (child->code == CHILD_RUNNING)
         ui_row(&p->html, TONE_INFO, "Running", "Output so far");
@@ -120,7 +121,7 @@ enum status action_selftest(struct page *p, const struct action *action UNUSED, 
 
     if (origin_hosts(&here, url))
         return run_command(p, &cmd_selftest, (const char *[]){"--endpoint", NULL}, url);
-    ui_notice(&p->html, TONE_WARN, "Test events can be sent only to this host.");
+    action_report(p, false, "Test events can be sent only to this host.");
     return ST_OK;
 }
 

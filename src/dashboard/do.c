@@ -16,6 +16,7 @@ static const struct action actions[] = {
     {"retry-all", "retry", action_events, EVENTS_RETRY, .field = NULL},
     {"skip", "skip", action_events, EVENTS_SKIP, "id", .batch = BATCH_ENDPOINT, .needs_note = true},
     {"skip-all", "skip", action_events, EVENTS_SKIP, .needs_note = true},
+    {"replay-event", "retry", action_events, EVENTS_REPLAY, "id", .batch = BATCH_ENDPOINT},
     {"send", "outbox retry", action_messages, MESSAGES_RETRY, "id", .batch = BATCH_ALL},
     {"send-all", "outbox retry", action_messages, MESSAGES_RETRY, .field = NULL},
     {"resend", "outbox replay", action_resend, .field = NULL},
@@ -47,15 +48,37 @@ static const struct action *find_action(const char *name)
     return NULL;
 }
 
+/* Appends the URL of the event whose page had the form. Returns false for any other page. */
+static bool write_event_url(const struct page *p, struct buf *url)
+{
+    const char *name = fields_get(&p->form, "page"), *raw_query = fields_get(&p->form, "asked");
+    struct fields query = {0};
+    const bool found = name != NULL && strcmp(name, "event") == 0 && raw_query != NULL &&
+                       fields_read(raw_query, strlen(raw_query), &query) == ST_OK &&
+                       fields_get(&query, "id") != NULL;
+
+    if (found) {
+        buf_text(url, "./event?id=");
+        html_url(url, fields_get(&query, "id"));
+    }
+    fields_release(&query);
+    return found;
+}
+
 /* Adds a link back to the page that had the form. The form's fields are untrusted, so the link can
  * only lead to a page of the dashboard. */
 static void add_back(struct page *p)
 {
     const char *name = fields_get(&p->form, "page"), *raw_query = fields_get(&p->form, "asked");
 
+    buf_text(&p->html, "<p><a class=\"button\" href=\"");
+    if (write_event_url(p, &p->html)) {
+        buf_text(&p->html, "\">Back to the event</a></p>\n");
+        return;
+    }
     if (name == NULL || name[strspn(name, "abcdefghijklmnopqrstuvwxyz")] != '\0')
         name = "";
-    buf_format(&p->html, "<p><a class=\"button\" href=\"./%s", name);
+    buf_format(&p->html, "./%s", name);
     if (raw_query != NULL && strcmp(name, "do") != 0) {
         buf_text(&p->html, "?");
         html_value(&p->html, raw_query);
@@ -119,13 +142,25 @@ static enum status run_batch(struct page *p, const struct action *action, int fi
     return status;
 }
 
+/* Puts the page's beginning before the results, which decide its heading. */
+static void prepend_heading(struct page *p)
+{
+    struct buf results = p->html;
+
+    buf_init(&p->html, PAGE_MAX);
+    page_begin(p, NULL, p->unconfirmed > 0 ? "Confirmation needed" : "Result", 0);
+    buf_add(&p->html, results.data, results.len);
+    if (buf_failed(&results))
+        buf_starve(&p->html);
+    buf_release(&results);
+}
+
 /* Each batch is committed separately, so the results before a failure stay on the page. */
 static void run_for_rows(struct page *p, const struct action *action)
 {
     enum status status = ST_OK;
     bool any = false;
 
-    page_begin(p, NULL, "Result", 0);
     for (int i = 0; status == ST_OK && i < p->form.count; i++) {
         if (names_row(action, &p->form.of[i])) {
             any = true;
@@ -133,12 +168,16 @@ static void run_for_rows(struct page *p, const struct action *action)
         }
     }
     if (!any)
-        ui_notice(&p->html, TONE_WARN, "Nothing selected. Select at least one row.");
+        action_report(p, false, "Nothing selected. Select at least one row.");
     if (status != ST_OK) {
         p->code = status_http(status);
         action_report(p, false, "Stopped here: %s: %s", status_text(status),
                       p->db != NULL ? db_error(p->db) : "");
     }
+    prepend_heading(p);
+    /* A redirect, so that reloading the event's page does not repeat the action. */
+    if (!p->must_be_read && write_event_url(p, &p->location))
+        buf_text(&p->location, "&done=1");
 }
 
 enum status do_page(struct page *p)

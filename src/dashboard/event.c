@@ -3,6 +3,7 @@
 #include "routes.h"
 
 #include "admin/audit.h"
+#include "admin/events.h"
 #include "admin/timeline.h"
 #include "common/buf.h"
 #include "common/jsonbuild.h"
@@ -84,6 +85,7 @@ struct shown {
     int row;
     bool payload;        /* its view was audited */
     const char *receipt; /* "ENDPOINT ID", as read_row in action.c expects */
+    bool awaits_handler;
 };
 
 static const char *column(const struct shown *e, int index)
@@ -96,9 +98,15 @@ static bool has_state(const struct shown *e, const char *states)
     return text_has_word(states, column(e, TIMELINE_STATE));
 }
 
+/* Returns whether purge or erase has removed the payload, without which nothing can run again. */
+static bool is_redacted(const struct shown *e)
+{
+    return db_true(e->rows, e->row, TIMELINE_REDACTED);
+}
+
 static bool has_outlook(const struct shown *e)
 {
-    return has_state(e, "failing resting ignored paused");
+    return has_state(e, "failing resting paused") || (has_state(e, "ignored") && !is_redacted(e));
 }
 
 static void begin_form(struct page *p, const struct shown *e)
@@ -110,9 +118,8 @@ static void begin_form(struct page *p, const struct shown *e)
 
 static void add_actions(struct page *p, const struct shown *e)
 {
-    begin_form(p, e);
-    page_button(p, "preview", "Preview", false);
-    buf_text(&p->html, "</form>\n");
+    if (e->awaits_handler || has_state(e, "ignored")) /* a forward cannot be previewed */
+        page_action(p, "preview", "Preview", "id", e->receipt);
     if (!has_state(e, "ignored")) {
         begin_form(p, e);
         page_noted_button(p, "skip", "Skip", SKIP_CONSEQUENCE, "Skip event");
@@ -159,6 +166,33 @@ static void offer_skipped(struct page *p, const struct shown *e)
     ui_row_end(&p->html);
 }
 
+static void offer_replay(struct page *p, const struct shown *e)
+{
+    ui_row(&p->html, TONE_PLAIN, NULL, "If its effect is missing");
+    html_element(&p->html, "small",
+                 "Fix the cause, then replay this event. That sends its forwards again, and runs "
+                 "its handler if it has one.");
+    ui_row_actions(&p->html);
+    begin_form(p, e);
+    page_noted_button(p, "replay-event", "Replay",
+                      "If the event did have its effect, a replay may repeat it.", "Replay event");
+    buf_text(&p->html, "</form>\n");
+    ui_row_end(&p->html);
+}
+
+/* An action returns here, so this repeats its note that nothing is running. */
+static void add_queued(struct page *p, const struct shown *e)
+{
+    ui_row(&p->html, TONE_PLAIN, NULL, "It is not finished yet");
+    if (e->awaits_handler && events_lack_worker(p->db))
+        html_element(&p->html, "small", "No worker is running, so it waits until one runs.");
+    else if (!e->awaits_handler && events_lack_dispatcher(p->db))
+        html_element(&p->html, "small", "No dispatcher is running, so it waits until one runs.");
+    ui_row_actions(&p->html);
+    page_link_button(p, "event?id", column(e, TIMELINE_EVENT), "Refresh");
+    ui_row_end(&p->html);
+}
+
 static void add_timeline(struct page *p, const struct shown *e)
 {
     struct step_list list = {&p->html, column(e, TIMELINE_ERROR)};
@@ -171,6 +205,12 @@ static void add_timeline(struct page *p, const struct shown *e)
         offer_skipped(p, e);
     if (has_outlook(e))
         add_outlook(p, e, list.last_error);
+    else if (has_state(e, "waiting working"))
+        add_queued(p, e);
+    else if (is_redacted(e))
+        html_element(&p->html, "p", "Its payload was purged or erased, so it cannot be replayed.");
+    else if (p->changes)
+        offer_replay(p, e);
     ui_card_end(&p->html);
 }
 
@@ -319,12 +359,17 @@ static enum status show_event(struct page *p, const char *id, bool payload)
     if (status != ST_OK)
         return status;
     page_begin(p, title, db_rows_count(rows) > 0 ? db_value(rows, 0, TIMELINE_TYPE) : title, 0);
+    if (page_value(p, "done") != NULL)
+        ui_notice(&p->html, TONE_GOOD, "Done. This page shows the event as it is now.");
     for (int row = 0; status == ST_OK && row < db_rows_count(rows); row++) {
         char receipt[4096];
+        struct shown e = {rows, row, payload, .receipt = receipt};
 
         snprintf(receipt, sizeof(receipt), "%s %s", db_value(rows, row, TIMELINE_ENDPOINT),
                  db_value(rows, row, TIMELINE_EVENT));
-        status = add_receipt(p, &(struct shown){rows, row, payload, receipt});
+        status = timeline_awaits_handler(p->db, rows, row, &e.awaits_handler);
+        if (status == ST_OK)
+            status = add_receipt(p, &e);
     }
     if (status == ST_OK)
         status = failures_section(p, &failed, &failures);

@@ -30,6 +30,9 @@ struct page {
     bool has_button;  /* in the form being written */
     int unconfirmed;  /* how many actions wait for the user's confirmation */
 
+    bool must_be_read;   /* an action's result has a question, a failure or a command's output */
+    struct buf location; /* the target of a redirect, which replaces the page; empty: none */
+
     const char *who;       /* the logged-in user; NULL in a snapshot */
     bool is_operator;      /* that user may make changes, except on a standby */
     bool changes;          /* the user may make changes */

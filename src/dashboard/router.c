@@ -43,8 +43,6 @@ struct visit {
     struct login login;
     char name[NAME_MAX], config[CONF_PATH_MAX], wrong[CONF_ERROR_MAX], token[GUARD_TOKEN_MAX];
     bool new_token;
-    const char *redirect; /* the target of a redirect; NULL: none */
-    char to[NAME_MAX + 4];
 };
 
 static const struct route *find_route(const char *name)
@@ -183,17 +181,15 @@ static bool has_page(struct visit *v, bool posted)
     const char *info = http_param(v->page.request, "PATH_INFO");
 
     if (strcmp(v->name, "do") == 0 && !posted) {
-        v->redirect = "./"; /* a GET of a form's result */
+        buf_text(&v->page.location, "./"); /* a GET of a form's result */
         return false;
     }
     if (posted || find_route(v->name) != NULL)
         return true;
-    if (info == NULL && v->name[strspn(v->name, PLAIN)] == '\0') {
-        snprintf(v->to, sizeof(v->to), "./%s/", v->name);
-        v->redirect = v->to;
-    } else {
+    if (info == NULL && v->name[strspn(v->name, PLAIN)] == '\0')
+        buf_format(&v->page.location, "./%s/", v->name);
+    else
         reject(&v->page, 404, "Page not found", "The dashboard has no page at this URL.");
-    }
     return false;
 }
 
@@ -261,14 +257,17 @@ static void send_page(struct visit *v, bool head, struct buf *out)
 {
     struct page *p = &v->page;
 
-    if (p->type == NULL && v->redirect == NULL)
+    if (p->location.len > 0) {
+        p->code = 303;
+        buf_release(&p->html);
+    } else if (p->type == NULL) {
         html_end(&p->html);
-    if (buf_failed(&p->html))
+    }
+    if (buf_failed(&p->html) || buf_failed(&p->location))
         buf_starve(out);
-    buf_format(out, "Status: %d %s\r\n", v->redirect != NULL ? 303 : p->code,
-               http_phrase(v->redirect != NULL ? 303 : p->code));
-    if (v->redirect != NULL)
-        buf_format(out, "Location: %s\r\n", v->redirect);
+    buf_format(out, "Status: %d %s\r\n", p->code, http_phrase(p->code));
+    if (p->location.len > 0)
+        buf_format(out, "Location: %s\r\n", p->location.data);
     buf_format(out, "Content-Type: %s\r\n", p->type == NULL ? "text/html; charset=utf-8" : p->type);
     if (p->code == 401)
         buf_text(out, "WWW-Authenticate: Basic realm=\"hookonce\"\r\n");
@@ -291,12 +290,14 @@ void router_handle(void *self UNUSED, struct http_request *request, struct http_
 
     audience_set(AUDIENCE_BROWSER);
     buf_init(&v.page.html, PAGE_MAX);
+    buf_init(&v.page.location, PAGE_MAX);
     visit(&v, method == NULL ? "" : method);
     buf_init(&reply->body, HTTP_RESPONSE_MAX);
     reply->whole = true;
     if (!v.page.sent)
         send_page(&v, method != NULL && strcmp(method, "HEAD") == 0, &reply->body);
     buf_release(&v.page.html);
+    buf_release(&v.page.location);
     fields_release(&v.page.query);
     fields_release(&v.page.form);
     db_free(v.page.db);

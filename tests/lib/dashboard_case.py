@@ -37,6 +37,28 @@ class Page(html.parser.HTMLParser):
             self.notices.append(data.strip())
 
 
+class Forms(html.parser.HTMLParser):
+    """Each button's label, with the fields that its form would send if every box were checked."""
+
+    def __init__(self, text):
+        super().__init__()
+        self.buttons, self.fields, self.deed = [], {}, None
+        self.feed(text)
+
+    def handle_starttag(self, tag, attrs):
+        attrs = dict(attrs)
+        if tag == "form":
+            self.fields = {}
+        elif tag == "input" and attrs.get("type") in ("hidden", "checkbox") and attrs["name"] != "token":
+            self.fields.setdefault(attrs["name"], []).append(attrs["value"])
+        self.deed = attrs.get("value") if tag == "button" and attrs.get("name") == "deed" else None
+
+    def handle_data(self, label):
+        if self.deed and label.strip():
+            self.buttons.append((label.strip(), {**self.fields, "deed": self.deed}))
+            self.deed = None
+
+
 class Receipts(hook.Case):
     def receipts(self, count, event_type, error, endpoint="shop"):
         """So many receipts that rest after an error, in which %s differs."""
@@ -91,6 +113,8 @@ class Program(Receipts):
     def do(self, status=None, **form):
         """The page that a form leads to. By default, a question must have the status 409, and a result 200."""
         answer = self.post(**form)
+        if answer.status == 303:
+            return self.page(answer.headers["location"].removeprefix("./"))
         page = Page(answer.body.decode())
         self.assertEqual(answer.status, status or (409 if "Confirm" in page.texts else 200), answer)
         return page

@@ -17,6 +17,8 @@ MUTANTS = {
          ["dashboard/test_warnings.py::Warnings::test_retry_that_may_repeat"]),
         ("a question looks like success", [("src/dashboard/do.c", "p->code = 409;", "p->code = 200;")],
          ["dashboard/test_warnings.py::Warnings::test_retry_that_may_repeat"]),
+        ("reloading an event's page repeats the action", [("src/dashboard/do.c", "!p->must_be_read &&", "false &&")],
+         ["dashboard/test_event_page.py::EventPage::test_replay"]),
         ("Enter in a note retries", [("src/dashboard/page.c", "if (without_note && !p->has_button)", "if (false)")],
          ["dashboard/test_keyboard.py::Keyboard::test_enter"]),
         ("a child process uses its own variables", [("src/dashboard/child.c", "setenv(name, value, 1)", "setenv(name, value, 0)")],

@@ -13,7 +13,7 @@ import browser
 import hook
 import servers
 from dashboard_case import COMMAND_LINE
-from receiver import Receiver
+from receiver import Receiver, Route
 
 PAID, LONG = "evt_3QZk8mLkdIwHu7ix0Wq4T9bN", "evt_test_65R9Ijk7NdTOYSEMcBd16R9Ijk7SQ3LFdlEqXbWwqDmCBk8Xy"
 CUSTOMER = "cus_RSf7Yq2mWb9KxT"
@@ -185,6 +185,36 @@ class Dashboard(hook.Case):
                 # A slow command continues in the background.
                 hook.wait_for(lambda: int(self.db.one("SELECT count(*) FROM " + rows)) - before == growth, hook.PATIENCE, text)
                 self.assertEqual(self.browser.complaints() + COMMAND_LINE.findall(text), [])
+
+    def test_the_customer_paid_and_got_nothing(self):
+        """A bug made the route respond with 200 and do nothing. The operator starts from the customer's address."""
+        app = Route()
+        self.addCleanup(app.close)
+        self.serve(self.db, ENDPOINT.format("orders", "stripe") + "forward = %s\n" % app.url)
+        self.env = hook.environment(HOOKONCE_CONF=self.web.path("/etc/hookonce.conf"))
+        for width in 360, 1280:
+            body = hook.event("evt_%d" % width, "checkout.session.completed", {"id": "cs_%d" % width, "customer_email": "kim%d@example.org" % width})
+            self.assertAnswer(self.cgi(body, path="/webhooks/orders"), 200, "accepted")
+        self.cli("dispatch", "--drain")
+        for width in 360, 1280:
+            event, before, faults = "evt_%d" % width, len(app.requests), []
+            self.visit("")
+            for name, steps, shown in (("found", [("[type=search]", "kim%d@example.org" % width), "Search"], event),
+                                       ("delivered", [event, "Replay…", NOTE], "a replay may repeat it"),
+                                       ("warning", ["Replay event"], "this resends 1 delivered forward with a new Hookonce-Key"),
+                                       ("queued", ["Confirm"], "No dispatcher is running")):
+                self.browser.look(width, False)
+                for step in steps:
+                    self.browser.operate(step)
+                self.assertIn(shown.lower(), self.browser.ask("document.querySelector('main').innerText").lower())
+                faults += self.faults("replay-" + name)
+            self.assertEqual((faults, self.browser.ask("location.search")), ([], "?id=%s&done=1" % event))
+            self.cli("dispatch", "--drain")
+            self.browser.operate("Refresh")
+            self.assertEqual(self.browser.ask("document.querySelector('.badge').innerText"), "Processed")
+            self.assertEqual([request.headers["Hookonce-Event-Id"] for request in app.requests[before:]], [event])
+            self.visit("", "Audit log")
+            self.assertRegex(self.browser.ask("document.querySelector('tbody tr').innerText"), "(?s)anna.*retry %s .*--processed.*by phone" % event)
 
     def test_first_visit(self):
         empty = hook.Database(migrate=False)

@@ -1,39 +1,17 @@
 """With every kind of review and failure present, each can be decided in the dashboard, and no link is dead."""
-import html.parser
+import html
 import re
 import urllib.parse
 
 import hook
 from action_case import ActionCase
-from dashboard_case import COMMAND_LINE
+from dashboard_case import COMMAND_LINE, Forms
 from receiver import Route
 
 ODD = "evt_odd &#?/+%é"
 REASONS = {"attempts_exhausted", "parked", "message_undelivered", "message_may_be_there", "applied_with_error", "variant", "unidentified",
            "payment_for_void_invoice", "void_for_paid_invoice", "sink_paused", "sink_stopped", "reconcile_incomplete", "refund_too_large"}
 DEAD_ENDS = re.compile(r"No results\.|not found|No open reviews")
-
-
-class Forms(html.parser.HTMLParser):
-    """Each button's label, with the fields that its form would send if every box were checked."""
-
-    def __init__(self, text):
-        super().__init__()
-        self.buttons, self.fields, self.deed = [], {}, None
-        self.feed(text)
-
-    def handle_starttag(self, tag, attrs):
-        attrs = dict(attrs)
-        if tag == "form":
-            self.fields = {}
-        elif tag == "input" and attrs.get("type") in ("hidden", "checkbox") and attrs["name"] != "token":
-            self.fields.setdefault(attrs["name"], []).append(attrs["value"])
-        self.deed = attrs.get("value") if tag == "button" and attrs.get("name") == "deed" else None
-
-    def handle_data(self, label):
-        if self.deed and label.strip():
-            self.buttons.append((label.strip(), {**self.fields, "deed": self.deed}))
-            self.deed = None
 
 
 @hook.slow

@@ -1,0 +1,82 @@
+"""An event's page offers the actions that can work in its state, and each returns to it."""
+import urllib.parse
+
+import hook
+from action_case import ActionCase
+from dashboard_case import Forms, Page
+from receiver import Route
+
+ODD = "evt_<b>&done=é#"
+
+
+class Case(ActionCase):
+    def setUp(self):
+        super().setUp()
+        self.status = 200
+        self.app = Route(lambda request: self.status)
+        self.addCleanup(self.app.close)
+        self.configure("forward = " + self.app.url)
+
+    def forward(self, *events, status=200, options=()):
+        self.status = status
+        for event in events:
+            self.assertAnswer(self.cgi(hook.event(event, "order.paid", {})), 200, "accepted")
+        self.cli("dispatch", "--drain", *options)
+
+    def buttons(self, to, **more):
+        return dict(Forms(self.ask(to, **more).body.decode()).buttons)
+
+
+class EventPage(Case):
+    def test_replay(self):
+        self.forward(ODD, "evt_other")
+        url = "event?id=" + urllib.parse.quote(ODD, safe="")
+        question = self.post(note="no order", **self.buttons(url)["Replay event"])
+        self.assertEqual((question.status, self.db.count("hookonce_actions", "who = 'anna'")), (409, 0))
+        self.assertIn("this resends 1 delivered forward with a new Hookonce-Key", " ".join(Page(question.body.decode()).notices))
+        self.assertIn(b"<h1>Confirmation needed</h1>", question.body)
+        self.assertIn('href="./%s">Back to the event' % url, question.body.decode())
+        done = self.post(**dict(Forms(question.body.decode()).buttons)["Confirm"])
+        self.assertEqual((done.status, done.headers.get("location"), done.body), (303, "./%s&done=1" % url, b""))
+        self.assertEqual(self.db.sql("SELECT command, note, changed FROM hookonce_actions WHERE who = 'anna'"),
+                         [("retry '%s' --endpoint shop --processed" % ODD, "no order", "1")])
+        self.assertEqual(self.db.sql("SELECT event_id FROM hookonce_forwards WHERE state = 'waiting'"), [(ODD,)])
+
+    @hook.long
+    def test_a_replay_reaches_the_application_under_a_new_key(self):
+        self.forward("evt_1")
+        self.assertEqual(self.buttons("event?id=evt_1", who="carl"), {})
+        page = self.do(yes="1", note="x", **self.buttons("event?id=evt_1")["Replay event"])
+        self.assertLessEqual({"Pending", "No dispatcher is running, so it waits until one runs."}, set(page.texts))
+        self.forward()
+        self.assertEqual(len({request.headers["Hookonce-Key"] for request in self.app.requests}), 2)
+
+    @hook.long
+    def test_a_replay_runs_the_handler(self):
+        self.configure()
+        self.assertAnswer(self.cgi(hook.paid("evt_1")), 200, "processed")
+        self.db.sql("DELETE FROM outbox; DELETE FROM ledger_entries")
+        self.assertIn("No worker is running, so it waits until one runs.", self.do(note="x", **self.buttons("event?id=evt_1")["Replay event"]).texts)
+        self.cli("worker", "--drain")
+        self.assertEqual(self.db.count("ledger_entries"), 1)
+
+    @hook.long
+    def test_buttons_by_state(self):
+        self.forward("purged")
+        self.cli("purge", "--payload", "0s")
+        self.forward("delivered")
+        self.forward("refused", status=500, options=["--max-attempts", "1"])
+        self.dead_events("unhandled")
+        for event, labels in (("purged", []), ("delivered", ["Replay event"]), ("refused", ["Retry", "Skip", "Skip event", "Retry now"]),
+                              ("unhandled", ["Preview", "Skip event", "Retry now"])):
+            self.assertEqual(list(self.buttons("event?id=" + event)), [*labels, "Show payload"], event)
+
+    @hook.long
+    def test_only_a_success_returns_to_the_event(self):
+        self.dead_events("a")
+        retry = self.buttons("event?id=a")["Retry now"]
+        self.assertEqual(self.post(**retry).headers["location"], "./event?id=a&done=1")
+        self.assertIn("nothing to retry: no matching events", self.do(200, **retry).notices)
+        self.dead_events("b")
+        answer = self.post(**{**retry, "id": "shop b", "asked": "id=b%0d%0aX-Added: 1&other=1"})
+        self.assertEqual(answer.headers["location"], "./event?id=b%0D%0AX-Added%3A%201&done=1")
