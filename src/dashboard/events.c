@@ -29,7 +29,7 @@ enum status events_recent(struct page *p, const char *endpoint)
                          ? "No recent events."
                          : "No events yet. Setup has the URLs to register with your providers.");
         else
-            table_list(p, "Events", scan.view, rows, NULL);
+            table_list(p, "Events", scan.view, rows);
         if (p->who != NULL) {
             buf_text(&p->html, "<p>");
             page_link(p, "events?endpoint", endpoint != NULL ? endpoint : "", "All events");
@@ -95,15 +95,22 @@ static void add_filter(struct page *p)
     ui_card_end(&p->html);
 }
 
+#define SKIPPABLE "failing resting paused"
+
+static bool lists_ignored(const struct events_filter *filter)
+{
+    return filter->state != NULL && strcmp(filter->state, "ignored") == 0;
+}
+
 /* Adds the rows with the buttons for the checked ones, and for all that the filter matches. */
 static void add_form(struct page *p, const struct events_filter *filter, const struct db_rows *rows)
 {
-    bool ignored = filter->state != NULL && strcmp(filter->state, "ignored") == 0;
-    bool held = filter->state != NULL && strcmp(filter->state, "paused") == 0;
+    const bool ignored = lists_ignored(filter);
+    const bool failed = table_has_state(&events_cursor_view, rows, "failing resting");
     char since[EVENTS_TIME_MAX], until[EVENTS_TIME_MAX];
 
     page_form(p, "all");
-    table_list(p, "Events", &events_cursor_view, rows, ignored ? NULL : "receipt");
+    table_checklist(p, "Events", &events_cursor_view, rows, "receipt", SKIPPABLE);
     page_hidden(p, "endpoint", filter->endpoint);
     page_hidden(p, "type", filter->type);
     page_hidden(p, "state", filter->state);
@@ -113,9 +120,9 @@ static void add_form(struct page *p, const struct events_filter *filter, const s
     page_hidden(p, "before_id", filter->until_id);
     page_hidden(p, "ignored", ignored ? "1" : NULL);
     buf_text(&p->html, "<div class=\"bar\">\n");
-    if (!ignored && !held)
+    if (failed)
         page_button(p, "retry", "Retry selected", true);
-    if (!held)
+    if (failed || ignored)
         page_button(p, "retry-all", "Retry all matching", true);
     if (!ignored)
         page_noted_button(p, "skip", "Skip", SKIP_CONSEQUENCE, "Skip selected");
@@ -156,10 +163,10 @@ static enum status add_events(struct page *p, const struct events_filter *filter
     ui_card(&p->html, NULL);
     if (db_rows_count(rows) == 0)
         add_none(p, filter->until, scan.reached);
-    else if (p->changes)
+    else if (p->changes && (lists_ignored(filter) || table_has_state(scan.view, rows, SKIPPABLE)))
         add_form(p, filter, rows);
     else
-        table_list(p, "Events", scan.view, rows, NULL);
+        table_list(p, "Events", scan.view, rows);
     ui_card_end(&p->html);
     if (db_rows_count(rows) == scan.limit)
         add_cursor_link(p, "Older",

@@ -17,7 +17,7 @@ enum status log_page(struct page *p)
     page_begin(p, NULL, "Audit log", 0);
     page_subtitle(p, "Who changed what, and who viewed a payload.");
     ui_card(&p->html, NULL);
-    table_list(p, "Audit log", &audit_view, rows, NULL);
+    table_list(p, "Audit log", &audit_view, rows);
     ui_card_end(&p->html);
     table_next(p, rows, TABLE_PAGE_ROWS);
     db_rows_free(rows);

@@ -166,20 +166,27 @@ static const struct view *view_of(const struct page *p)
     return conf_only_forwards(p->conf) ? &messages_forwards_view : &messages_view;
 }
 
+#define UNSENT "waiting sending failing resting behind"
+
+/* Delivered messages get no form: each is replayed from its event's page, and many at once only
+ * after a restore. */
 static void add_form(struct page *p, const struct db_rows *rows)
 {
     page_form(p, "all");
-    table_list(p, page_terms(p)->messages, view_of(p), rows, "id");
+    table_checklist(p, page_terms(p)->messages, view_of(p), rows, "id", UNSENT);
     page_hidden(p, "type", page_value(p, "type"));
     page_hidden(p, "state", page_value(p, "state"));
     page_hidden(p, "cause", page_value(p, "cause"));
     page_hidden(p, "sink", page_value(p, "sink"));
     buf_text(&p->html, "<div class=\"bar\">\n");
-    page_button(p, "send", "Retry selected", true);
-    page_button(p, "send-all",
-                page_value(p, "state") != NULL ? "Retry all in this state" : "Retry all failed",
-                true);
-    page_noted_button(p, "drop", "Skip", "What you skip is not sent.", "Skip selected");
+    if (table_has_state(view_of(p), rows, "failing resting"))
+        page_button(p, "send", "Retry selected", true);
+    if (table_has_state(view_of(p), rows, "failing resting skipped ignored"))
+        page_button(p, "send-all",
+                    page_value(p, "state") != NULL ? "Retry all in this state" : "Retry all failed",
+                    true);
+    if (table_has_state(view_of(p), rows, UNSENT))
+        page_noted_button(p, "drop", "Skip", "What you skip is not sent.", "Skip selected");
     buf_text(&p->html, "</div></form>\n");
 }
 
@@ -212,10 +219,10 @@ static void add_messages(struct page *p, const struct db_rows *rows)
     ui_card(&p->html, page_terms(p)->messages);
     table_tabs(p, "state", tabs, count);
     add_filters(p);
-    if (p->changes && db_rows_count(rows) > 0)
+    if (p->changes && table_has_state(view_of(p), rows, UNSENT " skipped ignored"))
         add_form(p, rows);
     else
-        table_list(p, page_terms(p)->messages, view_of(p), rows, NULL);
+        table_list(p, page_terms(p)->messages, view_of(p), rows);
     ui_card_end(&p->html);
     table_next(p, rows, TABLE_PAGE_ROWS);
 }

@@ -37,11 +37,11 @@ static void add_summary(struct page *p, const struct review_filter *group, int64
 static void add_rows(struct page *p, const char *reason, const struct db_rows *rows)
 {
     if (!p->changes) {
-        table_list(p, "Open reviews", &reviews_brief_view, rows, NULL);
+        table_list(p, "Open reviews", &reviews_brief_view, rows);
         return;
     }
     page_form(p, "all");
-    table_list(p, "Open reviews", &reviews_brief_view, rows, "id");
+    table_checklist(p, "Open reviews", &reviews_brief_view, rows, "id", NULL);
     buf_text(&p->html, "<div class=\"bar\">");
     review_buttons(p, review_kind_of(reason).choices, true);
     buf_text(&p->html, "</div></form>\n");
@@ -58,7 +58,7 @@ static enum status add_variants(struct page *p, const char *endpoint)
         return status;
     if (db_rows_count(rows) > 0) {
         html_element(&p->html, "h3", "Pending variants, oldest first");
-        table_list(p, "Pending variants", &variants_brief_view, rows, NULL);
+        table_list(p, "Pending variants", &variants_brief_view, rows);
     }
     db_rows_free(rows);
     return ST_OK;
@@ -115,7 +115,7 @@ static enum status add_resolved(struct page *p, const char *endpoint, const char
     if (status != ST_OK)
         return status;
     ui_card(&p->html, NULL);
-    table_list(p, "Resolved reviews", reviews_view(true), rows, NULL);
+    table_list(p, "Resolved reviews", reviews_view(true), rows);
     ui_card_end(&p->html);
     table_next(p, rows, TABLE_PAGE_ROWS);
     db_rows_free(rows);

@@ -1,5 +1,6 @@
 #include "table.h"
 
+#include "common/text.h"
 #include "html.h"
 #include "ui.h"
 
@@ -92,14 +93,27 @@ static bool is_short(const char *text)
     return strlen(text) < 28 && (strchr(text, ' ') == NULL || (text[0] >= '0' && text[0] <= '9'));
 }
 
-/* Returns whether a row gets a checkbox: not if it is processed, ignored or published. */
-static bool row_is_open(const struct view *view, const struct db_rows *rows, int row)
+static bool row_has_state(const struct view *view, const struct db_rows *rows, int row,
+                          const char *states)
 {
     int state = table_column(view, "state");
-    const char *word = state < 0 ? "" : db_value(rows, row, state);
 
-    return strcmp(word, "processed") != 0 && strcmp(word, "ignored") != 0 &&
-           strcmp(word, "published") != 0;
+    return state >= 0 && text_has_word(states, db_value(rows, row, state));
+}
+
+bool table_has_state(const struct view *view, const struct db_rows *rows, const char *states)
+{
+    for (int row = 0; row < db_rows_count(rows); row++) {
+        if (row_has_state(view, rows, row, states))
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether a row's error still matters. */
+static bool row_is_open(const struct view *view, const struct db_rows *rows, int row)
+{
+    return !row_has_state(view, rows, row, "processed ignored published");
 }
 
 /* Returns whether a value stands for the row's source event: the id of a message or of what a
@@ -187,15 +201,15 @@ static void add_checkbox(struct page *p, const char *id, bool open)
     buf_text(&p->html, "\">");
 }
 
-static void add_rows(struct page *p, const struct view *view, const struct db_rows *rows,
-                     const char *checkbox)
+/* id: the column that the checkboxes send; -1: there are none. */
+static void add_rows(struct page *p, const struct view *view, const struct db_rows *rows, int id,
+                     const char *states)
 {
-    int id = checkbox == NULL ? -1 : table_column(view, checkbox);
-
     for (int row = 0; row < db_rows_count(rows); row++) {
         buf_text(&p->html, "<tr>");
         if (id >= 0)
-            add_checkbox(p, db_value(rows, row, id), row_is_open(view, rows, row));
+            add_checkbox(p, db_value(rows, row, id),
+                         states == NULL || row_has_state(view, rows, row, states));
         for (int i = 0; i < view_count(view); i++)
             add_cell(p, view, rows, row, i);
         buf_text(&p->html, "</tr>\n");
@@ -280,14 +294,22 @@ int table_offset(const struct page *p)
     return TABLE_PAGE_ROWS * (table_page(p) - 1);
 }
 
-void table_list(struct page *p, const char *caption, const struct view *view,
-                const struct db_rows *rows, const char *checkbox)
+void table_checklist(struct page *p, const char *caption, const struct view *view,
+                     const struct db_rows *rows, const char *column, const char *states)
 {
+    const bool checkboxes = states == NULL || table_has_state(view, rows, states);
+
     if (db_rows_count(rows) == 0) {
         ui_empty(&p->html, view->none);
         return;
     }
-    add_head(p, caption, view, checkbox != NULL);
-    add_rows(p, view, rows, checkbox);
+    add_head(p, caption, view, checkboxes);
+    add_rows(p, view, rows, checkboxes ? table_column(view, column) : -1, states);
     html_table_end(&p->html);
+}
+
+void table_list(struct page *p, const char *caption, const struct view *view,
+                const struct db_rows *rows)
+{
+    table_checklist(p, caption, view, rows, "", "");
 }

@@ -24,9 +24,14 @@ int table_page(const struct page *p);
 
 /* Returns the number of rows before the requested page. */
 int table_offset(const struct page *p);
-/* Adds the rows to a card, or says that there are none. checkbox: the column that an unfinished
- * row's checkbox sends as "id"; NULL: no checkboxes. */
+/* Adds the rows to a card, or says that there are none. */
 void table_list(struct page *p, const char *caption, const struct view *view,
-                const struct db_rows *rows, const char *checkbox);
+                const struct db_rows *rows);
+/* The same for a form. Each row in one of the states gets a checkbox, which sends its value of the
+ * column as "id". states: separated by spaces; NULL: every row. */
+void table_checklist(struct page *p, const char *caption, const struct view *view,
+                     const struct db_rows *rows, const char *column, const char *states);
+/* Returns whether any row is in one of the states, so that an action on those can work. */
+bool table_has_state(const struct view *view, const struct db_rows *rows, const char *states);
 
 #endif

@@ -1,4 +1,4 @@
-"""An event's page offers the actions that can work in its state, and each returns to it."""
+"""An event's page and the lists offer the actions that can work in each state. An action returns to the event."""
 import urllib.parse
 
 import hook
@@ -80,3 +80,24 @@ class EventPage(Case):
         self.dead_events("b")
         answer = self.post(**{**retry, "id": "shop b", "asked": "id=b%0d%0aX-Added: 1&other=1"})
         self.assertEqual(answer.headers["location"], "./event?id=b%0D%0AX-Added%3A%201&done=1")
+
+
+class Lists(Case):
+    def choices(self, to):
+        """The number of checkboxes, and the buttons of the list's form."""
+        body = self.ask(to).body.decode()
+        return body.count('type="checkbox"'), [label for label, _ in Forms(body).buttons if label.startswith(("Retry", "Skip"))]
+
+    @hook.long
+    def test_buttons_by_state(self):
+        self.forward("delivered")
+        self.forward("refused", "skipped", status=500, options=["--max-attempts", "1"])
+        self.cli("skip", "skipped", "--note", "x", "--yes")
+        self.assertAnswer(self.cgi(hook.event("pending", "order.paid", {})), 200, "accepted")
+        for to, expected in (("events", (1, ["Retry selected", "Retry all matching", "Skip selected"])),
+                             ("events?state=processed", (0, [])), ("events?state=pending", (0, [])),
+                             ("events?state=ignored", (0, ["Retry all matching"])),
+                             ("outbox", (2, ["Retry selected", "Retry all failed", "Skip selected"])),
+                             ("outbox?state=pending", (1, ["Skip selected"])), ("outbox?state=published", (0, [])),
+                             ("outbox?state=skipped", (0, ["Retry all in this state"]))):
+            self.assertEqual(self.choices(to), expected, to)
