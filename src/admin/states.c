@@ -19,7 +19,7 @@ static const struct {
     {"paused", "paused", "held"},
     {"behind", "blocked", ""},
     {"processed", "processed", "done"},
-    {"published", "published", "sent, delivered"},
+    {"published", "delivered", "sent"},
     {"ignored", "ignored", "skipped"},
 };
 

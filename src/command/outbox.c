@@ -5,6 +5,7 @@
 #include "admin/events.h"
 #include "admin/messages.h"
 #include "admin/sinks.h"
+#include "admin/states.h"
 #include "cli/ids.h"
 #include "cli/print.h"
 #include "common/text.h"
@@ -169,8 +170,8 @@ static const struct cmd cmd_outbox_retry = {
     .name = "outbox retry",
     .also = "replay",
     .args = "[ID...]",
-    .summary = "retry failed messages, or replay published ones",
-    .text = "outbox replay also selects published messages, by ID or by --sink with a period.\n"
+    .summary = "retry failed messages, or replay delivered ones",
+    .text = "outbox replay also selects delivered messages, by ID or by --sink with a period.\n"
             "It resends, with the same keys, all that was unfinished at any time in that\n"
             "period: after restoring a receiver, give the time of its backup as --since.\n"
             "Redacted messages and superseded forwards are never sent again. If their\n"
@@ -189,7 +190,7 @@ enum status outbox_skip_check(struct command *c)
     for (size_t i = 0; i < ARRAY_LEN(finished); i++) {
         if (names_state(c, finished[i]))
             return cmd_fail(ST_USAGE, "cannot skip %ss that are already %s", terms_of(c)->item,
-                            finished[i]);
+                            states_label(finished[i]));
     }
     return ST_OK;
 }

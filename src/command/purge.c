@@ -23,7 +23,7 @@ static const struct cmd_option options[] = {
     [PURGE_DEAD_LETTERS] = {"resting", "TIME",
                             "discard and redact older dead letters (default: keep)", CMD_TIME,
                             .also = "dead", .newer = "dead-lettered"},
-    [PURGE_MESSAGES] = {"outbox", "TIME", "retention of published messages (default: keep)",
+    [PURGE_MESSAGES] = {"outbox", "TIME", "retention of delivered messages (default: keep)",
                         CMD_TIME},
     [PURGE_REVIEWS] = {"reviews", "TIME", "retention of resolved reviews (default: keep)",
                        CMD_TIME},

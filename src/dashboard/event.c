@@ -34,6 +34,11 @@ static const struct kind {
     {"contradiction", "Replay it, or resolve its review", "Needs review", TONE_WARN, true},
     {"published", NULL, "Delivered", TONE_GOOD, true},
     {"duplicate", "Acknowledged, and not applied again", "Duplicate", .tone = TONE_PLAIN},
+    /* An event's words for these states are not a forward's, so only the step's text names them. */
+    {.name = "processed"},
+    {.name = "ignored"},
+    {.name = "working"},
+    {.name = "waiting"},
 };
 
 static struct kind find_kind(const char *name)

@@ -1,5 +1,6 @@
 #include "table.h"
 
+#include "admin/messages.h"
 #include "common/text.h"
 #include "html.h"
 #include "ui.h"
@@ -126,6 +127,18 @@ static bool names_source(const struct style *style, const char *value, const cha
                                 strcmp(event + strlen("event:"), source) == 0);
 }
 
+/* Shows a forward as "EVENT to NAME", instead of its key, which ends with ":NAME". */
+static void add_forward(struct page *p, const char *event, const char *key)
+{
+    const char *name = strrchr(key, ':');
+
+    page_link(p, "event?id", event, NULL);
+    if (name != NULL) {
+        buf_text(&p->html, " to ");
+        html_text(&p->html, name + 1);
+    }
+}
+
 static void add_content(struct page *p, const struct view *view, const struct db_rows *rows,
                         int row, int i)
 {
@@ -137,6 +150,8 @@ static void add_content(struct page *p, const struct view *view, const struct db
 
     if (style.badge)
         ui_state(&p->html, value);
+    else if (view == &messages_forwards_view && style.by_source && source != NULL)
+        add_forward(p, source, value);
     else if (to_source && source != NULL)
         page_link(p, "event?id", source, value);
     else if (!to_source && style.link != NULL)

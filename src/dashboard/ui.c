@@ -20,7 +20,7 @@ static const struct state {
 } states[] = {
     {"Pending", TONE_INFO},  {"Running", TONE_INFO},      {"Sending", TONE_INFO},
     {"Retrying", TONE_WARN}, {"Dead-lettered", TONE_BAD}, {"Blocked", TONE_WARN},
-    {"Paused", TONE_WARN},   {"Processed", TONE_GOOD},    {"Published", TONE_GOOD},
+    {"Paused", TONE_WARN},   {"Processed", TONE_GOOD},    {"Delivered", TONE_GOOD},
     {"Ignored", TONE_PLAIN}, {"Skipped", TONE_PLAIN},     {"not stored", TONE_BAD},
     {"paid", TONE_GOOD},
 };

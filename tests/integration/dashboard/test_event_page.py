@@ -1,4 +1,6 @@
 """An event's page and the lists offer the actions that can work in each state. An action returns to the event."""
+import json
+import pathlib
 import urllib.parse
 
 import hook
@@ -101,3 +103,19 @@ class Lists(Case):
                              ("outbox?state=pending", (1, ["Skip selected"])), ("outbox?state=published", (0, [])),
                              ("outbox?state=skipped", (0, ["Retry all in this state"]))):
             self.assertEqual(self.choices(to), expected, to)
+
+
+class Words(Case):
+    @hook.long
+    def test_a_delivered_forward_has_one_word(self):
+        self.write(pathlib.Path(self.conf).read_text().partition("[sink crm]")[0])  # the site only forwards
+        self.forward("evt_1")
+        for state in "delivered", "published":
+            texts = self.page("outbox?state=" + state).texts
+            self.assertRegex(" ".join(texts), "evt_1 to shop .*Delivered")
+            self.assertNotRegex(" ".join(texts), "(?i)published|processed|webhook:")
+            self.assertRegex(self.cli("forward", "list", "--state", state)[0], r" delivered +1 ")
+        self.assertEqual(json.loads(self.cli("forward", "list", "--state", "delivered", "--json")[0])[0]["state"], "published")
+        timeline = " ".join(self.page("event?id=evt_1").texts).partition("Timeline")[2].partition("If its effect")[0]
+        self.assertRegex(timeline, "forward to shop delivered")
+        self.assertNotRegex(timeline, "(?i)published|processed")
