@@ -1,6 +1,7 @@
 #include "endpoints.h"
 
 #include "admin/response_times.h"
+#include "conf/tenant.h"
 #include "findings.h"
 #include "html.h"
 #include "ui.h"
@@ -66,6 +67,12 @@ void traffic_read(const struct health *health, const struct db_rows *rows, const
         if (endpoint == NULL || strcmp(db_value(responses, row, HEALTH_ENDPOINT), endpoint) == 0)
             read_responses(responses, row, traffic);
     }
+    for (int i = 0; health->conf != NULL && i < health->sink_count; i++) {
+        const struct conf_endpoint *source = health->conf->sinks[i].forwarded;
+
+        if (source != NULL && (endpoint == NULL || tenant_same_section(source->name, endpoint)))
+            traffic->retrying_forwards += health->sinks[i].failing;
+    }
 }
 
 void traffic_stats(struct buf *out, const struct health *health, const struct traffic *traffic)
@@ -79,8 +86,12 @@ void traffic_stats(struct buf *out, const struct health *health, const struct tr
         conf_only_forwards(health->conf)
             ? html_phrase("# dispatcher{|s} running", health->queues.dispatchers, NULL, note)
             : html_phrase("# worker{|s} running", health->queues.workers, NULL, note));
-    ui_stat_count(out, "Dead-lettered events", traffic->dead,
-                  traffic->dead > 0 ? "waiting for a retry or a skip" : "nothing to retry");
+    ui_stat_count(
+        out, "Dead-lettered events", traffic->dead,
+        traffic->retrying_forwards > 0
+            ? html_phrase("and # forward{|s} retrying", traffic->retrying_forwards, NULL, note)
+        : traffic->dead > 0 ? "waiting for a retry or a skip"
+                            : "none has run out of attempts");
     ui_stat_count(out, "Rejected, 24 h", traffic->rejected,
                   html_phrase("and # server error{|s}", traffic->failed, NULL, note));
 }

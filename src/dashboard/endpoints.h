@@ -14,6 +14,7 @@ struct traffic {
     const char *provider;                         /* may be NULL */
     int64_t events, duplicates, rejected, failed; /* within 24 hours */
     int64_t pending, dead;
+    int64_t retrying_forwards;
     char last_event[TEXT_AGE_MAX + 8];  /* "3m 2s ago"; "" if there is none */
     struct ui_bar hours[TRAFFIC_HOURS]; /* the oldest first */
 };

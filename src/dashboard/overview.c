@@ -60,6 +60,7 @@ static void add_endpoint(struct page *p, const struct health *health, const stru
 {
     struct buf *out = &p->html;
     bool named = name[0] != '\0';
+    char phrase[HTML_PHRASE_MAX];
     struct traffic traffic;
 
     traffic_read(health, rows, name, &traffic);
@@ -69,6 +70,9 @@ static void add_endpoint(struct page *p, const struct health *health, const stru
     page_link(p, "endpoint?name", named ? name : NULL, named ? name : "(unknown path)");
     buf_text(out, "</b>");
     html_element(out, "small", traffic.provider);
+    if (traffic.retrying_forwards > 0)
+        buf_format(out, "<small class=\"bad\">%s</small>",
+                   html_phrase("# forward{|s} retrying", traffic.retrying_forwards, NULL, phrase));
     html_cell(out, "status", "state");
     if (named)
         endpoint_badge(p, health, name, &traffic);
@@ -78,7 +82,7 @@ static void add_endpoint(struct page *p, const struct health *health, const stru
     html_text(out, traffic.last_event);
     ui_count_cell(out, "events, 24 h", traffic.events, false);
     ui_count_cell(out, "rejected", traffic.rejected, true);
-    ui_count_cell(out, "failed", traffic.failed, true);
+    ui_count_cell(out, "server errors", traffic.failed, true);
     ui_count_cell(out, "unprocessed", traffic.pending + traffic.dead, traffic.dead > 0);
     html_cell(out, "", "w");
     pause_form(p, health, name);
@@ -121,7 +125,7 @@ static void add_endpoints(struct page *p, const struct health *health, const str
     } else {
         html_table(
             &p->html, "Endpoints",
-            "endpoint|status|last 48 hours|last event|#events, 24 h|#rejected|#failed|#unprocessed|_actions");
+            "endpoint|status|last 48 hours|last event|#events, 24 h|#rejected|#server errors|#unprocessed|_actions");
         for (; name != NULL; name = next_name(health, rows, name))
             add_endpoint(p, health, rows, name);
         html_table_end(&p->html);

@@ -119,3 +119,13 @@ class Words(Case):
         timeline = " ".join(self.page("event?id=evt_1").texts).partition("Timeline")[2].partition("If its effect")[0]
         self.assertRegex(timeline, "forward to shop delivered")
         self.assertNotRegex(timeline, "(?i)published|processed")
+
+    @hook.long
+    def test_failing_forwards_are_counted_beside_their_endpoint(self):
+        self.configure("forward = %s\n[endpoint quiet]\npath = /quiet\nprovider = stripe\nsecret = whsec_x" % self.app.url)
+        self.forward("evt_1", "evt_2", status=500)
+        overview = self.page("").texts
+        self.assertRegex(" ".join(overview), "and 2 forwards retrying.* quiet +stripe +Idle .* shop +stripe +2 forwards retrying")
+        self.assertNotRegex("\n".join(overview), "(?im)^failed$|nothing to retry")
+        self.assertIn("and 2 forwards retrying", self.page("endpoint?name=shop").texts)
+        self.assertNotRegex(" ".join(self.page("endpoint?name=quiet").texts), "retrying")
