@@ -26,6 +26,14 @@ enum status bindings_list(struct db *db, const struct conf *conf, const char *en
 /* Returns what is wrong with a binding, as a message; NULL if nothing is. */
 const char *bindings_trouble(const struct db_rows *rows, int row);
 
+/* Returns whether a row is a built-in handler that was replaced while others of its set still run,
+ * so that they keep the invoices from only some of the events. conf may be NULL. */
+bool bindings_splits_built_in(const struct conf *conf, const struct db_rows *rows, int row);
+/* Says so; takes the provider, the event type and the path of handlers.md. */
+#define BINDINGS_SPLIT_FORMAT                                                                        \
+    "%s %s: its binding replaces one of the built-in handlers, so the invoices and the ledger miss " \
+    "these events: use a trigger instead, or set builtin_handlers = off (see %s)"
+
 /* Records the bound functions' OIDs anew, which a restore changes, so that a function is still
  * found if it is renamed later. Does nothing for a role that may not change bindings. */
 enum status bindings_refresh(struct db *db) MUST_CHECK;

@@ -37,6 +37,10 @@ const struct handler *handler_find(const char *provider, const char *type);
 /* Returns the n-th of all handlers, and its provider; NULL after the last. */
 const struct handler *handler_nth(size_t n, const char **provider);
 
+/* Returns whether a handler, which may be NULL, is one of the built-in ones that together keep the
+ * invoices and the ledger. */
+bool handler_keeps_invoices(const struct handler *handler);
+
 /* Adds the handler's parameters; a NULL handler has none. ST_PARK with *park filled, ST_NOMEM. */
 enum status handler_bind(const struct handler *handler, const struct event *event,
                          struct db_params *params, struct park *park) MUST_CHECK;

@@ -60,6 +60,43 @@ const char *bindings_trouble(const struct db_rows *rows, int row)
     return NULL;
 }
 
+static bool is_invoice_handler(const struct db_rows *rows, int row, const char *state)
+{
+    const char *type = db_value(rows, row, BINDING_TYPE);
+
+    return type != NULL && strcmp(db_value(rows, row, BINDING_KIND), "C") == 0 &&
+           strcmp(db_value(rows, row, BINDING_STATE), state) == 0 &&
+           handler_keeps_invoices(handler_find(db_value(rows, row, BINDING_PROVIDER), type));
+}
+
+/* Returns the first row of an endpoint with the built-in handlers that replaces the type, or -1.
+ * Bindings belong to the provider, so that row stands for all of its endpoints. */
+static int first_replaced(const struct conf *conf, const struct db_rows *rows, const char *type)
+{
+    for (int row = 0; row < db_rows_count(rows); row++) {
+        const char *name = db_value(rows, row, BINDING_ENDPOINT);
+        const struct conf_endpoint *e =
+            conf != NULL && name != NULL ? conf_endpoint(conf, name) : NULL;
+
+        if (is_invoice_handler(rows, row, "replaced") && (e == NULL || e->builtin_handlers) &&
+            strcmp(db_value(rows, row, BINDING_TYPE), type) == 0)
+            return row;
+    }
+    return -1;
+}
+
+bool bindings_splits_built_in(const struct conf *conf, const struct db_rows *rows, int row)
+{
+    if (!is_invoice_handler(rows, row, "replaced") ||
+        first_replaced(conf, rows, db_value(rows, row, BINDING_TYPE)) != row)
+        return false;
+    for (int other = 0; other < db_rows_count(rows); other++) {
+        if (is_invoice_handler(rows, other, "in force"))
+            return true;
+    }
+    return false;
+}
+
 static const char may_bind_sql[] =
     "SELECT has_table_privilege('webhook_handlers', 'UPDATE')::integer";
 

@@ -2,6 +2,7 @@
 #include "admin/bindings.h"
 #include "admin/view.h"
 #include "cli/cmd.h"
+#include "cli/installed.h"
 #include "cli/print.h"
 #include "common/charset.h"
 #include "common/compiler.h"
@@ -140,16 +141,21 @@ static const struct view handlers = {
     .columns = columns,
 };
 
-/* Lists the bindings whose events fail, or will fail after the next PostgreSQL upgrade. In the
- * table alone they are easily overlooked. */
-static void print_problems(const struct db_rows *rows)
+/* Lists the bindings whose events fail, will fail after the next PostgreSQL upgrade, or miss the
+ * ledger. In the table alone they are easily overlooked. */
+static void print_problems(const struct conf *conf, const struct db_rows *rows)
 {
+    char guide[CONF_PATH_MAX];
+
     for (int row = 0; row < db_rows_count(rows); row++) {
         const char *what = bindings_trouble(rows, row);
 
         if (what != NULL)
             printf("%s %s: %s\n", db_value(rows, row, BINDING_PROVIDER),
                    db_value(rows, row, BINDING_TYPE), what);
+        if (bindings_splits_built_in(conf, rows, row))
+            printf(BINDINGS_SPLIT_FORMAT "\n", db_value(rows, row, BINDING_PROVIDER),
+                   db_value(rows, row, BINDING_TYPE), installed_guide("handlers.md", guide));
     }
 }
 
@@ -175,7 +181,7 @@ static enum status handlers_list(const struct command *c)
     } else {
         view_print_table(&handlers, rows);
         print_shared(rows);
-        print_problems(rows);
+        print_problems(c->conf, rows);
     }
     db_rows_free(rows);
     return ST_OK;

@@ -58,6 +58,11 @@ static bool is_built_in(const struct handler *handler)
     return row->type != NULL;
 }
 
+bool handler_keeps_invoices(const struct handler *handler)
+{
+    return handler != NULL && handler->effect != NULL && is_built_in(handler);
+}
+
 /* A user's handler may read any part of event->json. */
 static enum status bind_with_tree(const struct handler *handler, const struct event *event,
                                   struct db_params *params, struct park *park)
