@@ -104,6 +104,16 @@ class Tasks(GuideCase):
             self.assertAnswer(self.cgi(customer("customer.updated", event_id, event_id + "@example.org", created=created)), 200, "processed")
         self.assertEqual(self.db.sql("SELECT email FROM contacts"), [("evt_4@example.org",)])
 
+    def test_own_effect_beside_the_ledger(self):
+        self.db.sql(guides.blocks("handlers", "Add your own effect to a payment")[0].replace("TO hookonce", "TO " + self.user) + "RESET search_path")
+        booked = "SELECT invoice_id, customer_id FROM ledger_entries FULL JOIN licences USING (invoice_id)"
+        self.db.sql("ALTER TABLE licences ADD CONSTRAINT broken CHECK (false)")
+        self.assertEqual((self.cgi(hook.paid("evt_1", "in_1", customer="cus_1")).status, self.db.sql(booked)), (500, []))
+        self.db.sql("ALTER TABLE licences DROP CONSTRAINT broken")
+        for event_id in "evt_1", "evt_2":
+            self.assertAnswer(self.cgi(hook.paid(event_id, "in_1", customer="cus_1")), 200, "processed")
+        self.assertEqual((self.db.sql(booked), self.db.count("ledger_entries")), ([("in_1", "cus_1")], 1))
+
     def test_outbox(self):
         crm = receiver.Route()
         self.addCleanup(crm.close)
