@@ -55,6 +55,17 @@ static void add_forwards(struct page *p, const struct health *health, const char
         ui_card_end(&p->html);
 }
 
+static void add_fetch_form(struct page *p, const char *name)
+{
+    page_form(p, "");
+    page_hidden(p, "id", name);
+    buf_text(&p->html,
+             "<label>since<input name=\"since\" size=\"10\" placeholder=\"7d, yesterday\"></label>"
+             "<label>type<input name=\"type\" size=\"10\" placeholder=\"optional\"></label>");
+    page_button(p, "ask", "Fetch", false);
+    buf_text(&p->html, "</form>");
+}
+
 static enum status add_reconcile(struct page *p, const char *name)
 {
     const struct conf_endpoint *endpoint = conf_endpoint(p->conf, name);
@@ -68,13 +79,8 @@ static enum status add_reconcile(struct page *p, const char *name)
         &p->html, "small",
         "Fetches the events that the provider lists and the inbox lacks. Needs the endpoint's api_key.");
     ui_row_actions(&p->html);
-    page_form(p, "");
-    page_hidden(p, "id", name);
-    buf_text(&p->html,
-             "<label>since<input name=\"since\" size=\"10\" placeholder=\"7d, yesterday\"></label>"
-             "<label>type<input name=\"type\" size=\"10\" placeholder=\"optional\"></label>");
-    page_button(p, "ask", "Fetch", false);
-    buf_text(&p->html, "</form>");
+    if (endpoint->written_key.count > 0)
+        add_fetch_form(p, name);
     ui_row_end(&p->html);
     ui_card_end(&p->html);
     return ST_OK;

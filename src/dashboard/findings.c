@@ -251,6 +251,8 @@ static void add_remedy(struct page *p, const struct finding *f, enum remedy reme
 {
     const char *link = controls[remedy].link, *value = controls[remedy].value;
 
+    if (remedy == REMEDY_RECONCILE && f->lacks_api_key) /* the advice says what to do first */
+        return;
     if (value == NULL)
         value = f->reason != NULL ? f->reason : f->subject;
     if (controls[remedy].is_button)

@@ -104,6 +104,14 @@ class Lists(Case):
                              ("outbox?state=skipped", (0, ["Retry all in this state"]))):
             self.assertEqual(self.choices(to), expected, to)
 
+    @hook.long
+    def test_fetching_missed_events_needs_a_key(self):
+        self.forward("evt_1")
+        self.assertAnswer(self.cgi(hook.paid("evt_2"), path="/stripe"), 404)
+        self.assertEqual([label for label in self.buttons("endpoint?name=shop") if "Fetch" in label], [])
+        self.configure("forward = %s\napi_key = rk_live_1" % self.app.url)
+        self.assertEqual([label for label in self.buttons("endpoint?name=shop") if "Fetch" in label], ["Fetch missed events", "Fetch"])
+
 
 class Words(Case):
     @hook.long
