@@ -1,5 +1,7 @@
 #include "table.h"
 
+#include "admin/messages.h"
+#include "common/text.h"
 #include "html.h"
 #include "ui.h"
 
@@ -92,14 +94,27 @@ static bool is_short(const char *text)
     return strlen(text) < 28 && (strchr(text, ' ') == NULL || (text[0] >= '0' && text[0] <= '9'));
 }
 
-/* Returns whether a row gets a checkbox: not if it is processed, ignored or published. */
-static bool row_is_open(const struct view *view, const struct db_rows *rows, int row)
+static bool row_has_state(const struct view *view, const struct db_rows *rows, int row,
+                          const char *states)
 {
     int state = table_column(view, "state");
-    const char *word = state < 0 ? "" : db_value(rows, row, state);
 
-    return strcmp(word, "processed") != 0 && strcmp(word, "ignored") != 0 &&
-           strcmp(word, "published") != 0;
+    return state >= 0 && text_has_word(states, db_value(rows, row, state));
+}
+
+bool table_has_state(const struct view *view, const struct db_rows *rows, const char *states)
+{
+    for (int row = 0; row < db_rows_count(rows); row++) {
+        if (row_has_state(view, rows, row, states))
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether a row's error still matters. */
+static bool row_is_open(const struct view *view, const struct db_rows *rows, int row)
+{
+    return !row_has_state(view, rows, row, "processed ignored published");
 }
 
 /* Returns whether a value stands for the row's source event: the id of a message or of what a
@@ -110,6 +125,18 @@ static bool names_source(const struct style *style, const char *value, const cha
 
     return style->by_source || (style->link != NULL && source != NULL && event != NULL &&
                                 strcmp(event + strlen("event:"), source) == 0);
+}
+
+/* Shows a forward as "EVENT to NAME", instead of its key, which ends with ":NAME". */
+static void add_forward(struct page *p, const char *event, const char *key)
+{
+    const char *name = strrchr(key, ':');
+
+    page_link(p, "event?id", event, NULL);
+    if (name != NULL) {
+        buf_text(&p->html, " to ");
+        html_text(&p->html, name + 1);
+    }
 }
 
 static void add_content(struct page *p, const struct view *view, const struct db_rows *rows,
@@ -123,6 +150,8 @@ static void add_content(struct page *p, const struct view *view, const struct db
 
     if (style.badge)
         ui_state(&p->html, value);
+    else if (view == &messages_forwards_view && style.by_source && source != NULL)
+        add_forward(p, source, value);
     else if (to_source && source != NULL)
         page_link(p, "event?id", source, value);
     else if (!to_source && style.link != NULL)
@@ -187,15 +216,15 @@ static void add_checkbox(struct page *p, const char *id, bool open)
     buf_text(&p->html, "\">");
 }
 
-static void add_rows(struct page *p, const struct view *view, const struct db_rows *rows,
-                     const char *checkbox)
+/* id: the column that the checkboxes send; -1: there are none. */
+static void add_rows(struct page *p, const struct view *view, const struct db_rows *rows, int id,
+                     const char *states)
 {
-    int id = checkbox == NULL ? -1 : table_column(view, checkbox);
-
     for (int row = 0; row < db_rows_count(rows); row++) {
         buf_text(&p->html, "<tr>");
         if (id >= 0)
-            add_checkbox(p, db_value(rows, row, id), row_is_open(view, rows, row));
+            add_checkbox(p, db_value(rows, row, id),
+                         states == NULL || row_has_state(view, rows, row, states));
         for (int i = 0; i < view_count(view); i++)
             add_cell(p, view, rows, row, i);
         buf_text(&p->html, "</tr>\n");
@@ -280,14 +309,22 @@ int table_offset(const struct page *p)
     return TABLE_PAGE_ROWS * (table_page(p) - 1);
 }
 
-void table_list(struct page *p, const char *caption, const struct view *view,
-                const struct db_rows *rows, const char *checkbox)
+void table_checklist(struct page *p, const char *caption, const struct view *view,
+                     const struct db_rows *rows, const char *column, const char *states)
 {
+    const bool checkboxes = states == NULL || table_has_state(view, rows, states);
+
     if (db_rows_count(rows) == 0) {
         ui_empty(&p->html, view->none);
         return;
     }
-    add_head(p, caption, view, checkbox != NULL);
-    add_rows(p, view, rows, checkbox);
+    add_head(p, caption, view, checkboxes);
+    add_rows(p, view, rows, checkboxes ? table_column(view, column) : -1, states);
     html_table_end(&p->html);
+}
+
+void table_list(struct page *p, const char *caption, const struct view *view,
+                const struct db_rows *rows)
+{
+    table_checklist(p, caption, view, rows, "", "");
 }

@@ -37,6 +37,28 @@ class Page(html.parser.HTMLParser):
             self.notices.append(data.strip())
 
 
+class Forms(html.parser.HTMLParser):
+    """Each button's label, with the fields that its form would send if every box were checked."""
+
+    def __init__(self, text):
+        super().__init__()
+        self.buttons, self.fields, self.deed = [], {}, None
+        self.feed(text)
+
+    def handle_starttag(self, tag, attrs):
+        attrs = dict(attrs)
+        if tag == "form":
+            self.fields = {}
+        elif tag == "input" and attrs.get("type") in ("hidden", "checkbox") and attrs["name"] != "token":
+            self.fields.setdefault(attrs["name"], []).append(attrs["value"])
+        self.deed = attrs.get("value") if tag == "button" and attrs.get("name") == "deed" else None
+
+    def handle_data(self, label):
+        if self.deed and label.strip():
+            self.buttons.append((label.strip(), {**self.fields, "deed": self.deed}))
+            self.deed = None
+
+
 class Receipts(hook.Case):
     def receipts(self, count, event_type, error, endpoint="shop"):
         """So many receipts that rest after an error, in which %s differs."""
@@ -81,10 +103,18 @@ class Program(Receipts):
         self.assertEqual(answer.status, status, answer)
         return Page(answer.body.decode())
 
-    def do(self, status=200, who="anna", headers=None, token=None, **fields):
+    def post(self, who="anna", headers=None, token=None, **fields):
         """A form of the page, sent with its token."""
         if self.cookie is None:
             self.ask("events")
         fields["token"] = self.cookie.split("=")[1] if token is None else token
-        return self.page("do", status, who=who, method="POST", body=urllib.parse.urlencode(fields, True).encode(),
-                         headers={**ORIGIN, **(headers or {})})
+        return self.ask("do", who, "POST", urllib.parse.urlencode(fields, True).encode(), {**ORIGIN, **(headers or {})})
+
+    def do(self, status=None, **form):
+        """The page that a form leads to. By default, a question must have the status 409, and a result 200."""
+        answer = self.post(**form)
+        if answer.status == 303:
+            return self.page(answer.headers["location"].removeprefix("./"))
+        page = Page(answer.body.decode())
+        self.assertEqual(answer.status, status or (409 if "Confirm" in page.texts else 200), answer)
+        return page

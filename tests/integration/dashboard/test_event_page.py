@@ -1,0 +1,139 @@
+"""An event's page and the lists offer the actions that can work in each state. An action returns to the event."""
+import json
+import pathlib
+import urllib.parse
+
+import hook
+from action_case import ActionCase
+from dashboard_case import Forms, Page
+from receiver import Route
+
+ODD = "evt_<b>&done=é#"
+
+
+class Case(ActionCase):
+    def setUp(self):
+        super().setUp()
+        self.status = 200
+        self.app = Route(lambda request: self.status)
+        self.addCleanup(self.app.close)
+        self.configure("forward = " + self.app.url)
+
+    def forward(self, *events, status=200, options=()):
+        self.status = status
+        for event in events:
+            self.assertAnswer(self.cgi(hook.event(event, "order.paid", {})), 200, "accepted")
+        self.cli("dispatch", "--drain", *options)
+
+    def buttons(self, to, **more):
+        return dict(Forms(self.ask(to, **more).body.decode()).buttons)
+
+
+class EventPage(Case):
+    def test_replay(self):
+        self.forward(ODD, "evt_other")
+        url = "event?id=" + urllib.parse.quote(ODD, safe="")
+        question = self.post(note="no order", **self.buttons(url)["Replay event"])
+        self.assertEqual((question.status, self.db.count("hookonce_actions", "who = 'anna'")), (409, 0))
+        self.assertIn("this resends 1 delivered forward with a new Hookonce-Key", " ".join(Page(question.body.decode()).notices))
+        self.assertIn(b"<h1>Confirmation needed</h1>", question.body)
+        self.assertIn('href="./%s">Back to the event' % url, question.body.decode())
+        done = self.post(**dict(Forms(question.body.decode()).buttons)["Confirm"])
+        self.assertEqual((done.status, done.headers.get("location"), done.body), (303, "./%s&done=1" % url, b""))
+        self.assertEqual(self.db.sql("SELECT command, note, changed FROM hookonce_actions WHERE who = 'anna'"),
+                         [("retry '%s' --endpoint shop --processed" % ODD, "no order", "1")])
+        self.assertEqual(self.db.sql("SELECT event_id FROM hookonce_forwards WHERE state = 'waiting'"), [(ODD,)])
+
+    @hook.long
+    def test_a_replay_reaches_the_application_under_a_new_key(self):
+        self.forward("evt_1")
+        self.assertEqual(self.buttons("event?id=evt_1", who="carl"), {})
+        page = self.do(yes="1", note="x", **self.buttons("event?id=evt_1")["Replay event"])
+        self.assertLessEqual({"Pending", "No dispatcher is running, so it waits until one runs."}, set(page.texts))
+        self.forward()
+        self.assertEqual(len({request.headers["Hookonce-Key"] for request in self.app.requests}), 2)
+
+    @hook.long
+    def test_a_replay_runs_the_handler(self):
+        self.configure()
+        self.assertAnswer(self.cgi(hook.paid("evt_1")), 200, "processed")
+        self.db.sql("DELETE FROM outbox; DELETE FROM ledger_entries")
+        self.assertIn("No worker is running, so it waits until one runs.", self.do(note="x", **self.buttons("event?id=evt_1")["Replay event"]).texts)
+        self.cli("worker", "--drain")
+        self.assertEqual(self.db.count("ledger_entries"), 1)
+
+    @hook.long
+    def test_buttons_by_state(self):
+        self.forward("purged")
+        self.cli("purge", "--payload", "0s")
+        self.forward("delivered")
+        self.forward("refused", status=500, options=["--max-attempts", "1"])
+        self.dead_events("unhandled")
+        for event, labels in (("purged", []), ("delivered", ["Replay event"]), ("refused", ["Retry", "Skip", "Skip event", "Retry now"]),
+                              ("unhandled", ["Preview", "Skip event", "Retry now"])):
+            self.assertEqual(list(self.buttons("event?id=" + event)), [*labels, "Show payload"], event)
+
+    @hook.long
+    def test_only_a_success_returns_to_the_event(self):
+        self.dead_events("a")
+        retry = self.buttons("event?id=a")["Retry now"]
+        self.assertEqual(self.post(**retry).headers["location"], "./event?id=a&done=1")
+        self.assertIn("nothing to retry: no matching events", self.do(200, **retry).notices)
+        self.dead_events("b")
+        answer = self.post(**{**retry, "id": "shop b", "asked": "id=b%0d%0aX-Added: 1&other=1"})
+        self.assertEqual(answer.headers["location"], "./event?id=b%0D%0AX-Added%3A%201&done=1")
+
+
+class Lists(Case):
+    def choices(self, to):
+        """The number of checkboxes, and the buttons of the list's form."""
+        body = self.ask(to).body.decode()
+        return body.count('type="checkbox"'), [label for label, _ in Forms(body).buttons if label.startswith(("Retry", "Skip"))]
+
+    @hook.long
+    def test_buttons_by_state(self):
+        self.forward("delivered")
+        self.forward("refused", "skipped", status=500, options=["--max-attempts", "1"])
+        self.cli("skip", "skipped", "--note", "x", "--yes")
+        self.assertAnswer(self.cgi(hook.event("pending", "order.paid", {})), 200, "accepted")
+        for to, expected in (("events", (1, ["Retry selected", "Retry all matching", "Skip selected"])),
+                             ("events?state=processed", (0, [])), ("events?state=pending", (0, [])),
+                             ("events?state=ignored", (0, ["Retry all matching"])),
+                             ("outbox", (2, ["Retry selected", "Retry all failed", "Skip selected"])),
+                             ("outbox?state=pending", (1, ["Skip selected"])), ("outbox?state=published", (0, [])),
+                             ("outbox?state=skipped", (0, ["Retry all in this state"]))):
+            self.assertEqual(self.choices(to), expected, to)
+
+    @hook.long
+    def test_fetching_missed_events_needs_a_key(self):
+        self.forward("evt_1")
+        self.assertAnswer(self.cgi(hook.paid("evt_2"), path="/stripe"), 404)
+        self.assertEqual([label for label in self.buttons("endpoint?name=shop") if "Fetch" in label], [])
+        self.configure("forward = %s\napi_key = rk_live_1" % self.app.url)
+        self.assertEqual([label for label in self.buttons("endpoint?name=shop") if "Fetch" in label], ["Fetch missed events", "Fetch"])
+
+
+class Words(Case):
+    @hook.long
+    def test_a_delivered_forward_has_one_word(self):
+        self.write(pathlib.Path(self.conf).read_text().partition("[sink crm]")[0])  # the site only forwards
+        self.forward("evt_1")
+        for state in "delivered", "published":
+            texts = self.page("outbox?state=" + state).texts
+            self.assertRegex(" ".join(texts), "evt_1 to shop .*Delivered")
+            self.assertNotRegex(" ".join(texts), "(?i)published|processed|webhook:")
+            self.assertRegex(self.cli("forward", "list", "--state", state)[0], r" delivered +1 ")
+        self.assertEqual(json.loads(self.cli("forward", "list", "--state", "delivered", "--json")[0])[0]["state"], "published")
+        timeline = " ".join(self.page("event?id=evt_1").texts).partition("Timeline")[2].partition("If its effect")[0]
+        self.assertRegex(timeline, "forward to shop delivered")
+        self.assertNotRegex(timeline, "(?i)published|processed")
+
+    @hook.long
+    def test_failing_forwards_are_counted_beside_their_endpoint(self):
+        self.configure("forward = %s\n[endpoint quiet]\npath = /quiet\nprovider = stripe\nsecret = whsec_x" % self.app.url)
+        self.forward("evt_1", "evt_2", status=500)
+        overview = self.page("").texts
+        self.assertRegex(" ".join(overview), "and 2 forwards retrying.* quiet +stripe +Idle .* shop +stripe +2 forwards retrying")
+        self.assertNotRegex("\n".join(overview), "(?im)^failed$|nothing to retry")
+        self.assertIn("and 2 forwards retrying", self.page("endpoint?name=shop").texts)
+        self.assertNotRegex(" ".join(self.page("endpoint?name=quiet").texts), "retrying")
