@@ -705,6 +705,26 @@ CREATE TRIGGER hookonce_message_deleted AFTER DELETE ON outbox FOR EACH ROW EXEC
 CREATE TRIGGER hookonce_messages_truncated AFTER TRUNCATE ON outbox EXECUTE FUNCTION hookonce_message_deleted();
 
 
+-- Handlers
+
+CREATE FUNCTION hookonce_binding_replaces() RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    built_in text[] := '{invoice.created, invoice.updated, invoice.finalized, invoice.paid, invoice.voided,
+                         invoice.deleted, invoice.marked_uncollectible}';
+    bound    text[];
+BEGIN
+    EXECUTE format('SELECT array_agg(event_type) FROM %s WHERE provider = $1', TG_RELID::regclass) INTO bound USING NEW.provider;
+    IF NEW.provider = 'stripe' AND NEW.event_type = ANY (built_in) AND NOT bound @> built_in THEN
+        RAISE WARNING 'this binding replaces the built-in handler for %, so the invoices and the ledger will miss these events',
+                      NEW.event_type
+            USING HINT = 'To keep the ledger, use a trigger instead; see handlers.md. Ignore this if builtin_handlers is off.';
+    END IF;
+    RETURN NULL;
+END $$;
+CREATE TRIGGER hookonce_binding_replaces AFTER INSERT OR UPDATE OF provider, event_type ON webhook_handlers
+    FOR EACH ROW EXECUTE FUNCTION hookonce_binding_replaces();
+
+
 -- Revokes a host's default grants, then extends the privileges of existing roles as roles.sql does.
 REVOKE ALL ON FUNCTION hookonce_message_deleted, hookonce_message_redacted, hookonce_message_withdrawn FROM PUBLIC;
 DO $$

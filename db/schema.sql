@@ -625,6 +625,26 @@ CREATE TRIGGER hookonce_binding_removed AFTER DELETE OR UPDATE OF provider, even
 CREATE TRIGGER hookonce_bindings_truncated BEFORE TRUNCATE ON webhook_handlers
     FOR EACH STATEMENT EXECUTE FUNCTION hookonce_binding_removed();
 
+-- Warns of a binding that replaces some, but not all, of the handlers in src/inbox/handler_invoice.c.
+CREATE FUNCTION hookonce_binding_replaces() RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    built_in text[] := '{invoice.created, invoice.updated, invoice.finalized, invoice.paid, invoice.voided,
+                         invoice.deleted, invoice.marked_uncollectible}';
+    bound    text[];
+BEGIN
+    EXECUTE format('SELECT array_agg(event_type) FROM %s WHERE provider = $1', TG_RELID::regclass) INTO bound USING NEW.provider;
+    IF NEW.provider = 'stripe' AND NEW.event_type = ANY (built_in) AND NOT bound @> built_in THEN
+        RAISE WARNING 'this binding replaces the built-in handler for %, so the invoices and the ledger will miss these events',
+                      NEW.event_type
+            USING HINT = 'To keep the ledger, use a trigger instead; see handlers.md. Ignore this if builtin_handlers is off.';
+    END IF;
+    RETURN NULL;
+END $$;
+
+-- Runs after the statement, so that replacing all of them at once is not reported.
+CREATE TRIGGER hookonce_binding_replaces AFTER INSERT OR UPDATE OF provider, event_type ON webhook_handlers
+    FOR EACH ROW EXECUTE FUNCTION hookonce_binding_replaces();
+
 -- Calls a binding's function. Adds the request and the tenant to the receipt argument, and puts the application's
 -- schemas first in the search_path during the call. A provider's token in the request is masked.
 CREATE FUNCTION webhook_call(handler text, event jsonb, receipt jsonb) RETURNS void

@@ -58,7 +58,7 @@ struct sink_result {
     bool unavailable;         /* a timeout, lost connection or gateway error, as in an outage */
     bool gone;                /* the receiver wants no more messages: HTTP 410 */
     const char *dead_reason;  /* the reason to dead-letter it at once, or NULL */
-    char error[SINK_ERROR_MAX]; /* one line of UTF-8 */
+    char error[SINK_ERROR_MAX];    /* one line of UTF-8 */
     char response[SINK_ERROR_MAX]; /* likewise: the start of a successful response to a forward */
 
     /* For the history of attempts: */

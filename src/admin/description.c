@@ -1,11 +1,11 @@
 #include "admin/description.h"
 
 #include "admin/description.sql.h"
-#include "outbox/queue_actions.h"
 #include "admin/states.h"
 #include "admin/variants.h"
 #include "common/audience.h"
 #include "common/text.h"
+#include "outbox/queue_actions.h"
 #include "outbox/sink_state.h"
 
 #include <inttypes.h>
@@ -60,11 +60,12 @@ static enum status note_overruled(struct db *db, const struct conf *conf, const 
     enum status status = ST_OK;
 
     if (d->named && ids != NULL)
-        status = sql_count(
-            db,
-            SQL(description_overruled, .filters = EVENTS_FILTERS(&(struct events_filter){0}),
-                .rules = TEXT(queue_rules(conf, rules)), .overrules = BOOL(false), .chosen = TEXT(ids)),
-            &count);
+        status = sql_count(db,
+                           SQL(description_overruled,
+                               .filters = EVENTS_FILTERS(&(struct events_filter){0}),
+                               .rules = TEXT(queue_rules(conf, rules)), .overrules = BOOL(false),
+                               .chosen = TEXT(ids)),
+                           &count);
     add_count(d, true, count,
               "superseded by a newer event, and sent all the same: the application may end up with "
               "the older state");

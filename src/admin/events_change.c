@@ -233,7 +233,8 @@ static enum status forward_filtered(struct db *db, const struct conf *conf,
 }
 
 static enum status change_forwards(struct db *db, enum events_action action, const char *ids,
-                                   const char *replays, const char *receipts, const struct queue_resend *resend, int64_t *changed)
+                                   const char *replays, const char *receipts,
+                                   const struct queue_resend *resend, int64_t *changed)
 {
     bool skips = action == EVENTS_SKIP;
     struct db_rows *rows = NULL;
@@ -269,7 +270,8 @@ static enum status write_forwards(struct db *db, const struct events_change *cha
 {
     const struct db_rows *filtered = change->forwards.filtered;
     char rules[QUEUE_RULES_MAX];
-    const struct queue_resend resend = {queue_rules(change->forwards.conf, rules), overrules_latest(change), .replays = true};
+    const struct queue_resend resend = {queue_rules(change->forwards.conf, rules),
+                                        overrules_latest(change), .replays = true};
     enum status status = ST_OK;
 
     if (change->forwards.count > 0)

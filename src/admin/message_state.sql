@@ -90,12 +90,12 @@ outbox
 -- name: messages_unsent
 -- with: message_list
 -- The unfinished messages that can match the filters for state and cause, from one pass over the queue.
-(SELECT o.*
-   FROM (SELECT id FROM hookonce_unsent
-          WHERE leads AND (NOT forward AND $sink IS NOT NULL
-                           OR state = ANY (string_to_array(coalesce($states, $default_states), ' ')) AND ($cause IS NULL OR :message_cause_filter))
-          ORDER BY id) AS unsent,
-        LATERAL (SELECT * FROM outbox WHERE id = unsent.id OFFSET 0) AS o)
+(SELECT * FROM outbox
+  WHERE published_at IS NULL AND (id IN (SELECT unnest(ARRAY(
+          SELECT id FROM hookonce_unsent
+           WHERE leads AND (NOT forward AND $sink IS NOT NULL
+                            OR state = ANY (string_to_array(coalesce($states, $default_states), ' '))
+                               AND ($cause IS NULL OR :message_cause_filter)))))) IS TRUE)
 
 -- name: messages_with_state
 -- A relation of messages, each with the state of its leading delivery, which it looks up. The messages are sorted first,

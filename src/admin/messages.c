@@ -81,8 +81,8 @@ static const struct sql_part all_messages[] = {{"message_rows", "outbox"}, {0}};
 
 /* A filter, ready to run. */
 struct query {
-    struct db_params params; /* the set message_list */
-    const char *with;        /* defines the relation "messages" */
+    struct db_params params;      /* the set message_list */
+    const char *with;             /* defines the relation "messages" */
     const struct sql_part *parts; /* define the rows that it considers */
     struct buf kinds;
     char sink[CONF_ENDPOINT_MAX + 1], rules[QUEUE_RULES_MAX];
@@ -130,7 +130,8 @@ static enum status query_init(struct query *query, struct db *db,
 
     if (parts == NULL)
         parts = filter->ids != NULL || messages_resends(filter) ? all_messages : unsent_messages;
-    status = find_kinds(db, filter, parts, PARAMS(messages_kinds, .message_list = values), &query->kinds);
+    status = find_kinds(db, filter, parts, PARAMS(messages_kinds, .message_list = values),
+                        &query->kinds);
     values.kinds = TEXT(query->kinds.data);
     query->params = (struct db_params){0};
     BIND(&query->params, messages_filter, .message_list = values);
@@ -241,7 +242,8 @@ static enum status load(struct db *db, const struct action *action,
     *selection = (struct selection){0};
     buf_init(&sql, SQL_TEXT_MAX);
     sql_expand(&sql, query.with, query.parts);
-    buf_format(&sql, "SELECT id, key FROM messages WHERE :messages_filter AND %s %s", action->eligible, ending);
+    buf_format(&sql, "SELECT id, key FROM messages WHERE :messages_filter AND %s %s",
+               action->eligible, ending);
     if (status == ST_OK)
         status = buf_failed(&sql)
                      ? ST_NOMEM
@@ -314,7 +316,8 @@ static enum status change(struct db *db, enum message_action action,
                           const struct message_filter *filter, const char *ids)
 {
     char sink[CONF_ENDPOINT_MAX + 1], rules[QUEUE_RULES_MAX];
-    const struct queue_resend resend = {queue_rules(filter->conf, rules), .overrules = overrules_latest(filter)};
+    const struct queue_resend resend = {queue_rules(filter->conf, rules),
+                                        .overrules = overrules_latest(filter)};
 
     return action == MESSAGES_SKIP ? queue_skip(db, ids, sink_name(filter, sink))
                                    : queue_retry(db, ids, sink_name(filter, sink), &resend);

@@ -89,7 +89,11 @@ enum status sinks_measure(struct db *db, const struct conf *conf, const char *te
 
     if (status != ST_OK || conf == NULL || conf->sink_count == 0)
         return status;
-    status = sql_query(db, SQL(sinks_backlog, .backlog = VALUES(backlog, .totals = TEXT(db_value(*backlog, 0, BACKLOG_TOTALS)))), &rows);
+    status = sql_query(
+        db,
+        SQL(sinks_backlog,
+            .backlog = VALUES(backlog, .totals = TEXT(db_value(*backlog, 0, BACKLOG_TOTALS)))),
+        &rows);
     for (int i = 0; status == ST_OK && i < conf->sink_count; i++)
         sum_up(&conf->sinks[i], rows, &sinks[i]);
     db_rows_free(rows);

@@ -81,7 +81,7 @@
     X(event_of_receipt)                                                                            \
     X(forward_delayed)                                                                             \
     X(event_hold)                                                                                  \
-    X(unfinished_work) \
+    X(unfinished_work)                                                                             \
     X(unsent_forwards)                                                                             \
     X(event_hash)                                                                                  \
     /* events.sql */                                                                               \
@@ -116,7 +116,7 @@
     X(message_key)                                                                                 \
     X(message_redacted)                                                                            \
     X(finished_state)                                                                              \
-    X(unqueued_state) \
+    X(unqueued_state)                                                                              \
     X(delivery_hold)                                                                               \
     X(attempted_deliveries)                                                                        \
     X(message_rows)                                                                                \

@@ -122,7 +122,8 @@ static enum status read_claim(struct active_attempts *active, const struct db_ro
             return ST_NOMEM; /* the other rows are due again when their leases end */
         if (!active->claims[i].demand.newest)
             sink_cursor_pass(&active->claims[i].cursors[attempt_tier(a)],
-                             db_number(rows, row, CLAIM_DUE_US), a->row, got[i][attempt_tier(a)] == 0);
+                             db_number(rows, row, CLAIM_DUE_US), a->row,
+                             got[i][attempt_tier(a)] == 0);
         got[i][attempt_tier(a)]++;
         *list = a;
         list = &a->next;

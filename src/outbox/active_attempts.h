@@ -29,7 +29,8 @@ struct active_attempts {
 
 /* Claims up to batch messages for each sink that has room, and starts them. *starved is set if a
  * sink is left without work. */
-enum status active_attempts_claim(struct active_attempts *active, int batch, bool *starved) MUST_CHECK;
+enum status active_attempts_claim(struct active_attempts *active, int batch,
+                                  bool *starved) MUST_CHECK;
 /* Starts the probes that are due (queue/recovery.h). They take no slot of their sink. */
 void active_attempts_probe(struct active_attempts *active);
 /* Returns whether active_attempts_claim would query the database. */

@@ -133,7 +133,8 @@ static void describe_unconfirmed(const struct sink_result *result, char error[SI
               "may have happened; look for a rollback, or a route without the library";
 
     snprintf(error, SINK_ERROR_MAX, "the application reported success, but %s%s%.*s", lack,
-             result->response[0] != '\0' ? "; it responded: " : "", SINK_ERROR_MAX / 2, result->response);
+             result->response[0] != '\0' ? "; it responded: " : "", SINK_ERROR_MAX / 2,
+             result->response);
 }
 
 struct attempt *attempt_collect(struct sink_pool *pool, int timeout_ms)

@@ -63,7 +63,7 @@ struct attempt {
     int64_t row;    /* outbox.id */
     int number;     /* from 1 */
     bool forward;   /* outbox.sink is set */
-    bool ordered; /* other deliveries may wait for it */
+    bool ordered;   /* other deliveries may wait for it */
     bool inherited; /* it began under an earlier configuration, to which sink belongs */
     enum attempt_state state;
 

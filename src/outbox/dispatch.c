@@ -1,4 +1,5 @@
-/* The dispatcher's loop. Each round records results, routes new messages and places them in their order, claims deliveries, and then lets the sinks work. */
+/* The dispatcher's loop. Each round records results, routes new messages and places them in their
+ * order, claims deliveries, and then lets the sinks work. */
 #include "outbox/dispatch.h"
 
 #include "active_attempts.h"
@@ -110,7 +111,8 @@ static enum status route(struct dispatcher *d, bool *again)
         return ST_OK;
     db_until(active->db, began + SINK_QUEUE_MS);
     if (conf_can_route(active->conf))
-        status = routing_next(active->db, active->conf, active->forwards.data, &d->routing, &routed);
+        status =
+            routing_next(active->db, active->conf, active->forwards.data, &d->routing, &routed);
     if (status == ST_OK && routed < ROUTING_BATCH)
         active->rerouting = 0;
     if (status == ST_OK)

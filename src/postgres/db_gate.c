@@ -38,7 +38,8 @@ static enum status too_old(struct db *db, int required)
 /* The version is 0 for a role that may not read it, which the catalogue has then checked. */
 static bool is_current(const struct gate *gate)
 {
-    return !gate->receiver || gate->version >= DB_SCHEMA_OLDEST || (gate->passed && gate->version == 0);
+    return !gate->receiver || gate->version >= DB_SCHEMA_OLDEST ||
+           (gate->passed && gate->version == 0);
 }
 
 enum status db_require_current_schema(struct db *db)

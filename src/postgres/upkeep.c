@@ -11,8 +11,8 @@ enum { SLOTS = 4096, CANDIDATES = 8 /* the slots that a queue may use */ };
 
 /* A race between two writers costs at most one upkeep too many or too few. */
 struct slot {
-    _Atomic uint32_t queue, settings;     /* hashes */
-    _Atomic int64_t done_at; /* clock_wall, because the memory outlives a reboot */
+    _Atomic uint32_t queue, settings; /* hashes */
+    _Atomic int64_t done_at;          /* clock_wall, because the memory outlives a reboot */
 };
 
 static uint64_t mix(uint64_t hash, uint64_t value)

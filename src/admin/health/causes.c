@@ -172,7 +172,10 @@ static void classify_messages(struct health *h, struct finding *f, const struct 
 
 static enum status evaluate_messages(struct health *h, struct db *db)
 {
-    return rule_run_parts(h, db, causes_messages_sql, causes_group_sql, PARAMS(backlog_with_failures, .backlog = health_backlog(h), .failures = TEXT(db_value(h->backlog, 0, BACKLOG_FAILURES))), classify_messages);
+    return rule_run_parts(h, db, causes_messages_sql, causes_group_sql,
+                          PARAMS(backlog_with_failures, .backlog = health_backlog(h),
+                                 .failures = TEXT(db_value(h->backlog, 0, BACKLOG_FAILURES))),
+                          classify_messages);
 }
 
 enum status evaluate_causes(struct health *h, struct db *db)

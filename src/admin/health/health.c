@@ -50,8 +50,8 @@ static enum status load_session(struct health *h, struct db *db)
 }
 
 /* Stores the numbers of a one-row result through the pointers in columns, which ends with NULL. */
-static enum status load_numbers(struct health *h, struct db *db, const char *sql, const struct db_params *params,
-                                int64_t *const *columns)
+static enum status load_numbers(struct health *h, struct db *db, const char *sql,
+                                const struct db_params *params, int64_t *const *columns)
 {
     struct db_rows *rows;
     enum status status = health_query(h, db, sql, params, &rows);
@@ -90,7 +90,8 @@ static enum status load_queues(struct health *h, struct db *db)
                                 NULL};
     int64_t *const versions[] = {&q->other_versions, NULL};
     int64_t *const real[] = {&q->real.dead, &q->real.seconds, &q->real.unrouted, NULL};
-    enum status status = load_numbers(h, db, SQL(health_queues, .backlog = health_backlog(h)), columns);
+    enum status status =
+        load_numbers(h, db, SQL(health_queues, .backlog = health_backlog(h)), columns);
 
     if (status == ST_OK)
         status = load_numbers(h, db, SQL(health_real_messages, .backlog = health_backlog(h)), real);
@@ -295,5 +296,6 @@ enum status health_event_states(struct db *db, const struct health *health, stru
 enum status health_traffic(struct db *db, const struct health *health, const char *endpoint,
                            struct db_rows **rows)
 {
-    return query_totals(db, SQL(health_traffic, .backlog = health_backlog(health), .tenant = TEXT(endpoint)), rows);
+    return query_totals(
+        db, SQL(health_traffic, .backlog = health_backlog(health), .tenant = TEXT(endpoint)), rows);
 }

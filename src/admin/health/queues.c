@@ -104,12 +104,14 @@ static enum status evaluate_sink(struct health *h, struct db *db, const struct c
 
 static enum status evaluate_forwarding(struct health *h, struct db *db)
 {
-    enum status status = rule_run(h, db, SQL(queues_unsent_forwards, .backlog = health_backlog(h)), classify_unsent);
+    enum status status =
+        rule_run(h, db, SQL(queues_unsent_forwards, .backlog = health_backlog(h)), classify_unsent);
 
     if (status == ST_OK)
         status = rule_run(h, db, SQL(queues_routed, .backlog = health_backlog(h)), classify_routed);
     if (status == ST_OK)
-        status = rule_run(h, db, SQL(queues_unqueued, .backlog = health_backlog(h)), classify_unqueued);
+        status =
+            rule_run(h, db, SQL(queues_unqueued, .backlog = health_backlog(h)), classify_unqueued);
     for (int i = 0; status == ST_OK && i < h->sink_count; i++)
         status = evaluate_sink(h, db, &h->conf->sinks[i]);
     return status;
@@ -187,7 +189,9 @@ static void classify_reviews(struct health *h, struct finding *f, const struct d
 
 static enum status evaluate_reviews(struct health *h, struct db *db)
 {
-    return rule_run(h, db, SQL(queues_open_reviews, .backlog = health_backlog(h), .for_tenant = BOOL(h->tenant != NULL)),
+    return rule_run(h, db,
+                    SQL(queues_open_reviews, .backlog = health_backlog(h),
+                        .for_tenant = BOOL(h->tenant != NULL)),
                     classify_reviews);
 }
 
@@ -267,7 +271,8 @@ static enum status evaluate_holds(struct health *h, struct db *db)
         if (!sink_is_stopped(h, hold.name))
             continue;
         if (of_tenant && tenants == NULL)
-            status = health_query(h, db, SQL(queues_tenants, .backlog = health_backlog(h)), &tenants);
+            status =
+                health_query(h, db, SQL(queues_tenants, .backlog = health_backlog(h)), &tenants);
         if (status != ST_OK)
             return status;
         evaluate_hold(h, &hold,

@@ -19,7 +19,9 @@ enum status health_query(struct health *h, struct db *db, const char *sql,
 
 struct backlog_values health_backlog(const struct health *h)
 {
-    return VALUES(backlog, .totals = TEXT(h->backlog != NULL ? db_value(h->backlog, 0, BACKLOG_TOTALS) : NULL));
+    return VALUES(backlog,
+                  .totals =
+                      TEXT(h->backlog != NULL ? db_value(h->backlog, 0, BACKLOG_TOTALS) : NULL));
 }
 
 void rule_classify_rows(struct health *h, const struct db_rows *rows, rule_classify *classify)

@@ -36,9 +36,11 @@ static enum status read_forwards(struct db *db, const struct attempt *list,
     }
     status = buf_status(&ids, ST_INTERNAL);
     if (status == ST_OK && ids.len > 0)
-        status = sink_queue_read(db, SQL(forward_messages, .ids = TEXT(ids.data),
-                                   .with_receipts = BOOL(state == ATTEMPT_CLAIMED),
-                                   .any_lists = BOOL(lists)), rows);
+        status = sink_queue_read(db,
+                                 SQL(forward_messages, .ids = TEXT(ids.data),
+                                     .with_receipts = BOOL(state == ATTEMPT_CLAIMED),
+                                     .any_lists = BOOL(lists)),
+                                 rows);
     buf_release(&ids);
     return status;
 }

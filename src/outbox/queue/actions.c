@@ -18,7 +18,8 @@ static struct queue_action_values bind_action(const char *ids, const char *sink,
 {
     return VALUES(queue_action, .ids = TEXT(ids), .sink = TEXT(sink),
                   .note = TEXT(resend != NULL ? "sent again" : "skipped"),
-                  .resends = BOOL(resend != NULL), .replays = BOOL(resend != NULL && resend->replays),
+                  .resends = BOOL(resend != NULL),
+                  .replays = BOOL(resend != NULL && resend->replays),
                   .rules = TEXT(resend != NULL ? resend->rules : NULL),
                   .overrules = BOOL(resend != NULL && resend->overrules));
 }

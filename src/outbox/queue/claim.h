@@ -18,7 +18,8 @@ struct sink_cursor {
 /* Call before a claim. Resets the cursor if a full scan is due. */
 void sink_cursor_begin(struct sink_cursor *c);
 /* Call for each delivery of a claim; first: it is the first of its tier. The cursor moves only past
- * the earliest, because a claim may leave earlier deliveries of other tenants than it has served. */
+ * the earliest, because a claim may leave earlier deliveries of other tenants than it has served.
+ */
 void sink_cursor_pass(struct sink_cursor *c, int64_t due_us, int64_t message_id, bool first);
 /* Call after a successful claim. began: the clock_ms at which the claim started. */
 void sink_cursor_end(struct sink_cursor *c, int64_t began, bool caught_up);
@@ -29,8 +30,8 @@ struct sink_claim {
     struct sink_cursor cursors[TIERS]; /* not moved if demand.newest is set */
 };
 
-/* Claims what claims[i] asks for, for each sink of conf that is not held. forwards: JSON, with a member for each sink that names the
- * endpoint which forwards to it, or is "". */
+/* Claims what claims[i] asks for, for each sink of conf that is not held. forwards: JSON, with a
+ * member for each sink that names the endpoint which forwards to it, or is "". */
 enum status sink_queue_claim(struct db *db, const struct outbox_policy *policy,
                              const struct conf *conf, const char *forwards,
                              const struct sink_claim *claims, struct db_rows **rows) MUST_CHECK;

@@ -140,7 +140,8 @@ enum status routing_next(struct db *db, const struct conf *conf, const char *for
 enum status routing_admit(struct db *db, int *count)
 {
     struct db_rows *rows;
-    enum status status = sink_queue_read(db, SQL(routing_admit, .most = INT(ADMISSION_BATCH)), &rows);
+    enum status status =
+        sink_queue_read(db, SQL(routing_admit, .most = INT(ADMISSION_BATCH)), &rows);
 
     *count = status == ST_OK ? (int)db_number(rows, 0, 0) : 0;
     db_rows_free(rows);

@@ -75,9 +75,9 @@ class Backlog(hook.Case):
 
     @hook.long
     def test_totals_read_the_queue_once(self):
-        self.site.grow(500)
+        self.site.grow(2000)
         for what in "status", "status --check", "status --prometheus", "causes", "/":
-            self.assertEqual(self.cost(what, QUEUE_ROWS) // 500, 1, what)
+            self.assertEqual(self.cost(what, QUEUE_ROWS) // 2000, 1, what)
 
     @hook.long
     def test_totals_of_two_sinks_read_the_queue_once(self):

@@ -61,6 +61,7 @@ class Costs(dispatch_case.Dispatch):
     def test_idle_purge_reads_no_history(self):
         self.configure(out=["type = stdout", "event_type = Other"])
         self.db.sql(RECEIPTS % ("'{\"a\": 1}'", OLD, 3000) + ";" + RECEIPTS % ("'{\"a\": 1}'", "now()", 3000))
+        self.db.sql("UPDATE webhook_inbox SET received_at = processed_at")
         for published_at in (OLD, "now()", "'infinity'"):
             self.db.sql(MESSAGES % (published_at, 3000))
         self.db.sql("UPDATE outbox SET delivered_to = '{out}' WHERE isfinite(published_at)")

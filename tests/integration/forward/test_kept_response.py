@@ -29,11 +29,11 @@ class KeptResponse(forward_case.Forward):
         self.assertRegex(text, r"^order 7 is paid with (whsec_)?\*\*\* and so on")
         self.assertLess(len(text), 200)
         self.assertGreaterEqual(json.loads(self.cli("show", "--json", "evt_1"))[0]["forwards"][0]["duration_ms"], 50)
-        self.assertRegex(self.cli("show", "evt_1"), r"(?s)forward to app: attempt 1 succeeded.*status 202, \d+ ms.*order 7 is paid")
+        self.assertRegex(self.cli("show", "evt_1"), r"(?s)forward to app: attempt 1 succeeded.*order 7 is paid.*status 202, \d+ ms")
 
     def test_a_replay_replaces_it(self):
         self.respond("first")
-        self.cli("replay", "--yes", "--forwards", "evt_1")
+        self.cli("replay", "--yes", "evt_1")
         self.assertEqual(self.kept(), (None, None))
         self.app.answer = lambda request: (200, {}, b"second")
         self.dispatch()

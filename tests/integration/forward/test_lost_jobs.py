@@ -92,7 +92,7 @@ class LostJobs(Forward):
         def answer(request):
             if request.headers["Hookonce-Event-Id"] == "evt_1":
                 return old(request)
-            hook.psql(self.db.url, "UPDATE hookonce_sinks SET library = library || '; deferred-jobs'")
+            hook.psql(self.db.url, "UPDATE hookonce_sinks SET defers_jobs = true")
             return new(request)
         self.forward("once = on", "order = all")
         self.applied("evt_plain")

@@ -1,5 +1,6 @@
 """The built-in handlers have samples, and a binding that replaces only some of them is reported."""
 import json
+import subprocess
 
 import hook
 from action_case import ActionCase
@@ -41,3 +42,14 @@ class BuiltIn(ActionCase):
         self.assertEqual(self.reported(), ["stripe invoice.voided"])
         self.db.sql("".join(bind(kind, "mine(jsonb)") for kind in STATUSES if kind not in ("invoice.voided", "invoice.payment_failed")))
         self.assertEqual(self.reported(), [])
+
+    @hook.long
+    def test_the_database_warns_when_the_binding_is_made(self):
+        def warned(*types):
+            rows = ", ".join("('stripe', '%s', 'mine(jsonb)')" % kind for kind in types)
+            run = subprocess.run(["psql", "-qX", self.db.url, "-c", "DELETE FROM webhook_handlers; INSERT INTO webhook_handlers VALUES " + rows],
+                                 capture_output=True, text=True, check=True)
+            return "WARNING" in run.stderr
+        self.db.sql(note("mine"))
+        self.assertEqual([kind for kind in (*STATUSES, "invoice.*") if warned(kind)], [kind for kind in STATUSES if STATUSES[kind]])
+        self.assertFalse(warned(*STATUSES))
