@@ -56,7 +56,7 @@ MODULES = $(filter-out $(MAINS) postgres/fault,$(SOURCES:src/%.c=%))
 # These files become C strings, and each .sql file also a header.
 EMBEDDED = $(patsubst src/%,%,$(call in_src,css) src/command/serve/lighttpd.conf)
 STATEMENTS = $(patsubst src/%,%,$(call in_src,sql))
-SQL_HEADERS := $(STATEMENTS:%=$(B)/%.h)
+SQL_HEADERS := $(STATEMENTS:%=$(B)/%.h) $(B)/sql_parts.h
 C_STRING = sed 's/[\\"?]/\\&/g; s/^/     "/; s/$$/\\n"/'
 MAN = src/man/hookonce.1 src/man/hookonce.conf.5 src/man/hookonce.fcgi.8 src/man/hookonce-page.cgi.8 \
 	src/man/hookonce-cluster.8
@@ -106,7 +106,7 @@ $(B)/hookonce-page.cgi: $(B)/main/dashboard.o $(B)/hookonce.a
 $(B)/tests: $(TEST_OBJ) $(B)/hookonce.a
 	$(CC) $(ALL_LDFLAGS) -o $@ $^ $(LIBS) $(CRITERION_LIBS)
 
-$(B)/hookonce.a: $(call OBJ,$(MODULES) $(EMBEDDED) $(STATEMENTS) migrations presets samples) | $(B)/statements.checked
+$(B)/hookonce.a: $(call OBJ,$(MODULES) $(EMBEDDED) $(STATEMENTS) migrations presets samples)
 	rm -f $@
 	ar rcsT $@ $^
 
@@ -122,9 +122,8 @@ $(B)/%.sql.c $(B)/%.sql.h: src/%.sql src/postgres/statements.awk
 $(call OBJ,$(STATEMENTS)): %.o: %.c Makefile
 	$(CC) $(ALL_CFLAGS) -c -o $@ $<
 
-$(B)/statements.checked: src/postgres/statements.awk $(STATEMENTS:%=src/%) | $(B)
-	@awk -f $^
-	@touch $@
+$(B)/sql_parts.h: src/postgres/statements.awk $(STATEMENTS:%=src/%) | $(B)
+	@awk -v table=$@ -f $^
 
 # Before the first compilation, nothing says which of these headers a file includes.
 $(call OBJ,$(MAINS) $(MODULES) migrations presets samples) $(TEST_OBJ) check-headers check-tidy check-mutants: | $(SQL_HEADERS)

@@ -1,8 +1,8 @@
 /* sql.h: runs statements that share conditions and expressions.
  * Listing, counting and changing events must agree on what "failed" or "this endpoint" means. So
  * such a condition is written once, as a named part of a .sql file, and a statement refers to it as
- * psql refers to a variable: ":receipt_failed" stands for the part "-- name: receipt_failed". As in
- * psql, an unknown name is left alone. Parts may refer to other parts. sql.c lists them all, and
+ * psql refers to a variable: ":receipt_failed" stands for the part "-- name: receipt_failed". The
+ * build lists the parts, and rejects an unknown name. Parts may refer to other parts, and
  * sql_parts.sql has those that several modules use. Values are always parameters, never parts. */
 #ifndef HOOKONCE_ADMIN_SQL_H
 #define HOOKONCE_ADMIN_SQL_H

@@ -12,9 +12,6 @@ enum status attempts_select(struct db *db, const struct view *view, const struct
     enum status status = db_count(db, readable_sql, NULL, &readable);
     const struct sql_part parts[] = {
         {"attempts_table", readable ? "hookonce_attempts" : attempts_none_sql},
-        {"attempts_of_message", attempts_of_message_sql},
-        {"attempts_json", attempts_json_sql},
-        {"attempts_omitted", attempts_omitted_sql},
         {0},
     };
     struct view complete = *view;

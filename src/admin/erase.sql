@@ -4,6 +4,9 @@
 -- The word's patterns (admin/word_pattern.h). The conditions that erase_stores.c supplies refer to them as parts.
 -- set: erase_patterns $delimited $anywhere
 
+-- chosen: store_table store_key store_endpoint store_unprocessed store_has_content store_source store_cells store_may_match
+-- chosen: column_name column_rewrite
+
 -- name: erase_delimited
 -- with: erase_patterns
 $delimited

@@ -209,14 +209,10 @@ static enum status look_near(struct db *db, const struct events_filter *filter, 
 }
 
 /* The ways to find a page, as definitions of :events_page. */
-static const struct sql_part from_inbox[] = {
-    {"events_page", events_page_sql}, {"candidates", "webhook_inbox"}, {0}};
-static const struct sql_part from_queue[] = {
-    {"events_page", events_page_sql}, {"candidates", events_unfinished_sql}, {0}};
-static const struct sql_part from_attempted[] = {{"events_page", events_page_sql},
-                                                 {"candidates", events_unfinished_sql},
-                                                 {"unsent_forwards", events_attempted_sql},
-                                                 {0}};
+static const struct sql_part from_inbox[] = {{"candidates", "webhook_inbox"}, {0}};
+static const struct sql_part from_queue[] = {{"candidates", events_unfinished_sql}, {0}};
+static const struct sql_part from_attempted[] = {
+    {"candidates", events_unfinished_sql}, {"unsent_forwards", events_attempted_sql}, {0}};
 static const struct sql_part from_view[] = {{"events_page", events_by_view_sql}, {0}};
 
 /* Chooses the cheapest way, and narrows the filter's period for it. */

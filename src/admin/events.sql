@@ -2,6 +2,8 @@
 -- set: events_paged filters $limit $offset
 -- set: events_counted filters $most
 
+-- chosen: candidates
+
 -- name: events_subject
 -- A column: the customer, object, address or repository of the event i, whichever its payload names first.
 (SELECT coalesce(payload #>> '{data,object,customer,id}', payload #>> '{data,object,customer}',

@@ -4,6 +4,8 @@
 -- import: admin/sql_parts.sql
 -- set: export filters $word $anywhere $delimited
 
+-- chosen: with_search select_columns word_filter join_payloads
+
 -- name: export_cursor
 -- with: export
 -- OFFSET 0 sorts the events before their payloads are joined, so that no payload is sorted.

@@ -1,3 +1,5 @@
+-- chosen: selected_rows requested_ids
+
 -- name: selection_summary
 -- Describes the rows that an action would change: their number, keys and fingerprint, and the requested ids that
 -- are not among them. selection_load supplies :selected_rows, the action's query, and :requested_ids, the

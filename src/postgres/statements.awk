@@ -3,6 +3,7 @@
 #   awk -f statements.awk -v out=DIR src/PART/X.sql   writes the strings to DIR/PART/X.sql.c, their declarations and
 #                                                     the structs of their parameters to .h, and rules for make to .d
 #   awk -f statements.awk FILE...                     checks what concerns several files
+#   awk -f statements.awk -v table=OUT FILE...        also writes the table of parts for admin/sql.c
 #   awk -f statements.awk -v lint=1 FILE...           also rejects $1
 #
 # The arrays are indexed by the name of a string or set:
@@ -72,7 +73,7 @@ function mark(name, rest, where,    done, token, n) {
             token = substr(rest, 1, n = RLENGTH)
             if (token ~ /^([Ee]?'|"|\/\*|\$.*\$)$/)
                 closer = token == "/*" ? "*/" : token == "e'" ? "E'" : token
-            else if (token ~ /^:[a-z]/)
+            else if (token ~ /^:[a-z]/ && done !~ /\[$/)
                 parts[name] = parts[name] " " substr(token, 2)
             else if (token ~ /^\$[0-9]/)
                 positional[name] = where
@@ -116,6 +117,9 @@ function read(file,    name, line, number, where, words, n, i, status) {
         } else if (line ~ /^-- import: /) {
             imports[file] = imports[file] " " words[3]
             read("src/" words[3])
+        } else if (line ~ /^-- chosen: /) {
+            for (i = 3; i <= n; i++)
+                declare(words[i], "chosen", file, where)
         } else if (line ~ /^-- set: /) {
             declare(words[3], "set", file, where)
             for (i = 4; i <= n; i++)
@@ -202,6 +206,8 @@ function check_parts(name, holder,    words, needs, n, i, k, part) {
     n = split(parts[holder], words, " ")
     for (i = 1; i <= n; i++) {
         part = words[i]
+        if (kind[part] != "name" && kind[part] != "chosen")
+            fail(place[holder], "unknown part :" part)
         if (kind[part] != "name" || (name, part) in checked)
             continue
         checked[name, part]
@@ -243,6 +249,21 @@ function check(    names, words, n, i, k, name) {
     }
 }
 
+# Every string of admin can be a part, unless it has parameters of its own.
+function write_table(    names, n, i, file, rows) {
+    print "/* Generated from the .sql files of src/admin. */" >table
+    for (n = split(everything, names, " "); i++ < n;) {
+        file = place[names[i]]
+        sub(/:[0-9]+$/, "", file)
+        if (file !~ /^src\/admin\// || kind[names[i]] != "name" || members[names[i]] ~ /\$/)
+            continue
+        if (!included[file]++)
+            print "#include \"" substr(file, 5) ".h\"" >table
+        rows = rows "    {\"" names[i] "\", " symbol(names[i]) "},\n"
+    }
+    print "static const struct sql_part shared_parts[] = {\n" rows "    {0}};" >table
+}
+
 BEGIN {
     MARK = "\001"
     for (arg = 1; arg < ARGC; arg++)
@@ -255,5 +276,7 @@ BEGIN {
         check()
     else if (!failed)
         write(ARGV[1])
+    if (table != "" && !failed)
+        write_table()
     exit failed
 }

@@ -15,7 +15,7 @@
 enum { BINDING_PROVIDER = RULE_COLUMNS, BINDING_TYPE, BINDING_REMOVED, BINDING_SAME_PROVIDER };
 enum { ORIGIN_LIVEMODE = RULE_COLUMNS, ORIGIN_ACCOUNT, ORIGIN_CONTEXT };
 
-/* Runs a rule whose query uses :recent. sinks: its $argument, or NULL. */
+/* Runs a rule whose query uses :filters_recent. sinks: its $argument, or NULL. */
 static enum status run_on_recent(struct health *h, struct db *db, const char *query,
                                  const struct buf *sinks, rule_classify *classify)
 {

@@ -3,13 +3,15 @@
 
 -- import: admin/health/filters.sql
 
+-- chosen: meets_conditions
+
 -- name: corrections_forwards
 -- with: recent_sample
 -- Counts, by sink and event type, the events that got no forward under an earlier filter of the sink.
 -- One kind of change is left out: if the earlier filter did match some events, and the current one only adds patterns
 -- to it, the operator has extended a working filter, and probably does not want the older events.
 -- $argument: the sinks, as [{"sink", "section", "filter", "rules"}], with the two JSON texts of inbox/forward_rules.h.
-:recent, sinks AS MATERIALIZED (
+:filters_recent, sinks AS MATERIALIZED (
   SELECT s.*, CASE WHEN backfilled_filter = s.filter THEN backfilled END AS backfilled
     FROM jsonb_to_recordset($argument) AS s (sink text, section text, filter jsonb, rules jsonb)
          LEFT JOIN hookonce_sinks ON name = sink
@@ -46,7 +48,7 @@ SELECT sink, floor(extract(epoch FROM min(since)))::bigint, extract(epoch FROM m
 -- Ignored events of a type that is bound now, by section and type, paired with each binding that may have been meant for
 -- them: one that has matched nothing, and was not removed before they arrived. Four more columns give that binding's
 -- provider and type, whether it was removed, and whether the provider is the events'.
-:recent, types AS MATERIALIZED (
+:filters_recent, types AS MATERIALIZED (
   SELECT DISTINCT provider, event_type FROM recent
 ), bindings AS MATERIALIZED (
   SELECT provider, pattern, max(removed_at) AS removed_at,

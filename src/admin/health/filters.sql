@@ -1,7 +1,7 @@
 -- The queries of filters.c. Those that list arrivals have the columns of arrivals.h. Each reads a bounded number of
 -- rows, whatever the size of the inbox.
 
--- The parameters of a query that uses :recent. $sections: those of the endpoints, as [{"provider", "name"}].
+-- The parameters of a query that uses :filters_recent. $sections: those of the endpoints, as [{"provider", "name"}].
 -- set: recent_sample $sections $argument
 
 -- name: filters_recent
@@ -31,7 +31,7 @@ WITH RECURSIVE sections AS (
 -- with: recent_sample
 -- What arrived, by type: at each endpoint, for each provider, and in the outbox. Also the types that each sink was
 -- forwarded, at any time, and the bindings. An unprocessed event may yet be handled, so it does not count as ignored.
-:recent, messages AS MATERIALIZED (
+:filters_recent, messages AS MATERIALIZED (
   SELECT sink, aggregate_type, event_type, created_at, test FROM outbox ORDER BY id DESC LIMIT 5000
 ), arrivals (kind, name, value, since, latest, test, ignored) AS (
   SELECT kind, name, event_type, since, received_at, test, outcome = 'ignored'
@@ -45,7 +45,7 @@ WITH RECURSIVE sections AS (
    UNION ALL
   SELECT 'bindings', provider, event_type, NULL, NULL, false, false FROM webhook_handlers
 )
-:tally
+:filters_tally
 
 -- name: filters_values
 -- with: recent_sample
@@ -53,7 +53,7 @@ WITH RECURSIVE sections AS (
 -- "matched", and unless a real one matched, each "value" by place. $argument is the argument of hookonce_forward, which
 -- decides what matches. A match is also "unforwarded" if the sink lacks it.
 -- The events of the sink's latest forwards are included, because they may be much older.
-:recent, selected AS MATERIALIZED (
+:filters_recent, selected AS MATERIALIZED (
   (SELECT provider, endpoint, event_id, since, received_at, test, false AS forwarded FROM recent
     WHERE hookonce_matches(lower(event_type), lower(coalesce($argument #>> '{0,types}', '["*"]'))::jsonb)
     ORDER BY received_at DESC LIMIT 100)
@@ -104,7 +104,7 @@ WITH RECURSIVE sections AS (
           since, received_at, test, false
      FROM walk WHERE node = '[]' OR steps = '{}' AND jsonb_typeof(node) <> 'array' LIMIT 5000)
 )
-:tally
+:filters_tally
 
 -- name: filters_tally
 SELECT kind, name, value, floor(extract(epoch FROM min(since)))::bigint, extract(epoch FROM max(latest))::bigint,

@@ -3,6 +3,8 @@
 
 -- import: admin/health/filters.sql
 
+-- chosen: has_value
+
 -- name: paths_order
 -- $sinks: [{"sink", "place"}]. The sample is the sink's newest 100 forwards. Its newest ordered ones are searched too,
 -- because only a few events may have the field.
@@ -35,7 +37,7 @@ coalesce((SELECT hookonce_place(s.place, w.payload, w.request) IS NOT NULL
 -- with: recent_sample
 -- $argument: [{"section", "key", "place", "types", "by_index", "is_sole"}]; the last is only passed on. The sample is 100
 -- recent events, taken from each type in turn, so that a frequent type does not hide the others.
-:recent, ranked AS MATERIALIZED (
+:filters_recent, ranked AS MATERIALIZED (
   SELECT *, row_number() OVER (PARTITION BY section, event_type ORDER BY received_at DESC) AS turn FROM recent
    WHERE NOT test ORDER BY turn, received_at DESC
 )

@@ -27,10 +27,7 @@ enum status recent_query(struct health *h, struct db *db, const char *query,
                          struct db_rows **rows)
 {
     const struct sql_part parts[] = {
-        {"recent", filters_recent_sql},
-        {"tally", filters_tally_sql},
-        {"meets_conditions", h->readable.conditions ? corrections_conditions_sql : "true"},
-        {0}};
+        {"meets_conditions", h->readable.conditions ? corrections_conditions_sql : "true"}, {0}};
     struct buf sql, sections;
     enum status status = ST_NOMEM;
 

@@ -1,4 +1,5 @@
-/* recent.h: runs the queries that examine a sample of recent events, :recent of filters.sql. */
+/* recent.h: runs the queries that examine a sample of recent events, :filters_recent of
+ * filters.sql. */
 #ifndef HOOKONCE_HEALTH_RECENT_H
 #define HOOKONCE_HEALTH_RECENT_H
 

@@ -106,6 +106,7 @@ owner = $4
                 ("-- set: s $a $b\n-- with: s\nSELECT $a\n", (), r"no statement uses \$b of s"),
                 ("-- with: pages\nSELECT 1\n", (), "unknown set pages"),
                 ("SELECT\n-- include: absent\n", (), "unknown part absent"),
+                ("SELECT a[:n], b::text, :absent\n", (), r"\A[^\n]*unknown part :absent\n\Z"),
                 (shared + "-- name: paged\nSELECT 1\n", (), "paged is already defined at src/part/shared.sql:3"),
                 ("SELECT 'a, $b\n", (), "does not end")):
             with self.subTest(sql=sql):
