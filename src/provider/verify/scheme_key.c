@@ -136,7 +136,7 @@ static const char *check_text(const char *secret, size_t len)
         unsigned char c = (unsigned char)secret[i];
 
         if (c < ' ' || c == 0x7f || (c == ' ' && (generated || i == 0)))
-            return "contains a space or line break: give one secret per line";
+            return "contains a space or line break: give each secret its own secret = line and file";
         if (c > 0x7f)
             return "contains an invalid character: check for a byte order mark or no-break space";
     }
