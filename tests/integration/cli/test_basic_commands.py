@@ -75,6 +75,7 @@ class Commands(hook.Case):
             code, out, err = run(name, "--database", "host=/proc/nowhere dbname=x")
             self.assertEqual((code, out), (4, ""), name)
             self.assertIn("the database cannot be reached", err)
+            self.assertNotIn("-----", err)
         empty = hook.Database(migrate=False)
         self.addCleanup(empty.close)
         code, out, err = run("status", "--database", empty.url)
