@@ -1,6 +1,7 @@
 /* Checks that the web server passes each endpoint on to the responder. */
 #include "doctor.h"
 
+#include "cli/installed.h"
 #include "conf/route_url.h"
 
 #include <stdio.h>
@@ -58,6 +59,7 @@ static bool is_forward(const struct conf *conf, const struct vhost *host, const 
 static void check_route(struct doctor *d, const struct conf *conf, const struct vhosts *hosts,
                         const char *path, bool exact)
 {
+    char guide[CONF_PATH_MAX];
     struct survey survey = {0};
 
     for (size_t i = 0; i < hosts->count; i++) {
@@ -76,11 +78,11 @@ static void check_route(struct doctor *d, const struct conf *conf, const struct 
         doctor_report(d, DOCTOR_NOTE, "route", "%s is not checked: %s does not respond", path,
                       hosts->of[0].url);
     else
-        doctor_report(
-            d, exact && !survey.restricted ? DOCTOR_FAILED : DOCTOR_NOTE, "route",
-            "the web server does not pass %s on to hookonce at %s: %srun sudo hookonce "
-            "setup --start, or see \"Which URLs hookonce takes\" in the installation guide",
-            path, survey.others, survey.down ? "check that the responder runs, " : "");
+        doctor_report(d, exact && !survey.restricted ? DOCTOR_FAILED : DOCTOR_NOTE, "route",
+                      "the web server does not pass %s on to hookonce at %s: %srun sudo hookonce "
+                      "setup --start, or see \"Which URLs hookonce takes\" in %s",
+                      path, survey.others, survey.down ? "check that the responder runs, " : "",
+                      installed_guide("servers.md", guide));
 }
 
 void doctor_find_hosts(struct doctor *d, const char *path)

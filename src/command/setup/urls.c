@@ -3,6 +3,7 @@
 #include "setup.h"
 
 #include "cli/cmd.h"
+#include "cli/installed.h"
 #include "conf/route_url.h"
 #include "vhosts.h"
 
@@ -100,7 +101,7 @@ static enum status check_forward(const struct setup *s, const struct conf *conf,
                                  const struct vhosts *hosts)
 {
     const char *start = route_url_path(s->forward);
-    char path[CONF_PATH_MAX];
+    char path[CONF_PATH_MAX], guide[CONF_PATH_MAX];
     bool taken;
 
     snprintf(path, sizeof(path), "%.*s", (int)strcspn(start, "?#"), start);
@@ -114,7 +115,8 @@ static enum status check_forward(const struct setup *s, const struct conf *conf,
         return suggest_path(s, conf, s->name);
     return cmd_fail(ST_USAGE,
                     "nothing was changed. Forward to another path or to the application's own "
-                    "port, or see \"Which URLs hookonce takes\" in the installation guide");
+                    "port, or see \"Which URLs hookonce takes\" in %s",
+                    installed_guide("servers.md", guide));
 }
 
 /* Tries the path with and without a final slash. */
