@@ -9,6 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
+enum { FIXED_TIME = 1767225600 /* 2026-01-01 00:00 UTC */ };
+
 enum { URL, SECRET, ENDPOINT, ID, SET, PRINT };
 static const struct cmd_option options[] = {
     [URL] = {"url", "URL", "target (default: the endpoint's URL)"},
@@ -95,6 +97,13 @@ static void warn_minimal(const struct trigger *t)
                        t->provider);
 }
 
+/* Returns the time in the event's body. With --id, a repeated event must have the same body, or it
+ * would be kept as a variant. A time whose age the provider's SDK checks must still be current. */
+static int64_t event_time(const struct command *c, const struct scheme *scheme)
+{
+    return c->value[ID] != NULL && scheme->renew == NULL ? FIXED_TIME : clock_wall();
+}
+
 /* Builds an event and sends it as the provider would or, with --print, prints it as a handler would
  * receive it. */
 static enum status trigger(const struct command *c, struct trigger *t)
@@ -108,7 +117,7 @@ static enum status trigger(const struct command *c, struct trigger *t)
                                        .type = t->type,
                                        .id = t->id,
                                        .scheme = &scheme,
-                                       .time = clock_wall(),
+                                       .time = event_time(c, &scheme),
                                        .time_place = c->value[ID] == NULL ? e->event_time : NULL,
                                        .overrides = &c->repeated,
                                        .indented = print};

@@ -27,6 +27,15 @@ class Requests(unittest.TestCase):
             item = json.loads(presets.run("trigger", "--print", "--id", given, "adyen", "CAPTURE")[1])["notificationItems"][0]["NotificationRequestItem"]
             self.assertEqual((item["pspReference"], item["success"]), expected)
 
+    def test_an_id_fixes_the_time_unless_the_sdk_checks_its_age(self):
+        """Otherwise a repeated sample would be kept as a variant."""
+        began = int(time.time())
+        request = self.trigger("stripe", "invoice.paid", "--id", "evt_1")
+        self.assertEqual(json.loads(request.body)["created"], 1767225600)
+        self.assertGreaterEqual(int(request.headers["Stripe-Signature"].split(",")[0][2:]), began - 1)
+        self.assertGreaterEqual(json.loads(self.trigger("stripe", "invoice.paid").body)["created"], began - 1)
+        self.assertGreaterEqual(json.loads(self.trigger("linear", "Issue", "--id", "a").body)["webhookTimestamp"] / 1000, began - 1)
+
     def test_further_headers(self):
         headers = self.trigger("shopify", "orders/paid").headers
         for name in "Hmac-Sha256", "Topic", "Webhook-Id", "Shop-Domain", "API-Version":
