@@ -67,10 +67,12 @@ MIGRATIONS = $(sort $(wildcard db/0*.sql))
 # Debian's packages, by what uses them. git and libinih-dev build earlier releases for the upgrade tests.
 BUILD_PACKAGES = gcc libc6-dev pkg-config libfcgi-dev libpq-dev libssl-dev libjson-c-dev libcurl4-openssl-dev
 PACKAGES = $(BUILD_PACKAGES) postgresql lighttpd sqlite3
+# What takes the place of systemd.
+INIT_PACKAGES = spawn-fcgi multiwatch cron
 # What the suites of make debian need; the other quick tests add TEST_PACKAGES.
 CORE_TEST_PACKAGES = libcriterion-dev python3 python3-pytest python3-pytest-xdist curl faketime strace procps openssl php-cli
 TEST_PACKAGES = $(CORE_TEST_PACKAGES) apache2 libapache2-mod-fcgid nginx-light spawn-fcgi pgbouncer prometheus systemd mandoc jq
-SLOW_PACKAGES = git libinih-dev python3-aiosmtpd chromium php-pgsql python3-django python3-psycopg2 valgrind multiwatch mmdebstrap buildah iproute2 \
+SLOW_PACKAGES = git libinih-dev python3-aiosmtpd chromium php-pgsql python3-django python3-psycopg2 valgrind multiwatch cron mmdebstrap buildah iproute2 \
 	patroni python3-etcd etcd-server haproxy logrotate \
 	mariadb-server-core mariadb-client-core python3-pymysql php-mysql php-sqlite3 php-laravel-framework wordpress \
 	composer php-fpm php-zip php-nyholm-psr7 php-doctrine-orm php-symfony-cache php-symfony-framework-bundle \
@@ -237,10 +239,10 @@ test-all: test-programs slow-deps ## run all tests
 	@B=$(B) $(PYTEST) $(SUITES)
 
 # Installs the last commit, not the working tree.
-test-boot: test-deps ## follow the guides on a clean Debian 13 under systemd-nspawn, and reboot it (root)
+test-boot: test-deps ## follow the guides on a clean Debian 13 with systemd and with sysvinit, and reboot it (root)
 	@tests/packages.sh git mmdebstrap systemd-container python3-aiosmtpd
 	@+$(SUBMAKE) all
-	@B=$(B) BOOT_PACKAGES="$(PACKAGES) $(DEB_PACKAGES)" HANG_SECONDS=0 pytest-3 tests/integration/deploy/test_boot.py
+	@B=$(B) BOOT_PACKAGES="$(PACKAGES) $(DEB_PACKAGES)" HANG_SECONDS=0 pytest-3 $(or $(SUITES),tests/integration/deploy/test_boot*.py)
 
 slow-deps:
 	@tests/packages.sh $(SLOW_PACKAGES)
@@ -403,7 +405,7 @@ lint: lint-deps ## run the style checks and static analysis
 
 # Word splitting is intentional (SC2046).
 check-scripts:
-	shellcheck -S warning -e SC2046 .ci/run tests/*.sh tests/*/*.sh httpd-conf/*.sh httpd-conf/cluster/*.sh httpd-conf/container/*.sh httpd-conf/packaging/*/*.sh \
+	shellcheck -S warning -e SC2046 .ci/run tests/*.sh tests/*/*.sh httpd-conf/*.sh httpd-conf/*.init httpd-conf/cluster/*.sh httpd-conf/container/*.sh httpd-conf/packaging/*/*.sh \
 		src/sdk/*.sh src/sdk/*/*.sh
 	flake8
 
@@ -523,8 +525,8 @@ deb: ## build a Debian package, in build/deb
 	@tests/packages.sh $(DEB_PACKAGES)
 	@httpd-conf/packaging/debian/build.sh $(B)/deb
 
-deps: ## install the build dependencies, and PostgreSQL and a web server if there is none
-	@tests/packages.sh $(BUILD_PACKAGES) postgresql httpd
+deps: ## install the build dependencies, PostgreSQL, a web server if there is none, and spawn-fcgi without systemd
+	@tests/packages.sh $(BUILD_PACKAGES) postgresql httpd $(if $(wildcard /run/systemd/system),,$(INIT_PACKAGES))
 
 test-deps: ## install what make test needs
 	@tests/packages.sh $(PACKAGES) $(TEST_PACKAGES)

@@ -107,8 +107,14 @@ disable_services() {
         esac
     done
     disabled=$(echo $disabled)
-    [ ! -d /run/systemd/system ] || $as_root systemctl daemon-reload
-    [ -z "$disabled" ] || echo "Installed but disabled (to start one: sudo systemctl enable --now NAME): $disabled"
+    if [ -d /run/systemd/system ]; then
+        $as_root systemctl daemon-reload
+        start="sudo systemctl enable --now NAME"
+    else
+        disabled=$(new_services | sed -n 's,^/etc/init.d/,,p' | xargs)
+        start="sudo update-rc.d NAME enable && sudo service NAME start"
+    fi
+    [ -z "$disabled" ] || echo "Installed but disabled (to start one: $start): $disabled"
 }
 
 # Also after a failure or Ctrl-C, which may leave some of the packages installed.

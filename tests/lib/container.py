@@ -1,4 +1,4 @@
-"""A minimal Debian 13 that boots systemd under systemd-nspawn, with no network but its own loopback."""
+"""A minimal Debian 13 that boots systemd under systemd-nspawn, or sysvinit, with no network but its own loopback."""
 import os
 import pathlib
 import pty
@@ -10,21 +10,33 @@ import tempfile
 import hook
 
 COMMAND_SECONDS = 3600
+# Turns $0 into the root of new namespaces, with a few devices and an empty /run, and runs the other arguments in it.
+ENTER_ROOT = """
+mount --bind "$0" "$0"; cd "$0"
+mount -t proc proc proc; mount --bind -o ro proc/sys proc/sys
+mount -t tmpfs -o mode=755 tmpfs run; mount -t tmpfs -o mode=755 tmpfs dev
+mkdir -m 1777 dev/shm run/lock; mkdir dev/pts; mount -t devpts -o ptmxmode=666 devpts dev/pts
+cp -a /dev/null /dev/zero /dev/random /dev/urandom /dev/tty dev
+ln -s pts/ptmx /proc/self/fd dev; ln -s fd/0 dev/stdin; ln -s null dev/console
+ip link set lo up; hostname localhost
+pivot_root . mnt; umount --lazy /mnt; exec "$@"
+"""
 
 
 class Container:
     """Has the user me, with sudo. apt can install the packages of downloads, which are cached but not installed."""
+    init_packages, limits = "systemd systemd-sysv", ()
 
     def __init__(self, downloads):
         self.root = pathlib.Path(tempfile.mkdtemp(prefix="hookonce-boot.", dir="/var/tmp"))
         self.downloads = downloads
-        self.nspawn = self.init = None
+        self.machine = self.init = None
 
     def create(self):
         mirror = subprocess.check_output([os.path.join(hook.TESTS, "tools/mirror.sh")], text=True).strip()
         cache = 'APT_CONFIG="$MMDEBSTRAP_APT_CONFIG" apt-get -qq --download-only install '
         subprocess.run(["mmdebstrap", "--quiet", "--variant=apt", "--dpkgopt=force-unsafe-io", "--skip=cleanup/apt",
-                        "--include=systemd systemd-sysv sudo passwd", '--aptopt=Acquire::Retries "0"',
+                        "--include=sudo passwd " + self.init_packages, '--aptopt=Acquire::Retries "0"',
                         *("--customize-hook=" + cache + packages for packages in self.downloads),
                         '--customize-hook=chroot "$1" useradd --create-home me', "trixie", self.root, mirror], check=True)
         (self.root / "etc/sudoers.d/me").write_text("Defaults !fqdn\nme ALL=(ALL) NOPASSWD: ALL\n")
@@ -32,13 +44,13 @@ class Container:
 
     def boot(self):
         without_host_systemd = () if os.path.isdir("/run/systemd/system") else ("--keep-unit",)
-        self.nspawn = subprocess.Popen(["systemd-nspawn", "--quiet", "--boot", "--private-network", "--timezone=off", "--register=no",
+        self.machine = subprocess.Popen(["systemd-nspawn", "--quiet", "--boot", "--private-network", "--timezone=off", "--register=no",
                                         "--console=passive", *without_host_systemd, "--directory", self.root], stdin=subprocess.DEVNULL)
         hook.wait_for(self.has_booted, 600, "the boot")
 
     def has_booted(self):
-        assert self.nspawn.poll() is None, "systemd-nspawn exited"
-        self.init = subprocess.run(["pgrep", "-x", "-P", str(self.nspawn.pid), "systemd"], capture_output=True, text=True).stdout.strip()
+        assert self.machine.poll() is None, "systemd-nspawn exited"
+        self.init = subprocess.run(["pgrep", "-x", "-P", str(self.machine.pid), "systemd"], capture_output=True, text=True).stdout.strip()
         return self.init and self.run("sudo systemctl is-system-running --wait", code=None).split()[-1:] in (["running"], ["degraded"])
 
     def reboot(self):
@@ -47,17 +59,17 @@ class Container:
         self.boot()
 
     def shut_down(self):
-        if self.nspawn is not None:
-            self.nspawn.terminate()  # an orderly shutdown
-            self.nspawn.wait(600)
+        if self.machine is not None:
+            self.machine.terminate()  # an orderly shutdown
+            self.machine.wait(600)
 
     def remove(self):
         self.shut_down()
         shutil.rmtree(self.root)
 
     def command(self, script):
-        return ["nsenter", "--target", self.init, "--all", "setpriv", "--reuid=me", "--regid=me", "--init-groups", "env", "-i", "-C", "/home/me",
-                "HOME=/home/me", "LANG=C.UTF-8", "PATH=/usr/local/bin:/usr/bin:/bin", "sh", "-ec", script]
+        return ["nsenter", "--target", self.init, "--all", "setpriv", *self.limits, "--reuid=me", "--regid=me", "--init-groups",
+                "env", "-i", "-C", "/home/me", "HOME=/home/me", "LANG=C.UTF-8", "PATH=/usr/local/bin:/usr/bin:/bin", "sh", "-ec", script]
 
     def run(self, script, code=0):
         """Runs a script as me and returns its output. code None accepts any exit status."""
@@ -85,6 +97,34 @@ class Container:
         out = subprocess.run(["nsenter", "--target", self.init, "--net", "curl", "-s", "--noproxy", "*", "-m", "120", "-w", "%{http_code}", *args,
                               "http://127.0.0.1" + path], capture_output=True, text=True).stdout
         return int(out[-3:]), out[:-3]
+
+
+class SysvinitContainer(Container):
+    """Debian's boot and shutdown scripts expect a machine of their own. Without these other capabilities, they cannot
+    remount the host's disks or set its clock. In a PID namespace, sys_boot only ends that namespace."""
+    init_packages = "sysvinit-core"
+    limits = ("--bounding-set=-all,+chown,+dac_override,+fowner,+fsetid,+kill,+setgid,+setuid,+net_bind_service,+audit_write,+sys_ptrace,"
+              "+sys_resource,+sys_boot",)
+
+    def create(self):
+        super().create()
+        inittab = self.root / "etc/inittab"
+        inittab.write_text(re.sub(r".*/getty .*\n", "", inittab.read_text()) + "up:2:wait:/bin/touch /run/booted\n")
+
+    def boot(self):
+        self.machine = subprocess.Popen(["unshare", "--mount", "--net", "--pid", "--uts", "--ipc", "--fork", "--kill-child", "sh", "-ec", ENTER_ROOT,
+                                         self.root, "setpriv", *self.limits, "env", "-i", "/sbin/init"], stdin=subprocess.DEVNULL)
+        hook.wait_for(self.has_booted, 600, "the boot")
+
+    def has_booted(self):
+        assert self.machine.poll() is None, "init exited"
+        self.init = subprocess.run(["pgrep", "-x", "-P", str(self.machine.pid), "init"], capture_output=True, text=True).stdout.strip()
+        return self.init and os.path.exists("/proc/%s/root/run/booted" % self.init)
+
+    def shut_down(self):
+        if self.machine is not None and self.machine.poll() is None:
+            self.run("sudo telinit 0", code=None)
+            self.machine.wait(600)
 
 
 def read_screen(screen):

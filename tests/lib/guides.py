@@ -39,8 +39,9 @@ def prose(page):
 
 
 def anchors(page):
-    """The fragment of each heading, by GitHub's rule."""
-    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in re.findall(r"(?m)^#+ (.*)", prose(page))}
+    """The fragment of each heading, by GitHub's rule, and of each explicit anchor."""
+    headings = {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in re.findall(r"(?m)^#+ (.*)", prose(page))}
+    return headings | set(re.findall(r'<a id="([\w-]+)">', prose(page)))
 
 
 def links(page):

@@ -25,6 +25,7 @@ struct doctor {
     bool responder_only;     /* the role is a responder's, which may not load health */
     struct vhosts hosts;     /* from doctor_find_hosts; the caller releases them */
     bool uses_socket;        /* their server is connected as setup does it */
+    bool has_cron;           /* cron runs, and has setup's jobs */
     bool checks_passwords;   /* the dashboard reads the password file, as the services' user */
 };
 
@@ -51,9 +52,9 @@ void doctor_clock(struct doctor *d);
 /* Describes the handlers and programs, and checks the API keys. */
 void doctor_inbox(struct doctor *d, struct db *db, const struct conf *conf);
 
-/* Checks that the web server runs, and that it and the running units start at boot. Does nothing
- * without systemd, or for a configuration outside /etc. Call it before dropping root: only root can
- * query a systemd that has no D-Bus. */
+/* Checks that the web server runs, and that it and the running services start at boot. Needs
+ * systemd or hookonce's init script, and a configuration in /etc. Call it before dropping root:
+ * only root can query a systemd that has no D-Bus. */
 void doctor_services(struct doctor *d, const char *path);
 
 /* Check the dashboard's login: the first before dropping root, and the second afterwards. */

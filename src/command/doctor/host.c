@@ -7,6 +7,7 @@
 #include "cli/installed.h"
 #include "command/setup/servers.h"
 #include "command/setup/service.h"
+#include "command/setup/setup.h"
 #include "common/audience.h"
 #include "common/clock.h"
 
@@ -33,28 +34,31 @@ static const struct {
     {"hookonce-check.timer", "hookonce-check.timer", true},
 };
 
-static void fail_stopped(struct doctor *d, const struct web_server *server)
+static void fail_stopped(struct doctor *d, const char *check, const char *name, const char *effect)
 {
-    doctor_report(d, DOCTOR_FAILED, "web server",
-                  "%s is not running, so no delivery arrives: sudo systemctl enable --now %s",
-                  server->unit, server->unit);
+    char start[SERVICE_COMMAND_MAX];
+
+    doctor_report(d, DOCTOR_FAILED, check, "%s is not running, so %s: %s", name, effect,
+                  service_command(SERVICE_START, name, true, start));
 }
 
 static void fail_disabled(struct doctor *d, const char *check, const char *unit)
 {
-    doctor_report(d, DOCTOR_FAILED, check,
-                  "%s is disabled and will not start after a reboot: sudo systemctl enable %s",
-                  unit, unit);
+    char enable[SERVICE_COMMAND_MAX];
+
+    doctor_report(d, DOCTOR_FAILED, check, "%s is disabled and will not start after a reboot: %s",
+                  unit, service_command(SERVICE_ENABLE, unit, true, enable));
 }
 
 static void check_socket(struct doctor *d, const struct web_server *server,
                          const struct web_snippet *snippet, const char *socket, const char *unit)
 {
+    char start[SERVICE_COMMAND_MAX];
+
     if (access(socket, F_OK) != 0 && errno == ENOENT && web_server_uses(server, snippet, socket))
-        doctor_report(
-            d, DOCTOR_FAILED, "services",
-            "%s passes requests to %s, which does not exist: sudo systemctl enable --now %s",
-            server->unit, socket, unit);
+        doctor_report(d, DOCTOR_FAILED, "services",
+                      "%s passes requests to %s, which does not exist: %s", server->unit, socket,
+                      service_command(SERVICE_START, unit, true, start));
 }
 
 static void check_web_server(struct doctor *d, const struct web_server *configured)
@@ -68,7 +72,7 @@ static void check_web_server(struct doctor *d, const struct web_server *configur
         doctor_report(d, DOCTOR_NOTE, "web server", "%s is not set up for hookonce: see %s",
                       server->unit, installed_guide("servers.md", guide));
     else if (service_is_stopped(server->unit))
-        fail_stopped(d, server);
+        fail_stopped(d, "web server", server->unit, "no delivery arrives");
     else if (service_is_disabled(server->unit))
         fail_disabled(d, "web server", server->unit);
     else if (configured == NULL)
@@ -79,23 +83,17 @@ static void check_web_server(struct doctor *d, const struct web_server *configur
     else if (service_is_running(server->unit))
         doctor_report(d, DOCTOR_OK, "web server", "%s is running and enabled", server->unit);
     else
-        doctor_report(d, DOCTOR_NOTE, "web server", "systemd did not report its state: use sudo");
+        doctor_report(d, DOCTOR_NOTE, "web server", "its state is unknown: use sudo");
 }
 
-void doctor_services(struct doctor *d, const char *path)
+static void check_units(struct doctor *d, const struct web_server *server)
 {
-    const struct web_server *server;
-    bool has_target;
+    const bool has_target = service_is_running("hookonce.target");
 
-    if (!service_has_systemd() || strncmp(path, "/etc/", strlen("/etc/")) != 0)
-        return;
-    server = web_server_configured();
-    check_web_server(d, server);
     if (server != NULL) {
         check_socket(d, server, &server->responder, WEB_RESPONDER_SOCKET, "hookonce-fcgi.socket");
         check_socket(d, server, &server->dashboard, WEB_DASHBOARD_SOCKET, "hookonce-page.socket");
     }
-    has_target = service_is_running("hookonce.target");
     for (size_t i = 0; i < ARRAY_LEN(units); i++) {
         if (has_target && units[i].in_target)
             continue;
@@ -104,14 +102,53 @@ void doctor_services(struct doctor *d, const char *path)
     }
 }
 
+static void check_scripts(struct doctor *d)
+{
+    static const char *const names[] = {"postgresql", "hookonce", "cron"};
+    const bool has_jobs = access(SETUP_CRON_FILE, F_OK) == 0;
+
+    if (service_is_stopped("hookonce"))
+        fail_stopped(d, "services", "hookonce", "the web server cannot reach it");
+    d->has_cron = has_jobs && !service_is_stopped("cron");
+    if (has_jobs && !d->has_cron)
+        fail_stopped(d, "services", "cron", "nothing is retried on time");
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        if (service_is_disabled(names[i]) && service_is_running(names[i]))
+            fail_disabled(d, "services", names[i]);
+    }
+}
+
+/* Unless hookonce's script is in use, another supervisor may run the services, such as a
+ * container's, and their scripts would not know. */
+static bool uses_script(void)
+{
+    return service_has_scripts() && access(SETUP_INIT_SCRIPT, X_OK) == 0 &&
+           (!service_is_disabled("hookonce") || service_is_running("hookonce"));
+}
+
+void doctor_services(struct doctor *d, const char *path)
+{
+    const struct web_server *server;
+
+    if (strncmp(path, "/etc/", strlen("/etc/")) != 0 || !(service_has_systemd() || uses_script()))
+        return;
+    server = web_server_configured();
+    check_web_server(d, server);
+    if (service_has_systemd())
+        check_units(d, server);
+    else
+        check_scripts(d);
+}
+
 void doctor_clock(struct doctor *d)
 {
     struct timex state = {0};
 
     if (adjtimex(&state) == TIME_ERROR || (state.status & STA_UNSYNC) != 0)
         doctor_report(d, DOCTOR_NOTE, "clock",
-                      "not synchronized, and clock drift causes rejected signatures: run "
-                      "timedatectl set-ntp true");
+                      "not synchronized, and clock drift causes rejected signatures: %s",
+                      service_has_systemd() ? "run timedatectl set-ntp true"
+                                            : "run an NTP client, such as chrony");
     else
         doctor_report(d, DOCTOR_OK, "clock", "synchronized with a time server");
 }

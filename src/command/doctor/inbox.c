@@ -20,7 +20,10 @@ static bool report_cron(struct doctor *d, const struct health *h)
         return true;
     if (h->cron.ran_at != 0)
         doctor_report(d, DOCTOR_OK, "cron", "%s", health_cron_text(h, text));
-    return h->cron.needed && h->cron.ran_at != 0;
+    else if (d->has_cron)
+        doctor_report(d, DOCTOR_NOTE, "cron",
+                      "has not run the worker yet, which takes up to a minute");
+    return d->has_cron || (h->cron.needed && h->cron.ran_at != 0);
 }
 
 static void report_programs(struct doctor *d, const struct conf *conf, const struct queue_stats *s,

@@ -242,7 +242,8 @@ static bool is_local(const struct setup *s, const struct conf *conf)
 
 bool setup_database_is_disabled(const struct setup *s, const struct conf *conf)
 {
-    return is_local(s, conf) && service_is_running(SERVICE_CLUSTERS) &&
+    return is_local(s, conf) &&
+           service_is_running(service_has_systemd() ? SERVICE_CLUSTERS : "postgresql") &&
            service_is_disabled("postgresql");
 }
 
@@ -256,7 +257,7 @@ static bool is_socket(const struct db_place *place)
 static bool start_server(const struct setup *s, const struct conf *conf)
 {
     if (!s->root || s->dry || conf != NULL || !is_local(s, conf) ||
-        !service_is_disabled("postgresql") || !service_enable("postgresql"))
+        !service_is_disabled("postgresql") || !service_start("postgresql"))
         return false;
     setup_report("started", "PostgreSQL, and enabled it at boot");
     return true;
@@ -266,6 +267,7 @@ static bool start_server(const struct setup *s, const struct conf *conf)
 enum status setup_reach_database(const struct setup *s, const struct conf *conf)
 {
     const char *url = database_url(s, conf);
+    char start[SERVICE_COMMAND_MAX];
     struct db_place place;
     struct db *db = read_place(s, url, &place) ? db_new(url) : NULL;
     bool down = db != NULL && connect_to(db) == ST_DB_DOWN && !start_server(s, conf);
@@ -273,8 +275,8 @@ enum status setup_reach_database(const struct setup *s, const struct conf *conf)
     if (down)
         (void)cmd_db_fail(db, ST_DB_DOWN);
     if (down && is_socket(&place))
-        (void)cmd_fail(ST_DB_DOWN, "install and start PostgreSQL, then run setup again: "
-                                   "sudo systemctl enable --now postgresql");
+        (void)cmd_fail(ST_DB_DOWN, "install and start PostgreSQL, then run setup again: %s",
+                       service_command(SERVICE_START, "postgresql", true, start));
     db_free(db);
     return down ? ST_DB_DOWN : ST_OK;
 }

@@ -521,13 +521,11 @@ static enum status take_user(const struct command *c, struct setup *s, struct in
                      s->conf, s->user);
 }
 
-/* Returns whether a forward would wait for cron unless the responder sends it. Root is told to
- * start a dispatcher instead, which also retries on time. With a
- * sink of type exec, drain would turn off the sandbox; with one of type stdout, it sends nothing.
- */
+/* Returns whether a forward would wait for cron unless the responder sends it. With a sink of type
+ * exec, drain would turn off the sandbox; with one of type stdout, it sends nothing. */
 static bool needs_drain(const struct setup *s, const struct conf *conf)
 {
-    if (s->forward == NULL || s->root)
+    if (s->forward == NULL || (s->root && !setup_uses_scripts(s)))
         return false;
     return conf == NULL || (!conf_given_global(conf, "drain") && !conf_has_sink(conf, SINK_EXEC) &&
                             !conf_has_sink(conf, SINK_STDOUT) && !setup_has_dispatcher(s, conf));
@@ -560,39 +558,47 @@ static enum status make_all(struct setup *s, struct inputs *in, const struct con
 
 /* An existing installation may keep its data on purpose, or purge it by other rules. Returns
  * whether starting would begin to delete that data, and then says so. */
-static bool warn_of_purge(const struct conf *conf)
+static bool warn_of_purge(const struct setup *s, const struct conf *conf)
 {
-    bool begins = conf != NULL && service_is_disabled("hookonce-purge.timer") &&
-                  !service_is_running("hookonce-purge.timer");
+    const bool by_cron = setup_uses_scripts(s);
+    const bool begins = conf != NULL && (by_cron ? access(SETUP_CRON_FILE, F_OK) != 0
+                                                 : service_is_disabled("hookonce-purge.timer") &&
+                                                       !service_is_running("hookonce-purge.timer"));
 
     if (begins)
-        setup_report(
-            "note",
-            "hookonce.target deletes expired data every night; to prevent that, run sudo systemctl mask --now hookonce-purge.timer");
+        setup_report("note", "%s deletes expired data every night; to prevent that, %s",
+                     by_cron ? SETUP_CRON_FILE : "hookonce.target",
+                     by_cron ? "remove its line for purge"
+                             : "run sudo systemctl mask --now hookonce-purge.timer");
     return begins;
 }
 
 static bool agrees_to_start(const struct command *c, const struct setup *s, const struct conf *conf)
 {
-    char reply[PROMPT_MAX];
+    char reply[PROMPT_MAX], packages[SETUP_PACKAGES_MAX];
 
     return !c->yes && !s->dry && setup_start_obstacle(s) == NULL &&
+           !setup_lacks_packages(s, packages) &&
            prompt_text(s->server != NULL ? "Start hookonce and reload the web server now (yes, no)"
                                          : "Start hookonce now (yes, no)",
-                       warn_of_purge(conf) ? "no" : "yes", reply) &&
+                       warn_of_purge(s, conf) ? "no" : "yes", reply) &&
            is_one_of("yes y", reply);
 }
 
 /* The provider's URL and the dashboard's are printed even if a check fails. */
 static enum status finish(const struct command *c, struct setup *s, const struct conf *conf)
 {
-    enum status status;
+    enum status status = ST_OK;
 
     if (s->start)
-        (void)warn_of_purge(conf);
+        (void)warn_of_purge(s, conf);
     else
         s->start = agrees_to_start(c, s, conf);
-    status = s->start ? setup_start(s) : ST_OK;
+    /* Cron obeys a new file at once, and an existing installation may have jobs of its own. */
+    if (setup_uses_scripts(s) && (s->start || conf == NULL))
+        status = setup_scripts(s);
+    if (status == ST_OK && s->start)
+        status = setup_start(s);
     setup_print_next_steps(s, conf);
     return status;
 }
@@ -628,6 +634,20 @@ static enum status take_all(const struct command *c, struct setup *s, struct inp
     return status == ST_OK && s->existing != NULL ? setup_check_secret(s) : status;
 }
 
+static enum status check_start(const struct setup *s)
+{
+    char packages[SETUP_PACKAGES_MAX];
+
+    if (setup_start_obstacle(s) != NULL)
+        return cmd_fail(ST_USAGE, "--start needs %s: omit it, and setup prints what to start",
+                        setup_start_obstacle(s));
+    if (setup_lacks_packages(s, packages))
+        return cmd_fail(ST_USAGE,
+                        "without systemd, --start needs more packages: sudo apt install %s",
+                        packages);
+    return ST_OK;
+}
+
 static enum status setup_run(struct command *c)
 {
     static struct inputs inputs;
@@ -644,10 +664,9 @@ static enum status setup_run(struct command *c)
     setup.once = c->value[ONCE] != NULL;
     setup.start = c->value[START] != NULL;
     take_conf(c, &setup, &inputs);
-    if (setup.start && setup_start_obstacle(&setup) != NULL)
-        return cmd_fail(ST_USAGE, "--start needs %s: omit it, and setup prints what to start",
-                        setup_start_obstacle(&setup));
-    status = take_user(c, &setup, &inputs);
+    status = setup.start ? check_start(&setup) : ST_OK;
+    if (status == ST_OK)
+        status = take_user(c, &setup, &inputs);
     if (status == ST_OK)
         status = setup_load_conf(&setup, &conf);
     if (status == ST_OK)

@@ -4,8 +4,10 @@
 #include "cli/installed.h"
 #include "service.h"
 
+#include <libgen.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 static void print_enabling(const struct setup *s, const struct snippet *snippet)
 {
@@ -30,44 +32,74 @@ void setup_print_enabling(const struct setup *s)
         printf("   %s\n", s->server->by_hand);
 }
 
+static void print_command(enum service_action action, const char *name)
+{
+    char command[SERVICE_COMMAND_MAX];
+
+    printf("   %s\n", service_command(action, name, true, command));
+}
+
 static void print_web_steps(const struct setup *s)
 {
     setup_print_enabling(s);
-    printf("   sudo systemctl enable %s; sudo systemctl reload-or-restart %s\n", s->server->unit,
-           s->server->unit);
+    if (service_has_systemd() || service_has_scripts())
+        print_command(SERVICE_RELOAD, s->server->unit);
+    else
+        printf("   reload %s\n", s->server->unit);
 }
 
-static void print_unit_steps(const struct setup *s, const struct conf *conf)
+static void print_unit_steps(const struct setup *s)
 {
     if (strcmp(s->user, "hookonce") != 0)
         printf("   printf '[Service]\\nUser=%s\\nGroup=\\n' |\n"
                "       sudo install -D -m 644 /dev/stdin " SETUP_DROP_INS "/user.conf\n",
                s->user);
-    if (setup_database_is_disabled(s, conf))
-        puts("   sudo systemctl enable postgresql");
     if (s->login != NULL)
         puts("   sudo " SETUP_ADD_DASHBOARD);
     puts("   sudo " SETUP_ENABLE_TARGET);
+}
+
+static void print_script_steps(void)
+{
+    char guide[CONF_PATH_MAX];
+
+    if (access(SETUP_INIT_SCRIPT, F_OK) != 0)
+        printf("   install the init script and the cron jobs: see %s\n",
+               installed_guide("servers.md", guide));
+    puts("   sudo " SETUP_ADD_SCRIPT);
+    print_command(SERVICE_START, "hookonce");
+    print_command(SERVICE_START, "cron");
+}
+
+static void print_supervisor_steps(const struct setup *s)
+{
+    const bool other = strcmp(s->user, "hookonce") != 0;
+    char path[CONF_PATH_MAX];
+
+    printf("   sudo %s%s%s%s, and hookonce worker, from your init system\n",
+           other ? "HOOKONCE_USER=" : "", other ? s->user : "", other ? " " : "",
+           installed_file("lib/hookonce", "spawn-fcgi.sh", path) ? path : "spawn-fcgi.sh");
+    if (s->login != NULL)
+        puts("   the same script with the argument dashboard");
 }
 
 /* Says how to start the programs on the host. The shipped files start them as hookonce, with
  * /etc/hookonce.conf. */
 static void print_start_steps(const struct setup *s, const struct conf *conf)
 {
-    bool other = strcmp(s->user, "hookonce") != 0;
     char path[CONF_PATH_MAX];
 
+    if (s->root && setup_database_is_disabled(s, conf))
+        print_command(SERVICE_ENABLE, "postgresql");
     if (!s->root)
         printf("   configure the web server for hookonce.fcgi, and cron for the worker: see %s\n",
                installed_guide("servers.md", path));
     else if (service_has_systemd())
-        print_unit_steps(s, conf);
+        print_unit_steps(s);
+    else if (setup_uses_scripts(s))
+        print_script_steps();
     else
-        printf("   sudo %s%s%s%s, and hookonce worker, from your init system\n",
-               other ? "HOOKONCE_USER=" : "", other ? s->user : "", other ? " " : "",
-               installed_file("lib/hookonce", "spawn-fcgi.sh", path) ? path : "spawn-fcgi.sh");
-    if (s->login != NULL && !service_has_systemd())
-        puts("   start the dashboard from your init system, as httpd-conf/page-nginx.conf shows");
+        print_supervisor_steps(s);
     if (s->named)
         printf("   (non-default configuration file: in the web server, set HOOKONCE_CONF to\n"
                "   %s for this site, and run hookonce worker --config %s)\n",
@@ -79,14 +111,17 @@ static void print_start_steps(const struct setup *s, const struct conf *conf)
 static void print_dispatcher_steps(const struct setup *s, const struct conf *conf)
 {
     const char *option = s->named ? " --config " : "", *file = s->named ? s->conf : "";
+    char program[CONF_PATH_MAX];
 
     if (s->drains || (!s->root && conf != NULL && conf->drain_ms > 0))
         puts("   The responder sends each forward after its response.\n"
              "   Retries need this cron job:");
     else
         puts("   Forwarding needs a dispatcher:");
-    if (!s->root)
-        printf("   * * * * * hookonce worker --drain --max-time 50s%s%s 2>>hookonce-worker.log\n",
+    if (!s->root) /* cron's own PATH has neither /usr/local/bin nor ~/bin */
+        printf("   PATH=%s:/usr/bin:/bin\n"
+               "   * * * * * hookonce worker --drain --max-time 50s%s%s 2>>hookonce-worker.log\n",
+               installed_file("bin", "hookonce", program) ? dirname(program) : "/usr/local/bin",
                option, file);
     else
         printf("   hookonce dispatch%s%s, as %s, from your init system\n", option, file, s->user);
@@ -132,18 +167,21 @@ static void print_once_step(const struct setup *s, int number)
 
 void setup_print_next_steps(const struct setup *s, const struct conf *conf)
 {
-    const bool has_target = setup_start_obstacle(s) == NULL;
+    const bool can_start = setup_start_obstacle(s) == NULL;
+    char packages[SETUP_PACKAGES_MAX];
     int number = 1;
 
     if (s->start && s->provider == NULL && s->login == NULL && s->forward == NULL)
         return;
     printf("\nNext steps:\n");
+    if (setup_lacks_packages(s, packages))
+        printf("%d. Install the missing packages:\n   sudo apt install %s\n", number++, packages);
     if (!s->start) {
         printf("%d. Start the services%s:\n", number++,
-               has_target ? " with sudo hookonce setup --start, or by hand" : "");
+               can_start ? " with sudo hookonce setup --start, or by hand" : "");
         print_start_steps(s, conf);
     }
-    if (s->forward != NULL && !has_target)
+    if (s->forward != NULL && !can_start)
         print_dispatcher_steps(s, conf);
     if (s->provider != NULL)
         number = print_endpoint_steps(s, number);

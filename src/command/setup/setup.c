@@ -1,7 +1,6 @@
 #include "setup.h"
 
 #include "cli/cmd.h"
-#include "service.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -58,15 +57,6 @@ void setup_kept(const struct setup *s UNUSED, const char *format, ...)
     va_start(args, format);
     print_marked("exists", format, args);
     va_end(args);
-}
-
-const char *setup_start_obstacle(const struct setup *s)
-{
-    if (!s->root)
-        return "root";
-    if (s->named)
-        return "the configuration /etc/hookonce.conf";
-    return service_has_systemd() ? NULL : "systemd";
 }
 
 enum status setup_run_program(const char *const *argv)

@@ -14,13 +14,18 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#define SETUP_DRAIN      "20s" /* the value of drain for a forward without a daemon */
-#define SETUP_SCHEMA_MAX 64
+#define SETUP_DRAIN        "20s" /* the value of drain for a forward without a daemon */
+#define SETUP_SCHEMA_MAX   64
+#define SETUP_PACKAGES_MAX 64
 
 #define SETUP_DROP_INS      "/etc/systemd/system/hookonce-.service.d"
 #define SETUP_ENABLE_TARGET "systemctl enable --now hookonce.target"
 #define SETUP_ADD_DASHBOARD                                                                        \
     "systemctl add-wants hookonce.target hookonce-page.socket hookonce-page@1 hookonce-page@2"
+
+#define SETUP_INIT_SCRIPT "/etc/init.d/hookonce"
+#define SETUP_CRON_FILE   "/etc/cron.d/hookonce"
+#define SETUP_ADD_SCRIPT  "update-rc.d hookonce defaults"
 
 struct setup {
     bool dry;
@@ -134,9 +139,16 @@ const char *setup_dashboard_path(const struct setup *s) MUST_CHECK;
 /* Writes the web server's snippets, if it has a directory for them. */
 enum status setup_web(const struct setup *s) MUST_CHECK;
 
-/* Returns what setup_start needs and lacks, such as "systemd"; NULL: nothing. */
+/* Returns whether an init script and cron take the place of the systemd units. */
+bool setup_uses_scripts(const struct setup *s) MUST_CHECK;
+/* Returns whether packages that those need are missing, and writes their names. */
+bool setup_lacks_packages(const struct setup *s, char names[SETUP_PACKAGES_MAX]) MUST_CHECK;
+/* Writes the init script and the cron jobs, unless they exist. */
+enum status setup_scripts(const struct setup *s) MUST_CHECK;
+
+/* Returns why setup cannot manage the services, as what it needs, such as "root"; NULL: it can. */
 const char *setup_start_obstacle(const struct setup *s) MUST_CHECK;
-/* Starts hookonce.target, tests and reloads the web server, and runs doctor. */
+/* Starts the services, tests and reloads the web server, and runs doctor. */
 enum status setup_start(const struct setup *s) MUST_CHECK;
 
 /* Prints how to enable the web server's snippets. */

@@ -36,6 +36,11 @@ static enum status fail_modified(const char *path)
     return cmd_fail(ST_CONF, "%s has been modified: reinstall hookonce", path);
 }
 
+enum status snippet_edit(struct buf *text, const char *from, const char *to, const char *path)
+{
+    return replace(text, from, to) ? buf_status(text, ST_NOMEM) : fail_modified(path);
+}
+
 /* Copies a shipped file's snippet: the text between the line "# --- hookonce" and the server's
  * tail. */
 static enum status cut_example(const struct web_server *server, const char *path, struct buf *part)

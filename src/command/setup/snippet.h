@@ -30,6 +30,10 @@ struct snippet {
 enum status snippet_load(struct snippet *snippet, const struct web_server *server,
                          const struct web_snippet *kind, const char *start, bool in_use) MUST_CHECK;
 
+/* Replaces every occurrence in the text of the shipped file path. Reports a text that has none. */
+enum status snippet_edit(struct buf *text, const char *from, const char *to,
+                         const char *path) MUST_CHECK;
+
 /* Returns whether the snippet has a pattern that lacks the path. */
 bool snippet_lacks(const struct snippet *snippet, const char *path) MUST_CHECK;
 /* Adds a path to the pattern, with and without a final slash. A placeholder matches one segment.

@@ -1,4 +1,4 @@
-/* setup --start: starts hookonce.target, connects the web server, and runs doctor. */
+/* setup --start: starts the services, connects the web server, and runs doctor. */
 #include "setup.h"
 
 #include "cli/cmd.h"
@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { RELOAD_MS = 15000, POLL_MS = 200, COMMAND_MAX = 256 };
+enum { RELOAD_MS = 15000, POLL_MS = 200 };
 
 /* Shows a command's output only if it fails. */
 static enum status run(const char *command)
@@ -23,6 +23,13 @@ static enum status run(const char *command)
         fputs(output.data, stderr);
     buf_release(&output);
     return succeeded ? ST_OK : cmd_fail(ST_REFUSED, "this command failed: %s", command);
+}
+
+static enum status control(enum service_action action, const char *name)
+{
+    char command[SERVICE_COMMAND_MAX];
+
+    return run(service_command(action, name, false, command));
 }
 
 static enum status set_user(const struct setup *s)
@@ -45,18 +52,29 @@ static bool has_dashboard(const struct setup *s)
     return s->login != NULL || s->dashboard.state == SNIPPET_EXACT;
 }
 
-static enum status start_units(const struct setup *s, const struct conf *conf)
+static enum status start_units(const struct setup *s)
 {
     enum status status = strcmp(s->user, "hookonce") != 0 ? set_user(s) : ST_OK;
 
-    if (status == ST_OK && setup_database_is_disabled(s, conf))
-        status = run("systemctl enable postgresql");
     if (status == ST_OK && has_dashboard(s))
         status = run(SETUP_ADD_DASHBOARD);
     if (status == ST_OK)
         status = run(SETUP_ENABLE_TARGET);
     if (status == ST_OK)
         setup_report("started", "hookonce.target, and enabled it at boot");
+    return status;
+}
+
+static enum status start_scripts(void)
+{
+    enum status status = run(SETUP_ADD_SCRIPT);
+
+    if (status == ST_OK)
+        status = control(SERVICE_START, "hookonce");
+    if (status == ST_OK)
+        status = control(SERVICE_START, "cron");
+    if (status == ST_OK)
+        setup_report("started", "hookonce and cron, and enabled them at boot");
     return status;
 }
 
@@ -90,7 +108,6 @@ static enum status enable_snippet(const struct web_server *server, const struct 
 static enum status reload_server(const struct setup *s)
 {
     const struct web_server *server = s->server;
-    char reload[COMMAND_MAX];
     enum status status = run(server->test);
 
     if (status == ST_OK && server->modules != NULL)
@@ -104,9 +121,7 @@ static enum status reload_server(const struct setup *s)
                         "%s was not reloaded: correct its configuration, then run sudo hookonce "
                         "setup --start",
                         server->unit);
-    snprintf(reload, sizeof(reload), "systemctl reload-or-restart %s && systemctl enable %s",
-             server->unit, server->unit);
-    status = run(reload);
+    status = control(SERVICE_RELOAD, server->unit);
     if (status == ST_OK)
         setup_report("reloaded", "%s, after testing its configuration", server->unit);
     return status;
@@ -125,7 +140,7 @@ static bool passes_all(const struct web_server *server, const struct conf *conf)
     return passes;
 }
 
-/* systemctl returns before the server uses its new configuration. doctor reports if it never does.
+/* A reload returns before the server uses its new configuration. doctor reports if it never does.
  */
 static void await_reload(const struct web_server *server, const struct conf *conf)
 {
@@ -163,13 +178,16 @@ enum status setup_start(const struct setup *s)
     enum status status;
 
     if (s->dry) {
-        setup_report("would start", "hookonce.target%s",
+        setup_report("would start", "%s%s",
+                     setup_uses_scripts(s) ? "hookonce and cron" : "hookonce.target",
                      s->server != NULL ? ", and reload the web server" : "");
         return ST_OK;
     }
     status = setup_load_conf(s, &conf);
+    if (status == ST_OK && setup_database_is_disabled(s, conf))
+        status = control(SERVICE_ENABLE, "postgresql");
     if (status == ST_OK)
-        status = start_units(s, conf);
+        status = setup_uses_scripts(s) ? start_scripts() : start_units(s);
     if (status == ST_OK && s->server != NULL && conf != NULL)
         status = connect_server(s, conf);
     conf_free(conf);

@@ -163,7 +163,7 @@ class Manual(unittest.TestCase):
 class Services(unittest.TestCase):
     def test_command_lines(self):
         """The commands in the service file and the crontab are commands, with their options."""
-        for name in (*("systemd/" + n for n in UNITS if n.endswith(".service") and "fcgi" not in n and "page" not in n), "crontab.example"):
+        for name in (*("systemd/" + n for n in UNITS if n.endswith(".service") and "fcgi" not in n and "page" not in n), "crontab.example", "hookonce.cron"):
             found = re.findall(r"^[^#\n]*?\bhookonce ([a-z]+)([^\n|>&2]*)", source("httpd-conf", name), re.M)
             self.assertTrue(found, name)
             for command, rest in found:

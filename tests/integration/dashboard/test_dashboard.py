@@ -409,9 +409,8 @@ class Served(hook.Case):
 
     def spawn(self, web):
         """Starts the page under a user of its own, as page-nginx.conf says."""
-        start = re.search(r"(?s)#   (HOOKONCE_CONF=.*?page\.cgi)\n", web.shipped("page-nginx.conf"))[1].replace("\\\n#", "")
-        os.makedirs(web.path("/run/hookonce"))
-        web.spawner = web.run(["sh", "-c", "exec env " + web.own(re.sub("-([Uu]) hookonce", r"-\1 nobody", start).replace("-g hookonce", "-n -g www-data"))])
+        script = web.write("/etc/spawn-fcgi.sh", web.own(web.shipped("spawn-fcgi.sh")))
+        web.spawner = web.run(["sh", script, "dashboard"], env={"HOOKONCE_USER": "nobody", "HOOKONCE_GROUP": "www-data"})
         hook.wait_for(lambda: os.path.exists(web.path("/run/hookonce/page.sock")), 20, "spawn-fcgi")
 
     def test_nginx(self):

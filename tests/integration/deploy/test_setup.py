@@ -258,7 +258,7 @@ class Setup(hook.Case):
     def test_database_is_down(self):
         """Reported before the secret is asked for."""
         self.server = self.dir
-        self.assertIn("systemctl enable --now postgresql", self.setup(code=4))
+        self.assertRegex(self.setup(code=4), "systemctl enable --now postgresql|service postgresql start")
 
     def test_login_is_checked(self):
         self.assertIn("letters, digits", self.setup("--login", "anna:x\nben", code=2))

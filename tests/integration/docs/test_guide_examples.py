@@ -26,14 +26,16 @@ class Install(hook.Case):
     @unittest.skipIf(hook.SANITIZED, "it builds the programs as they are released")
     @hook.slow
     def test_as_told(self):
-        """Installation from source and manual setup, then a delivery as www-data. Only the paths differ."""
+        """Installation from source and manual setup for www-data, then a delivery. The paths differ, and the commands that
+        change the system are left to deploy/test_boot_sysvinit.py."""
         with tempfile.TemporaryDirectory() as root:
             os.mkdir(root + "/etc")
             for name, text in (("sudo", SUDO), ("sudoedit", "#!/bin/sh\necho %s >$1\n" % hook.SECRET)):
                 with open(os.path.join(root, name), "w") as f:
                     os.chmod(f.name, 0o755)
                     f.write(text)
-            told = guides.blocks("install", "From source")[0] + guides.blocks("servers", "Set up manually")[0]
+            manual = re.sub(r".*\b(update-rc\.d|useradd)\b.*\n", "", guides.blocks("servers", "Set up manually")[0])
+            told = guides.blocks("install", "From source")[0] + re.sub(r"(-[ug] |createuser |=)hookonce\b", r"\1www-data", manual)
             with open(os.path.join(hook.ROOT, "httpd-conf/hookonce.conf.example")) as f:
                 example = f.read().replace("/etc/", root + "/etc/")
             with open(root + "/example", "w") as f:
@@ -164,7 +166,7 @@ class Tasks(GuideCase):
         self.assertAnswer(responder.request(hook.signed(body), body), 200, "spooled")
         responder.stop()
         self.db.sql("ALTER ROLE %s LOGIN" % self.user)
-        self.shell("cd %s; %s" % (self.dir, guides.blocks("servers", "Run without a daemon")[0].lstrip("* ")))
+        self.shell(guides.blocks("servers", "Run without a daemon")[0].split(maxsplit=6)[6].partition("|")[0])
         self.assertEqual(self.db.count("ledger_entries"), 1)
 
     @hook.slow

@@ -1,0 +1,100 @@
+/* A server without systemd: the init script that runs spawn-fcgi, and the cron jobs. */
+#include "setup.h"
+
+#include "cli/cmd.h"
+#include "cli/installed.h"
+#include "service.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static const struct shipped_file {
+    const char *source, *path, *purpose;
+    int mode;
+    const char *before, *after; /* what surrounds the user's name */
+} files[] = {
+    {"hookonce.init", SETUP_INIT_SCRIPT, "which runs hookonce under spawn-fcgi", 0755,
+     "export HOOKONCE_USER=", "\n"},
+    {"hookonce.cron", SETUP_CRON_FILE, "for retries, alerts and the nightly purge", 0644, "*  ",
+     "  "},
+};
+
+static const struct {
+    const char *name, *file;
+} packages[] = {
+    {"spawn-fcgi", "/usr/bin/spawn-fcgi"},
+    {"multiwatch", "/usr/bin/multiwatch"},
+    {"cron", "/etc/init.d/cron"},
+};
+
+bool setup_uses_scripts(const struct setup *s)
+{
+    char path[CONF_PATH_MAX];
+
+    return s->root && !s->named && service_has_scripts() &&
+           installed_file(SNIPPET_EXAMPLES, files[0].source, path);
+}
+
+const char *setup_start_obstacle(const struct setup *s)
+{
+    if (!s->root)
+        return "root";
+    if (s->named)
+        return "the configuration /etc/hookonce.conf";
+    if (service_has_systemd() || setup_uses_scripts(s))
+        return NULL;
+    return service_has_scripts() ? "an installed hookonce" : "systemd or Debian's init scripts";
+}
+
+bool setup_lacks_packages(const struct setup *s, char names[SETUP_PACKAGES_MAX])
+{
+    names[0] = '\0';
+    for (size_t i = 0; setup_uses_scripts(s) && i < ARRAY_LEN(packages); i++) {
+        const size_t len = strlen(names);
+
+        if (access(packages[i].file, X_OK) != 0)
+            snprintf(names + len, SETUP_PACKAGES_MAX - len, "%s%s", len > 0 ? " " : "",
+                     packages[i].name);
+    }
+    return names[0] != '\0';
+}
+
+/* Copies a shipped file, with the programs' user in place of hookonce. */
+static enum status copy(const struct setup *s, const struct shipped_file *file)
+{
+    char source[CONF_PATH_MAX], from[USER_NAME_MAX + 32], to[USER_NAME_MAX + 32];
+    struct buf text;
+    enum status status;
+
+    (void)installed_file(SNIPPET_EXAMPLES, file->source, source); /* cmd_read reports a failure */
+    snprintf(from, sizeof(from), "%shookonce%s", file->before, file->after);
+    snprintf(to, sizeof(to), "%s%s%s", file->before, s->user, file->after);
+    status = cmd_read(source, &text);
+    if (status == ST_OK)
+        status = snippet_edit(&text, from, to, source);
+    if (status == ST_OK)
+        status = setup_write(s, file->path, &text, file->mode);
+    buf_release(&text);
+    return status;
+}
+
+enum status setup_scripts(const struct setup *s)
+{
+    enum status status = ST_OK;
+
+    if (!s->dry)
+        mkdir("/etc/cron.d", 0755); /* cron may be installed later; setup_write reports a failure */
+    for (const struct shipped_file *f = files; status == ST_OK && f < files + ARRAY_LEN(files);
+         f++) {
+        if (access(f->path, F_OK) == 0)
+            setup_kept(s, "%s", f->path);
+        else if (s->dry || (status = copy(s, f)) == ST_OK)
+            setup_created(s, "%s, %s", f->path, f->purpose);
+    }
+    if (status == ST_OK && access("/dev/log", F_OK) != 0)
+        setup_report("note", "their output goes to syslog, which is not running: sudo apt install "
+                             "rsyslog");
+    return status;
+}
