@@ -1,6 +1,6 @@
 -- 045: a delivery's state is a column, holds change no delivery, and only dispatchers decide the order.
 -- Dispatchers of earlier releases can record the attempts that they have begun, and claim nothing more.
--- By hand: psql -1 -v ON_ERROR_STOP=1 -f 045_delivery_states.sql
+-- By hand: psql -1 -v ON_ERROR_STOP=1 -f 045_delivery_states.sql, and then the indexes that it leaves out on large tables.
 
 -- In the order of a delivery, which would otherwise deadlock with this migration.
 LOCK webhook_inbox IN SHARE MODE;
@@ -106,9 +106,11 @@ UPDATE hookonce_queue AS q
        order_key = key, tenant = d.tenant, ordered_at = d.ordered_at, latest = time_place, resent = overrules IS NOT NULL,
        early_retries = coalesce(recoveries, 0)
   FROM decoded AS d WHERE q.ctid = row_version;
--- These aggregates were waiting for the sweep of version 44.
+-- These aggregates were waiting for the sweep of version 44, or for a claim to put their head back in line.
 INSERT INTO hookonce_unsettled
-SELECT order_key FROM hookonce_queue GROUP BY order_key HAVING (array_agg(state ORDER BY ordered_at, message_id))[1] = 'blocked';
+SELECT order_key FROM hookonce_queue WHERE order_key IS NOT NULL GROUP BY order_key
+HAVING CASE (array_agg(state ORDER BY ordered_at, message_id))[1] WHEN 'blocked' THEN true WHEN 'sending' THEN false WHEN 'retrying' THEN false
+       ELSE bool_or(state IN ('sending', 'retrying')) END;
 
 
 -- The views
@@ -372,13 +374,13 @@ BEGIN
            AND (SELECT true FROM hookonce_queue WHERE message_id = id AND sink <> target LIMIT 1) IS NULL
         RETURNING id)
     SELECT ARRAY(TABLE last) INTO finished;
+    RETURN QUERY
+    WITH removed AS (DELETE FROM hookonce_queue WHERE message_id = ANY (ids) AND sink = target RETURNING order_key, state)
+    SELECT DISTINCT order_key FROM removed WHERE order_key IS NOT NULL AND state <> 'blocked';
     IF cardinality(finished) < cardinality(ids) THEN
         UPDATE outbox SET delivered_to = delivered_to || delivered, skipped_sinks = skipped_sinks || skipped
          WHERE id = ANY (ARRAY(SELECT unnest(ids) EXCEPT SELECT unnest(finished)));
     END IF;
-    RETURN QUERY
-    WITH removed AS (DELETE FROM hookonce_queue WHERE message_id = ANY (ids) AND sink = target RETURNING order_key, state)
-    SELECT DISTINCT order_key FROM removed WHERE order_key IS NOT NULL AND state <> 'blocked';
 END $$;
 
 CREATE FUNCTION hookonce_queue_inherit(superseded bigint[]) RETURNS void LANGUAGE plpgsql AS $$
@@ -386,7 +388,7 @@ DECLARE
     ended record;
 BEGIN
     FOR ended IN
-        SELECT order_key, min(first_due_at) AS first_due_at,
+        SELECT order_key, min(ordered_at) AS ordered_at, min(first_due_at) AS first_due_at,
                min(least(waiting_since, coalesce(delayed_until, (SELECT created_at FROM outbox WHERE id = message_id)))) AS waiting_since
           FROM hookonce_queue WHERE message_id = ANY ($1) AND NOT resent GROUP BY order_key
     LOOP
@@ -394,8 +396,9 @@ BEGIN
            SET first_due_at = least(first_due_at, ended.first_due_at),
                waiting_since = least(waiting_since, CASE WHEN ended.waiting_since <= now() THEN ended.waiting_since END)
          WHERE ctid = (SELECT ctid FROM hookonce_queue
-                        WHERE order_key = ended.order_key AND state IN ('new', 'blocked', 'dead', 'withheld') AND message_id <> ALL ($1)
-                        ORDER BY ordered_at DESC, message_id DESC LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED);
+                        WHERE order_key = ended.order_key AND state IN ('new', 'blocked', 'dead', 'withheld')
+                          AND ordered_at >= ended.ordered_at AND message_id <> ALL ($1)
+                        ORDER BY ordered_at, message_id LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED);
     END LOOP;
 END $$;
 
@@ -414,9 +417,11 @@ BEGIN
       INTO delivery FROM hookonce_queue WHERE message_id = forward;
     resend := resend OR delivery.resent;
     place := coalesce(place, delivery.latest);
-    -- For 1.3.0, which stored no rule: its forwards come under that of their aggregate's newest.
+    -- For 1.3.0, which stored no rule: its forwards come under that of the next one that has a rule.
     IF place IS NULL AND own.order_place IS NULL AND NOT resend THEN
-        place := (SELECT time_place FROM hookonce_arrivals WHERE order_key = own.order_key ORDER BY arrived_at DESC, message_id DESC LIMIT 1);
+        place := (SELECT time_place FROM (SELECT * FROM hookonce_arrivals WHERE order_key = own.order_key AND arrived_at >= own.arrived_at
+                                           ORDER BY arrived_at, message_id LIMIT 20) AS next
+                   WHERE coalesce(order_place, time_place) IS NOT NULL ORDER BY arrived_at, message_id LIMIT 1);
     END IF;
     IF place IS NULL THEN
         RETURN false;
@@ -433,8 +438,10 @@ BEGIN
                       WHERE (a).message_id <> forward OFFSET 0) AS other
          -- A time counts only against a time. Equal times prove nothing, so arrival decides them only for a resend.
          WHERE (us > own_us OR us IS NOT DISTINCT FROM own_us AND (us IS NULL OR resend) AND (arrived_at, message_id) > (own.arrived_at, forward))
-           -- Under another order, the same value may name another object. A forward that was queued later needs the same rule.
-           AND (order_place <> own.order_place) IS NOT TRUE AND (message_id < forward OR resend OR time_place = place)
+           -- Under another order, the same value may name another object.
+           AND (order_place <> own.order_place) IS NOT TRUE
+           -- An event that is queued after latest was turned off or changed does not discard the waiting ones.
+           AND (message_id < forward OR resend OR time_place = place)
            AND message_id > coalesce(delivery.overrules, 0)
            -- Skipping the newer event gives the turn back to the forwards that were written before it. An event that was
            -- itself superseded has no turn to keep.
@@ -446,9 +453,11 @@ END $$;
 
 CREATE FUNCTION hookonce_queue_supersede(forwards bigint[]) RETURNS SETOF bigint LANGUAGE plpgsql AS $$
 DECLARE
-    older  bigint[] := ARRAY(SELECT id FROM unnest(forwards) AS id WHERE hookonce_superseded(id, NULL));
-    locked bigint[];
-    ending record;
+    deadline timestamptz := clock_timestamp() + interval '2 seconds';
+    older    bigint[] := ARRAY(SELECT id FROM unnest(forwards) AS id
+                                WHERE CASE WHEN clock_timestamp() < deadline THEN hookonce_superseded(id, NULL) END);
+    locked   bigint[];
+    ending   record;
 BEGIN
     IF older = '{}' THEN
         RETURN;
@@ -468,6 +477,9 @@ BEGIN
            AND event_id = ANY (ARRAY(SELECT idempotency_key FROM outbox WHERE id = ANY (ending.ids)));
     END LOOP;
     RETURN QUERY SELECT order_key FROM hookonce_queue WHERE message_id = ANY (older) AND (state <> 'sending' OR available_at <= now());
+EXCEPTION WHEN OTHERS THEN
+    -- Somebody's trigger or constraint has refused one. That one stays, and gets the error when it is claimed.
+    RETURN QUERY SELECT hookonce_queue_supersede(ARRAY[id]) FROM unnest(older) AS id WHERE cardinality(older) > 1;
 END $$;
 
 CREATE FUNCTION hookonce_queue_settle(keys bigint[], admitted bigint[] DEFAULT '{}') RETURNS integer
@@ -481,8 +493,6 @@ BEGIN
 
     -- Under latest, the front of the line is examined too. A forward further back is examined when it comes forward.
     candidates := ARRAY(
-        SELECT unnest(admitted)
-        UNION
         SELECT front.message_id FROM unnest(keys) AS key, LATERAL (
                  SELECT message_id FROM hookonce_queue WHERE order_key = key AND state NOT IN ('new', 'blocked', 'dead', 'withheld')
                  UNION ALL
@@ -490,6 +500,7 @@ BEGIN
                    ORDER BY ordered_at, message_id LIMIT 10)) AS front
          WHERE (SELECT latest FROM hookonce_queue WHERE order_key = key AND state IN ('new', 'blocked', 'dead', 'withheld')
                  ORDER BY ordered_at DESC, message_id DESC LIMIT 1) IS NOT NULL);
+    candidates := candidates || ARRAY(SELECT unnest(admitted) EXCEPT SELECT unnest(candidates));
     IF candidates <> '{}' THEN
         undecided := ARRAY(SELECT hookonce_queue_supersede(candidates));
     END IF;
@@ -506,7 +517,7 @@ BEGIN
     LOOP
         -- A row that has changed since it was read has another ctid, and is not found.
         IF turn.head IS NOT NULL THEN
-            UPDATE hookonce_queue SET state = 'blocked', attempts = 0, lease_token = NULL, outage = NULL, early_retries = 0
+            UPDATE hookonce_queue SET state = 'blocked', attempts = 0, lease_token = NULL, early_retries = 0
              WHERE ctid = (SELECT ctid FROM hookonce_queue
                             WHERE ctid = turn.head AND (SELECT true FROM outbox WHERE id = turn.head_message FOR UPDATE SKIP LOCKED)
                               FOR NO KEY UPDATE SKIP LOCKED);
@@ -626,10 +637,10 @@ END $$;
 
 -- What SQL on outbox does to the queue
 
-CREATE FUNCTION hookonce_dequeue(message bigint, OUT most_attempts integer, OUT sent_since timestamptz) LANGUAGE plpgsql AS $$
+CREATE FUNCTION hookonce_dequeue(message bigint, sinks text[], OUT most_attempts integer, OUT sent_since timestamptz) LANGUAGE plpgsql AS $$
 BEGIN
     WITH removed AS (
-        DELETE FROM hookonce_queue WHERE message_id = message RETURNING *
+        DELETE FROM hookonce_queue WHERE message_id = message AND (sinks IS NULL OR sink = ANY (sinks)) RETURNING *
     ), unsettled AS (
         INSERT INTO hookonce_unsettled SELECT order_key FROM removed WHERE order_key IS NOT NULL AND state <> 'blocked'
     )
@@ -638,15 +649,20 @@ END $$;
 
 CREATE FUNCTION hookonce_message_withdrawn() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
+DECLARE
+    ended text[] := NEW.delivered_to || NEW.skipped_sinks || '{}'::text[];
 BEGIN
     PERFORM set_config('search_path', format('pg_catalog, %I, pg_temp', TG_TABLE_SCHEMA), true);
-    SELECT greatest(NEW.attempts, most_attempts), coalesce(NEW.first_sent_at, sent_since), NULL
-      INTO NEW.attempts, NEW.first_sent_at, NEW.routing FROM hookonce_dequeue(OLD.id);
+    IF NEW.published_at IS NOT NULL THEN
+        SELECT greatest(NEW.attempts, most_attempts), coalesce(NEW.first_sent_at, sent_since), NULL
+          INTO NEW.attempts, NEW.first_sent_at, NEW.routing FROM hookonce_dequeue(OLD.id, NULL);
+    ELSIF (hookonce_dequeue(OLD.id, ended)).most_attempts IS NOT NULL OR NOT ended @> (OLD.delivered_to || OLD.skipped_sinks) THEN
+        NEW.routing := 0;
+    END IF;
     RETURN NEW;
 END $$;
-CREATE TRIGGER hookonce_message_withdrawn BEFORE UPDATE OF published_at, redacted ON outbox FOR EACH ROW
-    WHEN (OLD.published_at IS NULL AND NEW.published_at IS NOT NULL AND NEW.routing IS NOT NULL)
-    EXECUTE FUNCTION hookonce_message_withdrawn();
+CREATE TRIGGER hookonce_message_withdrawn BEFORE UPDATE OF published_at, redacted, delivered_to, skipped_sinks ON outbox FOR EACH ROW
+    WHEN (OLD.published_at IS NULL AND NEW.routing IS NOT NULL) EXECUTE FUNCTION hookonce_message_withdrawn();
 
 CREATE OR REPLACE FUNCTION hookonce_message_redacted() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET jit = off AS $$
@@ -694,7 +710,7 @@ BEGIN
         RETURN NULL;
     END IF;
     IF OLD.published_at IS NULL THEN
-        PERFORM hookonce_dequeue(OLD.id);
+        PERFORM hookonce_dequeue(OLD.id, NULL);
     END IF;
     DELETE FROM hookonce_attempts WHERE message_id = OLD.id;
     IF OLD.sink IS NOT NULL THEN

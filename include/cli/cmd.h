@@ -164,9 +164,6 @@ void cmd_period(struct command *c, int64_t since, int64_t until);
 enum status cmd_fail(enum status status, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Returns whether a failure was reported already. */
 bool cmd_told(void);
-/* Returns db_error for a reader: without the dashes that stand for a missing SQLSTATE in the log.
- */
-const char *cmd_db_error(const struct db *db) MUST_CHECK;
 /* Reports the database's error and returns the status. cmd_main does so for a command that returned
  * a status of db.h and reported nothing. */
 enum status cmd_db_fail(struct db *db, enum status status);

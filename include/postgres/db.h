@@ -203,6 +203,8 @@ bool db_names_path(const struct db *db);
 
 /* Returns the last failure as "SQLSTATE message", without payload; "" when there was none. */
 const char *db_error(const struct db *db);
+/* The same for a reader: without the dashes that stand for a missing SQLSTATE in the log. */
+const char *db_error_text(const struct db *db);
 
 int db_rows_count(const struct db_rows *rows);
 /* Returns a value, which lives as long as the rows; NULL for SQL's NULL. */

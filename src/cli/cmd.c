@@ -167,17 +167,12 @@ static struct db_rows *find_other_inbox(struct db *db)
     return rows;
 }
 
-const char *cmd_db_error(const struct db *db)
-{
-    return db_error(db) + strspn(db_error(db), "- ");
-}
-
 enum status cmd_db_fail(struct db *db, enum status status)
 {
     char error[DB_ERROR_MAX];
     struct db_rows *rows;
 
-    snprintf(error, sizeof(error), "%s", cmd_db_error(db));
+    snprintf(error, sizeof(error), "%s", db_error_text(db));
     if (status == ST_DB_DENIED && db_denied_root(db))
         as_user_again();
     if (strncmp(error, "42501 ", 6) == 0)

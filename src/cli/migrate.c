@@ -92,7 +92,7 @@ static enum status explain_failure(struct db *db, enum status status)
     char error[DB_ERROR_MAX];
     struct db_rows *rows;
 
-    snprintf(error, sizeof(error), "%s", cmd_db_error(db));
+    snprintf(error, sizeof(error), "%s", db_error_text(db));
     if (strncmp(error, "42P07 ", 6) == 0 || strncmp(error, "42723 ", 6) == 0)
         return report_collisions(db, status, error);
     if (strncmp(error, "42501 ", 6) != 0 || schema_explain_denial(db, &rows) != ST_OK)
@@ -116,7 +116,7 @@ static enum status build_index(struct db *db)
         status = db_script(db, step);
         if (status != ST_OK)
             cmd_fail(status, "%s\nThe schema is usable, but listing is slow until this has run: %s",
-                     cmd_db_error(db), step);
+                     db_error_text(db), step);
         db_rows_free(rows);
         if (status == ST_OK)
             status = schema_next_index(db, &rows);

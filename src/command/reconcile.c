@@ -132,7 +132,7 @@ static enum status end_early(const struct reconcile *r, enum status status)
 static enum status conclude(struct command *c, const struct reconcile *r, enum status status)
 {
     if (!r->dry_run && r->done > 0 && audit_record(c->db, cmd_actor(c, NULL), r->done) != ST_OK)
-        (void)cmd_fail(ST_OK, "could not write the audit log: %s", cmd_db_error(c->db));
+        (void)cmd_fail(ST_OK, "could not write the audit log: %s", db_error_text(c->db));
     if (stop_requested())
         return cmd_fail(ST_REFUSED, "interrupted: run it again to continue");
     if (status != ST_OK)

@@ -120,7 +120,7 @@ static enum status follow(const struct command *c, struct tail *tail)
         if (status == ST_OK ? last : !is_outage(status))
             return status;
         if (status != ST_OK && !down)
-            (void)cmd_fail(ST_OK, "database unavailable, retrying: %s", cmd_db_error(c->db));
+            (void)cmd_fail(ST_OK, "database unavailable, retrying: %s", db_error_text(c->db));
         if (status == ST_OK && down)
             (void)cmd_fail(ST_OK, "reconnected to the database");
         down = status != ST_OK;

@@ -246,11 +246,14 @@ static enum status dispatch_sweep(const struct queue *q, int *dead, bool *again)
     struct active_attempts *active = &d->active;
     int64_t deadline = db_deadline(active->db);
     enum status status = active_attempts_record(active);
+    int placed = 0;
 
     db_until(active->db, deadline);
     if (status == ST_OK)
         status = sink_queue_sweep(active->db, active->policy, dead);
-    *again = *dead > 0;
+    if (status == ST_OK)
+        status = routing_admit(active->db, &placed);
+    *again = *dead + placed > 0;
     return status;
 }
 

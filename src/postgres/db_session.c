@@ -181,6 +181,11 @@ const char *db_error(const struct db *db)
     return db->error;
 }
 
+const char *db_error_text(const struct db *db)
+{
+    return db->error + strspn(db->error, "- ");
+}
+
 bool db_denied(const struct db *db)
 {
     return db->denied;

@@ -17,7 +17,12 @@ SELECT FROM outbox WHERE id = ANY ((SELECT $ids::bigint[])::bigint[]) ORDER BY i
 -- name: queue_retry
 -- with: queue_action
 -- Makes unfinished deliveries due, with a fresh count of attempts. A dead letter goes back into the line of its aggregate.
--- What a filter withholds stays so.
+-- A head stays one, and what a filter withholds stays so. An earlier event may have waited for a lease that ends here.
+WITH unsettled AS (
+  INSERT INTO hookonce_unsettled
+  SELECT order_key FROM (SELECT * FROM hookonce_queue WHERE message_id = ANY ((SELECT $ids::bigint[])::bigint[]) OFFSET 0) AS chosen
+   WHERE state = 'sending' AND order_key IS NOT NULL
+)
 UPDATE hookonce_queue
    SET state = CASE WHEN state IN ('new', 'blocked') THEN state WHEN state = 'dead' AND order_key IS NOT NULL THEN 'new' ELSE 'pending' END,
        attempts = 0, available_at = now(), lease_token = NULL, first_sent_at = NULL, outage = NULL, early_retries = 0

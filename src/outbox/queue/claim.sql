@@ -46,11 +46,9 @@ SELECT of_tenant.*
          -- include: claim_due
          AND (available_at, message_id) >= (start_at, start_id) AND attempts < $max_attempts
          AND CASE
-             -- An earlier event has been stored late, and will take this one's place.
-             WHEN order_key IS NOT NULL
-                  AND (SELECT state = 'new' AND (ordered_at, message_id) < (q.ordered_at, q.message_id) FROM hookonce_queue
-                        WHERE order_key = q.order_key AND state IN ('new', 'blocked', 'dead', 'withheld')
-                        ORDER BY ordered_at, message_id LIMIT 1) THEN false
+             WHEN order_key IS NOT NULL AND
+                  -- include: sink_queue_overtaken
+             THEN false
              -- FOR UPDATE skips the message while an application's transaction that called hookonce_once is open.
              ELSE (SELECT true FROM outbox WHERE id = message_id FOR UPDATE SKIP LOCKED) END
         ORDER BY available_at, message_id LIMIT tier.most FOR NO KEY UPDATE OF q SKIP LOCKED) AS of_tenant

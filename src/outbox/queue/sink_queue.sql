@@ -12,6 +12,11 @@
 -- The destinations that get no messages.
 SELECT name FROM hookonce_sinks WHERE paused_at IS NOT NULL OR gone OR throttled_until > now()
 
+-- part: sink_queue_overtaken
+-- An earlier event than the head q has been stored late or resent, and will take its place.
+(SELECT (ordered_at, message_id) < (q.ordered_at, q.message_id) FROM hookonce_queue
+  WHERE order_key = q.order_key AND state IN ('new', 'blocked', 'dead', 'withheld') ORDER BY ordered_at, message_id LIMIT 1)
+
 -- part: sink_queue_fronts
 -- Follows WITH RECURSIVE. Defines "fronts": the earliest due time in each state of each destination, and whether that is open, so not held.
 -- It takes one index look-up for each, whatever the backlog.

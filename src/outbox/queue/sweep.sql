@@ -1,8 +1,10 @@
 -- The notes at the top of sink_queue.sql apply here too.
+-- import: outbox/queue/sink_queue.sql
 
 -- name: sink_queue_sweep
 -- A process that dies during a delivery's last attempt records no result. Dead-letters such deliveries, and those whose
--- attempts exceed a lowered limit. Returns their number.
+-- attempts exceed a lowered limit. Returns their number. Also unsettles an aggregate in which an earlier event has
+-- waited for a lease that has now expired.
 WITH exhausted AS MATERIALIZED (
   SELECT of_state.* FROM unnest('{sending,retrying}'::text[]) AS wanted, LATERAL (
     SELECT ctid FROM hookonce_queue
@@ -16,6 +18,10 @@ WITH exhausted AS MATERIALIZED (
   RETURNING *
 ), unsettled AS (
   INSERT INTO hookonce_unsettled SELECT order_key FROM dead WHERE order_key IS NOT NULL
+  UNION
+  SELECT order_key FROM hookonce_queue AS q
+   WHERE attempts > 0 AND state = 'sending' AND available_at <= now() AND
+     -- include: sink_queue_overtaken
 ), reviewed AS (
   INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)
   SELECT 'outbox', sink, (SELECT coalesce(idempotency_key, 'outbox:' || id) FROM outbox WHERE id = message_id),

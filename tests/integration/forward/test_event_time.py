@@ -57,6 +57,20 @@ class Rule(Case):
         self.assertIn("1 requeued", self.cli("forward", "replay", "--forward", "app", "--since", "1h", "--yes"))
         self.assertEqual(self.sent(), ["second"])
 
+    def test_an_earlier_event_goes_first_after_a_crash(self):
+        for retried in False, True:
+            name = "ab"[retried] + "%d"
+            self.store(name % 2, NOW, NOW - 5, latest=False)
+            self.db.place()
+            self.db.set_state("sending")
+            self.store(name % 1, NOW, NOW - 10, latest=False)
+            self.db.place()
+            self.db.sql("UPDATE hookonce_queue SET available_at = now()")
+            self.forward("order = body:object")
+            if retried:
+                self.cli("retry", "--yes", name % 2)
+            self.assertEqual(self.sent(), [name % 1, name % 2])
+
     def test_replay_by_sql_keeps_the_rule(self):
         self.forward(*LATEST)
         for name, seconds_ago in ("older", 120), ("newer", 60):
@@ -64,6 +78,15 @@ class Rule(Case):
             self.assertEqual(self.sent(), [name])
         self.db.sql("UPDATE outbox SET published_at = NULL, delivered_to = NULL")
         self.assertEqual((self.sent(), self.forwards("skipped_at IS NOT NULL")), (["newer"], ["older"]))
+
+    def test_forwards_of_version_44_come_under_the_next_rule(self):
+        self.forward("order = all")
+        self.arrive("old", 90)
+        self.db.sql("UPDATE hookonce_arrivals SET order_place = NULL")
+        self.arrive("plain", 80)
+        self.forward(*LATEST)
+        self.arrive("new", 70)
+        self.assertEqual(self.sent(), ["old", "plain", "new"])
 
     def test_another_order_discards_nothing(self):
         """Neither in the backlog nor in a resend, and not even if the two keys have the same value."""
@@ -96,9 +119,10 @@ class Rule(Case):
             self.arrive(str(n), 60 - n)
             self.dispatch("--max-attempts", "1" if n == 1 else "100")
             simulated_time.age(self.db, 4 * simulated_time.MINUTE)
-        self.arrive("last", 0)
-        self.assertEqual(self.unsent(), ["last"])
-        self.assertGreaterEqual(float(self.db.one("SELECT extract(epoch FROM now() - waits_since) FROM hookonce_unsent")), 16 * 60)
+        for name in "last", "tie":
+            self.arrive(name, 0)
+        self.assertEqual(self.unsent(), ["last", "tie"])
+        self.assertGreaterEqual(float(self.db.one("SELECT extract(epoch FROM now() - waits_since) FROM hookonce_unsent WHERE event_id = 'last'")), 16 * 60)
         self.assertNotEqual(self.operator("status", "--check").returncode, 0)
 
     def test_older_event_after_the_newer_one_was_delivered(self):

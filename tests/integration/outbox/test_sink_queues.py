@@ -192,6 +192,14 @@ class OneSink(Queues):
         self.drain()
         self.assertEqual((types(bad), self.db.count("hookonce_queue")), ("AC", 0))
 
+    def test_sql_ends_the_delivery_to_one_sink(self):
+        good, bad = self.dead_for_one_sink()
+        self.db.sql("UPDATE outbox SET delivered_to = delivered_to || '{bad}' WHERE event_type = 'A';"
+                    "UPDATE outbox SET skipped_sinks = '{bad}' WHERE event_type = 'B'")
+        self.drain()
+        self.assertEqual((types(bad), self.db.sql("SELECT state FROM hookonce_messages ORDER BY event_type")),
+                         ("AC", [("published",), ("skipped",), ("published",)]))
+
     def test_configuration_changes(self):
         """Unsent messages go to a new sink, and wait for a removed one until they are skipped."""
         good, bad = self.dead_for_one_sink()

@@ -33,6 +33,14 @@ class Unrecordable(Forward):
         self.assertOnlyBadIs("resting")
         self.assertEqual(self.db.one("SELECT reason FROM webhook_reviews"), "message_may_be_there")
 
+    def test_a_refused_supersede_stops_only_its_aggregate(self):
+        self.forward("order = body:thing", "latest = on")
+        for n, name in enumerate(("a1", "a2", "b1", "b2", "c1")):
+            self.deliver(event(name, thing=name[0], created=1700000000 + n))
+        self.refuse("outbox", "UPDATE", "NEW.id = 1 AND NEW.published_at IS NOT NULL")
+        self.assertEqual(sorted(self.sent()), ["b2", "c1"])
+        self.assertIn("not this one", self.db.one("SELECT last_error FROM hookonce_forwards WHERE event_id = 'a1'"))
+
     @hook.slow
     def test_confirmed_delivery_is_retried(self):
         self.begin(confirm, "once = on")
