@@ -54,7 +54,7 @@ MUTANTS = {
     9: (
         ("a mistyped order goes unnoticed", [("src/admin/health/paths.sql", "WHERE :has_value OFFSET 0", "OFFSET 0")],
          ["health/test_paths.py::Paths::test_order"]),
-        ("messages that no sink takes stay for ever", [("src/admin/purge.sql", "WHERE id > $after_id ORDER BY id LIMIT 5000", "WHERE false ORDER BY id LIMIT 5000")],
+        ("messages that no sink takes stay for ever", [("src/admin/purge.sql", "AS untaken LIMIT 5000", "AS untaken LIMIT 0")],
          ["outbox/test_expiry.py::Messages::test_site_without_sinks"]),
         ("a dead letter has the time of viewing", [("src/admin/timeline.sql", "nullif(finished_at, 'infinity'), failed_at,", "finished_at, now(),")],
          ["outbox/test_attempt_history.py::Shown::test_no_step_has_the_time_of_viewing"]),
