@@ -14,16 +14,12 @@ def text_of(name):
     return re.sub(r"(?m)^ *-- .*\n", "", re.sub(r"-- include: (\w+)", lambda match: text_of(match[1]), text))
 
 
-def prepared(text, values, prefix=""):
-    """SQL that prepares a statement, executes it with the values of its named parameters, and forgets it."""
-    text = re.sub(r"\$(\w+)", lambda match: "$%d" % (list(values).index(match[1]) + 1), text)
-    literals = ("'%s'" % (value if isinstance(value, str) else json.dumps(value)) for value in values.values())
-    return "PREPARE s (%s) AS %s; %s EXECUTE s (%s); DEALLOCATE s" % (
-        ", ".join(TYPES[type(value)] for value in values.values()), text, prefix, ", ".join(literals))
-
-
 def statement(name, **values):
-    return prepared(text_of(name), values)
+    """SQL that prepares a statement, executes it with the values of its named parameters, and forgets it."""
+    text = re.sub(r"\$(\w+)", lambda match: "$%d" % (list(values).index(match[1]) + 1), text_of(name))
+    literals = ("'%s'" % (value if isinstance(value, str) else json.dumps(value)) for value in values.values())
+    return "PREPARE s (%s) AS %s; EXECUTE s (%s); DEALLOCATE s" % (
+        ", ".join(TYPES[type(value)] for value in values.values()), text, ", ".join(literals))
 
 
 def claim_values(sink, most):
