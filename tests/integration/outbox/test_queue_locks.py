@@ -41,7 +41,7 @@ class QueueLocks(hook.Case):
     def start_waiting(self, connection, sql):
         pid = connection.run("SELECT pg_backend_pid()")[0][0]
         result = self.threads.submit(connection.run, sql)
-        hook.wait_for(lambda: self.db.count("pg_locks", "NOT granted AND pid = " + pid))
+        hook.wait_for(lambda: result.done() or self.db.count("pg_locks", "NOT granted AND pid = " + pid))
         return result
 
     def queue(self, *ids):
@@ -74,10 +74,10 @@ class QueueLocks(hook.Case):
         self.assertEqual(list(self.claim()), [2])
 
     def test_record_while_a_successor_is_admitted(self):
+        """The recorder has found no successor, and the admitter still sees the head."""
         self.queue(1)
-        leases = self.claim()
+        recorder, admitter = self.begin(record(self.claim())), self.begin()
         self.db.sql(route(2))
-        recorder, admitter = self.begin(record(leases)), self.begin()
         admitted = self.start_waiting(admitter, ADMIT)
         recorder.run("COMMIT")
         admitted.result()
