@@ -105,6 +105,7 @@ class Latest(Case):
         sent = []
         for n in range(12):
             self.deliver(event(str(n)))
+            self.db.place()  # at once, as a running dispatcher does
             sent += self.sent_after(25 * MINUTE)
         self.assertEqual((sent, self.sent_after(HOUR)), (["2", "5", "8"], ["11"]))
 
