@@ -15,7 +15,7 @@ MUTANTS = {
         ("the responder's privileges are not checked", [("src/admin/health/integrity.sql", "WHERE receives AND NOT rolsuper", "WHERE false")],
          ["health/test_integrity.py::Tampering::test_a_responder_that_cannot_report_its_failures"]),
         ("a forward without a queue is never sent", [("src/outbox/queue/routing.sql", "routing <> 0 AND NOT EXISTS", "false AND NOT EXISTS")],
-         ["health/test_integrity.py::Tampering::test_forwards_written_while_the_trigger_did_not_fire"]),
+         ["health/test_integrity.py::Tampering::test_forwards_that_are_in_no_queue"]),
         ("an earlier occurrence hides a lost recurring event", [("src/stats/response_counts_db.c", "!conf_recurs(missed.section, event->type)", "conf_recurs(missed.section, event->type)")],
          ["health/test_failed_events.py::Retries::test_recurring_ids"]),
         ("an earlier delivery hides a lost one", [("src/admin/sql_parts.sql", "AND received_at >= last_at", "AND true")],
