@@ -1,4 +1,4 @@
-"""The searches and repairs of "From 1.2.0" in upgrading.md, on what the programs of 1.2.0 have stored."""
+"""The searches and repairs of "From 1.2.0" in upgrading-older.md, on what the programs of 1.2.0 have stored."""
 import datetime
 import json
 import shlex
@@ -47,7 +47,7 @@ class Notes(Forward):
 
     def block(self, index, examples):
         """A block of the guide, with the reader's values in place of its examples."""
-        text = guides.blocks("upgrading", self.heading)[index]
+        text = guides.blocks("upgrading-older", self.heading)[index]
         for example, value in examples.items():
             self.assertIn(example, text)
             text = text.replace(example, value)
@@ -184,13 +184,14 @@ class Superseded(Notes):
         self.arrive("unsent", "2", "1")
         self.cli("migrate")
         self.arrive("later", "3", program=hook.FCGI)
+        self.assertCountEqual(self.sent(), ["unsent_1", "later_3"])
 
         found = self.search()
         self.assertCountEqual(found, ["tried", "wrong", "twice", "tie", "unsent"])
         for key in found.values():
             self.repair({"KEY": key})
         keys = [(request.headers["Hookonce-Event-Id"], request.headers["Hookonce-Key"]) for request in self.dispatch()]
-        self.assertCountEqual([name for name, _ in keys], ["tried_2", "wrong_2", "twice_3", "tie_2b", "unsent_2", "later_3"])
+        self.assertCountEqual([name for name, _ in keys], ["tried_2", "wrong_2", "twice_3", "tie_2b", "unsent_2"])
         self.assertIn(("tried_2", first_key), keys)
         self.assertEqual(self.search(), {})
         with self.assertRaisesRegex(AssertionError, "there is no forward"):
