@@ -75,6 +75,14 @@ def migrations(version):
     return "".join(path.read_text() for path in sorted(pathlib.Path(hook.ROOT).glob("db/0*.sql"))[:version])
 
 
+def database(case, version):
+    """An empty inbox of that schema version, until the test ends."""
+    db = hook.Database(migrate=False)
+    case.addCleanup(db.close)
+    db.sql("BEGIN; %s; COMMIT" % migrations(version))
+    return db
+
+
 @functools.lru_cache(None)
 def released(left):
     """The programs of the release that left this, built once from its commit into build-release; or why there are none."""
@@ -134,6 +142,7 @@ class Old(hook.Case):
     left = "v6"  # the files in tests/data/release
     release = None  # whose programs run on that database, if not those that left it
     server = hook.CONNINFO
+    has_unreachable_sink = True  # the last section of hookonce.conf
 
     @classmethod
     def setUpClass(cls):
@@ -182,6 +191,8 @@ class Old(hook.Case):
     def configure(self, url, keys=""):
         with open(os.path.join(HERE, "hookonce.conf")) as f:
             text = keys + f.read().replace("DATABASE", url).replace("SENT", self.sent)
+        if not self.has_unreachable_sink:
+            text = text.partition("[sink crm]")[0]
         with open(self.conf, "w") as f:
             os.chmod(self.conf, 0o600)
             f.write(text)

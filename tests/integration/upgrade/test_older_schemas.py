@@ -1,7 +1,9 @@
-"""The schema gate: on a schema older than the previous release's, programs change nothing, lose nothing, and ask for migrate."""
+"""The schema gate: responders also run on the previous release's schema. On any schema that is too old for them, programs change
+nothing, lose nothing, and ask for migrate."""
 import glob
 import json
 import os
+import pathlib
 import subprocess
 
 import hook
@@ -32,9 +34,9 @@ def push(name):
     return {**hook.variables(body, path="/deploys"), **senders.github("a secret's text", body, 0, name)}, body
 
 
-class Schema39(releases.Old):
-    """The last schema that is too old. It would accept most statements."""
-    left, version = "v12", 39
+class Outdated(releases.Old):
+    left, version = "v12", None
+    has_unreachable_sink = False
 
     @classmethod
     def prepare_template(cls):
@@ -56,6 +58,63 @@ class Schema39(releases.Old):
         self.assertEqual(json.loads(self.call("status", "--json").stdout)["tables"], self.version)
         for command in "status", "doctor":
             self.assertRegex(self.call(command).stdout, r"(?s)schema[^\n]* %d\b.*%s" % (self.version, REMEDY))
+        check = self.call("status", "--check")
+        self.assertEqual(check.returncode, 2, check)
+        self.assertRegex(check.stdout, r"^HOOKONCE CRITICAL - .*%s \[schema_outdated\]" % REMEDY)
+
+    def assertPurgeRoleWaits(self):
+        """The purge role of roles.sql may not read the version."""
+        role = self.role()[1]
+        purge = "purge", "--payload", "900d", "--keys", "999d", "--database", self.db.url.replace("user=postgres", "user=" + role)
+        run = self.call(*purge)
+        self.assertEqual((run.returncode, REMEDY in run.stderr), (4, True), run.stderr)
+        self.run_new("migrate")
+        subprocess.run(["psql", "-qX", "-v", "purge=" + role, "-d", self.db.url, "-f", hook.ROOT + "/db/roles.sql"], check=True)
+        self.db.sql("REVOKE ALL ON hookonce_versions FROM " + role)
+        self.run_new(*purge)
+
+
+@hook.slow
+class Schema44(Outdated):
+    """Only receiving works."""
+    version = 44
+
+    def test_commands(self):
+        before = self.db.sql(CONTENTS)
+        self.configure(self.db.url, "dashboard_operators = anna\n")
+        self.assertAsksForMigrate()
+        self.assertReportsVersion()
+        self.assertEqual(self.db.sql(CONTENTS), before)
+
+    def test_role_that_may_not_read_the_version(self):
+        self.assertPurgeRoleWaits()
+
+    def test_dispatcher_waits(self):
+        r = self.responder_of(releases.NEW)
+        self.start(releases.NEW.operator, "dispatch", stderr=r.log_file)
+        self.assertAnswer(r.request(*payment("evt_before")), 200, "processed")
+        hook.wait_for(lambda: REMEDY in r.log, 60, "the request for migrate")
+        self.assertFalse(os.path.exists(self.sent))
+        self.run_new("migrate")
+        self.assertAnswer(r.request(*payment("evt_after")), 200, "processed")
+        hook.wait_for(lambda: self.db.count("outbox", "idempotency_key ~ ':evt_(before|after):' AND delivered_to = '{mail}'") == 2, 60, "both messages")
+
+    def test_drain_waits(self):
+        self.db.sql("DELETE FROM outbox; DELETE FROM webhook_inbox WHERE processed_at IS NULL")
+        conf = pathlib.Path(self.conf)
+        conf.write_text(conf.read_text().replace("drain = off", "drain = 20s\nlog = %s/log" % self.dir))
+        log = pathlib.Path(self.dir, "log")
+        self.assertAnswer(hook.cgi(self.env, *payment("evt_before")), 200, "processed")
+        hook.wait_for(lambda: REMEDY in log.read_text(), 60, "the request for migrate")
+        self.assertFalse(os.path.exists(self.sent))
+        self.run_new("migrate")
+        self.assertAnswer(hook.cgi(self.env, *payment("evt_after")), 200, "processed")
+        hook.wait_for(lambda: self.db.count("outbox", "delivered_to = '{mail}'") == 2, 60, "both messages")
+
+
+class Schema43(Outdated):
+    """The last schema that is too old for a responder. It would accept most statements."""
+    version = 43
 
     @hook.slow
     def test_spool_migrate_replay(self):
@@ -81,29 +140,26 @@ class Schema39(releases.Old):
 
     @hook.slow
     def test_role_that_may_not_read_the_version(self):
-        """Such as the purge role of roles.sql."""
-        role = self.role()[1]
-        purge = "purge", "--payload", "900d", "--keys", "999d", "--database", self.db.url.replace("user=postgres", "user=" + role)
-        run = self.call(*purge)
-        self.assertEqual((run.returncode, REMEDY in run.stderr), (4, True), run.stderr)
-        self.run_new("migrate")
-        subprocess.run(["psql", "-qX", "-v", "purge=" + role, "-d", self.db.url, "-f", hook.ROOT + "/db/roles.sql"], check=True)
-        self.db.sql("REVOKE ALL ON hookonce_versions FROM " + role)
-        self.run_new(*purge)
+        self.assertPurgeRoleWaits()
 
 
 @hook.slow
-class Schema24(Schema39):
+class Schema40(Schema43):
+    version = 40
+
+
+@hook.slow
+class Schema24(Schema43):
     left, version = "v12", 24
 
 
 @hook.slow
-class Schema12(Schema39):
+class Schema12(Schema43):
     left, version = "v12", 12
 
 
 @hook.slow
-class Schema6(Schema39):
+class Schema6(Schema43):
     """Its versions are in schema_migrations."""
     left, version = "v6", 6
 
@@ -122,10 +178,10 @@ class Versions(hook.Case):
         between = pooler.Pooler(hook.SERVER + "/sock")
         self.addCleanup(between.close)
         responders = [self.responder(DATABASE_URL=between.url(self.db.name)) for _ in range(2)]
-        self.db.sql("DELETE FROM hookonce_versions WHERE version >= 40")
+        self.db.sql("DELETE FROM hookonce_versions WHERE version >= 44")
         bodies = [hook.paid("evt_%d" % n, "in_%d" % n) for n in range(6)]
         for n, body in enumerate(bodies):
             self.assertAnswer(responders[n % 2].request(hook.signed(body), body), 503, "schema_too_old")
-        self.db.sql("INSERT INTO hookonce_versions (version, name) VALUES (40, 'restored')")
+        self.db.sql("INSERT INTO hookonce_versions (version, name) VALUES (44, 'restored')")
         for n, body in enumerate(bodies):
             self.assertAnswer(responders[n % 2].request(hook.signed(body), body), 200, "processed")

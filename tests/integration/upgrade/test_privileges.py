@@ -25,9 +25,7 @@ class Privileges(unittest.TestCase):
         released = subprocess.run(["git", "show", commit + ":db/roles.sql"], cwd=hook.ROOT, capture_output=True, text=True)
         if released.returncode != 0:
             self.skipTest("this checkout lacks the release's commit")
-        db = hook.Database(migrate=False)
-        self.addCleanup(db.close)
-        db.sql("BEGIN; %s; COMMIT" % releases.migrations(version))
+        db = releases.database(self, version)
         roles = {kind: "%s_%s" % (db.name, kind) for kind in ("role", "responder", "purge", "monitor", "app")}
         db.sql("".join("CREATE ROLE %s;" % role for role in roles.values()))
         self.addCleanup(db.sql, "DROP OWNED BY {0}; DROP ROLE {0}".format(", ".join(roles.values())))
@@ -47,3 +45,6 @@ class Privileges(unittest.TestCase):
 
     def test_from_1_2(self):
         self.upgrade_from(40)
+
+    def test_from_1_3(self):
+        self.upgrade_from(44)

@@ -1,11 +1,11 @@
-"""Release 1.2.0 and the current programs forward each other's lists, replay each other's spool files, and agree on the keys."""
+"""The current programs forward the lists that release 1.2.0 has stored or spooled, and agree on the keys."""
 import json
 import pathlib
 import subprocess
 
 import hook
 import releases
-from graph_case import ONE, TWO, Graph, notification, tokens
+from graph_case import TWO, Graph, notification, tokens
 
 
 @hook.slow
@@ -15,27 +15,25 @@ class Lists(Graph):
         self.old = releases.released("v40")
         if isinstance(self.old, str):
             self.skipTest(self.old)
+        self.db = releases.database(self, 40)
 
-    def exchange(self, writer, reader, body, spooled):
-        """Returns the forwards that reader makes of what writer took."""
+    def upgrade_with_a_list(self, outcome):
+        elements, envelope = [notification(n, TWO) for n in range(2)], {"validationTokens": tokens(1)}
+        body = {"value": elements, **envelope}
         text = "spool = %s/spool\n%s" % (self.dir, self.section())
         self.configure(text)
-        if spooled:
+        if outcome == "spooled":
             pathlib.Path(self.conf).write_text("database = host=%s dbname=none\n%s" % (hook.NOWHERE, text))
-        self.assertAnswer(hook.cgi(self.env, *self.request(body), program=writer.responder), 200, "spooled" if spooled else "accepted")
+        self.assertAnswer(hook.cgi(self.env, *self.request(body), program=self.old.responder), 200, outcome)
         self.configure(text)
-        for command in "worker", "dispatch":
-            subprocess.run([reader.operator, command, "--drain"], env=self.env, capture_output=True, check=True)
-        self.assertAnswer(hook.cgi(self.env, *self.request(body), program=reader.responder), 200, "duplicate")
-        forwards = [json.loads(request.body) for request in self.app.requests]
-        self.app.requests.clear()
-        return forwards
+        for command in ("migrate",), ("worker", "--drain"), ("dispatch", "--drain"):
+            subprocess.run([hook.OPERATOR, *command], env=self.env, capture_output=True, check=True)
+        self.assertAnswer(hook.cgi(self.env, *self.request(body)), 200, "duplicate")
+        self.assertCountEqual([json.loads(request.body) for request in self.app.requests],
+                              [{"value": [element], **envelope} for element in elements])
 
-    def test_both_directions(self):
-        for n, (writer, reader, secrets, spooled) in enumerate((
-                (self.old, releases.NEW, (TWO, TWO), False), (self.old, releases.NEW, (TWO, TWO), True),
-                (releases.NEW, self.old, (TWO, ONE), False), (releases.NEW, self.old, (TWO, TWO), True))):
-            elements = [notification((n, i), secret) for i, secret in enumerate(secrets)]
-            envelope = {"validationTokens": tokens(1 if writer == self.old else 3)}
-            self.assertCountEqual(self.exchange(writer, reader, {"value": elements, **envelope}, spooled),
-                                  [{"value": [element], **envelope} for element in elements])
+    def test_stored(self):
+        self.upgrade_with_a_list("accepted")
+
+    def test_spooled(self):
+        self.upgrade_with_a_list("spooled")
