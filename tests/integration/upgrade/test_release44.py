@@ -1,0 +1,479 @@
+"""Release 1.3.0, whose schema version is 44. Its responders and the current ones run on both schemas. Its other programs
+find no queue after migrate, and harm nothing."""
+import collections
+import json
+import os
+import pathlib
+import re
+import subprocess
+import threading
+import time
+
+import hook
+import receiver
+import releases
+import senders
+from forward_case import STRIPE, Forward, event
+from releases import NEW
+from simulated_time import DAY, HOUR, age
+
+NOW = int(time.time())
+ORDER = "order = body:object"
+LATEST = ORDER, "latest = on"
+SIGNED = "secret = whsec_" + receiver.KEY
+
+
+def event_id(request):
+    return request.headers.get("Hookonce-Event-Id") or request.headers["Idempotency-Key"].strip('"')
+
+
+def confirm(request):
+    return 200, {"Hookonce-Applied": request.headers["Hookonce-Key"], "Hookonce-Library": "test/1.3.0; function"}, b""
+
+
+@hook.slow
+class Release(releases.SideBySide):
+    """On the data of schema version 12, which release 1.3.0 has migrated, with the privileges of its roles.sql."""
+    left, release = "v12", "v44"
+    has_unreachable_sink = False
+
+    def setUp(self):
+        super().setUp()
+        self.assertIn("at version 44,", self.call("migrate").stdout)
+        self.url = self.grant_as_release()
+        self.configure(self.url)
+
+    def test_keys_of_the_new_responder(self):
+        """On both schemas, the release knows again what the current responder took."""
+        old, new = self.responder_of(self.programs), self.responder_of(NEW)
+        for name in "before", "after":
+            for endpoint, request in self.one_of_each_provider(name).items():
+                self.assertEqual((endpoint, new.request(*request).status, old.request(*request).word), (endpoint, 200, "duplicate"))
+            self.migrate()
+
+    def test_rows(self):
+        """The current programs say of every kind of row what the release said."""
+        said = json.loads(json.dumps(self.said_of_rows()))
+        self.migrate()
+        self.programs = NEW
+        self.assertEqual(list(releases.lost(said, json.loads(json.dumps(self.said_of_rows())))), [])
+
+    def test_spool(self):
+        """Each release replays the other's spool files, and then knows their events as duplicates."""
+        spool = "spool = %s/spool\n" % self.dir
+        for name, writer, reader in ("new", NEW, self.programs), ("old", self.programs, NEW):
+            body = hook.event(name, "push", {"id": name})
+            request = {**hook.variables(body, path="/deploys"), **senders.github("a secret's text", body, 0, name)}, body
+            self.configure("host=%s dbname=none" % hook.NOWHERE, spool)
+            self.assertAnswer(hook.cgi(self.env, *request, program=writer.responder), 200, "spooled")
+            self.configure(self.url, spool)
+            subprocess.run([reader.operator, "worker", "--drain"], env=self.env, capture_output=True, check=True)
+            self.assertEqual([os.listdir("%s/spool/%s" % (self.dir, part)) for part in ("new", "retry", "bad")], [[], [], []])
+            self.assertEqual(self.db.count("members", "id = '%s'" % name), 1)
+            self.assertAnswer(hook.cgi(self.env, *request, program=reader.responder), 200, "duplicate")
+            self.migrate()
+
+    def start_services(self, programs):
+        return [self.start(programs.operator, command, stderr=self.r.log_file) for command in ("worker", "dispatch")]
+
+    def stop(self, processes):
+        for process in processes:
+            process.terminate()
+        self.assertEqual([process.wait(hook.PATIENCE) for process in processes], [0] * len(processes), self.r.log[-4000:])
+
+    def restart(self):
+        """As systemd does it: the socket stays open."""
+        self.stop(self.r.processes + self.services)
+        self.r.processes = [subprocess.Popen([NEW.responder], env=self.env, stdin=self.r.listener, stderr=self.r.log_file) for _ in range(2)]
+        self.services = self.start_services(NEW)
+
+    def upgrade_under_load(self, first, second):
+        """Every payment is booked and announced once. Each of two forwards, one of them ordered, confirms each event, and
+        gets it a second time only after a failure."""
+        requests = collections.defaultdict(list)
+
+        def route(request):
+            keys = requests[request.path, event_id(request)]
+            keys.append(request.headers["Hookonce-Key"])
+            return 500 if event_id(request).endswith("_7") and len(keys) == 1 else confirm(request)
+
+        def upgrade():
+            hook.wait_for(lambda: requests, 60, "the release's dispatcher")
+            first()
+            enough = self.db.count("webhook_inbox") + 50
+            hook.wait_for(lambda: self.db.count("webhook_inbox") >= enough, 120, "deliveries between the two steps")
+            second()
+
+        app = receiver.Route(route)
+        self.addCleanup(app.close)
+        conf = pathlib.Path(self.conf)
+        conf.write_text(re.sub(r"(?m)^\[endpoint (billing|later)\]$", r"\g<0>\nforward = \1-app", conf.read_text())
+                        + "[sink billing-app]\nurl = {0}/a\nonce = on\n[sink later-app]\nurl = {0}/b\nonce = on\norder = all\n".format(app.url))
+        self.r = self.responder_of(self.programs, self.programs)
+        self.services = self.start_services(self.programs)
+        responses = self.send_meanwhile(self.r, upgrade)
+        hook.wait_for(lambda: not self.db.count("webhook_inbox", "event_id LIKE 'up_%' AND processed_at IS NULL")
+                      and not self.db.count("outbox", "idempotency_key LIKE 'webhook:up_%' AND published_at IS NULL"), 120, "the backlog")
+        self.stop(self.services)
+
+        once = dict.fromkeys(responses, 1)
+        self.assertEqual([a for each in responses.values() for a in each if a.status != 200], [])
+        self.assertEqual({name: sum(a.word != "duplicate" for a in each) for name, each in responses.items()}, once)
+        self.assertEqual(collections.Counter(name for name, in self.db.sql("SELECT invoice_id FROM ledger_entries WHERE event_id LIKE 'up_%'")), once)
+        self.assertEqual(collections.Counter(re.findall(r"(?m)^webhook:(up_\w+):", pathlib.Path(self.sent).read_text())), once)
+        forwarded = {(("/a", "/b")[n % 3], name): 1 + (n == 7) for name in responses if (n := int(name.split("_")[2])) % 3 < 2}
+        self.assertEqual({to: len(keys) for to, keys in requests.items() if to[1] in responses}, forwarded)
+        self.assertEqual([to for to, keys in requests.items() if len(set(keys)) > 1], [])
+        for sender in range(4):
+            ordered = [int(name.split("_")[2]) for path, name in requests if path == "/b" and name.startswith("up_%d_" % sender)]
+            self.assertEqual(ordered, sorted(ordered))
+
+    def test_migrate_and_then_restart_under_load(self):
+        self.upgrade_under_load(self.migrate, self.restart)
+
+    def test_restart_and_then_migrate_under_load(self):
+        self.upgrade_under_load(self.restart, self.migrate)
+
+
+@hook.slow
+class Queue(Forward):
+    """The release's own programs fill the queue. Every program but migrate has only the privileges of the release's roles.sql."""
+
+    def setUp(self):
+        super().setUp()
+        self.release = releases.released("v44")
+        if isinstance(self.release, str):
+            self.skipTest(self.release)
+        self.db = releases.database(self, 44)
+        self.roles = {kind: self.role()[1] for kind in ("role", "responder", "purge", "monitor", "app")}
+        hook.psql(self.db.url, "".join("\\set %s %s\n" % pair for pair in self.roles.items())
+                  + pathlib.Path(self.release.operator, "../../db/roles.sql").resolve().read_text())
+        self.responder_program = self.release.responder
+        self.responses = {}  # by event id; 200 otherwise
+        self.app.answer = lambda request: self.responses.get(event_id(request), 200)
+        os.mkdir(self.dir + "/tenants", 0o700)
+        for tenant in "acme", "bolt", "cork":
+            pathlib.Path(self.dir, "tenants", tenant).touch(0o600)
+            pathlib.Path(self.dir, "tenants", tenant).write_text(hook.SECRET + tenant)
+
+    def url(self, kind):
+        return self.db.url.replace("user=postgres", "user=" + self.roles[kind])
+
+    def configure(self, text):
+        super().configure(text)
+        conf = pathlib.Path(self.conf)
+        conf.write_text(conf.read_text().replace(self.db.url, self.url("responder") + "\ndrain = off"))
+
+    def forward_tenants(self, *keys):
+        self.configure("[endpoint shops]\npath = /{tenant}\nprovider = stripe\nsecret = file:%s/tenants/{tenant}\nforward = app\n"
+                       "[sink app]\nurl = %s/{tenant}\n%s\n" % (self.dir, self.app.url, "\n".join(keys)))
+
+    def arrive(self, *names, tenant=None):
+        """An event such as b2 is about the object b, and happened at the time 2."""
+        for name in names:
+            body = event(name, object=name[0], created=NOW - 100 + int(name[1]))
+            variables = hook.signed(body, hook.SECRET + tenant, path="/" + tenant) if tenant else hook.signed(body)
+            self.assertAnswer(hook.cgi(self.env, variables, body, program=self.responder_program), 200, "accepted")
+
+    def write_messages(self, *names):
+        self.db.sql("INSERT INTO outbox (aggregate_type, aggregate_id, event_type, payload, idempotency_key) VALUES "
+                    + ", ".join("('Order', '{0[0]}', 'Paid{0}', '{{\"a\": 1}}', '{0}')".format(name) for name in names))
+
+    def attempt(self, programs, *args, role="role"):
+        return subprocess.run([programs.operator, *args, "--database", self.url(role) if role else self.db.url], env=self.env,
+                              stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=hook.PATIENCE)
+
+    def succeed(self, programs, *args, **more):
+        run = self.attempt(programs, *args, **more)
+        self.assertEqual(run.returncode, 0, run)
+        return run.stdout
+
+    def old(self, *args, **more):
+        return self.succeed(self.release, *args, **more)
+
+    def cli(self, *args, **more):
+        return self.succeed(NEW, *args, **more)
+
+    def sent(self, *args):
+        return [event_id(request) for request in self.dispatch(*args)]
+
+    def migrate(self):
+        """Every message keeps its id and its key, and every delivery its attempts."""
+        kept = ("SELECT id, idempotency_key, published_at, delivered_to, confirmed_at, q.sink, q.attempts, q.first_sent_at"
+                "  FROM outbox LEFT JOIN hookonce_queue AS q ON message_id = id ORDER BY id, q.sink",
+                "SELECT * FROM hookonce_attempts ORDER BY 1, 2", "SELECT * FROM hookonce_applied ORDER BY 1")
+        before = [self.db.sql(query) for query in kept]
+        self.assertIn("upgraded from version 44", self.cli("migrate", role=None))
+        self.assertEqual([self.db.sql(query) for query in kept], before)
+
+    def states(self):
+        return dict(self.db.sql("SELECT coalesce(source_event_id, idempotency_key), state FROM hookonce_queue JOIN outbox ON id = message_id"))
+
+    def requests_for(self, name):
+        return [request for request in self.app.requests if event_id(request) == name]
+
+    def start_old_dispatcher(self, *names):
+        """Returns it, once the route has a request for each of these events. The route responds after self.respond.set()."""
+        self.respond, answer = threading.Event(), self.app.answer
+        self.addCleanup(self.respond.set)
+        self.app.answer = lambda request: self.respond.wait(hook.PATIENCE) and answer(request)
+        self.log = pathlib.Path(self.dir, "dispatcher.log")
+        with open(self.log, "w") as log:
+            process = subprocess.Popen([self.release.operator, "dispatch", "--database", self.url("role")], env=self.env, stderr=log)
+        self.addCleanup(lambda: (process.kill(), process.wait()))
+        hook.wait_for(lambda: all(map(self.requests_for, names)), 60, "the attempts")
+        return process
+
+    def fail_for_long(self):
+        """Runs the release's dispatcher, and extends each backoff, so that no stall makes a retry due."""
+        self.old("dispatch", "--drain")
+        self.db.sql("UPDATE hookonce_queue SET available_at = now() + interval '30 min', outage = NULL"
+                    " WHERE attempts > 0 AND available_at BETWEEN 'epoch' AND '9000-01-01'")
+
+    def listed(self, programs):
+        rows = json.loads(self.succeed(programs, "list", "--json"))
+        return {row["event_id"]: (row["state"], row["attempts"], row["last_error"]) for row in rows}
+
+    # Each state
+
+    def test_unordered(self):
+        self.forward()
+        self.responses = {"r1": 500, "d1": 422}
+        self.arrive("d1")
+        self.old("dispatch", "--drain", "--max-attempts", "1")
+        self.arrive("f1", "r1")
+        self.fail_for_long()
+        self.arrive("p1")
+        self.forward("delay = 1h")
+        self.arrive("l1")
+        listed, due = self.listed(self.release), "SELECT event_id, state, available_at FROM hookonce_forwards ORDER BY id"
+        times = self.db.sql(due)
+        self.migrate()
+        self.assertEqual(self.states(), {"d1": "dead", "r1": "retrying", "p1": "pending", "l1": "pending"})
+        self.assertEqual((self.listed(NEW), self.db.sql(due)), (listed, times))
+        self.responses = {}
+        self.assertEqual(self.sent(), ["p1"])
+        age(self.db, 2 * HOUR)
+        self.assertCountEqual(self.sent(), ["r1", "l1"])
+        self.cli("forward", "retry", "--yes")
+        self.assertEqual((self.sent(), self.states()), (["d1"], {}))
+        for name in "r1", "d1":
+            self.assertEqual(len({request.headers["Hookonce-Key"] for request in self.requests_for(name)}), 1)
+        self.assertEqual(self.db.one("SELECT attempts FROM hookonce_forwards WHERE event_id = 'r1'"), "2")
+
+    def test_ordered(self):
+        self.forward(ORDER)
+        self.responses = {"r1": 500, "d1": 422}
+        self.arrive("d1", "d2")
+        self.old("dispatch", "--drain", "--max-attempts", "1")
+        self.arrive("r1", "r2")
+        self.fail_for_long()
+        self.arrive("p1", "p2", "p3", "r3", "d3")
+        listed = self.listed(self.release)
+        self.migrate()
+        self.assertEqual(self.listed(NEW), listed)
+        self.responder_program = NEW.responder
+        self.arrive("p4", "r4", "d4")
+        self.responses = {}
+        self.assertEqual(self.sent(), ["p1", "p2", "p3", "p4"])
+        self.assertEqual(self.states(), {"d1": "dead", "r1": "retrying", **dict.fromkeys(("d2", "d3", "d4", "r2", "r3", "r4"), "blocked")})
+        age(self.db, HOUR)
+        self.assertEqual(self.sent(), ["r1", "r2", "r3", "r4"])
+        self.cli("forward", "skip", "--state", "dead-lettered", "--yes")
+        self.assertEqual(self.sent(), ["d2", "d3", "d4"])
+
+    def test_lease_of_a_dispatcher_that_died(self):
+        self.forward(ORDER)
+        self.arrive("a1", "a2")
+        dispatcher = self.start_old_dispatcher("a1")
+        dispatcher.kill()
+        dispatcher.wait()
+        self.respond.set()
+        self.migrate()
+        self.assertEqual((self.sent(), self.states()), ([], {"a1": "sending", "a2": "blocked"}))
+        age(self.db, HOUR)
+        self.assertEqual(self.sent(), ["a1", "a2"])
+        self.assertEqual(len({request.headers["Hookonce-Key"] for request in self.requests_for("a1")}), 1)
+
+    def test_held_tenants(self):
+        """The release has parked the deliveries of a tenant that is gone and of one that is paused."""
+        self.forward_tenants(ORDER)
+        self.responses = {"a1": 410}
+        self.old("forward", "pause", "app/bolt", "--note", "moving")
+        self.arrive("a1", tenant="acme")
+        self.old("dispatch", "--drain")
+        self.arrive("a2", "x1", tenant="acme")
+        self.arrive("a3", "a4", tenant="bolt")
+        self.old("dispatch", "--drain")
+        self.assertGreaterEqual(self.db.count("hookonce_queue", "available_at < 'epoch'"), 2)
+        self.arrive("a5", "a6", tenant="cork")
+        self.migrate()
+        self.responses = {}
+        age(self.db, HOUR)
+        self.assertEqual(self.sent(), ["a5", "a6"])
+        self.cli("forward", "resume", "app/bolt")
+        self.assertEqual([(request.path, event_id(request)) for request in self.dispatch()], [("/bolt", "a3"), ("/bolt", "a4")])
+        self.cli("forward", "resume", "app/acme")
+        self.assertEqual(sorted(self.sent(), key=lambda name: name[0]), ["a1", "a2", "x1"])
+
+    def test_a_parked_forward_has_not_failed(self):
+        """The release gave it the pause's text as its error."""
+        self.forward()
+        self.old("forward", "pause", "app", "--note", "moving")
+        self.arrive("a1")
+        self.old("dispatch", "--drain")
+        self.assertEqual(self.db.count("hookonce_queue", "available_at < 'epoch' AND last_error IS NOT NULL"), 1)
+        self.migrate()
+        self.assertEqual(self.sent(), [])
+        self.cli("forward", "resume", "app")
+        self.assertEqual(self.listed(NEW), {"a1": ("waiting", 0, None)})
+        self.assertEqual(self.sent(), ["a1"])
+
+    def test_messages(self):
+        """One is withheld by a changed filter, one has reached one of its two sinks, and one is not routed yet."""
+        self.configure(STRIPE + self.sink("crm", SIGNED) + self.sink("mail", SIGNED))
+        both = pathlib.Path(self.conf).read_text()
+        self.app.answer = lambda request: 500 if request.path == "/crm" else 200
+        self.write_messages("w1", "w2", "r1")
+        self.fail_for_long()
+        pathlib.Path(self.conf).write_text(both.replace("[sink crm]\n", "[sink crm]\nevent_type = Paidw2\nevent_type = Paidr1\nevent_type = Paidn1\n"))
+        self.old("dispatch", "--drain")
+        self.write_messages("n1")
+        self.migrate()
+        self.assertEqual(self.states(), {"w1": "withheld", "w2": "blocked", "r1": "retrying"})
+        self.app.answer = lambda request: 200
+        age(self.db, HOUR)
+        self.assertCountEqual([(request.path, event_id(request)) for request in self.dispatch()], [("/crm", "r1"), ("/crm", "n1"), ("/mail", "n1")])
+        pathlib.Path(self.conf).write_text(both)
+        self.assertEqual([(request.path, event_id(request)) for request in self.dispatch()], [("/crm", "w1"), ("/crm", "w2")])
+        self.assertEqual(self.db.count("outbox", "delivered_to @> '{crm,mail}' AND published_at IS NOT NULL"), 4)
+
+    def test_latest(self):
+        """Forwards of either release supersede those of the other, and an operator's choice still overrules latest."""
+        self.forward(*LATEST)
+        self.responses = {"r1": 500}
+        self.arrive("o1", "o2", "s2", "r1")
+        self.fail_for_long()
+        self.old("retry", "--ignored", "o1", "--yes")
+        self.arrive("a1", "b2", "c1", "c2")
+        self.migrate()
+        self.arrive("a2", "s1")
+        self.responder_program = NEW.responder
+        self.arrive("b1", "r2")
+        self.assertCountEqual(self.sent(), ["o1", "a2", "b2", "c2", "r2"])
+        self.assertCountEqual(self.forwards("skipped_at IS NOT NULL"), ["r1", "a1", "c1", "s1", "b1"])
+        self.assertCountEqual(self.db.sql("SELECT source_event_id FROM outbox WHERE superseded"), [("r1",), ("a1",), ("c1",), ("s1",), ("b1",)])
+
+    def test_marks_and_what_is_known_of_a_route(self):
+        """A marked forward is not sent again. A route that has confirmed before gets a retry if it does not, instead of a dead letter."""
+        self.forward("once = on")
+        self.app.answer = lambda request: confirm(request) if event_id(request) == "c1" else 500
+        self.arrive("c1", "m1", "m2")
+        self.fail_for_long()
+        once = "BEGIN; SELECT hookonce_once('app', '%s'); COMMIT;"
+        self.assertEqual(hook.psql(self.url("app"), once % "m1"), [("t",)])
+        known = "SELECT name, confirmed, library, route, probe_status FROM hookonce_sinks"
+        before = self.db.sql(known)
+        self.assertEqual(before[0][:3], ("app", "t", "test/1.3.0; function"))
+        self.migrate()
+        self.assertEqual(self.db.sql(known), before)
+        self.assertEqual([hook.psql(self.url("app"), once % name) for name in ("m1", "m2")], [[("f",)], [("t",)]])
+        self.app.answer = lambda request: 200
+        self.arrive("u1")
+        age(self.db, HOUR)
+        self.assertEqual((self.sent(), self.states()), (["u1"], {"u1": "retrying"}))
+
+    # The release's programs after migrate
+
+    def finish_during_migrate(self, *names):
+        """The release's dispatcher has begun these attempts before migrate, and ends them afterwards."""
+        dispatcher = self.start_old_dispatcher(*names)
+        self.migrate()
+        self.respond.set()
+        hook.wait_for(lambda: self.log.read_text().count(" attempt=1") >= len(names), 60, "the results")
+        dispatcher.terminate()
+        dispatcher.wait(hook.PATIENCE)
+        self.assertEqual(self.db.count("hookonce_queue", "lease_token IS NOT NULL"), 0, self.log.read_text())
+
+    def test_running_attempts_that_succeed(self):
+        self.configure(STRIPE + "forward = app\n" + self.sink("app", *LATEST) + self.sink("crm", SIGNED))
+        self.app.answer = lambda request: confirm(request) if request.path == "/app" else 200
+        self.arrive("a1")
+        self.write_messages("m1", "m2")
+        self.finish_during_migrate("a1", "m1")
+        self.assertEqual(self.db.sql("SELECT delivered_to, attempts FROM outbox WHERE published_at IS NOT NULL ORDER BY id"), [("{app}", "1"), ("{crm}", "1")])
+        self.arrive("a2")
+        age(self.db, HOUR)
+        self.assertCountEqual(self.sent(), ["a2", "m2"])
+
+    def test_running_attempt_that_fails(self):
+        self.forward(ORDER)
+        self.responses = {"a1": 500}
+        self.arrive("a1", "a2")
+        self.finish_during_migrate("a1")
+        self.assertEqual(self.db.sql("SELECT attempt, status FROM hookonce_attempts"), [("1", "500")])
+        self.responses = {}
+        age(self.db, HOUR)
+        self.assertEqual(self.sent(), ["a1", "a2"])
+        self.assertEqual(self.db.sql("SELECT attempt, status FROM hookonce_attempts"), [("1", "500")])
+
+    def test_its_commands_harm_nothing(self):
+        """Not even as the owner, and when every event is old enough to be purged."""
+        self.configure(STRIPE + "forward = app\n" + self.sink("app", ORDER) + self.sink("crm", SIGNED, "idempotency_window = off"))
+        self.responses = {"d1": 422, "r1": 500, "m1": 500}
+        self.arrive("d1")
+        self.old("dispatch", "--drain", "--max-attempts", "1")
+        self.arrive("f1", "r1", "r2")
+        self.write_messages("m1", "m2")
+        self.fail_for_long()
+        self.migrate()
+        self.arrive("p1")
+        self.write_messages("n1")
+        self.responses = {}
+        age(self.db, 50 * DAY)
+        state = ("SELECT * FROM hookonce_queue ORDER BY 1", "SELECT * FROM outbox WHERE source_event_id IS DISTINCT FROM 'f1' ORDER BY id",
+                 "SELECT event_id, payload, raw_body, request FROM webhook_inbox WHERE event_id <> 'f1' ORDER BY 1",
+                 "SELECT oid, relfilenode::text FROM pg_class UNION ALL SELECT oid, md5(prosrc) FROM pg_proc"
+                 " UNION ALL SELECT oid, tgname FROM pg_trigger ORDER BY 1")
+        before, requests = {query: self.db.sql(query) for query in state}, len(self.app.requests)
+        for line in ("dispatch --drain", "worker --drain",
+                     "retry --yes", "retry d1 --yes", "retry --processed f1 --yes",
+                     "forward retry --yes", "forward replay --forward app --since 60d --yes", "forward skip --yes",
+                     "outbox retry --yes", "outbox skip --yes", "migrate",
+                     "purge --payload 1d --keys 40d", "purge --dead-lettered 40d --outbox 1d"):
+            with self.subTest(line):
+                run = self.attempt(self.release, *line.split(), role=None)
+                self.assertNotIn("usage", run.stderr)
+                self.assertEqual(([query for query in state if self.db.sql(query) != before[query]], len(self.app.requests)), ([], requests), run)
+        self.cli("forward", "retry", "--yes")
+        self.assertCountEqual(self.sent(), ["d1", "r1", "r2", "p1", "m1", "m2", "n1"])
+
+    def test_its_skip_discards_only_what_it_names(self):
+        """And the next forward of the aggregate gets its turn."""
+        self.forward(ORDER)
+        self.responses = {"d1": 422, "r1": 500}
+        self.arrive("d1", "d2")
+        self.old("dispatch", "--drain", "--max-attempts", "1")
+        self.arrive("r1", "r2")
+        self.fail_for_long()
+        self.migrate()
+        self.arrive("p1")
+        self.old("skip", "--state", "retrying", "--note", "x", "--yes")
+        self.assertEqual(self.forwards("skipped_at IS NOT NULL"), ["r1"])
+        self.assertCountEqual(self.sent(), ["r2", "p1"])
+        self.old("skip", "d1", "--note", "x", "--yes")
+        self.assertEqual((self.sent(), self.states()), (["d2"], {}))
+
+    def test_purge_and_monitor_roles(self):
+        self.forward(ORDER)
+        self.arrive("a1")
+        self.old("dispatch", "--drain")
+        self.migrate()
+        self.arrive("a2")
+        self.assertEqual(self.sent(), ["a2"])
+        self.arrive("a3")
+        self.assertEqual(json.loads(self.attempt(NEW, "status", "--json", role="monitor").stdout).get("error"), None)
+        age(self.db, 50 * DAY)
+        self.cli("purge", role="purge")
+        self.assertEqual(self.db.sql("SELECT event_id FROM webhook_inbox WHERE raw_body IS NOT NULL"), [("a3",)])
+        self.assertEqual(self.db.count("outbox", "response IS NOT NULL"), 0)
