@@ -115,6 +115,21 @@ create_tables() {
     : >$state/installed
 }
 
+# After an update. A database that has become empty has no version, and is left alone.
+upgrade_tables() {
+    bin/hookonce status --json 2>/dev/null | grep -q '^{"error":"schema_too_old","tables":[1-9]' || return
+    if result=$(bin/hookonce migrate 2>&1); then
+        say "$result"
+    else
+        ! $checks || say "nothing is sent until the database is migrated, which has failed: ${result#hookonce: }"
+        return 1
+    fi
+}
+
+work() {
+    bin/hookonce worker --drain --max-time 50s 2>>$log
+}
+
 repair_mode 600 '0$' .hookonce.conf hookonce.log
 if [ "$(pwd -P)" != "$(cd && pwd -P)" ]; then
     echo "hookonce: the archive is in $PWD, but belongs in the home directory, $HOME."
@@ -132,7 +147,7 @@ prepare_web
 create_tables
 
 # The check at the end reports what makes the first two fail.
-bin/hookonce worker --drain --max-time 50s 2>>$log
+work || { upgrade_tables && work; }
 bin/hookonce alerts run 2>>$log
 if [ -e $state/installed ] && is_due purge 86400; then
     bin/hookonce purge "$@" >/dev/null

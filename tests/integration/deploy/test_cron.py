@@ -14,6 +14,7 @@ import unittest
 import app_databases
 import guides
 import hook
+import releases
 import servers
 from debian_server import DebianServer
 
@@ -129,6 +130,31 @@ class Account(unittest.TestCase):
         self.db.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public")  # as before a restore
         self.assertIn("migrate", self.cron(now=50 * 3600))
         self.assertEqual((self.cron(now=50 * 3600 + 60), self.db.count("pg_tables", "schemaname = 'public'")), ("", 0))
+
+    def downgrade(self):
+        """Leaves an installation as release 1.3.0 has it."""
+        self.cron()
+        self.db.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public; GRANT USAGE ON SCHEMA public TO PUBLIC;" + releases.migrations(44))
+        self.db.sql("INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload) VALUES ('stripe', 'billing', 'evt_1', 'a', '{}')")
+
+    def test_an_update_migrates(self):
+        self.downgrade()
+        self.assertRegex(self.cron(now=60), "^hookonce: applied .* upgraded from version 44\n$")
+        self.assertEqual((self.db.count("webhook_inbox", "processed_at IS NOT NULL"), self.cron(now=120)), (1, ""))
+
+    def test_an_update_without_the_right_to_migrate(self):
+        self.downgrade()
+        role = self.db.name + "_site"
+        self.db.sql("CREATE ROLE {0} LOGIN; GRANT SELECT ON ALL TABLES IN SCHEMA public TO {0}".format(role))
+        self.addCleanup(self.db.sql, "DROP OWNED BY {0}; DROP ROLE {0}".format(role))
+        self.conf.write_text(self.conf.read_text().replace("user=postgres", "user=" + role))
+        self.assertRegex(self.cron(now=900), "(?s)nothing is sent until .* the tables belong to the role postgres.*CRITICAL")
+        self.assertEqual((self.cron(now=960), self.db.one("SELECT max(version) FROM hookonce_versions")), ("", "44"))
+
+    def test_a_restore_in_progress_is_not_migrated(self):
+        self.downgrade()
+        self.db.sql("DELETE FROM hookonce_versions")
+        self.assertEqual((self.cron(now=60), self.db.count("hookonce_versions")), ("", 0))
 
     def test_an_upload_in_text_mode(self):
         for program, now, code in (self.root / "cgi-bin/hookonce.fcgi", 0, 0), (self.home / "bin/hookonce", 900, 1):
