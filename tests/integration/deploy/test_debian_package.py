@@ -2,6 +2,7 @@
 Without it, the web servers go on."""
 import glob
 import os
+import pathlib
 import shutil
 import subprocess
 import tempfile
@@ -9,6 +10,7 @@ import unittest
 
 import guides
 import hook
+import releases
 
 
 @hook.slow
@@ -57,6 +59,74 @@ class Removed(unittest.TestCase):
             with open(self.etc + "/nginx/nginx.conf", "w") as f:
                 f.write("pid /run/pid; error_log stderr; events { }\nhttp { access_log off; server { listen unix:/run/sock;\n  include snippets/hookonce.conf;\n} }\n")
             self.run_("sh hookonce.postrm purge; mkdir -p /var/lib/nginx /var/log/nginx; nginx -t")
+
+
+@hook.slow
+@unittest.skipIf(os.geteuid() != 0 or subprocess.run(["unshare", "-m", "true"], capture_output=True).returncode, "this takes the right to mount")
+class Upgraded(unittest.TestCase):
+    """postinst, in a system whose /etc is a directory of the test and whose local server is the test's. The programs' user is nobody."""
+
+    def setUp(self):
+        self.etc = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.etc.chmod(0o755)
+        (self.etc / "bin").mkdir()
+        for file, directory in ("/etc/passwd", ""), ("/etc/group", ""), (hook.OPERATOR, "bin"):
+            shutil.copy(file, self.etc / directory)
+        server = hook.server_session(hook.CONNINFO)
+        server.run("CREATE ROLE nobody LOGIN; CREATE ROLE other")
+        self.addCleanup(server.run, "DROP ROLE nobody, other")
+
+    def site(self, owner="postgres", schema="", file="hookonce.conf"):
+        """An inbox of release 1.3.0; without an owner, an empty database."""
+        db = hook.Database(migrate=False)
+        self.addCleanup(db.close)
+        if owner:
+            db.sql("CREATE SCHEMA IF NOT EXISTS {0}; GRANT ALL ON SCHEMA {0} TO PUBLIC; SET search_path = {0}; SET ROLE {1};".format(schema or "public", owner)
+                   + releases.migrations(44) + "GRANT SELECT ON ALL TABLES IN SCHEMA %s TO nobody; RESET ROLE" % (schema or "public"))
+        conf = self.etc / file
+        conf.parent.mkdir(parents=True, exist_ok=True)
+        conf.write_text("database = postgresql:///%s\n%s\n[endpoint a]\npath = /a\nprovider = stripe\nsecret = %s\n"
+                        % (db.name, schema and "schema = " + schema, hook.SECRET))
+        conf.chmod(0o600)
+        shutil.chown(conf, "nobody")
+        return db
+
+    def upgrade(self):
+        """Returns what it printed as errors."""
+        script = ('mount --bind "$0" /etc; mount -t tmpfs tmpfs /run; ln -s "$1" /run/postgresql;'
+                  'PATH=/etc/bin:$PATH sh hookonce.postinst configure 1.3.0')
+        run = subprocess.run(["unshare", "-m", "sh", "-ec", script, self.etc, hook.SERVER + "/sock"], env=hook.environment(),
+                             cwd=os.path.join(hook.ROOT, "httpd-conf/packaging/debian"), capture_output=True, text=True, timeout=hook.PATIENCE)
+        self.assertEqual(run.returncode, 0, run)
+        return run.stderr
+
+    def version(self, db):
+        """The schema version, and the owner of the newest table."""
+        return db.sql("SELECT max(version), (SELECT tableowner FROM pg_tables WHERE tablename = 'hookonce_unsettled') FROM hookonce_versions")[0]
+
+    def test_it_migrates_as_the_owner(self):
+        for owner, schema in ("postgres", ""), ("postgres", "hooks"), ("nobody", ""):
+            with self.subTest(owner, schema=schema):
+                db = self.site(owner, schema)
+                self.assertEqual((self.upgrade(), self.version(db)), ("", ("45", owner)))
+
+    def test_it_says_if_it_may_not(self):
+        db = self.site("other")
+        self.assertRegex(self.upgrade(), "(?s)belong to the role other.*/etc/hookonce.conf was not migrated.*hookonce migrate")
+        self.assertEqual(self.version(db), ("44", ""))
+
+    def test_it_creates_no_tables(self):
+        db = self.site(None)
+        self.assertIn("was not migrated", self.upgrade())
+        self.assertEqual(db.count("pg_tables", "schemaname = 'public'"), 0)
+
+    def test_directory_of_sites(self):
+        shop, empty = self.site("nobody", file="hookonce/sites/shop.conf"), self.site(None, file="hookonce/sites/empty.conf")
+        empty.sql("GRANT ALL ON SCHEMA public TO nobody")
+        self.assertIn("/etc/hookonce/sites was not migrated", self.upgrade())
+        self.assertEqual(empty.count("pg_tables", "schemaname = 'public'"), 0)
+        (self.etc / "hookonce/sites/empty.conf").unlink()
+        self.assertEqual((self.upgrade(), self.version(shop)), ("", ("45", "nobody")))
 
 
 @hook.slow
