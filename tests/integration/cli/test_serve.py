@@ -11,6 +11,7 @@ import unittest
 import foreground
 import hook
 import process_tree
+import releases
 from serving import PATH, STRIPE, ServeCase
 
 
@@ -43,6 +44,20 @@ class Serve(ServeCase):
         self.assertEqual([pid for pid in parts if process_tree.status(pid)], [])
         self.assertNotIn(secret, self.serve.output)
         self.says(3, "no configuration", "list")
+
+    @hook.slow
+    def test_it_migrates_an_inbox_of_the_previous_release(self):
+        """Without the right to do so, it says who has it, and only receives."""
+        self.db = releases.database(self, 44)
+        role = self.role()[1]
+        self.db.sql("GRANT ALL ON ALL TABLES IN SCHEMA public TO {0}; GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO {0};"
+                    "GRANT ALL ON ALL FUNCTIONS IN SCHEMA public TO {0}".format(role))
+        self.start(*STRIPE, "--database", self.db.url.replace("user=postgres", "user=" + role), "--forward", self.application.url, "--secret", hook.SECRET)
+        self.shown("the tables belong to the role postgres")
+        self.assertEqual((self.deliver("evt_1"), self.application.requests), ("accepted", []))
+        self.assertEqual(self.serve.interrupt(), 0)
+        self.start(*STRIPE, "--database", self.db.url, "--forward", self.application.url, "--secret", hook.SECRET)
+        self.shown("delivered .* evt_1")
 
     @hook.slow
     def test_secrets_leave_the_process_list(self):

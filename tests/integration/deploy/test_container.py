@@ -17,6 +17,7 @@ import hook
 import image
 import postgres
 import receiver
+import releases
 
 ROOT = pathlib.Path(hook.ROOT)
 SOURCE = ROOT / "httpd-conf/container"
@@ -123,6 +124,12 @@ class Container(unittest.TestCase):
         self.start_and_migrate(instance)
         self.succeeds(instance.exec("hookonce", "trigger", "github", "push"))
         self.assertEqual(self.db.sql("SELECT endpoint FROM webhook_inbox ORDER BY 1"), [("billing",), ("deploys",)])
+
+    def test_migrates_an_inbox_of_the_previous_release(self):
+        self.db.sql("BEGIN; SET LOCAL ROLE hookonce; %s; COMMIT" % releases.migrations(44))
+        self.start(self.instance())
+        hook.wait_for(lambda: self.db.count("hookonce_versions", "version = 45"), 40, "the migration")
+        self.assertEqual(self.deliver("evt_1"), (200, "processed"))
 
     def test_spools_through_an_outage_and_a_restart(self):
         """The first start is without a database too, and under a uid that the image does not know."""
