@@ -417,6 +417,28 @@ class Queue(Forward):
         self.assertEqual(self.sent(), ["a1", "a2"])
         self.assertEqual(self.db.sql("SELECT attempt, status FROM hookonce_attempts"), [("1", "500")])
 
+    def test_running_attempt_keeps_its_confirmation(self):
+        self.forward()
+        self.app.answer = confirm
+        self.arrive("a1")
+        self.finish_during_migrate("a1")
+        self.assertEqual(self.db.count("hookonce_forwards", "applied_at IS NOT NULL"), 1)
+
+    def test_running_attempt_that_fails_is_retrying(self):
+        self.forward()
+        self.responses = {"a1": 500}
+        self.arrive("a1")
+        self.finish_during_migrate("a1")
+        self.assertEqual(self.states(), {"a1": "retrying"})
+
+    def test_running_attempt_that_is_dead_lettered(self):
+        """The route has succeeded without a mark, so another attempt would repeat its effect."""
+        self.forward("once = on")
+        self.arrive("a1")
+        self.finish_during_migrate("a1")
+        age(self.db, HOUR)
+        self.assertEqual((self.sent(), self.states()), ([], {"a1": "dead"}))
+
     def test_its_commands_harm_nothing(self):
         """Not even as the owner, and when every event is old enough to be purged."""
         self.configure(STRIPE + "forward = app\n" + self.sink("app", ORDER) + self.sink("crm", SIGNED, "idempotency_window = off"))
