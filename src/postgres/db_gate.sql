@@ -32,14 +32,13 @@ SELECT 'webhook_inbox'::regclass,
 -- row-level security.
 -- The third column is the schema version. The first identifies the inbox for wake-ups (wake.h). The
 -- time of its installation is the same for every role and pooler, and survives a failover or a restore.
-SELECT concat(current_database(), ' ', (SELECT encode(timestamptz_send(min(applied_at)), 'hex')
-                                          FROM hookonce_versions)),
+SELECT concat(current_database(), ' ', encode(timestamptz_send(min(applied_at)), 'hex')),
        to_regclass('webhook_handlers')::oid,
-       CASE WHEN EXISTS (SELECT FROM hookonce_versions WHERE version >= $oldest)
-            THEN (SELECT max(version)::text FROM hookonce_versions)
-            WHEN EXISTS (SELECT FROM hookonce_versions) THEN 'the schema is too old: run hookonce migrate'
+       CASE WHEN max(version) >= $oldest THEN max(version)::text
+            WHEN count(*) > 0 THEN 'the schema is too old: run hookonce migrate'
             ELSE '9999999999' END::integer,
        (NULL::webhook_inbox).padding
+  FROM hookonce_versions
 
 -- name: db_gate_catalogue
 -- The same check for a role that sees no row of hookonce_versions, such as the purge role of
