@@ -1,14 +1,20 @@
 #include "db_pipeline.h"
 
+#include "common/clock.h"
 #include "db_abandon.h"
 #include "db_prepared.h"
 #include "postgres/fault.h"
 #include "sqlstate.h"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+
+enum { SEND_SLICE_MS = 100 };
 
 /* Returns rows that have no result yet; NULL without memory. */
 static struct db_rows *db_rows_new(const struct pq *pq)
@@ -54,20 +60,49 @@ void db_rows_free(struct db_rows *rows)
     free(rows);
 }
 
+/* Makes the socket block: a send for up to send_ms without progress, and a receive, which libpq
+ * tries after each partial send, as briefly as possible. Leaves it as it is on failure. */
+static void block_briefly(int fd, int flags, int send_ms)
+{
+    const struct timeval send = {.tv_usec = 1 + send_ms * 1000L}, receive = {.tv_usec = 1};
+
+    if (setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &send, sizeof(send)) == 0 &&
+        setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &receive, sizeof(receive)) == 0)
+        fcntl(fd, F_SETFL, flags & ~O_NONBLOCK);
+}
+
+/* PQflush, but with few partial sends. After each, libpq moves all unsent data to the front of its
+ * buffer, which takes quadratic time if every send only fills the socket's buffer. libpq's own
+ * blocking mode would know no deadline. */
+static int flush_slice(struct db *db)
+{
+    const int fd = db->pq->PQsocket(db->conn), flags = fcntl(fd, F_GETFL);
+    int left = clock_left(db->deadline), more;
+
+    if (flags >= 0)
+        block_briefly(fd, flags, left < SEND_SLICE_MS ? left : SEND_SLICE_MS);
+    more = db->pq->PQflush(db->conn);
+    if (flags >= 0 && db->pq->PQsocket(db->conn) == fd)
+        fcntl(fd, F_SETFL, flags);
+    return more;
+}
+
 /* Sends what libpq has queued, and reads meanwhile, so that client and server never wait for each
  * other. */
 static enum status flush(struct db *db)
 {
     enum status status;
     short got;
-    int more;
+    int more = db->pq->PQflush(db->conn);
 
-    while ((more = db->pq->PQflush(db->conn)) > 0) {
+    while (more > 0) {
         status = session_wait(db, POLLIN | POLLOUT, &got);
         if (status != ST_OK)
             return status;
         if ((got & POLLIN) != 0 && !db->pq->PQconsumeInput(db->conn))
             return session_lost(db);
+        /* While results arrive, the server may be waiting for them to be read. */
+        more = (got & POLLIN) != 0 ? db->pq->PQflush(db->conn) : flush_slice(db);
     }
     return more < 0 ? session_lost(db) : ST_OK;
 }

@@ -1,11 +1,15 @@
-"""Times Pub/Sub's largest messages, which must be stored within the provider's timeout. Run it with pytest-3 -s."""
+"""Times Pub/Sub's largest messages, which must be stored within the provider's timeout, and forwarded bodies up to
+the largest max_body, whose CPU time per megabyte must not grow. Run it with pytest-3 -s."""
 import json
 import os
 import pathlib
 import random
+import resource
 import time
 
 import app_stores
+import health_case
+import hook
 import presets
 
 LARGEST = 10 << 20
@@ -40,3 +44,21 @@ class PubSub(app_stores.Case):
                 print("%s, %d bytes: %.2f s; CPU: responder %.2f s, PostgreSQL %.2f s"
                       % (name, len(data), time.monotonic() - began, cpu_seconds([self.r.pid]) - responder, cpu_seconds(backends) - database))
         self.assertEqual(self.db.count("webhook_inbox", "length(raw_body) > %d" % LARGEST), len(SHAPES))
+
+
+def children_seconds() -> float:
+    return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+
+
+class Forward(health_case.Case):
+    def test_cost_per_megabyte(self) -> None:
+        self.configure("max_body = 64M\nforward = %s/sink" % self.server.url)
+        for megabytes in 4, 8, 16, 32, 64:
+            body = hook.event("evt_%d" % megabytes, "file.created", {"text": "x" * ((megabytes << 20) - 200)})
+            began = children_seconds()
+            response = self.cgi(body)
+            stored = children_seconds()
+            self.ok("dispatch", "--drain")
+            print("%2d MB: status %d; CPU in ms per MB: responder %.1f, dispatcher %.1f"
+                  % (megabytes, response.status, 1000 * (stored - began) / megabytes, 1000 * (children_seconds() - stored) / megabytes))
+            self.assertTrue(response.status == 503 or self.server.requests.pop().body == body)  # a busy machine may miss the deadline

@@ -13,7 +13,9 @@ class Proxy:
     whole message before it is passed on and may return False to stop everything there:
         from_client(kind, number)    kind b"" is the start-up message
         from_server(kind, number)
-    What follows is dropped; the connections stay open until close(). address: TCP instead."""
+    What follows is dropped; the connections stay open until close(). address: TCP instead.
+    Once clients have sent read_limit bytes, the proxy reads no more, even within a message."""
+    read_limit = float("inf")
 
     def __init__(self, url, from_client=None, from_server=None, address=None):
         self.target = os.path.join(re.search(r"host=(\S+)", url).group(1), ".s.PGSQL.5432")
@@ -51,6 +53,8 @@ class Proxy:
             while True:
                 head = 4 if starts else 5
                 while len(data) < head or len(data) < head - 4 + struct.unpack("!I", data[head - 4:head])[0]:
+                    if self.traffic[0] >= self.read_limit:
+                        return
                     got = source.recv(65536)
                     if not got:
                         sink.shutdown(socket.SHUT_RDWR)

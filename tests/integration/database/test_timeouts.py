@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import hook
 import pooler
+import proxy
 import worker_case
 from sql_handlers import bind_body
 
@@ -23,6 +24,19 @@ def defer(db, body):
 
 def waiting(db, event):
     return db.count("pg_stat_activity", "datname = current_database() AND wait_event = '%s'" % event)
+
+
+class LargeBody(worker_case.WorkerCase):
+    @hook.slow
+    def test_deadline_holds_when_the_server_stops_reading(self):
+        """The socket blocks while a large body is sent."""
+        body, stalling = hook.event("evt_1", "a.b", {"text": "x" * (4 << 20)}), proxy.Proxy(self.db.url)
+        self.addCleanup(stalling.close)
+        stalling.read_limit = len(body) * 3 // 4
+        direct, self.db.url = self.db.url, stalling.url
+        self.configure("sync", "patience = 2s\nmax_body = 5M")
+        self.db.url = direct
+        self.assertAnswer(self.cgi(body), 503, "database_timeout")
 
 
 class Abandoned(worker_case.WorkerCase):
