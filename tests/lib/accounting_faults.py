@@ -280,7 +280,6 @@ CATALOGUE = (*PRIVILEGES, *SCHEMA, *CONFIGURATION, *OUTAGES)
 # These delay no event, so only test_agreement.py injects them. It corrects nothing.
 HAZARDS = (
     Fault("fsync is off", server("fsync", "off"), nothing),
-    Fault("full_page_writes is off", server("full_page_writes", "off"), nothing),
     Fault("anyone may read the inbox", sql("GRANT SELECT ON webhook_inbox TO PUBLIC"), nothing),
     Fault("the application may change the inbox", sql("GRANT ALL ON webhook_inbox TO {app}"), nothing, roles=["separate"]),
     Fault("a stub shadows hookonce_once",

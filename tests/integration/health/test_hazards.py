@@ -64,6 +64,10 @@ class Hazards(Case):
         with health_case.server_setting("fsync", "off"):
             self.assertEqual(self.verdicts(), [])
 
+    def test_full_page_writes_may_be_off_on_purpose(self):
+        with health_case.server_setting("full_page_writes", "off"):
+            self.assertViews(["server_setting"], "ok")
+
     def test_advice_is_a_notice(self):
         self.db.sql("CREATE SCHEMA app; CREATE FUNCTION app.hookonce_once(text, text) RETURNS boolean LANGUAGE sql"
                     " AS 'SELECT public.hookonce_once($1, $2)'")
