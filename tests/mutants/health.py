@@ -88,6 +88,8 @@ MUTANTS = {
          ["accounting/test_configuration.py::Configuration::test_Mollie_s_API_key_is_revoked"]),
         ("a filter for a rare type raises an alarm", [("src/admin/health/filters.c", "all.count >= FILTER_EVENTS_MIN && discards_all", "all.count >= FILTER_EVENTS_MIN")],
          ["accounting/test_ordinary_month.py::Month::test_no_finding"]),
+        ("a wrong secret is taken for a second sender", [("src/admin/health/deliveries.sql", ">= 0.25 *", ">= 0 *")],
+         ["health/test_verdicts.py::Verdicts::test_second_sender_or_wrong_secret"]),
         ("a few forgeries raise an alarm", [("src/admin/health/deliveries.sql", "total >= 0.2 *", "total >= 0 *")],
          ["health/test_verdicts.py::Verdicts::test_share_and_duration"]),
         ("one fault is many causes", [("src/admin/health/causes.sql", "THEN broad ELSE", "THEN narrow ELSE")],

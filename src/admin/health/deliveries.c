@@ -7,6 +7,7 @@
 #include "stats/rejections.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 /* Providers list events by the time of creation, which precedes the delivery. The advised reconcile
  * therefore begins this many seconds before the problem. */
@@ -14,7 +15,7 @@ enum { DELIVERY_DELAY = 3600 };
 
 /* The further columns of deliveries_failed and of deliveries_rejected. */
 enum { FAILED_MISROUTED = RULE_COLUMNS, FAILED_ERROR };
-enum { REJECTED_REASON = RULE_COLUMNS, REJECTED_MISROUTED };
+enum { REJECTED_REASON = RULE_COLUMNS, REJECTED_MISROUTED, REJECTED_BESIDE_SUCCESSES };
 
 enum remedy rule_offer_reconcile(const struct health *h, struct finding *f)
 {
@@ -28,7 +29,7 @@ enum remedy rule_offer_reconcile(const struct health *h, struct finding *f)
 }
 
 /* Never critical, because anyone can cause rejections. */
-static void add_rejection(struct health *h, struct finding *f, const char *reason,
+static void add_rejection(struct health *h, struct finding *f, const char *advice,
                           const char *detail)
 {
     if (conf_endpoint_removed(h->conf, f->subject) || findings_cover(&h->findings, f))
@@ -36,7 +37,7 @@ static void add_rejection(struct health *h, struct finding *f, const char *reaso
     f->remedy = REMEDY_REJECTED;
     f->alternative = rule_offer_reconcile(h, f);
     f->needs_resend = f->alternative == REMEDY_NONE;
-    f->advice = rejection_advice(health_endpoint(h, f->subject), reason);
+    f->advice = advice;
     findings_add(&h->findings, f, "%s", detail);
 }
 
@@ -48,7 +49,8 @@ static void classify_failed(struct health *h, struct finding *f, const struct db
 
     if (db_true(rows, row, FAILED_MISROUTED)) {
         f->code = FINDING_DELIVERIES_MISROUTED;
-        add_rejection(h, f, status_word(ST_PATH), db_value(rows, row, RULE_DETAIL));
+        add_rejection(h, f, rejection_advice(e, status_word(ST_PATH)),
+                      db_value(rows, row, RULE_DETAIL));
         return;
     }
     f->code = FINDING_DELIVERIES_FAILED;
@@ -74,14 +76,34 @@ static void classify_failed_tests(struct health *h, struct finding *f, const str
         findings_add(&h->findings, f, "%s", db_value(rows, row, RULE_DETAIL));
 }
 
+/* Tells whether a sender with another secret or format is rejected for this reason. */
+static bool fits_second_sender(const char *reason)
+{
+    return strcmp(reason, status_word(ST_SIG_FORGED)) == 0 ||
+           strcmp(reason, status_word(ST_SIG_MISSING)) == 0 ||
+           strcmp(reason, status_word(ST_SIG_MALFORMED)) == 0;
+}
+
 static void classify_rejected(struct health *h, struct finding *f, const struct db_rows *rows,
                               int row)
 {
     bool misrouted = db_true(rows, row, REJECTED_MISROUTED);
+    const char *reason = db_value(rows, row, REJECTED_REASON);
+    const char *advice = rejection_advice(health_endpoint(h, f->subject), reason);
+    char second_sender[FINDING_DETAIL_MAX];
 
+    /* The usual advice follows, because the secret may have become wrong since the last success. */
+    if (db_true(rows, row, REJECTED_BESIDE_SUCCESSES) && fits_second_sender(reason)) {
+        snprintf(second_sender, sizeof(second_sender),
+                 "other deliveries were accepted meanwhile, so a second sender probably uses this "
+                 "URL, such as test mode, another account or an older format: turn it off, or give "
+                 "it its own endpoint. Only if none are accepted any more, %s",
+                 advice != NULL ? advice : finding_kinds[FINDING_DELIVERIES_REJECTED].advice);
+        advice = second_sender;
+    }
     f->code = misrouted ? FINDING_DELIVERIES_MISROUTED : FINDING_DELIVERIES_REJECTED;
     if (misrouted || f->count >= h->thresholds.warn_rejected)
-        add_rejection(h, f, db_value(rows, row, REJECTED_REASON), db_value(rows, row, RULE_DETAIL));
+        add_rejection(h, f, advice, db_value(rows, row, RULE_DETAIL));
 }
 
 static void classify_filtered(struct health *h, struct finding *f, const struct db_rows *rows,

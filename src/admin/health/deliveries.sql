@@ -70,7 +70,8 @@ SELECT endpoint, extract(epoch FROM min(first_at))::bigint, extract(epoch FROM m
 
 -- name: deliveries_rejected
 -- Anyone can cause a 4xx response, so this selects only those that probably went to the provider, by
--- endpoint. Two more columns give the latest reason, and whether the deliveries were misrouted (404).
+-- endpoint. Three more columns give the latest reason, whether the deliveries were misrouted (404), and
+-- whether that reason was already common while deliveries still succeeded.
 -- $threshold: the least number of rejections that is reported.
 counted AS (
   SELECT endpoint, hour, status, reason, last_error, answers, coalesce(first_at, last_at) AS first_at, last_at
@@ -109,7 +110,13 @@ counted AS (
    GROUP BY 1, 2, 3, 4
 )
 SELECT DISTINCT ON (endpoint, misrouted)
-       endpoint, extract(epoch FROM first)::bigint, extract(epoch FROM last)::bigint, total, error, reason, misrouted
+       endpoint, extract(epoch FROM first)::bigint, extract(epoch FROM last)::bigint, total, error, reason, misrouted,
+       (SELECT sum(answers) >= $threshold
+               AND sum(answers) >= 0.25 * (SELECT sum(answers) FROM successes AS a
+                                            WHERE a.endpoint = r.endpoint AND hour > accepted_at - interval '1 day')
+          FROM errors AS e
+         WHERE (e.endpoint, e.reason) = (r.endpoint, r.reason)
+           AND first_at < accepted_at AND hour > accepted_at - interval '1 day')
   FROM rejected AS r,
        LATERAL (SELECT total >= 0.2 * (total + coalesce(sum(answers), 0)) AS large_share,
                        bool_or(coalesce(first_at, last_at) < r.last) AS interleaved

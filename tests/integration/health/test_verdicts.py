@@ -25,6 +25,19 @@ TRAFFIC = [
     ("only failures", [(503, "database_unavailable", "2 days", "2 days")], ["deliveries_failed"]),
 ]
 
+# Sites with that finding, and whether its advice is to look for a second sender.
+SENDERS = [
+    ("copies follow each payment", [(*GOOD, "6 hours", "2 hours", "2 hours"), (*FORGED, "359 min", "119 min", "2 hours", 4)], True),
+    ("unsigned calls beside signed ones", [(*GOOD, "1 day", "20 hours", "2 hours"), (*UNSIGNED, "1 day", "0", "1 hour", 3)], True),
+    ("test mode at the live URL", [(*GOOD, "1 day", "0", "2 hours"), (*FORGED, "23 hours", "1 hour", "2 hours")], True),
+    ("a secret that never worked", [(*FORGED, "3 hours")], False),
+    ("a changed secret", [(*GOOD, "1 day", "5 hours"), (*FORGED, "3 hours")], False),
+    ("the same after a stray request", [(*GOOD, "8 hours", "5 hours"), (*FORGED, "7 hours", "7 hours"), (*FORGED, "3 hours")], False),
+    ("the same after an earlier mistake", [(*FORGED, "5 days", "4 days"), (*GOOD, "3 days", "5 hours"), (*FORGED, "3 hours")], False),
+    ("the same among forgeries on a busy site", [(*GOOD, "1 day", "2 min", "5 s"), (*FORGED, "1 day", "2 hours", "10 min"), (*FORGED, "110 s", "0", "5 s")], False),
+    ("a drifting clock", [(*GOOD, "1 day", "0", "2 hours"), (400, "signature_stale", "23 hours", "1 hour", "2 hours")], False),
+]
+
 
 class Verdicts(health_case.Case):
     @hook.slow
@@ -34,6 +47,15 @@ class Verdicts(health_case.Case):
             for row in responses:
                 self.responses(*row)
             self.assertEqual(self.codes(), codes, site)
+
+    @hook.slow
+    def test_second_sender_or_wrong_secret(self):
+        for site, responses, is_second in SENDERS:
+            self.db.empty("webhook_answers")
+            for row in responses:
+                self.responses(*row)
+            finding, = self.findings()
+            self.assertEqual((finding["code"], "second sender" in json.dumps(finding)), (*REJECTED, is_second), site)
 
     @hook.slow
     def test_explicit_threshold_counts_every_rejection(self):
