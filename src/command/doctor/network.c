@@ -85,7 +85,7 @@ void doctor_sinks(struct doctor *d, const struct conf *conf)
 static void report_response(struct doctor *d, struct web_response *response, enum status status,
                             const char *line, int64_t ms)
 {
-    const char *foreign = status == ST_OK ? server_error_explain(response, false) : NULL;
+    const char *foreign = status == ST_OK ? server_error_explain(response, PECULIAR_NOTHING) : NULL;
     const char *text = status == ST_OK ? line : response->error;
 
     if (status != ST_OK)
@@ -124,7 +124,7 @@ static void post_test_event(struct doctor *d, const struct conf_endpoint *e, con
     snprintf(id, sizeof(id), "doctor_%" PRId64 "_%d", clock_wall(), (int)getpid());
     if (policy.url == NULL)
         policy.url = url;
-    signing.body = probe_write(policy.scheme, id, 0, &event);
+    signing.body = probe_write(policy.scheme, id, PROBE_TEXT, 0, &event);
     if (signing.body != NULL && web != NULL) {
         signing.len = strlen(signing.body);
         status = signer_post(web, url, &signing, &response, line);

@@ -22,7 +22,12 @@ static const struct cmd_option options[] = {
     {0},
 };
 
-enum how { SIGNED, FORGED, UNSIGNED, GET, AT_ONCE };
+/* What ordinary orders contain. ModSecurity's core rules take each of the three for an attack. */
+static const char shop_text[] = "コーヒーをお願いします。Спасибо, мы получили ваш заказ. "
+                                "<p><a href=\"https://example.org/coffee\">"
+                                "<img src=\"https://example.org/coffee.jpg\"></a></p>";
+
+enum how { SIGNED, WITH_TEXT, FORGED, UNSIGNED, GET, AT_ONCE };
 
 /* A test: its request, and the expected response. */
 struct test {
@@ -41,6 +46,7 @@ static const struct test tests[] = {
     {"a duplicate", SIGNED, 1, 0, 0, 200, "duplicate", "the same again"},
     {"8 concurrent deliveries", AT_ONCE, 2, 0, 0, 200, "duplicate", "a new one, 8 times at once"},
     {"a large event, 300 kB", SIGNED, 3, 300000, 0, 200, "ignored", "a long one, 300 kB"},
+    {"Japanese, Russian and HTML", WITH_TEXT, 5, 0, 0, 200, "ignored", NULL},
     {"no signature", UNSIGNED, 4, 0, 0, 400, NULL, NULL},
     {"a forged signature", FORGED, 4, 0, 0, 400, NULL, NULL},
     {"signed an hour ago", SIGNED, 4, 0, -3600, 400, NULL, NULL},
@@ -69,7 +75,7 @@ static enum status send_request(const struct trial *t, const struct test *test,
     struct web_call call;
     enum status status = ST_OK;
 
-    if (test->how == SIGNED || test->how == FORGED || test->how == AT_ONCE)
+    if (test->how != UNSIGNED && test->how != GET)
         return signer_post(t->web, t->url, signing, response, line);
     signed_call_init(&bare);
     if (test->how != GET) {
@@ -90,6 +96,14 @@ static enum status send_request(const struct trial *t, const struct test *test,
     return status;
 }
 
+/* A request's size or text is to blame only if an ordinary request has reached hookonce. */
+static enum peculiarity peculiarity_of(const struct trial *t, const struct test *test)
+{
+    if (t->is_reached && test->pad > 0)
+        return PECULIAR_SIZE;
+    return t->is_reached && test->how == WITH_TEXT ? PECULIAR_TEXT : PECULIAR_NOTHING;
+}
+
 static void selftest_post(struct trial *t, const struct test *test)
 {
     struct web_response response = {.error = "out of memory"};
@@ -104,14 +118,14 @@ static void selftest_post(struct trial *t, const struct test *test)
     enum status status = ST_NOMEM;
 
     snprintf(id, sizeof(id), "%s_%d", t->run, test->event);
-    signing.body = probe_write(t->policy->scheme, id, test->pad, &event);
+    signing.body = probe_write(t->policy->scheme, id,
+                               test->how == WITH_TEXT ? shop_text : PROBE_TEXT, test->pad, &event);
     if (signing.body != NULL && t->web != NULL) {
         signing.len = strlen(signing.body);
         status = send_request(t, test, &signing, &response, line);
     }
     t->code = response.code;
-    t->foreign =
-        status == ST_OK ? server_error_explain(&response, test->pad > 0 && t->is_reached) : NULL;
+    t->foreign = status == ST_OK ? server_error_explain(&response, peculiarity_of(t, test)) : NULL;
     t->is_reached = t->is_reached || (status == ST_OK && t->foreign == NULL);
     if (t->foreign != NULL)
         snprintf(t->got, sizeof(t->got), "%d, but not from hookonce", response.code);
@@ -275,10 +289,10 @@ const struct cmd cmd_selftest = {
     .name = "selftest",
     .args = "URL",
     .summary = "test an endpoint through its web server",
-    .text = "Sends new, duplicate, concurrent, large, forged and expired events of the type\n"
-            "hookonce.selftest. The valid ones are stored as ignored. Exits with 1 on an\n"
-            "unexpected response. It signs with the configured secret, so only a delivery\n"
-            "from the provider proves that the secret is right.",
+    .text = "Sends new, duplicate, concurrent, large, multilingual, forged and expired events\n"
+            "of the type hookonce.selftest. The valid ones are stored as ignored. Exits with\n"
+            "1 on an unexpected response. It signs with the configured secret, so only a\n"
+            "delivery from the provider proves that the secret is right.",
     .options = options,
     .needs = CMD_CONFIG | CMD_JSON,
     .check = selftest_check,

@@ -11,8 +11,11 @@
     "directory, and disable authentication for this URL. If only some "                            \
     "events are rejected, ask the host to exempt the URL from mod_security"
 #define TOO_LONG                                                                                   \
-    "the body exceeds the web server's limit, often 128 KiB with mod_fcgid: "                      \
-    "run hookonce.fcgi as plain CGI, or ask the host for a higher limit"
+    "the body exceeds the web server's limit, often 128 KiB with mod_fcgid or mod_security: "      \
+    "ask the host for a higher limit, or avoid mod_fcgid's by running hookonce.fcgi as plain CGI"
+#define FIREWALL                                                                                   \
+    "a firewall rejects text that ordinary orders contain, so such events are lost: "              \
+    "ask the host to exempt this URL from mod_security, or from its other firewall"
 
 struct meaning {
     int code;
@@ -42,14 +45,16 @@ static const struct meaning meanings[] = {
     {504, DOWN},
 };
 
-const char *server_error_explain(const struct web_response *response, bool is_long)
+const char *server_error_explain(const struct web_response *response, enum peculiarity peculiarity)
 {
     const char *body = response->body.data;
 
     if (response->outcome[0] != '\0' || (body != NULL && body[0] == '{'))
         return NULL;
-    if (is_long && response->code >= 400)
+    if (peculiarity == PECULIAR_SIZE && response->code >= 400)
         return TOO_LONG;
+    if (peculiarity == PECULIAR_TEXT && response->code != 429 && response->code < 502)
+        return FIREWALL;
     for (size_t i = 0; i < ARRAY_LEN(meanings); i++)
         if (meanings[i].code == response->code)
             return meanings[i].says;

@@ -5,9 +5,15 @@
 
 #include "http/web.h"
 
-/* Returns the explanation; NULL if the response is from hookonce. is_long: the event was larger
- * than 128 KiB, and hookonce has responded to a short one. */
-const char *server_error_explain(const struct web_response *response, bool is_long);
+/* How a request differs from one to which hookonce has responded. */
+enum peculiarity {
+    PECULIAR_NOTHING,
+    PECULIAR_SIZE, /* it is larger than 128 KiB */
+    PECULIAR_TEXT  /* it has text that firewalls often reject */
+};
+
+/* Returns the explanation; NULL if the response is from hookonce. */
+const char *server_error_explain(const struct web_response *response, enum peculiarity peculiarity);
 
 /* Returns whether the web server sent the file hookonce.fcgi instead of running it. */
 bool server_error_program(const struct web_response *response);

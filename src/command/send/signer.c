@@ -463,7 +463,7 @@ static void explain_test(struct web_response *response, bool to_route)
         (void)cmd_fail(ST_OK, "the event is queued: see %s show %s for its result", cmd_program(),
                        id);
     else if (failed && !to_route)
-        other = server_error_explain(response, false);
+        other = server_error_explain(response, PECULIAR_NOTHING);
     else if (failed && response->code >= 500)
         other = "the response does not name the error: see the log of the server or application";
     if (other != NULL)

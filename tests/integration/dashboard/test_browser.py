@@ -73,7 +73,7 @@ ACTIONS = [
     (["", "Snooze…", "Snooze alerts"], "hookonce_actions WHERE command LIKE 'alerts snooze % --for 1d'", 1),
     (["alerts", "End snooze"], "hookonce_actions WHERE command LIKE 'alerts unsnooze %'", 1),
     (["alerts", "Send test alert"], "hookonce_actions WHERE command = 'alerts test'", 1),
-    (["setup", "Test…", "Send test events"], "webhook_inbox WHERE event_type = 'hookonce.selftest'", 3),
+    (["setup", "Test…", "Send test events"], "webhook_inbox WHERE event_type = 'hookonce.selftest'", 4),
     (["endpoint?name=connect", ("[name=since]", "2d"), ("[name=type]", "invoice.paid"), "Fetch"], "webhook_inbox WHERE event_id = 'evt_missed'", 1),
 ]
 ODD = """INSERT INTO webhook_inbox (provider, endpoint, event_id, event_type, payload, attempts, available_at, last_error)

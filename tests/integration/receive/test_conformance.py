@@ -54,10 +54,10 @@ class Conformance(hook.Case):
             self.assertEqual(run.returncode, code, run)
             return run.stdout, run.stderr
         out, err = selftest("--secret", hook.SECRET, url)
-        self.assertEqual((re.findall(r"(?m)^ok ", out), err), (["ok "] * 8, ""), out)
+        self.assertEqual((re.findall(r"(?m)^ok ", out), err), (["ok "] * 9, ""), out)
         self.assertEqual(self.db.sql("SELECT DISTINCT outcome, event_type FROM webhook_inbox"), [("ignored", "hookonce.selftest")])
         rows = json.loads(selftest("--secret", "other", "--json", url, code=1)[0])
-        self.assertEqual([r["passed"] for r in rows], [False] * 4 + [True] * 4)
+        self.assertEqual([r["passed"] for r in rows], [False] * 5 + [True] * 4)
         self.assertIn("signature_mismatch", rows[0]["got"])
         out, err = selftest("--secret", hook.SECRET, "http://127.0.0.1:%d/" % hook.free_port(), code=1)
         self.assertEqual(out, "")
@@ -72,6 +72,22 @@ class Conformance(hook.Case):
                                  timeout=hook.PATIENCE)
             self.assertEqual(re.findall(r"(?m)^hookonce: (\d+): ", run.stderr), [str(long)], run)
             self.assertEqual("exceeds the web server's limit" in run.stderr, long == 500, run)
+
+    def test_selftest_finds_a_firewall(self):
+        """Each of the three kinds of text is enough, and only its check fails."""
+        responder = self.responder()
+        for rejected in "コーヒー", "заказ", "<img ":
+            def firewall(request):
+                if rejected.encode() in request.body:
+                    return 403
+                response = responder.request(hook.variables(request.body, request.command, hook.PATH, dict(request.headers)), request.body)
+                return response.status, {}, response.body
+            r = receiver.Receiver(firewall)
+            self.addCleanup(r.close)
+            run = subprocess.run([hook.OPERATOR, "selftest", "--json", "--secret", hook.SECRET, r.url], env=hook.environment(), capture_output=True,
+                                 text=True, timeout=hook.PATIENCE)
+            self.assertEqual([row["test"] for row in json.loads(run.stdout) if not row["passed"]], ["Japanese, Russian and HTML"], run)
+            self.assertRegex(run.stderr, "403: a firewall rejects text .* mod_security")
 
     def test_selftest_of_every_provider(self):
         """Each provider's own way of naming and signing an event, and the answers it reads."""
