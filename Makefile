@@ -262,6 +262,7 @@ hosting: all ## build for a host that has libcrypto and libpq, in build/hosting
 ARCHS = x86_64 aarch64
 TARBALL = httpd-conf/packaging/tarball
 DIST = $(abspath $(B)-dist)
+WRAPPED = X509_STORE_load_file X509_STORE_load_file_ex SSL_new
 CROSS_COMPILERS = $(subst _,-,$(patsubst %,gcc-%-linux-gnu,$(filter-out $(shell uname -m),$(ARCHS))))
 
 dist: sdk ## build self-contained archives for x86-64 and arm64 Linux with glibc 2.17 or later
@@ -269,7 +270,7 @@ dist: sdk ## build self-contained archives for x86-64 and arm64 Linux with glibc
 	@+set -e; for arch in $(ARCHS); do dir=$(DIST)/$$arch; \
 		$(TARBALL)/root.sh $$dir/inside $$arch; \
 		$(SUBMAKE) B=$$dir CC=$$dir/inside/cc OPT=-O2 PQ_CFLAGS= JSON_CFLAGS= CPPFLAGS="-include $$dir/inside/bundled.h" \
-			SHIMS="glibc libpq openssl" LDFLAGS="-s -Wl,--no-eh-frame-hdr,--gc-sections" \
+			SHIMS="glibc libpq openssl" LDFLAGS="-s -Wl,--no-eh-frame-hdr,--gc-sections $(WRAPPED:%=-Wl,--wrap=%)" \
 			LIBS="-ljson-c -lcurl -lpq -lpgcommon -lpgport -lssl -lcrypto -ldl -lpthread" all; \
 		$(TARBALL)/pack.sh $$dir $(B)/sdk; done
 
