@@ -23,6 +23,7 @@ static const struct finding_words {
     [FINDING_CHECK_SLOW] = {"The health check took too long", NULL},
     [FINDING_SCHEMA_UNUSABLE] = {"Tables are missing or not fully usable", NULL},
     [FINDING_SCHEMA_OUTDATED] = {"The database needs a migration", NULL},
+    [FINDING_ARCHIVE_OUTDATED] = {"The archive's libraries may lack security fixes", NULL},
     [FINDING_STANDBY_UNSAFE] = {"A failover could lose events", NULL},
     [FINDING_SERVER_SETTING] = {"A setting of the database server needs attention", NULL},
     [FINDING_TABLES_EXPOSED] = {"Other roles can reach the tables", NULL},

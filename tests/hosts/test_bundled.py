@@ -1,4 +1,5 @@
 """What only the archive's programs do, run on this machine: they load the host's CAs on demand, and know their age."""
+import json
 import os
 import pathlib
 import re
@@ -31,6 +32,17 @@ class Case(hook.Case):
 
     def operator(self, *args, before=()):
         return subprocess.run([*before, PROGRAMS + "hookonce", *args], env=self.env, capture_output=True, text=True, timeout=hook.PATIENCE)
+
+
+class Age(Case):
+    def test_notice_after_six_months(self):
+        self.configure(self.db.url)
+        for days, expected in (180, []), (185, [("archive_outdated", "ok")]):
+            later = ["faketime", "-f", "+%dd" % days]
+            findings = json.loads(self.operator("causes", "--json", before=later).stdout)
+            self.assertEqual([(f["code"], f["severity"]) for f in findings], expected)
+            self.assertEqual(self.operator("status", "--check", before=later).returncode, 0)
+            self.assertEqual("notice [archive_outdated]" in self.operator("doctor", before=later).stdout, bool(expected))
 
 
 @unittest.skipIf(os.getuid() != 0, "replacing the host's CAs takes root")

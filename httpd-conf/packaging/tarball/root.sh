@@ -124,12 +124,13 @@ build_libcurl() {
     cp COPYING "$top/licences/libcurl"
 }
 
-# For hookonce --version.
+# For hookonce --version, and the day on which these versions were the newest.
 write_versions() {
     printf '#define HOOKONCE_BUNDLED "'
     sed -n 's/^libssl-dev/OpenSSL/p; s/^libjson-c-dev/json-c/p; s/^\(libpq\|libfcgi\)-dev/\1/p; s/^curl/libcurl/p' licences/versions |
         while read -r line; do printf 'bundled %s\\n' "$line"; done
     echo '"'
+    echo "#define HOOKONCE_BUNDLED_DAY $(($(date +%s) / 86400))"
 }
 
 update
@@ -140,8 +141,8 @@ if [ "$wanted" != "$(cat whole 2>/dev/null)" ]; then
     mkdir packages src licences
     (unpack)
     (build_libcurl)
-    write_versions >bundled.h
     cp /usr/share/common-licenses/Apache-2.0 licences # which libssl is under
     echo "$wanted" >whole
 fi
+write_versions | cmp -s - bundled.h || write_versions >bundled.h
 rm -rf apt packages src

@@ -155,4 +155,6 @@ const struct finding_kind finding_kinds[FINDING_CODES] = {
                                 "fix the receiver, or its setting in [alerts]"},
     [FINDING_ALERTS_STALE] = {"alerts_stale", "stale", "alerts", REMEDY_ALERTS,
                               "check the cron job or timer that sends alerts"},
+    [FINDING_ARCHIVE_OUTDATED] = {"archive_outdated", "outdated", "archive", REMEDY_DOCTOR,
+                                  "build the archive again, and upload its update"},
 };

@@ -256,12 +256,31 @@ static void evaluate_unreadable_spool(struct health *h)
                      local->error);
 }
 
+/* The host's security updates do not reach the libraries that make dist links into the programs. */
+static void evaluate_archive(struct health *h UNUSED)
+{
+#ifdef HOOKONCE_BUNDLED_DAY
+    enum { SIX_MONTHS = 183 };
+    const struct finding f = {.code = FINDING_ARCHIVE_OUTDATED,
+                              .severity = SEVERITY_OK,
+                              .subject = "archive",
+                              .since = (HOOKONCE_BUNDLED_DAY + SIX_MONTHS) * INT64_C(86400)};
+
+    if (clock_wall() > f.since)
+        findings_add(&h->findings, &f,
+                     "this archive was built %" PRId64 " days ago, so its OpenSSL, libpq, libcurl, "
+                     "json-c and libfcgi have had no security fix since then",
+                     clock_wall() / 86400 - HOOKONCE_BUNDLED_DAY);
+#endif
+}
+
 void evaluate_host(struct health *h)
 {
     struct spool_state state;
 
     if (h->conf != NULL)
         evaluate_config(h, h->conf);
+    evaluate_archive(h);
     evaluate_alerts(h);
     evaluate_unreadable_spool(h);
     for (int n = 0; spool_health_at(&h->spools, n, &state); n++)

@@ -56,7 +56,7 @@ bool sink_is_stopped(const struct health *h, const char *name);
 
 /* Adds the finding that explains h->failure. */
 void evaluate_failure(struct health *h, const char *error);
-/* Adds the findings that need no database: about the configuration, the alerts and the spools. */
+/* Adds the findings that need no database: about the configuration, archive, alerts and spools. */
 void evaluate_host(struct health *h);
 
 /* The rules of integrity.c, which run outside the transaction. evaluate_obstacles is the first of

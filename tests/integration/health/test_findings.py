@@ -670,8 +670,9 @@ class Findings(health_case.Case):
         def find(pattern, path):
             with open(os.path.join(hook.ROOT, path)) as f:
                 return {name.lower() for name in re.findall(pattern, f.read(), re.M)}
-        self.assertEqual(find(r"^    FINDING_(\w+),", "include/admin/findings.h"), set(SCENARIOS))
-        self.assertLessEqual(set(SCENARIOS), find(r"^\.It Sy (\w+)", "src/man/hookonce.1"))
+        codes = {*SCENARIOS, "archive_outdated"}  # that one needs make dist: tests/hosts/test_bundled.py
+        self.assertEqual(find(r"^    FINDING_(\w+),", "include/admin/findings.h"), codes)
+        self.assertLessEqual(codes, find(r"^\.It Sy (\w+)", "src/man/hookonce.1"))
 
 
 def make_test(code):
