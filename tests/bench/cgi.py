@@ -1,54 +1,130 @@
-"""The processor time of a delivery by plain CGI, of several builds side by side: user and system time of the
-process, a new payment each, over TLS with a password and over a Unix socket, interleaved; medians.
-    python3 tests/bench/cgi.py build/hookonce.fcgi build-dist/hookonce.fcgi [...]
+"""The CPU time of a payment on shared hosting: the archive as plain CGI, beside php-cgi with receiver.php. Needs make dist.
+    [B=BUILD] python3 tests/bench/cgi.py [--rounds N] [--baseline BUILD]
+
+Each site has the archive's configuration and a PostgreSQL of its own. With TLS, that takes a password, and its
+certificate is verified through an intermediate CA. The host's CAs are this machine's and that one root, in a bundle
+without hashed links, which is the slower case. php-cgi loads only PDO's extensions. The sites take turns at random.
 """
+import contextlib
+import ctypes
 import os
+import pathlib
+import random
+import resource
+import shutil
 import statistics
 import subprocess
-import sys
+import tempfile
+from typing import NamedTuple
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-os.environ.setdefault("TEST_CLUSTER", os.path.join(HERE, "../../var/cgi"))
-sys.path.insert(0, os.path.join(HERE, "../lib"))
+import deployment
+import certificates
+import hook
+from bench import HERE, PATH
+from certificates import Certificate
+from cgi_forward import ARCHIVE_CONF
+from receiver import Route
 
-import hook  # noqa: E402
-from host import Cluster, PASSWORD  # noqa: E402
-
-ROUNDS = 60
-
-
-def deliver(program, url, n):
-    """One payment; returns milliseconds."""
-    body = hook.paid("evt_%d" % n, "in_%d" % n)
-    env = hook.environment(DATABASE_URL=url, STRIPE_WEBHOOK_SECRET=hook.SECRET)
-    run = subprocess.Popen([program], env={**env, **hook.signed(body)}, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
-    run.stdin.write(body)
-    run.stdin.close()
-    answer = run.stdout.read()
-    _, run.returncode, usage = os.wait4(run.pid, 0)
-    if b'"processed"' not in answer:
-        sys.exit("%s: %s" % (program, answer))
-    return (usage.ru_utime + usage.ru_stime) * 1000
+PHP = ["php-cgi", "-n", "-d", "extension=pdo", "-d", "extension=pdo_pgsql"]
+PR_SET_CHILD_SUBREAPER = 36
+WARM_UP = 2
 
 
-def main():
-    programs, cluster, n = sys.argv[1:], Cluster(), 0
-    try:
-        db = cluster.database()
-        subprocess.run([hook.OPERATOR, "migrate", "--database", db.url], check=True, stdout=subprocess.DEVNULL)
-        db.sql("GRANT ALL ON ALL TABLES IN SCHEMA public TO me; GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO me")
-        urls = {"TLS": "host=127.0.0.1 port=%d user=me password='%s' sslmode=require dbname=%s" % (cluster.port, PASSWORD, db.name),
-                "Unix socket": db.url}
-        took = {(way, program): [] for way in urls for program in programs}
-        for _ in range(ROUNDS):
-            for way, program in took:
-                n += 1
-                took[way, program].append(deliver(program, urls[way], n))
-        for (way, program), ms in took.items():
-            median = statistics.median(ms)
-            print("%-12s %6.1f ms  %.2f x  %s" % (way, median, median / statistics.median(took[way, programs[0]]), program))
-    finally:
-        cluster.stop()
+class Setup(NamedTuple):
+    name: str
+    cas: str  # "all", "one", or "" for a Unix socket
+    forwards: bool
+
+
+SETUPS = (Setup("TLS and a forward, the host's CAs", "all", True), Setup("TLS and a forward, one CA", "one", True),
+          Setup("TLS, the host's CAs", "all", False), Setup("TLS, one CA", "one", False), Setup("Unix socket", "", False))
+
+
+class Tls:
+    """The files of the servers and of the clients."""
+
+    def __init__(self, stack: contextlib.ExitStack) -> None:
+        self.dir = stack.enter_context(tempfile.TemporaryDirectory())
+        root = Certificate(self.dir, "Root")
+        middle = Certificate(self.dir, "Middle", root)
+        server = Certificate(self.dir, "server", middle, "IP:127.0.0.1")
+        self.context = certificates.server_context(server, middle)
+        for name, text in {"one": certificates.pem(root), "all": certificates.PUBLIC_CAS.read_text() + certificates.pem(root),
+                           "crt": certificates.pem(server, middle), "key": server.key.read_text(),
+                           "hba": "host all postgres 127.0.0.1/32 trust\nlocal all all trust\nhostssl all all 127.0.0.1/32 scram-sha-256\n"}.items():
+            pathlib.Path(self.dir, name).write_text(text)
+        os.chmod(self.dir, 0o755)
+        os.chmod(self.dir + "/key", 0o600)
+        if os.getuid() == 0:
+            shutil.chown(self.dir + "/key", "postgres")
+        self.settings = ["ssl = on", "ssl_cert_file = '%s/crt'" % self.dir, "ssl_key_file = '%s/key'" % self.dir, "hba_file = '%s/hba'" % self.dir]
+
+
+class Site:
+    """build is None for php-cgi."""
+
+    def __init__(self, stack: contextlib.ExitStack, tls: Tls, setup: Setup, build: str | None) -> None:
+        self.server = deployment.Server(stack, "autovacuum = off", *tls.settings * bool(setup.cas), tcp=bool(setup.cas))
+        self.db, self.application = self.server.database(build or archive(hook.BUILD)), Route(tls=tls.context)
+        stack.callback(self.application.close)
+        self.db.sql("CREATE ROLE me LOGIN SUPERUSER PASSWORD 'secret'")
+        self.db.session.close()
+        url = self.db.url + " user=me password=secret sslmode=verify-full" * bool(setup.cas)
+        conf = pathlib.Path(ARCHIVE_CONF).read_text().replace("\ndatabase =", "\ndatabase = " + url).replace("\nsecret =", "\nsecret = " + hook.SECRET)
+        self.env = self.server.site(conf + "builtin_handlers = off\nforward = %s\n" % self.application.url if setup.forwards else conf)
+        self.env["SSL_CERT_FILE"] = cas = "%s/%s" % (tls.dir, setup.cas or "one")
+        self.command, self.forwards = [build + "/hookonce.fcgi"] if build else PHP, setup.forwards
+        if build is None:
+            self.env.update(SCRIPT_FILENAME=HERE + "/receiver.php", REDIRECT_STATUS="200", DATABASE=url + " sslrootcert=" + cas,
+                            STRIPE_WEBHOOK_SECRET=hook.SECRET)
+        self.times: list[tuple[float, float]] = []
+
+    def deliver(self) -> None:
+        """Notes the milliseconds of the program, with its work after the response, and of PostgreSQL."""
+        body = hook.paid("evt_%d" % len(self.times), "in_%d" % len(self.times))
+        resident, program, postgres = self.server.processes(), children_seconds(), self.server.cpu_seconds()
+        run = subprocess.run(self.command, env={**self.env, **hook.signed(body, path=PATH)}, input=body, capture_output=True)
+        assert run.stdout.endswith((b"ok", b'"processed"}\n', b'"accepted"}\n')), run
+        with contextlib.suppress(ChildProcessError):
+            while True:
+                os.wait()
+        hook.wait_for(lambda: self.server.processes() <= resident, 30, "the end of the backends")
+        self.times.append((1000 * (children_seconds() - program), 1000 * (self.server.cpu_seconds() - postgres)))
+
+    def figures(self) -> tuple[float, float]:
+        """The program's median, and PostgreSQL's mean, because its time is counted in clock ticks."""
+        assert (len(self.application.requests) if self.forwards else self.db.count("ledger_entries")) == len(self.times)
+        program, postgres = zip(*self.times[WARM_UP:])
+        return statistics.median(program), statistics.mean(postgres)
+
+
+def archive(build: str) -> str:
+    return "%s-dist/%s" % (build, os.uname().machine)
+
+
+def children_seconds() -> float:
+    return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+
+
+def main() -> None:
+    parser = deployment.argument_parser(__doc__)
+    parser.add_argument("--rounds", type=deployment.at_least(1), default=40)
+    args = parser.parse_args()
+    subprocess.run([hook.TESTS + "/packages.sh", "php-cgi", "php-pgsql"], check=True)
+    builds = {name: archive(build) for name, build in deployment.builds(args).items()}
+    with deployment.cleanup_stack() as stack:
+        tls = Tls(stack)
+        sites = {(setup.name, name): Site(stack, tls, setup, build) for setup in SETUPS
+                 for name, build in {**builds, "php-cgi": None}.items() if build or not setup.forwards}
+        ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1)  # so that a detached process is counted; the servers have detached already
+        for _ in range(WARM_UP + args.rounds):
+            for site in random.sample([*sites.values()], len(sites)):
+                site.deliver()
+        print("%-46s%10s%12s%10s" % ("CPU time for each event, in ms", "Program", "PostgreSQL", "Both"))
+        for (setup, name), site in sites.items():
+            program, postgres = site.figures()
+            print("%-36s%-10s%10.1f%12.1f%10.1f" % (setup, name, program, postgres, program + postgres))
+        ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 0)
 
 
 if __name__ == "__main__":
