@@ -14,7 +14,7 @@
 #include <sys/socket.h>
 #include <sys/time.h>
 
-enum { SEND_SLICE_MS = 100 };
+enum { SEND_SLICE_MS = 100, LARGE_BYTES = 1 << 20 };
 
 /* Returns rows that have no result yet; NULL without memory. */
 static struct db_rows *db_rows_new(const struct pq *pq)
@@ -253,11 +253,22 @@ static bool send_step(struct db *db, const struct db_step *step, struct prepared
                                    p->format, 0);
 }
 
+static bool has_large_parameter(const struct db_params *params)
+{
+    for (int i = 0; params != NULL && i < params->count; i++) {
+        if (params->length[i] > LARGE_BYTES)
+            return true;
+    }
+    return false;
+}
+
 /* Sends a single Sync, at the end: a pooler may reassign the session at any Sync between two
  * transactions, and the server would resume there after a failure. */
 static enum status send_steps(struct db *db, const struct db_step *steps, size_t count,
                               struct prepared *fresh[])
 {
+    enum status status;
+
     if (!db->pq->PQenterPipelineMode(db->conn))
         return session_lost(db);
     for (size_t i = 0; i < count; i++) {
@@ -267,6 +278,10 @@ static enum status send_steps(struct db *db, const struct db_step *steps, size_t
         if (!send_step(db, &steps[i], &fresh[i]) ||
             (steps[i].flush && !db->pq->PQsendFlushRequest(db->conn)))
             return session_lost(db);
+        /* Otherwise libpq would move the unsent data again for each later message. */
+        status = has_large_parameter(steps[i].params) ? flush(db) : ST_OK;
+        if (status != ST_OK)
+            return status;
     }
     if (!db->pq->PQpipelineSync(db->conn))
         return session_lost(db);
