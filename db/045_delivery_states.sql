@@ -579,6 +579,16 @@ BEGIN
     INSERT INTO hookonce_unsettled SELECT key FROM unnest(order_keys) AS key WHERE key IS NOT NULL;
 END $$;
 
+CREATE FUNCTION hookonce_queue_released() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    NEW.state := CASE WHEN NOT isfinite(NEW.available_at) THEN 'dead' WHEN NEW.attempts = 0 THEN 'pending' ELSE 'retrying' END;
+    NEW.available_at := CASE NEW.state WHEN 'dead' THEN now() ELSE NEW.available_at END;
+    PERFORM hookonce_queue_advance(ARRAY[NEW.order_key], NULL);
+    RETURN NEW;
+END $$;
+CREATE TRIGGER hookonce_queue_released BEFORE UPDATE OF failed_attempt ON hookonce_queue FOR EACH ROW
+    WHEN (NEW.state = 'sending' AND NEW.lease_token IS NULL) EXECUTE FUNCTION hookonce_queue_released();
+
 CREATE OR REPLACE FUNCTION hookonce_once(sink text, event_id text) RETURNS boolean
 LANGUAGE plpgsql SECURITY DEFINER
 SET search_path = pg_catalog, pg_temp SET enable_seqscan = off SET plan_cache_mode = force_generic_plan AS $$

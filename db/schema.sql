@@ -1361,6 +1361,19 @@ BEGIN
     INSERT INTO hookonce_unsettled SELECT key FROM unnest(order_keys) AS key WHERE key IS NOT NULL;
 END $$;
 
+-- For 1.3.0: sets the state of a delivery whose failure its dispatcher records.
+CREATE FUNCTION hookonce_queue_released() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    NEW.state := CASE WHEN NOT isfinite(NEW.available_at) THEN 'dead' WHEN NEW.attempts = 0 THEN 'pending' ELSE 'retrying' END;
+    NEW.available_at := CASE NEW.state WHEN 'dead' THEN now() ELSE NEW.available_at END;
+    PERFORM hookonce_queue_advance(ARRAY[NEW.order_key], NULL);
+    RETURN NEW;
+END $$;
+
+-- For 1.3.0.
+CREATE TRIGGER hookonce_queue_released BEFORE UPDATE OF failed_attempt ON hookonce_queue FOR EACH ROW
+    WHEN (NEW.state = 'sending' AND NEW.lease_token IS NULL) EXECUTE FUNCTION hookonce_queue_released();
+
 -- The failed attempts to deliver a message: for each sink, the first one and the latest nine.
 CREATE TABLE hookonce_attempts (
     -- outbox.id

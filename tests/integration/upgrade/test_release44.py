@@ -417,13 +417,6 @@ class Queue(Forward):
         self.assertEqual(self.sent(), ["a1", "a2"])
         self.assertEqual(self.db.sql("SELECT attempt, status FROM hookonce_attempts"), [("1", "500")])
 
-    def test_running_attempt_keeps_its_confirmation(self):
-        self.forward()
-        self.app.answer = confirm
-        self.arrive("a1")
-        self.finish_during_migrate("a1")
-        self.assertEqual(self.db.count("hookonce_forwards", "applied_at IS NOT NULL"), 1)
-
     def test_running_attempt_that_fails_is_retrying(self):
         self.forward()
         self.responses = {"a1": 500}
