@@ -131,11 +131,12 @@ SELECT message_id, sink, shown AS state,
   FROM hookonce_queue AS q, LATERAL (
        SELECT CASE state
               WHEN 'new' THEN 'waiting'
-              WHEN 'blocked' THEN coalesce((SELECT 'waiting' FROM hookonce_unsettled WHERE order_key = q.order_key LIMIT 1), 'behind')
+              WHEN 'blocked' THEN CASE WHEN order_key IN (SELECT unnest(ARRAY(SELECT order_key FROM hookonce_unsettled ORDER BY 1)))
+                                       THEN 'waiting' ELSE 'behind' END
               WHEN 'pending' THEN 'waiting'
               WHEN 'sending' THEN CASE WHEN available_at > now() THEN 'sending' ELSE 'failing' END
               WHEN 'retrying' THEN 'failing'
-              WHEN 'withheld' THEN coalesce((SELECT 'behind' FROM hookonce_queue
+              WHEN 'withheld' THEN coalesce((SELECT 'behind' AS label FROM hookonce_queue
                                               WHERE order_key = q.order_key AND state IN ('new', 'blocked', 'dead', 'withheld')
                                                 AND (ordered_at, message_id) < (q.ordered_at, q.message_id) LIMIT 1), 'failing')
               WHEN 'dead' THEN 'resting' END OFFSET 0) AS released (shown);
@@ -491,6 +492,8 @@ LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET jit = 
 DECLARE
     candidates bigint[];
     undecided  bigint[] := '{}';
+    firsts     tid[] := '{}';    -- the deliveries that become heads
+    headless   bigint[] := '{}'; -- their aggregates
     turn       record;
 BEGIN
     PERFORM pg_advisory_xact_lock('hookonce_queue'::regclass::oid::integer, 45);
@@ -531,12 +534,16 @@ BEGIN
             END IF;
         END IF;
         CONTINUE WHEN turn.state IN ('dead', 'withheld');
-        UPDATE hookonce_queue SET state = CASE attempts WHEN 0 THEN 'pending' ELSE 'retrying' END, available_at = greatest(available_at, now())
-         WHERE ctid = (SELECT ctid FROM hookonce_queue WHERE ctid = turn.first FOR NO KEY UPDATE SKIP LOCKED);
-        IF NOT FOUND THEN
-            undecided := undecided || turn.key;
-        END IF;
+        firsts := firsts || turn.first;
+        headless := headless || turn.key;
     END LOOP;
+    IF firsts <> '{}' THEN
+        WITH heads AS (
+            UPDATE hookonce_queue SET state = CASE attempts WHEN 0 THEN 'pending' ELSE 'retrying' END, available_at = greatest(available_at, now())
+             WHERE ctid = ANY (ARRAY(SELECT ctid FROM hookonce_queue WHERE ctid = ANY (firsts) FOR NO KEY UPDATE SKIP LOCKED))
+            RETURNING order_key)
+        SELECT undecided || ARRAY(SELECT unnest(headless) EXCEPT TABLE heads) INTO undecided;
+    END IF;
 
     IF undecided <> '{}' THEN
         INSERT INTO hookonce_unsettled SELECT DISTINCT unnest(undecided);

@@ -48,9 +48,10 @@ CASE WHEN o.attempts = 0 THEN CASE WHEN isfinite(o.available_at) THEN 'waiting' 
 -- name: attempted_few
 -- with: filters
 -- Returns 1 if the filter for the states and the cause matches only :attempted_deliveries, and those are so few
--- that looking each up costs less than a pass over the queue.
+-- that looking each up costs less than a pass over the queue. MATERIALIZED keeps the LIMIT from making a scan look cheap.
+WITH attempted AS MATERIALIZED :attempted_deliveries
 SELECT CASE WHEN $cause::text IS NOT NULL OR string_to_array($states, ' ') <@ '{resting,failing,working,sending,paused}'
-            THEN (SELECT (count(*) < 1000)::integer FROM (SELECT FROM :attempted_deliveries AS d LIMIT 1000) AS first)
+            THEN (SELECT (count(*) < 1000)::integer FROM (SELECT FROM attempted LIMIT 1000) AS first)
             ELSE 0 END
 
 -- The parameters of a list of messages, or of an action on them.

@@ -253,7 +253,7 @@ WITH objects (kind, name, since, until, statements, details) AS (VALUES
 ('function', 'hookonce_queue_finish(bigint[], text, text, jsonb)', 45, NULL, '{45.53}', '{md5=2f372be2eb126671af5b9992be8f39fd,enable_seqscan=off,enable_bitmapscan=off,jit=off,plan_cache_mode=force_generic_plan}'),
 ('function', 'hookonce_queue_inherit(bigint[])', 45, NULL, '{45.54}', '{md5=fdee765cd448f1bd2b89e4a6261a6600}'),
 ('function', 'hookonce_queue_released()', 45, NULL, '{45.61}', '{md5=2d8226e563df56088012a14c34450aa4}'),
-('function', 'hookonce_queue_settle(bigint[], bigint[])', 45, NULL, '{45.57}', '{md5=0e098c4e0537e58082bd6d76a2799a01,enable_seqscan=off,enable_bitmapscan=off,jit=off,plan_cache_mode=force_generic_plan}'),
+('function', 'hookonce_queue_settle(bigint[], bigint[])', 45, NULL, '{45.57}', '{md5=1e9e15cfa4f1aee2ed9cb40c502520a0,enable_seqscan=off,enable_bitmapscan=off,jit=off,plan_cache_mode=force_generic_plan}'),
 ('function', 'hookonce_queue_summarize(bigint[], jsonb, bigint)', 18, 26, '{18.8}', '{md5=39e64de5659b57844a4e6ac550e5d97e,enable_seqscan=off,jit=off,plan_cache_mode=force_generic_plan}'),
 ('function', 'hookonce_queue_summarize(bigint[], jsonb, bigint)', 26, 34, '{26.22}', '{md5=d9cb1ce3c9005b2ea85b12ca8a0599ba,enable_seqscan=off,jit=off,plan_cache_mode=force_generic_plan}'),
 ('function', 'hookonce_queue_summarize(bigint[], jsonb, bigint)', 34, 41, '{34.10}', '{md5=906e5abc2a5a42e80fe4b72f4228aa9c,enable_seqscan=off,jit=off,plan_cache_mode=force_generic_plan}'),

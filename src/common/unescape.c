@@ -98,10 +98,24 @@ static size_t last_json_escape(const char *text, size_t len, struct unescaped *o
     return used == n ? n : 0;
 }
 
+/* Saves time, because most bytes end none. */
+static bool may_end_with_escape(const char *text, size_t len)
+{
+    for (size_t i = len > strlen("\\uHHHH") ? len - strlen("\\uHHHH") : 0; i < len - 1; i++) {
+        if (text[i] == '\\' || text[i] == '%')
+            return true;
+    }
+    return false;
+}
+
 size_t unescape_last(const char *text, size_t len, struct unescaped *out)
 {
-    if (ends_like(text, len, ";"))
+    if (len < 2)
+        return 0;
+    if (text[len - 1] == ';')
         return last_reference(text, len, out);
+    if (!may_end_with_escape(text, len))
+        return 0;
     if (ends_like(text, len, "%HH") || ends_like(text, len, "\\xHH")) {
         const char digits[] = {text[len - 2], text[len - 1], '\0'};
 

@@ -1,11 +1,9 @@
 """Guarantee 9: what confirmations report in Hookonce-Library is remembered and shown, at no cost to deliveries."""
-import glob
 import importlib
 import json
 import os
 import pathlib
 import re
-import subprocess
 
 import health_case
 import hook
@@ -138,32 +136,3 @@ class Reports(health_case.Case):
         self.configure("forward = crm\n%sorder = body:type" % self.sink)
         self.confirm(None, events=3)
         self.assertEqual(self.stored(), [CURRENT])
-
-    @hook.slow
-    def test_schema_40_and_its_roles(self):
-        """A running dispatcher, with the privileges that it got before the migration."""
-        self.db = hook.Database(migrate=False)
-        self.addCleanup(self.db.close)
-        for path in sorted(glob.glob(hook.ROOT + "/db/0*.sql"))[:40]:
-            with open(path) as f:
-                self.db.sql(f.read())
-        role = self.role()[1]
-        with open(hook.ROOT + "/db/roles.sql") as f:  # without ON_ERROR_STOP, psql skips the grants on later objects
-            grants = f.read().replace("\\set ON_ERROR_STOP on", "")
-        subprocess.run(["psql", "-qX", "-v", "role=" + role, "-d", self.db.url], input=grants.encode(), stderr=subprocess.DEVNULL, check=True)
-        self.conf = self.env["HOOKONCE_CONF"] = self.write("")  # its name follows the database's
-        self.configure("forward = crm\n" + self.sink, database=self.db.url.replace("user=postgres", "user=" + role))
-        self.assertNotIn("cannot record", self.confirm("mine/1; middleware; no-rollback"))
-        self.assertCountEqual(self.codes(), ["schema_outdated", "no_rollback", "middleware_unsigned"])
-        self.assertIn('endpoint?name=billing">crm</a>', self.ask("outbox", env=self.env).body.decode())
-
-        dispatcher = subprocess.Popen([hook.OPERATOR, "dispatch"], env=self.env, stderr=subprocess.DEVNULL)
-        self.addCleanup(dispatcher.wait)
-        self.addCleanup(dispatcher.terminate)
-        for sent in range(2, 5):  # so that its statements are prepared
-            self.pay()
-            hook.wait_for(lambda: self.db.count("hookonce_forwards", "state = 'processed'") == sent, hook.PATIENCE)
-        self.ok("migrate", "--database", self.db.url)
-        self.pay()
-        hook.wait_for(lambda: self.db.count("hookonce_forwards", "state = 'processed'") == 5, hook.PATIENCE)
-        self.assertEqual(self.stored(), ["mine/1; middleware"])

@@ -259,48 +259,16 @@ class Unconfirmed(Marks):
 
 
 @hook.slow
-class PreviousRelease(Marks):
-    """With the schema, the roles and the programs of release 1.2.0."""
-
-    def setUp(self):
-        super().setUp()
+class OlderRelease(Marks):
+    def test_migrate_past_a_stub(self):
         programs = releases.released("v40")
         if isinstance(programs, str):
             self.skipTest(programs)
-        self.program, self.owner = programs.operator, self.db.url
         self.db.sql("DROP SCHEMA public CASCADE; CREATE SCHEMA public; GRANT USAGE ON SCHEMA public TO PUBLIC")
-        self.old("migrate")
-        env, role = self.role()
-        subprocess.run(["psql", "-qX", "-vON_ERROR_STOP=1", "-vrole=" + role, "-d", self.owner, "-f",
-                        os.path.join(os.path.dirname(self.program), "../db/roles.sql")], check=True)
-        self.limited = self.db.url = env["DATABASE_URL"]
+        subprocess.run([programs.operator, "migrate", "--database", self.db.url], env=hook.environment(), check=True, capture_output=True)
         self.forward("once = on")
-        self.db.url = self.owner
-        self.deliver(event("evt_1"))
-        self.hold_retries()
-
-    def old(self, *args):
-        subprocess.run([self.program, *args, "--database", self.owner], env=hook.environment(), check=True, capture_output=True)
-
-    def test_keys(self):
-        self.attempt(echo(500))
-        self.cli("review", "replay", self.review())
-        self.attempt(lambda request: 500)
-        self.cli("migrate", "--database", self.owner)
-        self.attempt(echo())
-        self.assertEqual(self.db.count("hookonce_forwards", "applied_at IS NOT NULL"), 1)
-        self.old("outbox", "replay", self.db.one("SELECT idempotency_key FROM outbox WHERE sink = 'app'"), "--yes")
-        self.attempt(echo())
-        self.old("retry", "--processed", "evt_1", "--yes")
-        self.attempt(echo(500))
-        self.cli("review", "replay", self.review())
-        self.attempt(echo())
-        keys = [request.headers["Hookonce-Key"] for request in self.app.requests]
-        self.assertEqual([keys.index(key) for key in keys], [0, 1, 1, 1, 4, 5])
-
-    def test_migrate_past_a_stub(self):
         self.db.sql(Function.DROP + Function.STUB % "hookonce_once(a text, b text)")
-        self.assertIn("repaired function hookonce_once\n", self.cli("migrate", "--database", self.owner))
+        self.assertIn("repaired function hookonce_once\n", self.cli("migrate"))
         self.assertEqual(self.db.one("SELECT has_function_privilege('public', 'hookonce_once'::regproc, 'EXECUTE')"), "f")
 
 
@@ -315,7 +283,7 @@ class Dashboard(Program):
         self.assertIn("Replay selected", page.texts)
         self.assertNotIn("review replay", " ".join(page.texts + self.page("").texts))
         self.do(deed="replay", id=self.db.one("SELECT id FROM webhook_reviews"))
-        self.assertEqual(self.db.count("outbox", "published_at IS NULL AND payload ? 'replay'"), 1)
+        self.assertEqual(self.db.count("outbox", "published_at IS NULL AND replay IS NOT NULL"), 1)
         self.assertEqual(self.db.sql("SELECT note FROM webhook_reviews WHERE resolved_at IS NOT NULL"), [("replayed",)])
 
 

@@ -116,6 +116,7 @@ class Latest(Resend):
         self.forward("latest = on")
         self.deliver(event("older", "order.created"))
         self.arrive("newer")
+        self.db.place()
         older = "--state", "skipped", "--type", "order.created", "--since", "1d", "--yes"
         self.assertIn("1 excluded: superseded", self.resend(*older))
         self.assertEqual(self.forwards("published_at IS NULL"), ["newer"])

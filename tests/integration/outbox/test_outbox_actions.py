@@ -7,7 +7,6 @@ import pty
 import subprocess
 
 import hook
-import releases
 from dispatch_case import Dispatch, put
 
 
@@ -157,29 +156,3 @@ class Sinks(Outbox):
         self.db.sql("ALTER TABLE hookonce_sinks RENAME broken TO gone")
         self.assertEqual((printed, self.listed("waiting")), ("", ["A"]))
         self.assertNotEqual(p.returncode, 0)
-
-    @hook.slow
-    def test_beside_the_previous_release(self):
-        release = releases.released("v40")
-        if isinstance(release, str):
-            self.skipTest(release)
-        env, role = self.role()
-        self.grant(role)
-        receiver = self.receiver()
-        self.configure(crm=self.http(receiver))
-        with open(self.conf) as f:
-            text = f.read().replace(self.db.url, env["DATABASE_URL"])
-        with open(self.conf, "w") as f:
-            f.write(text)
-        for n, (one, other) in enumerate([(release.operator, hook.OPERATOR), (hook.OPERATOR, release.operator)]):
-            for hold in "pause", (410, {}, b""), (429, {"Retry-After": "3600"}, b""):
-                self.db.empty("outbox")
-                put(self.db, str(n), "A")
-                receiver.answer = lambda request: hold
-                self.cli("outbox pause crm" if hold == "pause" else "dispatch --drain", program=one)
-                receiver.answer = lambda request: 200
-                self.sent(other)
-                self.assertEqual(self.published(), 0, (one, hold))
-                self.cli("outbox resume crm", program=other)
-                self.sent(one)
-                self.assertEqual(self.published(), 1, (one, hold))

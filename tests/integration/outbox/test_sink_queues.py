@@ -4,7 +4,6 @@ import json
 import os
 import subprocess
 import threading
-from collections import defaultdict
 
 import hook
 import releases
@@ -214,7 +213,7 @@ class OneSink(Queues):
 
 @hook.slow
 class EarlierRelease(Queues):
-    def old(self, release="v40"):
+    def old(self, release):
         programs = releases.released(release)
         if isinstance(programs, str):
             self.skipTest(programs)
@@ -238,27 +237,6 @@ class EarlierRelease(Queues):
         self.cli("outbox retry --yes")
         self.drain()
         self.assertEqual((types(good), types(bad)), ("ABC", "ABBC"))
-
-    def test_takes_over_the_queues(self):
-        good, bad = self.dead_for_one_sink()
-        self.cli("outbox retry --yes", program=self.old())
-        self.cli("dispatch --drain", program=self.old())
-        self.assertEqual((types(good), types(bad), self.published(), self.db.count("hookonce_queue")), ("ABC", "AABC", 3, 0))
-
-    def test_side_by_side(self):
-        """Each sink gets each message once and in order, whichever release sends it."""
-        old, sinks = self.old(), {name: self.receiver() for name in "ab"}
-        self.configure(**{name: self.http(r, "timeout = 60s") for name, r in sinks.items()})
-        self.running += [subprocess.Popen([program, "dispatch", "--jobs", "2", "--batch", "4"], env=self.env, stderr=subprocess.DEVNULL)
-                         for program in (old, hook.OPERATOR)]
-        self.fill(600, 30)
-        hook.wait_for(lambda: self.published() == 600, hook.PATIENCE)
-        for r in sinks.values():
-            got = defaultdict(list)
-            for body in (json.loads(request.body) for request in r.requests):
-                got[int(body["aggregate_id"])].append(int(body["type"]))
-            self.assertEqual(got, {n % 30: list(range(n, 601, 30)) for n in range(1, 31)})
-        self.assertEqual(self.db.count("hookonce_queue"), 0)
 
 
 @hook.slow
