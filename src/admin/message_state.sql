@@ -41,17 +41,17 @@ CASE WHEN o.attempts = 0 THEN CASE WHEN isfinite(o.available_at) THEN 'waiting' 
 -- A relation of the deliveries that can match a filter for the states or a cause, unless it asks for those that wait.
 (SELECT message_id FROM hookonce_queue
   WHERE (attempts > 0 OR last_error IS NOT NULL)
-    AND CASE WHEN $states = 'resting' THEN state = 'dead'
-             WHEN $states IN ('working', 'sending', 'paused') THEN state = 'sending'
-             WHEN $states = 'failing' THEN state IN ('sending', 'retrying', 'withheld') ELSE true END)
+    AND state = ANY (CASE WHEN $states = 'resting' THEN '{dead}'::text[]
+                          WHEN $states IN ('working', 'sending', 'paused') THEN '{sending}'
+                          WHEN $states = 'failing' THEN '{sending,retrying,withheld}'
+                          ELSE '{new,blocked,pending,sending,retrying,dead,withheld}' END))
 
 -- name: attempted_few
 -- with: filters
 -- Returns 1 if the filter for the states and the cause matches only :attempted_deliveries, and those are so few
--- that looking each up costs less than a pass over the queue. MATERIALIZED keeps the LIMIT from making a scan look cheap.
-WITH attempted AS MATERIALIZED :attempted_deliveries
+-- that looking each up costs less than a pass over the queue.
 SELECT CASE WHEN $cause::text IS NOT NULL OR string_to_array($states, ' ') <@ '{resting,failing,working,sending,paused}'
-            THEN (SELECT (count(*) < 1000)::integer FROM (SELECT FROM attempted LIMIT 1000) AS first)
+            THEN (SELECT (count(*) < 1000)::integer FROM (SELECT FROM :attempted_deliveries AS d LIMIT 1000) AS first)
             ELSE 0 END
 
 -- The parameters of a list of messages, or of an action on them.
