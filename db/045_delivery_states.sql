@@ -103,10 +103,6 @@ UPDATE hookonce_queue AS q
        lease_token = CASE WHEN d.state = 'sending' AND row_version NOT IN (TABLE second_heads) THEN lease_token END,
        outage = CASE WHEN d.state NOT IN ('dead', 'withheld') THEN outage END,
        available_at = CASE WHEN available_at >= 'epoch' AND available_at < '9000-01-01' THEN available_at ELSE least(created_at, now()) END,
-       -- Parking replaced the error with the reason for the hold.
-       last_error = CASE WHEN available_at >= 'epoch' THEN last_error
-                         WHEN attempts > 0 THEN (SELECT error FROM hookonce_attempts AS a WHERE (a.message_id, a.sink) = (q.message_id, q.sink)
-                                                  ORDER BY at DESC LIMIT 1) END,
        order_key = key, tenant = d.tenant, ordered_at = d.ordered_at, latest = time_place, resent = overrules IS NOT NULL,
        early_retries = coalesce(recoveries, 0)
   FROM decoded AS d WHERE q.ctid = row_version;
@@ -136,9 +132,7 @@ SELECT message_id, sink, shown AS state,
               WHEN 'pending' THEN 'waiting'
               WHEN 'sending' THEN CASE WHEN available_at > now() THEN 'sending' ELSE 'failing' END
               WHEN 'retrying' THEN 'failing'
-              WHEN 'withheld' THEN coalesce((SELECT 'behind' AS label FROM hookonce_queue
-                                              WHERE order_key = q.order_key AND state IN ('new', 'blocked', 'dead', 'withheld')
-                                                AND (ordered_at, message_id) < (q.ordered_at, q.message_id) LIMIT 1), 'failing')
+              WHEN 'withheld' THEN 'failing'
               WHEN 'dead' THEN 'resting' END OFFSET 0) AS released (shown);
 
 CREATE VIEW hookonce_unsent AS

@@ -2229,9 +2229,7 @@ SELECT message_id, sink, shown AS state,
               WHEN 'pending' THEN 'waiting'
               WHEN 'sending' THEN CASE WHEN available_at > now() THEN 'sending' ELSE 'failing' END
               WHEN 'retrying' THEN 'failing'
-              WHEN 'withheld' THEN coalesce((SELECT 'behind' AS label FROM hookonce_queue
-                                              WHERE order_key = q.order_key AND state IN ('new', 'blocked', 'dead', 'withheld')
-                                                AND (ordered_at, message_id) < (q.ordered_at, q.message_id) LIMIT 1), 'failing')
+              WHEN 'withheld' THEN 'failing'
               WHEN 'dead' THEN 'resting' END OFFSET 0) AS released (shown);
 
 -- All unfinished deliveries with their messages, for totals and searches. A message that is in no queue has one row,

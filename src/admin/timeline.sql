@@ -11,7 +11,7 @@
        LATERAL (SELECT event.state, event.attempts, event.processed_at, event.last_error
                   FROM (SELECT i.*) AS w, LATERAL :event_of_receipt AS event OFFSET 0) AS e,
        LATERAL (SELECT least(CASE WHEN i.processed_at IS NULL AND e.state <> 'paused' THEN i.available_at END,
-                             min(greatest(available_at, hold.until)))
+                             coalesce(nullif(min(greatest(available_at, hold.until)), 'infinity'), min(available_at)))
                   FROM hookonce_forwards AS d LEFT JOIN LATERAL :delivery_hold AS hold ON finished_at IS NULL
                  WHERE (provider, endpoint, event_id) = (i.provider, i.endpoint, i.event_id)) AS next (due)
  ORDER BY received_at
