@@ -94,7 +94,7 @@ class Dashboard(hook.Case):
         self.browser = self.enterContext(browser.Browser())
         self.browser.look(1280, False)
 
-    def serve(self, db, more=""):
+    def serve(self, db, more="", sections=SECTIONS):
         responder = pathlib.Path(servers.CONF, "lighttpd-binpath.conf").read_text().partition("# --- hookonce\n")[2]
         self.web = servers.Instance("lighttpd", "page-lighttpd.conf", edit=lambda text: text.replace("# --- hookonce\n", responder))
         self.addCleanup(self.web.stop)
@@ -103,7 +103,7 @@ class Dashboard(hook.Case):
         if os.geteuid() == 0:
             shutil.chown(state, "www-data")
         more += "[alerts]\nemail = ops@example.com\nsendmail = true\nstate = %s\n" % state
-        self.web.configure(db, edit=lambda text: "page_operators = anna\n" + text + SECTIONS + more)
+        self.web.configure(db, edit=lambda text: "page_operators = anna\n" + text + sections + more)
         login = subprocess.check_output(["openssl", "passwd", "-apr1", "pw"], text=True)
         self.web.write("/etc/hookonce.users", "anna:" + login, 0o640, "www-data")
         self.web.start()
@@ -227,9 +227,29 @@ class Dashboard(hook.Case):
 
     @unittest.skipUnless("SCREENSHOT" in os.environ, "run by make screenshot")
     def test_screenshot(self):
-        self.serve_month()
+        """Stripe's payments are booked by a handler, and the other two endpoints forward. The shop's route fails for three orders."""
+        self.db.session.close()
+        hook.server_session(self.db.server).run("ALTER DATABASE %s RENAME TO acme" % self.db.name)
+        self.db.name, self.db.url = "acme", hook.url_of("acme")
+        hook.psql(self.db.url, pathlib.Path(hook.TESTS, "data/screenshot.sql").read_text())
+        failing = self.db.sql("SELECT event_id FROM webhook_inbox WHERE endpoint = 'shop' AND received_at < now() - interval '9 minutes'"
+                              " ORDER BY received_at DESC LIMIT 3")
+        app = Route(lambda request: (500, {}, b"Unknown SKU TEE-XL-RED") if (request.headers["Hookonce-Event-Id"],) in failing else 200)
+        self.addCleanup(app.close)
+        forward = "forward = %s/webhooks\n" % app.url
+        self.serve(self.db, sections=ENDPOINT.format("shop", "shopify") + forward + ENDPOINT.format("deploys", "github") + forward)
         self.env = hook.environment(HOOKONCE_CONF=self.web.path("/etc/hookonce.conf"))
-        self.cli("skip", "--endpoint", "billing", "--state", "resting", "--note", "booked by hand", "--yes")
+        for name in "shop", "deploys":
+            self.cli("forward", name, "--since", "1h", "--yes")
+        self.cli("dispatch", "--drain")
+        self.db.sql("UPDATE outbox SET created_at = received_at FROM webhook_inbox WHERE event_id = source_event_id")
+        self.db.set_deliveries("attempts = 8, available_at = now() + interval '4 minutes'")
+        for command in "worker", "dispatch":
+            daemon = self.enterContext(subprocess.Popen([hook.OPERATOR, command], env=self.env))
+            self.addCleanup(daemon.terminate)
+        hook.wait_for(lambda: self.db.count("webhook_workers") >= 2, hook.PATIENCE)
         self.visit("")
+        self.assertIn("3 forwards retrying", self.browser.ask("document.querySelector('main').innerText"))
         self.browser.ask("document.querySelector('main > :last-child').remove()")  # the recent events
+        self.browser.call("Emulation.setDeviceMetricsOverride", width=1280, height=600, deviceScaleFactor=1, mobile=False)  # no empty space below
         self.browser.picture(os.environ["SCREENSHOT"])
