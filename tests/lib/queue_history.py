@@ -366,7 +366,7 @@ class History(CheckedSite):
             app, event = self.random.choice(candidates)
             self.operate("outbox", "skip", *self.selector(app, event), "--yes")
             app.model.discard(event)
-            app.schedule.lift_hold(self.clock.now(), surely=True)
+            app.schedule.lift_hold(self.clock.now(), surely=app in self.subscribers)  # without --sink, only a stop that it has caused
 
     def send_discarded(self):
         """The operator names a forward that was skipped or superseded."""

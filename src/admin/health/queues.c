@@ -68,7 +68,7 @@ static void classify_unqueued(struct health *h, struct finding *f,
     f->severity = severity_of(h->now - f->since, INT64_MIN, h->thresholds.crit_age);
     f->advice = "queue them again";
     f->remedy = REMEDY_MIGRATE;
-    findings_add(&h->findings, f, "they are in no queue, as when a trigger was disabled");
+    findings_add(&h->findings, f, "they are in no queue, as after a partial restore");
 }
 
 static void classify_missing(struct health *h, struct finding *f, const struct db_rows *rows,
