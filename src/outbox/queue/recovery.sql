@@ -11,7 +11,7 @@ SELECT ctid FROM hookonce_queue
 -- name: recovery_bring_forward
 -- Returns how many were made due.
 WITH early AS (
-  UPDATE hookonce_queue SET available_at = now(), outage = NULL, early_retries = early_retries + 1
+  UPDATE hookonce_queue SET available_at = now(), early_retries = early_retries + 1
    WHERE ctid = ANY (ARRAY(SELECT waiting.* FROM (SELECT $destination) AS sign (destination), LATERAL (
                              -- include: recovery_waiting
                              LIMIT $most FOR NO KEY UPDATE SKIP LOCKED) AS waiting))
