@@ -124,7 +124,7 @@ MUTANTS = {
          ["outbox/test_failure_isolation.py::Rate::test_later_process_keeps_the_rate"]),
         ("outbox: sinks share one order", [("src/outbox/queue/routing.sql", "hashtextextended(name, aggregate)", "aggregate")],
          ["outbox/test_sink_queues.py::OneSink::test_skip"]),
-        ("outbox: a claim overtakes an earlier message that is still new", [("src/outbox/queue/claim.sql", "SELECT state = 'new' AND", "SELECT false AND")],
+        ("outbox: a claim overtakes an earlier message that is still new", [("src/outbox/queue/claim.sql", "WHEN order_key IS NOT NULL AND", "WHEN false AND")],
          ["outbox/test_queue_locks.py::QueueLocks::test_head_waits_for_an_earlier_one_that_is_not_placed_yet"]),
         ("outbox: a skip for one sink leaves the line without a head", [("src/outbox/queue/actions.sql", "INSERT INTO hookonce_unsettled SELECT", "SELECT")],
          ["outbox/test_sink_queues.py::OneSink::test_skip"]),
