@@ -35,4 +35,4 @@ class Migration(hook.Case):
         db.sql(pathlib.Path(hook.ROOT, "db/045_delivery_states.sql").read_text())
         self.assertEqual([state for state, in db.sql("SELECT state FROM hookonce_queue ORDER BY message_id")], [row[-1] for row in DELIVERIES])
         self.assertEqual(db.sql("SELECT lease_token FROM hookonce_queue WHERE lease_token IS NOT NULL ORDER BY 1"), [("7",), ("8",)])
-        self.assertEqual(db.sql("TABLE hookonce_unsettled"), [("8",)])
+        self.assertEqual(db.sql("TABLE hookonce_unsettled ORDER BY 1"), [("7",), ("8",)])
