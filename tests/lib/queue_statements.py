@@ -18,7 +18,7 @@ def statement(name, **values):
     """SQL that prepares a statement, executes it with the values of its named parameters, and forgets it."""
     text = re.sub(r"\$(\w+)", lambda match: "$%d" % (list(values).index(match[1]) + 1), text_of(name))
     literals = ("'%s'" % (value if isinstance(value, str) else json.dumps(value)) for value in values.values())
-    return "PREPARE s (%s) AS %s; EXECUTE s (%s); DEALLOCATE s" % (
+    return "SET jit = off; PREPARE s (%s) AS %s; EXECUTE s (%s); DEALLOCATE s" % (
         ", ".join(TYPES[type(value)] for value in values.values()), text, ", ".join(literals))
 
 
