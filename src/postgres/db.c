@@ -347,3 +347,15 @@ enum status db_count(struct db *db, const char *sql, const struct db_params *par
     db_rows_free(rows);
     return status;
 }
+
+enum status db_require_current_schema(struct db *db)
+{
+    int64_t one;
+    enum status status;
+
+    if (gate_require_current(db) == ST_OK)
+        return ST_OK;
+    db_recheck_schema(db);
+    status = db_count(db, "SELECT 1", NULL, &one);
+    return status == ST_OK ? gate_require_current(db) : status;
+}

@@ -36,22 +36,14 @@ static enum status too_old(struct db *db, int required)
 }
 
 /* The version is 0 for a role that may not read it, which the catalogue has then checked. */
-static bool is_current(const struct gate *gate)
+enum status gate_require_current(struct db *db)
 {
-    return !gate->receiver || gate->version >= DB_SCHEMA_OLDEST ||
-           (gate->passed && gate->version == 0);
-}
+    const struct gate *gate = &db->gate;
 
-enum status db_require_current_schema(struct db *db)
-{
-    int64_t one;
-    enum status status;
-
-    if (is_current(&db->gate))
+    if (!gate->receiver || gate->version >= DB_SCHEMA_OLDEST ||
+        (gate->passed && gate->version == 0))
         return ST_OK;
-    db_recheck_schema(db);
-    status = db_count(db, "SELECT 1", NULL, &one);
-    return status != ST_OK || is_current(&db->gate) ? status : too_old(db, DB_SCHEMA_OLDEST);
+    return too_old(db, DB_SCHEMA_OLDEST);
 }
 
 static bool failed_with(const struct db *db, const char *sqlstate)
