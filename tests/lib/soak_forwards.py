@@ -12,8 +12,8 @@ KINDS = {"unordered": ("noted.own", ""), "ordered": ("noted.shared", BY_ACCOUNT)
 
 
 def configuration(endpoint, port):
-    """The last lines of the endpoint's section, and its sinks."""
-    text = "".join("forward = %s-%s\n" % (endpoint, kind) for kind in KINDS)
+    """The last lines of the endpoint's section, and its sinks. All events have the same time, so latest must go by arrival."""
+    text = "event_time = off\n" + "".join("forward = %s-%s\n" % (endpoint, kind) for kind in KINDS)
     for kind, (event_type, settings) in KINDS.items():
         sink = "%s-%s" % (endpoint, kind)
         text += ("[sink %s]\ntype = http\nurl = http://127.0.0.1:%d/%s\nevent_type = %s\nonce = on\ntimeout = %ds\n%s"
