@@ -119,7 +119,7 @@ def replaced_by(name, old):
     if head.count("$$") % 2 == 0:
         return None
     function = re.findall(r"^(?:CREATE (?:OR REPLACE )?FUNCTION (\w+)|DO )", head, re.M)[-1]
-    return next((path for path in texts if path > name and re.search(r"(REPLACE FUNCTION |DROP FUNCTION [^;]*\b)%s\(" % function, texts[path])), None)
+    return next((path for path in texts if function and path > name and re.search(r"(REPLACE FUNCTION |DROP FUNCTION [^;]*\b)%s\(" % function, texts[path])), None)
 
 
 def check():
