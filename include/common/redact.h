@@ -16,6 +16,9 @@ struct redactor {
 void redactor_init(struct redactor *r);
 void redactor_release(struct redactor *r);
 
+/* Adds the secrets of another redactor. */
+void redactor_add_all(struct redactor *r, const struct redactor *other);
+
 /* Each of these ignores NULL. */
 
 /* Adds a secret and, if it has the form USER:PASSWORD, also its password and its base64. */

@@ -10,8 +10,19 @@ void known_secrets_add_list(struct redactor *r, const struct secrets *secrets);
 /* Adds the secrets of all endpoints and sinks, and the password of the database. Reads no tenant's
  * files. conf may be NULL. */
 void known_secrets_add_conf(struct redactor *r, const struct conf *conf);
+
+/* Keeps the result of known_secrets_add_conf for a second, because a busy dispatcher would
+ * otherwise read every secret file for each response. Starts zeroed;
+ * redactor_release(&cache->secrets) must follow. */
+struct known_secrets_cache {
+    struct redactor secrets;
+    const struct conf *conf; /* only compared: it may have been freed */
+    int64_t until;           /* clock_ms */
+};
+
 /* Adds the secrets of a sink and of its configuration. tenant: the tenant of the sink's endpoint
- * whose secrets are read and added too; NULL: none. */
-void known_secrets_add_sink(struct redactor *r, const struct conf_sink *sink, const char *tenant);
+ * whose secrets are read and added too; NULL: none. cache may be NULL. */
+void known_secrets_add_sink(struct redactor *r, const struct conf_sink *sink, const char *tenant,
+                            struct known_secrets_cache *cache);
 
 #endif

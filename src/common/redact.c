@@ -6,6 +6,7 @@
 #include "common/unescape.h"
 
 #include <ctype.h>
+#include <limits.h>
 #include <stdint.h>
 #include <string.h>
 #include <strings.h>
@@ -69,6 +70,14 @@ void redactor_init(struct redactor *r)
 void redactor_release(struct redactor *r)
 {
     buf_wipe(&r->secrets);
+}
+
+void redactor_add_all(struct redactor *r, const struct redactor *other)
+{
+    if (buf_failed(&other->secrets))
+        buf_starve(&r->secrets);
+    else if (other->secrets.len > 0)
+        buf_add(&r->secrets, other->secrets.data, other->secrets.len);
 }
 
 static void add(struct redactor *r, const char *secret, size_t len, size_t min)
@@ -286,6 +295,25 @@ static size_t match_start(const struct search *s, size_t at, const char *secret,
                : 0;
 }
 
+/* Masks the long parts of a secret. Only a run of the secret's own bytes can be one, which rules
+ * out nearly all positions at little cost. */
+static void mask_parts(struct search *s, const char *secret, size_t len)
+{
+    const struct canonical *c = &s->canonical;
+    bool in_secret[UCHAR_MAX + 1] = {false};
+
+    for (size_t i = 0; i < len; i++)
+        in_secret[(unsigned char)secret[i]] = true;
+    for (size_t end = 1, run = 0; end <= c->len; end++) {
+        size_t at = end - PART_MIN;
+
+        run = in_secret[(unsigned char)c->bytes[end - 1]] ? run + 1 : 0;
+        if (run >= PART_MIN && memmem(secret, len, c->bytes + at, PART_MIN) != NULL &&
+            match_start(s, at, secret, len) == 0)
+            mask(s, at, PART_MIN);
+    }
+}
+
 static void mask_secret(struct search *s, const char *secret, size_t len)
 {
     const struct canonical *c = &s->canonical;
@@ -296,9 +324,8 @@ static void mask_secret(struct search *s, const char *secret, size_t len)
 
         if (n > slash)
             mask(s, at + slash, n - slash);
-        else if (at + PART_MIN <= c->len && memmem(secret, len, c->bytes + at, PART_MIN) != NULL)
-            mask(s, at, PART_MIN);
     }
+    mask_parts(s, secret, len);
 }
 
 /* Returns whether letters and digits read as a word, a name or a number. In random text, digits

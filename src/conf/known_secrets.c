@@ -1,10 +1,13 @@
 #include "conf/known_secrets.h"
 
+#include "common/clock.h"
 #include "conf/tenant.h"
 #include "conf_keys.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+enum { CACHE_MS = 1000 };
 
 void known_secrets_add_list(struct redactor *r, const struct secrets *secrets)
 {
@@ -124,12 +127,29 @@ static void add_tenant(struct redactor *r, const struct conf_endpoint *section, 
     tenant_free(tenant);
 }
 
-void known_secrets_add_sink(struct redactor *r, const struct conf_sink *sink, const char *tenant)
+static void add_cached(struct redactor *r, const struct conf *conf,
+                       struct known_secrets_cache *cache)
+{
+    if (cache->conf != conf || clock_left(cache->until) == 0) {
+        redactor_release(&cache->secrets);
+        redactor_init(&cache->secrets);
+        known_secrets_add_conf(&cache->secrets, conf);
+        cache->conf = conf;
+        cache->until = clock_ms() + CACHE_MS;
+    }
+    redactor_add_all(r, &cache->secrets);
+}
+
+void known_secrets_add_sink(struct redactor *r, const struct conf_sink *sink, const char *tenant,
+                            struct known_secrets_cache *cache)
 {
     const struct conf_endpoint *endpoint = sink->forwarded;
 
     add_own(r, sink); /* it may be a changed copy, or belong to no configuration */
-    known_secrets_add_conf(r, sink->conf);
+    if (cache != NULL)
+        add_cached(r, sink->conf, cache);
+    else
+        known_secrets_add_conf(r, sink->conf);
     if (endpoint == NULL)
         return;
     if (endpoint->has_tenants && tenant_of(endpoint->name) == NULL && tenant != NULL)

@@ -179,7 +179,7 @@ static enum status complete(const struct conf_sink *target, const char *id,
     buf_add(&out->body, message.body, message.len);
     out->authorities = target->authorities;
     signed_call_add_credentials(out);
-    known_secrets_add_sink(&out->secrets, target, message.tenant);
+    known_secrets_add_sink(&out->secrets, target, message.tenant, NULL);
     known_secrets_add_conf(&out->secrets, trial->conf);
     sink_request_release(&request);
     buf_release(&key_lines);

@@ -2,14 +2,16 @@
 #ifndef HOOKONCE_SINK_DRIVER_H
 #define HOOKONCE_SINK_DRIVER_H
 
+#include "conf/known_secrets.h"
 #include "http/web_multi.h"
 #include "outbox/sink_pool.h"
 
 struct sink_attempt {
     const struct conf_sink *sink;
-    struct web_multi *web; /* the pool's */
-    void *state;           /* the driver's: state_size bytes, zeroed at the start */
-    struct pollfd wakeup;  /* what the driver waits for besides HTTP; fd -1: nothing */
+    struct web_multi *web;               /* the pool's */
+    struct known_secrets_cache *secrets; /* likewise */
+    void *state;                         /* the driver's: state_size bytes, zeroed at the start */
+    struct pollfd wakeup; /* what the driver waits for besides HTTP; fd -1: nothing */
     struct sink_result result;
 };
 

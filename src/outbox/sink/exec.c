@@ -426,7 +426,7 @@ static const char *exec_start(struct sink_attempt *a, const struct sink_message 
     if (shared == MAP_FAILED)
         return strerror(errno);
     redactor_init(&e->secrets);
-    known_secrets_add_sink(&e->secrets, a->sink, message->tenant);
+    known_secrets_add_sink(&e->secrets, a->sink, message->tenant, a->secrets);
     redactor_add_headers(&e->secrets, message->headers);
     e->run = shared;
     e->run->lease_until = message->lease_until;

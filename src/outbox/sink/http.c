@@ -87,7 +87,8 @@ static void quote_response(const struct sink_attempt *a, const struct web_respon
     struct redactor secrets;
 
     redactor_init(&secrets);
-    known_secrets_add_sink(&secrets, a->sink, http->tenant[0] != '\0' ? http->tenant : NULL);
+    known_secrets_add_sink(&secrets, a->sink, http->tenant[0] != '\0' ? http->tenant : NULL,
+                           a->secrets);
     redactor_add_query(&secrets, strchr(http->request.url.data, '?'));
     redactor_add_headers(&secrets, http->request.headers.data);
     excerpt(response, &secrets, out);

@@ -19,6 +19,7 @@ struct entry {
 
 struct sink_pool {
     struct web_multi *web;
+    struct known_secrets_cache secrets;
     struct entry *entries; /* oldest first */
     struct pollfd watched;
 };
@@ -69,6 +70,7 @@ void sink_pool_free(struct sink_pool *pool)
     while (pool->entries != NULL)
         remove_entry(&pool->entries);
     web_multi_free(pool->web);
+    redactor_release(&pool->secrets.secrets);
     free(pool);
 }
 
@@ -83,8 +85,11 @@ enum status sink_pool_start(struct sink_pool *pool, const struct conf_sink *sink
         return ST_NOMEM;
     e->tag = tag;
     e->driver = driver;
-    e->attempt =
-        (struct sink_attempt){.sink = sink, .web = pool->web, .state = e->state, .wakeup.fd = -1};
+    e->attempt = (struct sink_attempt){.sink = sink,
+                                       .web = pool->web,
+                                       .secrets = &pool->secrets,
+                                       .state = e->state,
+                                       .wakeup.fd = -1};
     error = driver->start(&e->attempt, message);
     if (error != NULL)
         snprintf(e->attempt.result.error, SINK_ERROR_MAX, "cannot start: %s", error);

@@ -1,5 +1,7 @@
 """A delivered forward keeps its route's status, its duration and the start of the response, until purge or erase."""
 import json
+import pathlib
+import subprocess
 import time
 
 import forward_case
@@ -30,6 +32,21 @@ class KeptResponse(forward_case.Forward):
         self.assertLess(len(text), 200)
         self.assertGreaterEqual(json.loads(self.cli("show", "--json", "evt_1"))[0]["forwards"][0]["duration_ms"], 50)
         self.assertRegex(self.cli("show", "evt_1"), r"(?s)forward to app: attempt 1 succeeded.*order 7 is paid.*status 202, \d+ ms")
+
+    @hook.slow
+    def test_other_secret_files_are_not_read_for_each_forward(self):
+        """Their secrets are masked all the same."""
+        path, trace = pathlib.Path(self.dir, "other"), pathlib.Path(self.dir, "trace")
+        path.touch(0o600)
+        path.write_text("whsec_k3v9q0x7m2c5z8b1")
+        self.app.answer = lambda request: (200, {}, b"my key is k3v9q0x7m2c5z8b1")
+        self.configure("%sforward = app\n%s[endpoint other]\npath = /other\nprovider = stripe\nsecret = file:%s\n" % (forward_case.STRIPE, self.sink("app"), path))
+        for n in range(30):
+            self.deliver(event("evt_%d" % n))
+        began = time.monotonic()
+        subprocess.run(["strace", "-fo", trace, "-e", "trace=open,openat", hook.OPERATOR, "dispatch", "--drain"], env=self.env, capture_output=True, check=True)
+        self.assertLessEqual(trace.read_text().count(str(path)), 2 + time.monotonic() - began)
+        self.assertEqual(self.db.sql("SELECT response, count(*) FROM outbox WHERE sink = 'app' GROUP BY 1"), [("my key is ***", "30")])
 
     def test_a_replay_replaces_it(self):
         self.respond("first")
