@@ -42,9 +42,10 @@ enum status receive_apply(struct db *db, const struct db_limits *limits,
 
 /* Does what receive_sync does, but commits nothing: the transaction stays open for queries, and
  * db_roll_back must follow. first_sql runs before the effect, in its transaction; it may be NULL.
- */
+ * The caller frees *first_rows, its result, in any case. */
 enum status receive_trial(struct db *db, int statement_ms, const char *first_sql,
-                          const struct receipt *receipt, struct receive_result *result) MUST_CHECK;
+                          struct db_rows **first_rows, const struct receipt *receipt,
+                          struct receive_result *result) MUST_CHECK;
 
 /* Returns the microseconds from a failed attempt to the next: a random time of at most
  * 2 ^ attempts seconds, and of at most five minutes. */

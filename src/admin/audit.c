@@ -34,16 +34,24 @@ void actor_append(struct actor *actor, const char *option, const char *value)
 static const char describe_sql[] =
     "SELECT set_config('hookonce.action', concat($1, ' by ', $2, ': ' || left($3, 900)), true)";
 
-enum status audit_begin(struct db *db, const struct actor *actor, const char *verb)
+enum status audit_describe(struct db *db, const struct actor *actor, const char *verb)
 {
     struct db_params params = {0};
-    enum status status = db_begin(db, &no_limits);
 
+    if (verb == NULL)
+        return db_script(db, "SET LOCAL hookonce.action = ''");
     db_text(&params, verb);
     db_text(&params, actor->name);
     db_text(&params, actor->note);
+    return sql_execute(db, describe_sql, &params);
+}
+
+enum status audit_begin(struct db *db, const struct actor *actor, const char *verb)
+{
+    enum status status = db_begin(db, &no_limits);
+
     if (status == ST_OK)
-        status = sql_execute(db, describe_sql, &params);
+        status = audit_describe(db, actor, verb);
     if (status != ST_OK)
         db_roll_back(db);
     return status;

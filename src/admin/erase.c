@@ -410,19 +410,15 @@ void erase_plan_release(struct erase_plan *plan)
     word_pattern_release(&plan->pattern);
 }
 
-/* A trigger copies hookonce.action into the history of every changed receipt, but only blanking
- * belongs there. So the setting is saved, and switched on and off for each statement. */
-static const char begin_sql[] =
-    "SET LOCAL lock_timeout = '5s'; SET LOCAL hookonce.erasing = on;\n"
-    "SELECT set_config('hookonce.erase_action', current_setting('hookonce.action'), true)";
-static const char history_on_sql[] =
-    "SELECT set_config('hookonce.action', current_setting('hookonce.erase_action'), true)";
-static const char history_off_sql[] = "SET LOCAL hookonce.action = ''";
+static const char begin_sql[] = "SET LOCAL lock_timeout = '5s'; SET LOCAL hookonce.erasing = on";
+static const char verb[] = "erased";
 
+/* Only blanking belongs in a receipt's history, and a rewrite does not. */
 static enum status blank_rows(struct db *db, const struct erase_plan *plan,
-                              const struct erase_batch *batch, int64_t *count)
+                              const struct erase_batch *batch, const struct actor *actor,
+                              int64_t *count)
 {
-    enum status status = db_script(db, history_on_sql);
+    enum status status = audit_describe(db, actor, verb);
 
     return status == ST_OK
                ? batch->store->blank(db,
@@ -446,7 +442,7 @@ static enum status rewrite_column(struct db *db, const struct erase_plan *plan,
         {0},
     };
     struct buf sql;
-    enum status status = db_script(db, history_off_sql);
+    enum status status = audit_describe(db, NULL, NULL);
 
     buf_init(&sql, SQL_TEXT_MAX);
     sql_expand(&sql, SQL_TEXT(erase_rewrite), parts);
@@ -463,13 +459,14 @@ static enum status rewrite_column(struct db *db, const struct erase_plan *plan,
 }
 
 static enum status apply_batch(struct db *db, const struct erase_plan *plan,
-                               const struct erase_batch *batch, int64_t *sum)
+                               const struct erase_batch *batch, const struct actor *actor,
+                               int64_t *sum)
 {
     int64_t changed = 0, rewritten = 0;
     enum status status = ST_OK;
 
     if (text_has_word(batch->changes, "blank"))
-        status = blank_rows(db, plan, batch, &changed);
+        status = blank_rows(db, plan, batch, actor, &changed);
     for (const struct erase_column *column = batch->store->columns;
          column->name != NULL && status == ST_OK; column++) {
         if (text_has_word(batch->changes, column->name))
@@ -489,14 +486,14 @@ static enum status apply_some(struct db *db, const struct erase_plan *plan, stru
     enum status status;
 
     db_until(db, clock_ms() + TRANSACTION_MS);
-    status = audit_begin(db, actor, "erased");
+    status = audit_begin(db, actor, verb);
     if (status != ST_OK)
         return status;
     status = db_script(db, begin_sql);
     if (status == ST_OK && plan->filter.unprocessed) /* for hookonce_cascade_forwards */
         status = db_script(db, "SET LOCAL hookonce.discarding = on");
     while (status == ST_OK && changed < ERASE_BATCH && *next < plan->batches.len / sizeof(*batches))
-        status = apply_batch(db, plan, &batches[(*next)++], &changed);
+        status = apply_batch(db, plan, &batches[(*next)++], actor, &changed);
     status = audit_end(db, actor, status, &changed);
     *erased += status == ST_OK ? changed : 0;
     return status;

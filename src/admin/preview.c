@@ -14,11 +14,13 @@ static enum status run_deferred(struct db *db)
     return db_script(db, "SET CONSTRAINTS ALL IMMEDIATE");
 }
 
-static enum status read_written(struct db *db, const struct receive_result *result,
-                                struct preview *preview)
+/* counts: the result of preview_counts_sql. */
+static enum status read_written(struct db *db, const struct db_rows *counts,
+                                const struct receive_result *result, struct preview *preview)
 {
     struct db_rows *query = NULL;
-    enum status status = db_query(db, preview_written_sql, NULL, &query);
+    enum status status =
+        db_query(db, SQL(preview_written, .earlier = TEXT(db_value(counts, 0, 0))), &query);
 
     preview->handler = PREVIEW_RAN;
     preview->outcome = result->outcome;
@@ -33,13 +35,16 @@ static enum status read_written(struct db *db, const struct receive_result *resu
 enum status preview_delivery(struct db *db, const struct receipt *receipt, struct preview *preview)
 {
     struct receive_result result;
-    enum status status = receive_trial(db, inbox_limits.statement_ms, NULL, receipt, &result);
+    struct db_rows *counts;
+    enum status status =
+        receive_trial(db, inbox_limits.statement_ms, preview_counts_sql, &counts, receipt, &result);
 
     *preview = (struct preview){0};
     if (status == ST_OK)
         status = run_deferred(db);
     if (status == ST_OK)
-        status = read_written(db, &result, preview);
+        status = read_written(db, counts, &result, preview);
+    db_rows_free(counts);
     db_roll_back(db);
     return status;
 }
@@ -47,17 +52,10 @@ enum status preview_delivery(struct db *db, const struct receipt *receipt, struc
 /* The columns of preview_stored_sql. */
 enum { PROVIDER, ENDPOINT, EVENT_ID, EVENT_TYPE, PAYLOAD, UNPROCESSED, BUILT_IN, IGNORED };
 
-/* Notes the session's counts of written rows, which may include earlier transactions, for
- * preview_written_sql. */
-static const char note_counts_sql[] =
-    "SELECT set_config('hookonce.written_before', jsonb_object_agg(relid,\n"
-    "         ARRAY[n_tup_ins + n_tup_upd + n_tup_del, n_tup_del])::text, true)\n"
-    "  FROM pg_stat_xact_user_tables";
-
 /* Applies a stored receipt, whatever its state. Leaves the transaction open. ST_REFUSED: a retry
  * would call the provider, which cannot be rolled back. */
 static enum status reapply(struct db *db, int timeout_ms, const struct db_rows *stored,
-                           struct receive_result *result)
+                           struct db_rows **counts, struct receive_result *result)
 {
     const char *provider = db_value(stored, 0, PROVIDER), *type = db_value(stored, 0, EVENT_TYPE);
     struct event event;
@@ -76,7 +74,7 @@ static enum status reapply(struct db *db, int timeout_ms, const struct db_rows *
     if (status == ST_OK)
         status = retry_calls_provider(step)
                      ? ST_REFUSED
-                     : receive_trial(db, timeout_ms, note_counts_sql, &receipt, result);
+                     : receive_trial(db, timeout_ms, preview_counts_sql, counts, &receipt, result);
     event_release(&event);
     return status == ST_OK ? run_deferred(db) : status;
 }
@@ -85,12 +83,13 @@ static enum status preview_handler(struct db *db, int timeout_ms, const struct d
                                    struct preview *preview)
 {
     struct receive_result result = {0};
+    struct db_rows *counts = NULL;
     const int64_t deadline = db_within(db, timeout_ms + GRACE_MS);
-    enum status status = reapply(db, timeout_ms, stored, &result);
+    enum status status = reapply(db, timeout_ms, stored, &counts, &result);
 
     db_until(db, deadline);
     if (status == ST_OK) {
-        status = read_written(db, &result, preview);
+        status = read_written(db, counts, &result, preview);
     } else if (status == ST_REFUSED) {
         preview->obstacle = "cannot be previewed: its retry calls the provider first";
     } else if (status == ST_DB_SQL || status == ST_DB_SCHEMA || status == ST_DB_TIMEOUT) {
@@ -99,6 +98,7 @@ static enum status preview_handler(struct db *db, int timeout_ms, const struct d
                  db_error(db)[0] != '\0' ? db_error(db) : status_text(status));
         status = ST_OK;
     }
+    db_rows_free(counts);
     db_roll_back(db);
     return status;
 }

@@ -9,10 +9,14 @@ SELECT provider, endpoint, event_id, event_type, payload, processed_at IS NULL A
   FROM webhook_inbox AS w
  WHERE :event_scope AND event_id = $ids
 
+-- name: preview_counts
+-- Returns the session's counts of written and of deleted rows, by table.
+SELECT jsonb_object_agg(relid, ARRAY[n_tup_ins + n_tup_upd + n_tup_del, n_tup_del]) FROM pg_stat_xact_user_tables
+
 -- name: preview_written
 -- Builds a query that reads what the open transaction wrote: for each table, at most 1000 new or changed rows, and
 -- the number of deleted ones. The query accepts a range of xmin, because subtransactions have younger ids.
--- The session's counters may include earlier transactions; the setting hookonce.written_before has those counts.
+-- The session's counters may include earlier transactions; $earlier has those counts, from preview_counts.
 SELECT string_agg(CASE
          WHEN NOT (has_table_privilege(relid, 'SELECT') AND has_schema_privilege(schemaname, 'USAGE'))
          THEN format('SELECT %L, %L, NULL::text', name, 'unreadable')
@@ -23,7 +27,6 @@ SELECT string_agg(CASE
                      THEN format(' UNION ALL SELECT %L, %L, %L', name, 'deleted', n_tup_del)
                      ELSE '' END, ' UNION ALL ' ORDER BY name)
   FROM (SELECT relid, schemaname, relid::regclass::text AS name, n_tup_del - coalesce((earlier ->> 1)::bigint, 0) AS n_tup_del
-          FROM pg_stat_xact_user_tables, jsonb_extract_path(
-                 (SELECT nullif(current_setting('hookonce.written_before', true), '')::jsonb), relid::text) AS earlier
+          FROM pg_stat_xact_user_tables, jsonb_extract_path($earlier::jsonb, relid::text) AS earlier
          WHERE n_tup_ins + n_tup_upd + n_tup_del > coalesce((earlier ->> 0)::bigint, 0)
            AND relid NOT IN ('webhook_inbox'::regclass, 'hookonce_history'::regclass)) AS touched

@@ -22,8 +22,9 @@ const struct db_limits inbox_limits = {.statement_ms = 4000};
 struct job {
     struct db *db;
     const struct db_limits *limits;
-    const char *first_sql;
     struct receive_item item;
+    const char *first_sql;      /* only in a trial */
+    struct db_rows *first_rows; /* its result */
 };
 
 /* Sends BEGIN, the statement and COMMIT in one round trip. ST_OK: the server confirmed the COMMIT.
@@ -44,7 +45,8 @@ static enum status run_statement(struct job *job)
         pipeline_wake(job->db, &rows[1], 1);
     if (status == ST_OK)
         item_read(item, rows[1]);
-    db_rows_free(rows[0]);
+    db_rows_free(job->first_rows);
+    job->first_rows = rows[0];
     db_rows_free(rows[1]);
     return status;
 }
@@ -115,7 +117,8 @@ static enum status receive(struct db *db, const struct db_limits *limits,
                            const struct receipt *receipt, enum action action, const char *reason,
                            struct receive_result *result)
 {
-    struct job job = {db, limits, NULL, {.receipt = *receipt, .action = action, .reason = reason}};
+    struct job job = {db, limits,
+                      .item = {.receipt = *receipt, .action = action, .reason = reason}};
     enum status status = commit_event(&job);
 
     item_result(&job.item, result);
@@ -147,12 +150,15 @@ enum status receive_apply(struct db *db, const struct db_limits *limits,
 }
 
 enum status receive_trial(struct db *db, int statement_ms, const char *first_sql,
-                          const struct receipt *receipt, struct receive_result *result)
+                          struct db_rows **first_rows, const struct receipt *receipt,
+                          struct receive_result *result)
 {
     const struct db_limits limits = {.statement_ms = statement_ms, .trial = true};
-    struct job job = {db, &limits, first_sql, {.receipt = *receipt, .action = ACTION_APPLY}};
+    struct job job = {
+        db, &limits, {.receipt = *receipt, .action = ACTION_APPLY}, .first_sql = first_sql};
     enum status status = commit_event(&job);
 
+    *first_rows = job.first_rows;
     item_result(&job.item, result);
     return status;
 }
@@ -177,7 +183,7 @@ static bool effect_may_have_failed(enum status status)
 static enum status record_failure(struct db *db, const struct receipt *receipt,
                                   struct receive_result *result)
 {
-    struct job job = {db, &inbox_limits, NULL, {.receipt = *receipt, .action = ACTION_FAIL}};
+    struct job job = {db, &inbox_limits, .item = {.receipt = *receipt, .action = ACTION_FAIL}};
     char error[DB_ERROR_MAX];
     enum status status;
 
@@ -218,7 +224,7 @@ static bool applied_quickly(struct db *db, const struct receipt *receipt,
                             struct receive_result *result)
 {
     static const struct db_limits limits = {.statement_ms = 1000, .lock_ms = 50};
-    struct job job = {db, &limits, NULL, {.receipt = *receipt, .action = ACTION_APPLY}};
+    struct job job = {db, &limits, .item = {.receipt = *receipt, .action = ACTION_APPLY}};
 
     job.item.receipt.expected = BINDING_NONE;
     if (run_statement(&job) != ST_OK || !job.item.done)
