@@ -470,9 +470,17 @@ BEGIN
                  WHERE message_id = ANY (locked) AND (state <> 'sending' OR available_at <= now()) FOR UPDATE SKIP LOCKED) AS idle
          GROUP BY 1, 2
     LOOP
+        -- A forward with a mark ends as it would at its next claim: delivered, with a review if the application reported an error.
+        INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)
+        SELECT 'outbox', sink, (SELECT idempotency_key FROM outbox WHERE id = message_id), 'applied_with_error',
+               jsonb_build_object('error', last_error, 'advice', 'also marked as applied; replay it if the effect is missing',
+                                  'attempts', attempts, 'message', message_id)
+          FROM hookonce_queue WHERE ending.applied AND message_id = ANY (ending.ids) AND (failed_attempt = attempts OR failed_attempt > 0 AND attempts = 0)
+            ON CONFLICT (provider, endpoint, event_id, reason)
+            DO UPDATE SET detail = excluded.detail, created_at = now(), resolved_at = NULL, note = NULL;
         PERFORM hookonce_queue_finish(ending.ids, ending.sink, CASE WHEN ending.applied THEN 'delivered' ELSE 'superseded' END);
         UPDATE webhook_reviews SET resolved_at = now(), note = 'superseded by a newer event'
-         WHERE provider = 'outbox' AND endpoint IN ('', ending.sink) AND resolved_at IS NULL
+         WHERE provider = 'outbox' AND endpoint IN ('', ending.sink) AND resolved_at IS NULL AND reason <> 'applied_with_error'
            AND event_id = ANY (ARRAY(SELECT idempotency_key FROM outbox WHERE id = ANY (ending.ids)));
     END LOOP;
     RETURN QUERY SELECT order_key FROM hookonce_queue WHERE message_id = ANY (older) AND (state <> 'sending' OR available_at <= now());
@@ -572,7 +580,10 @@ END $$;
 CREATE OR REPLACE FUNCTION hookonce_queue_summarize(ids bigint[], delivered jsonb DEFAULT NULL, routed bigint DEFAULT NULL)
 RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-    PERFORM hookonce_queue_finish(ARRAY[id], sink, 'delivered') FROM unnest(ids) AS id, unnest((delivered ->> id::text)::text[]) AS sink;
+    -- That dispatcher lists its confirmed forwards in a setting, as ",ID,ID,".
+    PERFORM hookonce_queue_finish(ARRAY[id], sink, 'delivered', jsonb_build_object(id, jsonb_build_object('echoed', echoed)))
+       FROM unnest(ids) AS id, unnest((delivered ->> id::text)::text[]) AS sink,
+            LATERAL (SELECT strpos(current_setting('hookonce.confirmed', true), ',' || id || ',') > 0) AS listed (echoed);
 END $$;
 
 CREATE OR REPLACE FUNCTION hookonce_queue_advance(order_keys bigint[], after_ids bigint[]) RETURNS void LANGUAGE plpgsql AS $$

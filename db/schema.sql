@@ -183,7 +183,7 @@ CREATE TABLE hookonce_pauses (
     PRIMARY KEY (endpoint)
 ) WITH (autovacuum_vacuum_threshold = 0, autovacuum_vacuum_scale_factor = 0, vacuum_truncate = on);
 
--- Holds the events of a paused endpoint, whichever program writes them. A held receipt stays unprocessed, and its
+-- Holds the receipts of a paused endpoint, whichever program writes them. A held receipt stays unprocessed, and its
 -- available_at is its arrival plus 61400000 hours: no worker claims it, and it keeps its place in the queue.
 CREATE FUNCTION hookonce_hold() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
@@ -1142,7 +1142,7 @@ CREATE TRIGGER hookonce_messages_truncated AFTER TRUNCATE ON outbox EXECUTE FUNC
 -- A hold is a row of hookonce_sinks or hookonce_pauses, and changes no delivery. These rules prevent deadlocks:
 -- - Whoever waits for a row here has locked its message in outbox first.
 -- - A dispatcher that holds a row here skips locked rows of both tables, so anyone may wait for it.
--- - Only hookonce_queue_settle makes a head, under a lock that only dispatchers take.
+-- - Only hookonce_queue_settle makes a head, under a lock that only dispatchers take. Its holder waits for no row.
 CREATE TABLE hookonce_queue (
     -- outbox.id
     message_id     bigint        NOT NULL,
@@ -1178,7 +1178,7 @@ CREATE TABLE hookonce_queue (
     tenant         text          NOT NULL DEFAULT '',
     -- With message_id, its place in the aggregate: a forward's arrival. Handlers' messages, and resends that overrule latest, have the earliest.
     ordered_at     timestamptz   NOT NULL DEFAULT '1970-01-01 00:00:00+00'::timestamp with time zone,
-    -- If it was queued under latest = on: the endpoint's event_time, or off.
+    -- Null unless it was queued under latest = on. Then the endpoint's event_time, whose value off makes latest go by arrival.
     latest         text,
     -- True if this forward had been finished before.
     resent         boolean       NOT NULL DEFAULT false,
@@ -1358,7 +1358,10 @@ END $$;
 CREATE FUNCTION hookonce_queue_summarize(ids bigint[], delivered jsonb DEFAULT NULL, routed bigint DEFAULT NULL)
 RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-    PERFORM hookonce_queue_finish(ARRAY[id], sink, 'delivered') FROM unnest(ids) AS id, unnest((delivered ->> id::text)::text[]) AS sink;
+    -- That dispatcher lists its confirmed forwards in a setting, as ",ID,ID,".
+    PERFORM hookonce_queue_finish(ARRAY[id], sink, 'delivered', jsonb_build_object(id, jsonb_build_object('echoed', echoed)))
+       FROM unnest(ids) AS id, unnest((delivered ->> id::text)::text[]) AS sink,
+            LATERAL (SELECT strpos(current_setting('hookonce.confirmed', true), ',' || id || ',') > 0) AS listed (echoed);
 END $$;
 
 -- For 1.3.0.
@@ -1638,7 +1641,7 @@ CREATE TABLE hookonce_arrivals (
     order_key   bigint      NOT NULL,
     -- When the event arrived, however late it was stored. Forwards with equal times are ordered by id.
     arrived_at  timestamptz NOT NULL,
-    -- Under latest = on: the endpoint's event_time, or off.
+    -- As hookonce_queue.latest.
     time_place  text,
     -- The time at that place, in microseconds since 1970. Null: unknown.
     event_us    bigint,
@@ -1889,8 +1892,8 @@ BEGIN
                 AND (SELECT delayed_until > now() FROM hookonce_queue WHERE message_id = other.message_id LIMIT 1)) IS NOT TRUE);
 END $$;
 
--- Ends the superseded ones among these forwards, except one that is being sent. Returns the aggregates of those that
--- another transaction has locked. Each attempt asks the rule again, so this may give up when it is slow or refused.
+-- Ends the superseded ones among these forwards, except one that is being sent; one with a mark is delivered. Returns the
+-- aggregates of those that another transaction has locked. Each attempt asks the rule again, so this may give up when it is slow or refused.
 CREATE FUNCTION hookonce_queue_supersede(forwards bigint[]) RETURNS SETOF bigint LANGUAGE plpgsql AS $$
 DECLARE
     deadline timestamptz := clock_timestamp() + interval '2 seconds';
@@ -1911,9 +1914,17 @@ BEGIN
                  WHERE message_id = ANY (locked) AND (state <> 'sending' OR available_at <= now()) FOR UPDATE SKIP LOCKED) AS idle
          GROUP BY 1, 2
     LOOP
+        -- A forward with a mark ends as it would at its next claim: delivered, with a review if the application reported an error.
+        INSERT INTO webhook_reviews (provider, endpoint, event_id, reason, detail)
+        SELECT 'outbox', sink, (SELECT idempotency_key FROM outbox WHERE id = message_id), 'applied_with_error',
+               jsonb_build_object('error', last_error, 'advice', 'also marked as applied; replay it if the effect is missing',
+                                  'attempts', attempts, 'message', message_id)
+          FROM hookonce_queue WHERE ending.applied AND message_id = ANY (ending.ids) AND (failed_attempt = attempts OR failed_attempt > 0 AND attempts = 0)
+            ON CONFLICT (provider, endpoint, event_id, reason)
+            DO UPDATE SET detail = excluded.detail, created_at = now(), resolved_at = NULL, note = NULL;
         PERFORM hookonce_queue_finish(ending.ids, ending.sink, CASE WHEN ending.applied THEN 'delivered' ELSE 'superseded' END);
         UPDATE webhook_reviews SET resolved_at = now(), note = 'superseded by a newer event'
-         WHERE provider = 'outbox' AND endpoint IN ('', ending.sink) AND resolved_at IS NULL
+         WHERE provider = 'outbox' AND endpoint IN ('', ending.sink) AND resolved_at IS NULL AND reason <> 'applied_with_error'
            AND event_id = ANY (ARRAY(SELECT idempotency_key FROM outbox WHERE id = ANY (ending.ids)));
     END LOOP;
     RETURN QUERY SELECT order_key FROM hookonce_queue WHERE message_id = ANY (older) AND (state <> 'sending' OR available_at <= now());

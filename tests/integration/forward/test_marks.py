@@ -50,6 +50,28 @@ class Marks(Forward):
         return self.db.one("SELECT id FROM webhook_reviews WHERE resolved_at IS NULL")
 
 
+class Latest(Marks):
+    def overtake(self, answer):
+        """The mark of evt_1 is committed after its attempt has failed. Then a newer event arrives."""
+        self.start("order = all", "latest = on")
+        self.attempt(answer)
+        self.mark()
+        self.deliver(event("evt_2", created=2000000000))
+        self.app.answer = lambda request: 200
+        self.assertEqual(self.sent(), ["evt_2"])
+        self.assertEqual(self.db.count("hookonce_forwards", "state = 'processed'"), 2)
+
+    def test_late_mark_after_an_error_opens_a_review(self):
+        self.overtake(lambda request: 500)
+        self.assertEqual(self.reviews(), ["applied_with_error"])
+        self.assertIn("HTTP 500", self.says("review"))
+
+    @hook.long
+    def test_late_mark_after_a_gateway_timeout_opens_none(self):
+        self.overtake(lambda request: 504)
+        self.assertEqual(self.reviews(), [])
+
+
 class Keys(Marks):
     @hook.long
     def test_only_a_replay_changes_the_key(self):

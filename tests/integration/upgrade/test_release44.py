@@ -402,6 +402,7 @@ class Queue(Forward):
         self.write_messages("m1", "m2")
         self.finish_during_migrate("a1", "m1")
         self.assertEqual(self.db.sql("SELECT delivered_to, attempts FROM outbox WHERE published_at IS NOT NULL ORDER BY id"), [("{app}", "1"), ("{crm}", "1")])
+        self.assertEqual(self.db.sql("SELECT applied_at = finished_at FROM hookonce_forwards"), [("t",)])
         self.arrive("a2")
         age(self.db, HOUR)
         self.assertCountEqual(self.sent(), ["a2", "m2"])
