@@ -247,6 +247,18 @@ static enum status note_excluded(struct db *db, const struct message_filter *fil
     return status;
 }
 
+static enum status note_withheld(struct db *db, const struct message_filter *filter,
+                                 const char *ids, struct description *d)
+{
+    int64_t withheld = 0;
+    enum status status = db_count(
+        db, SQL(description_withheld, .ids = TEXT(ids), .sink = TEXT(filter->sink)), &withheld);
+
+    add_count(d, true, withheld,
+              "will stay withheld until the filter of their sink takes them again");
+    return status;
+}
+
 /* The operator may have skipped a forward because it was applied, and that effect is now lost. */
 static enum status note_skipped(struct db *db, const struct message_filter *filter,
                                 struct description *d)
@@ -356,6 +368,8 @@ enum status describe_messages(struct db *db, enum message_action action,
     if (status != ST_OK || action == MESSAGES_SKIP)
         return status;
     status = note_excluded(db, filter, d);
+    if (status == ST_OK)
+        status = note_withheld(db, filter, selection->keys, d);
     if (status == ST_OK)
         status = note_overruled(db, filter->conf, selection->keys, d);
     if (status == ST_OK && by_period)

@@ -72,6 +72,11 @@ SELECT count(*)
 -- Counts the forwards among $chosen that a newer event has superseded. $overrules is false.
 SELECT count(*) FROM unnest($chosen::bigint[]) AS chosen (id) WHERE :message_superseded
 
+-- name: description_withheld
+-- Counts the messages among $ids that a filter withholds from $sink, or from any sink if that is null.
+SELECT count(DISTINCT message_id) FROM hookonce_queue
+ WHERE message_id = ANY ($ids::bigint[]) AND state = 'withheld' AND coalesce(sink = split_part($sink, '/', 1), true)
+
 -- name: description_event_states
 -- Counts the events $keys by state. A failed delivery has no receipt.
 SELECT coalesce(e.state, 'not stored'), count(*)

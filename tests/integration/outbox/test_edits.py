@@ -62,7 +62,7 @@ class Edits(Dispatch):
         self.sent()
         codes = [f["code"] for f in json.loads(self.cli("causes", "--json").stdout)]
         self.assertEqual((self.finding()["count"], "messages_retrying" in codes), (3, False))
-        self.cli("outbox", "retry", "--yes")
+        self.assertIn("3 will stay withheld until", self.cli("outbox", "retry", "--yes").stderr)
         self.assertEqual(self.sent(), [])
 
     @hook.slow
