@@ -17,10 +17,14 @@ enum status queue_lock(struct db *db, const char *ids) MUST_CHECK;
  * be NULL: each forward then keeps the rule under which it was first queued. */
 const char *queue_rules(const struct conf *conf, char out[QUEUE_RULES_MAX]);
 
+/* Returns whether a resend of these ids, which may be NULL, overrules latest. An operator must have
+ * typed or chosen them: piped ids are the result of a query. */
+bool queue_ids_overrule(const char *ids, bool piped);
+
 /* How finished forwards are resent. */
 struct queue_resend {
     const char *rules; /* from queue_rules */
-    bool overrules;    /* the operator has named them, so no event stored by now supersedes them */
+    bool overrules;    /* no event stored by now supersedes them */
     bool replays;      /* a delivered one gets a new key, so that it is applied again */
 };
 

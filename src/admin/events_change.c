@@ -126,11 +126,6 @@ enum {
     SUPERSEDED_COUNT
 };
 
-static bool overrules_latest(const struct events_change *change)
-{
-    return change->filter.ids != NULL && !change->filter.ids_piped;
-}
-
 static enum status query_forwards(struct db *db, struct events_change *change)
 {
     const enum events_action action = change->action;
@@ -143,7 +138,8 @@ static enum status query_forwards(struct db *db, struct events_change *change)
             .takes_failed = BOOL(action != EVENTS_REPLAY && action != EVENTS_RETRY_IGNORED),
             .takes_delivered = BOOL(action == EVENTS_REPLAY || action == EVENTS_RETRY_OR_REPLAY),
             .takes_skipped = BOOL(action == EVENTS_RETRY_IGNORED && change->filter.ids != NULL),
-            .is_skip = BOOL(action == EVENTS_SKIP), .overrules = BOOL(overrules_latest(change)),
+            .is_skip = BOOL(action == EVENTS_SKIP),
+            .overrules = BOOL(queue_ids_overrule(change->filter.ids, change->filter.ids_piped)),
             .rules = TEXT(queue_rules(change->forwards.conf, rules))),
         &change->forwards.rows);
 }
@@ -270,8 +266,9 @@ static enum status write_forwards(struct db *db, const struct events_change *cha
 {
     const struct db_rows *filtered = change->forwards.filtered;
     char rules[QUEUE_RULES_MAX];
-    const struct queue_resend resend = {queue_rules(change->forwards.conf, rules),
-                                        overrules_latest(change), .replays = true};
+    const struct queue_resend resend = {
+        queue_rules(change->forwards.conf, rules),
+        queue_ids_overrule(change->filter.ids, change->filter.ids_piped), .replays = true};
     enum status status = ST_OK;
 
     if (change->forwards.count > 0)

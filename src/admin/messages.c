@@ -105,11 +105,6 @@ static struct filters_values bind_filter(const struct message_filter *filter)
                   .until_id = TEXT(NULL));
 }
 
-static bool overrules_latest(const struct message_filter *filter)
-{
-    return filter->ids != NULL && !filter->ids_piped;
-}
-
 /* action: NULL for a list. keys: those of a selection, or NULL. parts: one of those above, or NULL
  * for all that can match. buf_release(&query->kinds) must follow. */
 static enum status query_init(struct query *query, struct db *db,
@@ -122,7 +117,7 @@ static enum status query_init(struct query *query, struct db *db,
                .limit = INT(filter->limit), .offset = INT(filter->offset), .keys = TEXT(keys),
                .sink = TEXT(sink_name(filter, query->sink)), .kinds = TEXT(NULL),
                .rules = TEXT(queue_rules(filter->conf, query->rules)),
-               .overrules = BOOL(overrules_latest(filter)),
+               .overrules = BOOL(queue_ids_overrule(filter->ids, filter->ids_piped)),
                .tenant = TEXT(filter->sink != NULL ? tenant_of(filter->sink) : NULL),
                .is_resend = BOOL(action == &actions[MESSAGES_RETRY] && messages_resends(filter)),
                .only_forwards = BOOL(filter->only_forwards));
@@ -317,7 +312,8 @@ static enum status change(struct db *db, enum message_action action,
 {
     char sink[CONF_ENDPOINT_MAX + 1], rules[QUEUE_RULES_MAX];
     const struct queue_resend resend = {queue_rules(filter->conf, rules),
-                                        .overrules = overrules_latest(filter)};
+                                        .overrules =
+                                            queue_ids_overrule(filter->ids, filter->ids_piped)};
 
     return action == MESSAGES_SKIP ? queue_skip(db, ids, sink_name(filter, sink))
                                    : queue_retry(db, ids, sink_name(filter, sink), &resend);

@@ -87,6 +87,19 @@ static bool is_taken(const struct conf *conf, const struct db_rows *kinds, int r
     return false;
 }
 
+static void add_taken_kinds(struct jsonbuild out, const struct conf *conf,
+                            const struct db_rows *kinds)
+{
+    for (int row = 0; row < db_rows_count(kinds); row++) {
+        if (is_taken(conf, kinds, row)) {
+            const struct jsonbuild kind = jsonbuild_add(out, NULL, json_object_new_array());
+
+            jsonbuild_text(kind, NULL, db_value(kinds, row, 0));
+            jsonbuild_text(kind, NULL, db_value(kinds, row, 1));
+        }
+    }
+}
+
 static enum status find_taken_kinds(struct db *db, const struct conf *conf, struct buf *kinds)
 {
     const struct jsonbuild root = {json_object_new_array(), kinds};
@@ -96,14 +109,8 @@ static enum status find_taken_kinds(struct db *db, const struct conf *conf, stru
         struct db_rows *rows = NULL;
 
         status = db_query(db, kinds_sql[i], NULL, &rows);
-        for (int row = 0; status == ST_OK && row < db_rows_count(rows); row++) {
-            if (is_taken(conf, rows, row)) {
-                const struct jsonbuild kind = jsonbuild_add(root, NULL, json_object_new_array());
-
-                jsonbuild_text(kind, NULL, db_value(rows, row, 0));
-                jsonbuild_text(kind, NULL, db_value(rows, row, 1));
-            }
-        }
+        if (status == ST_OK)
+            add_taken_kinds(root, conf, rows);
         db_rows_free(rows);
     }
     jsonbuild_finish(root);

@@ -100,6 +100,15 @@ static bool any_sink_resumes(const struct dispatcher *d, const struct queue *q)
     return false;
 }
 
+static enum status admit(struct active_attempts *active, int *placed)
+{
+    enum status status = routing_admit(active->db, placed);
+
+    for (int i = 0; *placed > 0 && i < active->conf->sink_count; i++)
+        sink_scheduler_notify(&active->schedulers[i]);
+    return status;
+}
+
 static enum status route(struct dispatcher *d, bool *again)
 {
     struct active_attempts *active = &d->active;
@@ -116,12 +125,10 @@ static enum status route(struct dispatcher *d, bool *again)
     if (status == ST_OK && routed < ROUTING_BATCH)
         active->rerouting = 0;
     if (status == ST_OK)
-        status = routing_admit(active->db, &placed);
+        status = admit(active, &placed);
     d->more_to_route = routed == ROUTING_BATCH || placed >= ADMISSION_BATCH;
     d->earliest_route = began + (active->rerouting ? 0 : (clock_ms() - began) * ROUTING_SHARE);
     d->next_route = d->more_to_route ? d->earliest_route : began + active->policy->poll_ms;
-    for (int i = 0; placed > 0 && i < active->conf->sink_count; i++)
-        sink_scheduler_notify(&active->schedulers[i]);
     *again = routed + placed > 0;
     return status;
 }
@@ -239,7 +246,8 @@ static void dispatch_finish(const struct queue *q, bool continued)
     active_attempts_finish(&((struct dispatcher *)q->self)->active, q->until_ms, continued);
 }
 
-/* Results are recorded first, so that a last attempt that succeeded is not dead-lettered. */
+/* Results are recorded first, so that a last attempt that succeeded is not dead-lettered. The
+ * sweep may unsettle aggregates, and a drain does not look again unless something was decided. */
 static enum status dispatch_sweep(const struct queue *q, int *dead, bool *again)
 {
     struct dispatcher *d = q->self;
@@ -252,7 +260,7 @@ static enum status dispatch_sweep(const struct queue *q, int *dead, bool *again)
     if (status == ST_OK)
         status = sink_queue_sweep(active->db, active->policy, dead);
     if (status == ST_OK)
-        status = routing_admit(active->db, &placed);
+        status = admit(active, &placed);
     *again = *dead + placed > 0;
     return status;
 }

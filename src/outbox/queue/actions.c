@@ -24,12 +24,12 @@ static struct queue_action_values bind_action(const char *ids, const char *sink,
                   .overrules = BOOL(resend != NULL && resend->overrules));
 }
 
-/* Runs queue_release, and then the statements, which end with NULL. */
+/* Runs queue_clear_obstacles, and then the statements, which end with NULL. */
 static enum status change(struct db *db, const char *const *statements,
                           struct queue_action_values values)
 {
-    const struct db_params *params = PARAMS(queue_release, .queue_action = values);
-    enum status status = execute(db, queue_release_sql, params);
+    const struct db_params *params = PARAMS(queue_clear_obstacles, .queue_action = values);
+    enum status status = execute(db, queue_clear_obstacles_sql, params);
 
     for (; status == ST_OK && *statements != NULL; statements++)
         status = execute(db, *statements, params);
@@ -80,6 +80,11 @@ enum status queue_skip(struct db *db, const char *ids, const char *sink)
 enum status queue_make_due(struct db *db, const char *destination)
 {
     return execute(db, SQL(queue_make_due, .destination = TEXT(destination)));
+}
+
+bool queue_ids_overrule(const char *ids, bool piped)
+{
+    return ids != NULL && !piped;
 }
 
 const char *queue_rules(const struct conf *conf, char out[QUEUE_RULES_MAX])

@@ -90,7 +90,7 @@ UPDATE outbox SET published_at = now(), skipped_at = now(), last_error = 'skippe
 -- with: queue_action
 INSERT INTO hookonce_unsettled SELECT hookonce_queue_finish($ids::bigint[], $sink, 'skipped')
 
--- name: queue_release
+-- name: queue_clear_obstacles
 -- with: queue_action
 -- Precedes a retry or a skip: resolves the messages' reviews, and lets their own destinations be tried again if those are
 -- gone or throttled. A skip that names no sink ends only a stop that the message has caused.
