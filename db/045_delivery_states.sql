@@ -489,7 +489,7 @@ EXCEPTION WHEN OTHERS THEN
     RETURN QUERY SELECT hookonce_queue_supersede(ARRAY[id]) FROM unnest(older) AS id WHERE cardinality(older) > 1;
 END $$;
 
-CREATE FUNCTION hookonce_queue_settle(keys bigint[], admitted bigint[] DEFAULT '{}') RETURNS integer
+CREATE FUNCTION hookonce_queue_settle(keys bigint[], with_latest boolean, admitted bigint[] DEFAULT '{}') RETURNS integer
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     candidates bigint[];
@@ -507,7 +507,8 @@ BEGIN
                  UNION ALL
                  (SELECT message_id FROM hookonce_queue WHERE order_key = key AND state IN ('new', 'blocked', 'dead', 'withheld')
                    ORDER BY ordered_at, message_id LIMIT 10)) AS front
-         WHERE (SELECT latest FROM hookonce_queue WHERE order_key = key AND state IN ('new', 'blocked', 'dead', 'withheld')
+         WHERE with_latest
+           AND (SELECT latest FROM hookonce_queue WHERE order_key = key AND state IN ('new', 'blocked', 'dead', 'withheld')
                  ORDER BY ordered_at DESC, message_id DESC LIMIT 1) IS NOT NULL);
     candidates := candidates || ARRAY(SELECT unnest(admitted) EXCEPT SELECT unnest(candidates));
     IF candidates <> '{}' THEN
@@ -571,7 +572,8 @@ BEGIN
     IF arrived.count = 0 AND unsettled = '{}' THEN
         RETURN 0;
     END IF;
-    undecided := hookonce_queue_settle(ARRAY(SELECT DISTINCT unnest(arrived.keys || unsettled)), arrived.under_latest);
+    undecided := hookonce_queue_settle(ARRAY(SELECT DISTINCT unnest(arrived.keys || unsettled)),
+                                       arrived.under_latest <> '{}' OR unsettled <> '{}', arrived.under_latest);
     -- Those that were superseded, or have become heads, are no longer at their ctid.
     UPDATE hookonce_queue SET state = 'blocked', attempts = 0 WHERE ctid = ANY (arrived.rows);
     RETURN arrived.count + greatest(cardinality(unsettled) - undecided, 0);

@@ -1242,16 +1242,17 @@ BEGIN
     IF arrived.count = 0 AND unsettled = '{}' THEN
         RETURN 0;
     END IF;
-    undecided := hookonce_queue_settle(ARRAY(SELECT DISTINCT unnest(arrived.keys || unsettled)), arrived.under_latest);
+    undecided := hookonce_queue_settle(ARRAY(SELECT DISTINCT unnest(arrived.keys || unsettled)),
+                                       arrived.under_latest <> '{}' OR unsettled <> '{}', arrived.under_latest);
     -- Those that were superseded, or have become heads, are no longer at their ctid.
     UPDATE hookonce_queue SET state = 'blocked', attempts = 0 WHERE ctid = ANY (arrived.rows);
     RETURN arrived.count + greatest(cardinality(unsettled) - undecided, 0);
 END $$;
 
--- Decides the order of these aggregates. It first applies latest, also to the forwards that are being admitted. The
+-- Decides the order of these aggregates. If with_latest, it first applies latest, also to the forwards being admitted. The
 -- first delivery of each then becomes its head, unless it is dead-lettered or withheld, or a later one is being sent.
 -- Returns the number of aggregates that stay unsettled, because another transaction has locked one of their rows.
-CREATE FUNCTION hookonce_queue_settle(keys bigint[], admitted bigint[] DEFAULT '{}') RETURNS integer
+CREATE FUNCTION hookonce_queue_settle(keys bigint[], with_latest boolean, admitted bigint[] DEFAULT '{}') RETURNS integer
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     candidates bigint[];
@@ -1269,7 +1270,8 @@ BEGIN
                  UNION ALL
                  (SELECT message_id FROM hookonce_queue WHERE order_key = key AND state IN ('new', 'blocked', 'dead', 'withheld')
                    ORDER BY ordered_at, message_id LIMIT 10)) AS front
-         WHERE (SELECT latest FROM hookonce_queue WHERE order_key = key AND state IN ('new', 'blocked', 'dead', 'withheld')
+         WHERE with_latest
+           AND (SELECT latest FROM hookonce_queue WHERE order_key = key AND state IN ('new', 'blocked', 'dead', 'withheld')
                  ORDER BY ordered_at DESC, message_id DESC LIMIT 1) IS NOT NULL);
     candidates := candidates || ARRAY(SELECT unnest(admitted) EXCEPT SELECT unnest(candidates));
     IF candidates <> '{}' THEN

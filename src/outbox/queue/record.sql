@@ -26,7 +26,8 @@ WITH given AS (
     started_ms_ago bigint, duration_ms integer, status integer, url text, reason text, advice text)
 ), ours AS (
   SELECT * FROM given, LATERAL (
-    SELECT sink, attempts, order_key FROM hookonce_queue WHERE message_id = id AND lease_token = token FOR UPDATE SKIP LOCKED) AS delivery
+    SELECT sink, attempts, order_key, latest FROM hookonce_queue
+     WHERE message_id = id AND lease_token = token FOR UPDATE SKIP LOCKED) AS delivery
    -- A forward is not superseded while an application's transaction that called hookonce_once is open.
    WHERE CASE outcome WHEN 'superseded' THEN (SELECT true FROM outbox WHERE id = given.id FOR UPDATE SKIP LOCKED)
                       ELSE (SELECT true FROM outbox WHERE id = given.id FOR NO KEY UPDATE SKIP LOCKED) END
@@ -52,7 +53,7 @@ SELECT
   , (SELECT string_agg(destination, ' ') FROM (SELECT DISTINCT destination FROM ours) AS signs WHERE (
        -- include: recovery_waiting
        LIMIT 1) IS NOT NULL),
-    (SELECT hookonce_queue_settle(array_agg(key)) FROM (
+    (SELECT hookonce_queue_settle(array_agg(key), with_latest => (SELECT count(latest) > 0 FROM ours)) FROM (
        -- include: record_finished
      ) AS ended HAVING count(*) > 0)
 
@@ -104,7 +105,7 @@ SELECT
   -- include: record_tokens
   , NULL, (SELECT count(*) FROM reviewed),
   -- While an attempt ran, an earlier event may have been stored, or a newer one that supersedes it.
-  (SELECT hookonce_queue_settle(array_agg(key)) FROM (
+  (SELECT hookonce_queue_settle(array_agg(key), with_latest => true) FROM (
      -- include: record_finished
      UNION SELECT order_key FROM kept WHERE order_key IS NOT NULL AND state <> 'sending') AS ended HAVING count(*) > 0)
 
