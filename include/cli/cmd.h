@@ -192,8 +192,10 @@ enum status cmd_time(const char *text, const char *option, long *out) MUST_CHECK
 
 /* Prints an action's notes on stderr, also with --yes, so that no warning is silent. */
 void cmd_notes(const struct description *d);
-/* Returns whether a person at a terminal enters y. Any other input means no. */
-bool cmd_reads_yes(FILE *from) MUST_CHECK;
+/* Returns the terminal from which a prompt reads, or NULL in a script. Pass it to cmd_reads_yes. */
+FILE *cmd_open_terminal(const struct command *c) MUST_CHECK;
+/* Returns whether the user enters y, and closes the terminal. Other input, or NULL, means no. */
+bool cmd_reads_yes(FILE *terminal) MUST_CHECK;
 /* Asks on the terminal: "COUNT WHATs will FATE. Continue?" Returns true after yes, or with --yes.
  * After no, or without a terminal, *status is ST_REFUSED, reported on stderr. With --dry-run prints
  * the count and returns false, with ST_OK. */

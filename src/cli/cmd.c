@@ -213,31 +213,22 @@ enum status cmd_db(const struct conf *conf, const char *url, int seconds, struct
     return status;
 }
 
-bool cmd_reads_yes(FILE *from)
+FILE *cmd_open_terminal(const struct command *c)
+{
+    FILE *terminal = c->piped ? fopen("/dev/tty", "r") : NULL;
+
+    return terminal == NULL && isatty(STDIN_FILENO) ? stdin : terminal;
+}
+
+bool cmd_reads_yes(FILE *terminal)
 {
     char reply[16] = "";
 
-    if (!isatty(fileno(from)) || fgets(reply, sizeof(reply), from) == NULL)
+    if (terminal == NULL || fgets(reply, sizeof(reply), terminal) == NULL)
         puts("");
+    if (terminal != NULL && terminal != stdin)
+        fclose(terminal);
     return reply[0] == 'y' || reply[0] == 'Y';
-}
-
-/* Reads from /dev/tty if standard input has already been used for ids. */
-static bool says_yes(const struct command *c)
-{
-    FILE *terminal;
-    bool yes;
-
-    if (!c->piped)
-        return cmd_reads_yes(stdin);
-    terminal = fopen("/dev/tty", "r");
-    if (terminal == NULL) {
-        puts("");
-        return false;
-    }
-    yes = cmd_reads_yes(terminal);
-    fclose(terminal);
-    return yes;
 }
 
 /* The dashboard has shown the notes before it runs a command. */
@@ -261,7 +252,7 @@ static bool confirm(const struct command *c, int64_t count, const char *what, co
     printf("%" PRId64 " %s%s will %s%s%s. Continue? [y/N] ", count, what, plural, fate,
            states[0] != '\0' ? ": " : "", states);
     fflush(stdout);
-    if (says_yes(c))
+    if (cmd_reads_yes(cmd_open_terminal(c)))
         return true;
     *status = cmd_fail(ST_REFUSED, "nothing was changed: answer y at a terminal, or use --yes");
     return false;

@@ -7,7 +7,6 @@
 #include <json-c/json_tokener.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 enum { DB_MS = 30000, TEXT_MAX = 256 };
 
@@ -122,21 +121,17 @@ enum status live_route_record(struct command *c, const struct live_route *route,
 /* A script cannot be asked, so it gets the same words as a warning. */
 static enum status confirm(const struct command *c, const struct live_route *route, const char *why)
 {
-    FILE *terminal = c->piped ? fopen("/dev/tty", "r") : NULL;
+    FILE *terminal = cmd_open_terminal(c);
     char risk[TEXT_MAX];
-    bool yes;
 
     snprintf(risk, sizeof(risk),
              "this is the route of forward %s, which may apply the event twice: %s",
              route->sink->name, why);
-    if (terminal == NULL && !isatty(STDIN_FILENO))
+    if (terminal == NULL)
         return cmd_fail(ST_OK, "warning: %s", risk);
     fflush(stdout);
     fprintf(stderr, "hookonce: %s. Continue? [y/N] ", risk);
-    yes = cmd_reads_yes(terminal != NULL ? terminal : stdin);
-    if (terminal != NULL)
-        fclose(terminal);
-    return yes ? ST_OK : cmd_fail(ST_REFUSED, "nothing was sent");
+    return cmd_reads_yes(terminal) ? ST_OK : cmd_fail(ST_REFUSED, "nothing was sent");
 }
 
 enum status live_route_admit(struct command *c, const struct live_route *route,
