@@ -24,6 +24,9 @@ bool route_url_probe(const char *url, struct buf *out) MUST_CHECK;
  * query. */
 bool route_url_calls(const char *url, const struct conf_sink *sink) MUST_CHECK;
 
+/* Returns a sink whose route a URL calls, a forward if there is one; or NULL. */
+const struct conf_sink *route_url_called_sink(const struct conf *conf, const char *url) MUST_CHECK;
+
 /* Returns the endpoint's sink with sign_url = sink whose route a URL calls, or NULL. The host may
  * differ, as it does in development, if the path tells the route from the endpoint. With any, the
  * URL is known to be a route's, and the first such sink is the fallback. */

@@ -183,6 +183,17 @@ bool route_url_calls(const char *url, const struct conf_sink *sink)
                                   same_route(url, configured, header_of(sink, HOST)));
 }
 
+const struct conf_sink *route_url_called_sink(const struct conf *conf, const char *url)
+{
+    const struct conf_sink *found = NULL;
+
+    for (int i = 0; i < conf->sink_count && (found == NULL || found->forwarded == NULL); i++) {
+        if (route_url_calls(url, &conf->sinks[i]))
+            found = &conf->sinks[i];
+    }
+    return found;
+}
+
 const struct conf_sink *route_url_sink(const struct conf_endpoint *endpoint, const char *url,
                                        bool any)
 {

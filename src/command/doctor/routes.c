@@ -48,11 +48,7 @@ static bool is_forward(const struct conf *conf, const struct vhost *host, const 
     size_t len = strlen(host->url);
 
     snprintf(url, sizeof(url), "%.*s%s", (int)len - (host->url[len - 1] == '/'), host->url, path);
-    for (int i = 0; i < conf->sink_count; i++) {
-        if (route_url_calls(url, &conf->sinks[i]))
-            return true;
-    }
-    return false;
+    return route_url_called_sink(conf, url) != NULL;
 }
 
 /* exact: the endpoint is known to be meant for these hosts, without a further prefix. */

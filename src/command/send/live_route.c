@@ -10,20 +10,6 @@
 
 enum { DB_MS = 30000, TEXT_MAX = 256 };
 
-static bool is_forward_to(const struct conf_sink *sink, const char *url)
-{
-    return sink->forwarded != NULL && route_url_calls(url, sink);
-}
-
-bool live_route_exists(const struct conf *conf, const char *url)
-{
-    for (int i = 0; i < conf->sink_count; i++) {
-        if (is_forward_to(&conf->sinks[i], url))
-            return true;
-    }
-    return false;
-}
-
 /* Ranks the forwards that share a route. Their URLs may differ in the query. */
 static int rank(const struct live_route *route, const char *named)
 {
@@ -57,7 +43,7 @@ enum status live_route_find(const struct command *c, const char *named, struct l
     db_until(c->db, clock_ms() + DB_MS);
     for (int i = 0; i < c->conf->sink_count && status == ST_OK; i++) {
         candidate.sink = &c->conf->sinks[i];
-        if (!is_forward_to(candidate.sink, route->url))
+        if (candidate.sink->forwarded == NULL || !route_url_calls(route->url, candidate.sink))
             continue;
         candidate.endpoint = given;
         status = consider(c->db, candidate, named, route);

@@ -16,9 +16,6 @@ struct live_route {
     bool edited; /* the body to send is not the stored one */
 };
 
-/* Returns whether a URL calls the route of a forward. */
-bool live_route_exists(const struct conf *conf, const char *url) MUST_CHECK;
-
 /* Finds the forward to route->url in c->conf. Of several, it is the one that has the event. named:
  * the forward that the user has chosen, or NULL. */
 enum status live_route_find(const struct command *c, const char *named,

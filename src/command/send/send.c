@@ -1,6 +1,7 @@
 /* hookonce send: signs and posts files or, with --event, a stored event. */
 #include "cli/cmd.h"
 #include "common/clock.h"
+#include "conf/route_url.h"
 #include "conf/tenant.h"
 #include "signer.h"
 #include "stored.h"
@@ -89,10 +90,13 @@ static void open_live_route(struct command *c, const struct signer *signer, stru
 {
     const struct conf_lookup lookup = {.need = CONF_ALL_SECRETS};
     char found[CONF_PATH_MAX], error[CONF_ERROR_MAX];
+    const struct conf_sink *sink;
 
     conf_find(&lookup, found);
-    if (conf_load(c->config != NULL ? c->config : found, &lookup, &c->conf, error) != ST_OK ||
-        !live_route_exists(c->conf, s->url))
+    if (conf_load(c->config != NULL ? c->config : found, &lookup, &c->conf, error) != ST_OK)
+        return;
+    sink = route_url_called_sink(c->conf, s->url);
+    if (sink == NULL || sink->forwarded == NULL)
         return;
     if (signer->endpoint != NULL)
         s->endpoint = tenant_endpoint(c->conf, signer->endpoint->name);
