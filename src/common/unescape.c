@@ -98,7 +98,8 @@ static size_t last_json_escape(const char *text, size_t len, struct unescaped *o
     return used == n ? n : 0;
 }
 
-/* Saves time, because most bytes end none. */
+/* A quick test that spares ordinary text the patterns below. Each of their escapes has a backslash
+ * or a percent sign in its last six bytes, before the final one. len is at least 2. */
 static bool may_end_with_escape(const char *text, size_t len)
 {
     for (size_t i = len > strlen("\\uHHHH") ? len - strlen("\\uHHHH") : 0; i < len - 1; i++) {
