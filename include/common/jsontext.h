@@ -37,6 +37,8 @@ const char *jsontext_member(const char *text, const char *name) MUST_CHECK;
 /* Returns the length of the UTF-8 sequence (RFC 3629) that text begins with, 0 when there is
  * none. */
 size_t jsontext_utf8(const char *text, size_t len) MUST_CHECK;
+/* Returns how many bytes at the start of a text are valid UTF-8. */
+size_t jsontext_utf8_prefix(const char *text, size_t len) MUST_CHECK;
 
 /* Writes a code point in UTF-8 and returns its length. */
 size_t jsontext_encode(unsigned long c, char bytes[4]) MUST_CHECK;

@@ -21,18 +21,11 @@ static int high_byte(const unsigned char *text, size_t len)
 
 const char *charset_fault(const char *text, size_t len)
 {
-    size_t one;
-
     if (high_byte((const unsigned char *)text, len) >= 0)
         return "is in UTF-16";
     if (len >= 3 && memcmp(text, mark, 3) == 0)
         return "begins with a byte order mark";
-    for (size_t at = 0; at < len; at += one) {
-        one = jsontext_utf8(text + at, len - at);
-        if (one == 0)
-            return "is not in UTF-8";
-    }
-    return NULL;
+    return jsontext_utf8_prefix(text, len) < len ? "is not in UTF-8" : NULL;
 }
 
 static void add_utf8(struct buf *to, unsigned long c)

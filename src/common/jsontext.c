@@ -73,6 +73,15 @@ size_t jsontext_utf8(const char *text, size_t len)
     return want;
 }
 
+size_t jsontext_utf8_prefix(const char *text, size_t len)
+{
+    size_t at = 0, step;
+
+    while (at < len && (step = jsontext_utf8(text + at, len - at)) > 0)
+        at += step;
+    return at;
+}
+
 /* Returns the value of the \uXXXX at the given distance, -1 when there is none. */
 static long unicode_escape(const struct scan *s, size_t ahead)
 {

@@ -93,16 +93,6 @@ bool transcode_is_ascii(const char *text, size_t len)
     return true;
 }
 
-/* Returns how many bytes at the start of a text are valid UTF-8. */
-static size_t valid_prefix(const char *text, size_t len)
-{
-    size_t at = 0, step;
-
-    while (at < len && (step = jsontext_utf8(text + at, len - at)) > 0)
-        at += step;
-    return at;
-}
-
 /* Converts all input. text NULL: writes what the converter still holds back. */
 static bool run_iconv(iconv_t converter, char **text, size_t *len, struct buf *out)
 {
@@ -149,7 +139,7 @@ const char *transcode(const char *charset, const char *text, size_t len, struct 
     if (charset == NULL) {
         problem = TRANSCODE_UNSUPPORTED;
     } else if (strcmp(charset, "UTF-8") == 0) {
-        problem = valid_prefix(text, len) == len ? NULL : invalid;
+        problem = jsontext_utf8_prefix(text, len) == len ? NULL : invalid;
     } else if (transcode_is_wide(charset) || !transcode_is_ascii(text, len)) {
         problem = convert(charset, text, len, out);
         if (problem == NULL)
@@ -164,7 +154,7 @@ void transcode_repair(const char *text, size_t len, struct buf *out)
 {
     size_t valid;
 
-    while ((valid = valid_prefix(text, len)) < len) {
+    while ((valid = jsontext_utf8_prefix(text, len)) < len) {
         buf_add(out, text, valid);
         buf_text(out, JSONTEXT_REPLACEMENT);
         text += valid + 1;

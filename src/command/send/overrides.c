@@ -1,5 +1,6 @@
 #include "overrides.h"
 
+#include "common/jsonscan.h"
 #include "common/jsontext.h"
 #include "common/path.h"
 #include "provider/form.h"
@@ -13,16 +14,6 @@ struct override {
     const char *value;
 };
 
-static bool is_utf8(const char *text)
-{
-    for (size_t len = strlen(text), step; len > 0; text += step, len -= step) {
-        step = (unsigned char)*text < 0x80 ? 1 : jsontext_utf8(text, len);
-        if (step == 0)
-            return false;
-    }
-    return true;
-}
-
 /* The path may begin with "body:", as it does in the configuration. */
 static enum status read_override(const char *text, struct override *out)
 {
@@ -33,7 +24,7 @@ static enum status read_override(const char *text, struct override *out)
     *out = (struct override){.path = NULL, .value = path + len + (path[len] == '=')};
     if (path[len] != '=')
         problem = "needs PATH=VALUE, such as data.object.customer=cus_1";
-    else if (!is_utf8(out->value))
+    else if (out->value[jsontext_utf8_prefix(out->value, strlen(out->value))] != '\0')
         problem = "has a value that is not valid UTF-8";
     if (problem != NULL) {
         (void)cmd_fail(ST_USAGE, "--set %s", problem);
@@ -43,32 +34,17 @@ static enum status read_override(const char *text, struct override *out)
     return out->path != NULL ? ST_OK : ST_NOMEM;
 }
 
-/* Returns whether the whole text is JSON. *out is NULL for null. */
-static bool parse_json(const char *text, struct json_object **out)
-{
-    struct json_tokener *tokener = json_tokener_new();
-    size_t len = strlen(text);
-    bool parsed = tokener != NULL && jsontext_check(text, len, NULL) == ST_OK;
-
-    *out = NULL;
-    if (parsed) {
-        json_tokener_set_flags(tokener, JSON_TOKENER_STRICT);
-        *out = json_tokener_parse_ex(tokener, text, (int)len + 1);
-        parsed = json_tokener_get_error(tokener) == json_tokener_success;
-    }
-    if (tokener != NULL)
-        json_tokener_free(tokener);
-    return parsed;
-}
-
 /* A value is JSON if it can be, except that a number or a boolean does not replace a string: an id
  * such as 1042 must keep the type that the provider gives it. */
 static struct json_object *new_value(const char *text, struct json_object *old)
 {
-    struct json_object *value;
+    enum json_tokener_error error = json_tokener_error_parse_unexpected;
+    struct json_object *value = NULL;
     bool is_number;
 
-    if (!parse_json(text, &value))
+    if (jsonscan_check(text, strlen(text)) == ST_OK) /* json-c alone accepts more than JSON */
+        value = json_tokener_parse_verbose(text, &error);
+    if (error != json_tokener_success)
         return json_object_new_string(text);
     is_number =
         json_object_is_type(value, json_type_int) || json_object_is_type(value, json_type_double);
@@ -141,21 +117,6 @@ static enum status set_member(struct json_object *parent, const char *path,
     return rest == NULL ? ST_OK : set_member(child, rest, o);
 }
 
-enum status overrides_apply(const struct cmd_values *overrides, struct json_object *event)
-{
-    enum status status = ST_OK;
-
-    for (int i = 0; i < overrides->count && status == ST_OK; i++) {
-        struct override o;
-
-        status = read_override(overrides->of[i], &o);
-        if (status == ST_OK)
-            status = set_member(event, o.path, &o);
-        free(o.path);
-    }
-    return status;
-}
-
 static bool field_is_named(const char *field, const char *name)
 {
     const char *end = field + strcspn(field, "=&");
@@ -188,16 +149,17 @@ static enum status set_field(struct buf *form, const struct override *o)
     return buf_status(form, ST_NOMEM);
 }
 
-enum status overrides_apply_to_form(const struct cmd_values *overrides, struct buf *form)
+enum status overrides_apply(const struct cmd_values *overrides, struct json_object *event,
+                            struct buf *form)
 {
-    enum status status = buf_status(form, ST_NOMEM);
+    enum status status = form != NULL ? buf_status(form, ST_NOMEM) : ST_OK;
 
     for (int i = 0; i < overrides->count && status == ST_OK; i++) {
         struct override o;
 
         status = read_override(overrides->of[i], &o);
         if (status == ST_OK)
-            status = set_field(form, &o);
+            status = form != NULL ? set_field(form, &o) : set_member(event, o.path, &o);
         free(o.path);
     }
     return status;

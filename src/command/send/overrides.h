@@ -13,13 +13,10 @@
      .repeatable = true}
 /* clang-format on */
 
-/* Sets each member, and creates missing objects on the way. ST_USAGE: an override is malformed, or
- * its path leads through a value that has no members. ST_NOMEM. */
-enum status overrides_apply(const struct cmd_values *overrides,
-                            struct json_object *event) MUST_CHECK;
-
-/* The same for a URL-encoded form, where a path is a field's name. */
-enum status overrides_apply_to_form(const struct cmd_values *overrides,
-                                    struct buf *form) MUST_CHECK;
+/* Changes either a JSON event or a URL-encoded form; the other is NULL. In an event, creates
+ * missing objects on the way. In a form, a path is a field's name. ST_USAGE: an override is
+ * malformed, or its path leads through a value that has no members. ST_NOMEM. */
+enum status overrides_apply(const struct cmd_values *overrides, struct json_object *event,
+                            struct buf *form) MUST_CHECK;
 
 #endif

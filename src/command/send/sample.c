@@ -267,7 +267,7 @@ static enum status complete_event(const struct sample_event *e, struct buf *body
         if (strncmp(id_place, "body:", 5) != 0) /* makes each body unique */
             json_object_object_add(event, "sample", json_object_new_string(e->id));
     }
-    status = overrides_apply(e->overrides, event);
+    status = overrides_apply(e->overrides, event, NULL);
     if (is_object)
         event = sample_wrap(e->scheme, event);
     buf_text(body, json_object_to_json_string_ext(event, layout | JSON_C_TO_STRING_NOSLASHESCAPE));
@@ -283,5 +283,5 @@ enum status sample_write(const struct sample_event *e, struct buf *out, bool *fo
     buf_init(out, BODY_MAX);
     fill_in(body, e->id, e->time, out);
     *form = strchr("{[", body[0]) == NULL;
-    return *form ? overrides_apply_to_form(e->overrides, out) : complete_event(e, out);
+    return *form ? overrides_apply(e->overrides, NULL, out) : complete_event(e, out);
 }
