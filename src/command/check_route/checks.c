@@ -273,7 +273,9 @@ static enum status measure_unit(struct run *run)
 
     run->route->event++;
     status = send(run, REQUEST_ORDINARY, 1, true);
-    if (run->added != 0)
+    if (status == ST_OK && !is_confirmed(run->replies))
+        say_unconfirmed(run, run->replies);
+    else if (run->added != 0)
         run->unit = run->added;
     run->added = 0;
     return status;
@@ -285,9 +287,10 @@ static enum status check_pair(struct run *run)
     const struct reply *a = &run->replies[0], *b = &run->replies[1];
     enum status status = run->counter != NULL && run->unit != 1 ? measure_unit(run) : ST_OK;
 
+    if (status != ST_OK || run->verdict == FAILS)
+        return status;
     run->route->event++;
-    if (status == ST_OK)
-        status = send(run, REQUEST_ORDINARY, 2, true);
+    status = send(run, REQUEST_ORDINARY, 2, true);
     if (status != ST_OK)
         return status;
     if (run->added != 0 && !has_effects(run, 1))

@@ -231,9 +231,9 @@ class Failures(CheckRoute):
 
 @hook.slow
 class Amounts(CheckRoute):
-    def balance(self, expression):
+    def balance(self, expression, route=Route):
         """The balance is an expression of NR, the number of effects."""
-        self.app.answer = Route(self.effects)
+        self.app.answer = route(self.effects)
         return self.command(*SAMPLE, "--url", self.app.url, "--yes", "--count", "awk 'END { %s }' %s" % (expression, self.effects))
 
     def test_any_constant_effect(self):
@@ -246,6 +246,12 @@ class Amounts(CheckRoute):
 
     def test_an_effect_that_varies(self):
         self.assertRegex(self.balance("print 5000 * NR + (NR == 3)").stdout, r"FAILED +concurrent pair .*\+5001 instead of \+5000")
+
+    def test_the_event_that_measures_the_effect_fails(self):
+        class FailsSecondEvent(Route):
+            def confirm(self, key):
+                return 500 if len(self.marks) == 2 else super().confirm(key)
+        self.assertRegex(self.balance("print 500 * NR", FailsSecondEvent).stdout, r"FAILED +concurrent pair +the route failed \(HTTP 500")
 
     def test_set(self):
         self.assertEqual(self.check(Route, *SAMPLE, "--set", "data.object.customer=cus_mine"), {})
