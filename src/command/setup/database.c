@@ -123,7 +123,7 @@ static enum status make_tables(const struct setup *s, struct db *db, const char 
     status = privileges_grant(db, ROLE_OPERATOR | ROLE_PURGE, role);
     if (status != ST_OK)
         return cmd_db_fail(db, status);
-    setup_created(s, "the privileges of the role %s (db/roles.sql)", role);
+    setup_report("granted", "the privileges of the role %s (db/roles.sql)", role);
     return ST_OK;
 }
 

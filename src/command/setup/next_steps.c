@@ -113,18 +113,22 @@ static void print_dispatcher_steps(const struct setup *s, const struct conf *con
     const char *option = s->named ? " --config " : "", *file = s->named ? s->conf : "";
     char program[CONF_PATH_MAX];
 
-    if (s->drains || (!s->root && conf != NULL && conf->drain_ms > 0))
+    if (s->root) {
+        printf("   Forwarding needs a dispatcher:\n"
+               "   hookonce dispatch%s%s, as %s, from your init system\n",
+               option, file, s->user);
+        return;
+    }
+    if (s->drains || (conf != NULL && conf->drain_ms > 0)) /* added now, or set before */
         puts("   The responder sends each forward after its response.\n"
              "   Retries need this cron job:");
     else
         puts("   Forwarding needs a dispatcher:");
-    if (!s->root) /* cron's own PATH has neither /usr/local/bin nor ~/bin */
-        printf("   PATH=%s:/usr/bin:/bin\n"
-               "   * * * * * hookonce worker --drain --max-time 50s%s%s 2>>hookonce-worker.log\n",
-               installed_file("bin", "hookonce", program) ? dirname(program) : "/usr/local/bin",
-               option, file);
-    else
-        printf("   hookonce dispatch%s%s, as %s, from your init system\n", option, file, s->user);
+    /* Cron's own PATH has neither /usr/local/bin nor ~/bin. */
+    printf("   PATH=%s:/usr/bin:/bin\n"
+           "   * * * * * hookonce worker --drain --max-time 50s%s%s 2>>hookonce-worker.log\n",
+           installed_file("bin", "hookonce", program) ? dirname(program) : "/usr/local/bin", option,
+           file);
 }
 
 /* Returns the next step's number. */
@@ -177,7 +181,11 @@ void setup_print_next_steps(const struct setup *s, const struct conf *conf)
     if (setup_lacks_packages(s, packages))
         printf("%d. Install the missing packages:\n   sudo apt install %s\n", number++, packages);
     if (!s->start) {
-        printf("%d. Start the services%s:\n", number++,
+        const bool runs =
+            can_start && service_is_running(service_has_systemd() ? "hookonce.target" : "hookonce");
+
+        printf("%d. %s%s:\n", number++,
+               runs ? "hookonce is running. Apply any changes" : "Start the services",
                can_start ? " with sudo hookonce setup --start, or by hand" : "");
         print_start_steps(s, conf);
     }

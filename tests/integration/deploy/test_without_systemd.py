@@ -66,6 +66,11 @@ class Setup(Server):
         self.assertEqual(self.existing(), [])
         self.assertRegex(self.set_up("--start --dry-run"), "(?s)deletes expired data every night.*would create +/etc/cron.d/hookonce")
 
+    def test_running_services_need_no_start(self):
+        self.assertIn("Start the services", self.set_up())
+        self.host.run("install /dev/stdin /etc/init.d/hookonce", text="#!/bin/sh\nexit 0\n")
+        self.assertIn("hookonce is running. Apply any changes with sudo hookonce setup --start", self.set_up())
+
     def test_missing_packages_are_named(self):
         self.host.run("rm /etc/init.d/cron; touch empty; mount --bind empty /usr/bin/multiwatch")
         self.assertIn("sudo apt install multiwatch cron\n", self.set_up("--start", code=2))
