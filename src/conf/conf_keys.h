@@ -69,6 +69,7 @@ struct conf_key {
     bool repeats;              /* may be given more than once */
     bool of_spool;             /* applies only if there is a spool */
     bool of_forward;           /* only for a sink that an endpoint forwards to */
+    bool of_messages;          /* only for a sink that takes handlers' messages */
     bool own_section;          /* of a sink: an endpoint's section cannot set it for its forwards */
     bool raw;                  /* quotes around the value are part of it */
     bool hashes;               /* " #" is part of the value and does not start a comment */
@@ -278,6 +279,8 @@ int conf_key_find(enum conf_section section, const char *name) MUST_CHECK;
 /* Returns whether a section of this kind can have the key. An endpoint's section also takes the
  * settings of its forwards. */
 bool conf_key_fits(const struct conf_key *key, enum conf_section section) MUST_CHECK;
+/* Returns where a key belongs, as a phrase such as "in [alerts]". */
+const char *conf_key_place(const struct conf_key *key) MUST_CHECK;
 /* Returns the name of a key in such a section: its alias, where the name is that of another key. */
 const char *conf_key_name_in(const struct conf_key *key, enum conf_section section);
 /* Returns the key's name or its alias, whichever matches name; NULL: neither does. */

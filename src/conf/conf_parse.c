@@ -241,26 +241,28 @@ static char *extract_value(struct conf_reader *r, const struct conf_key *key, ch
     return trim_blanks(text);
 }
 
-/* Returns where a key belongs that is in the wrong kind of section, or "". */
+/* Returns where a key belongs that is in the wrong kind of section, or NULL. */
 static const char *proper_place(enum conf_section section, const char *name)
 {
     if (section != CONF_GLOBAL && conf_key_find(CONF_GLOBAL, name) >= 0)
-        return "it belongs at the top of the file, above the first section; ";
+        return "at the top of the file, above the first section";
     if (section == CONF_GLOBAL && conf_key_find(CONF_ENDPOINT, name) >= 0)
-        return "it belongs in a section [endpoint NAME]; ";
+        return "in a section [endpoint NAME]";
     if (section == CONF_ENDPOINT && conf_key_find(CONF_SINK, name) >= 0)
-        return "it belongs in a section such as [forward NAME]; ";
-    return "";
+        return conf_key_place(conf_key_at((size_t)conf_key_find(CONF_SINK, name)));
+    return NULL;
 }
 
 static void reject_unknown_key(struct conf_reader *r, const char *name, int line)
 {
-    char known[1024];
+    const char *place = proper_place(r->where, name);
+    char known[1024], hint[80] = "";
 
+    if (place != NULL)
+        snprintf(hint, sizeof(hint), "it belongs %s; ", place);
     conf_error(r, line, "unknown key%s%s%s: %svalid keys in this section: %s",
                looks_like_key(name) ? " \"" : "", looks_like_key(name) ? name : "",
-               looks_like_key(name) ? "\"" : "", proper_place(r->where, name),
-               known_keys(r->where, known, sizeof(known)));
+               looks_like_key(name) ? "\"" : "", hint, known_keys(r->where, known, sizeof(known)));
 }
 
 /* Returns whether a line in an endpoint's section is a setting of its forwards. The endpoint's own

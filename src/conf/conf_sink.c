@@ -345,7 +345,8 @@ const struct conf_key conf_sink_keys[] = {
     {CONF_SINK, "event_type", .repeats = true, .set = set_event_type, .show = show_event_type,
      .help = "send only these event types"},
     {CONF_SINK, "aggregate_type", .repeats = true, .set = set_aggregate_type,
-     .show = show_aggregate_type, .own_section = true, .help = "send only these aggregate types"},
+     .show = show_aggregate_type, .own_section = true, .of_messages = true,
+     .help = "send only these aggregate types"},
 };
 const size_t conf_sink_count = ARRAY_LEN(conf_sink_keys);
 

@@ -195,9 +195,14 @@ static const char *const section_names[] = {
     [CONF_ALERTS] = "in [alerts]",
 };
 
+const char *conf_key_place(const struct conf_key *key)
+{
+    return key->of_messages ? "in [sink NAME]" : section_names[key->section];
+}
+
 static void explain_key(const struct conf_key *key, struct buf *out)
 {
-    buf_format(out, "%s, %s: %s\n", key->name, section_names[key->section], key->help);
+    buf_format(out, "%s, %s: %s\n", key->name, conf_key_place(key), key->help);
     if (key->section == CONF_SINK && conf_key_fits(key, CONF_ENDPOINT))
         buf_format(out, "  %s in [endpoint NAME] sets it for each of the endpoint's forwards\n",
                    conf_key_name_in(key, CONF_ENDPOINT));

@@ -56,6 +56,7 @@ class Typed(HandsCase):
         self.assertEqual(re.findall("^secret, in (.*?):", run.stdout, re.M), ["[endpoint NAME]", "a section such as [forward NAME]"])
         run = subprocess.run([hook.OPERATOR, "config", "keys"], env=hook.environment(), capture_output=True, text=True)
         self.assertGreater(len(re.findall(r"^\w+, (?:in \[|above)[^:]*: \w", run.stdout, re.M)), 30)
+        self.assertIn("aggregate_type, in [sink NAME]: ", run.stdout)
 
     @hook.slow
     def test_times(self):
