@@ -3,9 +3,9 @@
 -- name: installation_missing_handlers
 -- The bindings whose function was dropped or, in a further column, renamed, by provider. Its oid still finds a renamed one.
 -- Reads the catalog directly, because the monitoring role may use neither the function's schema nor
--- webhook_renamed. Quotation marks are ignored: they depend on quote_all_identifiers in the session that bound the function.
+-- webhook_renamed. A name is parsed, because its quoting depends on quote_all_identifiers in the session that bound it.
 WITH functions AS (
-  SELECT format('%I.%I(%s)', nspname, proname, array_to_string(proargtypes::regtype[], ',')) AS name,
+  SELECT ARRAY[nspname, proname]::text[] AS name, array_to_string(proargtypes::regtype[], ',') AS arguments,
          d.oid || '/' || p.oid AS oids
     FROM pg_proc AS p JOIN pg_namespace AS n ON n.oid = pronamespace, pg_database AS d
    WHERE proargtypes[0] = 'jsonb'::regtype AND datname = current_database()
@@ -13,7 +13,8 @@ WITH functions AS (
 SELECT provider, 0, 0, 0, string_agg(event_type, ', ' ORDER BY event_type),
        EXISTS (SELECT FROM functions WHERE oids = substring(known_as FROM '/(.*)'))
   FROM webhook_handlers
- WHERE NOT EXISTS (SELECT FROM functions WHERE replace(name, '"', '') = replace(handler, '"', ''))
+ WHERE NOT EXISTS (SELECT FROM functions WHERE name = parse_ident(handler, false)
+                                           AND arguments = replace(substring(handler FROM '\(([^(]*)\)$'), '"', ''))
  GROUP BY provider, 6
 
 -- name: installation_daemons

@@ -1,5 +1,7 @@
 """Guarantee 9: events that miss the handler or sink of earlier ones are a finding until they are recovered.
 The accounting test plays whole episodes; these are the changes that must raise nothing."""
+import re
+
 import health_case
 import hook
 from sql_handlers import bind, note
@@ -23,6 +25,18 @@ class Lapses(health_case.Case):
         self.db.sql(bind("order.paid", "f(jsonb)"))
         self.assertEqual([(f["code"], f["severity"], f["subject"], f["event_type"], f["count"]) for f in self.findings()],
                          [("handler_missing", "warning", "billing", "order.paid", 1)])
+
+    @hook.long
+    def test_names_that_differ_only_in_a_quotation_mark(self):
+        kept, dropped = '"f (1)"', '"f ""(1)"'
+        for quoting in "off", "on":
+            self.db.sql("DELETE FROM webhook_handlers")
+            for event_type, name in ("a.kept", kept), ("a.dropped", dropped):
+                self.db.sql("CREATE OR REPLACE FUNCTION %s(jsonb) RETURNS void LANGUAGE sql AS ''; SET quote_all_identifiers = %s;"
+                            "INSERT INTO webhook_handlers VALUES ('stripe', '%s', '%s(jsonb)')" % (name, quoting, event_type, name))
+            self.assertEqual(self.findings(), [])
+            self.db.sql("DROP FUNCTION " + dropped)
+            self.assertEqual([(f["code"], set(re.findall(r"a\.(?:kept|dropped)", str(f)))) for f in self.findings()], [("handler_missing", {"a.dropped"})])
 
     @hook.slow
     def test_a_handler_is_replaced_or_turned_off(self):
