@@ -44,14 +44,15 @@ create_password() {
     password=$(od -An -v -N16 -tx1 /dev/urandom | tr -d ' \n')
     hash=$(hash_of "$password")
     [ ${#password} = 32 ] && [ ${#hash} = 28 ] || return
+    site=$(sed -n 's|^[[:space:]]*base_url *= *https://\([[:alnum:].:-]*\).*|\1|p' .hookonce.conf 2>/dev/null)
     cat >hookonce-login.txt <<END || return
 The login for hookonce's dashboard. Keep the password, and then delete this file.
 
 User: admin
 Password: $password
 
-Address: https://YOUR-SITE/cgi-bin/hookonce/hookonce-page.cgi/setup
-With hookonce.php: https://YOUR-SITE/hookonce.php/dashboard/setup
+Address: https://${site:-YOUR-SITE}/cgi-bin/hookonce/hookonce-page.cgi/setup
+With hookonce.php: https://${site:-YOUR-SITE}/hookonce.php/dashboard/setup
 END
     echo "admin:{SHA}$hash" >$users && say "the dashboard's password is in $PWD/hookonce-login.txt"
 }

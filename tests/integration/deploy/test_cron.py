@@ -93,11 +93,14 @@ class Account(unittest.TestCase):
         self.assertEqual(self.statuses(None, "admin:", login), [401, 401, 200])
         self.assertNotIn(b"to do", get(self.web.port, PAGE, login).body)
         self.assertEqual(hook.deliver(self.web.port, hook.paid("evt_1"), path="/cgi-bin/hookonce.fcgi/webhooks/stripe").word, "processed")
+        self.assertIn("https://YOUR-SITE" + PAGE, (self.home / "hookonce-login.txt").read_text())
         (self.home / "hookonce-login.txt").unlink()
         self.assertEqual((self.cron(now=3600), self.htaccess.read_bytes(), self.conf.read_bytes()), ("", htaccess, conf))
         (self.home / ".hookonce.users").unlink()
+        self.conf.write_bytes(b"base_url = https://127.0.0.1:1/cgi-bin/hookonce.fcgi\r\n" + conf)
         self.cron()
         self.assertEqual(self.statuses(login, self.login()), [401, 200])
+        self.assertIn("https://127.0.0.1:1" + PAGE, (self.home / "hookonce-login.txt").read_text())
 
     def test_the_site_s_login_does_not_open_it(self):
         (self.root / ".htaccess").write_text(self.other_login())
