@@ -216,11 +216,9 @@ run-cluster: deps ## run a Patroni cluster on loopback, kill its leader under lo
 	@+$(SUBMAKE) all
 	@B=$(B) tests/tools/run-cluster.sh $(CLUSTER)
 
-# SUITES narrows a run to these files or directories, TESTS=quick|slow narrows make asan. Tests often wait, so there
-# are more JOBS than cores. The slow tests get fewer, because many of them run a build or several servers.
+# SUITES narrows a run to these files or directories. Tests often wait, so there are more JOBS than cores. The slow
+# tests get fewer, because many of them run a build or several servers.
 PYTEST = pytest-3 -n $(or $(JOBS),6)
-SELECT_quick = -m 'not slow'
-SELECT_slow = -m slow
 
 test test-long: JOBS ?= 8
 test: test-programs ## install dependencies and run the quick tests (about three minutes)
@@ -231,7 +229,7 @@ test-long: test-programs ## run the tests that take a CPU second or more, but ne
 
 test-slow: test-programs slow-deps ## run the slow tests: fault injection, web servers, browser, soak
 	@+$(SUBMAKE) replays
-	@B=$(B) $(PYTEST) $(SELECT_slow) $(SUITES)
+	@B=$(B) $(PYTEST) -m slow $(SUITES)
 
 test-all: test-programs slow-deps ## run all tests
 	@+$(SUBMAKE) replays
@@ -306,8 +304,11 @@ asan-programs: test-deps
 		SAN='-fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer' \
 		all faults replays sdk build-asan/tests
 
+# TESTS narrows the run. Here, quick includes the tests of make test-long.
+ASAN_TESTS_quick = -m 'not slow'
+ASAN_TESTS_slow = -m slow
 asan: asan-programs $(if $(filter quick,$(TESTS)),,slow-deps) ## run all tests, or SUITES=tests/unit, under AddressSanitizer and UBSan
-	@B=build-asan $(PYTEST) $(SELECT_$(TESTS)) $(SUITES)
+	@B=build-asan $(PYTEST) $(ASAN_TESTS_$(TESTS)) $(SUITES)
 
 # PG="13 19" selects major versions, SUITES=tests/unit selects tests.
 matrix: test-deps $(if $(filter slow all,$(TESTS)),slow-deps) ## run the database tests on each PostgreSQL major version from 13
