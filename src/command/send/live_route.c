@@ -7,23 +7,8 @@
 #include <json-c/json_tokener.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 enum { DB_MS = 30000, TEXT_MAX = 256 };
-
-static bool is_forward_to(const struct conf_sink *sink, const char *url)
-{
-    return sink->forwarded != NULL && route_url_calls(url, sink);
-}
-
-bool live_route_exists(const struct conf *conf, const char *url)
-{
-    for (int i = 0; i < conf->sink_count; i++) {
-        if (is_forward_to(&conf->sinks[i], url))
-            return true;
-    }
-    return false;
-}
 
 /* Ranks the forwards that share a route. Their URLs may differ in the query. */
 static int rank(const struct live_route *route, const char *named)
@@ -58,7 +43,7 @@ enum status live_route_find(const struct command *c, const char *named, struct l
     db_until(c->db, clock_ms() + DB_MS);
     for (int i = 0; i < c->conf->sink_count && status == ST_OK; i++) {
         candidate.sink = &c->conf->sinks[i];
-        if (!is_forward_to(candidate.sink, route->url))
+        if (candidate.sink->forwarded == NULL || !route_url_calls(route->url, candidate.sink))
             continue;
         candidate.endpoint = given;
         status = consider(c->db, candidate, named, route);
@@ -122,21 +107,17 @@ enum status live_route_record(struct command *c, const struct live_route *route,
 /* A script cannot be asked, so it gets the same words as a warning. */
 static enum status confirm(const struct command *c, const struct live_route *route, const char *why)
 {
-    FILE *terminal = c->piped ? fopen("/dev/tty", "r") : NULL;
+    FILE *terminal = cmd_open_terminal(c);
     char risk[TEXT_MAX];
-    bool yes;
 
     snprintf(risk, sizeof(risk),
              "this is the route of forward %s, which may apply the event twice: %s",
              route->sink->name, why);
-    if (terminal == NULL && !isatty(STDIN_FILENO))
+    if (terminal == NULL)
         return cmd_fail(ST_OK, "warning: %s", risk);
     fflush(stdout);
     fprintf(stderr, "hookonce: %s. Continue? [y/N] ", risk);
-    yes = cmd_reads_yes(terminal != NULL ? terminal : stdin);
-    if (terminal != NULL)
-        fclose(terminal);
-    return yes ? ST_OK : cmd_fail(ST_REFUSED, "nothing was sent");
+    return cmd_reads_yes(terminal) ? ST_OK : cmd_fail(ST_REFUSED, "nothing was sent");
 }
 
 enum status live_route_admit(struct command *c, const struct live_route *route,
