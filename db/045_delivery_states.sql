@@ -753,6 +753,48 @@ CREATE TRIGGER hookonce_messages_truncated AFTER TRUNCATE ON outbox EXECUTE FUNC
 
 -- Handlers
 
+CREATE OR REPLACE FUNCTION webhook_call(handler text, event jsonb, receipt jsonb) RETURNS void
+LANGUAGE plpgsql STRICT AS $$
+DECLARE
+    ours   text := current_setting('search_path');
+    theirs text := nullif(current_setting('hookonce.path', true), '');
+    bound  regprocedure := to_regprocedure(handler);
+    single boolean := handler LIKE '%(jsonb)' OR handler LIKE '%("jsonb")'; -- one argument; quote_all_identifiers adds the quotes
+    unary  boolean := bound IS NOT NULL AND single; -- needs neither a query nor the receipt
+    tenant text := nullif(split_part(receipt ->> 'endpoint', '/', 2), '');
+BEGIN
+    IF bound IS NULL THEN
+        SELECT webhook_renamed(known_as) INTO bound FROM webhook_handlers AS b WHERE b.handler = webhook_call.handler LIMIT 1;
+    END IF;
+    IF tenant IS NOT NULL THEN
+        IF bound IS NOT NULL AND single THEN
+            RAISE EXCEPTION 'handler % cannot tell tenants apart: declare it as (event jsonb, receipt jsonb)', bound
+                USING ERRCODE = 'HK001';
+        END IF;
+        receipt := receipt || jsonb_build_object('tenant', tenant);
+    END IF;
+    IF NOT unary THEN
+        receipt := '{"headers": {}, "query": {}}' || coalesce((
+            SELECT request FROM webhook_inbox WHERE provider = receipt ->> 'provider' AND endpoint = receipt ->> 'endpoint'
+                                                AND event_id = receipt ->> 'event_id'), '{}') || receipt;
+    END IF;
+    IF receipt ? 'original' THEN -- a token that is kept for forwards may still be valid, for any body
+        receipt := jsonb_set(receipt, '{original}', regexp_replace((receipt -> 'original')::text,
+                             'e(?:yJ|yA|w[ok0])[[:alnum:]_-]{8,}(?:(?:[.]|%2[Ee])[[:alnum:]_-]+){2}', '********', 'g')::jsonb);
+    END IF;
+    IF theirs IS NOT NULL THEN
+        PERFORM set_config('search_path', theirs, true);
+    END IF;
+    IF unary THEN
+        EXECUTE format('SELECT %s($1)', bound::regproc) USING event;
+    ELSE
+        PERFORM webhook_call(coalesce(bound, 0::regprocedure), event, receipt);
+    END IF;
+    IF theirs IS NOT NULL THEN
+        PERFORM set_config('search_path', ours, true);
+    END IF;
+END $$;
+
 CREATE FUNCTION hookonce_binding_replaces() RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     built_in text[] := '{invoice.created, invoice.updated, invoice.finalized, invoice.paid, invoice.voided,

@@ -653,14 +653,15 @@ DECLARE
     ours   text := current_setting('search_path');
     theirs text := nullif(current_setting('hookonce.path', true), '');
     bound  regprocedure := to_regprocedure(handler);
-    unary  boolean := bound IS NOT NULL AND handler LIKE '%(jsonb)'; -- needs neither a query nor the receipt
+    single boolean := handler LIKE '%(jsonb)' OR handler LIKE '%("jsonb")'; -- one argument; quote_all_identifiers adds the quotes
+    unary  boolean := bound IS NOT NULL AND single; -- needs neither a query nor the receipt
     tenant text := nullif(split_part(receipt ->> 'endpoint', '/', 2), '');
 BEGIN
     IF bound IS NULL THEN
         SELECT webhook_renamed(known_as) INTO bound FROM webhook_handlers AS b WHERE b.handler = webhook_call.handler LIMIT 1;
     END IF;
     IF tenant IS NOT NULL THEN
-        IF bound IS NOT NULL AND handler LIKE '%(jsonb)' THEN
+        IF bound IS NOT NULL AND single THEN
             RAISE EXCEPTION 'handler % cannot tell tenants apart: declare it as (event jsonb, receipt jsonb)', bound
                 USING ERRCODE = 'HK001';
         END IF;

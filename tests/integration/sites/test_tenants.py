@@ -194,6 +194,13 @@ class Isolation(Tenants):
         self.take("a", hook.event("evt_2", "customer.subscription.updated", {"id": "sub_1", "status": "canceled"}), "parked")
         self.assertEqual(self.db.counts("seen", "subscriptions", "webhook_reviews"), [0, 0, 2])
 
+    def test_nor_one_that_was_bound_with_quoted_identifiers(self):
+        self.db.sql("CREATE TABLE seen (id text); CREATE FUNCTION f(jsonb) RETURNS void LANGUAGE sql AS 'INSERT INTO seen VALUES (1)';"
+                    "SET quote_all_identifiers = on; INSERT INTO webhook_handlers VALUES ('stripe', 'order.paid', 'f(jsonb)');"
+                    "RESET quote_all_identifiers")
+        self.take("a", event("evt_1"), "parked")
+        self.assertEqual(self.db.count("seen"), 0)
+
     def test_batches_keep_each_event_with_its_tenant(self):
         self.configure(SECTION + "forward = app\n" + self.sink("app"))
         r = self.responder()
