@@ -98,7 +98,7 @@ MUTANTS = {
          ["forward/test_reload.py::RunningAttempts::test_a_dispatcher"]),
         ("outbox: one refused result stalls every sink", [("src/outbox/queue/record.c", "if (split && !may_concern_one_result(db, status))", "if (split)")],
          ["outbox/test_unrecordable.py::Unrecordable::test_confirmed_delivery_is_retried"]),
-        ("recovery: a success is no sign", [("src/outbox/queue/record.c", "recovery_sign(db, name);", "(void)db;")],
+        ("recovery: a success is no sign", [("src/outbox/queue/record.c", "recovery_signs(db, db_value(rows, 0, SIGNS));", "(void)db;")],
          ["outbox/test_recovery.py::Recovery::test_success_is_a_sign"]),
         ("recovery: a blocked delivery keeps its time", [("src/outbox/queue/recovery.sql", "AND lease_token IS NULL", "AND state = 'retrying'")],
          ["forward/test_resend.py::Period::test_backlog_behind_a_resent_event_follows_an_outage"]),

@@ -12,8 +12,6 @@
 #include "sink_queue.h"
 
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 enum {
     /* If more results than this time out each by itself, the fault is not theirs. */
@@ -143,11 +141,8 @@ static bool write_results(struct buf *json, const char *sql, const struct outbox
 static void note_recorded(struct db *db, struct attempt *list, const struct db_rows *rows)
 {
     enum { TOKENS, SIGNS };
-    char *signs = strdup(db_value(rows, 0, SIGNS) != NULL ? db_value(rows, 0, SIGNS) : "");
 
-    for (char *rest = signs, *name; (name = strsep(&rest, " ")) != NULL && name[0] != '\0';)
-        recovery_sign(db, name);
-    free(signs);
+    recovery_signs(db, db_value(rows, 0, SIGNS));
     for (struct attempt *a = list; a != NULL; a = a->next) {
         const char *held = attempt_awaits_record(a)
                                ? jsontext_member(db_value(rows, 0, TOKENS), a->message.token)
@@ -174,7 +169,8 @@ static enum status record_batch(struct db *db, const struct outbox_policy *polic
     for (int i = 0; i < KINDS; i++) {
         if (write_results(&json[i], sql[i], policy, list, only))
             statements[count++] = (struct db_statement){sql[i], &params[i]};
-        BIND(&params[i], record, .results = JSON(json[i].data));
+        BIND(&params[i], record, .results = JSON(json[i].data),
+             .long_backoff = INT(RECOVERY_LONG_BACKOFF));
         if (buf_failed(&json[i]))
             status = ST_NOMEM;
     }

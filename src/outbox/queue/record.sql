@@ -5,7 +5,7 @@
 -- pays for a statement's size at every execution, and most batches need only the first. Both return
 -- {lease token: whether the lease still held}. A token is missing if its message or delivery is locked: try again.
 
--- set: record $results
+-- set: record $results $long_backoff
 
 -- part: record_ours
 -- Reads the results, and locks the deliveries that still have our lease token. The outcome is

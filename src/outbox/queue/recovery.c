@@ -5,6 +5,9 @@
 #include "outbox/queue/recovery.sql.h"
 #include "sink_queue.h"
 
+#include <stdio.h>
+#include <string.h>
+
 enum { PROBES_MAX = 100 }; /* at a time; among more destinations, they take turns */
 
 static void report(const struct db *db, enum status status)
@@ -14,16 +17,30 @@ static void report(const struct db *db, enum status status)
                 status_text(status), db_error(db));
 }
 
-void recovery_sign(struct db *db, const char *destination)
+static void act_on_sign(struct db *db, const char *destination)
 {
     int count = 0;
 
     report(db, sink_queue_repeat(db,
                                  SQL(recovery_bring_forward, .destination = TEXT(destination),
-                                     .most = INT(SINK_QUEUE_BATCH)),
+                                     .most = INT(SINK_QUEUE_BATCH),
+                                     .long_backoff = INT(RECOVERY_LONG_BACKOFF)),
                                  &count));
     if (count > 0)
         log_say("%s may have recovered: %d retries are due now", destination, count);
+}
+
+void recovery_signs(struct db *db, const char *destinations)
+{
+    char destination[ATTEMPT_DESTINATION_MAX];
+
+    for (const char *at = destinations; at != NULL && *at != '\0'; at += strspn(at, " ")) {
+        size_t len = strcspn(at, " ");
+
+        snprintf(destination, sizeof(destination), "%.*s", (int)len, at);
+        act_on_sign(db, destination);
+        at += len;
+    }
 }
 
 struct attempt *recovery_probes(struct db *db, const struct conf *conf)
@@ -42,7 +59,8 @@ struct attempt *recovery_probes(struct db *db, const struct conf *conf)
     if (sinks.len > 0 && !buf_failed(&sinks))
         report(db, sink_queue_query(db,
                                     SQL(recovery_take_probes, .sinks = TEXT(sinks.data),
-                                        .most = INT(PROBES_MAX)),
+                                        .most = INT(PROBES_MAX),
+                                        .long_backoff = INT(RECOVERY_LONG_BACKOFF)),
                                     &rows));
     for (int row = 0; rows != NULL && row < db_rows_count(rows); row++)
         list = attempt_add_probe(list, conf_sink(conf, db_value(rows, row, SINK)),
@@ -64,5 +82,5 @@ void recovery_note_probe(struct db *db, const struct attempt *probe)
                                     .route = INT(probe->sink->route), .status = INT(status)),
                                 &changed));
     if (changed > 0 && status > 0 && status < 500)
-        recovery_sign(db, destination);
+        act_on_sign(db, destination);
 }

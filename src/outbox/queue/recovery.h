@@ -12,10 +12,11 @@
 #include "outbox/attempt.h"
 
 #define RECOVERY_EARLY_RETRIES 5
-#define RECOVERY_LONG_BACKOFF  60 /* seconds, as in recovery.sql */
+#define RECOVERY_LONG_BACKOFF  60 /* seconds */
 
-/* Acts on a sign of recovery at a destination, SINK or SINK/TENANT. */
-void recovery_sign(struct db *db, const char *destination);
+/* Acts on a sign of recovery at each destination, SINK or SINK/TENANT, of a space-separated list,
+ * which may be NULL. */
+void recovery_signs(struct db *db, const char *destinations);
 
 /* Returns a list of the probes that are due, as claimed attempts. No other dispatcher gets them. */
 struct attempt *recovery_probes(struct db *db, const struct conf *conf) MUST_CHECK;

@@ -4,9 +4,9 @@
 -- import: outbox/sink/route.sql
 
 -- part: recovery_waiting
--- The deliveries that a sign at "destination" brings forward. One that is due within a minute spends no early retry.
+-- The deliveries that a sign at "destination" brings forward. One that is due within $long_backoff seconds spends no early retry.
 SELECT ctid FROM hookonce_queue
- WHERE outage = destination AND available_at > now() + interval '1 minute' AND lease_token IS NULL
+ WHERE outage = destination AND available_at > now() + make_interval(secs => $long_backoff) AND lease_token IS NULL
 
 -- name: recovery_bring_forward
 -- Returns how many were made due.

@@ -12,7 +12,8 @@ def route(*ids, sinks=("crm",)):
 
 
 def record(leases):
-    return statement("sink_queue_record_delivered", results=[{"token": token, "id": row, "outcome": "delivered"} for row, token in leases.items()])
+    return statement("sink_queue_record_delivered", long_backoff=60,
+                     results=[{"token": token, "id": row, "outcome": "delivered"} for row, token in leases.items()])
 
 
 def sweep(max_attempts):
