@@ -73,16 +73,18 @@ static void block_briefly(int fd, int flags, int send_ms)
 
 /* PQflush, but with few partial sends. After each, libpq moves all unsent data to the front of its
  * buffer, which takes quadratic time if every send only fills the socket's buffer. libpq's own
- * blocking mode would know no deadline. */
+ * blocking mode would know no deadline. Neither would OpenSSL on a socket that blocks: it sends
+ * record after record while the link moves at all. It reports no partial sends anyway. */
 static int flush_slice(struct db *db)
 {
     const int fd = db->pq->PQsocket(db->conn), flags = fcntl(fd, F_GETFL);
     int left = clock_left(db->deadline), more;
 
-    if (flags >= 0)
-        block_briefly(fd, flags, left < SEND_SLICE_MS ? left : SEND_SLICE_MS);
+    if (flags < 0 || db->pq->PQsslInUse(db->conn))
+        return db->pq->PQflush(db->conn);
+    block_briefly(fd, flags, left < SEND_SLICE_MS ? left : SEND_SLICE_MS);
     more = db->pq->PQflush(db->conn);
-    if (flags >= 0 && db->pq->PQsocket(db->conn) == fd)
+    if (db->pq->PQsocket(db->conn) == fd)
         fcntl(fd, F_SETFL, flags);
     return more;
 }

@@ -43,6 +43,7 @@
     X(PQsetnonblocking)                                                                            \
     X(PQsetNoticeReceiver)                                                                         \
     X(PQsocket)                                                                                    \
+    X(PQsslInUse)                                                                                  \
     X(PQstatus)                                                                                    \
     X(PQtransactionStatus)                                                                         \
     X(PQuser)

@@ -1,11 +1,16 @@
 """Stands between a PostgreSQL client and the server, and cuts, drops or delays at a message."""
+import contextlib
 import os
 import re
+import select
 import shutil
 import socket
 import struct
 import tempfile
 import threading
+import time
+
+import certificates
 
 
 class Proxy:
@@ -92,4 +97,48 @@ class Proxy:
         self.cut()
         for s in self.sockets:
             s.close()
+        shutil.rmtree(self.dir)
+
+
+class SlowTlsLink:
+    """A TLS port on loopback that passes one client on to the server of a connection string, at up to rate bytes a
+    second. passed counts the client's bytes."""
+
+    def __init__(self, url, rate):
+        self.dir, self.rate, self.passed = tempfile.mkdtemp(prefix="hookproxy"), rate, 0
+        self.context = certificates.server_context(certificates.Certificate(self.dir, "server", host="IP:127.0.0.1"))
+        self.server = socket.socket(socket.AF_UNIX)
+        self.server.connect(os.path.join(re.search(r"host=(\S+)", url).group(1), ".s.PGSQL.5432"))
+        self.listener = socket.socket()
+        # With loopback's large segments, the kernel would buffer megabytes.
+        self.listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1460)
+        self.listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
+        self.listener.bind(("127.0.0.1", 0))
+        self.listener.listen()
+        self.url = re.sub(r"host=\S+", "host=127.0.0.1 port=%d sslmode=require" % self.listener.getsockname()[1], url)
+        self.relay = threading.Thread(target=self._relay, daemon=True)
+        self.relay.start()
+
+    def _relay(self):
+        with contextlib.suppress(OSError), self.listener.accept()[0] as plain:
+            plain.recv(8)  # SSLRequest
+            plain.sendall(b"S")
+            with self.context.wrap_socket(plain, server_side=True) as client:
+                while True:
+                    source = select.select([client, self.server], [], [])[0][0]
+                    data = source.recv(65536)
+                    if not data:
+                        return
+                    (self.server if source is client else client).sendall(data)
+                    if source is client:
+                        self.passed += len(data)
+                        time.sleep(len(data) / self.rate)
+
+    def close(self):
+        self.listener.shutdown(socket.SHUT_RDWR)
+        with contextlib.suppress(OSError):
+            self.server.shutdown(socket.SHUT_RDWR)
+        self.relay.join()
+        self.listener.close()
+        self.server.close()
         shutil.rmtree(self.dir)

@@ -38,6 +38,17 @@ class LargeBody(worker_case.WorkerCase):
         self.db.url = direct
         self.assertAnswer(self.cgi(body), 503, "database_timeout")
 
+    @hook.slow
+    def test_deadline_holds_on_a_slow_link_with_tls(self):
+        """The link never stalls, but takes four times the patience for the body."""
+        body, link = hook.event("evt_1", "a.b", {"text": "x" * (16 << 20)}), proxy.SlowTlsLink(self.db.url, 2 << 20)
+        self.addCleanup(link.close)
+        direct, self.db.url = self.db.url, link.url
+        self.configure("sync", "patience = 2s\nmax_body = 17M")
+        self.db.url = direct
+        self.assertAnswer(self.cgi(body), 503, "database_timeout")
+        self.assertLess(link.passed, len(body) * 3 // 4)
+
 
 class Abandoned(worker_case.WorkerCase):
     def setUp(self):
