@@ -55,6 +55,7 @@ struct tally arrivals_tally(const struct arrivals *a, const struct patterns *pat
         sum.count += db_number(a->rows, row, ARRIVAL_COUNT);
         sum.real += db_number(a->rows, row, ARRIVAL_REAL);
         sum.handled += db_number(a->rows, row, ARRIVAL_HANDLED);
+        sum.ignored += db_number(a->rows, row, ARRIVAL_IGNORED);
     }
     return sum;
 }

@@ -14,8 +14,9 @@ enum {
     ARRIVAL_SINCE, /* from when to recover, in seconds since 1970 */
     ARRIVAL_LATEST,
     ARRIVAL_COUNT,
-    ARRIVAL_REAL,   /* the count without test traffic */
-    ARRIVAL_HANDLED /* real events that a handler took, or may still take */
+    ARRIVAL_REAL,    /* the count without test traffic */
+    ARRIVAL_HANDLED, /* real events that a handler took, or may still take */
+    ARRIVAL_IGNORED  /* events that nothing took, with test traffic */
 };
 
 /* The rows from first up to end. */
@@ -25,7 +26,7 @@ struct arrivals {
 };
 
 struct tally {
-    int64_t since, latest, count, real, handled;
+    int64_t since, latest, count, real, handled, ignored;
 };
 
 /* Alternatives, each of which may end in *. None: everything matches. */

@@ -215,11 +215,17 @@ static enum status load_forward(struct health *h, struct db *db, const struct db
     return status;
 }
 
+/* A handled sample counts only until real events arrive, which it must not hide. */
+static bool handles_nothing(struct tally all)
+{
+    return all.real > 0 ? all.handled == 0 : all.ignored == all.count;
+}
+
 static enum status evaluate_forwards(struct health *h, struct db *db, const struct db_rows *rows,
                                      const struct conf_endpoint *e)
 {
     struct forward all[CONF_SINKS_MAX] = {0};
-    bool discards_all = tally_of(rows, "endpoint", e->name).handled == 0;
+    bool discards_all = handles_nothing(tally_of(rows, "endpoint", e->name));
     enum status status = ST_OK;
 
     for (int i = 0; status == ST_OK && i < e->forwards.count; i++) {
@@ -273,7 +279,7 @@ static enum status evaluate_bindings(struct health *h, const struct db_rows *row
         types[i] = arrivals_value(&bindings, bindings.first + i);
     if (count == 0)
         report_other_provider(h, &f);
-    else if (!filter_report_mistyped(h, &f) && e->forwards.count == 0 && all.handled == 0 &&
+    else if (!filter_report_mistyped(h, &f) && e->forwards.count == 0 && handles_nothing(all) &&
              all.count >= FILTER_EVENTS_MIN && filter_matches(&f).count == 0)
         filter_report(h, &f, all, FILTER_EVENTS_MIN, DISCARDS_ALL, "");
     free((void *)types);

@@ -108,7 +108,8 @@ WITH RECURSIVE sections AS (
 
 -- name: filters_tally
 SELECT kind, name, value, floor(extract(epoch FROM min(since)))::bigint, extract(epoch FROM max(latest))::bigint,
-       count(*), count(*) FILTER (WHERE NOT test), count(*) FILTER (WHERE ignored IS NOT TRUE AND NOT test)
+       count(*), count(*) FILTER (WHERE NOT test), count(*) FILTER (WHERE ignored IS NOT TRUE AND NOT test),
+       count(*) FILTER (WHERE ignored)
   FROM arrivals GROUP BY kind, name, value ORDER BY kind, name, count(*) DESC, value
 
 -- name: filters_proven

@@ -134,6 +134,15 @@ class Filters(health_case.Case):
         self.assertEqual(self.db.count("outbox", "sink = 'crm'"), 2)
 
     @hook.slow
+    def test_booked_samples_reach_a_handler(self):
+        """A new user has tried the ledger, and then binds a first handler."""
+        self.arrive("invoice.paid", test=True, outcome="processed")
+        self.handler("NULL", "customer.updated")
+        self.assertEqual(self.reported(), [])
+        self.arrive("charge.succeeded")
+        self.assertReports("no event of the endpoint reaches")
+
+    @hook.slow
     def test_bindings(self):
         self.arrive("customer.created")
         self.handler("NULL", "charge.dispute.created")
