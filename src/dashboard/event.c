@@ -191,9 +191,10 @@ static void add_queued(struct page *p, const struct shown *e)
 {
     ui_row(&p->html, TONE_PLAIN, NULL, "It is not finished yet");
     if (e->awaits_handler && events_lack_worker(p->db))
-        html_element(&p->html, "small", "No worker is running, so it waits until one runs.");
+        html_element(&p->html, "small", "No worker is running, so it waits for one, or for cron.");
     else if (!e->awaits_handler && events_lack_dispatcher(p->db))
-        html_element(&p->html, "small", "No dispatcher is running, so it waits until one runs.");
+        html_element(&p->html, "small",
+                     "No dispatcher is running, so it waits for one, or for cron.");
     ui_row_actions(&p->html);
     page_link_button(p, "event?id", column(e, TIMELINE_EVENT), "Refresh");
     ui_row_end(&p->html);

@@ -49,7 +49,7 @@ class EventPage(Case):
         self.forward("evt_1")
         self.assertEqual(self.buttons("event?id=evt_1", who="carl"), {})
         page = self.do(yes="1", note="x", **self.buttons("event?id=evt_1")["Replay event"])
-        self.assertLessEqual({"Pending", "No dispatcher is running, so it waits until one runs."}, set(page.texts))
+        self.assertLessEqual({"Pending", "No dispatcher is running, so it waits for one, or for cron."}, set(page.texts))
         self.forward()
         self.assertEqual(len({request.headers["Hookonce-Key"] for request in self.app.requests}), 2)
 
@@ -58,7 +58,7 @@ class EventPage(Case):
         self.configure()
         self.assertAnswer(self.cgi(hook.paid("evt_1")), 200, "processed")
         self.db.sql("DELETE FROM outbox; DELETE FROM ledger_entries")
-        self.assertIn("No worker is running, so it waits until one runs.", self.do(note="x", **self.buttons("event?id=evt_1")["Replay event"]).texts)
+        self.assertIn("No worker is running, so it waits for one, or for cron.", self.do(note="x", **self.buttons("event?id=evt_1")["Replay event"]).texts)
         self.cli("worker", "--drain")
         self.assertEqual(self.db.count("ledger_entries"), 1)
 
