@@ -115,6 +115,9 @@ class Tasks(GuideCase):
         for event_id in "evt_1", "evt_2":
             self.assertAnswer(self.cgi(hook.paid(event_id, "in_1", customer="cus_1")), 200, "processed")
         self.assertEqual((self.db.sql(booked), self.db.count("ledger_entries")), ([("in_1", "cus_1")], 1))
+        self.db.sql("DELETE FROM licences")
+        self.shell("hookonce retry --processed --yes evt_1; hookonce worker --drain")
+        self.assertEqual((self.db.count("webhook_inbox", "processed_at IS NULL"), self.db.count("licences")), (0, 0))
 
     def test_outbox(self):
         crm = receiver.Route()
