@@ -93,8 +93,9 @@ enum status setup_scripts(const struct setup *s)
         else if (s->dry || (status = copy(s, f)) == ST_OK)
             setup_created(s, "%s, %s", f->path, f->purpose);
     }
+    /* Debian's rsyslog has no init script, so it would not start. */
     if (status == ST_OK && access("/dev/log", F_OK) != 0)
         setup_report("note", "their output goes to syslog, which is not running: sudo apt install "
-                             "rsyslog");
+                             "inetutils-syslogd");
     return status;
 }

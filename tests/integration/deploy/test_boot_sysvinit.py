@@ -29,7 +29,7 @@ http.server.HTTPServer(("127.0.0.1", 3000), Route).serve_forever()
 @unittest.skipUnless(os.environ.get("BOOT_PACKAGES"), "run make test-boot")
 class Boot(unittest.TestCase):
     def start(self, installed=""):
-        self.host = SysvinitContainer(["git make spawn-fcgi multiwatch cron %s %s" % (installed, os.environ["BOOT_PACKAGES"])])
+        self.host = SysvinitContainer(["git make spawn-fcgi multiwatch cron inetutils-syslogd %s %s" % (installed, os.environ["BOOT_PACKAGES"])])
         self.addCleanup(self.host.remove)
         self.host.create()
         self.host.boot()
@@ -46,6 +46,7 @@ class Boot(unittest.TestCase):
         said = self.host.converse(setup, ANSWERS)
         self.assertIn("none) [%s]" % server, said)
         self.assertNotIn("none running", said)
+        self.host.run(re.search("syslog, which is not running: (.*)", said)[1] + " -y; logger --socket-errors=on test")
         self.assertEqual(self.host.run(trigger), shown)
         self.assertEqual(self.host.run(LEDGER), "1\n")
         return "%s:%s" % re.search(r"login (\w+) with the password (\w+)", said).groups()
