@@ -109,6 +109,30 @@ class Latest(Case):
             sent += self.sent_after(25 * MINUTE)
         self.assertEqual((sent, self.sent_after(HOUR)), (["2", "5", "8"], ["11"]))
 
+    def deliver_apart(self, names, seconds):
+        """No dispatcher runs meanwhile."""
+        for name in names:
+            self.deliver(event(str(name)))
+            simulated_time.age(self.db, seconds)
+
+    def test_burst_becomes_one_forward_under_cron(self):
+        """The first dispatcher runs after the delay of 1 has ended, and before that of 2."""
+        self.deliver_apart("12", 10 * MINUTE)
+        self.assertEqual([self.sent_after(45 * MINUTE), self.sent_after(HOUR)], [[], ["2"]])
+
+    def test_steady_changes_do_not_starve_under_cron(self):
+        sent = []
+        for names in "1234", "5678":
+            self.deliver_apart(names, 25 * MINUTE)
+            sent.append(self.sent())
+        self.assertEqual(sent, [[], ["6"]])
+
+    def test_many_delayed_events_do_not_hide_a_due_one(self):
+        self.deliver_apart(range(5), MINUTE)
+        simulated_time.age(self.db, HOUR)
+        self.deliver_apart(range(5, 25), 1)
+        self.assertEqual([self.sent(), self.sent_after(HOUR)], [["4"], ["24"]])
+
     def test_failed_forward_does_not_block_a_delayed_one(self):
         self.deliver(event("1"))
         simulated_time.age(self.db, HOUR)
