@@ -147,12 +147,16 @@ fi
 prepare_web
 create_tables
 
-# The check at the end reports what makes the first two fail.
-work || { upgrade_tables && work; }
-bin/hookonce alerts run 2>>$log
-if [ -e $state/installed ] && is_due purge 86400; then
-    bin/hookonce purge "$@" >/dev/null
-fi
-if $checks; then
-    result=$(bin/hookonce status --check 2>&1) || printf '%s\n' "$result"
-fi
+# An upload may overwrite this file during the long steps. The shell reads the whole block first, and nothing after it.
+{
+    # The check at the end reports what makes the first two fail.
+    work || { upgrade_tables && work; }
+    bin/hookonce alerts run 2>>$log
+    if [ -e $state/installed ] && is_due purge 86400; then
+        bin/hookonce purge "$@" >/dev/null
+    fi
+    if $checks; then
+        result=$(bin/hookonce status --check 2>&1) || printf '%s\n' "$result"
+    fi
+    exit
+}

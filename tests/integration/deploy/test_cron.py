@@ -40,6 +40,22 @@ def get(port, path, login=None):
     return servers.plain(hook.http(port, method="GET", path=path, headers=headers))
 
 
+class Update(unittest.TestCase):
+    def test_an_upload_overwrites_the_running_script(self):
+        """A shell reads its script as it goes, and would continue in the middle of the new one."""
+        for shell in "sh", "bash":
+            with self.subTest(shell), tempfile.TemporaryDirectory() as home:
+                for directory in "bin", "hookonce":
+                    os.mkdir(os.path.join(home, directory))
+                shutil.copyfile(TARBALL + "cron.sh", home + "/hookonce/cron")
+                pathlib.Path(home, "bin/hookonce").write_text(
+                    '#!/bin/sh\necho "$1" >>calls\n[ "$1" != worker ] || yes "echo new" | head -n 2000 >hookonce/cron\n')
+                run = subprocess.run([shell, "hookonce/cron"], cwd=home, env={"HOME": home, "PATH": "/usr/bin:/bin"},
+                                     capture_output=True, text=True, timeout=hook.PATIENCE)
+                self.assertEqual((run.returncode, run.stdout[:80], run.stderr[:80]), (0, "", ""))
+                self.assertEqual(pathlib.Path(home, "calls").read_text().split()[-4:], ["worker", "alerts", "purge", "status"])
+
+
 @hook.slow
 @unittest.skipIf(os.getuid() != 0, "Apache needs root")
 class Account(unittest.TestCase):
