@@ -1257,6 +1257,7 @@ CREATE FUNCTION hookonce_queue_settle(keys bigint[], with_latest boolean, admitt
 LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
     candidates bigint[];
+    delayed    bigint[];
     undecided  bigint[] := '{}';
     firsts     tid[] := '{}';    -- the deliveries that become heads
     headless   bigint[] := '{}'; -- their aggregates
@@ -1276,7 +1277,11 @@ BEGIN
                  ORDER BY ordered_at DESC, message_id DESC LIMIT 1) IS NOT NULL);
     candidates := candidates || ARRAY(SELECT unnest(admitted) EXCEPT SELECT unnest(candidates));
     IF candidates <> '{}' THEN
-        undecided := ARRAY(SELECT hookonce_queue_supersede(candidates));
+        -- Delayed forwards are decided one by one, because each passes its first_due_at on to the next.
+        delayed := ARRAY(SELECT message_id FROM hookonce_queue WHERE message_id = ANY (candidates) AND first_due_at IS NOT NULL
+                          ORDER BY ordered_at, message_id);
+        undecided := ARRAY(SELECT hookonce_queue_supersede(ARRAY(SELECT unnest(candidates) EXCEPT SELECT unnest(delayed))))
+                     || ARRAY(SELECT key FROM unnest(delayed) AS id, hookonce_queue_supersede(ARRAY[id]) AS key);
     END IF;
 
     FOR turn IN
@@ -1857,7 +1862,7 @@ DECLARE
     delivery record;
     resend   boolean := place IS NOT NULL;
 BEGIN
-    SELECT latest, resent, overrules, first_due_at <= now() AND attempts = (state = 'sending')::integer AND NOT attempted AS is_overdue
+    SELECT latest, resent, overrules, CASE WHEN attempts = (state = 'sending')::integer AND NOT attempted THEN first_due_at END AS first_due_at
       INTO delivery FROM hookonce_queue WHERE message_id = forward;
     resend := resend OR delivery.resent;
     place := coalesce(place, delivery.latest);
@@ -1872,13 +1877,19 @@ BEGIN
     END IF;
     own_us := hookonce_forward_time(own, place);
     RETURN EXISTS (
-        -- The 20 newest by the provider's time and by arrival are enough: a miss only sends an event.
+        -- The 20 newest by the provider's time and by arrival are enough: a miss only sends an event. The newest may all be
+        -- delayed still, so a delayed forward is also compared with the 20 after it.
         SELECT FROM (SELECT (a).*, hookonce_forward_time(a, place) AS us
                        FROM ((SELECT a FROM hookonce_arrivals AS a WHERE order_key = own.order_key AND event_us >= own_us
                                ORDER BY event_us DESC LIMIT 20)
                              UNION ALL
                              (SELECT a FROM hookonce_arrivals AS a WHERE order_key = own.order_key
-                               ORDER BY arrived_at DESC, message_id DESC LIMIT 20)) AS recent
+                               ORDER BY arrived_at DESC, message_id DESC LIMIT 20)
+                             UNION ALL
+                             (SELECT a FROM hookonce_arrivals AS a
+                               WHERE order_key = own.order_key AND (arrived_at, message_id) > (own.arrived_at, forward)
+                                 AND delivery.first_due_at IS NOT NULL
+                               ORDER BY arrived_at, message_id LIMIT 20)) AS recent
                       WHERE (a).message_id <> forward OFFSET 0) AS other
          -- A time counts only against a time. Equal times prove nothing, so arrival decides them only for a resend.
          WHERE (us > own_us OR us IS NOT DISTINCT FROM own_us AND (us IS NULL OR resend) AND (arrived_at, message_id) > (own.arrived_at, forward))
@@ -1890,8 +1901,9 @@ BEGIN
            -- Skipping the newer event gives the turn back to the forwards that were written before it. An event that was
            -- itself superseded has no turn to keep.
            AND (SELECT skipped_at IS NULL OR id < forward AND NOT superseded FROM outbox WHERE id = other.message_id)
-           -- Otherwise nothing would be sent for as long as events follow each other within the delay.
-           AND (delivery.is_overdue
+           -- An event that came after the end of the first delay does not count until it is due itself. Otherwise nothing
+           -- would be sent for as long as events follow each other within the delay.
+           AND (delivery.first_due_at <= (SELECT created_at FROM outbox WHERE id = other.message_id)
                 AND (SELECT delayed_until > now() FROM hookonce_queue WHERE message_id = other.message_id LIMIT 1)) IS NOT TRUE);
 END $$;
 
