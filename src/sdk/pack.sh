@@ -51,3 +51,5 @@ for library in */pack.sh; do
     # shellcheck source=/dev/null
     (cd "${library%/*}"; . ./pack.sh)
 done
+# An earlier release's packages would be installed and archived too.
+find "$out/packages" -type f -name '*[0-9].[0-9]*' ! -name "*-${version}[.-]*" -delete
