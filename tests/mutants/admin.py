@@ -14,7 +14,7 @@ MUTANTS = {
          ["database/test_repair.py::Functions::test_replaced"]),
         ("purge expires a message that waits for the dispatcher", [("src/admin/purge.sql", "NOT $dispatched OR", "true OR NOT $dispatched OR")],
          ["outbox/test_expiry.py::Messages::test_only_what_no_sink_waits_for"]),
-        ("purge expires a message that a configured sink takes", [("src/admin/purge.c", "if (is_taken(conf, rows, row))", "if (is_taken(conf, rows, row) && row < 0)")],
+        ("purge expires a message that a configured sink takes", [("src/admin/purge.c", "if (is_taken(conf, kinds, row))", "if (is_taken(conf, kinds, row) && row < 0)")],
          ["outbox/test_expiry.py::Messages::test_only_what_no_sink_waits_for"]),
         ("outbox: skip discards messages that were not counted", [("src/admin/messages.sql", "AND (id::text IN (SELECT unnest((SELECT $keys", "AND (true OR id::text IN (SELECT unnest((SELECT $keys")],
          ["outbox/test_outbox_actions.py::Messages::test_only_the_counted"]),
