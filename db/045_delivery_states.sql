@@ -457,13 +457,12 @@ BEGIN
                 AND (SELECT delayed_until > now() FROM hookonce_queue WHERE message_id = other.message_id LIMIT 1)) IS NOT TRUE);
 END $$;
 
-CREATE FUNCTION hookonce_queue_supersede(forwards bigint[]) RETURNS SETOF bigint LANGUAGE plpgsql AS $$
+CREATE FUNCTION hookonce_queue_supersede(forwards bigint[], deadline timestamptz) RETURNS SETOF bigint LANGUAGE plpgsql AS $$
 DECLARE
-    deadline timestamptz := clock_timestamp() + interval '2 seconds';
-    older    bigint[] := ARRAY(SELECT id FROM unnest(forwards) AS id
-                                WHERE CASE WHEN clock_timestamp() < deadline THEN hookonce_superseded(id, NULL) END);
-    locked   bigint[];
-    ending   record;
+    older  bigint[] := ARRAY(SELECT id FROM unnest(forwards) AS id
+                              WHERE CASE WHEN clock_timestamp() < deadline THEN hookonce_superseded(id, NULL) END);
+    locked bigint[];
+    ending record;
 BEGIN
     IF older = '{}' THEN
         RETURN;
@@ -493,7 +492,7 @@ BEGIN
     RETURN QUERY SELECT order_key FROM hookonce_queue WHERE message_id = ANY (older) AND (state <> 'sending' OR available_at <= now());
 EXCEPTION WHEN OTHERS THEN
     -- Somebody's trigger or constraint has refused one. That one stays, and gets the error when it is claimed.
-    RETURN QUERY SELECT hookonce_queue_supersede(ARRAY[id]) FROM unnest(older) AS id WHERE cardinality(older) > 1;
+    RETURN QUERY SELECT hookonce_queue_supersede(ARRAY[id], deadline) FROM unnest(older) AS id WHERE cardinality(older) > 1;
 END $$;
 
 CREATE FUNCTION hookonce_queue_settle(keys bigint[], with_latest boolean, admitted bigint[] DEFAULT '{}') RETURNS integer
@@ -501,6 +500,7 @@ LANGUAGE plpgsql SET enable_seqscan = off SET enable_bitmapscan = off SET jit = 
 DECLARE
     candidates bigint[];
     delayed    bigint[];
+    deadline   timestamptz;
     undecided  bigint[] := '{}';
     firsts     tid[] := '{}';    -- the deliveries that become heads
     headless   bigint[] := '{}'; -- their aggregates
@@ -520,11 +520,12 @@ BEGIN
                  ORDER BY ordered_at DESC, message_id DESC LIMIT 1) IS NOT NULL);
     candidates := candidates || ARRAY(SELECT unnest(admitted) EXCEPT SELECT unnest(candidates));
     IF candidates <> '{}' THEN
+        deadline := clock_timestamp() + interval '2 seconds';
         -- Delayed forwards are decided one by one, because each passes its first_due_at on to the next.
         delayed := ARRAY(SELECT message_id FROM hookonce_queue WHERE message_id = ANY (candidates) AND first_due_at IS NOT NULL
                           ORDER BY ordered_at, message_id);
-        undecided := ARRAY(SELECT hookonce_queue_supersede(ARRAY(SELECT unnest(candidates) EXCEPT SELECT unnest(delayed))))
-                     || ARRAY(SELECT key FROM unnest(delayed) AS id, hookonce_queue_supersede(ARRAY[id]) AS key);
+        undecided := ARRAY(SELECT hookonce_queue_supersede(ARRAY(SELECT unnest(candidates) EXCEPT SELECT unnest(delayed)), deadline))
+                     || ARRAY(SELECT key FROM unnest(delayed) AS id, hookonce_queue_supersede(ARRAY[id], deadline) AS key);
     END IF;
 
     FOR turn IN

@@ -97,7 +97,7 @@ GRANT SELECT, INSERT, DELETE ON TABLE hookonce_unsettled TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_requeue(bigint[]) TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_queue_admit(integer) TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_queue_settle(bigint[], boolean, bigint[]) TO :"role";
-GRANT EXECUTE ON FUNCTION hookonce_queue_supersede(bigint[]) TO :"role";
+GRANT EXECUTE ON FUNCTION hookonce_queue_supersede(bigint[], timestamptz) TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_queue_inherit(bigint[]) TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_queue_finish(bigint[], text, text, jsonb) TO :"role";
 GRANT EXECUTE ON FUNCTION hookonce_superseded(bigint, text, boolean) TO :"role";

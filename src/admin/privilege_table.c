@@ -56,7 +56,7 @@ const struct privilege privileges[] = {
     {"FUNCTION", "hookonce_queue_admit(integer)", "EXECUTE", ROLE_OPERATOR, NULL},
     {"FUNCTION", "hookonce_queue_settle(bigint[], boolean, bigint[])", "EXECUTE", ROLE_OPERATOR,
      NULL},
-    {"FUNCTION", "hookonce_queue_supersede(bigint[])", "EXECUTE", ROLE_OPERATOR, NULL},
+    {"FUNCTION", "hookonce_queue_supersede(bigint[], timestamptz)", "EXECUTE", ROLE_OPERATOR, NULL},
     {"FUNCTION", "hookonce_queue_inherit(bigint[])", "EXECUTE", ROLE_OPERATOR, NULL},
     {"FUNCTION", "hookonce_queue_finish(bigint[], text, text, jsonb)", "EXECUTE", ROLE_OPERATOR,
      NULL},

@@ -133,6 +133,19 @@ class Latest(Case):
         self.deliver_apart(range(5, 25), 1)
         self.assertEqual([self.sent(), self.sent_after(HOUR)], [["4"], ["24"]])
 
+    @hook.long
+    def test_one_time_limit_for_all_that_are_placed_together(self):
+        self.deliver_apart("123", MINUTE)
+        asked = self.db.one("""
+            BEGIN;
+            CREATE SEQUENCE asked;
+            CREATE OR REPLACE FUNCTION hookonce_superseded(forward bigint, place text, attempted boolean DEFAULT false)
+            RETURNS boolean LANGUAGE sql AS $$ SELECT nextval('asked') < 0 FROM pg_sleep(2.1) $$;
+            DO $$ BEGIN PERFORM hookonce_queue_admit(250); END $$;
+            SELECT last_value FROM asked""")
+        self.db.sql("ROLLBACK")
+        self.assertEqual(asked, "1")
+
     def test_failed_forward_does_not_block_a_delayed_one(self):
         self.deliver(event("1"))
         simulated_time.age(self.db, HOUR)
