@@ -23,8 +23,10 @@ void actor_append(struct actor *actor, const char *option, const char *value);
 /* Opens the transaction of a change. The history of each receipt that it changes says "VERB by
  * NAME: NOTE". audit_end must follow ST_OK. */
 enum status audit_begin(struct db *db, const struct actor *actor, const char *verb) MUST_CHECK;
-/* Changes the verb for the rest of that transaction. With NULL, receipts get no history entry. */
+/* Changes the verb for the rest of that transaction. */
 enum status audit_describe(struct db *db, const struct actor *actor, const char *verb) MUST_CHECK;
+/* Until the next audit_describe, changed receipts get no history entry. */
+enum status audit_omit_history(struct db *db) MUST_CHECK;
 /* After ST_OK logs the number of changed rows, unless it is 0, commits, and wakes the daemons,
  * for which the change may have left work. After a failure rolls back. */
 enum status audit_end(struct db *db, struct actor *actor, enum status status,

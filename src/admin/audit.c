@@ -38,12 +38,15 @@ enum status audit_describe(struct db *db, const struct actor *actor, const char 
 {
     struct db_params params = {0};
 
-    if (verb == NULL)
-        return db_script(db, "SET LOCAL hookonce.action = ''");
     db_text(&params, verb);
     db_text(&params, actor->name);
     db_text(&params, actor->note);
     return sql_execute(db, describe_sql, &params);
+}
+
+enum status audit_omit_history(struct db *db)
+{
+    return db_script(db, "SET LOCAL hookonce.action = ''");
 }
 
 enum status audit_begin(struct db *db, const struct actor *actor, const char *verb)

@@ -442,7 +442,7 @@ static enum status rewrite_column(struct db *db, const struct erase_plan *plan,
         {0},
     };
     struct buf sql;
-    enum status status = audit_describe(db, NULL, NULL);
+    enum status status = audit_omit_history(db);
 
     buf_init(&sql, SQL_TEXT_MAX);
     sql_expand(&sql, SQL_TEXT(erase_rewrite), parts);
