@@ -132,7 +132,7 @@ void drain_queues(struct site *site)
         while (status == ST_OK && await_delay(site->conf, next_due, until));
     }
     if (status != ST_OK && status != site->drained) /* a lasting failure is logged once */
-        log_say("after the response: %s: %s", status_text(status), db_error(site->db));
+        log_say("after the response: %s: %s", status_text(status), db_error_text(site->db));
     site->drained = status;
 }
 

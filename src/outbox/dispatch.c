@@ -272,7 +272,7 @@ static void store_routes(struct dispatcher *d)
 
     d->stored = sink_state_store_routes(db, d->active.conf) == ST_OK;
     if (!d->stored)
-        log_say("cannot record the destinations' URLs and commands (%s)", db_error(db));
+        log_say("cannot record the destinations' URLs and commands (%s)", db_error_text(db));
 }
 
 /* The routing and the routes are stored only once, or dispatchers with different configurations
@@ -311,7 +311,7 @@ static enum status dispatch_upkeep(const struct queue *q)
     status = repair(d);
     if (status != ST_DB_TIMEOUT)
         return status;
-    log_say("timed out checking the queues (%s)", db_error(q->db));
+    log_say("timed out checking the queues (%s)", db_error_text(q->db));
     return ST_OK;
 }
 

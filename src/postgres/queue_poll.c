@@ -71,7 +71,7 @@ static void wait_for_database(const struct queue *q, enum status status, int64_t
     int ms = (int)backoff_ms(BACKOFF_FIRST_MS, BACKOFF_MAX_MS, earlier_failures);
 
     if (earlier_failures == 0)
-        log_say("%s (%s): retrying", status_text(status), db_error(q->db));
+        log_say("%s (%s): retrying", status_text(status), db_error_text(q->db));
     queue_pass_turn(q); /* another process may still have a session */
     (void)queue_wait(q, -1, status == ST_DB_DENIED ? DENIED_MS : ms);
 }

@@ -241,7 +241,7 @@ static enum status record_alone(struct db *db, const struct outbox_policy *polic
     }
     if (a->record_alone_at == 0)
         log_say("the result of a delivery to %s cannot be recorded yet (%s): retrying",
-                a->sink->name, db_error(db));
+                a->sink->name, db_error_text(db));
     a->record_alone_at = clock_ms() + QUEUE_POLL_MS + (clock_ms() - began) * SLOW_PAUSE_FACTOR;
     return status;
 }
@@ -300,6 +300,6 @@ enum status sink_queue_hold(struct db *db, const struct attempt *a)
                 "hookonce outbox resume %s",
                 name, name);
     if (status == ST_DB_SQL) /* its result must still be recorded */
-        log_say("cannot hold %s %s: %s", conf_sink_noun(a->sink), name, db_error(db));
+        log_say("cannot hold %s %s: %s", conf_sink_noun(a->sink), name, db_error_text(db));
     return status == ST_DB_SQL ? ST_OK : status;
 }
