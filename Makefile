@@ -513,7 +513,7 @@ install: all sdk $(B)/hookonce.bash ## install under $(DESTDIR)$(PREFIX)
 		case $$from in $(B)/*) install -D -m $$mode $$from $$to.new ;; \
 		*) $(REAL_NAMES) $$from | install -D -m $$mode /dev/stdin $$to.new ;; esac; \
 		mv -f $$to.new $$to; done
-	@echo "installed below $(DESTDIR)$(PREFIX); next: sudo hookonce setup"
+	@echo "installed below $(DESTDIR)$(PREFIX); next: sudo hookonce setup, or after an upgrade, $(DOCDIR)/guides/upgrading.md"
 
 uninstall: sdk ## remove the installed files (use the same PREFIX)
 	@$(RESTORE_OWNER)
