@@ -109,27 +109,48 @@ static const char *result_of(const struct entry *entry)
     return field(entry, "failed") != NULL ? "failed" : "output";
 }
 
-/* The aggregate of an unordered forward is its event. */
-static const char *subject_of(const struct entry *entry)
+/* Copies EVENT out of a forward's id, webhook:EVENT:PROVIDER:ENDPOINT:to:SINK. It may contain
+ * colons, so the other parts are cut from the end. Returns false for any other id. */
+static bool event_of_forward(const char *id, char event[FEED_LINE_MAX])
+{
+    enum { SINK, TO, ENDPOINT, PROVIDER };
+
+    if (id == NULL || !starts_with(id, "webhook:"))
+        return false;
+    snprintf(event, FEED_LINE_MAX, "%s", id + strlen("webhook:"));
+    for (int part = SINK; part <= PROVIDER; part++) {
+        char *colon = strrchr(event, ':');
+
+        if (colon == NULL || (part == TO && strcmp(colon, ":to") != 0))
+            return false;
+        *colon = '\0';
+    }
+    return true;
+}
+
+/* Returns a line's event, or the aggregate of a handler's message. */
+static const char *subject_of(const struct entry *entry, char room[FEED_LINE_MAX])
 {
     const char *aggregate = field(entry, "aggregate");
 
     if (aggregate == NULL)
         return field(entry, "event");
-    return starts_with(aggregate, "event:") ? aggregate + strlen("event:") : aggregate;
+    return event_of_forward(field(entry, "message"), room) ? room : aggregate;
 }
 
 static void print_entry(const struct entry *entry)
 {
     const char *time = field(entry, "ts"), *code = field(entry, "status");
     const char *where = field(entry, field(entry, "sink") != NULL ? "sink" : "endpoint");
+    char room[FEED_LINE_MAX];
+    const char *subject = subject_of(entry, room);
 
     if (code != NULL && field(entry, "reason") != NULL) {
         activity_error(time, where, (int)strtol(code, NULL, 10), field(entry, "reason"));
         activity_detail("", field(entry, "type"));
-        activity_detail("", subject_of(entry));
+        activity_detail("", subject);
     } else {
-        activity_event(time, result_of(entry), where, field(entry, "type"), subject_of(entry));
+        activity_event(time, result_of(entry), where, field(entry, "type"), subject);
     }
     for (size_t i = 0; i < ARRAY_LEN(details); i++)
         activity_detail(details[i].label, field(entry, details[i].key));

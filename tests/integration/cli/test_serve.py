@@ -128,6 +128,16 @@ class Serve(ServeCase):
         self.assertNotRegex(self.serve.output, "postgres: |FATAL|pg_sleep")
 
     @hook.slow
+    def test_an_ordered_forward_is_shown_with_its_event(self):
+        pathlib.Path(self.user.home, "own.conf").write_text(
+            "database = %s\n[endpoint a]\npath = %s\nprovider = stripe\nsecret = env:MINE\nforward = %s\norder = body:type\n"
+            % (self.db.url, PATH, self.application.url))
+        self.start("--config", "own.conf", MINE=hook.SECRET)
+        for name in "evt_1", "evt:to:2":
+            self.assertEqual(self.deliver(name), "accepted")
+            self.shown("delivered +a +a.b +%s +attempt 1" % name)
+
+    @hook.slow
     def test_own_configuration_gains_a_forward_and_parts_die(self):
         conf = pathlib.Path(self.user.home, "own.conf")
         conf.write_text("database = %s\n[endpoint a]\npath = %s\nprovider = stripe\nsecret = env:MINE\n" % (self.db.url, PATH))
