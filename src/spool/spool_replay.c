@@ -316,7 +316,7 @@ static enum status run_pass(struct pass *p)
         status = replay_locked(p);
     if (status != ST_OK && p->state->failures == 0)
         log_say("spool %s: cannot replay: %s", p->conf->spool.path,
-                status == ST_IO ? s->error : db_error(p->db));
+                status == ST_IO ? s->error : db_error_text(p->db));
     if (p->needs_report && db_connected(p->db))
         report_depth(p);
     spool_close(s);

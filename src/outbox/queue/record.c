@@ -201,7 +201,7 @@ static enum status reject(struct db *db, struct attempt *a, int max_attempts)
     enum status status;
 
     snprintf(text, sizeof(text), "%s, but hookonce's database refused to record that: %s",
-             attempt_is_delivered(a) ? "delivered" : "not delivered", db_error(db));
+             attempt_is_delivered(a) ? "delivered" : "not delivered", db_error_text(db));
     text_clean(error, sizeof(error), text, sizeof(error), 0);
     status = sink_queue_query(db,
                               SQL(sink_queue_reject, .message = INT(a->row),
