@@ -47,6 +47,7 @@ class OneDatabase(Forward):
         for name in "evt_1", "evt_2":
             self.deliver(event(name, n=1))
         self.deliver(event("evt_2", n=2), "duplicate")
+        self.cli("migrate")  # an older schema only receives
         self.cli("variants", "apply", self.db.one("SELECT id FROM blog.webhook_variants"), "--yes")
         self.app.answer = lambda request: 500
         self.dispatch("--max-attempts", "1")
@@ -74,4 +75,4 @@ class OneDatabase(Forward):
         self.check(None, 30)
 
     def test_other_site_is_newer(self):
-        self.check(40, None)
+        self.check(44, None)
