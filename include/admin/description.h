@@ -22,6 +22,7 @@ struct description {
     const struct selection *selection;
     bool named;       /* the operator has named the rows, and given no mere filter */
     bool warns;       /* a note is a warning */
+    bool excludes;    /* a note says why rows that match are not selected */
     char states[256]; /* of the selection: "2 retrying, 1 dead-lettered"; or "" */
     int count;
     struct note {

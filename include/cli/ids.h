@@ -2,6 +2,7 @@
 #ifndef HOOKONCE_IDS_H
 #define HOOKONCE_IDS_H
 
+#include "admin/description.h"
 #include "admin/selection.h"
 #include "cli/cmd.h"
 
@@ -10,7 +11,9 @@
  * named. */
 enum status ids_read(struct command *c, enum ids_kind kind, struct buf *ids) MUST_CHECK;
 
-/* Reports that the ids name nothing that meets the requirement. Returns ST_REFUSED. */
-enum status ids_none(const struct command *c, const char *noun, const char *requirement) MUST_CHECK;
+/* Reports that the ids name nothing that meets the requirement, or that d's notes exclude all that
+ * does. Returns ST_REFUSED. */
+enum status ids_none(const struct command *c, const struct description *d, const char *noun,
+                     const char *requirement) MUST_CHECK;
 
 #endif

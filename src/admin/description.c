@@ -36,8 +36,14 @@ static void add_count(struct description *d, bool warns, int64_t count, const ch
         add(d, warns, "%" PRId64 " %s", count, text);
 }
 
-static const char superseded[] =
-    "excluded: superseded by a newer event, for a forward with latest = on";
+static void add_excluded(struct description *d, bool warns, int64_t count, const char *reason)
+{
+    d->excludes |= count > 0;
+    if (count > 0)
+        add(d, warns, "%" PRId64 " excluded: %s", count, reason);
+}
+
+static const char superseded[] = "superseded by a newer event, for a forward with latest = on";
 
 /* Takes rows with a state and a count, and frees them. */
 static void list_states(struct db_rows *rows, struct description *d)
@@ -144,7 +150,7 @@ static void note_forwards(const struct events_change *change, struct description
 {
     const int64_t replays = change->forwards.replays, count = change->forwards.count;
 
-    add_count(d, false, change->forwards.superseded, superseded);
+    add_excluded(d, false, change->forwards.superseded, superseded);
     if (replays > 0)
         add(d, true,
             "this resends %" PRId64 " delivered forward%s with a new Hookonce-Key and deletes any "
@@ -188,8 +194,9 @@ enum status describe_events(struct db *db, const struct conf *conf,
         [EVENTS_RETRY_OR_REPLAY] =
             {"replay", "requeued", "be requeued, even if already processed",
              "failed, or was processed and still has its payload; see --ignored"},
-        [EVENTS_SKIP] = {"skip", "skipped", "be skipped and never processed",
-                         "is retrying or dead-lettered"},
+        [EVENTS_SKIP] =
+            {"skip", "skipped", "be skipped and never processed",
+             "is retrying or dead-lettered; for a pending forward, see hookonce forward skip"},
     };
     const struct selection *s = &change->selection;
     const char *endpoint = change->filter.endpoint != NULL ? change->filter.endpoint : "";
@@ -238,12 +245,11 @@ static enum status note_excluded(struct db *db, const struct message_filter *fil
     struct messages_excluded excluded = {0};
     enum status status = messages_count_excluded(db, filter, &excluded);
 
-    add_count(d, false, excluded.superseded, superseded);
-    add_count(d, true, excluded.redacted,
-              "excluded: redacted by purge or erase, so never sent again");
-    add_count(d, true, excluded.sending,
-              "excluded: being sent now. If that began before the receiver was restored, "
-              "resend again when it has ended");
+    add_excluded(d, false, excluded.superseded, superseded);
+    add_excluded(d, true, excluded.redacted, "redacted by purge or erase, so never sent again");
+    add_excluded(d, true, excluded.sending,
+                 "being sent now. If that began before the receiver was restored, "
+                 "resend again when it has ended");
     return status;
 }
 

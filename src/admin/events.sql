@@ -115,9 +115,11 @@ SELECT string_agg(DISTINCT split_part(endpoint, '/', 1), ', ') FROM :stored_endp
 HAVING NOT coalesce(bool_or(:under_endpoint), false)
 
 -- name: events_remark
--- A column for people: the last error of the event i, or else the hold or the delay that it waits for.
+-- A column for people: the last error of the event i, or else the hold, the delay or the earlier event that it waits for.
 coalesce(last_error, CASE WHEN i.state = 'waiting' THEN :event_hold END,
-                     (SELECT 'delayed for another ' || date_trunc('second', min(available_at) - now() + '0.999999 s')
+                     (SELECT coalesce('delayed for another '
+                                        || date_trunc('second', min(available_at) FILTER (WHERE :forward_delayed) - now() + '0.999999 s'),
+                                      min('blocked by an earlier event') FILTER (WHERE :forward_blocked))
                         FROM hookonce_forwards AS f
-                       WHERE i.state = 'waiting' AND :forward_delayed
+                       WHERE i.state = 'waiting'
                          AND (f.provider, f.endpoint, f.event_id) = (i.provider, i.endpoint, i.event_id)))

@@ -155,7 +155,7 @@ SELECT json_agg(CASE WHEN $for_json THEN json_build_object('at', utc, 'what', co
                       CASE state WHEN 'processed' THEN ' delivered' WHEN 'ignored' THEN ' skipped'
                                  WHEN 'working' THEN ' is being sent' WHEN 'resting' THEN ' is dead-lettered'
                                  WHEN 'failing' THEN CASE WHEN $for_json THEN ' is failing' ELSE ' is retrying' END
-                                 ELSE CASE WHEN isfinite(available_at) IS NOT TRUE THEN ' is blocked by an earlier event'
+                                 ELSE CASE WHEN :forward_blocked THEN ' is blocked by an earlier event'
                                            WHEN $for_json THEN ' is waiting'
                                            WHEN :forward_delayed THEN ' is delayed' ELSE ' is pending' END END,
                       ', attempt ' || nullif(attempts, 0),

@@ -378,8 +378,11 @@ enum status ids_read(struct command *c, enum ids_kind kind, struct buf *ids)
     return status == ST_OK ? buf_status(ids, ST_NOMEM) : status;
 }
 
-enum status ids_none(const struct command *c, const char *noun, const char *requirement)
+enum status ids_none(const struct command *c, const struct description *d, const char *noun,
+                     const char *requirement)
 {
+    if (d->excludes)
+        return cmd_fail(ST_REFUSED, "no %s is left to %s", noun, d->words->verb);
     return c->count == 1 && !c->piped
                ? cmd_fail(ST_REFUSED, "there is no %s %s that %s", noun, c->args[0], requirement)
                : cmd_fail(ST_REFUSED, "there is no such %s that %s", noun, requirement);

@@ -14,7 +14,7 @@ static enum status confirm_and_apply(struct command *c, const struct events_chan
     enum status status;
 
     if (count == 0 && c->count > 0)
-        return ids_none(c, "event", words->requirement);
+        return ids_none(c, d, "event", words->requirement);
     if (count == 0) {
         printf("nothing to %s%s\n", words->verb, hint);
         return ST_OK;

@@ -100,8 +100,14 @@ static enum status confirm_and_change(struct command *c, enum message_action act
     int64_t changed;
     enum status status;
 
-    if (d->selection->count == 0 && c->count > 0)
-        return ids_none(c, item, by_state ? "matches" : d->words->requirement);
+    if (d->selection->count == 0 && c->count > 0) {
+        status = ids_none(c, d, item, by_state ? "matches" : d->words->requirement);
+        if (terms_of(c)->only_forwards && !c->piped && strchr(c->args[0], ':') == NULL)
+            (void)cmd_fail(
+                ST_OK,
+                "give the forward's id, as hookonce forward list prints it, not the event's");
+        return status;
+    }
     if (d->selection->count == 0) {
         printf("no matching %ss\n", item);
         return ST_OK;

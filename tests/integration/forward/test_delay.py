@@ -26,6 +26,19 @@ class Delay(Case):
         self.cli("forward", "replay", "--forward", "app", "--since", "1d", "--yes")
         self.assertEqual(self.sent(), ["1"])
 
+    @hook.long
+    def test_blocked_ones_say_so_and_are_sent_at_once_by_the_guides_command(self):
+        self.forward("delay = 1h", "order = all")
+        for name in "123":
+            self.deliver(event(name))
+        self.db.place()
+        self.assertRegex(self.cli("list"), r"(?m)^3 .* blocked by an earlier event\n2 .* blocked by an earlier event\n1 .* delayed for")
+        for command, advice in (["skip"], "see hookonce forward skip"), (["forward", "skip"], "not the event's"):
+            run = self.operator(*command, "2", "--yes", "--note", "a test", env=hook.environment())
+            self.assertEqual((run.returncode, advice in run.stderr), (1, True), run)
+        self.cli("forward", "retry", "--forward", "app", "--state", "pending,blocked", "--yes")
+        self.assertEqual(self.sent(), ["1", "2", "3"])
+
     def test_values(self):
         for value in "5", "-1s", "22d", "soon":
             self.assertIn("delay must be off, or a time", self.refused(STRIPE + "forward = %s\ndelay = %s\n" % (self.app.url, value)))

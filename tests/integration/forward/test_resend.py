@@ -110,6 +110,7 @@ class Latest(Resend):
         self.assertIn("1 excluded: superseded", self.says("replay", "--processed", "--since", "3d", "--yes"))
         self.assertCountEqual(self.sent(), ["other", "cancelled"])
         self.assertEqual(self.db.count("hookonce_forwards", "state = 'processed'"), 3)
+        self.assertRegex(self.says("replay", "active", "--yes", code=1), "1 excluded: superseded.*\n.*no event is left to replay\n$")
 
     @hook.slow
     def test_skipping_the_newer_one_gives_the_turn_back(self):
