@@ -186,8 +186,11 @@ class Floods(Case):
         seconds = time.monotonic() - began
         self.assertLessEqual(len(flushes), 1 + (seconds > 5) + seconds // 59)  # FastCGI first flushes after 5 s
         self.assertEqual([i for i, s in enumerate(statements) if "hookonce_keep_rejections(" in s], flushes)
-        if seconds > 5:
-            del statements[flushes[0] + 2:]
+        if seconds > 5:  # a responder of that age has flushed by itself, and added its heartbeat
+            commit = next(i for i, s in enumerate(statements) if i > flushes[0] and s.startswith("COMMIT"))
+            del statements[commit + 1:]
+            if statements[flushes[0] - 1].startswith("INSERT INTO webhook_responders"):
+                del statements[flushes[0] - 1]
         return len(statements), sum(s.startswith("COMMIT") for s in statements)
 
     @hook.slow
