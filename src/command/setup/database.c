@@ -154,6 +154,8 @@ static enum status make_all(const struct setup *s, const struct db_place *wanted
     }
     if (status == ST_OK)
         status = make_tables(s, db, wanted->user, chosen);
+    if (status == ST_OK)
+        status = setup_warn_of_dump(db);
     db_free(db);
     return status;
 }
@@ -314,6 +316,8 @@ enum status setup_database(const struct setup *s, const struct conf *conf,
     if (status != ST_OK)
         return status;
     status = make_tables(s, db, NULL, chosen);
+    if (status == ST_OK)
+        status = setup_warn_of_dump(db);
     db_free(db);
     return status;
 }

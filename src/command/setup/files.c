@@ -80,10 +80,16 @@ enum status setup_match_endpoint(struct setup *s, const struct conf *conf, bool 
 
     if (e == NULL || e->has_tenants || !conf_has_path(e))
         return check_new(s, conf);
-    if (e->wrong == NULL && (e->preset != s->provider || (named && strcmp(e->name, s->name) != 0)))
+    if (e->wrong == NULL && e->preset != s->provider)
         return cmd_fail(ST_USAGE,
                         "the path %s belongs to the %s endpoint %s: choose another with --path",
                         s->path, e->policy.scheme->provider, e->name);
+    if (e->wrong == NULL && named && strcmp(e->name, s->name) != 0)
+        return cmd_fail(
+            ST_USAGE,
+            "the endpoint on the path %s is named %s. To change it, write --endpoint %s. "
+            "To add another, give --path",
+            s->path, e->name, e->name);
     return setup_use_endpoint(s, e);
 }
 

@@ -3,6 +3,7 @@
 #include "setup.h"
 
 #include "cli/cmd.h"
+#include "cli/installed.h"
 #include "cli/migrate.h"
 #include "command/setup/schema.sql.h"
 
@@ -15,7 +16,8 @@
     "warning: hookonce's tables will be beside the application's, where its migration tool may "   \
     "drop them (see \"Share a database with an application\" in the database guide). "
 
-enum { NAME, REMEDY }; /* columns of setup_schema_sql */
+enum { NAME, REMEDY };       /* columns of setup_schema_sql */
+enum { ROLE, INBOX_SCHEMA }; /* columns of setup_dump_roles_sql */
 
 enum status setup_choose_schema(struct db *db, char chosen[SETUP_SCHEMA_MAX])
 {
@@ -45,6 +47,25 @@ void setup_print_schema(const struct setup *s, const char *schema)
                   "schema = %s in %s: the database has other tables, and a separate schema keeps "
                   "their migration tool away from hookonce's",
                   schema, s->conf);
+}
+
+enum status setup_warn_of_dump(struct db *db)
+{
+    char guide[CONF_PATH_MAX];
+    struct db_rows *rows;
+    enum status status = db_query(db, setup_dump_roles_sql, NULL, &rows);
+
+    if (status != ST_OK)
+        return cmd_db_fail(db, status);
+    for (int row = 0; row < db_rows_count(rows); row++)
+        setup_report(
+            "warning",
+            "pg_dump as the role %s cannot read hookonce's tables in the schema %s. It needs a grant, "
+            "or must leave them out: see \"Your application's backup\" in %s",
+            db_value(rows, row, ROLE), db_value(rows, row, INBOX_SCHEMA),
+            installed_guide("shared-database.md", guide));
+    db_rows_free(rows);
+    return ST_OK;
 }
 
 /* Returns whether setup_write can replace the file without changing who may read it. */

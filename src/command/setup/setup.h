@@ -109,6 +109,9 @@ enum status setup_add_schema(const struct setup *s, const char *schema) MUST_CHE
 /* Prints that the configuration has got the chosen schema, and why. */
 void setup_print_schema(const struct setup *s, const char *schema);
 
+/* Warns of each application's role whose pg_dump fails, because it cannot read the inbox. */
+enum status setup_warn_of_dump(struct db *db) MUST_CHECK;
+
 /* Fails if the input names another database or schema than conf, which may be NULL. */
 enum status setup_check_database(const struct setup *s, const struct conf *conf) MUST_CHECK;
 /* Creates the tables and, for root on a local server, also the role, the database and the

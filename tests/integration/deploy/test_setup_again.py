@@ -63,6 +63,13 @@ class Again(hook.Case):
         self.paste(change)
         self.assertEqual(self.endpoints()["/webhooks/stripe"], (OTHER, BLOG))
 
+    def test_a_path_that_has_another_name(self):
+        said = self.setup("--endpoint", "shop", "--forward", BLOG, code=2)
+        self.assertIn("the endpoint on the path /webhooks/stripe is named billing. To change it, write --endpoint billing.", said)
+        self.assertEqual(self.endpoints(), self.first)
+        self.setup(*re.search(r"write (--endpoint) (\w+)", said).groups(), "--forward", BLOG)
+        self.assertEqual(self.endpoints(), {"/webhooks/stripe": (hook.SECRET, BLOG)})
+
     def test_a_login_in_the_url_is_not_printed(self):
         url = "http://me:hunter2@127.0.0.1:1/"
         self.paste(self.choices("--secret", "env:S", "--forward", url)[1], FORWARD_URL=url)
