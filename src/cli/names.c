@@ -1,10 +1,12 @@
 #include "cli/names.h"
 
+#include "common/audience.h"
+
 #include <ctype.h>
 #include <string.h>
 #include <strings.h>
 
-enum { NAME_MAX_LEN = 24, DISTANCE_MAX = 2 };
+enum { NAME_MAX_LEN = 24, DISTANCE_MAX = 2, LIST_MAX = 1 << 16 };
 
 /* Returns the length of a word without the s of a plural. */
 static size_t stem(const char *word, size_t len)
@@ -91,4 +93,71 @@ const struct cmd *names_find(const struct cmd *const *commands, size_t count, co
         }
     }
     return NULL;
+}
+
+static void list_endpoints(const struct conf *conf, struct buf *list)
+{
+    for (int i = 0; i < conf->count; i++)
+        buf_format(list, "%s%s%s", i > 0 ? ", " : "", conf->endpoints[i].name,
+                   conf->endpoints[i].has_tenants ? "/TENANT" : "");
+}
+
+static void list_sinks(const struct conf *conf, bool only_forwards, struct buf *list)
+{
+    for (int i = 0; i < conf->sink_count; i++) {
+        if (!only_forwards || conf->sinks[i].forwarded != NULL)
+            buf_format(list, "%s%s", list->len > 0 ? ", " : "", conf->sinks[i].name);
+    }
+}
+
+/* Releases the list. */
+static enum status report_unknown(enum status status, const char *kind, const char *name,
+                                  const char *caption, struct buf *list)
+{
+    (void)cmd_fail(status, "the configuration has no %s %s; %s: %s", kind, name, caption,
+                   list->len > 0 ? list->data : "none");
+    buf_release(list);
+    return status;
+}
+
+enum status names_no_endpoint(enum status status, const struct conf *conf, const char *name)
+{
+    struct buf list;
+
+    buf_init(&list, LIST_MAX);
+    list_endpoints(conf, &list);
+    return report_unknown(status, "endpoint", name, "its endpoints", &list);
+}
+
+/* A forward usually has its endpoint's name, so without forwards the endpoints are listed. */
+enum status names_no_forward(enum status status, const struct conf *conf, const char *name)
+{
+    struct buf list;
+
+    buf_init(&list, LIST_MAX);
+    list_sinks(conf, true, &list);
+    if (list.len > 0)
+        return report_unknown(status, "forward", name, "its forwards", &list);
+    list_endpoints(conf, &list);
+    return report_unknown(status, "forward", name, "none of its endpoints has a forward", &list);
+}
+
+enum status names_no_sink(enum status status, const struct conf *conf, const char *name)
+{
+    struct buf list;
+
+    buf_init(&list, LIST_MAX);
+    list_sinks(conf, false, &list);
+    return report_unknown(status, "sink", name, "its sinks", &list);
+}
+
+/* In a directory of sites, most sites lack any one endpoint. The dashboard offers only endpoints
+ * that are configured or have events. */
+bool names_warn_endpoint(const struct command *c, const char *name)
+{
+    if (name == NULL || c->site != NULL || audience_get() != AUDIENCE_TERMINAL ||
+        !conf_endpoint_removed(c->conf, name))
+        return false;
+    (void)names_no_endpoint(ST_OK, c->conf, name);
+    return true;
 }

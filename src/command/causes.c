@@ -1,4 +1,5 @@
 #include "cli/health_report.h"
+#include "cli/names.h"
 
 #include <string.h>
 
@@ -23,7 +24,7 @@ static enum status print_causes(struct command *c, const struct health *health)
     struct buf out;
 
     if (unknown)
-        (void)cmd_fail(ST_OK, "the configuration has no endpoint %s", subject);
+        (void)names_no_endpoint(ST_OK, c->conf, subject);
     if (!c->json) {
         if (health_report_findings(health, subject) == 0 && !unknown)
             puts("no problems found");

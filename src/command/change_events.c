@@ -1,6 +1,7 @@
 #include "change_events.h"
 
 #include "cli/ids.h"
+#include "cli/names.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -48,6 +49,7 @@ enum status change_events(struct command *c, enum events_action action, const ch
                    .until = c->until * EVENTS_SECOND},
     };
 
+    (void)names_warn_endpoint(c, c->value[ENDPOINT]);
     if (status == ST_OK)
         status = events_select(c->db, c->conf, &change);
     if (status == ST_OK)

@@ -2,6 +2,7 @@
 #include "admin/erase.h"
 #include "admin/spool_health.h"
 #include "cli/cmd.h"
+#include "cli/names.h"
 #include "common/clock.h"
 #include "common/text.h"
 #include "spool/spool_replay.h"
@@ -204,6 +205,7 @@ static enum status erase(struct command *c)
     struct erase_plan plan;
     enum status status;
 
+    (void)names_warn_endpoint(c, c->value[ENDPOINT]);
     c->count = 0; /* keeps the word out of the audit log */
     if (!c->dry_run)
         response_counts_flush(c->conf, c->db); /* buffered errors may contain the word */

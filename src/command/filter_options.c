@@ -1,5 +1,7 @@
 #include "filter_options.h"
 
+#include "cli/names.h"
+
 struct events_filter filter_options_read(const struct command *c)
 {
     return (struct events_filter){
@@ -18,7 +20,7 @@ enum status filter_options_check(const struct command *c)
     struct db_rows *rows;
     enum status status;
 
-    if (endpoint == NULL || c->json)
+    if (endpoint == NULL || names_warn_endpoint(c, endpoint) || c->json)
         return ST_OK;
     status = events_other_endpoints(c->db, endpoint, &rows);
     if (status == ST_OK && db_rows_count(rows) > 0 && db_value(rows, 0, 0) != NULL)

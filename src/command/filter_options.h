@@ -18,7 +18,8 @@ enum { FILTER_ENDPOINT, FILTER_TYPE, FILTER_STATE, FILTER_CAUSE, FILTER_OPTION_C
 
 /* Returns the filter of these options, --since and --until. */
 struct events_filter filter_options_read(const struct command *c);
-/* Warns if the chosen endpoint has no events, and names those that have. Silent with --json. */
+/* Warns if the chosen endpoint is not configured. Otherwise, and without --json, warns if it has
+ * no events, and names those that have. */
 enum status filter_options_check(const struct command *c) MUST_CHECK;
 
 #endif

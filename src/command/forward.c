@@ -1,5 +1,6 @@
 /* hookonce forward NAME: backfills a forward with stored events. */
 #include "admin/backfill.h"
+#include "cli/names.h"
 #include "conf/tenant.h"
 #include "forward_verbs.h"
 
@@ -30,8 +31,7 @@ static enum status forward_check(struct command *c)
 static enum status check_sink(const struct command *c, const struct conf_sink *sink)
 {
     if (sink == NULL || tenant_of(c->args[0]) != NULL)
-        return cmd_fail(ST_REFUSED, "forward %s is not configured: see hookonce config",
-                        c->args[0]);
+        return names_no_forward(ST_REFUSED, c->conf, c->args[0]);
     if (sink->wrong != NULL)
         return cmd_fail(ST_CONF, "%s", sink->wrong);
     if (sink->forwarded == NULL)

@@ -3,6 +3,7 @@
 #include "admin/view.h"
 #include "cli/cmd.h"
 #include "cli/installed.h"
+#include "cli/names.h"
 #include "cli/print.h"
 #include "common/charset.h"
 #include "common/compiler.h"
@@ -216,8 +217,7 @@ static enum status find_endpoint(struct command *c, const struct conf_endpoint *
     if (status != ST_OK || c->conf == NULL)
         return status;
     *endpoint = name == NULL ? &c->conf->endpoints[0] : tenant_endpoint(c->conf, name);
-    return *endpoint != NULL ? ST_OK
-                             : cmd_fail(ST_USAGE, "the configuration has no endpoint %s", name);
+    return *endpoint != NULL ? ST_OK : names_no_endpoint(ST_USAGE, c->conf, name);
 }
 
 static enum status handlers_run(struct command *c)

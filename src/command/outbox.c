@@ -7,6 +7,7 @@
 #include "admin/sinks.h"
 #include "admin/states.h"
 #include "cli/ids.h"
+#include "cli/names.h"
 #include "cli/print.h"
 #include "common/text.h"
 
@@ -32,23 +33,27 @@ struct terms {
     const char *sink, *item; /* what is paused, and what is retried */
     const char *waiting;     /* what waits for a paused sink */
     bool only_forwards;
+    enum status (*report_unknown)(enum status status, const struct conf *conf, const char *name);
 };
 
 static const struct terms *terms_of(const struct command *c)
 {
-    static const struct terms outbox = {"outbox", "sink", "message", "messages", false};
-    static const struct terms forwards = {"forward", "forward", "forward", "events", true};
+    static const struct terms outbox = {"outbox",   "sink", "message",
+                                        "messages", false,  names_no_sink};
+    static const struct terms forwards = {"forward", "forward", "forward",
+                                          "events",  true,      names_no_forward};
 
     return strncmp(c->cmd->name, outbox.command, strlen(outbox.command)) == 0 ? &outbox : &forwards;
 }
 
 /* Warns if the configuration has no such sink. That is no error, because another host may define
- * it. sink may be NULL. */
-static void warn_unknown_sink(const struct command *c, const char *sink)
+ * it. sink may be NULL. Returns whether it warned. */
+static bool warn_unknown_sink(const struct command *c, const char *sink)
 {
-    if (c->conf != NULL && sink != NULL && conf_sink(c->conf, sink) == NULL)
-        (void)cmd_fail(ST_OK, "%s has no %s %.*s: check the name, unless another host defines it",
-                       c->conf->source, terms_of(c)->sink, (int)strcspn(sink, "/"), sink);
+    if (c->conf == NULL || sink == NULL || conf_sink(c->conf, sink) != NULL)
+        return false;
+    (void)terms_of(c)->report_unknown(ST_OK, c->conf, sink);
+    return true;
 }
 
 /* Keeps hookonce forward from pausing or resuming what is not a forward. */
@@ -166,9 +171,13 @@ enum status outbox_retry_check(struct command *c)
 
 enum status outbox_retry(struct command *c)
 {
-    if (c->value[OUTBOX_SINK] != NULL && conf_sink(c->conf, c->value[OUTBOX_SINK]) == NULL)
+    const char *sink = c->value[OUTBOX_SINK];
+
+    if (sink != NULL && c->conf == NULL)
         return cmd_fail(ST_USAGE, "the configuration has no %s %s: check the name and --config",
-                        terms_of(c)->sink, c->value[OUTBOX_SINK]);
+                        terms_of(c)->sink, sink);
+    if (sink != NULL && conf_sink(c->conf, sink) == NULL)
+        return terms_of(c)->report_unknown(ST_USAGE, c->conf, sink);
     return run_action(c, MESSAGES_RETRY);
 }
 
@@ -203,7 +212,7 @@ enum status outbox_skip_check(struct command *c)
 
 enum status outbox_skip(struct command *c)
 {
-    warn_unknown_sink(c, c->value[OUTBOX_SINK]);
+    (void)warn_unknown_sink(c, c->value[OUTBOX_SINK]);
     return run_action(c, MESSAGES_SKIP);
 }
 
@@ -228,7 +237,7 @@ enum status outbox_list(struct command *c)
     struct db_rows *rows = NULL;
     enum status status = messages_list(c->db, &filter, &rows);
 
-    warn_unknown_sink(c, filter.sink);
+    (void)warn_unknown_sink(c, filter.sink);
     if (status == ST_OK)
         view_print(c, filter.only_forwards ? &messages_forwards_view : &messages_view, rows);
     db_rows_free(rows);
@@ -318,8 +327,10 @@ enum status outbox_pause(struct command *c)
                             : sinks_pause(c->db, sink, cmd_actor(c, c->value[SINK_NOTE]), &changed);
     if (status != ST_OK)
         return status;
-    warn_unknown_sink(c, sink);
-    if (changed > 0 && !c->dry_run)
+    if (warn_unknown_sink(c, sink))
+        printf("nothing %s held, unless another host or a later configuration defines the %s %s\n",
+               c->dry_run ? "would be" : "is", t->sink, sink);
+    else if (changed > 0 && !c->dry_run)
         printf("%s %s is paused: its %s wait until %s resume\n", t->sink, sink, t->waiting,
                t->command);
     else
@@ -339,12 +350,13 @@ enum status outbox_resume(struct command *c)
                      : sinks_resume(c->db, sink, cmd_actor(c, c->value[SINK_NOTE]), &changed);
     if (status != ST_OK)
         return status;
-    if (changed == 0)
-        warn_unknown_sink(c, sink);
-    printf("%s %s %s\n", terms_of(c)->sink, sink,
-           changed == 0 ? "is already active"
-           : c->dry_run ? "would be resumed"
-                        : "is resumed");
+    if (warn_unknown_sink(c, sink) && changed == 0)
+        puts("nothing to resume");
+    else
+        printf("%s %s %s\n", terms_of(c)->sink, sink,
+               changed == 0 ? "is already active"
+               : c->dry_run ? "would be resumed"
+                            : "is resumed");
     return ST_OK;
 }
 

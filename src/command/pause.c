@@ -2,6 +2,7 @@
 #include "admin/pause.h"
 #include "admin/events.h"
 #include "cli/cmd.h"
+#include "cli/names.h"
 #include "common/audience.h"
 #include "common/clock.h"
 #include "common/stop.h"
@@ -40,6 +41,7 @@ static enum status check_known(struct command *c)
         status = cmd_conf(c->config, CONF_NO_SECRETS, &c->conf);
     if (status != ST_OK || (c->conf != NULL && !conf_endpoint_removed(c->conf, c->args[0])))
         return status;
+    (void)names_warn_endpoint(c, c->args[0]);
     status = events_other_endpoints(c->db, c->args[0], &others);
     if (status == ST_OK && db_rows_count(others) > 0)
         status =

@@ -2,6 +2,7 @@
 #include "preview.h"
 
 #include "cli/cmd.h"
+#include "cli/names.h"
 #include "cli/print.h"
 #include "common/text.h"
 
@@ -110,9 +111,11 @@ static enum status preview_check(struct command *c)
 static enum status preview_run(struct command *c)
 {
     struct preview preview;
-    enum status status = preview_retry(c->db, c->conf, c->value[ENDPOINT], c->args[0],
-                                       (int)c->number[TIMEOUT], &preview);
+    enum status status;
 
+    (void)names_warn_endpoint(c, c->value[ENDPOINT]);
+    status = preview_retry(c->db, c->conf, c->value[ENDPOINT], c->args[0], (int)c->number[TIMEOUT],
+                           &preview);
     if (preview.obstacle != NULL) {
         (void)cmd_fail(status, "event %s %s", c->args[0], preview.obstacle);
     } else if (status == ST_OK && c->json) {

@@ -1,6 +1,7 @@
 #include "reconcile/reconcile.h"
 #include "admin/audit.h"
 #include "cli/cmd.h"
+#include "cli/names.h"
 #include "common/audience.h"
 #include "common/clock.h"
 #include "common/stop.h"
@@ -215,7 +216,7 @@ static enum status select_endpoints(const struct command *c, const struct conf_e
 static enum status select_nothing(const struct command *c)
 {
     if (c->site == NULL)
-        return cmd_fail(ST_USAGE, "the configuration has no endpoint %s", c->args[0]);
+        return names_no_endpoint(ST_USAGE, c->conf, c->args[0]);
     c->site->skipped = true;
     if (c->value[JSON] != NULL)
         puts("{\"skipped\": true}");

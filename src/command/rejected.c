@@ -1,4 +1,5 @@
 #include "admin/rejected.h"
+#include "cli/names.h"
 #include "cli/print.h"
 #include "common/text.h"
 #include "stats/response_counts.h"
@@ -51,6 +52,7 @@ static enum status show_rejected(struct command *c)
     struct db_rows *rows;
     enum status status;
 
+    (void)names_warn_endpoint(c, c->value[ENDPOINT]);
     response_counts_flush(c->conf, c->db);
     status = rejected_list(c->db, &filter, &rows);
     if (status != ST_OK)

@@ -1,4 +1,5 @@
 #include "admin/reviews.h"
+#include "cli/names.h"
 #include "cli/print.h"
 #include "outbox/review_reasons.h"
 
@@ -34,8 +35,10 @@ static enum status list_run(struct command *c)
     const struct review_filter filter = {c->value[ENDPOINT], c->value[REASON],
                                          c->value[RESOLVED] != NULL, c->limit, c->offset};
     struct db_rows *rows;
-    enum status status = reviews_list(c->db, &filter, &rows);
+    enum status status;
 
+    (void)names_warn_endpoint(c, c->value[ENDPOINT]);
+    status = reviews_list(c->db, &filter, &rows);
     if (status == ST_OK)
         view_print(c, reviews_view(filter.resolved), rows);
     if (status == ST_OK && !c->json && !filter.resolved)

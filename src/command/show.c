@@ -4,6 +4,7 @@
 #include "admin/timeline.h"
 #include "admin/variants.h"
 #include "cli/cmd.h"
+#include "cli/names.h"
 #include "cli/print.h"
 #include "common/text.h"
 #include "provider/original.h"
@@ -196,8 +197,10 @@ static enum status show_run(struct command *c)
 {
     const struct failure_filter failed = {.endpoint = c->value[ENDPOINT], .event_id = c->args[0]};
     struct db_rows *rows;
-    enum status status = timeline_load(c->db, c->args[0], c->value[ENDPOINT], c->json, &rows);
+    enum status status;
 
+    (void)names_warn_endpoint(c, c->value[ENDPOINT]);
+    status = timeline_load(c->db, c->args[0], c->value[ENDPOINT], c->json, &rows);
     if (status != ST_OK)
         return status;
     if (print_failures(c, &failed, rows, &status)) {

@@ -4,6 +4,7 @@
 #include "admin/audit.h"
 #include "admin/view.h"
 #include "cli/cmd.h"
+#include "cli/names.h"
 #include "cli/print.h"
 #include "common/text.h"
 #include "inbox/event_filter.h"
@@ -147,8 +148,10 @@ static enum status list_run(struct command *c)
                                           c->offset};
     struct view view = variants_view;
     struct db_rows *rows = NULL;
-    enum status status = variants_list(c->db, &view, &filter, &rows);
+    enum status status;
 
+    (void)names_warn_endpoint(c, c->value[ENDPOINT]);
+    status = variants_list(c->db, &view, &filter, &rows);
     view.none = filter.all ? "no variants" : "no pending variants";
     if (status == ST_OK)
         view_print(c, &view, rows);

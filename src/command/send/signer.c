@@ -1,6 +1,7 @@
 #include "signer.h"
 
 #include "cli/cmd.h"
+#include "cli/names.h"
 #include "common/audience.h"
 #include "common/charset.h"
 #include "common/jsonscan.h"
@@ -160,7 +161,7 @@ static enum status configured(struct signer *signer, const char *provider, const
         return status;
     e = choose_endpoint(signer->conf, provider, endpoint);
     if (e == NULL && endpoint != NULL)
-        return cmd_fail(ST_USAGE, "the configuration has no endpoint %s", endpoint);
+        return names_no_endpoint(ST_USAGE, signer->conf, endpoint);
     if (e == NULL)
         return cmd_fail(ST_USAGE,
                         "the configuration has no endpoint of provider %s: add one, or "

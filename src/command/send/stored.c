@@ -1,5 +1,6 @@
 #include "stored.h"
 
+#include "cli/names.h"
 #include "common/clock.h"
 #include "conf/known_secrets.h"
 #include "conf/route_url.h"
@@ -22,6 +23,8 @@ static enum status copy_sink(const struct conf *conf, const char *name, struct c
             return cmd_fail(ST_CONF, "forward %s is misconfigured: see hookonce config", name);
         *out = *s;
     }
+    if (conf_sink(conf, name) == NULL)
+        return names_no_forward(ST_USAGE, conf, name);
     if (out->forwarded == NULL || out->type != SINK_HTTP)
         return cmd_fail(ST_USAGE, "no forward with a URL is named %s: see hookonce config", name);
     return ST_OK;
@@ -41,7 +44,7 @@ static enum status choose_target(struct conf *conf, const struct stored_options 
         (target->forwarded == NULL || tenant_same_section(o->endpoint, target->forwarded->name))) {
         target->forwarded = tenant_endpoint(conf, o->endpoint);
         if (target->forwarded == NULL)
-            return cmd_fail(ST_USAGE, "the configuration has no endpoint %s", o->endpoint);
+            return names_no_endpoint(ST_USAGE, conf, o->endpoint);
     } else if (o->endpoint != NULL) {
         (void)cmd_fail(ST_OK, "--endpoint is ignored: forward %s belongs to endpoint %s", o->sink,
                        target->forwarded->name);

@@ -1,5 +1,6 @@
 #include "cli/as_user.h"
 #include "cli/cmd.h"
+#include "cli/names.h"
 #include "cli/prompt.h"
 #include "common/pem.h"
 #include "common/text.h"
@@ -634,6 +635,14 @@ static enum status take_all(const struct command *c, struct setup *s, struct inp
     return status == ST_OK && s->existing != NULL ? setup_check_secret(s) : status;
 }
 
+/* A name without a provider or a path was probably meant for an endpoint that exists. */
+static void list_endpoints(const struct command *c, const struct conf *conf)
+{
+    if (conf != NULL && c->value[ENDPOINT] != NULL && !describes_endpoint(c) &&
+        meant_endpoint(c, conf) == NULL)
+        (void)names_no_endpoint(ST_OK, conf, c->value[ENDPOINT]);
+}
+
 static enum status check_start(const struct setup *s)
 {
     char packages[SETUP_PACKAGES_MAX];
@@ -671,6 +680,8 @@ static enum status setup_run(struct command *c)
         status = setup_load_conf(&setup, &conf);
     if (status == ST_OK)
         status = take_all(c, &setup, &inputs, conf);
+    if (status == ST_USAGE)
+        list_endpoints(c, conf);
     setup.drains = status == ST_OK && needs_drain(&setup, conf);
     if (status == ST_OK)
         status = make_all(&setup, &inputs, conf);

@@ -24,7 +24,7 @@ class MissingPrograms(health_case.Case):
     def test_a_misspelled_endpoint_is_not_healthy(self):
         self.assertEqual(self.ok("causes", "--endpoint", "billing"), "no problems found\n")
         run = self.run_("causes", "--endpoint", "biling")
-        self.assertEqual((run.stdout, run.stderr), ("", "hookonce: the configuration has no endpoint biling\n"))
+        self.assertEqual((run.stdout, run.stderr), ("", "hookonce: the configuration has no endpoint biling; its endpoints: billing\n"))
 
     def test_reconcile_needs_an_api_key(self):
         self.responses(503, "database_unavailable", "2 days", "2 days")

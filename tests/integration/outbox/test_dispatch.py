@@ -383,7 +383,7 @@ class Failures(HeldRetries):
         def outbox(*args):
             run = subprocess.run([hook.OPERATOR, "outbox", *args, "--config", self.conf], capture_output=True, text=True)
             return run.stdout + run.stderr
-        self.assertIn(self.conf + " has no sink CRM", outbox("pause", "CRM"))
+        self.assertIn("has no sink CRM; its sinks: crm, erp\n", outbox("pause", "CRM"))
         self.assertIn("is resumed", outbox("resume", "CRM"))
         self.assertRegex(outbox("pause", "crm", "--note", "moves house"), "^sink crm is paused")
         self.assertIn("already paused", outbox("pause", "crm"))
