@@ -3,6 +3,7 @@ Without it, the web servers go on."""
 import glob
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
@@ -11,6 +12,8 @@ import unittest
 import guides
 import hook
 import releases
+
+NOT_RESTARTED = r"\Ahookonce: the database was migrated, but no responder was restarted\..*upgrading.md\n\Z"
 
 
 @hook.slow
@@ -24,6 +27,8 @@ class Package(unittest.TestCase):
                                           env={**os.environ, "MAKEFLAGS": ""})
         self.assertNotRegex(printed, "(?m)^W: ", "lintian")
         package, = (p for p in glob.glob(folder + "/hookonce_*.deb"))
+        depends = subprocess.check_output(["dpkg-deb", "-f", package, "Depends"], text=True)
+        self.assertEqual(re.findall(r"(?:^|, )(systemd[\w-]*)", depends), ["systemd-standalone-sysusers"], "apt installs the first alternative")
         with tempfile.TemporaryDirectory() as root:
             subprocess.run(["dpkg-deb", "-x", package, root], check=True)
             self.assertEqual(guides.shipping_errors(root + "/usr/share/doc/hookonce"), [])
@@ -91,9 +96,14 @@ class Upgraded(unittest.TestCase):
         shutil.chown(conf, "nobody")
         return db
 
-    def upgrade(self):
+    def stand_in(self, path, script):
+        (self.etc / path).parent.mkdir(exist_ok=True)
+        (self.etc / path).write_text("#!/bin/sh\n%s\n" % script)
+        (self.etc / path).chmod(0o755)
+
+    def upgrade(self, prepare=""):
         """Returns what it printed as errors."""
-        script = ('mount --bind "$0" /etc; mount -t tmpfs tmpfs /run; ln -s "$1" /run/postgresql;'
+        script = ('mount --bind "$0" /etc; mount -t tmpfs tmpfs /run; ln -s "$1" /run/postgresql;' + prepare +
                   'PATH=/etc/bin:$PATH sh hookonce.postinst configure 1.3.0')
         run = subprocess.run(["unshare", "-m", "sh", "-ec", script, self.etc, hook.SERVER + "/sock"], env=hook.environment(),
                              cwd=os.path.join(hook.ROOT, "httpd-conf/packaging/debian"), capture_output=True, text=True, timeout=hook.PATIENCE)
@@ -108,7 +118,24 @@ class Upgraded(unittest.TestCase):
         for owner, schema in ("postgres", ""), ("postgres", "hooks"), ("nobody", ""):
             with self.subTest(owner, schema=schema):
                 db = self.site(owner, schema)
-                self.assertEqual((self.upgrade(), self.version(db)), ("", ("45", owner)))
+                self.assertRegex(self.upgrade(), NOT_RESTARTED)
+                self.assertEqual((self.version(db), self.upgrade()), (("45", owner), ""))
+
+    def test_it_says_whether_the_init_script_has_restarted_anything(self):
+        self.stand_in("init.d/hookonce", "")
+        for status, said in (0, r"\A\Z"), (3, NOT_RESTARTED):
+            self.stand_in("bin/invoke-rc.d", 'echo "$*" >>/etc/calls; [ "$2" != status ] || exit %d' % status)
+            self.site()
+            self.assertRegex(self.upgrade(), said)
+        self.assertEqual((self.etc / "calls").read_text().count("hookonce force-reload"), 2)
+
+    def test_it_says_whether_systemd_has_restarted_anything(self):
+        self.stand_in("bin/deb-systemd-invoke", 'echo "$*" >>/etc/calls')
+        for status, said in (0, r"\A\Z"), (3, NOT_RESTARTED):
+            self.stand_in("bin/systemctl", "exit %d" % status)
+            self.site()
+            self.assertRegex(self.upgrade("mkdir -p /run/systemd/system;"), said)
+        self.assertEqual((self.etc / "calls").read_text().count("try-restart hookonce-fcgi@"), 2)
 
     def test_it_says_if_it_may_not(self):
         db = self.site("other")
@@ -126,7 +153,8 @@ class Upgraded(unittest.TestCase):
         self.assertIn("/etc/hookonce/sites was not migrated", self.upgrade())
         self.assertEqual(empty.count("pg_tables", "schemaname = 'public'"), 0)
         (self.etc / "hookonce/sites/empty.conf").unlink()
-        self.assertEqual((self.upgrade(), self.version(shop)), ("", ("45", "nobody")))
+        self.assertRegex(self.upgrade(), NOT_RESTARTED)
+        self.assertEqual(self.version(shop), ("45", "nobody"))
 
 
 @hook.slow
